@@ -108,7 +108,7 @@ fn shows_contention_and_a_takeover_and_cleans_up_after_ctrl_c() {
     let is_rerun = |run: &&serde_json::Value| run["scheduled_at"] == lost["scheduled_at"] && run["attempt"] == 2;
     assert_eq!(runs.iter().find(is_rerun).map(|run| &run["host"]), Some(&successor.into()), "{runs:?}");
 
-    demo.wait_for(r"web-\d  (.*report.* blocked.*)\n");
+    demo.wait_for(r"web-\d  (Job report .* held by backup on web-\d.*)\n");
     eventually("vacuum is skipped", 2 * WAIT_TIMEOUT, || {
         !run_cli(&config, &["runs", "vacuum", "--state", "skipped", "--json"]).objects().is_empty()
     });

@@ -25,16 +25,20 @@ pub(super) struct Database {
 impl Database {
     /// Loads the configuration at `path` and opens its database. Fails if a SQLite file does not exist.
     pub(super) fn open(path: &Path) -> Result<Self, Failure> {
-        Self::open_with(path, IfMissing::Fail)
+        Self::with_config(config::load(path))
+    }
+
+    /// Like [`Self::open`], for a configuration that is already loaded.
+    pub(super) fn with_config(loaded: Loaded) -> Result<Self, Failure> {
+        Self::open_with(loaded, IfMissing::Fail)
     }
 
     /// Like [`Self::open`], but creates a missing SQLite file.
     pub(super) fn open_or_create(path: &Path) -> Result<Self, Failure> {
-        Self::open_with(path, IfMissing::Create)
+        Self::open_with(config::load(path), IfMissing::Create)
     }
 
-    fn open_with(path: &Path, if_missing: IfMissing) -> Result<Self, Failure> {
-        let loaded = config::load(path);
+    fn open_with(loaded: Loaded, if_missing: IfMissing) -> Result<Self, Failure> {
         let store = open_store(require_settings(&loaded)?, CALL_TIMEOUT, if_missing)?;
         let runtime = current_thread_runtime().map_err(internal_error("cannot start the async runtime"))?;
         Ok(Self { loaded, store, runtime })

@@ -6,7 +6,7 @@ use clap::{Command, CommandFactory};
 use super::Arguments;
 
 const GROUPS: [(&str, &[&str]); 5] = [
-    ("Set up", &["demo", "check", "next", "import", "doctor", "selftest"]),
+    ("Set up", &["demo", "check", "next", "forecast", "import", "doctor", "selftest"]),
     ("Run", &["daemon", "lock", "run", "env"]),
     ("Inspect", &["status", "jobs", "runs", "logs", "why", "locks", "contention"]),
     ("Control", &["trigger", "rerun", "cancel", "pause", "resume", "hosts", "notify"]),

@@ -43,6 +43,7 @@ struct Entry {
     /// Set only if the job names a lock.
     lock: Option<Located<Resource>>,
     runs_offline: bool,
+    has_cluster_lock: bool,
     /// `None` if the value is invalid.
     parameters: Option<Vec<RawParameter>>,
     /// False if the parameters come from `[defaults]`.
@@ -66,6 +67,7 @@ impl JobIndex {
             upstream: keys.schedule.upstream().to_vec(),
             lock: keys.lock.located().cloned(),
             runs_offline: keys.placement.runs_offline(),
+            has_cluster_lock: keys.placement.has_cluster_lock(),
             parameters: (!parameters.is_invalid()).then(|| parameters.value_or(Vec::new())),
             has_own_parameters: !job.keys.process.parameters.is_absent(),
         };
@@ -106,7 +108,7 @@ impl JobIndex {
 
     /// Rejects a job that relies on the database lock but shares it with a job that runs without the database.
     fn lock_conflicts(&self) -> Vec<Problem> {
-        let per_host = || self.jobs.iter().filter(|(_, entry)| entry.run_on == Some(RunOn::Every));
+        let per_host = || self.jobs.iter().filter(|(_, it)| it.run_on == Some(RunOn::Every) && !it.has_cluster_lock);
         let locks = || per_host().filter_map(|(job, entry)| Some((job, entry, entry.lock.as_ref()?)));
         let offline: BTreeMap<_, _> = locks()
             .filter(|(_, entry, _)| entry.runs_offline)
@@ -136,11 +138,10 @@ impl JobIndex {
         })
     }
 
-    /// Warns about each lock whose jobs differ in `run_on`, because `LOCK` and `LOCK@HOST` are different locks. `jobs`
+    /// Warns about each lock that only some of its jobs take per host, because `LOCK` and `LOCK@HOST` are different locks. `jobs`
     /// are the valid jobs.
     pub fn split_lock_warnings<'a>(&self, jobs: impl Iterator<Item = &'a Job>) -> Vec<Problem> {
-        let (per_host, shared): (Vec<_>, Vec<_>) =
-            jobs.filter(|job| job.enabled).partition(|job| job.placement.run_on == RunOn::Every);
+        let (per_host, shared): (Vec<_>, Vec<_>) = jobs.filter(|job| job.enabled).partition(|job| job.has_host_lock());
         let mut per_host: BTreeMap<_, _> = per_host.into_iter().map(|job| (&job.resource, &job.name)).collect();
         let warning = |job: &Job| {
             let (one, every, lock) = (&job.name, per_host.remove(&job.resource)?, job.resource.as_str());
@@ -150,7 +151,8 @@ impl JobIndex {
                 "Jobs {one} and {every} name the same lock but do not exclude each other: {every} runs on every host \
                  and takes \"{lock}@HOST\", while {one} takes \"{lock}\"."
             );
-            Some(key.location.problem(message, "Give both jobs the same `run_on`, or use separate locks."))
+            let remedy = format!("Set `lock_scope = \"cluster\"` for {every}, or use separate locks.");
+            Some(key.location.problem(message, remedy))
         };
         shared.into_iter().filter_map(warning).collect()
     }

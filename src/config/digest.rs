@@ -104,7 +104,8 @@ impl DigestBuilder {
     }
 
     fn add_placement(&mut self, job: &Job) {
-        if !job.start_delay.is_zero() {
+        // A delay that differs between hosts must not make their definitions differ.
+        if !job.start_delay.is_zero() && job.extra_keys().host_splay.is_none() {
             self.add("start_delay_ms", job.start_delay.as_millis());
         }
         let upstream: BTreeSet<_> = job.after.iter().collect();

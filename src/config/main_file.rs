@@ -53,6 +53,7 @@ impl MainFile {
         let output = top.section("output", &OUTPUT, output_storage::read).unwrap_or_default();
         let log = top.section("log", &LOG, read_log);
         let (http, http_keys) = top.section("http", &HTTP, http::read).unzip();
+        let host = daemon.as_ref().and_then(Option::as_ref).map(|daemon| daemon.host.clone());
         let settings = top.is_valid().then(|| {
             let (database, daemon, lock) = (database.flatten()?, daemon.flatten()?, lock.flatten()?);
             Some(Settings { database, daemon, lock, history: history?, log: log?, http: http? })
@@ -74,7 +75,7 @@ impl MainFile {
             public_url,
         };
         let (zone, cache) = (zone.unwrap_or_default(), ScheduleCache::default());
-        let inherited = Inherited { timing, defaults, zone, cache, webhooks, lock_slots };
+        let inherited = Inherited { timing, defaults, zone, host, cache, webhooks, lock_slots };
         Self { settings: settings.flatten(), inherited, database, token_file, http_warning, reloadable }
     }
 }

@@ -24,6 +24,7 @@ key_group! {
         pub schedule: RawSchedule = RawSchedule::read,
         pub command: Field<Command> = read_command,
         pub lock: Field<Resource> = key("lock", |value| value.checked(Resource::new)),
+        pub is_exclusive: Field<bool> = key("lock_mode", |value| value.keyword(&LOCK_MODES)),
         pub timing: RawTiming = RawTiming::read,
         pub linger: Field<Duration> = key("linger", read_linger),
         pub overlap: Field<OverlapPolicy> = key("overlap", |value| value.keyword(&OVERLAPS)),
@@ -64,6 +65,7 @@ pub enum CrashPolicy {
 
 const OVERLAPS: [(&str, OverlapPolicy); 3] =
     [("skip", OverlapPolicy::Skip), ("wait", OverlapPolicy::Wait), ("replace", OverlapPolicy::Replace)];
+const LOCK_MODES: [(&str, bool); 2] = [("shared", false), ("exclusive", true)];
 const ON_CRASH: [(&str, CrashPolicy); 2] = [("record", CrashPolicy::Record), ("rerun", CrashPolicy::Rerun)];
 
 /// A shorter timeout or deadline is certainly a mistake.

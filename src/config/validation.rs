@@ -16,8 +16,11 @@ use super::problem::Problem;
 use super::raw_job::{CrashPolicy, JobTable, OverlapPolicy, RawJob};
 use super::schedule_keys::{ScheduleBuilder, ScheduleCache};
 use super::webhooks::WebhookTables;
+use crate::fleet::HostName;
 use crate::job::schedule::Schedule;
-use crate::job::{CatchUp, Command, ExtraKeys, Job, OnCrash, OnLeaseLost, Overlap, SuccessCodes, start_delay};
+use crate::job::{
+    CatchUp, Command, ExtraKeys, Job, OnCrash, OnLeaseLost, Overlap, SuccessCodes, host_start_delay, start_delay,
+};
 use crate::lock::{LeaseTiming, Resource};
 
 const DEFAULT_START_DEADLINE: Duration = Duration::from_secs(5 * 60);
@@ -31,6 +34,8 @@ pub struct Inherited {
     pub timing: RawTiming,
     /// `timezone` in `[daemon]`.
     pub zone: Field<Tz>,
+    /// `None` if the settings are invalid.
+    pub host: Option<HostName>,
     pub cache: ScheduleCache,
     pub webhooks: WebhookTables,
     pub lock_slots: BTreeMap<Resource, u32>,
@@ -79,7 +84,10 @@ impl Validator<'_> {
         };
         let Self { job, keys, now, inherited, .. } = self;
         let default_max_age = || catch_up::default_max_age(catch_up, &schedule, now, &inherited.cache);
-        let env = variables(keys, inherited.lock_slots.get(&resource).copied());
+        // A job without scheduled times has no start delay, even if `[defaults]` sets `splay`.
+        let splay = keys.schedule.splay.value().filter(|splay| !splay.is_zero() && !schedule.is_manual());
+        let host_splay = splay.filter(|_| keys.placement.splays_by_host());
+        let env = variables(keys, inherited.lock_slots.get(&resource).copied(), host_splay);
         let validated = Job {
             name: job.name.clone(),
             description: keys.description.value(),
@@ -107,7 +115,10 @@ impl Validator<'_> {
             start_deadline: keys.start_deadline.value_or(DEFAULT_START_DEADLINE),
             catch_up,
             catch_up_max_age: keys.catch_up.max_age.value().unwrap_or_else(default_max_age),
-            start_delay: splay_delay(job, keys, &schedule),
+            start_delay: match host_splay.zip(inherited.host.as_ref()) {
+                Some((splay, host)) => host_start_delay(&job.name, host, splay),
+                None => start_delay(&job.name, splay.unwrap_or_default()),
+            },
             schedule,
             after: upstream.iter().map(|name| name.value.clone()).collect(),
             placement: keys.placement.resolve(),
@@ -185,6 +196,8 @@ impl Validator<'_> {
         self.problems.extend(own.output.validate(&keys.output));
         self.problems.extend(own.notices.validate(&keys.notices));
         self.problems.extend(own.placement.validate(&keys.placement));
+        let has_splay = !keys.schedule.splay.is_absent() && keys.schedule.has_scheduled_times() != Some(false);
+        self.problems.extend(own.placement.validate_host_keys(&keys.placement, has_splay));
     }
 
     fn resource(&mut self) -> Resource {
@@ -209,7 +222,7 @@ impl Validator<'_> {
 }
 
 /// Returns `env` together with the entries that carry `linger`, `pass_env` and the [`ExtraKeys`].
-fn variables(keys: &RawJob, lock_slots: Option<u32>) -> BTreeMap<String, String> {
+fn variables(keys: &RawJob, lock_slots: Option<u32>, host_splay: Option<Duration>) -> BTreeMap<String, String> {
     let pass_env = keys.process.pass_env.located().and_then(|names| Job::pass_env_entry(&names.value));
     let extra = ExtraKeys {
         notify: keys.notices.webhook_names(),
@@ -217,16 +230,13 @@ fn variables(keys: &RawJob, lock_slots: Option<u32>) -> BTreeMap<String, String>
         store_output: keys.output.store.value(),
         lock_slots,
         inherit: parameters::inherited(keys),
+        cluster_lock: keys.placement.has_cluster_lock(),
+        exclusive: keys.is_exclusive.value_or(false),
+        host_splay,
     };
     // The default has no entry, so jobs without the key keep their digest.
     let linger = keys.linger.value().filter(|linger| *linger != Job::DEFAULT_LINGER);
     let linger = linger.map(|linger| (Job::LINGER_VARIABLE.to_owned(), linger.as_millis().to_string()));
     let settings = [linger, pass_env, extra.entry()];
     keys.process.env.value_or(BTreeMap::new()).into_iter().chain(settings.into_iter().flatten()).collect()
-}
-
-/// A job without scheduled times has no start delay, even if `[defaults]` sets `splay`.
-fn splay_delay(job: &JobTable, keys: &RawJob, schedule: &Schedule) -> Duration {
-    let splay = keys.schedule.splay.value().filter(|_| !schedule.is_manual());
-    splay.map_or(Duration::ZERO, |splay| start_delay(&job.name, splay))
 }

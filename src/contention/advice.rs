@@ -7,11 +7,12 @@
 mod replay;
 mod suggestion;
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::Duration;
 
 use chrono::{DateTime, Utc};
 
+use super::sharing::Sharing;
 use super::tally::elapsed;
 use super::{BlockedTrigger, LockReport, WaitOutcome, times};
 use crate::clock::{counted, human};
@@ -35,6 +36,7 @@ pub(super) struct Activity<'a> {
     /// The highest slot that was seen.
     pub slots: usize,
     pub holds: Vec<Usage<'a>>,
+    pub sharing: &'a Sharing,
     pub now: DateTime<Utc>,
 }
 
@@ -42,6 +44,7 @@ pub(super) struct Activity<'a> {
 pub(super) struct Usage<'a> {
     pub job: Option<&'a str>,
     pub runs: Vec<&'a str>,
+    pub token: i64,
     pub from: DateTime<Utc>,
     pub to: Option<DateTime<Utc>>,
 }
@@ -53,8 +56,11 @@ struct Observed {
     /// The times of its first and last trigger.
     first: DateTime<Utc>,
     last: DateTime<Utc>,
-    /// The mean time between its triggers.
+    /// The mean time between its triggers on one host.
     interval: Option<Duration>,
+    /// The number of its runs that can hold slots at once: one, or one for each host.
+    hosts: usize,
+    is_exclusive: bool,
     skipped: usize,
     /// The skipped triggers that found an earlier one waiting.
     already_waiting: usize,
@@ -93,8 +99,8 @@ pub(super) fn suggest(activity: &Activity<'_>) -> Vec<Suggestion> {
     apply_longer_intervals(&mut requests, &jobs);
     let load = load(&jobs);
     let mut outcomes = replay(&requests, activity.slots);
-    let is_overloaded = load > activity.slots as f64 && outcomes.len() > 1;
-    let slots = more_slots(activity, &requests, load, &outcomes);
+    let is_overloaded = load > activity.slots as f64 && jobs.values().map(|seen| seen.hosts).sum::<usize>() > 1;
+    let slots = more_slots(activity, &requests, load);
     if let Some(slots) = slots.filter(|_| is_overloaded) {
         outcomes = replay(&requests, slots);
         let percent = (load / activity.slots as f64 * 100.0).round().max(101.0);
@@ -125,11 +131,13 @@ fn observe<'a>(
     let holds = |job: &str| hold_times.get(job).copied().unwrap_or_default();
     let mut arrivals = HashMap::new();
     let mut jobs: BTreeMap<&str, Observed> = BTreeMap::new();
-    for (job, at) in requests.iter().filter_map(|request| Some((request.job?, request.arrival))) {
-        let (first, count) = arrivals.entry(job).or_insert((at, 0));
-        *count += 1;
-        let interval = (*count >= MIN_TRIGGERS).then(|| elapsed(*first, at) / (*count - 1));
-        jobs.insert(job, Observed { holds: holds(job), first: *first, last: at, interval, ..Observed::default() });
+    for (job, request) in requests.iter().filter_map(|request| Some((request.job?, request))) {
+        let Request { arrival: at, host, is_exclusive, .. } = *request;
+        let (first, count) = arrivals.entry((job, host)).or_insert((at, 0));
+        let seen =
+            jobs.entry(job).or_insert(Observed { holds: holds(job), first: at, is_exclusive, ..Observed::default() });
+        (seen.last, seen.hosts, *count) = (at, seen.hosts + usize::from(*count == 0), *count + 1);
+        seen.interval = (*count >= MIN_TRIGGERS).then(|| elapsed(*first, at) / (*count - 1)).or(seen.interval);
     }
     for trigger in &activity.report.held_off {
         let Some(seen) = jobs.get_mut(trigger.job.as_str()) else { continue };
@@ -143,14 +151,19 @@ fn observe<'a>(
 
 /// Replaces the requests of each job that blocks itself with those of its suggested interval.
 fn apply_longer_intervals<'a>(requests: &mut Vec<Request<'a>>, jobs: &BTreeMap<&'a str, Observed>) {
-    requests.retain(|request| request.job.is_none_or(|job| jobs[job].longer_interval().is_none()));
-    for (&job, seen) in jobs {
+    let is_replaced = |request: &mut Request<'a>| request.job.is_some_and(|job| jobs[job].longer_interval().is_some());
+    let replaced: BTreeSet<_> =
+        requests.extract_if(.., is_replaced).filter_map(|it| Some((it.job?, it.host))).collect();
+    for (job, host) in replaced {
+        let seen = &jobs[job];
         let Some(every) = seen.longer_interval() else { continue };
         // `every` is due at the multiples of its interval since the Unix epoch.
         let first = seen.first.timestamp() - seen.first.timestamp().rem_euclid(every.as_secs().cast_signed());
         let arrivals = std::iter::successors(DateTime::from_timestamp(first, 0), |at| Some(*at + every));
         requests.extend(arrivals.take_while(|at| *at <= seen.last).map(|arrival| Request {
             job: Some(job),
+            host,
+            is_exclusive: seen.is_exclusive,
             arrival,
             duration: seen.holds.mean(),
             was_granted: false,
@@ -166,24 +179,23 @@ fn load(jobs: &BTreeMap<&str, Observed>) -> f64 {
     let recurring = || recurring().filter(|(_, interval)| !interval.is_zero());
     let start = recurring().map(|(seen, _)| seen.first).min().unwrap_or_default();
     let end = recurring().map(|(seen, _)| seen.last).max().unwrap_or_default();
-    let shares = recurring().map(|(seen, interval)| {
+    let share = |(seen, interval): (&Observed, Duration)| {
         // A job that missed no trigger counts for the whole period, wherever the period cuts its schedule.
         let active = elapsed(start.max(seen.first - interval), end.min(seen.last + interval));
-        seen.holds.mean().div_duration_f64(interval) * active.div_duration_f64(elapsed(start, end))
-    });
-    shares.sum()
+        seen.hosts as f64 * seen.holds.mean().div_duration_f64(interval) * active.div_duration_f64(elapsed(start, end))
+    };
+    let [shared, exclusive] =
+        [false, true].map(|mode| recurring().filter(|(seen, _)| seen.is_exclusive == mode).map(share).sum::<f64>());
+    // The other jobs must fit into the time that the exclusive ones leave.
+    shared / (1.0 - exclusive).max(0.01)
 }
 
 /// Returns the fewest slots that carry the load and avoid all the skips that slots can, if that is more than now.
-fn more_slots(
-    activity: &Activity<'_>,
-    requests: &[Request<'_>],
-    load: f64,
-    current: &BTreeMap<&str, Outcome>,
-) -> Option<usize> {
+fn more_slots(activity: &Activity<'_>, requests: &[Request<'_>], load: f64) -> Option<usize> {
     let skipped = |outcomes: &BTreeMap<&str, Outcome>| outcomes.values().map(|outcome| outcome.skipped).sum::<usize>();
-    // A job uses one slot at a time.
-    let users = current.len() + activity.slots * usize::from(requests.iter().any(|request| request.job.is_none()));
+    // A job uses one slot at a time on each of its hosts.
+    let users: BTreeSet<_> = requests.iter().filter_map(|request| Some((request.job?, request.host))).collect();
+    let users = users.len() + activity.slots * usize::from(requests.iter().any(|request| request.job.is_none()));
     let choices: Vec<_> = (activity.slots..=users.min(MAX_SLOTS as usize)).collect();
     let most = *choices.last().filter(|_| !activity.report.lock.starts_with(JobName::LOCK_PREFIX))?;
     let unavoidable = skipped(&replay(requests, most));

@@ -6,7 +6,7 @@
 use std::collections::HashSet;
 use std::hash::{BuildHasher, Hash};
 
-use super::{Fact, Hold, LockConflict, Loss};
+use super::{Fact, Hold, LockConflict, Loss, SharedUse};
 
 /// The estimated size of each kind of record in bytes, without its text.
 const LOCK: u64 = 6_000;
@@ -38,6 +38,10 @@ impl Budget {
         self.charge_once("name", SMALL_RECORD, &[Some(name)]);
     }
 
+    pub(crate) fn charge_shared_use(&mut self, SharedUse { job, run, token, host, .. }: &SharedUse) {
+        self.charge_once(("shared", token), SMALL_RECORD, &[job.as_deref(), run.as_deref(), host.as_deref()]);
+    }
+
     pub(crate) fn charge(&mut self, fact: &Fact) {
         let lock = match fact {
             Fact::Held(Hold { lock, token, host, job, run, .. }) => {
@@ -60,8 +64,8 @@ impl Budget {
                 lock
             }
             Fact::HeldOff(LockConflict { lock, run, job, by, .. }) => {
-                let texts =
-                    [Some(lock), Some(run), Some(job), by.run.as_ref(), by.host.as_ref(), by.forced_by.as_ref()];
+                let name = by.job.as_ref().or(by.command.as_ref().map(|it| &it.program)).or(by.forced_by.as_ref());
+                let texts = [Some(lock), Some(run), Some(job), by.run.as_ref(), by.host.as_ref(), name];
                 self.charge_once("blocked", BLOCKED_OR_LOST_RUN, &texts.map(|text| text.map(String::as_str)));
                 lock
             }

@@ -5,8 +5,10 @@ use std::time::Duration;
 use chrono::{DateTime, Datelike, TimeDelta, Utc};
 use serde_json::{Map, Value};
 
-use super::fact::{Blocker, Fact, Hold, HoldEnd, LockConflict, Loss};
+use super::fact::{Blocker, Command, Fact, Hold, HoldEnd, LockConflict, Loss};
+use super::sharing::SharedUse;
 use super::wrappers::LogParser;
+use crate::lock::HTTP_USER;
 use crate::trigger::RunState;
 
 /// A parsed log line.
@@ -31,6 +33,7 @@ pub(crate) struct Event {
     pub(crate) at: DateTime<Utc>,
     pub(crate) lock: Option<String>,
     pub(crate) facts: Vec<Fact>,
+    pub(crate) shared_use: Option<SharedUse>,
 }
 
 /// Why a line is not an event, least significant first. From `Labeled` on, an event may have been missed.
@@ -115,7 +118,12 @@ pub(super) fn parse_event(object: &Map<String, Value>) -> Result<Event, Skipped>
             && fields.value("host").is_some()
         || !prefix.is_empty();
     match at {
-        Some(at) if is_own => Ok(Event { at, lock: fields.name("lock"), facts: fields.facts(&event, at) }),
+        Some(at) if is_own => Ok(Event {
+            at,
+            lock: fields.name("lock"),
+            facts: fields.facts(&event, at),
+            shared_use: fields.shared_use(),
+        }),
         None if is_own => Err(Skipped::NoTimestamp),
         Some(_) => Err(Skipped::ForeignEvent),
         None => Err(Skipped::Foreign),
@@ -138,6 +146,19 @@ fn journal_time(object: &Map<String, Value>) -> Option<DateTime<Utc>> {
     let names = ["_SOURCE_REALTIME_TIMESTAMP", "__REALTIME_TIMESTAMP"];
     let micros = names.iter().find_map(|name| object.get(*name)?.as_str()?.parse().ok())?;
     DateTime::from_timestamp_micros(micros).filter(is_plausible)
+}
+
+const HTTP_CLIENT: &str = "HTTP client ";
+
+/// Converts the `holder_job` of a holder that is not a run to the form in which the database records it.
+fn command(name: &str) -> Option<Command> {
+    let (user, program) = match name.strip_prefix(HTTP_CLIENT) {
+        Some(client) => (HTTP_USER, client),
+        None => {
+            name.split_once(": cronlatch ").map(|(user, rest)| (user, rest.strip_prefix("lock -- ").unwrap_or(rest)))?
+        }
+    };
+    Some(Command { user: user.to_owned(), program: program.to_owned(), pid: None })
 }
 
 struct Fields<'a> {
@@ -182,7 +203,8 @@ impl Fields<'_> {
     fn facts(&self, event: &str, at: DateTime<Utc>) -> Vec<Fact> {
         let measured_end = || Some(HoldEnd { at, held: self.duration("held_ms") });
         let facts = match event {
-            "lock.acquired" | "run.started" | "run.retrying" => [self.held(Some(at), None), None],
+            "lock.acquired" | "run.retrying" => [self.held(Some(at), None), None],
+            "run.started" => [self.held(Some(at), None), self.waited(at, true)],
             "lock.taken_over" => [self.held(Some(at), None), self.taken_over()],
             "lock.released" => [self.held(None, measured_end()), None],
             "run.succeeded" | "run.failed" | "run.timed_out" | "run.cancelled" => {
@@ -191,7 +213,12 @@ impl Fields<'_> {
             }
             "run.lost" => [self.held(None, measured_end()), self.lost(at)],
             "run.given_back" => [self.requeued(), None],
-            "lock.contended" => [self.blocked(at), None],
+            "lock.contended" => [self.conflict(at).map(Fact::HeldOff), None],
+            "lock.wait_ended" => {
+                let (at, state) = (parse_time(self.value("ended_at")).unwrap_or(at), self.name("state"));
+                let closed = state.filter(|state| state != "claimed").map(|state| self.closed(at, &state));
+                [self.waited(at, closed.is_none()), closed.flatten()]
+            }
             "run.skipped" | "run.missed" => [self.closed(at, event), None],
             _ => [None, None],
         };
@@ -227,23 +254,40 @@ impl Fields<'_> {
         }))
     }
 
-    fn blocked(&self, at: DateTime<Utc>) -> Option<Fact> {
-        Some(Fact::HeldOff(LockConflict {
+    /// Returns the wait that ended at `at`, if the event reports one.
+    fn waited(&self, at: DateTime<Utc>, is_granted: bool) -> Option<Fact> {
+        let conflict = self.conflict(at - self.duration("waited_ms")?)?;
+        Some(Fact::HeldOff(LockConflict { granted_at: is_granted.then_some(at), ..conflict }))
+    }
+
+    fn conflict(&self, at: DateTime<Utc>) -> Option<LockConflict> {
+        let (run, name) = (self.name("holder_run"), self.name("holder_job"));
+        let (job, other) = if run.is_some() { (name, None) } else { (None, name) };
+        let is_http_client = other.as_ref().is_some_and(|name| name.starts_with(HTTP_CLIENT));
+        Some(LockConflict {
             lock: self.name("lock")?,
             run: self.name("run")?,
             job: self.name("job")?,
             scheduled_at: parse_time(self.value("scheduled_at")),
             at,
             by: Blocker {
-                run: self.name("holder_run"),
+                run,
+                job,
+                command: other.as_deref().and_then(command),
                 forced_by: self.name("forced_by"),
-                host: self.name("holder_host").or_else(|| self.name("holder")),
+                host: self.name("holder_host").or_else(|| self.name("holder")).filter(|_| !is_http_client),
                 held: self.duration("held_ms"),
                 left: self.duration("remaining_ms"),
-                ..Blocker::default()
             },
             granted_at: None,
-        }))
+        })
+    }
+
+    fn shared_use(&self) -> Option<SharedUse> {
+        let is_exclusive = self.value("lock_mode").is_some_and(|mode| mode == "exclusive");
+        let host = self.value("lock_scope").filter(|scope| *scope == "cluster").and_then(|_| self.name("host"));
+        let (job, run, token) = (self.name("job"), self.name("run"), self.number("token"));
+        (is_exclusive || host.is_some()).then_some(SharedUse { job, run, token, is_exclusive, host })
     }
 
     /// Returns a fact if a run ended without a lock. Events about trigger ranges have no run and are ignored.

@@ -3,7 +3,8 @@
 //! Database rows and log lines ([`parse_log_line`]) are converted to [`Fact`]s. A [`Tally`] merges them and produces a
 //! [`LockReport`] (statistics) or a [`Lane`] (timeline) for each lock. Facts may arrive in any order, more than once
 //! and from several hosts. `wrappers` finds the events in container and syslog files, and `budget` limits how many
-//! facts are kept. A `LockSummary` combines the slots of a counted lock, and adds the suggestions of `advice`.
+//! facts are kept. A `LockSummary` combines the slots of a counted lock, and adds the suggestions of `advice`. Those
+//! come from a `replay` of past requests, which `forecast` also uses for future ones.
 //!
 //! # Terms
 //! - A *hold* lasts from the grant of a lock to its end. Lock name and fencing token identify it, since tokens are
@@ -20,9 +21,12 @@ mod advice;
 mod budget;
 mod compat;
 mod fact;
+pub(crate) mod forecast;
 mod format;
 mod log_line;
+mod replay;
 mod report;
+mod sharing;
 mod tally;
 mod wrappers;
 
@@ -35,6 +39,7 @@ pub use format::{bar, format_holder, spark_line, summarize_outcomes, times};
 pub(crate) use log_line::{Event, Skipped};
 pub use log_line::{LogLine, parse_log_line};
 pub use report::{BlockedTrigger, DurationStats, Holder, HostShare, LockReport, WaitOutcome};
+pub(crate) use sharing::SharedUse;
 pub use tally::lanes::{HoldOutcome, Lane, LaneHold, PreviousHolder};
 pub(crate) use tally::slots::LockSummary;
 pub use tally::{Tally, Window};

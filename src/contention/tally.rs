@@ -8,6 +8,7 @@ use chrono::{DateTime, TimeDelta, Utc};
 
 use super::fact::{Command, Fact, Hold, HoldEnd, LockConflict, Loss};
 use super::report::{BlockedTrigger, DurationStats, Holder, HostShare, LockReport, WaitOutcome};
+use super::sharing::Sharing;
 use crate::lock::split_slot;
 use crate::trigger::RunState;
 
@@ -43,6 +44,7 @@ pub struct Tally {
     /// By run ID, as is `closed`.
     blocked: BTreeMap<String, LockConflict>,
     closed: HashMap<String, (DateTime<Utc>, RunState, String)>,
+    pub(crate) sharing: Sharing,
 }
 
 /// The merged facts about one hold.
@@ -94,9 +96,12 @@ impl Tally {
             }
             Fact::HeldOff(conflict) => {
                 let known = self.blocked.entry(conflict.run.clone()).or_insert_with(|| conflict.clone());
-                if conflict.at < known.at {
+                let granted_at = known.granted_at.into_iter().chain(conflict.granted_at).min();
+                // The report of a finished wait says less about the holder than that of its beginning.
+                if (conflict.by.held.is_none(), conflict.at) < (known.by.held.is_none(), known.at) {
                     *known = conflict;
                 }
+                known.granted_at = granted_at;
             }
             Fact::Closed { run, at, state, reason } => drop(self.closed.insert(run, (at, state, reason))),
         }

@@ -36,6 +36,7 @@ mod compat;
 mod context;
 mod database;
 mod dispatch;
+mod holders;
 mod host;
 mod jobs;
 mod lifecycle;

@@ -2,12 +2,14 @@
 
 use std::time::Duration;
 
-use super::wording::{scheduled, with_period};
-use super::{RunLabel, at, event, human, ms};
-use crate::job::OnLeaseLost;
+use chrono::{DateTime, Utc};
+
+use super::wording::{because, scheduled, with_period};
+use super::{HolderName, LockSettings, LockWait, RunLabel, at, event, human, ms};
+use crate::job::{JobName, OnLeaseLost};
 use crate::lock::{FencingToken, PublicOwner, Resource};
 use crate::metrics::{self, Margin};
-use crate::trigger::RunId;
+use crate::trigger::{RunId, RunState};
 
 /// The job name under which metrics count HTTP clients.
 const NO_JOB: &str = "";
@@ -64,34 +66,78 @@ pub fn lock_acquired(label: RunLabel<'_>, remaining: Duration) {
 
 /// A run acquired a lock that its previous holder had let expire.
 pub fn lock_taken_over(label: RunLabel<'_>, from: Takeover<'_>) {
+    lock_taken_over_from(label, from, HolderName::default());
+}
+
+/// Like [`lock_taken_over`], with what else is known about the previous holder.
+pub(crate) fn lock_taken_over_from(label: RunLabel<'_>, from: Takeover<'_>, name: HolderName) {
     metrics::lock_taken_over(label.trigger.job.as_str());
+    let name = or_owner(name, from.holder);
     event!(warn, "lock.taken_over", {
         job = label.trigger.job.as_str(), run = %label.run, lock = label.lock.as_str(),
-        token = label.token.map(FencingToken::get), holder = from.holder.as_str(), holder_host = from.holder.host(),
-        holder_token = from.holder_token.get(), held_ms = ms(from.held),
-    }, "Job {} took over expired lock {} from {}. The previous holder may have crashed or lost its database \
-        connection.", scheduled(label.trigger), label.lock, from.holder);
+        token = label.token.map(FencingToken::get), holder = from.holder.as_str(), holder_job = name.job,
+        holder_host = from.holder.host(), holder_run = name.run_id(), holder_token = from.holder_token.get(),
+        held_ms = ms(from.held),
+    }, "Job {} took over expired lock {} from {name}{}. The previous holder may have crashed or lost its database \
+        connection.", scheduled(label.trigger), label.lock, name.citation());
+}
+
+/// Falls back on the owner, which names the host of a run or command.
+fn or_owner(name: HolderName, owner: &PublicOwner) -> HolderName {
+    if name.job.is_some() { name } else { HolderName { host: Some(owner.describe().into_owned()), ..name } }
 }
 
 /// A trigger found its lock held.
 pub fn lock_contended(label: RunLabel<'_>, by: Contention<'_>) {
+    let action = format!("is blocked, so {}. It needs", by.became);
+    lock_contended_by(label, by, &action, HolderName::default(), LockSettings::default());
+}
+
+/// Like [`lock_contended`], with the holder's name. `action` completes "Job NAME ... lock NAME".
+pub(crate) fn lock_contended_by(
+    label: RunLabel<'_>,
+    by: Contention<'_>,
+    action: &str,
+    name: HolderName,
+    settings: LockSettings,
+) {
     metrics::lock_contended(label.trigger.job.as_str());
-    let (held, remaining) = (human(by.held), human(by.remaining));
+    let name = or_owner(HolderName { run: by.holder_run, ..name }, by.holder);
     let state = match by.holder.forced_by() {
-        Some(user) => format!("was force-released by {user} and will be free in at most {remaining}"),
-        None => {
-            let (host, run) = (by.holder.describe(), by.holder_run.map(|run| format!("run {} on ", run.short())));
-            let run = run.unwrap_or_default();
-            format!("has been held by {run}{host} for {held} and expires in {remaining} unless renewed")
-        }
+        Some(user) => format!("which was force-released by {user} and will be free in at most {}", human(by.remaining)),
+        None => format!("held by {name} for {}{}", human(by.held), name.citation()),
     };
     event!(warn, "lock.contended", {
         job = label.trigger.job.as_str(), run = %label.run, scheduled_at = at(label.trigger.scheduled_at),
-        attempt = label.attempt, lock = by.held_lock.as_str(),
-        holder = by.holder.forced_by().is_none().then_some(by.holder.as_str()), holder_host = by.holder.host(),
-        holder_run = by.holder_run.map(|run| run.to_string()), forced_by = by.holder.forced_by(),
+        attempt = label.attempt, lock = by.held_lock.as_str(), lock_mode = settings.mode, lock_scope = settings.scope,
+        holder = by.holder.forced_by().is_none().then_some(by.holder.as_str()), holder_job = name.job,
+        holder_host = by.holder.host(), holder_run = name.run_id(), forced_by = by.holder.forced_by(),
         held_ms = ms(by.held), remaining_ms = ms(by.remaining), became = by.became,
-    }, "Job {} is blocked, so {}. Lock {} {state}.", scheduled(label.trigger), by.became, by.held_lock);
+    }, "Job {} {action} lock {}, {state}.", label.trigger.job, by.held_lock);
+}
+
+/// How a wait that this host logged was ended by another host.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum WaitEnd<'a> {
+    Granted { host: &'a str },
+    Closed { state: RunState, reason: &'a str },
+}
+
+/// Another host started or closed a run whose wait this host logged. That host logs and counts the run itself.
+pub(crate) fn lock_wait_ended(label: RunLabel<'_>, wait: &LockWait, ended_at: DateTime<Utc>, end: WaitEnd<'_>) {
+    let (state, reason, run_host, outcome) = match end {
+        WaitEnd::Granted { host } => ("claimed", None, Some(host), format!("It got the lock on {host}.")),
+        WaitEnd::Closed { state, reason } => {
+            (state.as_str(), Some(reason), None, format!("It was {state}: {}", because(reason)))
+        }
+    };
+    let LockWait { waited, holder } = wait;
+    event!(info, "lock.wait_ended", {
+        job = label.trigger.job.as_str(), run = %label.run, scheduled_at = at(label.trigger.scheduled_at),
+        attempt = label.attempt, lock = label.lock.as_str(), waited_ms = ms(*waited), ended_at = at(ended_at), state,
+        reason, run_host, holder_job = holder.job, holder_host = holder.host, holder_run = holder.run_id(),
+    }, "Job {} (run {}) waited {} for lock {}{}. {outcome}", label.trigger.job, label.run.short(), human(*waited),
+        label.lock, holder.clause());
 }
 
 /// A lease was renewed. The renewal `took` this long and completed with `margin` to spare.
@@ -128,14 +174,21 @@ pub fn lock_renew_failed_again(lease: LeaseLabel<'_>, margin: Margin, reason: &s
 
 /// A lease was lost and cannot be renewed.
 pub fn lock_lost(lease: LeaseLabel<'_>, reason: &str) {
+    lock_lost_by(lease, None, reason);
+}
+
+/// Like [`lock_lost`], with the job that held the lease.
+pub(crate) fn lock_lost_by(lease: LeaseLabel<'_>, job: Option<&JobName>, reason: &str) {
+    let subject = job.map_or_else(|| "Its job".to_owned(), |job| format!("Job {job}"));
     metrics::lock_lost();
     let outcome = match lease.on_lost {
         OnLeaseLost::Kill => "is being stopped",
         OnLeaseLost::Continue => "continues without the lock, as `on_lease_lost` specifies",
     };
     event!(error, "lock.lost", {
-        lock = lease.lock.as_str(), owner = lease.owner.as_str(), token = lease.token.get(), reason,
-    }, "Lost lock {}: {reason}. Its job {outcome}.", lease.lock);
+        job = job.map(JobName::as_str), lock = lease.lock.as_str(), owner = lease.owner.as_str(),
+        token = lease.token.get(), reason,
+    }, "Lost lock {}: {reason}. {subject} {outcome}.", lease.lock);
 }
 
 /// A run released its lock.

@@ -13,6 +13,7 @@
 mod compat;
 mod daemon;
 mod folding;
+mod holder;
 mod lock;
 mod notifications;
 mod output;
@@ -35,6 +36,7 @@ pub use crate::metrics::{DatabaseFailure, Margin, database_failed};
 pub use compat::*;
 pub use daemon::*;
 pub use folding::*;
+pub(crate) use holder::*;
 pub use lock::*;
 pub use notifications::*;
 pub use output::*;

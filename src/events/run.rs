@@ -5,9 +5,9 @@ use std::time::Duration;
 use chrono::{DateTime, Utc};
 
 use super::wording::{because, count_of, processes, scheduled, with_period};
-use super::{at, event, human, ms};
+use super::{HolderName, LockSettings, LockWait, at, event, human, ms};
 use crate::job::JobName;
-use crate::lock::{FencingToken, Resource};
+use crate::lock::{FencingToken, Resource, split_slot};
 use crate::metrics::{self, Outcome};
 use crate::trigger::{MissedReason, RunId, SkipReason, TerminationSignal, Trigger};
 
@@ -108,11 +108,29 @@ pub(crate) fn run_variable_skipped(label: RunLabel<'_>, variable: &str, reason: 
 
 /// The job's process started.
 pub fn run_started(label: RunLabel<'_>, late: Option<Duration>, kind: &str, pid: i32) {
+    run_started_after(label, late, kind, pid, None, LockSettings::default());
+}
+
+/// Like [`run_started`], with the run's wait for its lock.
+pub(crate) fn run_started_after(
+    label: RunLabel<'_>,
+    late: Option<Duration>,
+    kind: &str,
+    pid: i32,
+    wait: Option<LockWait>,
+    settings: LockSettings,
+) {
     // Retries wait for the previous attempt, so only the first one counts towards lateness.
     metrics::run_started(late.filter(|_| label.attempt == 1));
+    let (waited, holder) = wait.map_or_else(Default::default, |wait| (Some(wait.waited), wait.holder));
+    let lock = split_slot(label.lock.as_str()).0;
+    let after = waited.map(|waited| format!(" after waiting {} for lock {lock}{}", human(waited), holder.clause()));
     run_event!(
-        info, "run.started", label, { late_ms = late.map(ms), trigger = kind, pid, },
-        "Job {} started.", label.trigger.job
+        info, "run.started", label, {
+            late_ms = late.map(ms), trigger = kind, pid, lock_mode = settings.mode, lock_scope = settings.scope,
+            waited_ms = waited.map(ms), holder_job = holder.job, holder_host = holder.host, holder_run = holder.run_id(),
+        },
+        "Job {} started (run {}){}.", label.trigger.job, label.run.short(), after.unwrap_or_default()
     );
 }
 
@@ -165,7 +183,7 @@ pub fn run_succeeded(label: RunLabel<'_>, ended: &RunEnded<'_>) {
     label.count(Outcome::Succeeded, ended.process_duration());
     run_event!(
         info, "run.succeeded", label, { duration_ms = ms(ended.duration), exit_code = ended.exit_code, },
-        "Job {} succeeded after {}.", label.trigger.job, human(ended.duration)
+        "Job {} succeeded after {} (run {}).", label.trigger.job, human(ended.duration), label.run.short()
     );
 }
 
@@ -175,7 +193,7 @@ pub fn run_failed(label: RunLabel<'_>, ended: &RunEnded<'_>) {
     let RunEnded { duration, exit_code, signal, reason } = *ended;
     run_event!(
         error, "run.failed", label, { duration_ms = ms(duration), exit_code, signal, reason, },
-        "Job {} failed after {}: {}", label.trigger.job, human(duration), ended.describe()
+        "Job {} failed after {} (run {}): {}", label.trigger.job, human(duration), label.run.short(), ended.describe()
     );
 }
 
@@ -185,7 +203,8 @@ pub fn run_timed_out(label: RunLabel<'_>, ended: &RunEnded<'_>) {
     let RunEnded { duration, exit_code, signal, reason } = *ended;
     run_event!(
         error, "run.timed_out", label, { duration_ms = ms(duration), exit_code, signal, reason, },
-        "Job {} exceeded its `timeout` and was stopped after {}.", label.trigger.job, human(duration)
+        "Job {} exceeded its `timeout` and was stopped after {} (run {}).", label.trigger.job, human(duration),
+        label.run.short()
     );
 }
 
@@ -200,7 +219,7 @@ pub fn run_cancelled(label: RunLabel<'_>, ended: &RunEnded<'_>) {
     };
     run_event!(
         warn, "run.cancelled", label, { duration_ms = ms(duration), exit_code, signal, reason, },
-        "Job {} was stopped after {}: {why}", label.trigger.job, human(duration)
+        "Job {} was stopped after {} (run {}): {why}", label.trigger.job, human(duration), label.run.short()
     );
 }
 
@@ -248,27 +267,43 @@ pub fn run_lost(label: RunLabel<'_>, on_host: &str, held: Option<Duration>, reas
     };
     run_event!(
         error, "run.lost", label, { holder_host = on_host, held_ms = held.map(ms), reason, rerun, },
-        "Job {} was lost on host {on_host} and may have done only part of its work. {next}. Cause: {}",
-        scheduled(label.trigger), because(reason)
+        "Job {} was lost on host {on_host} (run {}) and may have done only part of its work. {next}. Cause: {}",
+        scheduled(label.trigger), label.run.short(), because(reason)
     );
 }
 
 /// Logs `run.skipped` at info level, because [`lock_contended`](super::lock_contended) has already warned.
 pub fn run_skipped_after_contention(label: RunLabel<'_>, reason: SkipReason) {
+    run_skipped_at_once(label, reason, &HolderName::default());
+}
+
+/// Like [`run_skipped_after_contention`], with the holder that blocked the run.
+pub(crate) fn run_skipped_at_once(label: RunLabel<'_>, reason: SkipReason, by: &HolderName) {
     label.count(Outcome::Skipped, None);
     run_event!(
-        info, "run.skipped", label, { reason = reason.as_str(), },
-        "Job {} was skipped: {}", scheduled(label.trigger), because(reason.as_str())
+        info, "run.skipped", label,
+        { reason = reason.as_str(), holder_job = by.job, holder_host = by.host, holder_run = by.run_id(), },
+        "Job {} was skipped: {}{}", scheduled(label.trigger), because(reason.as_str()), blocked_by(by)
     );
 }
 
 /// A blocked trigger was skipped, and no warning has been logged for it yet.
 pub fn run_skipped(label: RunLabel<'_>, reason: SkipReason) {
+    run_skipped_behind(label, reason, &HolderName::default());
+}
+
+/// Like [`run_skipped`], with the holder that blocked the run.
+pub(crate) fn run_skipped_behind(label: RunLabel<'_>, reason: SkipReason, by: &HolderName) {
     label.count(Outcome::Skipped, None);
     run_event!(
-        warn, "run.skipped", label, { reason = reason.as_str(), },
-        "Job {} was skipped: {}", scheduled(label.trigger), because(reason.as_str())
+        warn, "run.skipped", label,
+        { reason = reason.as_str(), holder_job = by.job, holder_host = by.host, holder_run = by.run_id(), },
+        "Job {} was skipped: {}{}", scheduled(label.trigger), because(reason.as_str()), blocked_by(by)
     );
+}
+
+fn blocked_by(holder: &HolderName) -> String {
+    holder.job.as_ref().map(|_| format!(" It was blocked by {holder}{}.", holder.citation())).unwrap_or_default()
 }
 
 /// An offline run was recorded after the database became reachable.
@@ -291,10 +326,15 @@ pub fn host_unlockable(label: RunLabel<'_>, error: &str) {
 
 /// No host could claim the trigger in time.
 pub fn run_missed(label: RunLabel<'_>, reason: &str) {
+    run_missed_behind(label, reason, &HolderName::default());
+}
+
+/// Like [`run_missed`], with the holder that blocked the run.
+pub(crate) fn run_missed_behind(label: RunLabel<'_>, reason: &str, by: &HolderName) {
     label.count(Outcome::Missed, None);
     run_event!(
-        warn, "run.missed", label, { reason, },
-        "Job {} was missed: {}", scheduled(label.trigger), because(reason)
+        warn, "run.missed", label, { reason, holder_job = by.job, holder_host = by.host, holder_run = by.run_id(), },
+        "Job {} was missed: {}{}", scheduled(label.trigger), because(reason), blocked_by(by)
     );
 }
 

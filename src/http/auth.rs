@@ -21,11 +21,9 @@ use super::problem::Problem;
 use crate::config::{HttpScope, HttpSettings, HttpTokens, InvalidTokenFile, Listen, PublicUrl};
 use crate::daemon::JobSet;
 use crate::events;
+pub(super) use crate::lock::HTTP_USER;
 
 const TOKEN_FILE_CHECK_INTERVAL: Duration = Duration::from_secs(1);
-
-/// The user name that the history records for clients that have no other name.
-pub const HTTP_USER: &str = "http";
 
 /// The client end of a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

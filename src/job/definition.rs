@@ -9,7 +9,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use super::schedule::{Schedule, join_list};
 use super::{
     CatchUp, ExtraKeys, JobName, JobNotifications, OnCrash, OnLeaseLost, OutputTo, Overlap, Parameter, Placement,
-    ProcessSetup, Retries, RunOn, SuccessCodes, WhenUnreachable,
+    ProcessSetup, Retries, SuccessCodes, WhenUnreachable,
 };
 use crate::fleet::HostName;
 use crate::lock::{LeaseTiming, Resource};
@@ -115,10 +115,7 @@ impl Job {
 
     /// Returns the lock that a run on `host` takes.
     pub fn resource_on(&self, host: &HostName) -> Resource {
-        match self.placement.run_on {
-            RunOn::One => self.resource.clone(),
-            RunOn::Every => self.resource.on_host(host),
-        }
+        if self.has_host_lock() { self.resource.on_host(host) } else { self.resource.clone() }
     }
 
     /// Returns how many times a run is repeated after its host crashes.

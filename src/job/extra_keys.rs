@@ -5,11 +5,15 @@
 //! default value must not be serialized, and the form of the others must not change.
 
 use std::collections::BTreeSet;
+use std::ops::Not;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::Job;
+use super::policy::host_start_delay;
+use super::{Job, RunOn};
+use crate::fleet::HostName;
+use crate::lock::EXCLUSIVE;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
@@ -28,6 +32,15 @@ pub(crate) struct ExtraKeys {
     /// The names of the parameters with `inherit = true`, if the job has upstream jobs.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub inherit: BTreeSet<String>,
+    /// `lock_scope = "cluster"` in a job that runs on every host.
+    #[serde(skip_serializing_if = "Not::not")]
+    pub cluster_lock: bool,
+    /// `lock_mode = "exclusive"`.
+    #[serde(skip_serializing_if = "Not::not")]
+    pub exclusive: bool,
+    /// `splay`, if `splay_by_host` is set. [`Job::start_delay`] is then that of the host that read the file.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub host_splay: Option<Duration>,
 }
 
 /// The range in which the duration of a run is normal.
@@ -51,6 +64,27 @@ impl Job {
     /// How many holders may share the job's lock.
     pub(crate) fn lock_slots(&self) -> u32 {
         self.extra_keys().lock_slots.unwrap_or(1)
+    }
+
+    /// What a run asks the store for: the lock's slots, or [`EXCLUSIVE`].
+    pub(crate) fn requested_slots(&self) -> u32 {
+        let keys = self.extra_keys();
+        if keys.exclusive { EXCLUSIVE } else { keys.lock_slots.unwrap_or(1) }
+    }
+
+    /// The most holders, itself included, with which a run shares its lock.
+    pub(crate) fn lock_limit(&self) -> u32 {
+        self.requested_slots().max(1)
+    }
+
+    /// Whether each host has its own copy of the job's lock.
+    pub(crate) fn has_host_lock(&self) -> bool {
+        self.placement.run_on == RunOn::Every && !self.extra_keys().cluster_lock
+    }
+
+    /// Returns the job's [`start_delay`](Self::start_delay) on any host.
+    pub(crate) fn start_delay_on(&self, host: &HostName) -> Duration {
+        self.extra_keys().host_splay.map_or(self.start_delay, |splay| host_start_delay(&self.name, host, splay))
     }
 
     /// Whether a downstream run takes the value of this parameter from its upstream runs.

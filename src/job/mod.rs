@@ -38,5 +38,6 @@ pub use notifications::{JobNotifications, PingUrl};
 pub use output::{OutputFile, OutputPlace, OutputPlaceholders, OutputRetention, OutputTo};
 pub use parameter::{Accepts, Parameter, Pattern, validate_parameters};
 pub use placement::{Placement, RunOn, WhenUnreachable};
+pub(crate) use policy::host_start_delay;
 pub use policy::{CatchUp, OnCrash, OnLeaseLost, Overlap, Retries, SuccessCodes, start_delay};
 pub use process::{Limits, ProcessSetup, Stdin, Umask};

@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use siphasher::sip::SipHasher13;
 
 use super::JobName;
+use crate::fleet::HostName;
 
 /// What to do with a trigger whose lock is held by another run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -108,9 +109,18 @@ pub enum OnLeaseLost {
 ///
 /// The delay is derived from the job name, so it is the same on all hosts, after restarts and in every version.
 pub fn start_delay(job: &JobName, splay: Duration) -> Duration {
+    hashed_delay(job.as_str(), splay)
+}
+
+/// Like [`start_delay`], for `splay_by_host`. The delay is derived from the job and host names.
+pub(crate) fn host_start_delay(job: &JobName, host: &HostName, splay: Duration) -> Duration {
+    hashed_delay(&format!("{job}@{host}"), splay)
+}
+
+fn hashed_delay(name: &str, splay: Duration) -> Duration {
     let Some(seconds) = std::num::NonZero::new(splay.as_secs()) else { return Duration::ZERO };
     let mut hasher = SipHasher13::new_with_keys(0x7370_6c61_7900_0000, 0x0000_6372_6f6e);
-    job.as_str().hash(&mut hasher);
+    name.hash(&mut hasher);
     Duration::from_secs(hasher.finish() % seconds)
 }
 

@@ -7,7 +7,7 @@ use super::task::{Command, RenewalTask};
 use super::tracked::TrackedLease;
 use super::{Deadline, LeaseState};
 use crate::clock::{BootInstant, LoopWatchdog};
-use crate::job::OnLeaseLost;
+use crate::job::{JobName, OnLeaseLost};
 use crate::lock::{FencingToken, LeaseTiming, Owner, Resource};
 use crate::store::SharedStore;
 
@@ -107,8 +107,20 @@ impl RenewerHandle {
     ///
     /// If the future is dropped, the lock is not renewed.
     pub async fn start_renewing(&self, token: FencingToken, valid_until: BootInstant, terms: LeaseTerms) -> Lease {
+        self.start_renewing_for(None, token, valid_until, terms).await
+    }
+
+    /// Like [`Self::start_renewing`], with the job to name in the log.
+    pub(crate) async fn start_renewing_for(
+        &self,
+        job: Option<JobName>,
+        token: FencingToken,
+        valid_until: BootInstant,
+        terms: LeaseTerms,
+    ) -> Lease {
         let (sender, state) = watch::channel(LeaseState::Held(Deadline::of(valid_until, &terms.timing)));
-        let lease = TrackedLease::new(&terms, token, valid_until, sender);
+        let mut lease = TrackedLease::new(&terms, token, valid_until, sender);
+        lease.job = job;
         let LeaseTerms { resource, owner, .. } = terms;
         if self.commands.send(Command::Track(Box::new(lease))).await.is_err() {
             // The daemon is exiting. The first deadline remains in force and stops the job.

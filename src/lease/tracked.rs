@@ -8,7 +8,7 @@ use super::timeout::{LastCall, renewal_timeout};
 use super::{Deadline, LeaseState, LeaseTerms};
 use crate::clock::{Backoff, BootInstant};
 use crate::events::{self, LeaseLabel, Margin};
-use crate::job::OnLeaseLost;
+use crate::job::{JobName, OnLeaseLost};
 use crate::lock::{FencingToken, LeaseTiming, PublicOwner};
 use crate::store::{Loss, Renewal};
 
@@ -20,6 +20,8 @@ pub(super) struct TrackedLease {
     pub renewal: Renewal,
     pub token: FencingToken,
     public_owner: PublicOwner,
+    /// For the log. `None` for a command.
+    pub job: Option<JobName>,
     pub timing: LeaseTiming,
     on_lost: OnLeaseLost,
     pub renew_at: BootInstant,
@@ -49,6 +51,7 @@ impl TrackedLease {
             },
             token,
             public_owner: owner.public(),
+            job: None,
             timing: *timing,
             on_lost: *on_lost,
             renew_at: granted_at + timing.heartbeat(),
@@ -108,11 +111,12 @@ impl TrackedLease {
             Loss::Expired => "the lease expired before it could be renewed".to_owned(),
             Loss::TakenOver(other) => match other.forced_by() {
                 Some(by) => format!("it was force-released by {by}"),
+                None if other.host().is_some() => format!("it was taken over on {}", other.describe()),
                 None => format!("it was taken over by {other}"),
             },
             Loss::Gone => "it was deleted or released in the database".to_owned(),
         };
-        events::lock_lost(self.label(), &reason);
+        events::lock_lost_by(self.label(), self.job.as_ref(), &reason);
         self.state.send_modify(|state| *state = LeaseState::Lost(loss, state.deadline()));
     }
 }

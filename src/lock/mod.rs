@@ -13,8 +13,9 @@ mod slots;
 mod timing;
 mod token;
 
+pub(crate) use owner::HTTP_USER;
 pub use owner::{InvalidOwner, Owner, PublicOwner};
 pub use resource::{InvalidResource, Resource};
-pub(crate) use slots::{MAX_SLOT_SUFFIX, MAX_SLOTS, split_slot};
+pub(crate) use slots::{EXCLUSIVE, MAX_SLOT_SUFFIX, MAX_SLOTS, split_slot};
 pub use timing::{InvalidTiming, InvalidTtl, LeaseTiming, Ttl};
 pub use token::FencingToken;

@@ -21,6 +21,9 @@ pub struct PublicOwner(String);
 /// The prefix of a placeholder owner. It cannot match a host name, because it contains spaces.
 const FORCED_PREFIX: &str = "released by force by ";
 
+/// The user name that the history records for HTTP clients that have no other name.
+pub(crate) const HTTP_USER: &str = "http";
+
 /// The reason why a string is not a valid [`Owner`].
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidOwner {

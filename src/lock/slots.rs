@@ -5,6 +5,10 @@ use super::Resource;
 
 pub(crate) const MAX_SLOTS: u32 = 100;
 
+/// In place of a number of slots, asks for a lock with all its slots. The holder gets slot 1 with a limit of one holder,
+/// which no reload lifts.
+pub(crate) const EXCLUSIVE: u32 = 0;
+
 /// The length of the longest suffix.
 pub(crate) const MAX_SLOT_SUFFIX: usize = "#slot100".len();
 

@@ -14,6 +14,7 @@ pub mod cancel;
 mod compat;
 pub(crate) mod contention;
 pub(crate) mod drift;
+pub(crate) mod forecast;
 pub mod health;
 pub mod held_locks;
 pub mod history;

@@ -61,6 +61,7 @@ impl Redact for RunRow {
 
 impl Redact for Line {
     fn redact(&mut self) {
+        self.blocker.redact();
         if let Entry::Run(run) = &mut self.entry {
             run.redact();
         }

@@ -8,10 +8,11 @@ use chrono::{DateTime, Utc};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::RunIdentity;
+use crate::clock::BootInstant;
 use crate::events::RunLabel;
 use crate::fleet::HostName;
 use crate::job::{Job, OutputPlaceholders, OutputTo};
-use crate::lease::LeaseTerms;
+use crate::lease::{Lease, LeaseTerms, RenewerHandle};
 use crate::lock::{FencingToken, Owner, Resource};
 use crate::store::{DownstreamJob, RunKey};
 use crate::trigger::{ManualDetails, RunId, Trigger, TriggerKind};
@@ -53,13 +54,19 @@ impl Assignment {
         RunKey { run: self.run, owner: self.owner.clone(), resource: self.resource.clone(), token }
     }
 
-    pub(super) fn lease_terms(&self) -> LeaseTerms {
-        LeaseTerms {
+    pub(super) async fn start_renewing(
+        &self,
+        keeper: &RenewerHandle,
+        token: FencingToken,
+        until: BootInstant,
+    ) -> Lease {
+        let terms = LeaseTerms {
             resource: self.resource.clone(),
             owner: self.owner.clone(),
             timing: self.job.timing,
             on_lost: self.job.on_lease_lost,
-        }
+        };
+        keeper.start_renewing_for(Some(self.job.name.clone()), token, until, terms).await
     }
 
     /// Returns the earliest time at which the job may start.

@@ -18,6 +18,7 @@ use uuid::Uuid;
 use super::alerts::{AlertRecords, FailureSeries, Standing};
 use super::backend::{Backend, Statement};
 use super::health::HealthRecords;
+use super::holders::{Holders, PastHold};
 use super::manual::Submissions;
 use super::outbox::Outbox;
 use super::output::{OutputWrite, StoredOutput};
@@ -27,14 +28,15 @@ use super::runs::chains::Chains;
 use super::runs::policies::Policies;
 use super::sessions::SharedSessions;
 use super::{
-    Acquire, Attempt, CommandHolder, Fleet, HostHeartbeat, ManualRequest, MissedRow, OutcomeSubject, SharedStore,
-    Silence, StoreError, StoredStart, TimeZones,
+    Acquire, Attempt, CommandHolder, Fleet, HeldBy, HostHeartbeat, ManualRequest, MissedRow, OutcomeSubject, RunRow,
+    SharedStore, Silence, StoreError, StoredStart, TimeZones,
 };
+use crate::contention::SharedUse;
 use crate::fleet::{HostName, InstanceId};
 use crate::job::JobName;
 use crate::job::outline::{HostJobs, JobOutlines};
-use crate::lock::Resource;
-use crate::trigger::Target;
+use crate::lock::{FencingToken, Resource};
+use crate::trigger::{RunId, RunState, Target};
 
 /// The later parts of a store, each of which is the store's own or a fallback.
 #[derive(Clone, Copy)]
@@ -108,6 +110,10 @@ impl<'a> Extensions<'a> {
 
     pub(crate) fn health(self) -> &'a dyn HealthRecords {
         self.0.health_records().unwrap_or(self.0)
+    }
+
+    pub(crate) fn holders(self) -> &'a dyn Holders {
+        self.0.holders().unwrap_or(self.0)
     }
 
     pub(crate) fn submissions(self) -> &'a dyn Submissions {
@@ -213,8 +219,7 @@ impl HealthRecords for SharedStore {
     }
 
     async fn latest_runs(&self, _: u32) -> Result<Vec<Attempt>, StoreError> {
-        let outcomes = self.last_outcomes().await?.into_iter();
-        Ok(outcomes.map(|row| Attempt { created_at: row.scheduled_at, row, instance: None, held: None }).collect())
+        Ok(self.last_outcomes().await?.into_iter().map(plain_attempt).collect())
     }
 
     async fn latest_missed_ranges(&self) -> Result<Vec<MissedRow>, StoreError> {
@@ -224,6 +229,34 @@ impl HealthRecords for SharedStore {
     async fn forget_host(&self, _: &HostName) -> Result<bool, StoreError> {
         Err(unsupported("forget a host"))
     }
+}
+
+/// No holder is named.
+#[async_trait]
+impl Holders for SharedStore {
+    async fn with_blockers(&self, runs: &[RunId]) -> Result<Vec<Attempt>, StoreError> {
+        Ok(self.rows_of(runs).await?.into_iter().map(plain_attempt).collect())
+    }
+
+    async fn holder_of(&self, _: &Resource, _: FencingToken) -> Result<Option<HeldBy>, StoreError> {
+        Ok(None)
+    }
+
+    async fn shared_uses(&self, _: DateTime<Utc>, _: bool) -> Result<Vec<SharedUse>, StoreError> {
+        Ok(Vec::new())
+    }
+
+    async fn latest_holds(&self, jobs: &[&JobName], state: RunState, limit: u32) -> Result<Vec<PastHold>, StoreError> {
+        let runs = self.newest_of_each(&Vec::from_iter(jobs.iter().copied().cloned()), limit).await?;
+        let hold = |RunRow { job, target, scheduled_at, claimed_at, finished_at, .. }| {
+            Some(PastHold { job, target, scheduled_at, held: (finished_at? - claimed_at?).to_std().ok()? })
+        };
+        Ok(runs.into_iter().filter(|run| run.state == state).filter_map(hold).collect())
+    }
+}
+
+fn plain_attempt(row: RunRow) -> Attempt {
+    Attempt { created_at: row.scheduled_at, row, instance: None, held: None }
 }
 
 /// Outcomes are ordered by when they ended, and a manual rerun is a trigger like any other.

@@ -184,8 +184,8 @@ impl OpenStart {
     /// Returns the lock that the run needs. Without a definition, assumes the job's default lock.
     pub fn resource(&self, name: &JobName, job: Option<&Job>) -> Resource {
         match (&self.host, job) {
-            (Some(host), Some(job)) if job.placement.run_on == RunOn::Every => job.resource.on_host(host),
-            (_, Some(job)) => job.resource.clone(),
+            (Some(host), Some(job)) => job.resource_on(host),
+            (None, Some(job)) => job.resource.clone(),
             (_, None) => name.own_lock(),
         }
     }

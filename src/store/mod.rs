@@ -57,6 +57,7 @@ mod fleet;
 mod forced_release;
 mod health;
 mod history;
+mod holders;
 mod holds;
 mod jobs;
 mod locks;

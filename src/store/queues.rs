@@ -40,6 +40,21 @@ pub enum Turn {
     Absent,
 }
 
+/// What the database knew of a waiting run before an attempt to take it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct EarlierWait {
+    /// When the run joined the queue of a lock, if it has.
+    pub queued_at: Option<DateTime<Utc>>,
+    /// Whether a holder that blocked it has been recorded.
+    pub has_blocker: bool,
+}
+
+impl EarlierWait {
+    pub(super) fn of(row: &impl Row) -> Result<Self, StoreError> {
+        Ok(Self { queued_at: column(row, "queued_at")?, has_blocker: column(row, "has_blocker")? })
+    }
+}
+
 /// A run that the caller could start if it had the lock.
 #[derive(Clone, Debug)]
 pub struct Place {
@@ -53,6 +68,7 @@ pub struct Place {
 pub struct CommandTurn {
     /// The same in all attempts of one command.
     pub waiter: Uuid,
+    /// The lock's slots, or [`EXCLUSIVE`](crate::lock::EXCLUSIVE).
     pub slots: u32,
     /// The process that waits.
     pub pid: i32,

@@ -11,6 +11,7 @@ use chrono::{DateTime, TimeDelta, Utc};
 use super::StoreError;
 use super::health::HealthRecords;
 use super::history::{MissedRow, RunRow};
+use super::holders::Holders;
 use super::holds::CommandHolder;
 use super::pages::HistoryPages;
 use crate::fleet::{HostName, HostRow, InstanceId};
@@ -221,6 +222,12 @@ pub trait Reports: Send + Sync {
     /// The history by scheduled time. Without it, the history cannot be filtered by host or end time.
     #[doc(hidden)]
     fn pages(&self) -> Option<&dyn HistoryPages> {
+        None
+    }
+
+    /// The names of lock holders. Without them, logs name only a holder's host and run.
+    #[doc(hidden)]
+    fn holders(&self) -> Option<&dyn Holders> {
         None
     }
 }

@@ -12,7 +12,7 @@ use chrono::{DateTime, Utc};
 use super::StoreError;
 use super::claims::{Claim, Claimant, Claimed, Taken, WaitingRun};
 use super::history::{MissedRow, Pruned, Retention, RunFilter, RunRow};
-use super::queues::{LockQueues, Turn};
+use super::queues::{EarlierWait, LockQueues, Turn};
 use super::results::{DownstreamJob, Finished, Recovered, Retried, RunKey, RunResult};
 use crate::clock::Expected;
 use crate::fleet::HostName;
@@ -135,7 +135,7 @@ pub trait Runs: Send + Sync {
     /// Returns the runs that match the filter, newest first.
     async fn history(&self, filter: &RunFilter) -> Result<Vec<RunRow>, StoreError>;
 
-    /// Like [`Self::claim`], for a lock with this many slots. Also returns the slot, if one was granted.
+    /// Like [`Self::claim`], for a lock with this many slots, or for all of them if that is 0. Also returns the slot, if one was granted.
     #[doc(hidden)]
     async fn claim_slot(&self, claim: &Claim, _slots: u32) -> Result<(Claimed, Resource), StoreError> {
         Ok((self.claim(claim).await?, claim.claimant.resource.clone()))
@@ -143,10 +143,16 @@ pub trait Runs: Send + Sync {
 
     /// Like [`Self::take`], for a lock with this many slots.
     #[doc(hidden)]
-    async fn take_slot(&self, run: RunId, claimant: &Claimant, _slots: u32) -> Result<(Taken, Turn), StoreError> {
+    async fn take_slot(
+        &self,
+        run: RunId,
+        claimant: &Claimant,
+        _slots: u32,
+    ) -> Result<(Taken, Turn, EarlierWait), StoreError> {
         let taken = self.take(run, claimant).await?;
         let is_granted = matches!(taken, Taken::Granted(_));
-        Ok((taken, if is_granted { Turn::Granted(claimant.resource.clone()) } else { Turn::Absent }))
+        let turn = if is_granted { Turn::Granted(claimant.resource.clone()) } else { Turn::Absent };
+        Ok((taken, turn, EarlierWait::default()))
     }
 
     /// Like [`Self::retry`] followed by [`Self::give_back`] of the next attempt, in one transaction. It needs no lease,

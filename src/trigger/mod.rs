@@ -40,4 +40,4 @@ pub(crate) use rank::is_standby;
 pub use rank::{claim_delay, rank};
 pub use signal::TerminationSignal;
 pub use state::{MissedReason, RangeKind, RequestOutcome, RunState, SkipReason, TriggerKind};
-pub(crate) use waiting::{Cause, OWED_WAIT, WaitPolicy, requeue_is_owed};
+pub(crate) use waiting::{Cause, OWED_WAIT, Wait, WaitPolicy, requeue_is_owed};

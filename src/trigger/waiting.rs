@@ -53,6 +53,10 @@ pub(crate) struct WaitPolicy {
 }
 
 impl WaitPolicy {
+    /// Waits for as long as it takes.
+    pub(crate) const PATIENT: Self =
+        Self { start_deadline: Duration::MAX, overlap: Overlap::Wait(Duration::MAX), max_backlog: 0 };
+
     pub(crate) fn of(job: &Job) -> Self {
         let max_backlog = match job.catch_up {
             CatchUp::All { max_runs, .. } => max_runs,
@@ -77,6 +81,11 @@ impl WaitPolicy {
     /// How long an owed run waits, for a host and its lock together.
     pub(crate) fn owed_wait(self) -> Duration {
         self.lock_wait().unwrap_or_default().max(OWED_WAIT)
+    }
+
+    /// The longest time that a perishable run has left to wait, for a host or for its lock.
+    pub(crate) fn perishable_wait(self) -> Duration {
+        self.lock_wait().unwrap_or_default().max(self.start_deadline)
     }
 
     /// How long a perishable run that was already waiting for a host then waits for its lock. With `None`, it keeps its

@@ -22,7 +22,13 @@ fn jobs_that_name_one_lock_but_differ_in_run_on_get_a_warning() {
     let lines = check(one, every);
     assert!(lines.len() == 1 && lines[0].contains("b runs on every host and takes \"db@HOST\""), "{lines:#?}");
     assert_eq!(check("run_on = 'every'", "lock = 'job:a'").len(), 1);
-    for (first, second) in [(one, one), (every, every), ("", every), ("lock = 'db'\nenabled = false", every)] {
+    for (first, second) in [
+        (one, one),
+        (every, every),
+        ("", every),
+        (one, &format!("{every}\nlock_scope = 'cluster'")),
+        ("lock = 'db'\nenabled = false", every),
+    ] {
         assert_eq!(check(first, second), [""; 0]);
     }
 }
@@ -44,6 +50,15 @@ fn mistakes_are_reported_with_location_and_fix() {
         ("[locks.\"db#slot2\"]\nslots = 2", "db#slot2", "slot of another lock"),
         ("[locks.\" \"]\nslots = 2", "locks.", "blank"),
         ("lock = \"db#slot2\"\n[locks.db]\nslots = 2", "jobs.a.lock", "slots are assigned automatically"),
+        ("lock_mode = \"alone\"", "jobs.a.lock_mode", "exclusive"),
+        ("lock_scope = \"host\"", "jobs.a.lock_scope", "always locks across the cluster"),
+        ("splay = \"1m\"\nsplay_by_host = true", "jobs.a.splay_by_host", "`run_on = \"every\"`"),
+        ("run_on = \"every\"\nsplay_by_host = true", "jobs.a.splay_by_host", "`splay`"),
+        (
+            "run_on = \"every\"\nlock_scope = \"cluster\"\nwhen_unreachable = \"run\"",
+            "jobs.a.lock_scope",
+            "unreachable",
+        ),
         (&long, "locks.", "Use a shorter name."),
         (
             "lock = \"db\"\nrun_on = \"every\"\nwhen_unreachable = \"run\"\n[locks.db]\nslots = 2",
@@ -57,4 +72,27 @@ fn mistakes_are_reported_with_location_and_fix() {
             "{text}: {messages:?}"
         );
     }
+}
+
+#[test]
+fn each_host_has_its_own_delay_and_the_same_digest() {
+    let on = |host: &str, keys: &str| {
+        let loaded = load_valid(&job(&format!("run_on = 'every'\nsplay = '1h'\n{keys}\n[daemon]\nhost = '{host}'")));
+        (loaded.jobs[0].start_delay.as_secs(), loaded.schedule_digest().to_string())
+    };
+    assert_eq!(on("web-1", ""), on("web-2", "splay_by_host = false"));
+    let [first, again, second] = ["web-1", "web-1", "web-2"].map(|host| on(host, "splay_by_host = true"));
+    assert!(first == again && first.0 != second.0 && first.1 == second.1 && first.1 != on("web-1", "").1);
+}
+
+#[test]
+fn exclusive_and_cluster_wide_jobs_collide_despite_free_slots() {
+    let skips = |keys: &str| {
+        let lines = warnings(&job(&format!("lock = 'db'\n{keys}\n[locks.db]\nslots = 2")));
+        lines.iter().filter(|line| line.contains("skipped")).count()
+    };
+    let other = "[jobs.b]\nschedule = '* * * * *'\ncommand = ['/bin/true']\nlock = 'db'";
+    assert_eq!([skips(other), skips(&format!("{other}\nlock_mode = 'exclusive'"))], [0, 1]);
+    let fleet = |keys: &str| skips(&format!("run_on = 'every'\nlock_scope = 'cluster'\n{keys}"));
+    assert_eq!(["", "overlap = 'wait'", "splay = '1h'\nsplay_by_host = true"].map(fleet), [1, 0, 0]);
 }

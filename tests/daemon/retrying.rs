@@ -168,7 +168,7 @@ fn a_job_that_continues_without_its_lease_survives_and_records_its_result() {
     cluster.start_again();
     let lost = fleet["a"].wait_for_event("lock.lost", |_| true);
     let message = lost["message"].as_str().unwrap();
-    assert!(message.ends_with("Its job continues without the lock, as `on_lease_lost` specifies."), "{lost:#}");
+    assert!(message.ends_with("Job job continues without the lock, as `on_lease_lost` specifies."), "{lost:#}");
     assert!(is_alive(held.pid), "it was killed");
     finish_first_runs(&fleet);
     let ended = database.wait_for_run("job", "ends", |run| run.id == held.run && run.state == "succeeded");

@@ -170,8 +170,9 @@ fn a_client_without_a_token_gets_no_output_commands_or_parameters() {
     assert!(run_cli(&config, &["status", "--check", "--json"]).stdout.contains("secret-program"));
     let runs = get(door, "runs")["runs"].as_array().unwrap().clone();
     assert_eq!(runs.len(), 2);
-    let mut paths =
-        ["jobs", JOB, "runs", "locks", "status", "status?check=true", "contention"].map(String::from).to_vec();
+    let mut paths = ["jobs", JOB, "runs", "locks", "status", "status?check=true", "contention", "forecast?for=1m"]
+        .map(String::from)
+        .to_vec();
     paths.extend(runs.iter().map(|run| run_path(run, "")));
     paths.extend(stage.database.query("SELECT 'requests/' || id FROM requests"));
     for path in paths {

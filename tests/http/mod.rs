@@ -8,7 +8,7 @@ mod chromium;
 mod conformity;
 mod contract;
 mod exclusion;
-mod fixtures;
+pub mod fixtures;
 mod fuzz;
 mod health;
 mod in_flight;

@@ -67,7 +67,7 @@ fn error_messages_are_hidden_however_they_are_worded_and_other_reasons_stay() {
         let text = browser.read("/").text;
         text.contains("/srv/three") && text.contains("reworded failed")
     });
-    let api = ["jobs", "runs", "locks", "status", "status?check=true", "contention"];
+    let api = ["jobs", "runs", "locks", "status", "status?check=true", "contention", "forecast?for=1m"];
     let mut paths = ["/", "/runs", "/timeline?since=5m", "/metrics", "/jobs/downstream"].map(String::from).to_vec();
     paths.extend(api.map(|path| format!("/api/v1/{path}")));
     for ((job, ..), id) in runs.iter().zip(&ids) {

@@ -89,7 +89,8 @@ fn check_contention_and_takeover(mut fleet: Fleet, database: &Database) {
     let since = backup.claimed_at.unwrap().format("%Y-%m-%dT%H:%M:%SZ");
     // The page ends at the daemon's estimate of the database time, which lags if a response was slow.
     let html = eventually_some("the page includes the takeover", WAIT_TIMEOUT, || {
-        Some(page(&door, &format!("/timeline?since={since}"))).filter(|html| html.contains("taken over from"))
+        Some(page(&door, &format!("/timeline?since={since}&color=host")))
+            .filter(|html| html.contains("taken over from"))
     });
     let lane = lanes(&html).remove(0);
     assert_eq!(lane.name, "shared", "the lock that blocked the most triggers comes first");
@@ -158,6 +159,8 @@ fn slots_share_a_lane_and_failures_are_marked(stage: &Fixture) {
 
     let names = |html: &str| lanes(html).into_iter().map(|lane| lane.name).collect::<Vec<_>>();
     assert_eq!(names(&page(&stage.door, "/timeline?since=1h")), ["db", "db#slot1"]);
+    let all = page(&stage.door, "/timeline?since=1h");
+    assert_eq!(names(between(&all, "1 lock that blocked nothing", "</details>")[0]), ["db#slot1"]);
     let first = page(&stage.door, "/timeline?since=1h&locks=1");
     assert!(first.contains("slot 10 of db") && first.contains("1 more lock "), "{first}");
     let html = page(&stage.door, "/timeline?since=1h&lock=db");
@@ -165,14 +168,28 @@ fn slots_share_a_lane_and_failures_are_marked(stage: &Fixture) {
     assert_eq!(between(&html, "<span>slot ", "<"), ["1 of db", "2 of db", "10 of db"]);
     assert!(html.find("id=\"timeline-filter\"").unwrap() < html.find("<figure").unwrap());
     let lane = lanes(&html).remove(0);
-    assert_eq!(lane.class_of(&["job2 on web-1\n", "timed out", "blocked report once"]), Some("host-0"), "{lane:#?}");
-    assert_eq!(lane.class_of(&["2 short holds", "1 failed"]), Some("host-0"), "{lane:#?}");
+    let classes = |lane: &Lane| {
+        let bars = [
+            &["job1 on"][..],
+            &["job2 on web-1\n", "timed out", "blocked report once"],
+            &["2 short holds", "1 failed"],
+        ];
+        bars.map(|words| lane.class_of(words).unwrap().to_owned())
+    };
+    assert_eq!(classes(&lane), ["host-0", "host-1", "host-other"], "{lane:#?}");
+    assert_eq!(classes(&lanes(&page(&stage.door, "/timeline?since=1h&lock=db&color=host"))[0]), ["host-0"; 3]);
+    assert!(html.contains(">job1 · web-1</text>") && html.contains("Color by host"), "{html}");
     assert_eq!(lane.titles.iter().filter(|(class, _)| class == "mark").count(), 3, "{lane:#?}");
     assert_eq!(between(&html, "<svg class=\"marks\"", ">").len(), 2, "icons are in a row below their slot");
     let legend = between(&html, "<ul class=\"legend\">", "</ul>")[0];
     assert!(["run failed", "run timed out", "run lost"].iter().all(|name| legend.contains(name)), "{legend}");
     let in_table = between(&html, "<strong class=\"failures\">", "<");
     assert_eq!(in_table, ["1 failed, 1 timed out, 1 lost", "lost", "1 failed", "failed", "timed out"]);
+
+    stage.database.execute("UPDATE runs SET exclusive = true WHERE job = 'job1'");
+    let lane = lanes(&page(&stage.door, "/timeline?since=61m&lock=db")).remove(0);
+    assert_eq!(lane.titles.iter().filter(|(_, title)| title.contains("exclusive: took all slots")).count(), 3);
+    assert!(page(&stage.door, "/runs?job=report").contains(">job2 on web-1</a>"));
 }
 
 #[test]
@@ -193,7 +210,7 @@ fn lock_and_owner_names_are_escaped() {
 #[test]
 fn an_http_lock_is_shown_while_held_and_after_release() {
     let stage = Fixture::sqlite();
-    let fetch_lanes = || lanes(&page(&stage.door, "/timeline?since=15m&lock=deploys"));
+    let fetch_lanes = || lanes(&page(&stage.door, "/timeline?since=15m&lock=deploys&color=host"));
     assert_eq!(fetch_lanes().len(), 0);
     stage.take("deploys", "ci/4711", 600);
     let open = || fetch_lanes().into_iter().next();

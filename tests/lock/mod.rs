@@ -21,6 +21,7 @@ macro_rules! on_both_databases {
 mod contention;
 mod endings;
 mod fixtures;
+mod holders;
 mod inheritance;
 mod linger;
 mod queue;

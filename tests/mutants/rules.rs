@@ -63,8 +63,8 @@ static RULES: &[(&str, Removal)] = &[
         "the record names the holder",
         rust(
             "src/store/sqlite/blocked.rs",
-            "&& row.is_null(\"held_lock\")?",
-            "&& !MUTATED && row.is_null(\"held_lock\")?",
+            "&& !column::<bool>(row, \"has_blocker\")?",
+            "&& !MUTATED && !column::<bool>(row, \"has_blocker\")?",
         ),
     ),
     (

@@ -5,6 +5,7 @@ mod check;
 mod cluster;
 mod contention;
 mod dead_hosts;
+mod forecast;
 mod health;
 mod libpq;
 mod names;

@@ -172,6 +172,7 @@ impl Cluster {
                     host.install(&self, version);
                 }
             }
+            Action::Forecast { lasts } => operator.forecast(&self.hosts[0].first_jobs(&self), *lasts).await,
             _ => operator.act(&action).await,
         }
     }

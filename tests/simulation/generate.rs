@@ -48,6 +48,8 @@ const THEMES: [Theme; 14] = [
 
 struct Generator<'a> {
     random: Rng,
+    /// For the keys of `sharing`, which therefore do not change the rest of a seed's scenario.
+    sharing: Rng,
     themes: Vec<Theme>,
     start: Time,
     hosts: Vec<&'static str>,
@@ -68,7 +70,8 @@ pub fn scenario(seed: u64, directory: &Path) -> Scenario {
     }
     let start = parse_time(random.choice(STARTS).unwrap());
     let hosts = ["a", "b", "c"][..random.choice([1, 2, 2, 2, 3]).unwrap()].to_vec();
-    let mut generator = Generator { random, themes, start, hosts, files: Files::default(), directory };
+    let mut generator =
+        Generator { random, sharing: Rng::with_seed(!seed), themes, start, hosts, files: Files::default(), directory };
     let hosts = generator.hosts.clone().into_iter().map(|host| (host.to_owned(), generator.host(host))).collect();
     loop {
         generator.files();
@@ -144,11 +147,25 @@ impl Generator<'_> {
             if job.contains_key("after") && self.percent(40) {
                 job.extend(self.downstream_keys(&job));
             }
+            job.extend(self.sharing(&job));
             if self.with(Edits, 20) {
                 job.insert("_absent".to_owned(), true.into());
             }
             self.files.jobs.insert((*name).to_owned(), Job(job));
         }
+    }
+
+    /// Returns the keys for sharing a lock between jobs and hosts that suit the job.
+    fn sharing(&mut self, job: &Keys) -> Keys {
+        let is_online = job.contains_key("run_on") && !job.contains_key("when_unreachable");
+        chosen([
+            (job.contains_key("lock") && self.sharing.u8(..3) == 0, json!({ "lock_mode": "exclusive" })),
+            (is_online && self.sharing.bool(), json!({ "lock_scope": "cluster" })),
+            (
+                job.contains_key("run_on") && job.contains_key("every") && self.sharing.u8(..4) == 0,
+                json!({ "splay": "5s", "splay_by_host": true }),
+            ),
+        ])
     }
 
     fn chain(&mut self) -> Keys {
@@ -371,6 +388,8 @@ impl Generator<'_> {
             6 => toggle("hosts", json!([self.some_host()])),
             7 => json!(self.locking()),
             8 => json!(self.failures()),
+            _ if self.sharing.bool() && current.has("lock") => toggle("lock_mode", json!("exclusive")),
+            _ if current.has("run_on") => toggle("lock_scope", json!("cluster")),
             _ => toggle("description", json!("Edited")),
         };
         Action::Edit { job, keys: keys(edit), skew: self.pick([0, 0, 1, 45]) * SECOND }

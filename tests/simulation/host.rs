@@ -65,6 +65,11 @@ impl Host {
         Self { name: name.to_owned(), keys, directory, state: Mutex::default() }
     }
 
+    /// The jobs of the first version of the files.
+    pub fn first_jobs(&self, cluster: &Cluster) -> JobSet {
+        load(&cluster.scenario.files, &self.keys, &self.directory).unwrap().1
+    }
+
     fn load(&self, cluster: &Cluster) -> (Settings, Arc<JobSet>) {
         let version = self.state.lock().version;
         let (settings, jobs) = load(&cluster.trace.lock().versions[version].1, &self.keys, &self.directory).unwrap();
@@ -237,6 +242,11 @@ fn script(cluster: &Arc<Cluster>, request: &SpawnRequest) -> Script {
     let job: &Job = &execution.definition;
     let longest = if now() > trace.healed { SECOND } else { job.number("_takes", 1) * SECOND };
     let duration = Duration::from_millis(random.i64(longest / 3..=longest).unsigned_abs());
+    let duration = if job.has("_is_fixed") && now() <= trace.healed {
+        Duration::from_millis(longest.unsigned_abs())
+    } else {
+        duration
+    };
     let (exit_code, ignores_term) = (i32::from(random.i64(0..100) < job.number("_fails", 0)), job.has("_ignores_term"));
     let (cluster, index) = (cluster.clone(), trace.executions.len());
     trace.executions.push(execution);

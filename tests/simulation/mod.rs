@@ -10,6 +10,7 @@
 
 mod check;
 mod cluster;
+mod forecast;
 mod generate;
 mod host;
 mod operator;
@@ -36,9 +37,9 @@ const POSTGRES_VARIABLE: &str = "CRONLATCH_SIMULATION_POSTGRES";
 const CI_SEEDS: Range<u64> = 0..100;
 const LONG_SEEDS: Range<u64> = 0..5_000;
 
-fn seeds() -> Range<u64> {
+fn seeds_or(in_ci: Range<u64>, when_long: Range<u64>) -> Range<u64> {
     let Ok(seeds) = env::var(SEEDS_VARIABLE) else {
-        return if env::var_os("CRONLATCH_TEST_LONG").is_some() { LONG_SEEDS } else { CI_SEEDS };
+        return if env::var_os("CRONLATCH_TEST_LONG").is_some() { when_long } else { in_ci };
     };
     let number = |text: &str| text.parse().unwrap_or_else(|_| panic!("{SEEDS_VARIABLE} must be SEED or FIRST..END"));
     seeds.split_once("..").map_or_else(|| number(&seeds)..number(&seeds) + 1, |(first, end)| number(first)..number(end))
@@ -54,7 +55,7 @@ fn describe(violations: &[check::Violation]) -> String {
 
 #[test]
 fn random_scenarios_follow_the_rules() {
-    let (template, seeds, began) = (Template::new(), Vec::from_iter(seeds()), Instant::now());
+    let (template, seeds, began) = (Template::new(), Vec::from_iter(seeds_or(CI_SEEDS, LONG_SEEDS)), Instant::now());
     let reports = in_parallel(&seeds, |seed| {
         let report = search::Report { timeline: String::new(), ..template.play(&template.generate(*seed)) };
         let mut rules = BTreeSet::new();

@@ -1,6 +1,7 @@
 //! An operator: issues commands through the code that the CLI and the web UI share, and reads the results.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use chrono::{DateTime, TimeDelta, Utc};
 use tokio::task::unconstrained;
@@ -8,10 +9,13 @@ use tokio::task::unconstrained;
 use super::cluster::Cluster;
 use super::runtime::{Time, now, sleep_until};
 use super::scenario::{Action, SECOND};
-use super::trace::{Inspection, Range, Request, Row, State};
+use super::trace::{Inspection, Prediction, Range, Request, Row, State};
+use crate::contention::forecast::{ExpectedRun, Outcome, Pace, Question, forecast};
+use crate::daemon::JobSet;
 use crate::fleet::HostName;
 use crate::job::JobName;
 use crate::lock::Resource;
+use crate::operator::forecast::read_situation;
 use crate::operator::health::{self, HealthInputs};
 use crate::operator::manual_run::{Repetition, RunRequest};
 use crate::operator::{ClusterStatus, cancel, held_locks, history};
@@ -155,6 +159,20 @@ impl Operator {
         }
     }
 
+    /// Records a forecast, and waits until its period is over.
+    pub async fn forecast(&self, jobs: &JobSet, lasts: Time) {
+        let (jobs, host) = (Vec::from_iter(jobs.jobs().map(AsRef::as_ref)), HostName::new("a").unwrap());
+        let situation = unconstrained(read_situation(&self.store, &jobs, &host, date(now()))).await.unwrap();
+        let period = Duration::from_millis(lasts.unsigned_abs());
+        let question = Question { period, jobs: &[], pace: Pace::Typical, with_advice: true };
+        let runs = forecast(&jobs, &situation, question).unwrap().runs;
+        {
+            let mut trace = self.cluster.trace.lock();
+            (trace.predictions, trace.predicted) = (runs.iter().map(prediction).collect(), now()..now() + lasts);
+        }
+        sleep_until(now() + lasts).await;
+    }
+
     /// Records the problems that `cronlatch status` would report.
     pub async fn inspect(&self) {
         let read = async { (ClusterStatus::read(&self.store).await, HealthInputs::read(&self.store).await) };
@@ -183,6 +201,29 @@ impl Operator {
 
 fn request(job: JobName, host: Option<HostName>, particulars: ManualDetails) -> RunRequest {
     RunRequest { job, host, by: USER.to_owned(), reason: None, even_if_paused: false, at: None, particulars }
+}
+
+fn prediction(run: &ExpectedRun) -> Prediction {
+    let (hold, reason) = match run.outcome {
+        Outcome::Runs { from, to, is_replaced, .. } => {
+            (Some((from.timestamp_millis(), to.timestamp_millis())), if is_replaced { "replaced" } else { "" })
+        }
+        Outcome::Dropped { reason, .. } => (None, reason),
+    };
+    Prediction {
+        job: run.subject.name.clone(),
+        target: run.subject.host.clone().unwrap_or_default(),
+        lock: run.lock.clone(),
+        at: run.scheduled_at.timestamp_millis(),
+        due: run.due_at.timestamp_millis(),
+        waits_until: (run.due_at + run.waited()).timestamp_millis(),
+        hold,
+        reason,
+        holder: run.blocker.as_ref().filter(|it| !it.is_waiting).map(|it| it.subject.name.clone()),
+        is_clash: run.is_clash(),
+        is_open: matches!(run.cause, "running" | "waiting"),
+        is_downstream: run.cause == "after",
+    }
 }
 
 fn row(Attempt { row, created_at, held, .. }: Attempt) -> Row {

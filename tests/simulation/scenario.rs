@@ -42,6 +42,7 @@ pub struct Files {
 ///
 /// - `_absent`: the job is not in the file.
 /// - `_takes`: the longest time that a run takes, in seconds. The default is 1.
+/// - `_is_fixed`: every run takes exactly that long.
 /// - `_fails`: the percentage of runs that fail.
 /// - `_ignores_term`: the job has to be killed.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -116,6 +117,10 @@ pub enum Action {
     Link {
         host: Option<String>,
         fault: LinkFault,
+        lasts: Time,
+    },
+    /// `cronlatch forecast`, which is later compared with what happened. Only for scenarios without faults.
+    Forecast {
         lasts: Time,
     },
     /// The webhook answers with an error.

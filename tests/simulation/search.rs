@@ -11,7 +11,7 @@ use rustix::thread::{CpuSet, sched_getaffinity, sched_setaffinity};
 use serde::{Deserialize, Serialize};
 use tempfile::TempDir;
 
-use super::check::Violation;
+use super::check::{Violation, comparable};
 use super::cluster::{open_options, play};
 use super::runtime::{Time, now};
 use super::scenario::{Scenario, parse_time};
@@ -30,6 +30,8 @@ pub struct Report {
     /// The virtual time during which a daemon ran.
     pub active: Time,
     pub executions: usize,
+    /// The predictions that were compared, and the clashes among them.
+    pub compared: [usize; 2],
 }
 
 /// A migrated database, of which each scenario gets a copy.
@@ -198,6 +200,8 @@ pub fn play_here() {
         active += (to - from).max(0) - suspensions.map(|it| (it.to.min(to) - it.from.max(from)).max(0)).sum::<Time>();
         covered = covered.max(to);
     }
-    let report = Report { violations, timeline: trace.timeline(), active, executions: trace.executions.len() };
+    let compared = [comparable(&trace).count(), comparable(&trace).filter(|it| it.is_clash).count()];
+    let report =
+        Report { violations, timeline: trace.timeline(), active, executions: trace.executions.len(), compared };
     fs::write(directory.join("report.json"), serde_json::to_vec(&report).unwrap()).unwrap();
 }

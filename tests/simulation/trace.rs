@@ -24,6 +24,9 @@ pub struct Trace {
     pub rows: BTreeMap<String, Row>,
     pub ranges: Vec<Range>,
     pub inspections: Vec<Inspection>,
+    /// The runs of a forecast, and its period.
+    pub predictions: Vec<Prediction>,
+    pub predicted: std::ops::Range<Time>,
     pub panics: Vec<String>,
     /// When the last fault, pause and drain had ended.
     pub healed: Time,
@@ -111,6 +114,26 @@ pub struct Row {
     pub finished: Option<Time>,
     pub blocked_by: Option<String>,
     pub names_holder: bool,
+}
+
+/// A run in a forecast.
+#[derive(Clone, Debug)]
+pub struct Prediction {
+    pub job: String,
+    pub target: String,
+    pub lock: String,
+    pub at: Time,
+    pub due: Time,
+    pub waits_until: Time,
+    /// Its start and end, if it runs.
+    pub hold: Option<(Time, Time)>,
+    pub reason: &'static str,
+    /// The job that holds its lock when it is due.
+    pub holder: Option<String>,
+    pub is_clash: bool,
+    /// Whether it was already running or waiting.
+    pub is_open: bool,
+    pub is_downstream: bool,
 }
 
 /// Scheduled times that share a record because they did not run.

@@ -23,6 +23,7 @@ on_both_databases!(
     no_slot_is_granted_beside_one_that_a_clock_step_expired,
     a_holders_limit_ends_with_its_grant,
     a_slot_acquired_by_its_own_name_is_counted,
+    an_exclusive_run_is_not_starved_and_stays_alone_through_a_reload,
 );
 
 fn shared(host: &Host, job: &str) -> Claim {
@@ -100,8 +101,8 @@ async fn a_repeated_claim_or_take_returns_the_same_slot(db: &TestDb) {
     let waits = Claim { when_held: WhenHeld::Wait(TTL), ..shared(&host, "taken") };
     assert!(try_claim(&host, &waits, 2).await.is_none());
     finish(&host, &first).await;
-    let (taken, turn) = host.store.take_slot(waits.run, &waits.claimant, 2).await.unwrap();
-    let (retaken, same_turn) = host.store.take_slot(waits.run, &waits.claimant, 2).await.unwrap();
+    let (taken, turn, _) = host.store.take_slot(waits.run, &waits.claimant, 2).await.unwrap();
+    let (retaken, same_turn, _) = host.store.take_slot(waits.run, &waits.claimant, 2).await.unwrap();
     assert_eq!((retaken.granted().token, same_turn), (taken.granted().token, turn));
     assert_eq!(lock(&host.store, "db#slot2").await.holder.run, Some(waits.run));
 }
@@ -112,7 +113,7 @@ async fn a_job_does_not_overlap_with_itself_or_hold_up_the_queue(db: &TestDb) {
     let trigger = host.claim("holder-0", noon() + SECOND).trigger;
     let next = Claim { trigger, when_held: WhenHeld::Wait(TTL), ..shared(&host, "holder-0") };
     assert!(try_claim(&host, &next, 2).await.is_none());
-    let (taken, _) = host.store.take_slot(next.run, &next.claimant, 2).await.unwrap();
+    let (taken, ..) = host.store.take_slot(next.run, &next.claimant, 2).await.unwrap();
     assert!(matches!(&taken, Taken::Held(holder) if holder.run == Some(running.run)), "{taken:?}");
     assert!(try_run(&host, "other", 2).await.is_some());
     finish(&host, &running).await;
@@ -201,7 +202,7 @@ async fn free_slots_are_reserved_for_as_many_waiters(db: &TestDb) {
         finish(&host, key).await;
     }
     for (index, is_granted) in [(2, false), (1, true), (2, false), (0, true), (2, false)] {
-        let (taken, _) = host.store.take_slot(waiters[index].run, &waiters[index].claimant, 2).await.unwrap();
+        let (taken, ..) = host.store.take_slot(waiters[index].run, &waiters[index].claimant, 2).await.unwrap();
         assert_eq!(taken.is_granted(), is_granted, "{index}: {taken:?}");
     }
 }
@@ -233,4 +234,32 @@ async fn a_slot_acquired_by_its_own_name_is_counted(db: &TestDb) {
     host.run(&Claim { claimant: host.claimant("db#slot2"), ..host.claim("by-name", noon()) }).await;
     assert!(try_run(&host, "alone", 1).await.is_none());
     assert!(try_run(&host, "a", 2).await.is_some() && try_run(&host, "b", 2).await.is_none());
+}
+
+async fn an_exclusive_run_is_not_starved_and_stays_alone_through_a_reload(db: &TestDb) {
+    const EXCLUSIVE: u32 = 0;
+    let (host, [first, second]) = fill(db, 3).await;
+    let reload = async || {
+        host.store.queues().unwrap().set_limits(host.instance, &[(resource("db"), 3)].into()).await.unwrap();
+    };
+    finish(&host, &first).await;
+    let waits = Claim { when_held: WhenHeld::Wait(TTL), ..shared(&host, "prune") };
+    assert!(try_claim(&host, &waits, EXCLUSIVE).await.is_none());
+    assert!(try_run(&host, "later", 3).await.is_none());
+    finish(&host, &second).await;
+    let (taken, _, earlier) = host.store.take_slot(waits.run, &waits.claimant, EXCLUSIVE).await.unwrap();
+    assert_eq!((earlier.queued_at, earlier.has_blocker), (Some(noon()), true));
+    reload().await;
+    assert!(try_run(&host, "beside-taken", 3).await.is_none());
+    finish(&host, &key(&waits, &taken.granted())).await;
+
+    let claimed = try_run(&host, "claimed", EXCLUSIVE).await.unwrap();
+    reload().await;
+    assert!(try_run(&host, "beside-claimed", 3).await.is_none());
+    let holders = host.store.holders().unwrap();
+    let holder = holders.holder_of(&claimed.resource, claimed.token).await.unwrap().unwrap();
+    assert_eq!((holder.run, holder.job.as_deref()), (Some(claimed.run), Some("claimed")));
+    assert_eq!(holders.shared_uses(noon(), true).await.unwrap().len(), 2);
+    finish(&host, &claimed).await;
+    assert!(try_run(&host, "a", 3).await.is_some() && try_run(&host, "b", 3).await.is_some());
 }

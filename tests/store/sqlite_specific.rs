@@ -83,7 +83,7 @@ async fn every_table_rejects_timestamps_in_other_formats(db: &TestDb) {
          INSERT INTO notifications (job, target, event, payload, created_at, due_at) VALUES ('j', '', 'e', '', '{now}', '{now}');
          INSERT INTO run_outputs VALUES ('r', 0, 0, 0, 0, 0, '{now}');
          INSERT INTO lock_waiters (waiter, lock, since, seen_at, slots) VALUES ('w', 'l', '{now}', '{now}', 1);
-         INSERT INTO job_policies VALUES ('j', 'd', '', 'r', 1, 0, 0, 1, NULL, 0, 0, '{now}');
+         INSERT INTO job_policies VALUES ('j', 'd', '', 'r', 1, 0, 0, 1, NULL, 0, 0, '{now}', 0);
          INSERT INTO sign_outs VALUES ('s', '{now}');
          INSERT INTO host_jobs VALUES ('h', 'd', '{now}', 0, '');
          INSERT INTO holds (resource, owner, token, acquired_at) VALUES ('r', 'o', 1, '{now}')"

@@ -15,6 +15,7 @@ use super::database::{TestDb, text};
 use super::fixtures::*;
 
 on_both_databases!(
+    a_pause_is_compared_with_the_hosts_own_start_delay,
     a_backlog_runs_in_order_through_a_chain,
     on_time_triggers_queue_behind_a_backlog_up_to_its_limit,
     a_downstream_run_waits_for_its_lock_as_its_job_says,
@@ -425,4 +426,29 @@ async fn a_change_of_run_on_does_not_let_a_job_overlap(db: &TestDb) {
     host.run(&on("web-1", 2)).await;
     host.run(&on("web-2", 2)).await;
     assert!(!host.store.claim(&host.claim("up", ago(1))).await.unwrap().is_granted());
+}
+
+async fn a_pause_is_compared_with_the_hosts_own_start_delay(db: &TestDb) {
+    const KEYS: &str = "schedule = '0 * * * *'\nrun_on = 'every'\nsplay = '10m'\nsplay_by_host = true";
+    let job = load_jobs(Path::new("jobs.toml"), format!("[jobs.j]\ncommand = ['true']\nuser = 'root'\n{KEYS}"))
+        .jobs
+        .remove(0);
+    db.freeze_clock(noon() - MINUTE).await;
+    let hosts = [("early", MINUTE), ("late", 5 * MINUTE)].map(|(name, delay)| (Host::new(db, name), delay));
+    for (host, start_delay) in &hosts {
+        let job = cronlatch::job::Job { start_delay: *start_delay, ..(*job).clone() };
+        let (policies, mut registration) = (host.store.policies().unwrap(), job_registration("j", KEYS));
+        registration.target = Target::of_host(&host.name);
+        policies.register_policies(&[(&job, KEYS)]).await.unwrap();
+        host.store.register(host.instance, &[registration], MINUTE).await.unwrap();
+        policies.register_host_delays(&host.name, &[(&job, KEYS)]).await.unwrap();
+    }
+    let pause = PauseRequest { by: "anna".to_owned(), reason: None, until: Some(noon() + 3 * MINUTE) };
+    hosts[0].0.store.pause(&job.name, &pause).await.unwrap();
+    db.freeze_clock(noon() + 5 * MINUTE).await;
+    for ((host, _), is_paused) in hosts.iter().zip([true, false]) {
+        let mut claim = host.claim("j", noon());
+        claim.trigger.target = Target::of_host(&host.name);
+        assert_eq!(host.store.claim(&claim).await.unwrap() == Claimed::Paused, is_paused, "{}", host.name);
+    }
 }

@@ -16,7 +16,7 @@ use crate::support::scratch::{CleanupSignal, Scratch};
 use crate::support::wait::{WAIT_TIMEOUT, eventually, eventually_some};
 
 /// The path of the binary under test in the container. It cannot be in `/usr`, which is the machine's own.
-const PROGRAM: &str = "/opt/cronlatch";
+pub const PROGRAM: &str = "/opt/cronlatch";
 
 /// Files copied from the machine into each container's `/etc`.
 const COPIED: [&str; 5] =

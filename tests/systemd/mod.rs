@@ -104,6 +104,21 @@ fn the_watchdog_kills_a_frozen_daemon_and_its_jobs_and_restarts_it() {
     host.must("systemctl stop cronlatch");
 }
 
+/// Runs the recipes of the manual as they are written.
+fn check_journal_recipes(blocked: &Host, holder: &Host, holders_run: &str) {
+    blocked.wait_for(&["CRONLATCH_EVENT=run.output"]);
+    let page = crate::docs::page("docs/contention.md");
+    let recipes = page.split("```sh\n").nth(1).and_then(|rest| rest.split("```").next()).unwrap();
+    let recipes: Vec<_> = recipes.lines().filter(|line| !line.starts_with('#')).collect();
+    assert_eq!(recipes.len(), 6);
+    for recipe in recipes {
+        let answer = blocked.run(["sh", "-c", &recipe.replace("cronlatch ", &format!("{} ", host::PROGRAM))]);
+        assert!(answer.code == 0 && answer.stdout.contains("by backup on"), "{recipe}: {answer:?}");
+        assert!(!answer.stdout.contains("chatter") || recipe.ends_with("LOCK=db"), "{recipe}: {answer:?}");
+    }
+    assert!(holder.must(&format!("journalctl -g {}", &holders_run[28..])).contains("Job backup started"));
+}
+
 #[test]
 #[ignore = "needs root with containers"]
 fn two_hosts_on_postgres_block_each_other_and_take_over_after_a_crash() {
@@ -111,9 +126,10 @@ fn two_hosts_on_postgres_block_each_other_and_take_over_after_a_crash() {
     let schedule = format!(
         "[database]\nurl = {:?}\npassword_file = \"/run/credentials/cronlatch.service/db-password\"\n\
          [lock]\nttl = \"8s\"\nheartbeat = \"2s\"\nkill_grace = \"500ms\"\n{AS_NOBODY}\
-         [jobs.backup]\nschedule = \"* * * * * *\"\nlock = \"disk\"\nshell = \"exec sleep 600\"\n{}",
+         [jobs.backup]\nschedule = \"* * * * * *\"\nlock = \"db\"\nshell = \"exec sleep 600\"\n{}{}",
         database.url(),
-        job("report", "true", "lock = \"disk\""),
+        job("report", "echo chatter", "lock = \"db\""),
+        job("chatty", "echo chatter", "run_on = \"every\""),
     );
     let hosts = ["a", "b"].map(|name| Host::boot(name, &schedule));
     for host in &hosts {
@@ -129,8 +145,10 @@ fn two_hosts_on_postgres_block_each_other_and_take_over_after_a_crash() {
     });
     assert_eq!(field(&blocked, "PRIORITY"), "4");
     assert_eq!(Some(field(&blocked, "CRONLATCH_HOLDER_HOST")), first.host.as_deref());
-    assert_eq!(field(&blocked, "CRONLATCH_LOCK"), "disk");
-    assert!(field(&blocked, "MESSAGE").contains("is blocked"));
+    assert_eq!(field(&blocked, "CRONLATCH_LOCK"), "db");
+    assert!(field(&blocked, "MESSAGE").contains("held by backup on"));
+    let blocked_host = &hosts[usize::from(field(&blocked, "CRONLATCH_HOST") == "b")];
+    check_journal_recipes(blocked_host, holder, &first.id);
 
     holder.must(&format!("kill -KILL {}", holder.property(UNIT, "MainPID")));
     eventually("the unit has no processes left", WAIT_TIMEOUT, || holder.processes(UNIT).is_empty());

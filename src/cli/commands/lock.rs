@@ -15,7 +15,7 @@ use crate::cli::process::own_executable;
 use crate::clock::human;
 use crate::config;
 use crate::job::{Job, OnLeaseLost};
-use crate::lock::{LeaseTiming, Resource, Ttl};
+use crate::lock::{EXCLUSIVE, LeaseTiming, Resource, Ttl};
 
 /// The longest program name, in characters, that is recorded with the lock.
 const MAX_COMMAND_LENGTH: usize = 200;
@@ -24,6 +24,7 @@ const MAX_COMMAND_LENGTH: usize = 200;
 #[command(after_help = "Examples:
   cronlatch lock production -- ./deploy --all
   cronlatch lock sync --wait 10m --ttl 1m -- rsync -a /srv/data/ /mnt/backup/
+  cronlatch lock db --exclusive --wait 1h -- ./migrate
   cronlatch lock reports --quiet -- sh -c 'make report && make publish'
 
 Exit status is the command's own, 128+N if signal N killed it, or:
@@ -36,6 +37,9 @@ Exit status is the command's own, 128+N if signal N killed it, or:
 pub(super) struct Lock {
     /// Name of the lock. Jobs with the same `lock` setting share it
     resource: String,
+    /// Take all slots of the lock, so that no other holder runs at the same time
+    #[arg(long)]
+    exclusive: bool,
     /// Time after which the lock expires unless it is renewed [default: `ttl` in [lock]]
     #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
     ttl: Option<Duration>,
@@ -83,6 +87,7 @@ impl Lock {
             )));
         }
         let slots = loaded.reloadable.lock_slots.get(&resource).copied().unwrap_or(1);
+        let slots = if self.exclusive { EXCLUSIVE } else { slots };
         let command = ForegroundCommand {
             payload: Payload::CommandLine { argv: &self.command, linger: self.linger },
             lock: LockRequest::new(settings, resource, slots, timing, program, wait)?,

@@ -12,6 +12,7 @@ mod daemon;
 mod demo;
 mod doctor;
 mod env;
+mod forecast;
 mod hosts;
 pub(super) mod import;
 mod jobs;
@@ -79,6 +80,8 @@ enum Command {
     Check(check::Check),
     /// Show upcoming run times
     Next(next::Next),
+    /// Predict which runs will wait or be skipped, from past durations
+    Forecast(forecast::Forecast),
     /// Convert crontabs to jobs and compare the run times
     Import(import::Import),
     /// Check this host's configuration, database and system requirements
@@ -146,6 +149,7 @@ impl Arguments {
             Command::Check(check) => check.run(&path),
             Command::CheckHandover(check) => check.run(&path),
             Command::Next(next) => next.run(&path),
+            Command::Forecast(forecast) => return forecast.run(&path),
             Command::Status(status) => return status.run(&path),
             Command::Hosts(hosts) => hosts.run(&path),
             Command::Notify(notify) => notify.run(&path),

@@ -18,6 +18,7 @@ use crate::cli::{Failure, print_notice};
 use crate::config;
 use crate::job::instant::{TimeDirection, TimeInput, parse};
 use crate::job::{Job, JobName, validate_parameters};
+use crate::lock::EXCLUSIVE;
 use crate::run::{RunIdentity, spawn_request};
 use crate::trigger::{ManualDetails, RunId};
 
@@ -86,7 +87,7 @@ impl Run {
         let command = ForegroundCommand {
             payload: Payload::Job(Box::new(request)),
             // Sharing the lock could let the job overlap with its own run in another slot.
-            lock: LockRequest::new(settings, resource, 1, job.timing, name, Wait::Within(Duration::ZERO))?,
+            lock: LockRequest::new(settings, resource, EXCLUSIVE, job.timing, name, Wait::Within(Duration::ZERO))?,
             is_quiet: false,
             on_lease_lost: job.on_lease_lost,
             timeout: job.timeout,

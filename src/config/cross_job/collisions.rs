@@ -12,7 +12,7 @@ use crate::config::problem::Problem;
 use crate::contention::times;
 use crate::job::schedule::collisions::{Collisions, Frequency, Series, find};
 use crate::job::schedule::join_list;
-use crate::job::{Job, JobName, Overlap, RunOn};
+use crate::job::{Job, JobName, Overlap};
 
 /// The search steps that all locks share, and the most that one lock gets. A step takes about a microsecond.
 const SHARED_STEPS: usize = 400_000;
@@ -29,23 +29,37 @@ struct Finding<'a> {
 }
 
 impl JobIndex {
-    /// Returns at most one warning for each lock. `jobs` are the valid jobs.
+    /// Returns at most one warning for each lock, and one for each job that collides with itself. `jobs` are the valid jobs.
     pub fn collision_warnings<'a>(&self, jobs: impl Iterator<Item = &'a Job>, now: DateTime<Utc>) -> Vec<Problem> {
         let mut locks: BTreeMap<_, Vec<&Job>> = BTreeMap::new();
         for job in jobs.filter(|job| job.enabled && !job.schedule.is_manual()) {
             locks.entry(&job.resource).or_default().push(job);
         }
+        let fleets = locks.values().flatten().filter_map(|job| self.fleet_collision(job));
+        let mut warnings: Vec<_> = fleets.collect();
         locks.retain(|_, jobs| jobs.len() > 1 && jobs.iter().any(|job| skips(job)));
         let share = (SHARED_STEPS / locks.len().max(1)).min(MAX_STEPS);
         let warning = |jobs: Vec<&'a Job>| {
             let steps = share + STEPS_PER_JOB * jobs.len();
-            // A job that runs on every host takes `LOCK@HOST`, which is a different lock.
-            let (per_host, shared): (Vec<_>, Vec<_>) =
-                jobs.iter().partition(|job| job.placement.run_on == RunOn::Every);
+            // `LOCK@HOST` is a different lock.
+            let (per_host, shared): (Vec<_>, Vec<_>) = jobs.iter().partition(|job| job.has_host_lock());
             let shared = search(&shared, now, &mut { steps });
             self.describe(&shared.or_else(|| search_each_host(&per_host, now, steps))?)
         };
-        locks.into_values().filter_map(warning).collect()
+        warnings.extend(locks.into_values().filter_map(warning));
+        warnings
+    }
+
+    /// Warns about a job that does not wait, although all its hosts ask for one lock in the same second.
+    fn fleet_collision(&self, job: &Job) -> Option<Problem> {
+        let (keys, limit) = (job.extra_keys(), job.lock_limit());
+        (keys.cluster_lock && keys.host_splay.is_none() && skips(job)).then_some(())?;
+        let message = format!(
+            "Job {} is due on all its hosts at once and they share one lock, so it is skipped on all but {limit}.",
+            job.name
+        );
+        let remedy = "Set `overlap = \"wait\"`, and a `wait_for` that allows for the other hosts' runs.";
+        Some(self.jobs.get(&job.name)?.location.problem(message, remedy))
     }
 
     fn describe(&self, Finding { collisions, jobs }: &Finding<'_>) -> Option<Problem> {
@@ -63,8 +77,9 @@ impl JobIndex {
             1 => format!("{:?}", last.resource.as_str()),
             _ => format!("{:?}, which has {slots} slots,", last.resource.as_str()),
         };
-        let outcome = match due.len() - slots {
-            _ if skipping.len() < due.len() => format!("{} can be skipped", list(&skipping)),
+        let has_exclusive = due.iter().any(|job| weight(job) > 1);
+        let outcome = match due.len().saturating_sub(slots) {
+            _ if skipping.len() < due.len() || has_exclusive => format!("{} can be skipped", list(&skipping)),
             1 => "one of them will be skipped".to_owned(),
             count => format!("{count} of them will be skipped"),
         };
@@ -89,7 +104,7 @@ fn remedy<'a>(at_risk: impl Iterator<Item = &'a Job>, on_lock: &Job) -> String {
     let (replacing, skipping): (Vec<_>, Vec<_>) = at_risk.partition(|job| matches!(job.overlap, Overlap::Replace(_)));
     let wait = || format!("Set `overlap = \"wait\"` for {}", list(&skipping));
     if replacing.is_empty() {
-        let more_slots = if on_lock.lock_slots() > 1 { ", increase `slots`" } else { "" };
+        let more_slots = if on_lock.lock_limit() > 1 { ", increase `slots`" } else { "" };
         return format!("{}{more_slots}, or give the jobs different times.", wait());
     }
     let can_have_slots = !on_lock.resource.as_str().starts_with(JobName::LOCK_PREFIX);
@@ -105,9 +120,14 @@ fn skips(job: &Job) -> bool {
     !matches!(job.overlap, Overlap::Wait(_))
 }
 
+/// The number of slots that a run occupies.
+fn weight(job: &Job) -> usize {
+    (job.lock_slots() / job.lock_limit()) as usize
+}
+
 fn search<'a>(jobs: &[&'a Job], now: DateTime<Utc>, steps: &mut usize) -> Option<Finding<'a>> {
     let slots = jobs.first()?.lock_slots() as usize;
-    if jobs.len() <= slots {
+    if jobs.iter().map(|job| weight(job)).sum::<usize>() <= slots {
         return None;
     }
     let mut groups: Vec<Vec<&Job>> = Vec::new();
@@ -123,7 +143,7 @@ fn search<'a>(jobs: &[&'a Job], now: DateTime<Utc>, steps: &mut usize) -> Option
     let series = groups.iter().map(|jobs| Series {
         schedule: &jobs[0].schedule,
         delay: i64::try_from(jobs[0].start_delay.as_secs()).unwrap_or_default(),
-        jobs: jobs.len(),
+        jobs: jobs.iter().map(|job| weight(job)).sum(),
         skips: jobs.iter().any(|job| skips(job)),
     });
     let collisions = find(&series.collect::<Vec<_>>(), slots, now, steps)?;

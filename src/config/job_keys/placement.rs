@@ -11,10 +11,20 @@ use crate::lock::Resource;
 const RUN_ON: [(&str, RunOn); 2] = [("one", RunOn::One), ("every", RunOn::Every)];
 const UNREACHABLE: [(&str, WhenUnreachable); 2] = [("wait", WhenUnreachable::Wait), ("run", WhenUnreachable::Run)];
 
+const LOCK_SCOPES: [(&str, LockScope); 2] = [("host", LockScope::Host), ("cluster", LockScope::Cluster)];
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LockScope {
+    Host,
+    Cluster,
+}
+
 key_group! {
     pub struct RawPlacement {
         pub run_on: Field<RunOn> = key("run_on", |value| value.keyword(&RUN_ON)),
         pub when_unreachable: Field<WhenUnreachable> = key("when_unreachable", |value| value.keyword(&UNREACHABLE)),
+        pub lock_scope: Field<LockScope> = key("lock_scope", |value| value.keyword(&LOCK_SCOPES)),
+        pub splay_by_host: Field<bool> = key("splay_by_host", Value::boolean),
         pub hosts: Field<Vec<HostPattern>> = key("hosts", |value| value.one_or_more(read_pattern).map(values)),
         pub labels: Field<BTreeSet<Label>> = key("labels", read_labels),
     }
@@ -24,7 +34,7 @@ impl RawPlacement {
     /// Returns whether the job runs while the database is unreachable. `when_unreachable` in `[defaults]` applies only
     /// to jobs that run on every host.
     pub fn runs_offline(&self) -> bool {
-        self.run_on.value() == Some(RunOn::Every) && self.when_unreachable.value() == Some(WhenUnreachable::Run)
+        self.is_on_every_host() && self.when_unreachable.value() == Some(WhenUnreachable::Run)
     }
 
     /// Rejects `when_unreachable = "run"` in a job that runs on one host, because only the database can choose that
@@ -35,6 +45,42 @@ impl RawPlacement {
             let message = "A job that runs on one host needs the database to choose that host.";
             own.location.problem(message, "Set `run_on = \"every\"`, or remove `when_unreachable`.").cross_key()
         })
+    }
+
+    fn is_on_every_host(&self) -> bool {
+        self.run_on.value() == Some(RunOn::Every)
+    }
+
+    /// Whether the job runs on every host, and all of them share one lock.
+    pub fn has_cluster_lock(&self) -> bool {
+        self.is_on_every_host() && self.lock_scope.value() == Some(LockScope::Cluster)
+    }
+
+    /// Whether each host has its own start delay. In `[defaults]`, the key applies only to jobs that run on every host.
+    pub fn splays_by_host(&self) -> bool {
+        self.is_on_every_host() && self.splay_by_host.value_or(false)
+    }
+
+    /// Rejects `lock_scope` and `splay_by_host` where they cannot apply. `keys` include the defaults.
+    pub fn validate_host_keys(&self, keys: &Self, has_splay: bool) -> Vec<Problem> {
+        const EVERY: &str = "`run_on = \"every\"`";
+        let mut problems = Vec::new();
+        let is_on_one_host = !keys.is_on_every_host() && !keys.run_on.is_invalid();
+        if let Some(scope) = self.lock_scope.located().filter(|it| is_on_one_host && it.value == LockScope::Host) {
+            let message = "A job that runs on one host always locks across the cluster.";
+            problems.push(scope.location.problem(message, format!("Set {EVERY}, or remove `lock_scope`.")).cross_key());
+        }
+        if let Some(scope) = keys.lock_scope.located().filter(|_| keys.has_cluster_lock() && keys.runs_offline()) {
+            let own = self.when_unreachable.located().filter(|_| self.lock_scope.is_absent());
+            let message = "A lock with `lock_scope = \"cluster\"` cannot be taken while the database is unreachable.";
+            let remedy = "Set `when_unreachable = \"wait\"` or `lock_scope = \"host\"`.";
+            problems.push(own.map_or(&scope.location, |own| &own.location).problem(message, remedy).cross_key());
+        }
+        if self.splay_by_host.value_or(false) && (is_on_one_host || !has_splay) {
+            let required = if is_on_one_host { EVERY } else { "`splay`" };
+            problems.extend(self.splay_by_host.ineffective_without("splay_by_host", required));
+        }
+        problems
     }
 
     pub fn resolve(&self) -> Placement {
@@ -50,7 +96,7 @@ impl RawPlacement {
     pub fn validate_lock(&self, lock: &Resource, location: &Location) -> Option<Problem> {
         const MAX: usize = Resource::MAX_CHARS - 1 - HostName::MAX_CHARS;
         let chars = lock.as_str().chars().count();
-        (self.run_on.value() == Some(RunOn::Every) && chars > MAX).then(|| {
+        (self.is_on_every_host() && chars > MAX).then(|| {
             let message = format!(
                 "The lock name has {chars} characters, but the limit with `run_on = \"every\"` is {MAX} ({} minus \
                  \"@\" and {} for the host name).",

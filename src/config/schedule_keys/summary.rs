@@ -49,7 +49,8 @@ fn describe(job: &Job, keys: &RawSchedule) -> String {
             Duration::ZERO => "immediately".to_owned(),
             delay => format!("{} later", human(delay)),
         };
-        text.push_str(&format!(" + up to {} splay: starts {start}", human(splay)));
+        let here = if job.extra_keys().host_splay.is_some() { " on this host" } else { "" };
+        text.push_str(&format!(" + up to {} splay: starts {start}{here}", human(splay)));
     }
     if let Some(hosts) = job.placement.describe() {
         text.push_str(&format!("; {hosts}"));

@@ -1,16 +1,18 @@
-//! Replays a lock's requests as if every job waited for as long as it takes.
-//!
-//! The replay follows the daemon's rules: waiters are served in order of arrival, a job never overlaps with itself, and
-//! a trigger is skipped if an earlier one of its job is still waiting.
+//! Reconstructs a lock's requests, and [replays](crate::contention::replay) them as if every job waited for as long as it
+//! takes. A trigger is then skipped only if an earlier one of its job is still waiting.
 
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BinaryHeap, HashMap, HashSet};
 use std::time::Duration;
 
 use chrono::{DateTime, Utc};
 
 use super::{Activity, Usage, is_skip};
+use crate::contention::replay::{self as engine, Actor, Entry, Replay, Run};
+use crate::contention::sharing::Sharing;
 use crate::contention::tally::elapsed;
 use crate::contention::{BlockedTrigger, WaitOutcome};
+use crate::trigger::WaitPolicy;
 
 /// The clocks of two hosts are assumed to differ by less than this.
 const CLOCK_TOLERANCE: Duration = Duration::from_secs(1);
@@ -22,11 +24,23 @@ const RACE: Duration = Duration::from_millis(500);
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Request<'a> {
     pub job: Option<&'a str>,
+    /// Set if the job runs on every host under this lock, so that only runs on the same host exclude each other.
+    pub host: Option<&'a str>,
+    pub is_exclusive: bool,
     pub arrival: DateTime<Utc>,
     pub duration: Duration,
     pub was_granted: bool,
     /// Whether the hold may last longer than `duration`.
     pub is_open: bool,
+}
+
+impl<'a> Request<'a> {
+    /// The request of a run that was not granted its lock.
+    fn new(sharing: &'a Sharing, job: Option<&'a str>, run: Option<&str>, arrival: DateTime<Utc>) -> Self {
+        let (host, is_exclusive) =
+            (run.and_then(|run| sharing.host_of(run)), job.is_some_and(|job| sharing.is_exclusive_job(job)));
+        Self { job, host, is_exclusive, arrival, duration: Duration::ZERO, was_granted: false, is_open: false }
+    }
 }
 
 /// The finished holds of one job.
@@ -82,12 +96,17 @@ pub(super) fn requests<'a>(activity: &Activity<'a>, times: &HashMap<&str, HoldTi
         let so_far = elapsed(hold.from, hold.to.unwrap_or(activity.now));
         let duration = if hold.to.is_some() { so_far } else { so_far.max(times_of(hold.job).longest) };
         let arrival = known.fold(hold.from, Ord::min);
-        Request { job: hold.job, arrival, duration, was_granted: true, is_open: hold.to.is_none() }
+        let request = Request::new(activity.sharing, hold.job, hold.runs.first().copied(), arrival);
+        let is_exclusive = request.is_exclusive || activity.sharing.is_exclusive_hold(hold.token);
+        Request { is_exclusive, duration, was_granted: true, is_open: hold.to.is_none(), ..request }
     });
     let unserved = blocked.iter().filter(|trigger| is_skip(trigger) || trigger.became == WaitOutcome::Waiting);
     let unserved = unserved.map(|trigger| {
         let job = Some(trigger.job.as_str());
-        Request { job, arrival: trigger.at, duration: times_of(job).mean(), was_granted: false, is_open: false }
+        Request {
+            duration: times_of(job).mean(),
+            ..Request::new(activity.sharing, job, Some(&trigger.run), trigger.at)
+        }
     });
     let mut requests: Vec<_> = granted.chain(unrecorded_holds(activity)).chain(unserved).collect();
     requests.sort_by_key(|request| (request.arrival, !request.was_granted));
@@ -120,8 +139,10 @@ fn unrecorded_holds<'a>(activity: &Activity<'a>) -> Vec<Request<'a>> {
         let is_same = |index: &usize| elapsed(holds[*index].arrival, arrival) <= CLOCK_TOLERANCE;
         let index = latest.get(&holder).copied().filter(is_same).unwrap_or(holds.len());
         if index == holds.len() {
-            let job = trigger.by.job.as_deref();
-            holds.push(Request { job, arrival, duration: Duration::ZERO, was_granted: true, is_open: true });
+            let request = Request::new(activity.sharing, trigger.by.job.as_deref(), None, arrival);
+            let is_per_host = request.job.is_some_and(|job| activity.sharing.is_per_host_job(job));
+            let host = trigger.by.host.as_deref().filter(|_| is_per_host);
+            holds.push(Request { host, was_granted: true, is_open: true, ..request });
             latest.insert(holder, index);
         }
         let until = trigger.at + if is_skip(trigger) { trigger.waited } else { Duration::ZERO };
@@ -130,81 +151,70 @@ fn unrecorded_holds<'a>(activity: &Activity<'a>) -> Vec<Request<'a>> {
     holds
 }
 
-/// The last hold of a slot or of a job.
-#[derive(Clone, Copy)]
-struct Grant {
-    from: DateTime<Utc>,
-    to: DateTime<Utc>,
-    /// Whether `to` depends on a hold whose end is unknown.
-    is_open: bool,
-}
-
-const NEVER: Grant = Grant { from: DateTime::<Utc>::MIN_UTC, to: DateTime::<Utc>::MIN_UTC, is_open: false };
-
 /// Returns the outcome for each job. `requests` are in order of arrival.
-pub(super) fn replay<'a>(mut requests: &[Request<'a>], slots: usize) -> BTreeMap<&'a str, Outcome> {
-    let mut lock = Lock { slots: vec![NEVER; slots], jobs: BTreeMap::new() };
-    while let Some(first) = requests.first() {
-        let (together, later) = requests.split_at(requests.partition_point(|it| it.arrival < first.arrival + RACE));
-        lock.serve_together(together);
-        requests = later;
+pub(super) fn replay<'a>(requests: &[Request<'a>], slots: usize) -> BTreeMap<&'a str, Outcome> {
+    let (mut actors, mut numbers) = (Vec::new(), HashMap::new());
+    let request = |it: &Request<'a>| {
+        let actor = it.job.map_or(actors.len(), |job| *numbers.entry((job, it.host)).or_insert(actors.len()));
+        if actor == actors.len() {
+            let limit = if it.is_exclusive { 1 } else { u32::try_from(slots).unwrap_or(u32::MAX) };
+            actors.push(Actor { limit, ..Actor::plain(WaitPolicy::PATIENT) });
+        }
+        let (entry, duration) = (Entry::Scheduled, Some(it.duration));
+        engine::Request { actor, entry, scheduled_at: it.arrival, arrival: it.arrival, duration }
+    };
+    let played: Vec<_> = requests.iter().map(request).collect();
+    let Ok(Replay { runs, grants }) = engine::play(&actors, &played, &[], usize::MAX) else { return BTreeMap::new() };
+
+    let mut is_lower_bound = vec![false; runs.len()];
+    for run in grants {
+        is_lower_bound[run] = runs[run].released_by.is_some_and(|by| requests[by].is_open || is_lower_bound[by]);
     }
-    lock.jobs.into_iter().map(|(job, (_, outcome))| (job, outcome)).collect()
+    let mut outcomes: BTreeMap<&str, Outcome> = BTreeMap::new();
+    for ((request, run), is_lower_bound) in requests.iter().zip(&runs).zip(is_lower_bound) {
+        let Some(outcome) = request.job.map(|job| outcomes.entry(job).or_default()) else { continue };
+        match run.hold() {
+            Some((from, _)) => outcome.longest_wait = outcome.longest_wait.max(elapsed(request.arrival, from)),
+            None => outcome.skipped += 1,
+        }
+        outcome.is_lower_bound |= is_lower_bound;
+    }
+    allow_for_races(requests, &runs, slots, &mut outcomes);
+    outcomes
 }
 
-struct Lock<'a> {
-    slots: Vec<Grant>,
-    jobs: BTreeMap<&'a str, (Grant, Outcome)>,
-}
-
-impl<'a> Lock<'a> {
-    fn first_free(&self) -> Grant {
-        self.slots.iter().copied().min_by_key(|slot| slot.to).unwrap_or(NEVER)
-    }
-
-    /// Serves requests that arrived together. If they compete for a slot, each gets the wait of being the last.
-    fn serve_together(&mut self, requests: &[Request<'a>]) {
-        let free_before = self.first_free().to;
-        let served: Vec<_> = requests.iter().filter_map(|request| Some((request, self.serve(request)?))).collect();
-        if served.len() < 2 || !served.iter().any(|(_, found_no_slot)| *found_no_slot) {
-            return;
+/// If requests that arrived together compete for a slot, gives each the wait of being the last.
+fn allow_for_races(requests: &[Request<'_>], runs: &[Run], slots: usize, outcomes: &mut BTreeMap<&str, Outcome>) {
+    // When each slot becomes free, after the requests so far.
+    let mut free_at = BinaryHeap::from(vec![Reverse(DateTime::<Utc>::MIN_UTC); slots]);
+    let first_free = |free_at: &BinaryHeap<Reverse<DateTime<Utc>>>| free_at.peek().map(|at| at.0).unwrap_or_default();
+    let mut start = 0;
+    while let Some(first) = requests.get(start) {
+        let together = start..start + requests[start..].partition_point(|it| it.arrival < first.arrival + RACE);
+        start = together.end;
+        let served: Vec<_> = together.filter_map(|it| Some((&requests[it], &runs[it], runs[it].hold()?))).collect();
+        let free_before = first_free(&free_at);
+        for (request, _, (_, to)) in &served {
+            for _ in 0..if request.is_exclusive { slots } else { 1 } {
+                free_at.push(Reverse(*to));
+                free_at.pop();
+            }
+        }
+        let found_no_slot = |(request, run, (from, _)): &(&Request<'_>, &Run, (DateTime<Utc>, _))| {
+            *from > request.arrival && run.released_by.is_some_and(|by| runs[by].request.actor != run.request.actor)
+        };
+        if served.len() < 2 || !served.iter().any(found_no_slot) {
+            continue;
         }
         // A job that always lost has no hold time, so it is assumed to take as long as the slowest of the others.
-        let slowest = served.iter().map(|(request, _)| request.duration).max().unwrap_or_default();
+        let slowest = served.iter().map(|(request, ..)| request.duration).max().unwrap_or_default();
         let duration = |request: &Request<'_>| if request.duration.is_zero() { slowest } else { request.duration };
-        let total: Duration = served.iter().map(|(request, _)| duration(request)).sum();
-        let free_after = self.first_free().to;
-        for (request, _) in served {
-            let Some((_, outcome)) = request.job.and_then(|job| self.jobs.get_mut(job)) else { continue };
-            let after_the_others = free_before.max(requests[0].arrival) + total.saturating_sub(duration(request));
-            outcome.longest_wait = outcome.longest_wait.max(elapsed(request.arrival, after_the_others.min(free_after)));
-            outcome.can_lose_race = true;
+        let total: Duration = served.iter().map(|(request, ..)| duration(request)).sum();
+        for (request, ..) in served {
+            let Some(outcome) = request.job.and_then(|job| outcomes.get_mut(job)) else { continue };
+            let after_the_others = free_before.max(first.arrival) + total.saturating_sub(duration(request));
+            let wait = elapsed(request.arrival, after_the_others.min(first_free(&free_at)));
+            (outcome.longest_wait, outcome.can_lose_race) = (outcome.longest_wait.max(wait), true);
         }
-    }
-
-    /// Returns whether the request had to wait for a slot, or `None` if it is skipped.
-    fn serve(&mut self, request: &Request<'a>) -> Option<bool> {
-        let first_free = self.first_free();
-        let mut command = (NEVER, Outcome::default());
-        let (previous, outcome) = match request.job {
-            Some(job) => self.jobs.entry(job).or_insert(command),
-            None => &mut command,
-        };
-        if previous.from > request.arrival {
-            outcome.skipped += 1;
-            return None;
-        }
-        let found_no_slot = first_free.to > previous.to.max(request.arrival);
-        let awaited = if previous.to > first_free.to { *previous } else { first_free };
-        let from = awaited.to.max(request.arrival);
-        let is_lower_bound = awaited.is_open && awaited.to >= request.arrival;
-        *previous = Grant { from, to: from + request.duration, is_open: request.is_open || is_lower_bound };
-        // Take the slot that became free last, so that the others stay available to jobs that need not wait as long.
-        if let Some(slot) = self.slots.iter_mut().filter(|slot| slot.to <= from).max_by_key(|slot| slot.to) {
-            *slot = *previous;
-        }
-        outcome.longest_wait = outcome.longest_wait.max(elapsed(request.arrival, from));
-        outcome.is_lower_bound |= is_lower_bound;
-        Some(found_no_slot)
     }
 }

@@ -332,3 +332,41 @@ fn the_slots_of_a_lock_form_one_summary() {
     assert_eq!((&trigger.became, trigger.waited.as_secs()), (&WaitOutcome::Ran, 10));
     assert_eq!(trigger.by.job.as_deref(), Some("b"));
 }
+
+#[test]
+fn an_exclusive_job_waits_for_all_slots() {
+    let mut history = History::default();
+    let holder = history.ran("a", 0.0, 10.0);
+    history.hold("db#slot2", Run("b", 1.0), 1.0, Some(30.0));
+    history.skipped(Run("prune", 2.0), holder, "lock_held");
+    assert_eq!(history.changes(100.0), [wait("prune", 15)]);
+    let (job, run, token, host) = (Some("prune".to_owned()), None, None, None);
+    history.tally.sharing.add(crate::contention::SharedUse { job, run, token, is_exclusive: true, host });
+    assert_eq!(history.changes(100.0), [wait("prune", 45)]);
+}
+
+#[test]
+fn the_hosts_of_one_job_queue_for_its_cluster_wide_lock() {
+    let mut history = History::default();
+    for due in [0.0, 100.0, 200.0] {
+        let runs = [0.0, 0.01, 0.02, 0.03].map(|offset| Run("backup", due + offset));
+        history.ran("backup", due, due + 20.0);
+        history.hold("db#slot2", runs[1], runs[1].1, Some(due + 20.0));
+        runs[2..].iter().for_each(|run| history.skipped(*run, runs[0], "lock_held"));
+        for (run, host) in runs.iter().zip(["a", "b", "c", "d"]) {
+            let (job, run, host) = (Some("backup".to_owned()), Some(run.id()), Some(host.to_owned()));
+            history.tally.sharing.add(crate::contention::SharedUse {
+                job,
+                run,
+                token: None,
+                is_exclusive: false,
+                host,
+            });
+        }
+    }
+    assert!(
+        matches!(&history.changes(300.0)[..], [Change::Wait { job, .. }] if job == "backup"),
+        "{:?}",
+        history.changes(300.0)
+    );
+}

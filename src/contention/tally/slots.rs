@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 use std::ops::{Deref, DerefMut};
+use std::time::Duration;
 
 use chrono::{DateTime, Utc};
 
-use super::{HoldInterval, Tally, Window, by_activity, has_activity};
+use super::{HoldInterval, Tally, Window, by_activity, elapsed, has_activity};
 use crate::contention::advice::{self, Activity, Suggestion, Usage};
 use crate::contention::{BlockedTrigger, LockReport};
 use crate::lock::split_slot;
@@ -19,6 +20,8 @@ pub(crate) struct LockSummary {
     pub slots: Vec<(u32, LockReport)>,
     /// The most holders at one time.
     pub peak_holders: usize,
+    /// The number of holds that took all slots, and their total time.
+    pub exclusive: (usize, Duration),
     pub suggestions: Vec<Suggestion>,
 }
 
@@ -72,20 +75,29 @@ impl Tally {
         let highest = slots.keys().next_back().copied().unwrap_or(1);
         let suggestions = if report.held_off.iter().any(advice::is_skip) {
             let holds = holds.iter().map(usage).collect();
-            advice::suggest(&Activity { report: &report, slots: highest as usize, holds, now: window.to })
+            advice::suggest(&Activity {
+                report: &report,
+                slots: highest as usize,
+                holds,
+                sharing: &self.sharing,
+                now: window.to,
+            })
         } else {
             Vec::new()
         };
         let slot = |(number, name): (&u32, &&str)| (*number, self.report(name, &[*name], Vec::new(), window));
         let slots = slots.iter().filter(|_| highest > 1).map(slot).collect();
-        LockSummary { report, slots, peak_holders: peak_holders(&holds), suggestions }
+        let exclusive = holds.iter().filter(|hold| self.sharing.is_exclusive_hold(hold.token));
+        let time = |hold: &HoldInterval<'_>| elapsed(hold.from.max(window.from), hold.to.unwrap_or(window.to));
+        let exclusive = (exclusive.clone().count(), exclusive.map(time).sum());
+        LockSummary { report, slots, peak_holders: peak_holders(&holds), exclusive, suggestions }
     }
 }
 
 fn usage<'a>(hold: &HoldInterval<'a>) -> Usage<'a> {
     let record = hold.record;
     let runs = record.attempts.iter().filter_map(|attempt| attempt.run.as_deref()).collect();
-    Usage { job: record.job.as_deref(), runs, from: hold.from, to: hold.to }
+    Usage { job: record.job.as_deref(), runs, token: hold.token, from: hold.from, to: hold.to }
 }
 
 /// A hold that ends when another begins does not overlap with it.

@@ -1,18 +1,25 @@
 //! Logs runs that a held lock blocks, and follows them until their wait ends.
 //!
-//! The host that starts a waiting run, or finds that its wait has timed out, logs that itself. A wait can also be ended
-//! by a pause, a cancellation or a newer trigger's claim, none of which logs it. Without an event from here, such a run
-//! would appear to wait forever in `cronlatch contention --from-log`.
+//! Any host may start a waiting run or find that its wait has timed out. A pause, a cancellation or a newer trigger's
+//! claim can also end a wait, and none of those logs it. The host that logged a wait therefore logs its end too, so that
+//! its log is complete by itself.
 
 use std::collections::{HashMap, HashSet};
+use std::time::Duration;
 
-use chrono::{DateTime, SecondsFormat, Utc};
+use chrono::{DateTime, SecondsFormat, TimeDelta, Utc};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
-use crate::events::{self, Contention, RunLabel};
+use super::claim::label;
+use crate::clock::human;
+use crate::daemon::database::Database;
+use crate::daemon::holders::holder_name;
+use crate::events::{self, Contention, LockSettings, LockWait, RunLabel, WaitEnd};
+use crate::fleet::HostName;
+use crate::job::Job;
 use crate::lock::Resource;
-use crate::store::{BlockedOutcome, Claim, Holder, RunRow, Runs, StoreError, WaitingRun};
+use crate::store::{Attempt, BlockedOutcome, Claim, Holder, StoreError, WaitingRun};
 use crate::trigger::{MissedReason, RunId, RunState, SkipReason, Trigger};
 
 /// How many runs one query looks up.
@@ -45,9 +52,41 @@ impl BlockedRuns {
         BlockedRunsSnapshot(self.0.lock().clone().into_iter().collect())
     }
 
-    pub(super) fn track(&self, claim: &Claim) {
-        let (trigger, lock) = (claim.trigger.clone(), claim.claimant.resource.clone());
-        self.0.lock().insert(claim.run, BlockedRun { trigger, attempt: claim.attempt, lock });
+    /// Logs that a run found its lock held and what became of it, and follows it if it waits.
+    pub(super) async fn log(
+        &self,
+        db: &Database,
+        claim: &Claim,
+        job: &Job,
+        holder: Option<&Holder>,
+        outcome: BlockedOutcome,
+    ) {
+        // This comes before the lookup, during which the run may start.
+        if !matches!(outcome, BlockedOutcome::Skipped(_)) {
+            let (trigger, lock) = (claim.trigger.clone(), claim.claimant.resource.clone());
+            self.0.lock().insert(claim.run, BlockedRun { trigger, attempt: claim.attempt, lock });
+        }
+        let Some(holder) = holder else {
+            if let BlockedOutcome::Skipped(reason) = outcome {
+                events::run_skipped(label(claim), reason);
+            }
+            return;
+        };
+        let run = db.with_blockers(&[claim.run]).await.pop();
+        let (name, now) =
+            (holder_name(run.as_ref().and_then(|run| run.held.as_ref())), holder.acquired_at + holder.held);
+        let (became, action) = describe(outcome, run.and_then(|run| run.row.wait_until), now);
+        let Holder { ref owner, run, ref resource, held, remaining, .. } = *holder;
+        let by = Contention { holder: owner, holder_run: run, held_lock: resource, held, remaining, became: &became };
+        events::lock_contended_by(label(claim), by, &action, name.clone(), LockSettings::of(job));
+        if let BlockedOutcome::Skipped(reason) = outcome {
+            events::run_skipped_at_once(label(claim), reason, &name);
+        }
+    }
+
+    /// Stops following a run whose start or end this host logs itself.
+    pub(crate) fn forget(&self, run: RunId) {
+        self.0.lock().remove(&run);
     }
 
     pub(super) fn is_empty(&self) -> bool {
@@ -55,7 +94,12 @@ impl BlockedRuns {
     }
 
     /// Looks up the tracked runs that are missing from `waiting`, and logs how their wait ended.
-    pub(super) async fn log_ended(&self, store: &dyn Runs, waiting: &[WaitingRun]) -> Result<(), StoreError> {
+    pub(super) async fn log_ended(
+        &self,
+        db: &Database,
+        host: &HostName,
+        waiting: &[WaitingRun],
+    ) -> Result<(), StoreError> {
         if self.is_empty() || waiting.len() >= LIST_LIMIT {
             return Ok(());
         }
@@ -64,15 +108,15 @@ impl BlockedRuns {
         if unlisted.is_empty() {
             return Ok(());
         }
-        let rows = store.rows_of(&unlisted).await?;
+        let rows = db.extensions().holders().with_blockers(&unlisted).await?;
         for run in unlisted {
-            let row = rows.iter().find(|row| row.run == run);
-            if row.is_some_and(|row| row.state == RunState::Waiting) {
+            let row = rows.iter().find(|it| it.row.run == run);
+            if row.is_some_and(|it| it.row.state == RunState::Waiting) {
                 continue;
             }
             let blocked = self.0.lock().remove(&run);
             if let (Some(blocked), Some(row)) = (blocked, row) {
-                blocked.log_end(row);
+                blocked.log_end(row, host);
             }
         }
         Ok(())
@@ -80,40 +124,57 @@ impl BlockedRuns {
 }
 
 impl BlockedRun {
-    fn log_end(&self, row: &RunRow) {
+    fn log_end(&self, Attempt { row, created_at, held, .. }: &Attempt, this_host: &HostName) {
         let label =
             RunLabel { trigger: &self.trigger, run: row.run, attempt: self.attempt, lock: &self.lock, token: None };
-        let reason = row.reason.as_deref().unwrap_or_default();
-        match row.state {
-            RunState::Missed if reason == MissedReason::Paused.as_str() => events::run_missed(label, reason),
-            // A row with a host was skipped, and logged, by that host.
-            RunState::Skipped if reason == SkipReason::Superseded.as_str() && row.host.is_none() => {
-                events::run_skipped_after_contention(label, SkipReason::Superseded);
+        let (reason, holder) = (row.reason.as_deref().unwrap_or_default(), holder_name(held.as_ref()));
+        let end = match (row.state, row.host.as_deref()) {
+            (RunState::Missed, _) if reason == MissedReason::Paused.as_str() => {
+                return events::run_missed(label, reason);
             }
-            RunState::Cancelled if row.claimed_at.is_none() => events::run_cancelled_while_waiting(label, reason),
-            _ => {}
-        }
+            // A row with a host was skipped, and logged, by that host.
+            (RunState::Skipped, None) if reason == SkipReason::Superseded.as_str() => {
+                return events::run_skipped_at_once(label, SkipReason::Superseded, &holder);
+            }
+            (RunState::Cancelled, _) if row.claimed_at.is_none() => {
+                return events::run_cancelled_while_waiting(label, reason);
+            }
+            (_, Some(host)) if host == this_host.as_str() => return,
+            (_, Some(host)) if row.claimed_at.is_some() => WaitEnd::Granted { host },
+            (state, _) => WaitEnd::Closed { state, reason },
+        };
+        let ended_at = row.claimed_at.or(row.finished_at).unwrap_or(*created_at);
+        let since = held.as_ref().and_then(|held| held.since).map_or(*created_at, |since| since.max(*created_at));
+        let waited = (ended_at - since).to_std().unwrap_or_default();
+        events::lock_wait_ended(label, &LockWait { waited, holder }, ended_at, end);
     }
 }
 
-/// Logs that a run found its lock held, and what became of the run.
-pub(super) fn log_blocked(label: RunLabel<'_>, holder: Option<&Holder>, outcome: BlockedOutcome) {
-    if let Some(holder) = holder {
-        let time = |at: DateTime<Utc>| at.to_rfc3339_opts(SecondsFormat::Secs, true);
-        let description = match outcome {
-            BlockedOutcome::Skipped(reason) => format!("it is skipped ({reason})"),
-            BlockedOutcome::Waiting { until } => format!("it waits until {}", time(until)),
-            BlockedOutcome::Replacing { until } => {
-                format!("it replaces that run, and waits for its end until {}", time(until))
-            }
-        };
-        let Holder { ref owner, run, ref resource, held, remaining, .. } = *holder;
-        let contention =
-            Contention { holder: owner, holder_run: run, held_lock: resource, held, remaining, became: &description };
-        events::lock_contended(label, contention);
-    }
-    if let BlockedOutcome::Skipped(reason) = outcome {
-        let log = if holder.is_some() { events::run_skipped_after_contention } else { events::run_skipped };
-        log(label, reason);
+/// Returns the `became` field of `lock.contended`, and what its message says before the lock's name. `stored` is the
+/// deadline in the run's row, which the attempt that found the lock held may have moved.
+fn describe(outcome: BlockedOutcome, stored: Option<DateTime<Utc>>, now: DateTime<Utc>) -> (String, String) {
+    let wait = |until: DateTime<Utc>| {
+        let until = stored.unwrap_or(until);
+        let limit = (until - now + TimeDelta::milliseconds(500)).num_seconds().max(1).unsigned_abs();
+        (until.to_rfc3339_opts(SecondsFormat::Secs, true), human(Duration::from_secs(limit)))
+    };
+    match outcome {
+        BlockedOutcome::Skipped(reason) => {
+            let cause = match reason {
+                SkipReason::AlreadyWaiting => "an earlier trigger already waits for",
+                SkipReason::Superseded => "a later trigger comes first for",
+                _ => "it needs",
+            };
+            (format!("it is skipped ({reason})"), format!("is skipped because {cause}"))
+        }
+        BlockedOutcome::Waiting { until } => {
+            let (until, limit) = wait(until);
+            (format!("it waits until {until}"), format!("waits up to {limit} for"))
+        }
+        BlockedOutcome::Replacing { until } => {
+            let (until, limit) = wait(until);
+            let became = format!("it replaces that run, and waits for its end until {until}");
+            (became, format!("replaces its previous run, and waits up to {limit} for"))
+        }
     }
 }

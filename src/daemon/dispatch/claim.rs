@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 
-use super::blocked::{BlockedRuns, log_blocked};
+use super::blocked::BlockedRuns;
 use super::claim_mutex::ClaimMutexes;
 use crate::clock::{Backoff, BootInstant};
 use crate::daemon::context::Context;
@@ -20,7 +20,7 @@ use crate::events::{self, RunLabel};
 use crate::job::{Job, Overlap};
 use crate::lock::{FencingToken, Owner};
 use crate::run::{Assignment, StopLevel};
-use crate::store::{BlockedOutcome, Claim, Claimant, Claimed, Grant, Runs, WhenHeld};
+use crate::store::{Claim, Claimant, Claimed, Grant, Runs, WhenHeld};
 use crate::trigger::{Cause, ManualDetails, RunId, Trigger, TriggerKind, WaitPolicy};
 
 /// How long after it was sent a claim can still be granted. The database refuses one that arrives after the caller's
@@ -218,7 +218,7 @@ impl Claimer {
         }
         pending.claim.claimant.expected_now = self.ctx.clock.expected();
         let sent = BootInstant::now();
-        let answer = self.runs.claim_slot(&pending.claim, job.lock_slots()).await;
+        let answer = self.runs.claim_slot(&pending.claim, job.requested_slots()).await;
         if answer.as_ref().is_err_and(|error| error.may_have_committed()) {
             pending.in_doubt_since = Some(sent);
         }
@@ -239,7 +239,7 @@ impl Claimer {
     }
 
     /// Returns the run to start if the claim was granted. Logs any other answer and wakes the task that follows it up.
-    pub(super) fn handle_answer(
+    pub(super) async fn handle_answer(
         &self,
         due: &DueTrigger,
         claim: &Claim,
@@ -251,10 +251,7 @@ impl Claimer {
                 events::run_claimed_elsewhere(&claim.trigger, run, host.as_deref());
             }
             Claimed::Held { holder, became } => {
-                log_blocked(label(claim), holder.as_ref(), became);
-                if !matches!(became, BlockedOutcome::Skipped(_)) {
-                    self.blocked.track(claim);
-                }
+                self.blocked.log(&self.db, claim, &due.job, holder.as_ref(), became).await;
                 self.ctx.wakeups.waiting_runs.notify_one();
             }
             Claimed::Paused => log_unclaimed(due, "the job is paused"),

@@ -149,10 +149,10 @@ impl Dispatcher {
                 // The slot is released, so that the trigger blocks nothing while it waits.
                 ClaimOutcome::TooEarly(by) => early_by = by,
                 ClaimOutcome::Answered(answer) => {
-                    if let Some((assignment, grant)) = self.claimer.handle_answer(&due, &pending.claim, answer)
+                    if let Some((assignment, grant)) = self.claimer.handle_answer(&due, &pending.claim, answer).await
                         && self.executor.verify(&assignment, &grant, pending.token_floor).await
                     {
-                        self.executor.run(assignment, grant, admitted).await;
+                        self.executor.run(assignment, grant, admitted, None).await;
                     }
                     return;
                 }

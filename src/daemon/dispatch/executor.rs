@@ -4,16 +4,18 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use chrono::{DateTime, Utc};
 
 use super::admission::Admitted;
 use super::claim::{assignment, label};
 use super::inheritance::{NotInherited, inherit};
 use crate::daemon::context::Context;
 use crate::daemon::database::Database;
+use crate::daemon::holders::holder_name;
 use crate::daemon::jobs::JobRegistry;
 use crate::daemon::scheduler::DueTrigger;
 use crate::daemon::slots::{RunSlots, Slot};
-use crate::events::{self, RunLabel, Takeover};
+use crate::events::{self, LockWait, RunLabel, Takeover};
 use crate::lock::FencingToken;
 use crate::run::{Assignment, DetachedRun, NO_FREE_SLOT, OfflineStart, RunSlot, Runner, StopLevel, SupervisionOutcome};
 use crate::store::{Claim, Grant};
@@ -36,8 +38,9 @@ pub(crate) trait Execute: Send + Sync {
     /// Whether the grant comes from a database that has lost no commits. Requeues the run if not.
     async fn verify(&self, assignment: &Assignment, grant: &Grant, token_floor: FencingToken) -> bool;
 
-    /// Runs a job to its end. Requeues it if there is no slot or a reload has changed the job.
-    async fn run(&self, assignment: Assignment, grant: Grant, admitted: Admitted);
+    /// Runs a job to its end. Requeues it if there is no slot or a reload has changed the job. `queued_at` is when the
+    /// run joined the queue of its lock, if it did.
+    async fn run(&self, assignment: Assignment, grant: Grant, admitted: Admitted, queued_at: Option<DateTime<Utc>>);
 
     /// Runs a trigger under this host's file lock alone. Returns false if only the database can decide about the trigger.
     async fn run_offline(&self, due: &DueTrigger, claim: &Claim, admitted: Admitted) -> bool;
@@ -63,7 +66,13 @@ impl Execute for RunExecutor {
         verified.is_ok()
     }
 
-    async fn run(&self, mut assignment: Assignment, grant: Grant, admitted: Admitted) {
+    async fn run(
+        &self,
+        mut assignment: Assignment,
+        grant: Grant,
+        admitted: Admitted,
+        queued_at: Option<DateTime<Utc>>,
+    ) {
         let slot = match admitted {
             Admitted::WithSlot(slot) => Some(slot),
             Admitted::LockHeld => self.slots.try_acquire(),
@@ -76,7 +85,13 @@ impl Execute for RunExecutor {
             self.runner.decline(&assignment, &grant, RELOADED).await;
             return self.ctx.wakeups.waiting_runs.notify_one();
         }
-        log_granted(&assignment, &grant);
+        self.log_granted(&assignment, &grant).await;
+        let mut wait = None;
+        if let Some(queued_at) = queued_at {
+            let blocked = self.db.with_blockers(&[assignment.run]).await.pop();
+            let holder = holder_name(blocked.and_then(|run| run.held).as_ref());
+            wait = Some(LockWait { waited: (grant.acquired_at - queued_at).to_std().unwrap_or_default(), holder });
+        }
         match inherit(&self.db.store, &self.jobs.current(), &mut assignment).await {
             Ok(()) => {}
             Err(NotInherited::Refused(reason)) => return self.runner.refuse(&assignment, &grant, reason).await,
@@ -86,7 +101,7 @@ impl Execute for RunExecutor {
             }
         }
         let assignment = Arc::new(assignment);
-        self.hold_slot(&assignment, slot, |slot| self.runner.supervise_in(Some(slot), &assignment, &grant)).await;
+        self.hold_slot(&assignment, slot, |slot| self.runner.supervise_in(Some(slot), &assignment, &grant, wait)).await;
     }
 
     async fn run_offline(&self, due: &DueTrigger, claim: &Claim, admitted: Admitted) -> bool {
@@ -149,17 +164,16 @@ impl RunExecutor {
         }
         outcome
     }
-}
 
-fn log_granted(assignment: &Assignment, grant: &Grant) {
-    let Assignment { trigger, run, attempt, resource, .. } = assignment;
-    let label = RunLabel { trigger, run: *run, attempt: *attempt, lock: resource, token: Some(grant.token) };
-    // A lock that was released by force had no holder to take it from.
-    match grant.taken_from.as_ref().filter(|previous| previous.owner.forced_by().is_none()) {
-        None => events::lock_acquired(label, grant.valid_until.remaining()),
-        Some(previous) => {
-            let held = (previous.expired_at - previous.acquired_at).to_std().unwrap_or_default();
-            events::lock_taken_over(label, Takeover { holder: &previous.owner, holder_token: previous.token, held });
-        }
+    async fn log_granted(&self, assignment: &Assignment, grant: &Grant) {
+        let Assignment { trigger, run, attempt, resource, .. } = assignment;
+        let label = RunLabel { trigger, run: *run, attempt: *attempt, lock: resource, token: Some(grant.token) };
+        // A lock that was released by force had no holder to take it from.
+        let Some(previous) = grant.taken_from.as_ref().filter(|previous| previous.owner.forced_by().is_none()) else {
+            return events::lock_acquired(label, grant.valid_until.remaining());
+        };
+        let held = (previous.expired_at - previous.acquired_at).to_std().unwrap_or_default();
+        let from = Takeover { holder: &previous.owner, holder_token: previous.token, held };
+        events::lock_taken_over_from(label, from, self.db.holder_of(resource, previous.token).await);
     }
 }

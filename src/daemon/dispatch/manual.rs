@@ -161,12 +161,12 @@ impl ManualTriggers {
             Claimed::Drained | Claimed::Restored => return,
         }
         let close = self.close_request(request.request);
-        let Some((mut assignment, grant)) = self.claimer.handle_answer(&due, &pending.claim, answer) else {
+        let Some((mut assignment, grant)) = self.claimer.handle_answer(&due, &pending.claim, answer).await else {
             return close.await;
         };
         if self.executor.verify(&assignment, &grant, pending.token_floor).await {
             assignment.particulars = request.particulars;
-            tokio::join!(self.executor.run(assignment, grant, admitted), close);
+            tokio::join!(self.executor.run(assignment, grant, admitted, None), close);
         }
     }
 

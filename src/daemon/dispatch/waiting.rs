@@ -8,11 +8,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use chrono::TimeDelta;
+use chrono::{DateTime, TimeDelta, Utc};
 
 use super::admission::{Admission, Admitted};
-use super::blocked::{BlockedRuns, log_blocked};
-use super::claim::{assignment, label, new_claim};
+use super::blocked::BlockedRuns;
+use super::claim::{assignment, new_claim};
 use super::executor::Execute;
 use crate::clock::BootInstant;
 use crate::daemon::context::Context;
@@ -141,7 +141,7 @@ impl WaitingRuns {
         self.waiting_runs.store(waiting.len(), Ordering::Relaxed);
         self.admission.set_waiting_runs(&waiting);
         state.seen_blocked = waiting.iter().map(|it| it.run).filter(|run| state.seen_blocked.contains(run)).collect();
-        self.blocked.log_ended(&*self.db.store, &waiting).await?;
+        self.blocked.log_ended(&self.db, &self.ctx.host.name, &waiting).await?;
         self.cancel_obsolete(&waiting).await?;
         if self.membership.is_drained() || !self.admission.can_spawn() {
             return Ok(());
@@ -156,10 +156,10 @@ impl WaitingRuns {
             }
             let Some(attempt) = self.prepare(run, state).await else { continue };
             let Attempt { claim, job, .. } = &attempt;
-            let place = Place { run: claim.run, lock: claim.claimant.resource.clone(), slots: job.lock_slots() };
+            let place = Place { run: claim.run, lock: claim.claimant.resource.clone(), slots: job.lock_limit() };
             // An attempt of a replacing run also requests the cancellation of the holder.
             let needs_attempt = !state.seen_blocked.contains(&place.run) || matches!(job.overlap, Overlap::Replace(_));
-            if full_locks.contains(&place.lock) && !needs_attempt {
+            if full_locks.contains(&(place.lock.clone(), place.slots)) && !needs_attempt {
                 state.spare = attempt.slot;
                 places.push(place);
                 continue;
@@ -173,7 +173,7 @@ impl WaitingRuns {
                 // This host could not start the run, so it must not reserve the lock for it.
                 Ok(_) if !has_slot => {}
                 Ok(Turn::Full) => {
-                    full_locks.insert(place.lock.clone());
+                    full_locks.insert((place.lock.clone(), place.slots));
                     places.push(place);
                 }
                 Ok(Turn::Behind) | Err(StoreError::Busy { .. }) => places.push(place),
@@ -230,12 +230,12 @@ impl WaitingRuns {
     ) -> Result<Turn, StoreError> {
         attempt.claim.claimant.expected_now = self.ctx.clock.expected();
         let Attempt { claim, job, .. } = &attempt;
-        let result = match self.db.store.take_slot(claim.run, &claim.claimant, job.lock_slots()).await {
-            Ok((Taken::Granted(grant), turn)) => {
+        let result = match self.db.store.take_slot(claim.run, &claim.claimant, job.requested_slots()).await {
+            Ok((Taken::Granted(grant), turn, earlier)) => {
                 if let Turn::Granted(slot) = &turn {
                     attempt.claim.claimant.resource = slot.clone();
                 }
-                self.start(attempt, grant);
+                self.start(attempt, grant, earlier.queued_at);
                 return Ok(turn);
             }
             Err(error) if attempt.is_in_doubt || error.may_have_committed() => {
@@ -243,24 +243,36 @@ impl WaitingRuns {
                 return Err(error);
             }
             // The run waited to replace another, and a newer trigger has overtaken it.
-            Ok((Taken::Skipped(reason, holder), _)) => {
-                log_blocked(label(&attempt.claim), Some(&holder), BlockedOutcome::Skipped(reason));
+            Ok((Taken::Skipped(reason, holder), ..)) => {
+                self.blocked.log(&self.db, claim, job, Some(&holder), BlockedOutcome::Skipped(reason)).await;
                 Ok(Turn::Absent)
             }
-            Ok((Taken::Held(_) | Taken::NotNow | Taken::Gone, turn)) => Ok(turn),
+            // The run was waiting for a host, and this is the first attempt to find its lock held.
+            Ok((Taken::Held(holder), turn, earlier)) if !earlier.has_blocker => {
+                let waits = BlockedOutcome::Waiting { until: attempt.waiting.wait_until };
+                self.blocked.log(&self.db, claim, job, Some(&holder), waits).await;
+                Ok(turn)
+            }
+            Ok((Taken::Held(_) | Taken::NotNow | Taken::Gone, turn, _)) => Ok(turn),
             Err(error) => Err(error),
         };
         *spare = attempt.slot;
         result
     }
 
-    fn start(&self, Attempt { waiting, job, claim, slot, token_floor, .. }: Attempt, grant: Grant) {
+    fn start(
+        &self,
+        Attempt { waiting, job, claim, slot, token_floor, .. }: Attempt,
+        grant: Grant,
+        queued_at: Option<DateTime<Utc>>,
+    ) {
+        self.blocked.forget(claim.run);
         let WaitingRun { retries, particulars, .. } = waiting;
         let assignment = Assignment { retries, particulars, ..assignment(&self.ctx, &self.jobs, &job, &claim) };
         let executor = self.executor.clone();
         self.ctx.tasks.spawn(async move {
             if executor.verify(&assignment, &grant, token_floor).await {
-                executor.run(assignment, grant, slot.map_or(Admitted::LockHeld, Admitted::WithSlot)).await;
+                executor.run(assignment, grant, slot.map_or(Admitted::LockHeld, Admitted::WithSlot), queued_at).await;
             }
         });
     }

@@ -53,6 +53,7 @@ impl Registrar {
         self.register_policies(new).await?;
         let known_for = BootInstant::now().since(since);
         self.db.store.register(*instance, &new.registrations(host, old), known_for).await?;
+        extensions.policies().register_host_delays(&host.name, &new.definitions()).await?;
         extensions.chains().register_upstreams(&new.upstreams()).await?;
         extensions.queues().set_limits(*instance, &new.settings.lock_slots).await?;
         subscribe(extensions.outbox(), new).await?;

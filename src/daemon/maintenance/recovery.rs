@@ -3,6 +3,7 @@
 //! A lock also expires during an outage, while its host holds a result that it cannot write. No run is marked as lost
 //! until such results have had time to arrive.
 
+use std::collections::HashMap;
 use std::time::Duration;
 
 use futures_util::future::OptionFuture;
@@ -10,6 +11,8 @@ use futures_util::future::OptionFuture;
 use crate::clock::BootInstant;
 use crate::daemon::context::Context;
 use crate::daemon::database::Database;
+use crate::daemon::dispatch::BlockedRuns;
+use crate::daemon::holders::holder_name;
 use crate::daemon::jobs::JobRegistry;
 use crate::daemon::slots::RunSlots;
 use crate::events::{self, AfterLoss, Evicted, RunLabel};
@@ -27,6 +30,7 @@ pub(crate) struct Recovery<'a> {
     pub jobs: &'a JobRegistry,
     pub slots: &'a RunSlots,
     pub notifier: &'a Notifier,
+    pub blocked: &'a BlockedRuns,
 }
 
 impl Recovery<'_> {
@@ -56,7 +60,7 @@ impl Recovery<'_> {
                 })
             {
                 recovered.lost.iter().for_each(|lost| self.report_lost(lost));
-                recovered.overdue.iter().for_each(|overdue| self.report_overdue(overdue));
+                self.report_overdue(&recovered.overdue).await;
             }
         }
     }
@@ -87,15 +91,22 @@ impl Recovery<'_> {
         }
     }
 
-    fn report_overdue(&self, overdue: &OverdueRun) {
-        let OverdueRun { trigger, resource, reason, .. } = overdue;
-        let label = RunLabel { trigger, run: overdue.run, attempt: overdue.attempt, lock: resource, token: None };
-        match overdue.state {
-            RunState::Skipped => events::run_skipped(label, SkipReason::WaitTimedOut),
-            _ => events::run_missed(label, reason),
+    async fn report_overdue(&self, runs: &[OverdueRun]) {
+        for OverdueRun { run, trigger, state, reason, .. } in runs {
+            self.blocked.forget(*run);
+            if *state == RunState::Missed {
+                self.notify(trigger, RunState::Missed, reason);
+            }
         }
-        if overdue.state == RunState::Missed {
-            self.notify(trigger, RunState::Missed, reason);
+        let blocked = self.db.with_blockers(&Vec::from_iter(runs.iter().map(|it| it.run))).await;
+        let blockers: HashMap<_, _> = blocked.iter().filter_map(|it| Some((it.row.run, it.held.as_ref()?))).collect();
+        for OverdueRun { run, trigger, attempt, resource, state, reason, .. } in runs {
+            let label = RunLabel { trigger, run: *run, attempt: *attempt, lock: resource, token: None };
+            let holder = holder_name(blockers.get(run).copied());
+            match state {
+                RunState::Skipped => events::run_skipped_behind(label, SkipReason::WaitTimedOut, &holder),
+                _ => events::run_missed_behind(label, reason, &holder),
+            }
         }
     }
 

@@ -35,6 +35,7 @@ use crate::http::problem::ProblemBody;
         super::v1::cluster::list_locks,
         super::v1::cluster::show_status,
         super::v1::cluster::show_contention,
+        super::v1::cluster::show_forecast,
         super::locks::acquire,
         super::locks::get,
         super::locks::release,

@@ -79,6 +79,7 @@ fn report_json(report: &LockSummary, window: Window) -> Value {
         "lost": report.lost.len(),
         "lost_runs": [],
         "peak_holders": report.peak_holders,
+        "exclusive_holds": report.exclusive.0,
         "slots": [],
         "suggestions": [],
     })

@@ -6,7 +6,7 @@ use chrono::{DateTime, Utc};
 
 use crate::contention::{LockSummary, Tally, Window};
 use crate::lock::{Resource, split_slot};
-use crate::store::{self, SharedStore, StoreError};
+use crate::store::{self, Extensions, SharedStore, StoreError};
 pub(crate) use json::to_json;
 
 /// The number of bars in a sparkline.
@@ -31,7 +31,9 @@ pub(crate) async fn read(
         });
         holds.retain(|row| is_selected(&row.resource));
     }
-    Ok((store::tally(uses, holds), Window { from, to: Utc::now().max(from), parts: SPARKLINE_BARS }))
+    let mut tally = store::tally(uses, holds);
+    Extensions::of(store).holders().shared_uses(from, true).await?.into_iter().for_each(|it| tally.sharing.add(it));
+    Ok((tally, Window { from, to: Utc::now().max(from), parts: SPARKLINE_BARS }))
 }
 
 /// Returns whether a slot above the first has been held. The row of a lock is kept as long as the history.

@@ -1,14 +1,14 @@
 //! Adds to an entry of the history what manual reruns have to do with it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 
 use chrono::{DateTime, Utc};
 
 use super::{Entry, describe_range, failed_upstream};
 use crate::operator::timestamp;
-use crate::store::{Extensions, RunRow, SharedStore, StoreError};
-use crate::trigger::Target;
+use crate::store::{Extensions, HeldBy, RunRow, SharedStore, StoreError};
 use crate::trigger::outcome::Record;
+use crate::trigger::{RunId, Target};
 
 #[derive(Clone, Debug)]
 pub(crate) struct Line {
@@ -17,12 +17,14 @@ pub(crate) struct Line {
     pub repeats: Option<DateTime<Utc>>,
     /// For a range, how many of its times a rerun has made up.
     pub made_up: u64,
+    /// The holder that blocked the run, after [`Line::name_blockers`].
+    pub blocker: Option<HeldBy>,
 }
 
 /// For an entry that is known to have no reruns, or is shown without them.
 impl From<Entry> for Line {
     fn from(entry: Entry) -> Self {
-        Self { entry, repeats: None, made_up: 0 }
+        Self { entry, repeats: None, made_up: 0, blocker: None }
     }
 }
 
@@ -56,6 +58,13 @@ impl Line {
                 }
             }
         }
+        Ok(lines)
+    }
+
+    /// Adds the holders that blocked the runs. Cancel safe.
+    pub(crate) async fn name_blockers(store: &SharedStore, mut lines: Vec<Self>) -> Result<Vec<Self>, StoreError> {
+        let mut blockers = read_blockers(store, lines.iter().filter_map(Self::run)).await?;
+        lines.iter_mut().for_each(|line| line.blocker = line.run().and_then(|run| blockers.remove(&run.run)));
         Ok(lines)
     }
 
@@ -114,4 +123,15 @@ impl Line {
             (Entry::Range(range), made_up) => Some(format!("{}; {made_up} made up", describe_range(range))),
         }
     }
+}
+
+/// Returns the first holder that blocked each of the runs. Sends no query if none can have been blocked. Cancel safe.
+pub(crate) async fn read_blockers(
+    store: &SharedStore,
+    runs: impl Iterator<Item = &RunRow>,
+) -> Result<HashMap<RunId, HeldBy>, StoreError> {
+    let ids: Vec<_> =
+        runs.filter(|run| run.blocked_by.is_some() || run.claimed_at.is_none()).map(|run| run.run).collect();
+    let attempts = Extensions::of(store).holders().with_blockers(&ids).await?;
+    Ok(attempts.into_iter().filter_map(|attempt| Some((attempt.row.run, attempt.held?))).collect())
 }

@@ -101,7 +101,7 @@ impl Runner {
         process: JobProcess,
         began: BootInstant,
     ) -> SupervisionOutcome {
-        let RunContext { lease, token, held_since, start_ping_sent, mut writer, host_lock, slot } = context;
+        let RunContext { lease, token, held_since, start_ping_sent, mut writer, host_lock, slot, .. } = context;
         if let Some(writer) = &mut writer {
             writer.pause().await;
         }
@@ -156,13 +156,13 @@ impl Runner {
     pub(crate) async fn resume_in(&self, slot: Option<Arc<dyn RunSlot>>, run: DetachedRun) -> SupervisionOutcome {
         let DetachedRun { assignment, token, held_since, start_ping_sent, process, mut writer, host_lock, .. } = run;
         let cancel = self.stops.register(assignment.run);
-        let lease = self.keeper.start_renewing(token, run.valid_until, assignment.lease_terms()).await;
+        let lease = assignment.start_renewing(&self.keeper, token, run.valid_until).await;
         if let Some(writer) = &mut writer {
             writer.resume();
         }
         // The last renewal before the run was detached may not have reached the shim.
         process.child.move_deadline(lease.watch().borrow().deadline().kill_at);
-        let context = RunContext { lease, token, held_since, start_ping_sent, writer, host_lock, slot };
+        let context = RunContext { lease, token, held_since, start_ping_sent, writer, host_lock, slot, wait: None };
         self.run_attempts(assignment, context, cancel, Some((process, run.began))).await
     }
 }

@@ -84,9 +84,9 @@ impl Runner {
             self.store.claim(&claim).await?;
         }
         let adoption = match self.alone.read(run, |entry| entry.assignment.clone()).flatten() {
-            Some(assignment) => Adoption::Renewing(
-                self.keeper.start_renewing(grant.token, grant.valid_until, assignment.lease_terms()).await,
-            ),
+            Some(assignment) => {
+                Adoption::Renewing(assignment.start_renewing(&self.keeper, grant.token, grant.valid_until).await)
+            }
             None => Adoption::Finishing(grant.token),
         };
         self.alone.update(run, |entry| entry.adoption = adoption);

@@ -63,8 +63,16 @@ impl Runner {
         // The host lock protects the run, so this lease never expires.
         let lease = self.keeper.unexpiring_lease(token, assignment.resource.clone(), assignment.owner.clone());
         let (held_since, host_lock) = (self.earliest_start(assignment), Some(guard));
-        let mut context =
-            RunContext { lease, token, held_since, start_ping_sent: false, writer: None, host_lock, slot: None };
+        let mut context = RunContext {
+            lease,
+            token,
+            held_since,
+            start_ping_sent: false,
+            writer: None,
+            host_lock,
+            slot: None,
+            wait: None,
+        };
         let mut outcome =
             AssertUnwindSafe(self.run_attempt(assignment, &mut context, &mut cancel)).catch_unwind().await.ok();
         let result = loop {

@@ -12,7 +12,7 @@ use super::{
     SupervisionOutcome, log_result, result_without_process,
 };
 use crate::clock::BootInstant;
-use crate::events;
+use crate::events::{self, LockWait};
 use crate::lease::Deadline;
 use crate::lock::FencingToken;
 use crate::run::output::finish_writing;
@@ -27,15 +27,16 @@ impl Runner {
     /// Dropping the future kills the job and leaves the lock to expire, so the run is recorded as lost. Stop a run
     /// through [`Runner::stop`] or [`Runner::stops`] instead.
     pub async fn supervise(&self, assignment: &Arc<Assignment>, grant: &Grant) -> SupervisionOutcome {
-        self.supervise_in(None, assignment, grant).await
+        self.supervise_in(None, assignment, grant, None).await
     }
 
-    /// Like [`Self::supervise`], for a run that occupies `slot`.
+    /// Like [`Self::supervise`], for a run that occupies `slot` and may have waited for its lock.
     pub(crate) async fn supervise_in(
         &self,
         slot: Option<Arc<dyn RunSlot>>,
         assignment: &Arc<Assignment>,
         grant: &Grant,
+        wait: Option<LockWait>,
     ) -> SupervisionOutcome {
         let token = grant.token;
         if Deadline::of(grant.valid_until, &assignment.job.timing).term_at.has_passed() {
@@ -51,8 +52,9 @@ impl Runner {
         };
         let cancel = self.stops.register(assignment.run);
         let held_since = BootInstant::now();
-        let lease = self.keeper.start_renewing(token, grant.valid_until, assignment.lease_terms()).await;
-        let context = RunContext { lease, token, held_since, start_ping_sent: false, writer: None, host_lock, slot };
+        let lease = assignment.start_renewing(&self.keeper, token, grant.valid_until).await;
+        let context =
+            RunContext { lease, token, held_since, start_ping_sent: false, writer: None, host_lock, slot, wait };
         self.run_attempts(assignment.clone(), context, cancel, None).await
     }
 

@@ -18,6 +18,7 @@ use tokio::sync::watch;
 use super::output::FileWriter;
 use super::{Handover, HostLockGuard, HostLocks, LiveOutputs, Notifier, OfflineRuns};
 use crate::clock::{BootInstant, DatabaseClock};
+use crate::events::LockWait;
 use crate::fleet::{HostName, InstanceId};
 use crate::lease::{Lease, RenewerHandle};
 use crate::lock::FencingToken;
@@ -122,6 +123,8 @@ pub(super) struct RunContext {
     pub(super) host_lock: Option<HostLockGuard>,
     /// `None` if the caller counts no slots, or holds one until the run ends.
     pub(super) slot: Option<Arc<dyn RunSlot>>,
+    /// The wait for the lock, until the start of the first attempt has logged it.
+    pub(super) wait: Option<LockWait>,
 }
 
 impl RunContext {

@@ -154,7 +154,15 @@ impl Runner {
             events::run_variable_skipped(assignment.label(Some(context.token)), variable, reason);
         }
         let lateness = assignment.lateness(started_at);
-        events::run_started(assignment.label(Some(context.token)), lateness, assignment.kind.as_str(), child.pid());
+        let (label, settings) = (assignment.label(Some(context.token)), events::LockSettings::of(&assignment.job));
+        events::run_started_after(
+            label,
+            lateness,
+            assignment.kind.as_str(),
+            child.pid(),
+            context.wait.take(),
+            settings,
+        );
         inject_panic("at the start");
         // Retries do not repeat the start ping.
         if !context.start_ping_sent {

@@ -28,7 +28,7 @@ impl LockQueues for PostgresStore {
                 .bind(turn.waiter)
                 .bind(turn.pid)
                 .bind(turn.waits)
-                .bind(saturating_i32(turn.slots + NEAR_THE_FRONT))
+                .bind(saturating_i32(turn.slots.max(1) + NEAR_THE_FRONT))
         };
         let call = self.work.call("acquire a lock").await?;
         let (row, sent) = self.acquire_in_time(call, acquire.expected_now, query).await?;

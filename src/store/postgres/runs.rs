@@ -16,7 +16,7 @@ use crate::job::JobName;
 use crate::lock::Resource;
 use crate::store::batch::is_plain_finish;
 use crate::store::history::queries as history;
-use crate::store::queues::{LockQueues, Turn};
+use crate::store::queues::{EarlierWait, LockQueues, Turn};
 use crate::store::results::downstream_json;
 use crate::store::rows::{self, Row, column, millis};
 use crate::store::runs::policies::{Policies, current_downstream};
@@ -165,7 +165,12 @@ impl Runs for PostgresStore {
         Ok(self.take_slot(run, claimant, 1).await?.0)
     }
 
-    async fn take_slot(&self, run: RunId, claimant: &Claimant, slots: u32) -> Result<(Taken, Turn), StoreError> {
+    async fn take_slot(
+        &self,
+        run: RunId,
+        claimant: &Claimant,
+        slots: u32,
+    ) -> Result<(Taken, Turn, EarlierWait), StoreError> {
         let wake = self.wake_on_drop();
         let call = self.work.call("claim a waiting run").await?;
         let timing = Timing::new(claimant.expected_now, &call);
@@ -187,7 +192,7 @@ impl Runs for PostgresStore {
         if matches!(taken, Taken::Held(_) | Taken::NotNow | Taken::Gone) {
             wake.disarm();
         }
-        Ok((taken, turn(rows::first(&rows)?)?))
+        Ok((taken, turn(rows::first(&rows)?)?, EarlierWait::of(rows::first(&rows)?)?))
     }
 
     async fn adopt(&self, claim: &Claim, since: DateTime<Utc>) -> Result<Taken, StoreError> {

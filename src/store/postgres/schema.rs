@@ -67,6 +67,11 @@ const MIGRATIONS: &[Migration] = &[
         sql: include_str!("../../../migrations/postgres/0018_trigger_outcomes.sql"),
     },
     Migration { version: 19, min_reader: 2, sql: include_str!("../../../migrations/postgres/0019_alert_state.sql") },
+    Migration {
+        version: 20,
+        min_reader: 2,
+        sql: include_str!("../../../migrations/postgres/0020_exclusive_holders.sql"),
+    },
 ];
 
 #[async_trait]

@@ -11,6 +11,7 @@ use crate::job::JobName;
 use crate::lock::Resource;
 use crate::store::backend::{Backend, Sql};
 use crate::store::health::{HealthRecords, latest_runs};
+use crate::store::holders::Holders;
 use crate::store::pages::HistoryPages;
 use crate::store::rows::{self, ATTEMPT_COLUMNS, HOST_COLUMNS, RUN_COLUMNS, column, select_holds, select_lock_uses};
 use crate::store::runs::chains::Chains;
@@ -77,6 +78,10 @@ impl<B: Backend> Reports for B {
     }
 
     fn health_records(&self) -> Option<&dyn HealthRecords> {
+        Some(self)
+    }
+
+    fn holders(&self) -> Option<&dyn Holders> {
         Some(self)
     }
 

@@ -10,7 +10,7 @@ use async_trait::async_trait;
 use chrono::{DateTime, Utc};
 
 use crate::fleet::HostName;
-use crate::job::{Job, JobName};
+use crate::job::{Job, JobName, RunOn};
 use crate::lock::Resource;
 use crate::store::backend::{Backend, Dialect, List, Sql};
 use crate::store::rows::{self, Row, column, millis};
@@ -23,6 +23,9 @@ pub trait Policies: Send + Sync {
     /// Stores the policies of enabled jobs, each with the digest of its definition. They apply once that digest is
     /// [registered](crate::store::Jobs::register). Idempotent.
     async fn register_policies(&self, jobs: &[(&Job, &str)]) -> Result<(), StoreError>;
+
+    /// Stores a host's own start delays, for the jobs with `splay_by_host`. The jobs must be registered. Idempotent.
+    async fn register_host_delays(&self, host: &HostName, jobs: &[(&Job, &str)]) -> Result<(), StoreError>;
 
     /// Returns the owed runs of a job that a pause has closed since the given time, oldest first, each with the scheduled
     /// time that it counts for.
@@ -41,7 +44,7 @@ impl<B: Backend> Policies for B {
             let policy = WaitPolicy::of(job);
             entries.extend(job.after.iter().map(|upstream| (job, digest, upstream.as_str())));
             let is_default = policy.lock_wait().is_none() && policy.max_backlog == 0 && job.start_delay.is_zero();
-            if job.after.is_empty() && !is_default {
+            if job.after.is_empty() && (!is_default || job.extra_keys().cluster_lock) {
                 entries.push((job, digest, ""));
             }
         }
@@ -58,11 +61,23 @@ impl<B: Backend> Policies for B {
             numbers(|job| WaitPolicy::of(job).lock_wait().map(millis)),
             List::Booleans(entries.iter().map(|(job, ..)| WaitPolicy::of(job).replaces()).collect()),
             numbers(|job| Some(WaitPolicy::of(job).max_backlog.into())),
+            List::Booleans(entries.iter().map(|(job, ..)| job.extra_keys().cluster_lock).collect()),
         ];
         for statement in [CONFIRM, FORGET] {
             self.write("register waiting policies", statement).unprepared().execute().await?;
         }
         self.write("register waiting policies", REGISTER).unprepared().bind(columns).execute().await
+    }
+
+    async fn register_host_delays(&self, host: &HostName, jobs: &[(&Job, &str)]) -> Result<(), StoreError> {
+        let jobs = jobs.iter().map(|(job, _)| job).filter(|job| job.placement.run_on == RunOn::Every);
+        let delay = |job: &&Job| job.extra_keys().host_splay.map(|_| millis(job.start_delay));
+        let (names, delays): (Vec<_>, Vec<_>) = jobs.map(|job| (job.name.as_str(), delay(job))).unzip();
+        if names.is_empty() {
+            return Ok(());
+        }
+        let query = self.write("register start delays", HOST_DELAYS).unprepared().bind(host);
+        query.bind([List::Texts(names), List::Bigints(delays)]).execute().await
     }
 
     async fn closed_by_pause(
@@ -109,7 +124,7 @@ fn downstream_job(row: &impl Row, run: RunId) -> Result<DownstreamJob, StoreErro
         run,
         job: column(row, "job")?,
         upstreams: Vec::new(),
-        resource: match row.text("target")? {
+        resource: match row.text("lock_host")? {
             "" => lock,
             host => lock.on_host(&HostName::new(host).map_err(rows::malformed)?),
         },
@@ -141,16 +156,27 @@ const FORGET: Sql = Sql::Composed(|dialect| {
 const REGISTER: Sql = Sql::Composed(|dialect| {
     let values = dialect.pick(
         "i.*, c.now FROM cronlatch_now_v1() AS c (now), unnest($1::text[], $2::text[], $3::text[], $4::text[], $5::bigint[],
-    $6::bigint[], $7::bigint[], $8::bigint[], $9::bigint[], $10::boolean[], $11::bigint[]) AS i",
+    $6::bigint[], $7::bigint[], $8::bigint[], $9::bigint[], $10::boolean[], $11::bigint[], $12::boolean[]) AS i",
         "value ->> 0, value ->> 1, value ->> 2, value ->> 3, value ->> 4, value ->> 5, value ->> 6, value ->> 7,
-    value ->> 8, value ->> 9, value ->> 10, cronlatch_now_v1() FROM json_each($1)",
+    value ->> 8, value ->> 9, value ->> 10, value ->> 11, cronlatch_now_v1() FROM json_each($1)",
     );
     let recently = dialect.plus("excluded.seen_at", "-1 hour");
     format!(
         "INSERT INTO job_policies (job, digest, upstream, resource, start_deadline_ms, reruns_left, start_delay_ms,
-                          owed_wait_ms, lock_wait_ms, replaces, max_backlog, seen_at)
+                          owed_wait_ms, lock_wait_ms, replaces, max_backlog, cluster_lock, seen_at)
 SELECT DISTINCT {values} WHERE true ORDER BY 1, 2, 3
 ON CONFLICT (job, digest, upstream) DO UPDATE SET seen_at = excluded.seen_at WHERE job_policies.seen_at < {recently}"
+    )
+});
+
+const HOST_DELAYS: Sql = Sql::Composed(|dialect| {
+    let delays = dialect.pick(
+        "unnest($2::text[], $3::bigint[]) AS i (job, delay)",
+        "(SELECT value ->> 0 AS job, value ->> 1 AS delay FROM json_each($2)) AS i",
+    );
+    format!(
+        "UPDATE job_progress AS w SET start_delay_ms = i.delay FROM {delays}
+WHERE w.job = i.job AND w.target = $1 AND w.start_delay_ms IS DISTINCT FROM i.delay"
     )
 });
 
@@ -167,7 +193,8 @@ const DOWNSTREAM: Sql = Sql::Composed(|dialect| {
     SELECT h.instance, {stale_at} > cronlatch_now_v1() FROM hosts h
     WHERE NOT EXISTS (SELECT 1 FROM hosts n WHERE n.name = h.name AND n.instance <> h.instance AND n.started_at >= h.seen_at)
 )
-SELECT p.job, p.digest, u.upstream, p.resource, p.start_deadline_ms, p.reruns_left, r.target, coalesce((
+SELECT p.job, p.digest, u.upstream, p.resource, p.start_deadline_ms, p.reruns_left,
+       CASE WHEN p.cluster_lock THEN '' ELSE r.target END AS lock_host, coalesce((
     SELECT is_same FROM (
         SELECT m.is_live, d.digest = p.digest AS is_same
         FROM daemons m JOIN job_definitions d ON d.instance = m.instance AND d.job = p.job) AS versions

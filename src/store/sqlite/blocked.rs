@@ -85,12 +85,12 @@ impl Transaction {
     ) -> Result<(), StoreError> {
         let run = place.run.to_string();
         if let Some(holder) = held
-            && row.is_null("held_lock")?
+            && !column::<bool>(row, "has_blocker")?
         {
             let query = sqlx::query(sql::RECORD_HOLDER).bind(&run).bind(holder.run.map(|run| run.to_string()));
             self.all(bind_holder(query, held)).await?;
         }
-        if !column::<bool>(row, "has_place")? {
+        if row.is_null("queued_at")? {
             self.all(sqlx::query(sql::WAIT_FOR_LOCK).bind(&run).bind(timestamp(row.time("now")?))).await?;
             self.keep_places(&[place]).await?;
         }

@@ -10,8 +10,8 @@ use super::encoding::{raw_token, saturating_add, timestamp};
 use super::queues::Verdict;
 use super::transaction::Transaction;
 use super::{Statement, sql};
-use crate::lock::{FencingToken, Owner, Resource};
-use crate::store::queues::{Place, Turn};
+use crate::lock::{EXCLUSIVE, FencingToken, Owner, Resource};
+use crate::store::queues::{EarlierWait, Place, Turn};
 use crate::store::rows::{self, Row, between, column, millis};
 use crate::store::{Acquire, Acquired, BlockedOutcome, Claim, Claimant, Claimed, Grant, StoreError, Taken, WhenHeld};
 use crate::trigger::{Origin, RunId, RunState, SkipReason, Trigger, TriggerKind};
@@ -86,7 +86,7 @@ impl Transaction {
         {
             return refused(Claimed::TooEarly { by: Duration::from_millis(100) });
         }
-        self.all(insert_query(claim, now).bind(is_owed).bind(is_backlog)).await?;
+        self.all(insert_query(claim, now).bind(is_owed).bind(is_backlog).bind(slots == EXCLUSIVE)).await?;
         let holder = match verdict {
             Verdict::Full(holder) | Verdict::Held(holder) => Some(holder),
             Verdict::Queued(holder) => holder,
@@ -121,7 +121,8 @@ impl Transaction {
         };
         // A run that is not the job's next must not reserve the lock.
         if !matches!(became, BlockedOutcome::Skipped(_)) && !is_behind {
-            self.keep_places(&[Place { run: claim.run, lock: claim.claimant.resource.clone(), slots }]).await?;
+            self.keep_places(&[Place { run: claim.run, lock: claim.claimant.resource.clone(), slots: slots.max(1) }])
+                .await?;
         }
         refused(Claimed::Held { holder, became })
     }
@@ -138,7 +139,7 @@ impl Transaction {
         let query = sqlx::query(sql::OTHER_RUN).bind(trigger.job.as_str()).bind(trigger.target.as_str()).bind(except);
         match self.optional(query).await? {
             Some(row) => rows::holder(&row).map(Verdict::Held),
-            None => self.turn(&request(claimant, &claimant.resource), slots, *run.as_uuid()).await,
+            None => self.turn(&request(claimant, &claimant.resource), slots.max(1), *run.as_uuid()).await,
         }
     }
 
@@ -152,7 +153,8 @@ impl Transaction {
     ) -> Result<Acquired, StoreError> {
         let acquired = self.grant(&request(claimant, slot)).await?;
         if let Acquired::Granted(grant) = &acquired {
-            self.end_turn(&claimant.resource, slot, grant.token, (slots == 1).then_some(1), *run.as_uuid()).await?;
+            self.end_turn(&claimant.resource, slot, grant.token, (slots <= 1).then_some(1), *run.as_uuid()).await?;
+            self.mark_exclusive(slots, *run.as_uuid(), slot, grant.token).await?;
         }
         Ok(acquired)
     }
@@ -213,12 +215,24 @@ impl Transaction {
         run: RunId,
         claimant: &Claimant,
         slots: u32,
-    ) -> Result<(Taken, Turn), StoreError> {
-        const GONE: (Taken, Turn) = (Taken::Gone, Turn::Absent);
+    ) -> Result<(Taken, Turn, EarlierWait), StoreError> {
         let lookup = sqlx::query(sql::TAKE_STATE).bind(run.to_string()).bind(claimant.host.as_str());
         let Some(row) = self.optional(lookup).await? else {
-            return Ok(GONE);
+            return Ok((Taken::Gone, Turn::Absent, EarlierWait::default()));
         };
+        let earlier = EarlierWait::of(&row)?;
+        self.take_in_turn(run, claimant, slots, row).await.map(|(taken, turn)| (taken, turn, earlier))
+    }
+
+    /// `row` is the result of `TAKE_STATE`.
+    async fn take_in_turn(
+        &mut self,
+        run: RunId,
+        claimant: &Claimant,
+        slots: u32,
+        row: SqliteRow,
+    ) -> Result<(Taken, Turn), StoreError> {
+        const GONE: (Taken, Turn) = (Taken::Gone, Turn::Absent);
         let now = row.time("now")?;
         let state = column::<RunState>(&row, "state")?;
         if matches!(state, RunState::Claimed | RunState::Running) {
@@ -240,7 +254,7 @@ impl Transaction {
         }
         let trigger = rows::trigger(&row)?;
         let replaces = column::<Option<&str>>(&row, "reason")? == Some("replacing");
-        let place = Place { run, lock: claimant.resource.clone(), slots };
+        let place = Place { run, lock: claimant.resource.clone(), slots: slots.max(1) };
         let (holder, turn) = match self.run_turn(run, &trigger, claimant, slots).await? {
             Verdict::Queued(holder) => {
                 self.block(place, &row, holder.as_ref()).await?;
@@ -332,7 +346,7 @@ fn request(claimant: &Claimant, slot: &Resource) -> Acquire {
     Acquire { resource, owner, ttl: claimant.ttl, expected_now: claimant.expected_now }
 }
 
-/// Builds `CLAIM` without its last two parameters.
+/// Builds `CLAIM` without its last three parameters.
 fn insert_query(claim: &Claim, now: DateTime<Utc>) -> Statement<'_> {
     let claimant = &claim.claimant;
     trigger_query(sql::CLAIM, claim)

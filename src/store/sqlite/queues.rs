@@ -12,7 +12,7 @@ use super::transaction::Transaction;
 use super::{SqliteStore, sql};
 use crate::clock::BootInstant;
 use crate::fleet::InstanceId;
-use crate::lock::{FencingToken, Resource};
+use crate::lock::{EXCLUSIVE, FencingToken, Resource};
 use crate::store::queues::{self, CommandTurn, HeldInTurn, Limits, LockQueues, NEAR_THE_FRONT, Place, Waiter};
 use crate::store::rows::{self, Row, column};
 use crate::store::{Acquire, Acquired, CommandHolder, Holder, StoreError};
@@ -41,9 +41,10 @@ impl LockQueues for SqliteStore {
     ) -> Result<HeldInTurn, StoreError> {
         let (mut transaction, restore_blocker) = self.begin_acquiring(acquire).await?;
         let (lock, mut resource) = (&acquire.resource, acquire.resource.clone());
+        let limit = turn.slots.max(1);
         let verdict = match restore_blocker {
             Some(holder) => Verdict::Held(holder),
-            None => transaction.turn(acquire, turn.slots, turn.waiter).await?,
+            None => transaction.turn(acquire, limit, turn.waiter).await?,
         };
         let acquired = match verdict {
             Verdict::Free(slot) => {
@@ -55,13 +56,14 @@ impl LockQueues for SqliteStore {
         };
         match acquired {
             Some(Acquired::Granted(ref grant)) => {
-                transaction.end_turn(lock, &resource, grant.token, Some(turn.slots), turn.waiter).await?
+                transaction.end_turn(lock, &resource, grant.token, Some(limit), turn.waiter).await?;
+                transaction.mark_exclusive(turn.slots, turn.waiter, &resource, grant.token).await?;
             }
             Some(Acquired::Held(_)) | None if turn.waits => {
                 let query = sqlx::query(sql::QUEUE_COMMAND)
                     .bind(turn.waiter.to_string())
                     .bind(lock.as_str())
-                    .bind(turn.slots)
+                    .bind(limit)
                     .bind(holder.host.as_str())
                     .bind(&holder.user)
                     .bind(&holder.command)
@@ -70,7 +72,7 @@ impl LockQueues for SqliteStore {
             }
             _ => {}
         }
-        let near = turn.slots + NEAR_THE_FRONT;
+        let near = limit + NEAR_THE_FRONT;
         let is_near_the_front = transaction.ahead(lock, turn.waiter, near).await?.0 < i64::from(near);
         transaction.commit_and_return(HeldInTurn { acquired, resource, is_near_the_front }).await
     }
@@ -170,6 +172,21 @@ impl Transaction {
     ) -> Result<(), StoreError> {
         let query = sqlx::query(sql::END_TURN).bind(lock.as_str()).bind(slot.as_str()).bind(limit);
         self.all(query.bind(waiter.to_string()).bind(token.get())).await.map(drop)
+    }
+
+    /// Records that a grant is exclusive, if the run or command asked for that.
+    pub(super) async fn mark_exclusive(
+        &mut self,
+        slots: u32,
+        waiter: Uuid,
+        slot: &Resource,
+        token: FencingToken,
+    ) -> Result<(), StoreError> {
+        if slots != EXCLUSIVE {
+            return Ok(());
+        }
+        let query = sqlx::query(sql::MARK_EXCLUSIVE).bind(waiter.to_string()).bind(slot.as_str()).bind(token.get());
+        self.all(query).await.map(drop)
     }
 
     pub(super) async fn keep_places(&mut self, places: &[Place]) -> Result<(), StoreError> {

@@ -17,7 +17,7 @@ use crate::job::JobName;
 use crate::lock::{FencingToken, Resource};
 use crate::store::batch::is_plain_finish;
 use crate::store::history::queries as history;
-use crate::store::queues::{LockQueues, Turn};
+use crate::store::queues::{EarlierWait, LockQueues, Turn};
 use crate::store::rows::{self, Row, column, millis};
 use crate::store::runs::policies::{Policies, current_downstream};
 use crate::store::{
@@ -173,7 +173,12 @@ impl Runs for SqliteStore {
         Ok(self.take_slot(run, claimant, 1).await?.0)
     }
 
-    async fn take_slot(&self, run: RunId, claimant: &Claimant, slots: u32) -> Result<(Taken, Turn), StoreError> {
+    async fn take_slot(
+        &self,
+        run: RunId,
+        claimant: &Claimant,
+        slots: u32,
+    ) -> Result<(Taken, Turn, EarlierWait), StoreError> {
         let mut transaction = self.begin("claim a waiting run").await?;
         let outcome = transaction.take(run, claimant, slots).await?;
         transaction.commit_and_return(outcome).await

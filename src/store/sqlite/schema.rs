@@ -39,6 +39,11 @@ pub(super) const MIGRATIONS: &[Migration] = &[
     Migration { version: 17, min_reader: 2, sql: include_str!("../../../migrations/sqlite/0017_waiting_policy.sql") },
     Migration { version: 18, min_reader: 2, sql: include_str!("../../../migrations/sqlite/0018_trigger_outcomes.sql") },
     Migration { version: 19, min_reader: 2, sql: include_str!("../../../migrations/sqlite/0019_alert_state.sql") },
+    Migration {
+        version: 20,
+        min_reader: 2,
+        sql: include_str!("../../../migrations/sqlite/0020_exclusive_holders.sql"),
+    },
 ];
 
 #[async_trait]

@@ -44,6 +44,10 @@ impl Job {
         self.text("run_on") == "every"
     }
 
+    pub fn is_exclusive(&self) -> bool {
+        self.text("lock_mode") == "exclusive"
+    }
+
     pub fn may_run_offline(&self) -> bool {
         self.text("when_unreachable") == "run"
     }

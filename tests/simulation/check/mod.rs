@@ -5,6 +5,7 @@
 
 mod alerts;
 mod definition;
+mod forecast;
 mod history;
 mod model;
 mod outcome;
@@ -17,6 +18,7 @@ use serde::{Deserialize, Serialize};
 use super::runtime::Time;
 use super::scenario::Scenario;
 use super::trace::Trace;
+pub use forecast::comparable;
 use model::Model;
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -39,6 +41,14 @@ pub fn progress(scenario: &Scenario, trace: &Trace, now: Time) -> Vec<Violation>
 }
 
 pub fn all(scenario: &Scenario, trace: &Trace, now: Time) -> Vec<Violation> {
-    let checks = [safety::CHECKS, waiting::CHECKS, progress::CHECKS, history::CHECKS, outcome::CHECKS, alerts::CHECKS];
+    let checks = [
+        safety::CHECKS,
+        waiting::CHECKS,
+        progress::CHECKS,
+        history::CHECKS,
+        outcome::CHECKS,
+        alerts::CHECKS,
+        forecast::CHECKS,
+    ];
     apply(&checks, scenario, trace, now)
 }

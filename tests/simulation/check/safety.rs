@@ -5,7 +5,7 @@ use super::model::{GRACE, Model};
 use crate::simulation::scenario::SECOND;
 use crate::simulation::trace::{Execution, Row, State, clock};
 
-pub const CHECKS: &[Check] = &[panics, duplicates, overlap, slots, hosts, requested, schedule, pauses, chains];
+pub const CHECKS: &[Check] = &[panics, duplicates, overlap, slots, sharing, hosts, requested, schedule, pauses, chains];
 
 fn started<'a>(model: &Model<'a>) -> impl Iterator<Item = (&'a Execution, &'a Row)> {
     let trace = model.trace;
@@ -91,6 +91,23 @@ fn slots(model: &Model<'_>) {
         let limit = model.scenario.hosts[&execution.host].get("max_running_jobs").and_then(|limit| limit.as_u64());
         if limit.is_some_and(|limit| active.iter().filter(|it| it.host == execution.host).count() as u64 > limit) {
             model.report("max_running_jobs", format!("{} started on a full host", execution.name()));
+        }
+    }
+}
+
+/// An exclusive run is alone on its lock, and `lock_scope` decides whether each host has its own.
+fn sharing(model: &Model<'_>) {
+    let lock = |execution: &'_ Execution| execution.lock.split("#slot").next().unwrap().to_owned();
+    for (earlier, later) in pairs(model).filter(|(a, b)| lock(a) == lock(b) && b.start < a.end) {
+        let (a, b) = (&earlier.definition, &later.definition);
+        if (a.is_exclusive() || b.is_exclusive()) && !a.may_outlive_lease() && !b.may_run_offline() {
+            model.report("exclusive", format!("{} started during {}", later.name(), earlier.name()));
+        }
+    }
+    for execution in &model.trace.executions {
+        let job = &execution.definition;
+        if execution.lock.contains('@') != (job.runs_everywhere() && job.text("lock_scope") != "cluster") {
+            model.report("lock_scope", format!("{} ran under {}", execution.name(), execution.lock));
         }
     }
 }

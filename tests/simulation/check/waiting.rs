@@ -8,7 +8,7 @@ use crate::simulation::scenario::SECOND;
 use crate::simulation::trace::{Row, State, clock};
 
 pub const CHECKS: &[Check] =
-    &[owed_runs_wait, owed_runs_are_ordered, one_perishable_waits, queues, backlog, promptness];
+    &[owed_runs_wait, owed_runs_are_ordered, one_perishable_waits, queues, backlog, promptness, no_starvation];
 
 fn owed_runs_wait(model: &Model<'_>) {
     for row in model.rows().filter(|row| matches!(row.state, "skipped" | "missed") && model.is_owed(row)) {
@@ -117,6 +117,36 @@ fn promptness(model: &Model<'_>) {
             && model.hosts().any(|host| model.may_take(job, row, host) && model.has_room(host, from, to))
         {
             model.report("late_start", format!("{} waited although nothing was in its way", row.name()));
+        }
+    }
+}
+
+/// No run that arrives later passes an exclusive run that waits for its lock and could start.
+fn no_starvation(model: &Model<'_>) {
+    for row in model.rows().filter(|row| row.names_holder && row.attempt == 1 && row.kind != "catch_up") {
+        let (from, to) = (row.created + GRACE, row.waited_until().min(model.now));
+        let Some(job) = model.stable(&row.job, row.created - GRACE, to).filter(|job| job.is_exclusive()) else {
+            continue;
+        };
+        let is_open = |it: &Row| {
+            it.job == row.job
+                && it.id != row.id
+                && it.waited_until() < it.ended()
+                && it.created <= to
+                && row.created <= it.ended()
+        };
+        if model.rows().any(is_open)
+            || !model.hosts().any(|host| model.may_take(job, row, host) && model.has_room(host, row.created, to))
+        {
+            continue;
+        }
+        let is_later = |it: &&Row| it.kind != "retry" && it.created > from && it.claimed.is_some_and(|at| at < to);
+        for other in model
+            .holders(&row.lock, from, to)
+            .filter(is_later)
+            .filter(|it| model.execution(it).is_some_and(|it| !it.definition.may_run_offline()))
+        {
+            model.report("starved", format!("{} passed {}", other.name(), row.name()));
         }
     }
 }

@@ -182,6 +182,10 @@ impl LogEvents {
         if self.selection.includes_lock_of(&event)
             || event.facts.iter().any(|fact| self.tally.is_about_blocked_run(fact))
         {
+            if let Some(shared_use) = event.shared_use {
+                self.budget.charge_shared_use(&shared_use);
+                self.tally.sharing.add(shared_use);
+            }
             for fact in event.facts {
                 self.budget.charge(&fact);
                 self.tally.add(fact);

@@ -141,7 +141,10 @@ fn slot_lines(report: &LockSummary) -> impl Iterator<Item = LabeledLine> {
         let (usage, percent) = (spark_line(&slot.parts), (slot.share * 100.0).round());
         (Some(""), format!("{usage}  slot {number}: {}, held {percent}%", times(slot.grants)))
     });
-    (!report.slots.is_empty()).then_some((Some("  slots"), peak)).into_iter().chain(slots)
+    let (count, time) = report.exclusive;
+    let exclusive = format!("{} took all slots, for {} in total.", counted(count, "hold"), human(time));
+    let exclusive = (count > 0).then_some((Some("  exclusive"), exclusive));
+    (!report.slots.is_empty()).then_some((Some("  slots"), peak)).into_iter().chain(slots).chain(exclusive)
 }
 
 fn distribution_line(name: &'static str, spread: DurationStats, suffix: &str) -> Option<LabeledLine> {

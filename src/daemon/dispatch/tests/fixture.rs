@@ -148,7 +148,13 @@ impl Execute for Fake {
         !self.script.lock().rejects_grants
     }
 
-    async fn run(&self, assignment: Assignment, _: Grant, admitted: Admitted) {
+    async fn run(
+        &self,
+        assignment: Assignment,
+        _: Grant,
+        admitted: Admitted,
+        _: Option<chrono::DateTime<chrono::Utc>>,
+    ) {
         self.execute("run", &assignment.trigger, admitted).await;
     }
 

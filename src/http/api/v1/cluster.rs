@@ -1,4 +1,4 @@
-//! Handlers that show the hosts, locks, status and lock contention.
+//! Handlers that show the hosts, locks, status, lock contention and forecast.
 
 use std::sync::Arc;
 
@@ -6,20 +6,23 @@ use axum::Extension;
 use axum::extract::State;
 use axum::http::Uri;
 use axum::response::Response;
-use chrono::TimeDelta;
+use chrono::{SubsecRound, TimeDelta};
 
 use super::caller::Caller;
 use super::input::Input;
 use super::lookup;
+use crate::contention::forecast::{Pace, Question, forecast};
 use crate::http::api::state::ApiState;
 use crate::http::problem::Problem;
+use crate::job::JobName;
 use crate::job::instant::TimeDirection;
 use crate::lock::Resource;
+use crate::operator::forecast::{DEFAULT_PERIOD, read_situation, to_json};
 use crate::operator::host_listing::{HostJson, read_hosts};
 use crate::operator::lock_listing::{LockJson, LockListing};
 use crate::operator::status::json;
 use crate::operator::status::report::{Report, Viewpoint};
-use crate::operator::{ClusterStatus, contention};
+use crate::operator::{ClusterStatus, contention, did_you_mean};
 
 /// List the hosts.
 #[utoipa::path(get, path = "/api/v1/hosts", tag = "cluster", responses(
@@ -67,8 +70,7 @@ pub async fn show_status(
     Extension(caller): Extension<Caller>,
     uri: Uri,
 ) -> Result<Response, Problem> {
-    let parse = |text: &str| text.parse::<bool>().map_err(|_| "expected true or false");
-    let is_check = Input::query(&uri, &["check"])?.text("check", parse)?.unwrap_or_default();
+    let is_check = Input::query(&uri, &["check"])?.text("check", parse_flag)?.unwrap_or_default();
     let (store, local_jobs, files) = (api.store.clone(), api.metrics.local_jobs(), api.metrics.local_files());
     let work = async move {
         let viewpoint =
@@ -110,4 +112,48 @@ pub async fn show_contention(
         caller.json(&contention::to_json(&reports, window))
     };
     api.workers.reports.run(work).await
+}
+
+/// Predict what will run, wait and be skipped.
+///
+/// The forecast uses this daemon's jobs.
+#[utoipa::path(get, path = "/api/v1/forecast", tag = "cluster",
+    params(
+        ("for" = Option<String>, Query, description = "How far to look ahead. The default is `24h`."),
+        ("job" = Option<String>, Query, description = "Only these jobs, separated by commas."),
+        ("slow" = Option<bool>, Query, description = "Use slow durations instead of typical ones."),
+    ),
+    responses(
+    (status = 200, description = "Objects with a `kind`, as in `cronlatch forecast --json`.", body = Vec<Object>),
+    (status = 404, description = "This daemon has no such enabled job."),
+))]
+pub async fn show_forecast(
+    State(api): State<Arc<ApiState>>,
+    Extension(caller): Extension<Caller>,
+    uri: Uri,
+) -> Result<Response, Problem> {
+    let input = Input::query(&uri, &["for", "job", "slow"])?;
+    let period = input.text("for", humantime::parse_duration)?.unwrap_or(DEFAULT_PERIOD);
+    let names = input.text("job", |names| names.split(',').map(JobName::new).collect::<Result<Vec<_>, _>>())?;
+    let pace = if input.text("slow", parse_flag)?.unwrap_or_default() { Pace::Slow } else { Pace::Typical };
+    let (names, jobs, state) = (names.unwrap_or_default(), api.metrics.local_jobs(), api.clone());
+    if let Some(name) = names.iter().find(|name| jobs.iter().all(|job| job.name != **name)) {
+        let suggestion = did_you_mean(name.as_str(), jobs.iter().map(|job| job.name.as_str()));
+        return Err(Problem::not_found(format!(
+            "This daemon has no enabled job named {:?}{suggestion}",
+            name.as_str()
+        )));
+    }
+    let work = async move {
+        let jobs: Vec<_> = jobs.iter().map(AsRef::as_ref).collect();
+        let situation = read_situation(&state.store, &jobs, &state.host, state.clock.now().trunc_subsecs(3)).await?;
+        let forecast = forecast(&jobs, &situation, Question { period, jobs: &names, pace, with_advice: true })
+            .map_err(|error| Problem::unprocessable(format!("The query parameter `for` is refused: {error}.")))?;
+        caller.json(&to_json(&forecast, state.timezone))
+    };
+    api.workers.reports.run(work).await
+}
+
+fn parse_flag(text: &str) -> Result<bool, &'static str> {
+    text.parse().map_err(|_| "expected true or false")
 }

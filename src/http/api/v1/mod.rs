@@ -40,5 +40,6 @@ pub(super) fn routes(api: &Arc<ApiState>) -> Router<Arc<ApiState>> {
         .route("/api/v1/locks", get(cluster::list_locks))
         .route("/api/v1/status", get(cluster::show_status))
         .route("/api/v1/contention", get(cluster::show_contention))
+        .route("/api/v1/forecast", get(cluster::show_forecast))
         .route_layer(from_fn_with_state(api.access.clone(), caller::identify))
 }

@@ -38,7 +38,7 @@ impl RunListQuery {
     pub async fn load(&self, store: &SharedStore) -> Result<Vec<Line>, StoreError> {
         let states: Vec<StateFilter> = self.state.iter().filter_map(|name| parse_state_filter(name).ok()).collect();
         let filter = RunFilter { job: self.job.clone(), before: self.before, ..newest(self.limit) };
-        Line::read(store, entries(store, &filter, &states).await?).await
+        Line::name_blockers(store, Line::read(store, entries(store, &filter, &states).await?).await?).await
     }
 }
 
@@ -69,7 +69,10 @@ pub async fn look_up_run(
     let row = match find(store, id).await? {
         Found::None => return Ok(RunLookup::None),
         Found::One(row) => visibility.apply(*row),
-        Found::Many(rows) => return Ok(RunLookup::Many(visibility.apply(Line::read(store, rows).await?))),
+        Found::Many(rows) => {
+            let lines = Line::name_blockers(store, Line::read(store, rows).await?).await?;
+            return Ok(RunLookup::Many(visibility.apply(lines)));
+        }
     };
     let context = visibility.apply(RunContext::read(store, &row).await?);
     let (mut attempts, mut findings) = (Vec::new(), Vec::new());
@@ -77,7 +80,7 @@ pub async fn look_up_run(
         let at = row.scheduled_at;
         let mut all = visibility.apply(store.attempts(&name, &(at..at + TimeDelta::milliseconds(1))).await?);
         all.retain(|other| other.row.target == row.target && other.row.origin == row.origin);
-        attempts = all.iter().map(|other| Line::from(other.row.clone())).collect();
+        attempts = all.iter().map(|other| Line { blocker: other.held.clone(), ..other.row.clone().into() }).collect();
         let standing = JobContext::gather(store, &name).await?;
         let evidence = Evidence::gather(store, &name, at, all, standing).await?;
         findings = evidence.findings(plan.find(&name).map(AsRef::as_ref));

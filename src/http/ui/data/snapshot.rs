@@ -1,5 +1,6 @@
 //! Polls the database for one snapshot that all pages share, and only while a page needs it.
 
+use std::collections::HashMap;
 use std::convert::Infallible;
 use std::panic::RefUnwindSafe;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -17,11 +18,12 @@ use crate::http::ui::viewer::Viewer;
 use crate::operator::ClusterStatus;
 use crate::operator::health::{self, HealthInputs, Problem};
 use crate::operator::held_locks::HeldLock;
+use crate::operator::history::line::read_blockers;
 use crate::operator::history::newest;
 use crate::operator::redaction::{Visibility, redact_health};
 use crate::store::queues::Waiter;
-use crate::store::{Extensions, LockRow, RunFilter, RunRow, SharedStore, StoreError};
-use crate::trigger::RunState;
+use crate::store::{Extensions, HeldBy, LockRow, RunFilter, RunRow, SharedStore, StoreError};
+use crate::trigger::{RunId, RunState};
 
 /// The maximum age of a snapshot that is used for a page without refreshing it.
 const MAX_AGE: Duration = Duration::from_secs(1);
@@ -53,6 +55,8 @@ pub struct Snapshot {
     pub locks: Vec<HeldLock>,
     /// The most recent skipped triggers, newest first.
     pub blocked: Vec<RunRow>,
+    /// The holders that blocked those triggers and the waiting runs.
+    pub blockers: HashMap<RunId, HeldBy>,
     /// Can be older than the rest of the snapshot; see [`JOBS_REUSE_FACTOR`].
     pub jobs: Arc<HealthInputs>,
     /// The cluster's problems, most severe first.
@@ -212,6 +216,8 @@ impl Snapshot {
         let since = Some(clock.now() - MAX_BLOCKED_AGE);
         let blocked = RunFilter { state: Some(RunState::Skipped), since, ..newest(MAX_BLOCKED) };
         let blocked = store.history(&blocked).await?;
+        let waiting = situation.open.iter().filter(|run| run.state == RunState::Waiting);
+        let blockers = read_blockers(store, blocked.iter().chain(waiting)).await?;
         let jobs = jobs.read(store).await?;
         let at = clock.now();
         let mut problems = health::problems(&situation, &jobs, at);
@@ -219,7 +225,19 @@ impl Snapshot {
         withdraw_advice(&mut problems, &reruns);
         let is_any_waiting = situation.open.iter().any(|run| run.state == RunState::Waiting);
         let waiters = if is_any_waiting { Extensions::of(store).queues().waiters().await? } else { Vec::new() };
-        Ok(Self { at, version, situation, locks, blocked, jobs, problems, reruns, waiters, redacted: OnceLock::new() })
+        Ok(Self {
+            at,
+            version,
+            situation,
+            locks,
+            blocked,
+            blockers,
+            jobs,
+            problems,
+            reruns,
+            waiters,
+            redacted: OnceLock::new(),
+        })
     }
 
     fn redact(&self) -> Self {
@@ -234,6 +252,11 @@ impl Snapshot {
             situation,
             locks: Visibility::Redacted.apply(self.locks.clone()),
             blocked: Visibility::Redacted.apply(self.blocked.clone()),
+            blockers: self
+                .blockers
+                .iter()
+                .map(|(run, held)| (*run, Visibility::Redacted.apply(held.clone())))
+                .collect(),
             jobs: Arc::new(jobs),
             problems,
             reruns: self.reruns.clone(),

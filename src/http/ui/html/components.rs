@@ -6,12 +6,15 @@ use chrono::{DateTime, Utc};
 use chrono_tz::Tz;
 use maud::{Markup, html};
 
+use crate::contention::format_holder;
 use crate::http::ui::data::snapshot::{Snapshot, SnapshotState};
 use crate::http::ui::paths::{job_path, run_path};
 use crate::job::tzdata;
+use crate::operator::run_details::describe_holder;
 use crate::operator::run_details::explain_state;
 use crate::operator::timestamp::{json, utc};
 use crate::operator::why::queue_finding;
+use crate::store::HeldBy;
 use crate::store::{PausedJob, RunRow};
 use crate::trigger::{RunId, RunState, SkipReason};
 
@@ -70,12 +73,19 @@ pub fn state_badge(state: RunState) -> Markup {
     html! { span.state data-state=(state) { (state) } }
 }
 
-/// Explains a run's state, with a link to the run that blocked it.
-pub fn run_reason(row: &RunRow, now: DateTime<Utc>) -> Markup {
+/// Explains a run's state, and names the holder that blocked it.
+pub fn run_reason(row: &RunRow, blocker: Option<&HeldBy>, now: DateTime<Utc>) -> Markup {
     html! {
         @if let Some(why) = explain_state(row, now) {
             (why)
-            @if let Some(blocker) = row.blocked_by { " (run " (run_link(blocker)) ")" }
+            @match (row.blocked_by, blocker) {
+                (Some(run), Some(HeldBy { job: Some(job), host, .. })) => {
+                    " (" a href=(run_path(run)) title=(format!("Run {}", run.short())) { (format_holder(Some(job), host.as_deref())) } ")"
+                }
+                (Some(run), _) => { " (run " (run_link(run)) ")" }
+                (None, Some(holder)) => { " (" (describe_holder(holder)) ")" }
+                (None, None) => {}
+            }
         }
         @if row.attempt > 1 { " (attempt " (row.attempt) ")" }
     }

@@ -9,7 +9,7 @@ use super::prose::with_local_times;
 use crate::operator::history::line::Line;
 use crate::operator::history::{Entry, failed_upstream, range_state};
 use crate::operator::run_details::run_duration;
-use crate::store::{MissedRow, RunRow};
+use crate::store::{HeldBy, MissedRow, RunRow};
 
 /// Whether the table has a column for the job name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -40,7 +40,7 @@ pub fn run_table<'a>(
                 @for line in lines {
                     @let remark = line.remark().map(|remark| with_local_times(&remark, zone));
                     @match &line.entry {
-                        Entry::Run(row) => (run_row(row, remark, job_column, zone, now)),
+                        Entry::Run(row) => (run_row(row, line.blocker.as_ref(), remark, job_column, zone, now)),
                         Entry::Range(range) => (range_row(range, remark, job_column, zone, now)),
                     }
                 }
@@ -49,7 +49,14 @@ pub fn run_table<'a>(
     }
 }
 
-fn run_row(row: &RunRow, remark: Option<String>, job_column: JobColumn, zone: Tz, now: DateTime<Utc>) -> Markup {
+fn run_row(
+    row: &RunRow,
+    blocker: Option<&HeldBy>,
+    remark: Option<String>,
+    job_column: JobColumn,
+    zone: Tz,
+    now: DateTime<Utc>,
+) -> Markup {
     html! {
         tr data-run=(row.run) {
             td.first { (state_link(row)) }
@@ -57,7 +64,7 @@ fn run_row(row: &RunRow, remark: Option<String>, job_column: JobColumn, zone: Tz
             td.at { (relative_and_absolute_time(row.scheduled_at, zone, now)) }
             td.took { @if let Some(duration) = run_duration(row) { (duration) } }
             td.host { @if let Some(host) = &row.host { (host) } }
-            td.why { (run_reason(row, now)) @if let Some(remark) = remark { " " span.soft { (remark) } } }
+            td.why { (run_reason(row, blocker, now)) @if let Some(remark) = remark { " " span.soft { (remark) } } }
         }
     }
 }

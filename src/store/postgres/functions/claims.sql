@@ -48,7 +48,7 @@ END $$;
 
 -- Inserts the run for a trigger and acquires a slot of its lock. If none is free, p_when_held decides whether the run is
 -- skipped, waits or replaces the holder. Safe to repeat after a lost response. This is a function because a single
--- statement could neither see the winner's row nor update the row that it inserted.
+-- statement could neither see the winner's row nor update the row that it inserted. A p_slots of 0 asks for all slots.
 CREATE OR REPLACE FUNCTION cronlatch_claim_v5(
     p_run uuid, p_job text, p_scheduled_at timestamptz, p_target text, p_origin text, p_attempt integer,
     p_trigger text, p_host text, p_instance uuid, p_owner text, p_public_owner text, p_resource text,
@@ -67,8 +67,10 @@ DECLARE
     is_backlog boolean;
     is_owed boolean;
     is_behind boolean;
+    is_exclusive boolean := p_slots = 0;
     t timestamptz := cronlatch_now_v1();
 BEGIN
+    p_slots := greatest(p_slots, 1);
     PERFORM set_config('lock_timeout', '500ms', true);
     c.early_ms := extract(epoch FROM p_scheduled_at - t) * 1000;
     IF c.early_ms > 1000 THEN
@@ -85,7 +87,7 @@ BEGIN
     IF NOT FOUND THEN
         -- Read after the run: pruning deletes the run and advances pruned_through in one commit, so one of the two
         -- reads shows that the trigger has run.
-        SELECT jobs.pruned_through, w.caught_up_through
+        SELECT jobs.pruned_through, w.caught_up_through, w.start_delay_ms
         INTO j FROM jobs LEFT JOIN job_progress w ON w.job = jobs.name AND w.target = p_target
         WHERE jobs.name = p_job;
         SELECT * INTO q FROM requests WHERE id = cronlatch_request_of_v1(p_origin);
@@ -102,7 +104,8 @@ BEGIN
             RETURN c;
         END IF;
         IF cronlatch_is_paused_v1(p_job, p_origin, p_trigger, p_scheduled_at
-               + CASE WHEN p_origin = 'schedule' THEN p.start_delay_ms ELSE 0 END * interval '1 millisecond') THEN
+               + CASE WHEN p_origin = 'schedule' THEN coalesce(j.start_delay_ms, p.start_delay_ms) ELSE 0 END
+               * interval '1 millisecond') THEN
             -- The claim is early, and the pause may end by the scheduled time.
             c.outcome := CASE WHEN p_scheduled_at > t THEN 'too_early' ELSE 'paused' END;
             c.early_ms := extract(epoch FROM p_scheduled_at - t) * 1000;
@@ -144,11 +147,11 @@ BEGIN
             RETURN c;
         END IF;
         INSERT INTO runs (id, job, scheduled_at, target, origin, attempt, trigger, state, created_at, host, instance,
-                          owner, resource, start_deadline_ms, start_by, reruns_left, owed, backlog)
+                          owner, resource, start_deadline_ms, start_by, reruns_left, owed, backlog, exclusive)
         VALUES (p_run, p_job, p_scheduled_at, p_target, p_origin, p_attempt, p_trigger, 'claimed', t, p_host, p_instance,
                 p_public_owner, p_resource, p_start_deadline_ms,
                 greatest(t, p_scheduled_at) + p_start_deadline_ms * interval '1 millisecond', p_reruns_left,
-                is_owed, is_backlog)
+                is_owed, is_backlog, is_exclusive)
         ON CONFLICT DO NOTHING;
         inserted := FOUND;
         IF NOT inserted THEN
@@ -194,6 +197,9 @@ BEGIN
     IF g.outcome = 'granted' THEN
         UPDATE runs SET resource = g.resource, token = g.token, claimed_at = g.acquired_at, taken_from = g.prev_token
         WHERE id = p_run;
+        IF is_exclusive THEN
+            PERFORM cronlatch_mark_exclusive_v1(p_run, g);
+        END IF;
         IF p_when_held = 'replace' AND NOT is_owed THEN
             PERFORM cronlatch_supersede_v1(p_run, p_job, p_target, p_scheduled_at);
         END IF;

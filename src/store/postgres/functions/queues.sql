@@ -154,6 +154,15 @@ BEGIN
     END IF;
 END $$;
 
+-- Records that a run or command was granted all slots of its lock.
+CREATE OR REPLACE FUNCTION cronlatch_mark_exclusive_v1(p_waiter uuid, g cronlatch_grant_v1) RETURNS void LANGUAGE plpgsql
+SET enable_seqscan = off SET jit = off AS $$
+BEGIN
+    UPDATE runs SET exclusive = true WHERE id = p_waiter AND NOT exclusive;
+    UPDATE holds SET exclusive = true WHERE token = g.token;
+    UPDATE lock_slots SET exclusive_token = g.token WHERE resource = g.resource;
+END $$;
+
 -- Grants a run the slot that its turn named. An HTTP client or an older daemon may have taken that slot meanwhile, and
 -- another is then tried. Above 1, the run keeps no limit of its own: its daemon's applies, which a reload can raise.
 CREATE OR REPLACE FUNCTION cronlatch_grant_turn_v1(
@@ -176,7 +185,7 @@ BEGIN
 END $$;
 
 -- cronlatch_hold_v1 for a command that takes its turn. If it is refused and p_waits is set, it joins the queue or
--- confirms its place.
+-- confirms its place. A p_slots of 0 asks for all slots.
 CREATE OR REPLACE FUNCTION cronlatch_hold_in_turn_v1(
     p_lock text, p_owner text, p_public_owner text, p_ttl_ms bigint, p_expected_now timestamptz,
     p_give_up_at timestamptz, p_host text, p_made_by text, p_command text, p_slots integer, p_waiter uuid, p_pid integer,
@@ -184,8 +193,10 @@ CREATE OR REPLACE FUNCTION cronlatch_hold_in_turn_v1(
 ) RETURNS cronlatch_grant_v1 LANGUAGE plpgsql AS $$
 DECLARE
     g cronlatch_grant_v1;
+    is_exclusive boolean := p_slots = 0;
 BEGIN
     PERFORM set_config('lock_timeout', '500ms', true);
+    p_slots := greatest(p_slots, 1);
     g.now := cronlatch_now_v1();
     IF p_give_up_at IS NULL OR p_give_up_at < g.now THEN
         g.outcome := 'too_late';
@@ -198,6 +209,7 @@ BEGIN
     END IF;
     IF g.outcome = 'granted' THEN
         PERFORM cronlatch_end_turn_v1(p_lock, g, p_slots, p_waiter);
+        PERFORM cronlatch_mark_exclusive_v1(p_waiter, g) WHERE is_exclusive;
     ELSIF g.outcome IN ('held', 'full', 'queued') AND p_waits THEN
         INSERT INTO lock_waiters (waiter, lock, since, seen_at, slots, host, made_by, command, pid)
         VALUES (p_waiter, p_lock, g.now, g.now, p_slots, p_host, p_made_by, p_command, p_pid)

@@ -175,7 +175,8 @@ END $$;
 -- replacing run requests the cancellation of the holder, and the outcome is that of cronlatch_run_turn_v1. Safe to
 -- repeat after a lost response. A run that waited for the lock gets a full start deadline from now on. A catch-up run
 -- that starts late delays the rest of its plan (the runs with the same created_at) equally, which preserves their
--- spacing; its own not_before advances so that the delay is not counted twice if it is requeued.
+-- spacing; its own not_before advances so that the delay is not counted twice if it is requeued. A p_slots of 0 asks
+-- for all slots.
 CREATE OR REPLACE FUNCTION cronlatch_take_v5(
     p_run uuid, p_host text, p_instance uuid, p_owner text, p_public_owner text, p_resource text,
     p_ttl_ms bigint, p_expected_now timestamptz, p_give_up_at timestamptz, p_slots integer
@@ -187,7 +188,9 @@ DECLARE
     r runs%ROWTYPE;
     t timestamptz;
     late_by interval;
+    is_exclusive boolean := p_slots = 0;
 BEGIN
+    p_slots := greatest(p_slots, 1);
     PERFORM set_config('lock_timeout', '500ms', true);
     c.outcome := 'gone';
     SELECT * INTO r FROM runs WHERE id = p_run;
@@ -265,6 +268,9 @@ BEGIN
                             THEN greatest(start_by, g.acquired_at + start_deadline_ms * interval '1 millisecond')
                             ELSE start_by END
         WHERE id = p_run;
+        IF is_exclusive THEN
+            PERFORM cronlatch_mark_exclusive_v1(p_run, g);
+        END IF;
         IF r.trigger = 'catch_up' THEN
             -- All of a plan were made at one instant.
             late_by := greatest(g.acquired_at - coalesce(r.not_before, r.created_at), interval '0');

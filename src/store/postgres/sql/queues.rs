@@ -18,7 +18,8 @@ SELECT lock, waiter, since, job, scheduled_at, is_present,
        host AS hold_host, made_by AS hold_user, command AS hold_command, pid AS hold_pid
 FROM cronlatch_queue_v1 ORDER BY lock, since, waiter";
 
-/// A run that was granted a lock with one slot holds it alone. That ends when its daemon gives the lock more slots.
+/// A run that was granted a lock with one slot holds it alone. That ends when its daemon gives the lock more slots,
+/// unless the run is exclusive.
 pub const SET_LIMITS: &str = "
 WITH removed AS (DELETE FROM lock_limits WHERE instance = $1 AND lock <> ALL ($2)),
 raised AS (
@@ -26,6 +27,7 @@ raised AS (
     FROM runs r, unnest($2::text[], $3::integer[]) AS i (lock, slots)
     WHERE r.state IN ('claimed', 'running') AND r.instance = $1 AND s.resource = r.resource AND s.token = r.token
       AND s.slots = 1 AND i.slots > 1 AND s.lock IN (i.lock, i.lock || '@' || r.target)
+      AND s.exclusive_token IS DISTINCT FROM s.token
 )
 INSERT INTO lock_limits (lock, instance, slots)
 SELECT i.lock, $1, i.slots FROM unnest($2::text[], $3::integer[]) AS i (lock, slots)

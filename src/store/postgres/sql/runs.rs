@@ -56,9 +56,12 @@ WHERE (r.not_before IS NULL OR r.not_before <= clock.now)
   AND (NOT r.owed OR f.scheduled_at IS NULL OR f.scheduled_at >= r.scheduled_at)
 ORDER BY coalesce((SELECT min(w.since) FROM lock_waiters w WHERE w.waiter = r.id), r.created_at), r.id LIMIT 1000";
 
+/// The subqueries see the rows as they were before the call.
 pub const TAKE: &str = concat!(
     "SELECT ",
     claim_columns!(),
     grant_columns!("c.lock"),
-    " FROM cronlatch_take_v5($1, $2, $3, $4, $5, $6, $7, $8, $9, $10) AS c"
+    ", (SELECT min(since) FROM lock_waiters WHERE waiter = $1) AS queued_at,
+    EXISTS (SELECT FROM runs WHERE id = $1 AND held_lock IS NOT NULL) AS has_blocker
+FROM cronlatch_take_v5($1, $2, $3, $4, $5, $6, $7, $8, $9, $10) AS c"
 );

@@ -41,6 +41,11 @@ INSERT INTO lock_slots (resource, lock, slots, token)
 SELECT $2, $1, $3, $5 WHERE $1 NOT GLOB 'job:*' AND NOT ($1 GLOB '*[0-9]' AND rtrim($1, '0123456789') GLOB '*#slot')
 ON CONFLICT (resource) DO UPDATE SET token = excluded.token, slots = excluded.slots";
 
+pub const MARK_EXCLUSIVE: &str = "
+UPDATE runs SET exclusive = true WHERE id = $1;
+UPDATE holds SET exclusive = true WHERE token = $3;
+UPDATE lock_slots SET exclusive_token = $3 WHERE resource = $2";
+
 /// Rewrites a confirmed place at most twice a second. The clock has only milliseconds, so a new place is put after the
 /// last one explicitly.
 macro_rules! join_queue {
@@ -72,13 +77,14 @@ SELECT lock, waiter, since, job, scheduled_at, is_present,
        host AS hold_host, made_by AS hold_user, command AS hold_command, pid AS hold_pid
 FROM cronlatch_queue_v1 ORDER BY lock, since, waiter";
 
-/// A run that was granted a lock with one slot holds it alone. That ends when its daemon gives the lock more slots.
+/// A run that was granted a lock with one slot holds it alone. That ends when its daemon gives the lock more slots,
+/// unless the run is exclusive.
 pub const SET_LIMITS: &str = "
 DELETE FROM lock_limits WHERE instance = $1;
 UPDATE lock_slots AS s SET slots = NULL
 FROM runs r, json_each($2) i
 WHERE r.state IN ('waiting', 'claimed', 'running') AND r.instance = $1 AND s.resource = r.resource AND s.token = r.token
-  AND s.slots = 1 AND i.value > 1 AND s.lock IN (i.key, i.key || '@' || r.target);
+  AND s.slots = 1 AND i.value > 1 AND s.lock IN (i.key, i.key || '@' || r.target) AND s.exclusive_token IS NOT s.token;
 INSERT INTO lock_limits (lock, instance, slots) SELECT key, $1, value FROM json_each($2)";
 
 pub const LIMITS: &str = concat!(

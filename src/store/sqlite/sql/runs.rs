@@ -15,14 +15,14 @@ SELECT c.now, CASE WHEN q.id IS NULL OR q.done_at IS NOT NULL THEN j.pruned_thro
            FROM runs o WHERE o.job = $1 AND o.target = $3 AND o.state IN ('waiting', 'claimed', 'running') AND o.backlog
        ) AS joins_backlog,
        ", is_paused!("$1", "$4", "$5", plus_millis!(
-           "$2", concat!("($4 = 'schedule') * coalesce(", policy!("start_delay_ms", "$1"), ", 0)"))), " AS paused
+           "$2", concat!("($4 = 'schedule') * coalesce(p.start_delay_ms, ", policy!("start_delay_ms", "$1"), ", 0)"))), " AS paused
 FROM cronlatch_now_v1 c LEFT JOIN jobs j ON j.name = $1 LEFT JOIN requests q ON q.id = $4
 LEFT JOIN job_progress p ON p.job = j.name AND p.target = $3");
 
 pub const CLAIM: &str = "
 INSERT INTO runs (id, job, scheduled_at, target, origin, attempt, trigger, state, created_at, host, instance, owner,
-                  resource, start_deadline_ms, start_by, reruns_left, owed, backlog)
-VALUES ($1, $2, $3, $4, $5, $6, $7, 'claimed', $8, $9, $10, $11, $12, $13, $14, $15, $16, $17)";
+                  resource, start_deadline_ms, start_by, reruns_left, owed, backlog, exclusive)
+VALUES ($1, $2, $3, $4, $5, $6, $7, 'claimed', $8, $9, $10, $11, $12, $13, $14, $15, $16, $17, $18)";
 
 pub const CLAIMED: &str = "
 SELECT id, host, owner, state, reason, wait_until, resource, token FROM runs
@@ -227,7 +227,7 @@ ORDER BY coalesce((SELECT min(p.since) FROM lock_waiters p WHERE p.waiter = r.id
 #[rustfmt::skip]
 pub const TAKE_STATE: &str = concat!("
 SELECT c.now, r.state, r.reason, r.owner, r.resource, r.token, r.job, r.target, r.scheduled_at, r.origin, r.wait_until,
-       r.held_lock, EXISTS (SELECT 1 FROM lock_waiters WHERE waiter = r.id) AS has_place,
+       r.held_lock IS NOT NULL AS has_blocker, (SELECT min(since) FROM lock_waiters WHERE waiter = r.id) AS queued_at,
        NOT r.owed AND coalesce(", policy!("replaces", "r.job"), ", false) AS replaces,
        r.not_before > c.now OR ", is_paused!("r.job", "r.origin", "r.trigger", "c.now"), "
        OR EXISTS (SELECT 1 FROM requests q WHERE q.id = r.origin AND q.host <> $2)

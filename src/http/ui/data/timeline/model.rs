@@ -1,17 +1,23 @@
-//! Loads the lock history for a span and combines it with its layout.
+//! Loads the lock history and the forecast for a chart, and combines them with their layout.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use chrono::{DateTime, Utc};
 
-use super::layout::{BarContent, BlockedRow, LaneLayout, lay_out};
-use super::palette::{Palette, host_of};
+use super::future::{future_tracks, predict};
+use super::layout::{BarContent, BlockedRow, HoldGroup, LaneLayout, lay_out};
+use super::palette::Palette;
 use super::query::TimelineRequest;
 use super::span::Span;
 use super::tracks::{Failure, LockTracks, Track, lock_tracks};
 use crate::contention::BlockedTrigger;
+use crate::contention::forecast::{Forecast, Refused};
+use crate::daemon::JobSet;
+use crate::fleet::HostName;
+use crate::job::JobName;
 use crate::operator::redaction::Visibility;
-use crate::store::{LockCount, SharedStore, StoreError, TimelineQuery};
+use crate::store::{Extensions, LockCount, SharedStore, StoreError, TimelineQuery};
 
 /// Holds shorter than 1/500 of the span are too thin to tell apart, so the database counts them in 200 buckets.
 const BUCKETS: u32 = 200;
@@ -24,6 +30,10 @@ pub struct TimelineModel {
     pub now: DateTime<Utc>,
     /// Ordered by the number of blocked triggers, highest first.
     pub locks: Vec<LockModel>,
+    /// The expected use of locks, laid out over `request.future`.
+    pub future: Vec<LockModel>,
+    /// `None` if the chart ends before the present.
+    pub forecast: Option<Result<Forecast, Refused>>,
     /// The number of locks with activity in the span, including those that are not shown.
     pub total_locks: usize,
     /// Names to suggest if the requested lock has no activity in the span.
@@ -31,6 +41,7 @@ pub struct TimelineModel {
     /// Data before this time is incomplete.
     pub cut_off: Option<DateTime<Utc>>,
     pub palette: Palette,
+    pub colors_by_job: bool,
 }
 
 #[derive(Debug)]
@@ -52,9 +63,18 @@ pub struct SlotModel {
     pub held: Duration,
 }
 
+/// One lock's past and future. At least one of them is present.
+#[derive(Clone, Copy, Debug)]
+pub struct LaneModel<'a> {
+    pub name: &'a str,
+    pub past: Option<&'a LockModel>,
+    pub future: Option<&'a LockModel>,
+}
+
 impl TimelineModel {
     pub async fn load(
         store: &SharedStore,
+        (plan, host): (&JobSet, &HostName),
         request: TimelineRequest,
         now: DateTime<Utc>,
         visibility: Visibility,
@@ -63,20 +83,99 @@ impl TimelineModel {
         let query = TimelineQuery {
             within: span.from..span.to,
             lock: request.lock.clone(),
-            most: request.locks,
+            most: if request.frame.from < now { request.locks } else { 0 },
             brief: span.length() / SHORT_HOLD_DIVISOR,
             part: span.length() / BUCKETS,
         };
-        let (timeline, fleet) = (visibility.apply(store.timeline(&query).await?), store.known_hosts().await?);
+        let timeline = visibility.apply(store.timeline(&query).await?);
         let known_names = match &request.lock {
             Some(lock) if timeline.locks.is_empty() => store.lock_names(lock).await?,
             _ => Vec::new(),
         };
-        let (total_locks, cut_off) = (timeline.known, timeline.cut_off);
-        let locks = lock_models(lock_tracks(timeline, span), span);
-        let fleet = fleet.iter().map(|host| host.name.to_string());
-        let palette = Palette::new(fleet, locks.iter().flat_map(|lock| &lock.slots).flat_map(SlotModel::hosts));
-        Ok(Self { request, now, locks, total_locks, known_names, cut_off, palette })
+        let exclusive = Extensions::of(store).holders().shared_uses(span.from, false).await?;
+        let exclusive = exclusive.into_iter().filter_map(|it| it.token).collect();
+        let (mut total_locks, cut_off) = (timeline.known, timeline.cut_off);
+        let locks = lock_models(lock_tracks(timeline, &exclusive, span), span);
+
+        let (mut forecast, mut future) = (None, Vec::new());
+        if let Some(span) = request.future {
+            let predicted = forecast.insert(predict(store, plan, host, (now, span), request.lock.as_ref()).await?);
+            let mut tracks = future_tracks(predicted.as_ref().map_or(&[], |it| &it.runs), span);
+            total_locks = total_locks.max(tracks.len());
+            // A lock with a clash gets a lane even if the past has used them all up.
+            let (most, mut lanes) = (request.locks as usize, locks.len());
+            tracks.retain(|track| {
+                let is_new = locks.iter().all(|lock| lock.count.lock != track.count.lock);
+                lanes += usize::from(is_new);
+                !is_new || lanes <= most + if track.count.held_off > 0 { locks.len() } else { 0 }
+            });
+            future = lock_models(tracks, span);
+        }
+
+        let palette = Palette::new([], []);
+        let mut model = Self {
+            request,
+            now,
+            locks,
+            future,
+            forecast,
+            total_locks,
+            known_names,
+            cut_off,
+            palette,
+            colors_by_job: false,
+        };
+        model.colors_by_job = model.has_shared_lock() && !model.request.colors_by_host;
+        let shown: BTreeSet<_> = model.color_names().collect();
+        model.palette = if model.colors_by_job {
+            // Commands come and go, so they must not change the colors of jobs.
+            Palette::new(plan.jobs().map(|job| job.name.to_string()).filter(|job| shown.contains(job)), shown.clone())
+        } else {
+            Palette::new(store.known_hosts().await?.iter().map(|host| host.name.to_string()), shown)
+        };
+        Ok(model)
+    }
+
+    /// Returns the lanes with a past first.
+    pub fn lanes(&self) -> Vec<LaneModel<'_>> {
+        let find = |locks: &'_ [LockModel], name: &str| locks.iter().position(|lock| lock.count.lock == name);
+        let only_future = self.future.iter().filter(|lock| find(&self.locks, &lock.count.lock).is_none());
+        let names = self.locks.iter().chain(only_future).map(|lock| lock.count.lock.as_str());
+        let lane = |name| LaneModel {
+            name,
+            past: find(&self.locks, name).map(|index| &self.locks[index]),
+            future: find(&self.future, name).map(|index| &self.future[index]),
+        };
+        names.map(lane).collect()
+    }
+
+    pub fn has_shared_lock(&self) -> bool {
+        self.locks.iter().chain(&self.future).any(LockModel::is_shared)
+    }
+
+    /// Returns the job or host whose color a bar has. If jobs have colors, the bars of their own locks have none.
+    pub fn color_name(&self, lock: &LockModel, holds: &HoldGroup) -> Option<String> {
+        if self.colors_by_job { holds.what.clone().filter(|_| lock.is_shared()) } else { holds.host.clone() }
+    }
+
+    /// Returns the color name of each bar, including duplicates.
+    pub fn color_names(&self) -> impl Iterator<Item = String> {
+        let slots =
+            self.locks.iter().chain(&self.future).flat_map(|lock| lock.slots.iter().map(move |slot| (lock, slot)));
+        slots.flat_map(move |(lock, slot)| {
+            slot.layout.bars.iter().filter_map(move |bar| match &bar.content {
+                BarContent::Hold(index) => {
+                    self.color_name(lock, &HoldGroup::single(&slot.track.lane.holds[*index], self.request.span))
+                }
+                BarContent::Group(group) => self.color_name(lock, group),
+            })
+        })
+    }
+}
+
+impl<'a> LaneModel<'a> {
+    pub fn parts(self) -> impl Iterator<Item = &'a LockModel> {
+        self.past.into_iter().chain(self.future)
     }
 }
 
@@ -93,23 +192,17 @@ fn lock_models(locks: Vec<LockTracks>, span: Span) -> Vec<LockModel> {
 }
 
 impl LockModel {
+    /// Whether it is not a job's own lock.
+    pub fn is_shared(&self) -> bool {
+        !self.count.lock.starts_with(JobName::LOCK_PREFIX)
+    }
+
     pub fn has_slots(&self) -> bool {
         self.slots.iter().any(|slot| slot.number > 1)
     }
 
     pub fn failures(&self) -> impl Iterator<Item = &Failure> {
         self.slots.iter().flat_map(|slot| slot.track.failures.values().flatten())
-    }
-}
-
-impl SlotModel {
-    /// Returns the host of each bar, including duplicates.
-    pub fn hosts(&self) -> impl Iterator<Item = String> {
-        let host = |content: &BarContent| match content {
-            BarContent::Hold(index) => host_of(&self.track.lane.holds[*index].holder).map(str::to_owned),
-            BarContent::Group(group) => group.host.clone(),
-        };
-        self.layout.bars.iter().filter_map(move |bar| host(&bar.content))
     }
 }
 

@@ -1,4 +1,4 @@
-//! Assigns a color and pattern to each host.
+//! Assigns a color and pattern to each host or job.
 
 use std::collections::BTreeSet;
 
@@ -15,7 +15,7 @@ pub fn host_of(holder: &Holder) -> Option<&str> {
     holder.host.as_deref().filter(|_| !is_http_client)
 }
 
-/// A host has the same style in every chart as long as the set of current hosts is unchanged.
+/// A host or job has the same style in every chart as long as the set of current ones is unchanged.
 #[derive(Debug)]
 pub struct Palette(Vec<String>);
 
@@ -23,12 +23,12 @@ pub struct Palette(Vec<String>);
 pub enum HostStyle {
     Plain(usize),
     Striped(usize),
-    /// Shared by the remaining hosts and by holds that have no single host.
+    /// Shared by the remaining names and by holds that have no single one.
     Other,
 }
 
 impl Palette {
-    /// Assigns styles to the current hosts in name order, then to hosts that appear only in the history.
+    /// Assigns styles to the current names in order, then to those that appear only in the history.
     pub fn new(fleet: impl IntoIterator<Item = String>, in_history: impl IntoIterator<Item = String>) -> Self {
         let current = BTreeSet::from_iter(fleet);
         let past: BTreeSet<_> = in_history.into_iter().filter(|host| !current.contains(host)).collect();

@@ -1,6 +1,6 @@
 //! Sorts the rows of a timeline query into locks and their slots. Does no I/O.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
 use chrono::{DateTime, Utc};
 
@@ -28,6 +28,8 @@ pub struct Track {
     pub brief: Vec<BriefHolds>,
     /// By the index of their hold, oldest first. A hold has several if its run was retried.
     pub failures: BTreeMap<usize, Vec<Failure>>,
+    /// The indexes of the holds that took all slots of the lock.
+    pub exclusive: BTreeSet<usize>,
 }
 
 /// A run that held a lock and did not succeed.
@@ -80,8 +82,8 @@ impl Track {
     }
 }
 
-/// Returns the locks in the order of `timeline.locks`.
-pub fn lock_tracks(mut timeline: Timeline, span: Span) -> Vec<LockTracks> {
+/// Returns the locks in the order of `timeline.locks`. `exclusive` has the tokens of the holds that took all slots.
+pub fn lock_tracks(mut timeline: Timeline, exclusive: &HashSet<i64>, span: Span) -> Vec<LockTracks> {
     // The tally has to produce one lane per slot, so it is given names that it cannot recognize as slots.
     const OPAQUE: char = '\n';
     let mut failures: HashMap<(String, i64), Vec<Failure>> = HashMap::new();
@@ -101,6 +103,7 @@ pub fn lock_tracks(mut timeline: Timeline, span: Span) -> Vec<LockTracks> {
         let mut track = Track { lane, ..Track::default() };
         track.brief = timeline.brief.extract_if(.., |brief| brief.lock == count.lock).collect();
         for (index, hold) in track.lane.holds.iter().enumerate() {
+            track.exclusive.extend(exclusive.contains(&hold.token).then_some(index));
             if let Some(mut found) = failures.remove(&(count.lock.clone(), hold.token)) {
                 found.sort_by_key(|failure| failure.at);
                 track.failures.insert(index, found);

@@ -6,16 +6,17 @@
 
 use std::collections::BTreeSet;
 
-use chrono_tz::Tz;
 use maud::{Markup, html};
 
-use super::summary::{HoldSummary, describe_blocked, format_range, percentage};
+use super::summary::{HoldSummary, count_failures, describe_blocked, format_range, percentage};
 use crate::clock::counted;
 use crate::contention::times;
-use crate::http::ui::data::timeline::layout::{Bar, BarContent, BlockedRow, BlockedSegment, Extent, Mark, MarkKind};
-use crate::http::ui::data::timeline::model::{LockModel, SlotModel, TimelineModel};
+use crate::http::ui::data::timeline::layout::{
+    Bar, BarContent, BlockedRow, BlockedSegment, Extent, HoldGroup, Mark, MarkKind,
+};
+use crate::http::ui::data::timeline::model::{LaneModel, LockModel, SlotModel, TimelineModel};
 use crate::http::ui::data::timeline::palette::{COLORS, HostStyle};
-use crate::http::ui::data::timeline::span::CHART_WIDTH;
+use crate::http::ui::data::timeline::span::{CHART_WIDTH, Span};
 use crate::http::ui::data::timeline::tracks::FailureKind;
 use crate::http::ui::paths::link;
 
@@ -23,21 +24,48 @@ use crate::http::ui::paths::link;
 const WIDE_CHARS: u32 = 120;
 const NARROW_CHARS: u32 = 45;
 
+/// The first line of a tooltip about the future.
+const EXPECTED: &str = "Expected:";
+
 const BAR_HEIGHT: u32 = 20;
 
 /// Text that starts beyond this position could leave the chart.
 const RIGHT_MARGIN: u32 = 9_400;
 
+/// The past or the future side of a lane. Each is laid out over its own span, and drawn into its share of the width.
+#[derive(Clone, Copy)]
+struct Side<'a> {
+    model: &'a TimelineModel,
+    lock: &'a LockModel,
+    span: Span,
+    is_expected: bool,
+}
+
 pub fn timeline_chart(model: &TimelineModel) -> Markup {
-    let (from, to) = (model.request.span.from.timestamp_millis(), model.request.span.to.timestamp_millis());
+    let chart = model.request.chart();
+    let has_blocked = |lane: &LaneModel<'_>| lane.parts().any(|lock| !lock.blocked.is_empty());
+    let (mut shown, mut quiet): (Vec<_>, Vec<_>) = model.lanes().into_iter().partition(has_blocked);
+    if shown.is_empty() {
+        shown = std::mem::take(&mut quiet);
+    }
+    let failures = count_failures(quiet.iter().flat_map(|lane| lane.past).flat_map(LockModel::failures));
     html! {
-        figure.timeline #timeline tabindex="0" data-from=(from) data-to=(to)
+        figure.timeline #timeline tabindex="0" data-from=(chart.from.timestamp_millis()) data-to=(chart.to.timestamp_millis())
             aria-label="Lock holders over time. Use the arrow keys to pan, and plus and minus to zoom." {
             (patterns())
             (legend(model))
             div.plot {
                 (axis(model))
-                @for lock in &model.locks { (lane(model, lock)) }
+                @for lock in shown { (lane(model, lock)) }
+                @if !quiet.is_empty() {
+                    details.fold #quiet-locks {
+                        summary {
+                            (counted(quiet.len(), "lock")) " that blocked nothing"
+                            @if let Some(failures) = failures { " " strong.failures { (failures) } }
+                        }
+                        @for lock in quiet { (lane(model, lock)) }
+                    }
+                }
             }
         }
     }
@@ -49,7 +77,8 @@ fn percent(position: u32) -> String {
 }
 
 fn axis(model: &TimelineModel) -> Markup {
-    let ticks = model.request.span.ticks(model.request.zone);
+    let chart = model.request.chart();
+    let ticks = chart.ticks(model.request.zone);
     html! {
         svg.axis aria-hidden="true" width="100%" height="20" {
             @for tick in &ticks {
@@ -57,8 +86,12 @@ fn axis(model: &TimelineModel) -> Markup {
             }
         }
         svg.grid aria-hidden="true" width="100%" height="100%" {
+            @if let Some(x) = model.request.future.map(|future| chart.position(future.from)) {
+                rect.future x=(percent(x)) width=(percent(CHART_WIDTH - x)) height="100%" {}
+                @if x > 0 { line.now x1=(percent(x)) x2=(percent(x)) y1="0" y2="100%" {} }
+            }
             @if let Some(cut_off) = model.cut_off {
-                rect.cut-off width=(percent(model.request.span.position(cut_off))) height="100%" fill="url(#left-out)" {}
+                rect.cut-off width=(percent(chart.position(cut_off))) height="100%" fill="url(#left-out)" {}
             }
             @for tick in &ticks {
                 line.day[tick.is_day] x1=(percent(tick.x)) x2=(percent(tick.x)) y1="0" y2="100%" {}
@@ -67,28 +100,65 @@ fn axis(model: &TimelineModel) -> Markup {
     }
 }
 
-fn lane(model: &TimelineModel, lock: &LockModel) -> Markup {
-    let name = &lock.count.lock;
-    let held = |slot: &SlotModel| html! { span.soft { "held " (percentage(slot.held, model.request.span.length())) } };
+fn lane(model: &TimelineModel, lane: LaneModel<'_>) -> Markup {
+    let past = lane.past.map(|lock| Side { model, lock, span: model.request.span, is_expected: false });
+    let future =
+        lane.future.zip(model.request.future).map(|(lock, span)| Side { model, lock, span, is_expected: true });
+    let (name, has_slots) = (lane.name, lane.parts().any(LockModel::has_slots));
+    let numbers: BTreeSet<u32> = lane.parts().flat_map(|lock| &lock.slots).map(|slot| slot.number).collect();
+    let held = |number| {
+        let share =
+            past.and_then(|past| past.slot(number)).map(|slot| percentage(slot.held, model.request.span.length()));
+        html! { @if let Some(share) = share { span.soft { "held " (share) } } }
+    };
     html! {
         div.lane {
-            p.lock.counted[lock.has_slots()] {
+            p.lock.counted[has_slots || numbers.is_empty()] {
                 a href=(model.request.lock_url(Some(name), model.now)) title=(name) { (name) }
-                @if !lock.has_slots() { @for slot in &lock.slots { (held(slot)) } }
+                @if !has_slots { (held(1)) }
             }
-            @for slot in &lock.slots {
-                @if lock.has_slots() { p.slot { span { "slot " (slot.number) " of " (name) } (held(slot)) } }
+            @for &number in &numbers {
+                @if has_slots { p.slot { span { "slot " (number) " of " (name) } (held(number)) } }
                 svg.bars aria-hidden="true" width="100%" height=(BAR_HEIGHT + 4) {
-                    @for shape in &slot.layout.bars { (bar(model, lock, slot, shape)) }
+                    @for side in past.iter().chain(&future) { (side.place(bars(*side, number))) }
                 }
                 // Icons have their own row, because they are wider than a short bar.
-                @if !slot.layout.marks.is_empty() {
+                @if let Some((side, slot)) = past.and_then(|it| Some((it, it.slot(number)?))).filter(|(_, it)| !it.layout.marks.is_empty()) {
                     svg.marks aria-hidden="true" width="100%" height="20" {
-                        @for shape in &slot.layout.marks { (mark(model, lock, slot, shape)) }
+                        (side.place(html! { @for shape in &slot.layout.marks { (mark(model, side.lock, slot, shape)) } }))
                     }
                 }
             }
-            @for job in &lock.blocked_rows { (blocked_row(lock, job, model.request.zone)) }
+            (blocked_rows(past, future))
+        }
+    }
+}
+
+impl<'a> Side<'a> {
+    fn slot(self, number: u32) -> Option<&'a SlotModel> {
+        self.lock.slots.iter().find(|slot| slot.number == number)
+    }
+
+    fn extent(self) -> Extent {
+        let [x, end] = [self.span.from, self.span.to].map(|at| self.model.request.chart().position(at));
+        Extent { x, width: end - x }
+    }
+
+    fn place(self, shapes: Markup) -> Markup {
+        let Extent { x, width } = self.extent();
+        html! { svg.expected[self.is_expected] x=(percent(x)) width=(percent(width)) overflow="visible" { (shapes) } }
+    }
+}
+
+/// Draws the holds of one slot. An exclusive hold is in the first slot, and is repeated in the others.
+fn bars(side: Side<'_>, number: u32) -> Markup {
+    html! {
+        @for slot in side.lock.slots.iter().filter(|slot| slot.number == number || slot.number == 1) {
+            @for shape in &slot.layout.bars {
+                @if slot.number == number || matches!(&shape.content, BarContent::Hold(hold) if slot.track.exclusive.contains(hold)) {
+                    (bar(side, slot, shape))
+                }
+            }
         }
     }
 }
@@ -103,10 +173,12 @@ fn paint(style: HostStyle) -> (String, String) {
 }
 
 /// A single hold has the full height. The height of a group shows how much of its time the lock was held. A bar
-/// whose holds have all failed is hatched, and keeps its host's color only as a strip.
-fn bar(model: &TimelineModel, lock: &LockModel, slot: &SlotModel, bar: &Bar) -> Markup {
-    let summary = HoldSummary::for_bar(bar, lock, slot, model.request.span);
-    let (class, fill) = paint(model.palette.style(summary.holds.host.as_deref()));
+/// whose holds have all failed is hatched, and keeps its color only as a strip.
+fn bar(side @ Side { model, lock, span, .. }: Side<'_>, slot: &SlotModel, bar: &Bar) -> Markup {
+    let summary = HoldSummary::for_bar(bar, lock, slot, span);
+    let (class, fill) = paint(model.palette.style(model.color_name(lock, &summary.holds).as_deref()));
+    let mut tooltip = Vec::from_iter(side.is_expected.then(|| EXPECTED.to_owned()));
+    tooltip.extend(summary.tooltip_lines(model.request.zone));
     let (x, width) = (percent(bar.extent.x), percent(bar.extent.width));
     let fraction = match &bar.content {
         BarContent::Group(group) if group.count > 1 => group.utilization(),
@@ -118,7 +190,7 @@ fn bar(model: &TimelineModel, lock: &LockModel, slot: &SlotModel, bar: &Bar) -> 
     linked(
         summary.holds.run.as_deref(),
         &class,
-        &summary.tooltip_lines(model.request.zone),
+        &tooltip,
         html! {
             @if summary.has_failed {
                 rect.failed fill="url(#failed)" x=(x) width=(width) y=(y) height=(height) rx="2" {}
@@ -126,21 +198,24 @@ fn bar(model: &TimelineModel, lock: &LockModel, slot: &SlotModel, bar: &Bar) -> 
             } @else {
                 rect fill=(fill) x=(x) width=(width) y=(y) height=(height) rx="2" {}
             }
-            @if fraction >= 1.0 { (bar_label(&summary, bar.extent)) }
+            @if fraction >= 1.0 { (bar_label(side, &summary.holds, bar.extent)) }
         },
     )
 }
 
-/// Labels a bar with as much of the host and job as fits. Text that is wider than estimated is clipped by the bar.
-fn bar_label(summary: &HoldSummary, extent: Extent) -> Markup {
-    let capacity = |chars: u32| usize::try_from(extent.width * chars / CHART_WIDTH).unwrap_or_default();
-    let full_label = [summary.holds.host.as_deref(), summary.holds.what.as_deref()]
-        .into_iter()
-        .flatten()
-        .collect::<Vec<_>>()
-        .join(" · ");
-    let fits = |text: &str, chars| text.chars().count() < capacity(chars);
-    let text = [full_label.as_str(), summary.holds.host.as_deref().unwrap_or_default()]
+/// Labels a bar with as much of the job and host as fits. The job comes first unless the lane is named after it or the
+/// bars are colored by host. Text that is wider than estimated is clipped by the bar.
+fn bar_label(side: Side<'_>, holds: &HoldGroup, extent: Extent) -> Markup {
+    let width = extent.width * side.extent().width / CHART_WIDTH;
+    let fits = |text: &str, chars: u32| {
+        text.chars().count() < usize::try_from(width * chars / CHART_WIDTH).unwrap_or_default()
+    };
+    let mut names: Vec<_> = [&holds.host, &holds.what].into_iter().flatten().map(String::as_str).collect();
+    if side.model.colors_by_job && side.lock.is_shared() {
+        names.reverse();
+    }
+    let full_label = names.join(" · ");
+    let text = [full_label.as_str(), names.first().copied().unwrap_or_default()]
         .into_iter()
         .find(|text| fits(text, WIDE_CHARS));
     html! {
@@ -213,30 +288,45 @@ fn icon(kind: MarkKind) -> Markup {
     }
 }
 
-fn blocked_row(lock: &LockModel, job: &BlockedRow, zone: Tz) -> Markup {
-    let jobs = match job.jobs.as_slice() {
-        [one] => one.clone(),
-        several => counted(several.len(), "other job"),
-    };
-    html! {
-        p.job title=[(job.jobs.len() > 1).then(|| job.jobs.join(", "))] {
-            span { (jobs) }
-            span { strong { (job.count) } " blocked" }
+/// Draws a row for each blocked job, with its past and its expected triggers.
+fn blocked_rows(past: Option<Side<'_>>, future: Option<Side<'_>>) -> Markup {
+    let mut rows: Vec<Vec<(Side<'_>, &BlockedRow)>> = Vec::new();
+    for side in past.into_iter().chain(future) {
+        for row in &side.lock.blocked_rows {
+            match rows.iter_mut().find(|parts| parts[0].1.jobs == row.jobs) {
+                Some(parts) => parts.push((side, row)),
+                None => rows.push(vec![(side, row)]),
+            }
         }
-        svg.held-off aria-hidden="true" width="100%" height="12" {
-            @for shape in &job.segments { (segment(lock, shape, zone)) }
+    }
+    html! {
+        @for parts in rows {
+            @let jobs = &parts[0].1.jobs;
+            p.job title=[(jobs.len() > 1).then(|| jobs.join(", "))] {
+                span { @if let [one] = jobs.as_slice() { (one) } @else { (counted(jobs.len(), "other job")) } }
+                span {
+                    @for (index, (side, row)) in parts.iter().enumerate() {
+                        @if index > 0 { ", " }
+                        strong { (row.count) } (if side.is_expected { " ahead" } else { " blocked" })
+                    }
+                }
+            }
+            svg.held-off aria-hidden="true" width="100%" height="12" {
+                @for (side, row) in &parts { (side.place(html! { @for shape in &row.segments { (segment(*side, shape)) } })) }
+            }
         }
     }
 }
 
-fn segment(lock: &LockModel, segment: &BlockedSegment, zone: Tz) -> Markup {
+fn segment(Side { model, lock, is_expected, .. }: Side<'_>, segment: &BlockedSegment) -> Markup {
     let triggers = || segment.triggers.iter().map(|index| &lock.blocked[*index]);
     let (Some(first), Some(last)) = (triggers().next(), triggers().next_back()) else { return html! {} };
-    let mut lines = describe_blocked(triggers());
-    lines.push(format_range(first.at, last.at, zone));
+    let mut lines = Vec::from_iter(is_expected.then(|| EXPECTED.to_owned()));
+    lines.extend(describe_blocked(triggers()));
+    lines.push(format_range(first.at, last.at, model.request.zone));
     lines.push(format!("by {}", last.by.describe()));
     let (x, width) = (percent(segment.extent.x), percent(segment.extent.width));
-    let run = Some(first.run.as_str()).filter(|_| segment.triggers.len() == 1);
+    let run = Some(first.run.as_str()).filter(|_| segment.triggers.len() == 1 && !is_expected);
     linked(
         run,
         "off",
@@ -273,18 +363,21 @@ fn patterns() -> Markup {
     }
 }
 
-/// Lists only the hosts and icons that appear in the chart.
+/// Lists only the jobs or hosts and the icons that appear in the chart.
 fn legend(model: &TimelineModel) -> Markup {
     let slots = || model.locks.iter().flat_map(|lock| &lock.slots);
-    let hosts: BTreeSet<_> = slots().flat_map(SlotModel::hosts).collect();
+    let names: BTreeSet<_> = model.color_names().collect();
     let icons: BTreeSet<_> = slots().flat_map(|slot| &slot.layout.marks).map(|mark| mark.kind).collect();
     let any_failed = model.locks.iter().any(|lock| lock.failures().next().is_some());
-    let any_blocked = model.locks.iter().any(|lock| !lock.blocked.is_empty());
+    let any_blocked = model.locks.iter().chain(&model.future).any(|lock| !lock.blocked.is_empty());
     html! {
         ul.legend {
-            @for host in &hosts {
-                @let (class, fill) = paint(model.palette.style(Some(host)));
-                li { svg class=(class) width="18" height="12" aria-hidden="true" { rect fill=(fill) x="1" y="1" width="16" height="10" rx="2" {} } (host) }
+            @for name in &names {
+                @let (class, fill) = paint(model.palette.style(Some(name)));
+                li { svg class=(class) width="18" height="12" aria-hidden="true" { rect fill=(fill) x="1" y="1" width="16" height="10" rx="2" {} } (name) }
+            }
+            @if !model.future.is_empty() {
+                li { svg.host-other .expected width="18" height="12" aria-hidden="true" { rect fill="currentColor" x="1" y="1" width="16" height="10" rx="2" {} } "expected" }
             }
             @if any_failed {
                 li { svg width="18" height="12" aria-hidden="true" { rect.failed fill="url(#failed)" x="1" y="1" width="16" height="10" rx="2" {} } "did not succeed" }

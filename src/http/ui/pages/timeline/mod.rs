@@ -2,6 +2,7 @@
 //! Times are in UTC, as on the command line.
 
 mod chart;
+mod expected;
 pub mod page;
 mod summary;
 mod table;

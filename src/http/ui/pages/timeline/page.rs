@@ -12,9 +12,11 @@ use chrono_tz::Tz;
 use maud::{Markup, html};
 
 use super::chart::timeline_chart;
+use super::expected::expected_runs;
 use super::summary::format_range;
 use super::table::holds_table;
 use crate::clock::counted;
+use crate::contention::forecast::MAX_PERIOD;
 use crate::daemon::JobSet;
 use crate::http::ui::data::jobs::with_suggestion;
 use crate::http::ui::data::timeline::model::TimelineModel;
@@ -54,7 +56,11 @@ pub async fn timeline_page(State(ui): State<Arc<UiState>>, Extension(viewer): Ex
     let model = ui
         .data
         .timelines
-        .get_or_load(&latest, params.clone(), TimelineModel::load(&ui.store, request, now, latest.visibility))
+        .get_or_load(
+            &latest,
+            params.clone(),
+            TimelineModel::load(&ui.store, (&plan, &ui.host), request, now, latest.visibility),
+        )
         .await;
     page.render(html! {
         (outage_banner(&latest, now))
@@ -69,19 +75,23 @@ pub async fn timeline_page(State(ui): State<Arc<UiState>>, Extension(viewer): Ex
 }
 
 fn content(model: &TimelineModel, plan: &JobSet) -> Markup {
+    let expected =
+        html! { @if model.forecast.is_some() { section #expected .part data-part { (expected_runs(model)) } } };
+    let is_mostly_future = model.request.future.is_some_and(|future| future.length() > model.request.span.length());
     html! {
         nav #times .times data-part aria-label="Time range" { (navigation(model)) }
         section #picture .part data-part aria-label="Chart" {
-            @if model.locks.is_empty() {
+            @if model.locks.is_empty() && (model.future.is_empty() || model.request.frame.from < model.now) {
                 p.soft { (empty_message(model, plan)) }
-            } @else {
-                (timeline_chart(model))
             }
+            @if !model.lanes().is_empty() { (timeline_chart(model)) }
             (truncation_notes(model))
         }
+        @if is_mostly_future { (expected) }
         @if !model.locks.is_empty() {
             section #words .part data-part { h2 { "Details" } (holds_table(model)) }
         }
+        @if !is_mostly_future { (expected) }
     }
 }
 
@@ -100,18 +110,24 @@ fn empty_message(model: &TimelineModel, plan: &JobSet) -> String {
 
 /// Renders the links for panning and zooming. When the chart has focus, the script follows them on key presses.
 fn navigation(model: &TimelineModel) -> Markup {
-    let (span, now, request) = (model.request.span, model.now, &model.request);
+    let (span, now, request) = (model.request.frame, model.now, &model.request);
+    // Panning stops at the present once, where the chart becomes live.
+    let horizon = if span.to < now { now } else { now + MAX_PERIOD };
+    let is_current = |length, ahead| {
+        (request.length.as_deref() == Some(length) && request.ahead.as_deref() == ahead).then_some("true")
+    };
     let steps = [
         ("ArrowLeft", "← Earlier", Some(span.earlier())),
-        ("ArrowRight", "Later →", span.later(now)),
+        ("ArrowRight", "Later →", span.later(horizon)),
         ("+", "Zoom in", span.zoom_in()),
         ("-", "Zoom out", span.zoom_out(now)),
     ];
     html! {
         ul {
             @for length in PRESETS {
-                li { a href=(request.recent_url(length)) aria-current=[(request.length.as_deref() == Some(length)).then_some("true")] { (length) } }
+                li { a href=(request.recent_url(length, None)) aria-current=[is_current(length, None)] { (length) } }
             }
+            li { a href=(request.recent_url("1h", Some("24h"))) aria-current=[is_current("1h", Some("24h"))] { "Next 24h" } }
         }
         ul {
             @for (key, name, to) in steps {
@@ -121,12 +137,15 @@ fn navigation(model: &TimelineModel) -> Markup {
         @if let Some(lock) = &request.lock {
             p { "Showing only " strong { (lock) } " · " a href=(request.lock_url(None, now)) { "Show all locks" } }
         }
-        p.soft { (format_range(span.from, span.to, request.zone)) }
+        @if model.has_shared_lock() {
+            p { a href=(request.recolored_url(now)) { "Color by " (if request.colors_by_host { "job" } else { "host" }) } }
+        }
+        p.soft { (format_range(span.from, request.chart().to, request.zone)) }
     }
 }
 
 fn truncation_notes(model: &TimelineModel) -> Markup {
-    let rest = model.total_locks.saturating_sub(model.locks.len());
+    let rest = model.total_locks.saturating_sub(model.lanes().len());
     html! {
         @if let Some(cut_off) = model.cut_off {
             p.soft {
@@ -164,7 +183,9 @@ fn filter_form(params: &TimelineParams, plan: &JobSet, zone: Tz) -> Markup {
             @for (name, label, value, example, list) in fields {
                 label { (label) input type="text" name=(name) value=(value) placeholder=(example) list=(list); }
             }
-            @if !params.locks.is_empty() { input type="hidden" name="locks" value=(params.locks); }
+            @for (name, value) in [("locks", &params.locks), ("ahead", &params.ahead), ("color", &params.color)] {
+                @if !value.is_empty() { input type="hidden" name=(name) value=(value); }
+            }
             button { "Show" }
             datalist #periods { @for length in PRESETS { option value=(length) {} } }
             datalist #lock-names { @for lock in locks.iter().take(MAX_SUGGESTIONS) { option value=(lock) {} } }

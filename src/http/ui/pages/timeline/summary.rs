@@ -40,6 +40,7 @@ impl HoldSummary {
     pub fn for_hold(index: usize, lock: &LockModel, SlotModel { track, .. }: &SlotModel, span: Span) -> Self {
         let (hold, failures) = (&track.lane.holds[index], track.failures_of(index));
         let (mut events, has_failed) = (hold_events(hold), track.has_failed(index));
+        events.extend(track.exclusive.contains(&index).then(|| "exclusive: took all slots".to_owned()));
         let reasons = failures.iter().filter(|failure| failure.kind == FailureKind::Failed);
         events.extend(reasons.filter_map(|failure| failure.reason.as_deref()).next_back().map(describe_reason));
         events.extend(describe_blocked(hold.held_off.iter().map(|index| &lock.blocked[*index])));

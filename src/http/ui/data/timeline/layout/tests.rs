@@ -107,7 +107,11 @@ fn a_failure_inside_a_group_is_marked_at_its_own_position() {
     let holds = (0..100).map(|index| hold(1_000 + 20 * index, Some(1_005 + 20 * index), "a")).collect();
     let failure = Failure { kind: FailureKind::TimedOut, run: "r2000".to_owned(), at: at(2_005), reason: None };
     let lane = Lane { holds, held_off: Vec::new() };
-    let row = lay_out(&[&Track { lane, brief: Vec::new(), failures: [(50, vec![failure])].into() }], span()).remove(0);
+    let row = lay_out(
+        &[&Track { lane, brief: Vec::new(), failures: [(50, vec![failure])].into(), ..Track::default() }],
+        span(),
+    )
+    .remove(0);
     let [Bar { content: BarContent::Group(group), .. }] = &row.bars[..] else { panic!("{row:?}") };
     assert_eq!(group.failed, [50]);
     assert_eq!(row.marks, [Mark { x: 2_005, kind: MarkKind::Failure(FailureKind::TimedOut), hold: 50, count: 1 }]);

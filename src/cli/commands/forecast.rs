@@ -1,0 +1,130 @@
+//! `cronlatch forecast`: predicts what will run, wait and be skipped.
+
+use std::fmt::Write;
+use std::path::Path;
+use std::process::ExitCode;
+use std::time::Duration;
+
+use chrono::{SubsecRound, Utc};
+use chrono_tz::Tz;
+use clap::Args;
+
+use crate::cli::args::parse_duration;
+use crate::cli::database::require_settings;
+use crate::cli::failure::invalid_config;
+use crate::cli::{Database, Failure, print, print_json, print_notice};
+use crate::clock::{counted, human};
+use crate::config::{self, DatabaseUrl, Loaded};
+use crate::contention::forecast::{self, ExpectedRun, Pace, Question};
+use crate::job::{Job, JobName};
+use crate::operator::did_you_mean;
+use crate::operator::forecast::wording::{day_and_time, describe_clashes, describe_gaps, describe_run, describe_shift};
+use crate::operator::forecast::{DEFAULT_PERIOD, empty_situation, read_situation, to_json};
+
+#[derive(Args, Debug)]
+#[command(after_help = "\
+The schedule comes from the configuration files. Durations, pauses, hosts and
+the runs in progress come from the database, which is only read.
+
+Examples:
+  cronlatch forecast
+  cronlatch forecast --for 7d report
+  cronlatch forecast --config ./edited/cronlatch.toml --check")]
+pub(super) struct Forecast {
+    /// Show only these jobs [default: all enabled jobs]
+    #[arg(value_name = "JOB", value_parser = |name: &str| JobName::new(name))]
+    jobs: Vec<JobName>,
+    /// How far to look ahead [default: 24h]
+    #[arg(long = "for", value_name = "DURATION", value_parser = parse_duration)]
+    period: Option<Duration>,
+    /// Use each job's slow duration (the 90th percentile) instead of its typical one (the median)
+    #[arg(long)]
+    slow: bool,
+    /// Show only the summary, and exit with 1 if a skip is expected
+    #[arg(long)]
+    check: bool,
+    /// Print a JSON array instead of text
+    #[arg(long)]
+    json: bool,
+}
+
+impl Forecast {
+    pub(super) fn run(&self, path: &Path) -> Result<ExitCode, Failure> {
+        let loaded = config::load(path);
+        // A job that is left out could be the one that causes a clash.
+        if !loaded.problems.is_empty() {
+            return Err(invalid_config(&loaded));
+        }
+        let (forecast, zone) = self.predict(loaded, path)?;
+        if self.json {
+            print_json(&to_json(&forecast, zone))?;
+        } else {
+            let listing = if self.check { String::new() } else { listing(&forecast.runs, zone) };
+            print(&(listing + &summary(&forecast, zone)))?;
+        }
+        let has_skip = forecast.runs.iter().any(ExpectedRun::is_skipped);
+        Ok(if self.check && has_skip { ExitCode::FAILURE } else { ExitCode::SUCCESS })
+    }
+
+    fn predict(&self, loaded: Loaded, path: &Path) -> Result<(forecast::Forecast, Tz), Failure> {
+        let (settings, enabled) = (require_settings(&loaded)?.clone(), loaded.jobs.clone());
+        let jobs: Vec<&Job> = enabled.iter().map(AsRef::as_ref).filter(|job| job.enabled).collect();
+        if let Some(name) = self.jobs.iter().find(|name| jobs.iter().all(|job| job.name != **name)) {
+            let suggestion = did_you_mean(name.as_str(), jobs.iter().map(|job| job.name.as_str()));
+            return Err(Failure::usage(format!(
+                "no enabled job named {:?} in {}{suggestion}",
+                name.as_str(),
+                path.display()
+            )));
+        }
+        let (host, now) = (&settings.daemon.host, Utc::now().trunc_subsecs(3));
+        let situation = match &settings.database.url {
+            // `--check` must not pass because of a wrong path.
+            DatabaseUrl::Sqlite(file) if !self.check && file.try_exists().is_ok_and(|exists| !exists) => {
+                print_notice(&format!("the database {} does not exist yet, so no job has a history", file.display()));
+                empty_situation(host, now)
+            }
+            _ => Database::with_config(loaded)?
+                .query_checked(async |store| read_situation(store, &jobs, host, now).await)?,
+        };
+        let (period, pace) =
+            (self.period.unwrap_or(DEFAULT_PERIOD), if self.slow { Pace::Slow } else { Pace::Typical });
+        let forecast =
+            forecast::forecast(&jobs, &situation, Question { period, jobs: &self.jobs, pace, with_advice: true });
+        let refusal = |error| Failure::usage(format!("cannot forecast `--for {}`: {error}", human(period)));
+        Ok((forecast.map_err(refusal)?, settings.daemon.timezone))
+    }
+}
+
+/// Lines are not wrapped, so that a run and its blocker stay on one.
+fn listing(runs: &[ExpectedRun], zone: Tz) -> String {
+    let names: Vec<_> = runs.iter().map(|run| run.subject.to_string()).collect();
+    let Some(width) = names.iter().map(|name| name.chars().count().max(3)).max() else { return String::new() };
+    let mut text = format!("{:19}  {:width$}  EXPECTED\n", "DUE", "JOB");
+    for (run, name) in runs.iter().zip(names) {
+        writeln!(text, "{}  {name:width$}  {}", day_and_time(run.due_at, zone), describe_run(run, zone)).ok();
+    }
+    text + "\n"
+}
+
+fn summary(forecast: &forecast::Forecast, zone: Tz) -> String {
+    let (runs, waits, skips) = forecast.counts();
+    let mut text = format!(
+        "Until {} ({zone}), with {} durations: {}, {}, {}.\n",
+        day_and_time(forecast.until, zone),
+        forecast.pace.as_str(),
+        counted(runs, "run"),
+        counted(waits, "wait"),
+        counted(skips, "skip"),
+    );
+    let sections = [
+        ("Clashes", describe_clashes(&forecast.runs, zone)),
+        ("Further clashes if runs are slow", describe_clashes(&forecast.slow_clashes, zone)),
+        ("Suggestions", forecast.shifts.iter().map(|shift| describe_shift(shift, zone)).collect()),
+        ("Notes", describe_gaps(forecast, zone)),
+    ];
+    for (title, lines) in sections.iter().filter(|(_, lines)| !lines.is_empty()) {
+        writeln!(text, "\n{title}:\n  {}", lines.join("\n  ")).ok();
+    }
+    text
+}

@@ -1,0 +1,403 @@
+//! Plays requests for locks forward in time, for the advice of `contention` and for the forecast.
+//!
+//! Each request brings its [`Wait`] from the daemon's waiting policy, and this module applies it as the stores do: a job
+//! never overlaps with itself, waiters are served in order, and a slot is granted only below the lowest limit of the
+//! caller and the holders. Claims and releases take no time, and hosts are never full. A request that arrives exactly when
+//! a hold ends still finds it, unless an earlier request of its job is waiting for that.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BinaryHeap, HashMap, VecDeque};
+use std::time::Duration;
+
+use chrono::{DateTime, TimeDelta, Utc};
+
+use crate::job::Overlap;
+use crate::trigger::{Cause, MissedReason, SkipReason, Wait, WaitPolicy};
+
+type Time = DateTime<Utc>;
+
+/// A job on one target, or a command. It holds at most one slot at a time. Locks and actors are numbered from 0.
+#[derive(Clone, Debug)]
+pub(super) struct Actor {
+    pub lock: usize,
+    /// The most holders with which it shares its lock, itself included.
+    pub limit: u32,
+    pub policy: WaitPolicy,
+    /// How long a run holds the lock, unless its request says otherwise.
+    pub duration: Duration,
+    /// Whether its runs succeed, and thereby start downstream runs.
+    pub succeeds: bool,
+    pub downstream: Vec<usize>,
+    /// The number of actors that have it among their `downstream`.
+    pub upstreams: usize,
+    /// No downstream run is created for it before this time.
+    pub paused_until: Option<Time>,
+}
+
+impl Actor {
+    /// An actor that has lock 0 to itself and is not part of a chain.
+    pub(super) fn plain(policy: WaitPolicy) -> Self {
+        let (duration, downstream) = (Duration::ZERO, Vec::new());
+        Self { lock: 0, limit: 1, policy, duration, succeeds: true, downstream, upstreams: 0, paused_until: None }
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Entry {
+    /// A trigger of the job's schedule.
+    Scheduled,
+    Manual(Cause),
+    /// A run that the store created. It waits for its lock whatever its job's `overlap` is.
+    Downstream {
+        is_backlog: bool,
+    },
+    /// A run that is already waiting.
+    Waiting {
+        until: Time,
+        is_owed: bool,
+        is_backlog: bool,
+    },
+    /// A run or command that already holds a slot. Its lock and limit may differ from those of its job's next runs.
+    Holding {
+        lock: usize,
+        limit: u32,
+        slot: u32,
+        is_backlog: bool,
+    },
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Request {
+    pub actor: usize,
+    pub entry: Entry,
+    pub scheduled_at: Time,
+    pub arrival: Time,
+    pub duration: Option<Duration>,
+}
+
+/// A request and what became of it. Runs refer to each other by their index in [`Replay::runs`].
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Run {
+    pub request: Request,
+    pub lock: usize,
+    pub limit: u32,
+    pub fate: Fate,
+    /// The holder that the daemon would name: the job's own run, or else the oldest.
+    pub blocker: Option<usize>,
+    /// The waiter that the run could not pass, if a slot was free.
+    pub behind: Option<usize>,
+    /// The run whose end let this one start after a wait.
+    pub released_by: Option<usize>,
+    is_owed: bool,
+    is_backlog: bool,
+    /// Its key in the lock's queue.
+    place: Option<usize>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Fate {
+    Waiting,
+    Held { from: Time, to: Time, slot: u32, is_replaced: bool },
+    Skipped { at: Time, reason: SkipReason },
+    Missed { at: Time, reason: MissedReason },
+}
+
+#[derive(Debug)]
+pub(super) struct Replay {
+    /// The requests in their given order, and then the downstream runs.
+    pub runs: Vec<Run>,
+    /// The runs in the order in which they were granted their lock.
+    pub grants: Vec<usize>,
+}
+
+/// The replay would have more runs than were allowed.
+#[derive(Debug)]
+pub(super) struct TooManyRuns;
+
+/// Plays `requests`, which are in order of arrival, until every run has ended. `successes` are the earlier runs that a
+/// downstream job with several upstream jobs still counts, each as its actor and scheduled time.
+pub(super) fn play(
+    actors: &[Actor],
+    requests: &[Request],
+    successes: &[(usize, Time)],
+    max_runs: usize,
+) -> Result<Replay, TooManyRuns> {
+    let mut state = State {
+        actors,
+        replay: Replay { runs: requests.iter().map(|it| Run::new(*it, actors)).collect(), grants: Vec::new() },
+        jobs: vec![JobState::default(); actors.len()],
+        locks: Vec::new(),
+        events: BinaryHeap::new(),
+        joins: HashMap::new(),
+        places: 0,
+    };
+    let locks = state.replay.runs.iter().map(|run| run.lock).chain(actors.iter().map(|actor| actor.lock));
+    state.locks.resize_with(locks.max().map_or(0, |last| last + 1), LockState::default);
+    successes.iter().for_each(|(actor, at)| drop(state.count_success(*actor, *at)));
+    let mut arrivals = requests.iter().enumerate().peekable();
+    while state.replay.runs.len() <= max_runs {
+        let next_event = state.events.peek().map(|Reverse((at, ..))| *at);
+        let has_waiter = |request: &Request| state.jobs[request.actor].perishable.is_some();
+        let is_next = |it: &Request| next_event.is_none_or(|at| it.arrival < at || it.arrival == at && !has_waiter(it));
+        if let Some((run, request)) = arrivals.next_if(|(_, request)| is_next(request)) {
+            state.arrive(run, request.arrival);
+            continue;
+        }
+        match state.events.pop() {
+            Some(Reverse((now, Event::Release, run))) => state.release(run, now),
+            Some(Reverse((now, Event::Deadline, run))) => state.time_out(run, now),
+            None => return Ok(state.replay),
+        }
+    }
+    Err(TooManyRuns)
+}
+
+impl Run {
+    fn new(request: Request, actors: &[Actor]) -> Self {
+        let Actor { lock, limit, policy, .. } = actors[request.actor];
+        let (lock, limit, is_owed, is_backlog) = match request.entry {
+            Entry::Scheduled => (lock, limit, false, false),
+            // The downstream runs of a manual rerun are owed, like those of a backlog.
+            Entry::Manual(cause) => (lock, limit, policy.wait(cause).is_owed, cause == Cause::Rerun),
+            Entry::Downstream { is_backlog } => (lock, limit, is_backlog, is_backlog),
+            Entry::Waiting { is_owed, is_backlog, .. } => (lock, limit, is_owed, is_backlog),
+            Entry::Holding { lock, limit, is_backlog, .. } => (lock, limit, false, is_backlog),
+        };
+        let (blocker, behind, released_by, place) = (None, None, None, None);
+        Self { request, lock, limit, fate: Fate::Waiting, blocker, behind, released_by, is_owed, is_backlog, place }
+    }
+
+    pub(super) fn hold(&self) -> Option<(Time, Time)> {
+        if let Fate::Held { from, to, .. } = self.fate { Some((from, to)) } else { None }
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Event {
+    Deadline,
+    Release,
+}
+
+#[derive(Clone, Default)]
+struct JobState {
+    active: Option<usize>,
+    /// The waiting perishable run.
+    perishable: Option<usize>,
+    /// The waiting owed runs, oldest first. Only the first is in the lock's queue.
+    owed: VecDeque<usize>,
+}
+
+#[derive(Default)]
+struct LockState {
+    /// Oldest first.
+    holders: Vec<usize>,
+    queue: BTreeMap<usize, usize>,
+}
+
+struct State<'a> {
+    actors: &'a [Actor],
+    replay: Replay,
+    jobs: Vec<JobState>,
+    locks: Vec<LockState>,
+    events: BinaryHeap<Reverse<(Time, Event, usize)>>,
+    /// For a downstream actor and a scheduled time, the upstream actors that have succeeded.
+    joins: HashMap<(usize, Time), Vec<usize>>,
+    places: usize,
+}
+
+/// Hostile logs can have durations that overflow a date.
+fn after(time: Time, duration: Duration) -> Time {
+    TimeDelta::from_std(duration).ok().and_then(|delta| time.checked_add_signed(delta)).unwrap_or(Time::MAX_UTC)
+}
+
+impl State<'_> {
+    fn arrive(&mut self, id: usize, now: Time) {
+        let Request { actor, entry, .. } = self.replay.runs[id].request;
+        let policy = self.actors[actor].policy;
+        if let Entry::Holding { slot, .. } = entry {
+            return self.grant(id, now, Some(slot));
+        }
+        if entry == Entry::Scheduled && self.joins_backlog(actor) {
+            let run = &mut self.replay.runs[id];
+            (run.is_owed, run.is_backlog) = (true, true);
+        }
+        let is_owed = self.replay.runs[id].is_owed;
+        let Wait { for_host, for_lock, .. } = policy.wait(if is_owed { Cause::Rerun } else { Cause::Trigger });
+        let is_free = self.find_blocker(id) && (!is_owed || self.jobs[actor].owed.is_empty());
+        let is_claim = matches!(entry, Entry::Scheduled | Entry::Manual(_));
+        let own_holder = self.jobs[actor].active.filter(|run| Some(*run) == self.replay.runs[id].blocker);
+        let replaces = policy.replaces() && !is_owed;
+        if is_claim && !is_free && (for_lock == Overlap::Skip || replaces && own_holder.is_none()) {
+            return self.close(id, Fate::Skipped { at: now, reason: SkipReason::LockHeld }, now);
+        }
+        match self.jobs[actor].perishable.filter(|_| !is_owed) {
+            Some(older) if replaces => {
+                self.close(older, Fate::Skipped { at: now, reason: SkipReason::Superseded }, now)
+            }
+            Some(_) => return self.close(id, Fate::Skipped { at: now, reason: SkipReason::AlreadyWaiting }, now),
+            None => {}
+        }
+        if is_free {
+            return self.grant(id, now, None);
+        }
+        let deadline = match (entry, for_lock) {
+            (Entry::Waiting { until, .. }, _) => until,
+            (_, Overlap::Wait(limit) | Overlap::Replace(limit)) => after(now, limit),
+            (_, Overlap::Skip) => after(now, for_host),
+        };
+        self.wait(id, deadline);
+        if let Some(holder) = own_holder.filter(|_| replaces) {
+            self.replace(holder, now);
+        }
+    }
+
+    fn joins_backlog(&self, actor: usize) -> bool {
+        let (job, most) = (&self.jobs[actor], self.actors[actor].policy.max_backlog as usize);
+        let is_backlog = |run: &&usize| self.replay.runs[**run].is_backlog;
+        let waiting = job.owed.iter().filter(is_backlog).take(most).count();
+        (waiting > 0 || job.active.iter().any(|run| is_backlog(&run))) && waiting < most
+    }
+
+    /// Returns whether a new run may have a slot. If not, records what is in its way.
+    fn find_blocker(&mut self, id: usize) -> bool {
+        let Run { request, lock, .. } = self.replay.runs[id];
+        let (own, has_room) = (self.jobs[request.actor].active, self.has_room(id));
+        let behind = if own.is_none() && has_room { self.next_waiter(lock) } else { None };
+        let is_free = own.is_none() && has_room && behind.is_none();
+        if !is_free {
+            let run = &mut self.replay.runs[id];
+            (run.blocker, run.behind) = (own.or(self.locks[lock].holders.first().copied()), behind);
+        }
+        is_free
+    }
+
+    fn has_room(&self, id: usize) -> bool {
+        let (runs, holders) = (&self.replay.runs, &self.locks[self.replay.runs[id].lock].holders);
+        holders.iter().chain([&id]).all(|run| holders.len() < runs[*run].limit as usize)
+    }
+
+    /// Returns the first waiter whose job is not running.
+    fn next_waiter(&self, lock: usize) -> Option<usize> {
+        let is_ready = |run: &usize| self.jobs[self.replay.runs[*run].request.actor].active.is_none();
+        self.locks[lock].queue.values().copied().find(is_ready)
+    }
+
+    fn wait(&mut self, id: usize, deadline: Time) {
+        let Run { request, is_owed, .. } = self.replay.runs[id];
+        let job = &mut self.jobs[request.actor];
+        if is_owed {
+            job.owed.push_back(id);
+        } else {
+            job.perishable = Some(id);
+        }
+        if !is_owed || job.owed.len() == 1 {
+            self.join_queue(id);
+        }
+        if deadline < Time::MAX_UTC {
+            self.events.push(Reverse((deadline, Event::Deadline, id)));
+        }
+    }
+
+    fn join_queue(&mut self, id: usize) {
+        self.places += 1;
+        self.replay.runs[id].place = Some(self.places);
+        self.locks[self.replay.runs[id].lock].queue.insert(self.places, id);
+    }
+
+    fn stop_waiting(&mut self, id: usize) {
+        let run = &mut self.replay.runs[id];
+        let (job, place) = (&mut self.jobs[run.request.actor], run.place.take());
+        place.map(|place| self.locks[run.lock].queue.remove(&place));
+        job.perishable.take_if(|waiting| *waiting == id);
+        if let Some(index) = job.owed.iter().position(|waiting| *waiting == id) {
+            job.owed.remove(index);
+            if let Some(next) = job.owed.front().copied().filter(|_| index == 0) {
+                self.join_queue(next);
+            }
+        }
+    }
+
+    /// Ends a run that has not started. If it was an exclusive waiter, those behind it may start.
+    fn close(&mut self, id: usize, fate: Fate, now: Time) {
+        self.replay.runs[id].fate = fate;
+        self.stop_waiting(id);
+        self.serve(self.replay.runs[id].lock, now, None);
+    }
+
+    fn time_out(&mut self, id: usize, now: Time) {
+        let Run { request, fate, is_owed, .. } = self.replay.runs[id];
+        let has_wait_for = self.actors[request.actor].policy.lock_wait().is_some();
+        if fate != Fate::Waiting {
+            return;
+        }
+        let fate = if is_owed || !has_wait_for && matches!(request.entry, Entry::Downstream { .. }) {
+            Fate::Missed { at: now, reason: MissedReason::StartDeadline }
+        } else {
+            Fate::Skipped { at: now, reason: SkipReason::WaitTimedOut }
+        };
+        self.close(id, fate, now);
+    }
+
+    fn grant(&mut self, id: usize, now: Time, slot: Option<u32>) {
+        let Run { request, lock, .. } = self.replay.runs[id];
+        let (runs, holders) = (&self.replay.runs, &self.locks[lock].holders);
+        let is_taken =
+            |number| holders.iter().any(|it| matches!(runs[*it].fate, Fate::Held { slot, .. } if slot == number));
+        let slot = slot.or_else(|| (1..).find(|number| !is_taken(*number))).unwrap_or(1);
+        let to = after(now, request.duration.unwrap_or(self.actors[request.actor].duration));
+        self.stop_waiting(id);
+        self.replay.runs[id].fate = Fate::Held { from: now, to, slot, is_replaced: false };
+        self.jobs[request.actor].active = Some(id);
+        self.locks[lock].holders.push(id);
+        self.replay.grants.push(id);
+        self.events.push(Reverse((to, Event::Release, id)));
+    }
+
+    /// The job is assumed to stop as soon as it is told to.
+    fn replace(&mut self, holder: usize, now: Time) {
+        if let Fate::Held { to, is_replaced, .. } = &mut self.replay.runs[holder].fate {
+            (*to, *is_replaced) = (now, true);
+            self.release(holder, now);
+        }
+    }
+
+    fn release(&mut self, id: usize, now: Time) {
+        let Run { request, lock, fate, is_backlog, .. } = self.replay.runs[id];
+        let Some(index) = self.locks[lock].holders.iter().position(|holder| *holder == id) else { return };
+        self.locks[lock].holders.remove(index);
+        self.jobs[request.actor].active.take_if(|active| *active == id);
+        let actor = &self.actors[request.actor];
+        self.serve(lock, now, Some(id));
+        self.serve(actor.lock, now, Some(id));
+        if !actor.succeeds || matches!(fate, Fate::Held { is_replaced: true, .. }) {
+            return;
+        }
+        for actor in self.count_success(request.actor, request.scheduled_at) {
+            if self.actors[actor].paused_until.is_none_or(|until| until <= now) {
+                let request =
+                    Request { actor, entry: Entry::Downstream { is_backlog }, arrival: now, duration: None, ..request };
+                self.replay.runs.push(Run::new(request, self.actors));
+                self.arrive(self.replay.runs.len() - 1, now);
+            }
+        }
+    }
+
+    /// Grants the lock to waiters for as long as the first one fits.
+    fn serve(&mut self, lock: usize, now: Time, released_by: Option<usize>) {
+        while let Some(id) = self.next_waiter(lock).filter(|id| self.has_room(*id)) {
+            self.replay.runs[id].released_by = released_by;
+            self.grant(id, now, None);
+        }
+    }
+
+    /// Returns the downstream actors whose upstream actors have now all succeeded for this time.
+    fn count_success(&mut self, actor: usize, scheduled_at: Time) -> Vec<usize> {
+        let is_complete = |downstream: &usize| {
+            let successes = self.joins.entry((*downstream, scheduled_at)).or_default();
+            let is_new = !successes.contains(&actor);
+            successes.extend(is_new.then_some(actor));
+            is_new && successes.len() == self.actors[*downstream].upstreams
+        };
+        self.actors[actor].downstream.iter().copied().filter(is_complete).collect()
+    }
+}

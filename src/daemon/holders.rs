@@ -1,0 +1,45 @@
+//! Looks up the names of lock holders for the log. Only a run that was blocked or took over a lock causes a lookup.
+
+use std::time::Duration;
+
+use super::database::Database;
+use crate::events::HolderName;
+use crate::lock::{FencingToken, HTTP_USER, Resource};
+use crate::store::{Attempt, CommandHolder, HeldBy, StoreError};
+use crate::trigger::RunId;
+
+/// A granted run waits for the lookup, so a slow database costs the name rather than the lease.
+const TIMEOUT: Duration = Duration::from_millis(500);
+
+impl Database {
+    /// Returns the runs with their blockers, or nothing if the database does not answer in time. Cancel safe.
+    pub(crate) async fn with_blockers(&self, runs: &[RunId]) -> Vec<Attempt> {
+        best_effort(self.extensions().holders().with_blockers(runs)).await
+    }
+
+    /// Names the holder of a grant that has not been closed. Cancel safe.
+    pub(crate) async fn holder_of(&self, lock: &Resource, token: FencingToken) -> HolderName {
+        holder_name(best_effort(self.extensions().holders().holder_of(lock, token)).await.as_ref())
+    }
+}
+
+async fn best_effort<T: Default>(lookup: impl Future<Output = Result<T, StoreError>>) -> T {
+    tokio::time::timeout(TIMEOUT, lookup).await.ok().and_then(Result::ok).unwrap_or_default()
+}
+
+pub(crate) fn holder_name(held: Option<&HeldBy>) -> HolderName {
+    let Some(held) = held else { return HolderName::default() };
+    let (job, host) = match &held.holding {
+        // The recorded host only served the request.
+        Some(CommandHolder { user, command, .. }) if user == HTTP_USER => {
+            (Some(format!("HTTP client {command}")), None)
+        }
+        Some(CommandHolder { user, command, host, .. }) => {
+            // `cronlatch run` records its arguments, and `cronlatch lock` its program.
+            let subcommand = if command.starts_with("run ") { "" } else { "lock -- " };
+            (Some(format!("{user}: cronlatch {subcommand}{command}")), Some(host.to_string()))
+        }
+        None => (held.job.clone(), held.host.clone()),
+    };
+    HolderName { job, host, run: held.run }
+}

@@ -1,0 +1,153 @@
+//! Reads what a forecast starts from, and gives the forecast the words and the JSON that the CLI and the web share.
+
+mod json;
+pub(crate) mod wording;
+
+use std::collections::{HashMap, HashSet};
+use std::time::Duration;
+
+use chrono::{DateTime, Utc};
+
+use super::held_locks::HeldLock;
+use super::history::open_runs;
+use crate::contention::forecast::{Durations, ForecastHost, HolderKind, OpenWork, Progress, Situation};
+use crate::fleet::HostName;
+use crate::job::{Job, JobName};
+use crate::lock::HTTP_USER;
+use crate::store::queues::Waiting;
+use crate::store::{Extensions, LockRow, OpenStart, RunRow, SharedStore, StoreError};
+use crate::trigger::{Cause, RunId, RunState, Target, TriggerKind, WaitPolicy};
+pub(crate) use json::to_json;
+
+/// The number of each job's latest runs that its durations come from.
+const SAMPLES: u32 = 30;
+
+pub(crate) const DEFAULT_PERIOD: Duration = Duration::from_secs(24 * 3_600);
+
+/// The situation of a cluster without history, in which `host` stands in for all hosts.
+pub(crate) fn empty_situation(host: &HostName, now: DateTime<Utc>) -> Situation {
+    Situation { now, hosts: vec![ForecastHost { name: host.clone(), labels: None }], ..Situation::default() }
+}
+
+/// Reads the situation of the enabled `jobs`. If no daemon is live, `host` stands in for all hosts. Cancel safe.
+pub(crate) async fn read_situation(
+    store: &SharedStore,
+    jobs: &[&Job],
+    host: &HostName,
+    now: DateTime<Utc>,
+) -> Result<Situation, StoreError> {
+    let mut situation = empty_situation(host, now);
+    let (mut live, drains) = (store.hosts().await?, store.drains().await?);
+    if !live.is_empty() {
+        live.retain(|host| drains.iter().all(|drain| drain.host != host.name));
+        live.sort_by(|a, b| a.name.cmp(&b.name));
+        live.dedup_by(|a, b| a.name == b.name);
+        situation.hosts = live.into_iter().map(|it| ForecastHost { name: it.name, labels: Some(it.labels) }).collect();
+    }
+    situation.pauses = store.paused_jobs().await?.into_iter().map(|pause| (pause.job, pause.until)).collect();
+    read_history(store, jobs, &mut situation).await?;
+    situation.open = open_work(store, jobs, now).await?;
+    let is_paused = |it: &OpenStart| situation.pauses.get(&it.job).is_some_and(|end| end.is_none_or(|end| end > it.at));
+    let requests: Vec<_> = store.open_starts().await?.into_iter().filter(|it| !is_paused(it)).map(requested).collect();
+    situation.open.extend(requests);
+    Ok(situation)
+}
+
+/// Uses each job's latest successes or, if it has none, its latest failures.
+async fn read_history(store: &SharedStore, jobs: &[&Job], situation: &mut Situation) -> Result<(), StoreError> {
+    let joined: HashSet<&str> =
+        jobs.iter().filter(|job| job.after.len() > 1).flat_map(|job| &job.after).map(JobName::as_str).collect();
+    for state in [RunState::Succeeded, RunState::Failed] {
+        let names = jobs.iter().map(|job| &job.name).filter(|name| !situation.durations.contains_key(name.as_str()));
+        let mut samples: HashMap<String, Vec<Duration>> = HashMap::new();
+        for run in Extensions::of(store).holders().latest_holds(&Vec::from_iter(names), state, SAMPLES).await? {
+            if state == RunState::Succeeded && joined.contains(run.job.as_str()) {
+                situation.successes.push((run.job.clone(), host_of(&run.target), run.scheduled_at));
+            }
+            samples.entry(run.job).or_default().push(run.held);
+        }
+        situation.durations.extend(samples.into_iter().filter_map(|(job, held)| Some((job, Durations::of(held)?))));
+    }
+    Ok(())
+}
+
+fn host_of(target: &Target) -> Option<String> {
+    Some(target.as_str().to_owned()).filter(|host| !host.is_empty())
+}
+
+fn requested(OpenStart { job, host, at, particulars, .. }: OpenStart) -> OpenWork {
+    let scheduled_at = particulars.rerun_of.map_or(at, |of| of.scheduled_at);
+    let progress = Progress::Requested { at, cause: Cause::of_request(&particulars) };
+    OpenWork { name: job, host: host.map(|host| host.to_string()), scheduled_at, progress }
+}
+
+/// Returns the holders of locks, and then the waiting runs.
+async fn open_work(store: &SharedStore, jobs: &[&Job], now: DateTime<Utc>) -> Result<Vec<OpenWork>, StoreError> {
+    let extensions = Extensions::of(store);
+    let runs = open_runs(store, None).await?;
+    let locks = HeldLock::read(store, store.locks().await?.into_iter().filter(LockRow::is_live).collect()).await?;
+    let since = locks.iter().map(|lock| lock.row.holder.acquired_at).fold(now, Ord::min);
+    let exclusive = extensions.holders().shared_uses(since, false).await?;
+    let exclusive: HashSet<i64> = exclusive.into_iter().filter_map(|it| it.token).collect();
+    let repeated = extensions.chains().repeated_times(&Vec::from_iter(&runs)).await?;
+    let policies: HashMap<_, _> = jobs.iter().map(|job| (job.name.as_str(), WaitPolicy::of(job))).collect();
+    let is_backlog = |run: &RunRow| {
+        let is_late = run.kind == TriggerKind::CatchUp || run.reason.as_deref() == Some("catch_up");
+        repeated.contains_key(run.origin.as_str())
+            || is_late && policies.get(run.job.as_str()).is_some_and(|policy| policy.wait(Cause::CatchUp).is_owed)
+    };
+    let of_run = |run: &RunRow, progress| OpenWork {
+        name: run.job.clone(),
+        host: host_of(&run.target),
+        scheduled_at: repeated.get(run.origin.as_str()).copied().unwrap_or(run.scheduled_at),
+        progress,
+    };
+
+    let by_id: HashMap<RunId, &RunRow> = runs.iter().map(|run| (run.run, run)).collect();
+    let holders = locks.iter().map(|lock| {
+        let held = &lock.row.holder;
+        let holding = |since, holder| Progress::Holding {
+            lock: held.resource.to_string(),
+            since,
+            expires_at: held.expires_at,
+            is_exclusive: exclusive.contains(&held.token.get()),
+            holder,
+        };
+        if let Some(run) = held.run.and_then(|run| by_id.get(&run)) {
+            // A retry takes as long as any other attempt.
+            let since = run.claimed_at.unwrap_or(held.acquired_at);
+            return of_run(run, holding(since, HolderKind::Run { is_backlog: is_backlog(run) }));
+        }
+        let (name, host) = match &lock.holding {
+            Some(command) if command.user != HTTP_USER => {
+                (format!("a command of {}", command.user), Some(command.host.to_string()))
+            }
+            Some(_) => ("an HTTP client".to_owned(), None),
+            None => (held.owner.describe().into_owned(), None),
+        };
+        OpenWork {
+            name,
+            host,
+            scheduled_at: held.acquired_at,
+            progress: holding(held.acquired_at, HolderKind::Command),
+        }
+    });
+
+    let places = extensions.queues().waiters().await?.into_iter().filter_map(|waiter| match waiter.who {
+        Waiting::Run { run, .. } => Some((run, waiter.since)),
+        Waiting::Command(_) => None,
+    });
+    let places: HashMap<_, _> = places.collect();
+    let mut waiting: Vec<_> = runs.iter().filter(|run| run.state == RunState::Waiting).collect();
+    waiting.sort_by_key(|run| (places.get(&run.run).copied().unwrap_or(now), run.scheduled_at));
+    let waiting = waiting.into_iter().map(|run| {
+        let (from, until) = (run.not_before.unwrap_or(now), run.wait_until.unwrap_or(now));
+        // A row does not say why it is owed, but only an owed run may wait longer than its job's settings allow.
+        let is_owed = policies.get(run.job.as_str()).is_some_and(|policy| until > from + policy.perishable_wait());
+        of_run(run, Progress::Waiting { from, until, is_owed: is_owed || run.attempt > 1, is_backlog: is_backlog(run) })
+    });
+    Ok(holders.chain(waiting).collect())
+}
+
+#[cfg(test)]
+mod tests;

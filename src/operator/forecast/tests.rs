@@ -1,0 +1,213 @@
+//! Tests of the forecast. `tests/simulation/forecast.rs` also compares it with real daemons.
+
+use std::collections::BTreeSet;
+
+use chrono::TimeDelta;
+
+use super::*;
+use crate::contention::forecast::{ExpectedRun, Forecast, MAX_PERIOD, Outcome, Pace, Question, Refused, forecast};
+
+/// Times are given as `HH:MM` on the first day.
+fn at(time: &str) -> DateTime<Utc> {
+    format!("2027-03-01T{time}:00Z").parse().unwrap()
+}
+
+fn minutes(count: u64) -> Duration {
+    Duration::from_secs(60 * count)
+}
+
+struct Case {
+    jobs: Vec<std::sync::Arc<Job>>,
+    situation: Situation,
+}
+
+/// Each job is its name, its keys and its duration in minutes. It is 01:00, and there are three hosts.
+fn case(slots: u32, jobs: &[(&str, &str, u64)]) -> Case {
+    let table = |(name, keys, _): &(&str, &str, u64)| {
+        format!("[jobs.{name}]\ncommand = ['true']\n{}\n", keys.replace("; ", "\n"))
+    };
+    let tables: String = jobs.iter().map(table).collect();
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("cronlatch.toml");
+    std::fs::write(&path, format!("[database]\nurl = 'sqlite:///unused'\n[locks.db]\nslots = {slots}\n{tables}"))
+        .unwrap();
+    let loaded = crate::config::load(&path);
+    assert_eq!(loaded.problems, []);
+    let host = |name| ForecastHost { name: HostName::new(name).unwrap(), labels: Some(BTreeSet::new()) };
+    let durations =
+        jobs.iter().filter(|job| job.2 > 0).map(|job| (job.0.to_owned(), Durations::of(vec![minutes(job.2)]).unwrap()));
+    let (hosts, durations) = (["a", "b", "c"].map(host).into(), durations.collect());
+    Case { jobs: loaded.jobs, situation: Situation { now: at("01:00"), hosts, durations, ..Situation::default() } }
+}
+
+impl Case {
+    fn ask(&self, period: Duration, jobs: &[&str]) -> Result<Forecast, Refused> {
+        let names: Vec<_> = jobs.iter().map(|name| JobName::new(*name).unwrap()).collect();
+        let question = Question { period, jobs: &names, pace: Pace::Typical, with_advice: true };
+        forecast(&Vec::from_iter(self.jobs.iter().map(AsRef::as_ref)), &self.situation, question)
+    }
+
+    fn day(&self) -> Forecast {
+        self.ask(minutes(23 * 60), &[]).unwrap()
+    }
+
+    fn shifts(&self) -> Vec<(String, i64)> {
+        self.day().shifts.iter().map(|shift| (shift.job.to_string(), shift.by.num_minutes())).collect()
+    }
+
+    fn open(&mut self, name: &str, scheduled_at: &str, progress: Progress) {
+        self.situation.open.push(OpenWork {
+            name: name.to_owned(),
+            host: None,
+            scheduled_at: at(scheduled_at),
+            progress,
+        });
+    }
+}
+
+fn lines(runs: &[ExpectedRun]) -> Vec<String> {
+    let line = |run: &ExpectedRun| {
+        let outcome = match run.outcome {
+            Outcome::Runs { from, to, .. } => format!("{}-{}", from.format("%H:%M"), to.format("%H:%M")),
+            Outcome::Dropped { at, reason, .. } => format!("{reason} {}", at.format("%H:%M")),
+        };
+        let blocker = run.blocker.as_ref().filter(|_| run.is_clash()).map(|it| format!(" by {}", it.subject));
+        format!("{} {outcome}{}", run.subject, blocker.unwrap_or_default())
+    };
+    runs.iter().map(line).collect()
+}
+
+const BACKUP: (&str, &str, u64) = ("backup", "schedule = '0 2 * * *'; lock = 'db'", 40);
+const REPORT: (&str, &str, u64) = ("report", "schedule = '30 2 * * *'; lock = 'db'", 5);
+
+#[test]
+fn overlap_decides_what_a_blocked_trigger_does() {
+    for (keys, expected) in [
+        ("", "report lock_held 02:30 by backup"),
+        ("overlap = 'replace'", "report lock_held 02:30 by backup"),
+        ("overlap = 'wait'", "report wait_timed_out 02:35 by backup"),
+        ("overlap = 'wait'; wait_for = '1h'", "report 02:40-02:45 by backup"),
+    ] {
+        let forecast = case(1, &[BACKUP, ("report", &format!("{}; {keys}", REPORT.1), 5)]).day();
+        assert_eq!(lines(&forecast.runs), ["backup 02:00-02:40", expected]);
+    }
+    assert_eq!(lines(&case(2, &[BACKUP, REPORT]).day().runs), ["backup 02:00-02:40", "report 02:30-02:35"]);
+}
+
+#[test]
+fn a_job_never_overlaps_with_itself() {
+    let runs = |keys: &str| {
+        lines(&case(3, &[("j", &format!("schedule = '0,10,20 2 * * *'; lock = 'db'; {keys}"), 25)]).day().runs)
+    };
+    assert_eq!(
+        runs("overlap = 'wait'; wait_for = '1h'"),
+        ["j 02:00-02:25", "j 02:25-02:50 by j", "j already_waiting 02:20 by j"]
+    );
+    assert_eq!(runs("overlap = 'replace'"), ["j 02:00-02:10", "j 02:10-02:20", "j 02:20-02:45"]);
+}
+
+#[test]
+fn all_hosts_back_up_two_at_a_time_and_one_prunes_alone() {
+    let waits = "lock = 'db'; overlap = 'wait'; wait_for = '2h'";
+    let jobs = [
+        ("backup", &*format!("schedule = '0 2 * * *'; run_on = 'every'; lock_scope = 'cluster'; {waits}"), 10),
+        ("prune", &format!("schedule = '5 2 * * *'; lock_mode = 'exclusive'; {waits}"), 5),
+        ("report", &format!("schedule = '15 2 * * *'; {waits}"), 1),
+    ];
+    let expected = [
+        "backup on a 02:00-02:10",
+        "backup on b 02:00-02:10",
+        "backup on c 02:10-02:20 by backup on a",
+        "prune 02:20-02:25 by backup on a",
+        "report 02:25-02:26 by prune",
+    ];
+    assert_eq!(lines(&case(2, &jobs).day().runs), expected);
+}
+
+#[test]
+fn a_chain_follows_successes_only() {
+    let chain = |keys: &str| {
+        let jobs = [
+            ("a", &*format!("schedule = '0 2 * * *'; {keys}"), 10),
+            ("b", "schedule = '0 2 * * *'", 20),
+            ("c", "after = ['a', 'b']", 1),
+        ];
+        lines(&case(1, &jobs).day().runs)
+    };
+    assert_eq!(chain(""), ["a 02:00-02:10", "b 02:00-02:20", "c 02:20-02:21"]);
+    assert_eq!(chain("timeout = '5m'"), ["a 02:00-02:05", "b 02:00-02:20"]);
+    let blocked = case(1, &[BACKUP, ("a", "schedule = '0 2 * * *'", 10), ("c", "after = 'a'; lock = 'db'", 1)]);
+    assert_eq!(lines(&blocked.day().runs)[2], "c start_deadline 02:15 by backup");
+    assert_eq!(blocked.shifts(), [("a".to_owned(), -12)]);
+}
+
+#[test]
+fn pauses_and_missing_hosts_remove_runs_and_are_named() {
+    let mut case =
+        case(1, &[BACKUP, REPORT, ("j", "schedule = '0 2,4 * * *'", 0), ("k", "every = '1h'; hosts = 'x'", 1)]);
+    case.situation.pauses.extend([("backup".to_owned(), None), ("j".to_owned(), Some(at("04:00")))]);
+    let forecast = case.day();
+    assert_eq!(lines(&forecast.runs), ["report 02:30-02:35", "j 04:00-04:00"]);
+    assert_eq!((forecast.paused.len(), forecast.without_host[0].as_str()), (2, "k"));
+    assert_eq!(
+        Vec::from_iter(forecast.durations.iter().map(|(job, it)| (job.as_str(), it.samples))),
+        [("j", 0), ("report", 1)]
+    );
+}
+
+#[test]
+fn open_work_comes_first_and_suggests_no_shift() {
+    let mut case =
+        case(1, &[("backup", "schedule = []; lock = 'db'", 100), ("vacuum", "schedule = []; lock = 'db'", 5), REPORT]);
+    let (lock, holder) = ("db".to_owned(), HolderKind::Run { is_backlog: false });
+    case.open(
+        "backup",
+        "00:50",
+        Progress::Holding { lock, since: at("00:50"), expires_at: at("01:02"), is_exclusive: false, holder },
+    );
+    case.open("vacuum", "00:55", Progress::Requested { at: at("01:10"), cause: Cause::Rerun });
+    let expected = ["backup 00:50-02:30", "vacuum 02:30-02:35 by backup", "report lock_held 02:30 by backup"];
+    assert_eq!(lines(&case.day().runs), expected);
+    assert_eq!(case.shifts(), []);
+}
+
+#[test]
+fn slow_runs_add_clashes_and_lengthen_the_shift() {
+    let mut case = case(1, &[BACKUP, REPORT]);
+    case.situation
+        .durations
+        .insert("backup".to_owned(), Durations::of([20, 20, 21, 22, 45].map(minutes).into()).unwrap());
+    let forecast = case.day();
+    assert_eq!(
+        (forecast.counts(), lines(&forecast.slow_clashes)),
+        ((2, 0, 0), vec!["report lock_held 02:30 by backup".to_owned()])
+    );
+    assert_eq!(case.shifts(), [("report".to_owned(), 16)]);
+}
+
+#[test]
+fn the_shift_is_the_smallest_that_blocks_no_other_job() {
+    assert_eq!(case(1, &[BACKUP, REPORT]).shifts(), [("report".to_owned(), 11)]);
+    let later = ("later", "schedule = '42 2 * * *'; lock = 'db'", 60);
+    assert_eq!(case(1, &[BACKUP, REPORT, later]).shifts(), [("backup".to_owned(), -11)]);
+    let always = ("always", "every = '10m'; lock = 'db'", 9);
+    assert_eq!(case(1, &[always, REPORT]).shifts(), []);
+}
+
+#[test]
+fn a_shift_allows_for_a_job_just_after_the_period() {
+    let mut case = case(1, &[BACKUP, REPORT, ("later", "schedule = '42 2 * * *'; lock = 'db'", 60)]);
+    case.situation.now = at("02:35") - TimeDelta::hours(23);
+    assert_eq!(case.shifts(), [("backup".to_owned(), -11)]);
+}
+
+#[test]
+fn naming_a_job_plays_only_the_jobs_that_can_affect_it() {
+    let case = case(1, &[BACKUP, REPORT, ("tick", "every = '1s'", 0)]);
+    assert_eq!(case.ask(minutes(7 * 24 * 60), &[]).unwrap_err(), Refused::TooManyRuns);
+    let forecast = case.ask(minutes(7 * 24 * 60), &["report"]).unwrap();
+    assert_eq!(lines(&forecast.runs), ["report lock_held 02:30 by backup"; 7]);
+    for period in [Duration::ZERO, MAX_PERIOD * 2, Duration::MAX] {
+        assert_eq!(case.ask(period, &["report"]).unwrap_err(), Refused::Period);
+    }
+}

@@ -1,0 +1,68 @@
+//! `cronlatch forecast` and its HTTP forms use the durations in the database and the schedule in the files.
+
+use std::time::Duration;
+
+use serde_json::Value;
+
+use crate::http::fixtures::Fixture;
+use crate::operator::run_cli;
+use crate::support::database::Database;
+use crate::support::fleet::Fleet;
+use crate::support::schedule::{Schedule, once_in};
+
+fn of_kind<'a>(objects: &'a [Value], kind: &str) -> Vec<&'a Value> {
+    objects.iter().filter(|object| object["kind"] == kind).collect()
+}
+
+fn check_forecast(fleet: Fleet, database: Database) {
+    let ((expression, at), hour) = (once_in(Duration::from_secs(3_600)), Duration::from_secs(3_600));
+    let later = |by: Duration| (at + by).format("%S %M %H * * *").to_string();
+    let jobs = |schedule: Schedule, delay: Duration| {
+        let schedule = schedule.job("backup", &expression, "sleep 1.1", &["lock = \"db\""]);
+        schedule.job("report", &later(delay), "true", &["lock = \"db\""])
+    };
+    let stage = Fixture::with(fleet, database, |schedule| jobs(schedule, Duration::from_secs(1)));
+    let host = stage.fleet.daemons().next().unwrap().host();
+    let config = stage.fleet.config_path(host);
+    let before = run_cli(&config, &["forecast", "--check"]);
+    assert!(before.code == 0 && before.stdout.contains("No history: backup"), "{before:?}");
+    assert_eq!(run_cli(&config, &["trigger", "backup", "--wait"]).code, 0);
+
+    let text = run_cli(&config, &["forecast"]);
+    assert!(text.code == 0 && text.stdout.contains("report  skipped: lock db is held by backup until"), "{text:?}");
+    assert!(text.stdout.contains("Start report 1m later") && text.stdout.contains("No history: report"), "{text:?}");
+    let codes = [&["--check"][..], &["--check", "backup"], &["--check", "--for", "30m"], &["reprot"], &["--for", "2y"]];
+    assert_eq!(codes.map(|arguments| run_cli(&config, &[&["forecast"], arguments].concat()).code), [1, 0, 0, 64, 64]);
+
+    let from_api = stage.door.ask("GET", "/api/v1/forecast?job=report", None).json();
+    for objects in [&run_cli(&config, &["forecast", "--json", "report"]).objects(), from_api.as_array().unwrap()] {
+        let [run] = of_kind(objects, "run")[..] else { panic!("{objects:?}") };
+        assert!(run["outcome"] == "skipped" && run["blocked_by"]["job"] == "backup", "{run}");
+        assert_eq!((&objects[0]["skips"], &of_kind(objects, "shift")[0]["by_ms"]), (&1.into(), &60_000.into()));
+    }
+    for (query, status) in [("job=reprot", 404), ("for=2y", 422), ("for=soon", 422), ("slow=2", 422)] {
+        stage.door.ask("GET", &format!("/api/v1/forecast?{query}"), None).problem(status);
+    }
+    let page =
+        |query: &str| String::from_utf8(stage.door.ask("GET", &format!("/timeline?{query}"), None).body).unwrap();
+    let clash = "report is skipped once because of backup on lock db";
+    assert!(page("").contains(clash) && page("since=1m&ahead=2h").contains(clash) && !page("since=1h").contains(clash));
+
+    stage.fleet.configure("edited", &jobs(Schedule::new(&stage.fleet, &stage.database), hour).on("edited"));
+    assert_eq!(run_cli(&stage.fleet.config_path("edited"), &["forecast", "--check"]).code, 0);
+    assert_eq!(run_cli(&config, &["pause", "backup"]).code, 0);
+    let paused = run_cli(&config, &["forecast", "--check"]);
+    assert!(paused.code == 0 && paused.stdout.contains("Paused: backup."), "{paused:?}");
+}
+
+#[test]
+fn a_clash_is_predicted_from_the_history_on_postgres() {
+    check_forecast(Fleet::new(), Database::postgres());
+}
+
+#[test]
+fn a_clash_is_predicted_from_the_history_on_sqlite() {
+    let fleet = Fleet::new();
+    let database = Database::sqlite_in(fleet.folder());
+    check_forecast(fleet, database);
+}
