@@ -53,6 +53,7 @@ pub(super) enum Entry {
     },
     /// A run that is already waiting.
     Waiting {
+        since: Time,
         until: Time,
         is_owed: bool,
         is_backlog: bool,
@@ -320,8 +321,10 @@ impl State<'_> {
     /// Ends a run that has not started. If it was an exclusive waiter, those behind it may start.
     fn close(&mut self, id: usize, fate: Fate, now: Time) {
         self.replay.runs[id].fate = fate;
-        self.stop_waiting(id);
-        self.serve(self.replay.runs[id].lock, now, None);
+        if self.replay.runs[id].place.is_some() || self.replay.runs[id].is_owed {
+            self.stop_waiting(id);
+            self.serve(self.replay.runs[id].lock, now, None);
+        }
     }
 
     fn time_out(&mut self, id: usize, now: Time) {
@@ -366,16 +369,26 @@ impl State<'_> {
         let Some(index) = self.locks[lock].holders.iter().position(|holder| *holder == id) else { return };
         self.locks[lock].holders.remove(index);
         self.jobs[request.actor].active.take_if(|active| *active == id);
-        let actor = &self.actors[request.actor];
-        self.serve(lock, now, Some(id));
-        self.serve(actor.lock, now, Some(id));
-        if !actor.succeeds || matches!(fate, Fate::Held { is_replaced: true, .. }) {
-            return;
+        // The stores create downstream runs in the transaction that frees the lock, before any waiter can take it.
+        let first_new = self.replay.runs.len();
+        if self.actors[request.actor].succeeds && matches!(fate, Fate::Held { is_replaced: false, .. }) {
+            self.queue_downstream(request, is_backlog, now);
         }
-        for actor in self.count_success(request.actor, request.scheduled_at) {
+        self.serve(lock, now, Some(id));
+        self.serve(self.actors[request.actor].lock, now, Some(id));
+        for new in first_new..self.replay.runs.len() {
+            let run = &mut self.replay.runs[new];
+            if run.behind.take().is_some() && run.hold().is_none() {
+                self.find_blocker(new);
+            }
+        }
+    }
+
+    fn queue_downstream(&mut self, upstream: Request, is_backlog: bool, now: Time) {
+        for actor in self.count_success(upstream.actor, upstream.scheduled_at) {
             if self.actors[actor].paused_until.is_none_or(|until| until <= now) {
-                let request =
-                    Request { actor, entry: Entry::Downstream { is_backlog }, arrival: now, duration: None, ..request };
+                let entry = Entry::Downstream { is_backlog };
+                let request = Request { actor, entry, arrival: now, duration: None, ..upstream };
                 self.replay.runs.push(Run::new(request, self.actors));
                 self.arrive(self.replay.runs.len() - 1, now);
             }

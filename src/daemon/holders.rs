@@ -21,6 +21,12 @@ impl Database {
     pub(crate) async fn holder_of(&self, lock: &Resource, token: FencingToken) -> HolderName {
         holder_name(best_effort(self.extensions().holders().holder_of(lock, token)).await.as_ref())
     }
+
+    /// Names the first waiter for all slots of a lock, if there is one. Cancel safe.
+    pub(crate) async fn exclusive_waiter(&self, lock: &Resource) -> Option<HolderName> {
+        let waiter = best_effort(self.extensions().holders().exclusive_waiter(lock)).await;
+        waiter.map(|waiter| holder_name(Some(&waiter)))
+    }
 }
 
 async fn best_effort<T: Default>(lookup: impl Future<Output = Result<T, StoreError>>) -> T {
@@ -31,7 +37,7 @@ pub(crate) fn holder_name(held: Option<&HeldBy>) -> HolderName {
     let Some(held) = held else { return HolderName::default() };
     let (job, host) = match &held.holding {
         // The recorded host only served the request.
-        Some(CommandHolder { user, command, .. }) if user == HTTP_USER => {
+        Some(CommandHolder { user, command, pid: None, .. }) if user == HTTP_USER => {
             (Some(format!("HTTP client {command}")), None)
         }
         Some(CommandHolder { user, command, host, .. }) => {

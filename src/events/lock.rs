@@ -7,7 +7,7 @@ use chrono::{DateTime, Utc};
 use super::wording::{because, scheduled, with_period};
 use super::{HolderName, LockSettings, LockWait, RunLabel, at, event, human, ms};
 use crate::job::{JobName, OnLeaseLost};
-use crate::lock::{FencingToken, PublicOwner, Resource};
+use crate::lock::{FencingToken, PublicOwner, Resource, split_slot};
 use crate::metrics::{self, Margin};
 use crate::trigger::{RunId, RunState};
 
@@ -90,17 +90,23 @@ fn or_owner(name: HolderName, owner: &PublicOwner) -> HolderName {
 /// A trigger found its lock held.
 pub fn lock_contended(label: RunLabel<'_>, by: Contention<'_>) {
     let action = format!("is blocked, so {}. It needs", by.became);
-    lock_contended_by(label, by, &action, HolderName::default(), LockSettings::default());
+    lock_contended_by(label, by, ContentionDetails { action, ..ContentionDetails::default() });
 }
 
-/// Like [`lock_contended`], with the holder's name. `action` completes "Job NAME ... lock NAME".
-pub(crate) fn lock_contended_by(
-    label: RunLabel<'_>,
-    by: Contention<'_>,
-    action: &str,
-    name: HolderName,
-    settings: LockSettings,
-) {
+/// What the daemon knows about a blocked trigger besides its [`Contention`].
+#[derive(Clone, Debug, Default)]
+pub(crate) struct ContentionDetails {
+    /// Completes "Job NAME ... lock NAME".
+    pub action: String,
+    pub holder: HolderName,
+    /// The waiter for all slots that the trigger cannot pass.
+    pub behind: Option<HolderName>,
+    pub settings: LockSettings,
+}
+
+pub(crate) fn lock_contended_by(label: RunLabel<'_>, by: Contention<'_>, details: ContentionDetails) {
+    let ContentionDetails { action, holder: name, behind, settings } = details;
+    let queue = behind.as_ref().map(|waiter| format!(" It cannot pass {waiter}, which waits for all slots."));
     metrics::lock_contended(label.trigger.job.as_str());
     let name = or_owner(HolderName { run: by.holder_run, ..name }, by.holder);
     let state = match by.holder.forced_by() {
@@ -113,7 +119,9 @@ pub(crate) fn lock_contended_by(
         holder = by.holder.forced_by().is_none().then_some(by.holder.as_str()), holder_job = name.job,
         holder_host = by.holder.host(), holder_run = name.run_id(), forced_by = by.holder.forced_by(),
         held_ms = ms(by.held), remaining_ms = ms(by.remaining), became = by.became,
-    }, "Job {} {action} lock {}, {state}.", label.trigger.job, by.held_lock);
+        behind_job = behind.and_then(|waiter| waiter.job),
+    }, "Job {} {action} lock {}, {state}.{}", label.trigger.job, split_slot(by.held_lock.as_str()).0,
+        queue.unwrap_or_default());
 }
 
 /// How a wait that this host logged was ended by another host.

@@ -82,6 +82,14 @@ impl Job {
         self.placement.run_on == RunOn::Every && !self.extra_keys().cluster_lock
     }
 
+    /// Describes the job's `lock_mode` and `lock_scope`, unless they are the defaults.
+    pub(crate) fn lock_remarks(&self) -> impl Iterator<Item = &'static str> + use<> {
+        let keys = self.extra_keys();
+        [keys.cluster_lock.then_some("one lock for all hosts"), keys.exclusive.then_some("exclusive")]
+            .into_iter()
+            .flatten()
+    }
+
     /// Returns the job's [`start_delay`](Self::start_delay) on any host.
     pub(crate) fn start_delay_on(&self, host: &HostName) -> Duration {
         self.extra_keys().host_splay.map_or(self.start_delay, |splay| host_start_delay(&self.name, host, splay))

@@ -1,6 +1,6 @@
 //! Lists locks with their holders and queues, and gives them the JSON form that the CLI and the API share.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 
 use serde::Serialize;
 
@@ -10,12 +10,15 @@ use super::timestamp;
 use crate::lock::{Resource, split_slot};
 use crate::store::queues::{Limits, Waiter, Waiting};
 use crate::store::{Extensions, LockRow, SharedStore, StoreError};
+use crate::trigger::RunId;
 
 pub(crate) struct LockListing {
     /// Ordered by lock and slot.
     pub held: Vec<HeldLock>,
     /// Ordered by lock and place.
     pub waiters: Vec<Waiter>,
+    /// The host of each waiting run whose job runs on every host.
+    pub targets: HashMap<RunId, String>,
     pub limits: BTreeMap<String, Limits>,
 }
 
@@ -34,7 +37,11 @@ impl LockListing {
         let queues = Extensions::of(store).queues();
         let (mut waiters, limits) = (queues.waiters().await?, queues.limits().await?);
         waiters.retain(|waiter| is_selected(&waiter.lock));
-        Ok(Self { held: HeldLock::read(store, rows).await?, waiters, limits })
+        let runs = waiters.iter().filter_map(|it| if let Waiting::Run { run, .. } = it.who { Some(run) } else { None });
+        let runs = if waiters.is_empty() { Vec::new() } else { store.rows_of(&Vec::from_iter(runs)).await? };
+        let targets = runs.into_iter().map(|row| (row.run, row.target.as_str().to_owned()));
+        let targets = targets.filter(|(_, host)| !host.is_empty()).collect();
+        Ok(Self { held: HeldLock::read(store, rows).await?, waiters, targets, limits })
     }
 
     /// Returns one object for each holder. A lock's queue is listed with its first holder.

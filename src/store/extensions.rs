@@ -242,14 +242,18 @@ impl Holders for SharedStore {
         Ok(None)
     }
 
+    async fn exclusive_waiter(&self, _: &Resource) -> Result<Option<HeldBy>, StoreError> {
+        Ok(None)
+    }
+
     async fn shared_uses(&self, _: DateTime<Utc>, _: bool) -> Result<Vec<SharedUse>, StoreError> {
         Ok(Vec::new())
     }
 
     async fn latest_holds(&self, jobs: &[&JobName], state: RunState, limit: u32) -> Result<Vec<PastHold>, StoreError> {
         let runs = self.newest_of_each(&Vec::from_iter(jobs.iter().copied().cloned()), limit).await?;
-        let hold = |RunRow { job, target, scheduled_at, claimed_at, finished_at, .. }| {
-            Some(PastHold { job, target, scheduled_at, held: (finished_at? - claimed_at?).to_std().ok()? })
+        let hold = |RunRow { job, target, scheduled_at, started_at, finished_at, .. }| {
+            Some(PastHold { job, target, scheduled_at, held: (finished_at? - started_at?).to_std().ok()? })
         };
         Ok(runs.into_iter().filter(|run| run.state == state).filter_map(hold).collect())
     }

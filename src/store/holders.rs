@@ -7,20 +7,20 @@ use chrono::{DateTime, Utc};
 
 use super::backend::{Backend, Dialect, List, Parameter, Sql};
 use super::reports::scan_start;
-use super::rows::{self, ATTEMPT_COLUMNS, RUN_COLUMNS, column};
+use super::rows::{self, ATTEMPT_COLUMNS, RUN_COLUMNS, Row, column};
 use super::{Attempt, HeldBy, StoreError};
 use crate::contention::SharedUse;
 use crate::job::JobName;
 use crate::lock::{FencingToken, Resource};
 use crate::trigger::{RunId, RunState, Target};
 
-/// A run that has ended.
+/// The use of a lock by a run that has ended.
 #[derive(Clone, Debug)]
 pub struct PastHold {
     pub job: String,
     pub target: Target,
     pub scheduled_at: DateTime<Utc>,
-    /// From the claim to the end.
+    /// From its start to its end. Retries keep the lock, so a run and its retries count as one.
     pub held: Duration,
 }
 
@@ -31,6 +31,9 @@ pub trait Holders: Send + Sync {
 
     /// Returns the run or command that was granted a lock with this token. A run is found only until it is closed.
     async fn holder_of(&self, lock: &Resource, token: FencingToken) -> Result<Option<HeldBy>, StoreError>;
+
+    /// Returns the first run or command that waits for all slots of a lock, and so keeps others from the free ones.
+    async fn exclusive_waiter(&self, lock: &Resource) -> Result<Option<HeldBy>, StoreError>;
 
     /// Returns the exclusive runs and commands of a period and, if `with_hosts` is set, the runs of jobs whose hosts
     /// share one lock.
@@ -51,14 +54,16 @@ impl<B: Backend> Holders for B {
     }
 
     async fn holder_of(&self, lock: &Resource, token: FencingToken) -> Result<Option<HeldBy>, StoreError> {
-        let query = self.read("name the holder of a lock", HOLDER_OF).unprepared().bind(lock).bind(token.get());
-        query
-            .optional(|row| {
-                let (run, job, host) = (column(row, "run")?, column(row, "job")?, column(row, "host")?);
-                let holding = rows::holding(row)?;
-                Ok(HeldBy { run, job, host, resource: None, since: None, left: None, holding, forced_by: None })
-            })
+        self.read("name the holder of a lock", HOLDER_OF)
+            .unprepared()
+            .bind(lock)
+            .bind(token.get())
+            .optional(party)
             .await
+    }
+
+    async fn exclusive_waiter(&self, lock: &Resource) -> Result<Option<HeldBy>, StoreError> {
+        self.read("name an exclusive waiter", EXCLUSIVE_WAITER).unprepared().bind(lock).optional(party).await
     }
 
     async fn shared_uses(&self, since: DateTime<Utc>, with_hosts: bool) -> Result<Vec<SharedUse>, StoreError> {
@@ -83,12 +88,19 @@ impl<B: Backend> Holders for B {
         let query = query.bind(names).bind(state).bind(limit);
         query
             .stream(|row| {
-                let held = rows::between(column(row, "claimed_at")?, column(row, "finished_at")?);
+                let held = rows::between(column(row, "began")?, column(row, "finished_at")?);
                 let (job, target) = (column(row, "job")?, column(row, "target")?);
                 Ok(PastHold { job, target, scheduled_at: column(row, "scheduled_at")?, held })
             })
             .await
     }
+}
+
+/// Decodes a run or command.
+fn party(row: &impl Row) -> Result<HeldBy, StoreError> {
+    let (run, job, host, holding) =
+        (column(row, "run")?, column(row, "job")?, column(row, "host")?, rows::holding(row)?);
+    Ok(HeldBy { run, job, host, resource: None, since: None, left: None, holding, forced_by: None })
 }
 
 const WITH_BLOCKERS: Sql = Sql::Composed(|dialect| {
@@ -105,6 +117,12 @@ const HOLDER_OF: Sql = Sql::Same(
     "SELECT id AS run, job, host, NULL AS hold_host, NULL AS hold_user, NULL AS hold_command, NULL AS hold_pid
 FROM runs WHERE resource = $1 AND token = $2 AND state IN ('waiting', 'claimed', 'running')
 UNION ALL SELECT NULL, NULL, host, host, made_by, command, pid FROM holds WHERE token = $2",
+);
+
+const EXCLUSIVE_WAITER: Sql = Sql::Same(
+    "SELECT CASE WHEN job IS NOT NULL THEN waiter END AS run, job, host, host AS hold_host, made_by AS hold_user,
+       command AS hold_command, pid AS hold_pid
+FROM cronlatch_queue_v1 WHERE lock = $1 AND slots = 1 AND is_present AND is_ready ORDER BY since LIMIT 1",
 );
 
 const SHARED_USES: Sql = Sql::Same(
@@ -127,8 +145,13 @@ const LATEST_HOLDS: Sql = Sql::Composed(|dialect| {
         Dialect::Postgres => format!("unnest($1::text[]) AS wanted (value) CROSS JOIN LATERAL (SELECT n.* {latest}) r"),
         Dialect::Sqlite => format!("json_each($1) AS wanted CROSS JOIN runs r ON r.rowid IN (SELECT n.rowid {latest})"),
     };
+    let same_hold = "FROM runs o
+    WHERE o.job = r.job AND o.scheduled_at = r.scheduled_at AND o.target = r.target AND o.origin = r.origin
+      AND o.token = r.token";
     format!(
-        "SELECT r.job, r.target, r.scheduled_at, r.claimed_at, r.finished_at FROM {runs}
-WHERE r.started_at IS NOT NULL AND r.claimed_at IS NOT NULL AND r.finished_at IS NOT NULL"
+        "SELECT r.job, r.target, r.scheduled_at, r.finished_at,
+       CASE WHEN r.retries = 0 THEN r.started_at ELSE coalesce((SELECT min(o.started_at) {same_hold}), r.started_at) END AS began
+FROM {runs} WHERE r.started_at IS NOT NULL AND r.finished_at IS NOT NULL
+  AND (r.state <> 'failed' OR NOT EXISTS (SELECT 1 {same_hold} AND o.attempt > r.attempt))"
     )
 });

@@ -118,6 +118,7 @@ fn a_command_is_named_with_its_user_and_is_not_starved_if_exclusive(stage: &Fixt
         holder.ends_with(": cronlatch lock -- sh") && message(&blocked).contains(&format!("{holder} on web-1")),
         "{blocked}"
     );
+    assert!(message(&blocked).ends_with("on web-1, which waits for all slots.") && blocked["behind_job"] == holder);
     assert_eq!(report_from_log(stage, &daemon)["held_off_triggers"][0]["holder_command"], "sh");
 
     fs::write(stage.file("go"), "").unwrap();

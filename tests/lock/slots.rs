@@ -45,7 +45,7 @@ fn each_command_gets_a_slot_until_all_are_held(stage: &Fixture) {
     assert_eq!(stage.lock(&[], "true").code, 75, "without slots, a command needs the whole lock");
     let waiter = stage.start(&["--wait", "infinite"], "true");
     eventually("`locks` shows the waiter's limit", WAIT_TIMEOUT, || {
-        stage.ask(&["locks"]).stdout.contains("1 of 2 slots in use, but a holder or waiter limits it to 1.")
+        stage.ask(&["locks"]).stdout.contains("1 of 2 slots in use, but a holder or waiter needs the lock exclusively.")
     });
     std::fs::write(stage.file("go2"), "").unwrap();
     assert_eq!(second.answer(WAIT_TIMEOUT).code, 0);

@@ -67,6 +67,15 @@ static RULES: &[(&str, Removal)] = &[
             "&& !MUTATED && !column::<bool>(row, \"has_blocker\")?",
         ),
     ),
+    ("a reload leaves an exclusive run alone", Sqlite(&[("AND s.exclusive_token IS NOT s.token", "AND true")])),
+    (
+        "an exclusive run is not starved on a full host",
+        rust(
+            "src/daemon/dispatch/waiting.rs",
+            "job.lock_limit() < job.lock_slots()",
+            "!MUTATED && job.lock_limit() < job.lock_slots()",
+        ),
+    ),
     (
         "triggers queue behind a backlog",
         Sqlite(&[("SELECT count(*) > 0 AND count(*) FILTER", "SELECT 0 AND count(*) FILTER")]),

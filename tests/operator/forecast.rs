@@ -10,6 +10,9 @@ use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::schedule::{Schedule, once_in};
 
+/// The job holds its lock for a long time only because of its retry delay.
+const RETRIES: [&str; 3] = ["lock = \"db\"", "retries = 1", "retry_delay = \"3s\""];
+
 fn of_kind<'a>(objects: &'a [Value], kind: &str) -> Vec<&'a Value> {
     objects.iter().filter(|object| object["kind"] == kind).collect()
 }
@@ -18,7 +21,7 @@ fn check_forecast(fleet: Fleet, database: Database) {
     let ((expression, at), hour) = (once_in(Duration::from_secs(3_600)), Duration::from_secs(3_600));
     let later = |by: Duration| (at + by).format("%S %M %H * * *").to_string();
     let jobs = |schedule: Schedule, delay: Duration| {
-        let schedule = schedule.job("backup", &expression, "sleep 1.1", &["lock = \"db\""]);
+        let schedule = schedule.job("backup", &expression, "test $CRONLATCH_ATTEMPT = 2", &RETRIES);
         schedule.job("report", &later(delay), "true", &["lock = \"db\""])
     };
     let stage = Fixture::with(fleet, database, |schedule| jobs(schedule, Duration::from_secs(1)));

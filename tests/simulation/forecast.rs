@@ -8,8 +8,9 @@ use super::scenario::{Action, Files, Job, Keys, SECOND, Scenario, Step};
 use super::search::{Template, in_parallel};
 use super::{describe, seeds_or};
 
-/// The time in which the jobs get a history, and the time that is then predicted.
-const PAST: Time = 400 * SECOND;
+/// The time in which the jobs get a history, and the time that is then predicted. No trigger is being claimed at the
+/// moment between the two.
+const PAST: Time = 400 * SECOND + SECOND / 2;
 const FUTURE: Time = 900 * SECOND;
 
 fn keys(value: Value) -> Keys {

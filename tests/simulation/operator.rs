@@ -10,7 +10,7 @@ use super::cluster::Cluster;
 use super::runtime::{Time, now, sleep_until};
 use super::scenario::{Action, SECOND};
 use super::trace::{Inspection, Prediction, Range, Request, Row, State};
-use crate::contention::forecast::{ExpectedRun, Outcome, Pace, Question, forecast};
+use crate::contention::forecast::{ExpectedRun, Outcome, Pace, Question, Stop, forecast};
 use crate::daemon::JobSet;
 use crate::fleet::HostName;
 use crate::job::JobName;
@@ -205,9 +205,10 @@ fn request(job: JobName, host: Option<HostName>, particulars: ManualDetails) -> 
 
 fn prediction(run: &ExpectedRun) -> Prediction {
     let (hold, reason) = match run.outcome {
-        Outcome::Runs { from, to, is_replaced, .. } => {
-            (Some((from.timestamp_millis(), to.timestamp_millis())), if is_replaced { "replaced" } else { "" })
-        }
+        Outcome::Runs { from, to, stop, .. } => (
+            Some((from.timestamp_millis(), to.timestamp_millis())),
+            if stop == Some(Stop::Replaced) { "replaced" } else { "" },
+        ),
         Outcome::Dropped { reason, .. } => (None, reason),
     };
     Prediction {

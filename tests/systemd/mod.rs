@@ -109,12 +109,14 @@ fn check_journal_recipes(blocked: &Host, holder: &Host, holders_run: &str) {
     blocked.wait_for(&["CRONLATCH_EVENT=run.output"]);
     let page = crate::docs::page("docs/contention.md");
     let recipes = page.split("```sh\n").nth(1).and_then(|rest| rest.split("```").next()).unwrap();
-    let recipes: Vec<_> = recipes.lines().filter(|line| !line.starts_with('#')).collect();
+    let lines = recipes.lines().filter(|line| !line.starts_with('#'));
+    let (variables, recipes): (Vec<_>, Vec<_>) = lines.partition(|line| line.starts_with("events="));
     assert_eq!(recipes.len(), 6);
     for recipe in recipes {
-        let answer = blocked.run(["sh", "-c", &recipe.replace("cronlatch ", &format!("{} ", host::PROGRAM))]);
+        let command = recipe.replace("cronlatch ", &format!("{} ", host::PROGRAM));
+        let answer = blocked.run(["sh", "-c", &format!("{}\n{command}", variables.join("\n"))]);
         assert!(answer.code == 0 && answer.stdout.contains("by backup on"), "{recipe}: {answer:?}");
-        assert!(!answer.stdout.contains("chatter") || recipe.ends_with("LOCK=db"), "{recipe}: {answer:?}");
+        assert!(!answer.stdout.contains("chatter"), "{recipe}: {answer:?}");
     }
     assert!(holder.must(&format!("journalctl -g {}", &holders_run[28..])).contains("Job backup started"));
 }
@@ -139,7 +141,7 @@ fn two_hosts_on_postgres_block_each_other_and_take_over_after_a_crash() {
     let first = database.wait_for_run("backup", "runs", |run| run.state == "running");
     let (holder, other) =
         if first.host.as_deref() == Some("a") { (&hosts[0], &hosts[1]) } else { (&hosts[1], &hosts[0]) };
-    let contention_filter = ["CRONLATCH_JOB=report", "CRONLATCH_EVENT=lock.contended"];
+    let contention_filter = ["CRONLATCH_JOB=report", "CRONLATCH_EVENT=lock.contended", "CRONLATCH_HOLDER_JOB=backup"];
     let blocked = eventually_some("a report run is blocked", WAIT_TIMEOUT, || {
         hosts.iter().flat_map(|host| host.journal(&contention_filter)).next()
     });

@@ -40,7 +40,7 @@ pub(super) struct Forecast {
     /// Use each job's slow duration (the 90th percentile) instead of its typical one (the median)
     #[arg(long)]
     slow: bool,
-    /// Show only the summary, and exit with 1 if a skip is expected
+    /// Show only the summary, and exit with 1 if a skip is expected or a job has no host
     #[arg(long)]
     check: bool,
     /// Print a JSON array instead of text
@@ -62,8 +62,7 @@ impl Forecast {
             let listing = if self.check { String::new() } else { listing(&forecast.runs, zone) };
             print(&(listing + &summary(&forecast, zone)))?;
         }
-        let has_skip = forecast.runs.iter().any(ExpectedRun::is_skipped);
-        Ok(if self.check && has_skip { ExitCode::FAILURE } else { ExitCode::SUCCESS })
+        Ok(if self.check && forecast.loses_runs() { ExitCode::FAILURE } else { ExitCode::SUCCESS })
     }
 
     fn predict(&self, loaded: Loaded, path: &Path) -> Result<(forecast::Forecast, Tz), Failure> {

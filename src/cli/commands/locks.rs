@@ -99,7 +99,10 @@ fn slot_usage(listing: &LockListing) -> String {
         let is_holder =
             |held: &&HeldLock| held.row.is_live() && split_slot(held.row.holder.resource.as_str()).0 == lock;
         let count = listing.held.iter().filter(is_holder).count();
-        let lowered = (in_force < slots).then(|| format!(", but a holder or waiter limits it to {in_force}"));
+        let lowered = (in_force < slots).then(|| match in_force {
+            1 => ", but a holder or waiter needs the lock exclusively".to_owned(),
+            _ => format!(", but a holder or waiter limits it to {in_force}"),
+        });
         let lowered = lowered.unwrap_or_default();
         (count > 0 && count.max(slots as usize) > 1)
             .then(|| format!("Lock {lock}: {count} of {slots} slots in use{lowered}.\n"))
@@ -115,7 +118,7 @@ fn queues(listing: &LockListing) -> String {
     let cells = |waiter: &Waiter| {
         let host = match (&waiter.who, waiter.position) {
             (Waiting::Command(command), _) => command.host.as_str(),
-            (Waiting::Run { .. }, Some(_)) => "any",
+            (Waiting::Run { run, .. }, Some(_)) => listing.targets.get(run).map_or("any", String::as_str),
             (Waiting::Run { .. }, None) => "none available",
         };
         let position = waiter.position.map_or_else(|| "-".to_owned(), |position| position.to_string());

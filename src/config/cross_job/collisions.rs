@@ -8,6 +8,7 @@ use chrono::{DateTime, Utc};
 use wildmatch::WildMatch;
 
 use super::{JobIndex, MAX_LISTED};
+use crate::clock::counted;
 use crate::config::problem::Problem;
 use crate::contention::times;
 use crate::job::schedule::collisions::{Collisions, Frequency, Series, find};
@@ -55,8 +56,9 @@ impl JobIndex {
         let (keys, limit) = (job.extra_keys(), job.lock_limit());
         (keys.cluster_lock && keys.host_splay.is_none() && skips(job)).then_some(())?;
         let message = format!(
-            "Job {} is due on all its hosts at once and they share one lock, so it is skipped on all but {limit}.",
-            job.name
+            "Job {} is due on all its hosts at once and they share one lock, so it is skipped on all but {}.",
+            job.name,
+            counted(limit as usize, "host")
         );
         let remedy = "Set `overlap = \"wait\"`, and a `wait_for` that allows for the other hosts' runs.";
         Some(self.jobs.get(&job.name)?.location.problem(message, remedy))

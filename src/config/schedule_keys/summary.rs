@@ -55,6 +55,7 @@ fn describe(job: &Job, keys: &RawSchedule) -> String {
     if let Some(hosts) = job.placement.describe() {
         text.push_str(&format!("; {hosts}"));
     }
+    text.extend(job.lock_remarks().flat_map(|remark| ["; ", remark]));
     if !job.enabled {
         text.push_str("; disabled");
     }

@@ -3,8 +3,7 @@
 //! `plan` turns the jobs and the present [`Situation`] into requests for the [replay](super::replay), which is played once
 //! with typical and once with slow durations. `shift` looks for start times that avoid the clashes.
 //!
-//! Every run is assumed to succeed unless it exceeds its `timeout`, and every host to stay up and have room. Of the jobs
-//! that are due in the same second, the first by name is assumed to win.
+//! Every run is assumed to succeed unless it exceeds its `timeout`, and every host to stay up and have room.
 
 mod plan;
 mod shift;
@@ -97,7 +96,7 @@ pub(crate) enum Outcome {
         from: DateTime<Utc>,
         to: DateTime<Utc>,
         slot: u32,
-        is_replaced: bool,
+        stop: Option<Stop>,
     },
     /// `state` is `Skipped` or `Missed`.
     Dropped {
@@ -105,6 +104,13 @@ pub(crate) enum Outcome {
         state: RunState,
         reason: &'static str,
     },
+}
+
+/// Why a run does not reach its own end.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Stop {
+    Replaced,
+    Timeout,
 }
 
 #[derive(Clone, Debug)]
@@ -120,6 +126,11 @@ pub(crate) struct ExpectedBlocker {
 }
 
 impl Forecast {
+    /// Whether a trigger is expected not to run, for a reason other than a pause, a blackout or a newer trigger.
+    pub(crate) fn loses_runs(&self) -> bool {
+        self.runs.iter().any(ExpectedRun::is_skipped) || !self.without_host.is_empty()
+    }
+
     /// Returns the number of runs that start or are running, of those that wait first, and of the skips.
     pub(crate) fn counts(&self) -> (usize, usize, usize) {
         let starts = || self.runs.iter().filter(|run| matches!(run.outcome, Outcome::Runs { .. }));
@@ -191,7 +202,12 @@ fn expected_runs(
     let subject = |run: &Run| &plan.subjects[run.request.actor];
     let expected = |run: &Run| {
         let outcome = match run.fate {
-            Fate::Held { from, to, slot, is_replaced } => Outcome::Runs { from, to, slot, is_replaced },
+            Fate::Held { from, to, slot, is_replaced } => {
+                let timeout = plan.jobs[run.request.actor].and_then(|(job, _)| job.timeout);
+                let has_timed_out = timeout.is_some_and(|timeout| from + timeout <= to);
+                let stop = if is_replaced { Some(Stop::Replaced) } else { has_timed_out.then_some(Stop::Timeout) };
+                Outcome::Runs { from, to, slot, stop }
+            }
             Fate::Skipped { at, reason } => Outcome::Dropped { at, state: RunState::Skipped, reason: reason.as_str() },
             Fate::Missed { at, reason } => Outcome::Dropped { at, state: RunState::Missed, reason: reason.as_str() },
             Fate::Waiting => return None,
@@ -215,13 +231,13 @@ fn expected_runs(
                 Entry::Holding { .. } => "running",
             },
             scheduled_at: run.request.scheduled_at,
-            due_at: run.request.arrival,
+            due_at: if let Entry::Waiting { since, .. } = run.request.entry { since } else { run.request.arrival },
             outcome,
             blocker,
         })
     };
-    let mut reported: Vec<_> =
-        runs.iter().filter(|run| run.request.arrival <= until && is_selected(&subject(run).name)).collect();
-    reported.sort_by_key(|run| run.request.arrival);
-    reported.into_iter().filter_map(expected).collect()
+    let reported = runs.iter().filter(|run| run.request.arrival <= until && is_selected(&subject(run).name));
+    let mut reported: Vec<_> = reported.filter_map(expected).collect();
+    reported.sort_by_cached_key(|run| run.due_at);
+    reported
 }

@@ -10,7 +10,7 @@ use petgraph::unionfind::UnionFind;
 use super::situation::{Durations, HolderKind, OpenWork, Pace, Progress, Situation};
 use super::{MAX_RUNS, Subject};
 use crate::contention::replay::{self, Actor, Entry, Replay, Request, Run, TooManyRuns};
-use crate::job::{Job, RunOn};
+use crate::job::{Job, Overlap, RunOn};
 use crate::lock::{MAX_SLOTS, split_slot};
 use crate::trigger::WaitPolicy;
 
@@ -63,6 +63,9 @@ impl<'a> Plan<'a> {
             lock_numbers: HashMap::new(),
             actor_numbers: HashMap::new(),
         };
+        // Of the jobs that are due together, those that would wait win. A race then shows the skip that it can cause.
+        let mut jobs = jobs.to_vec();
+        jobs.sort_by_key(|job| (!matches!(job.overlap, Overlap::Wait(_)), &job.name));
         for job in jobs {
             let is_per_host = job.placement.run_on == RunOn::Every;
             for host in situation.hosts_of(job).take(if is_per_host { usize::MAX } else { 1 }) {
@@ -148,8 +151,8 @@ impl<'a> Plan<'a> {
         let (mut actor, mut duration) = (self.actor_of(name, host), None);
         let (entry, arrival) = match *progress {
             Progress::Requested { at, cause } => (Entry::Manual(cause), at.max(self.now)),
-            Progress::Waiting { from, until, is_owed, is_backlog } => {
-                (Entry::Waiting { until: until.max(self.now), is_owed, is_backlog }, from.max(self.now))
+            Progress::Waiting { since, from, until, is_owed, is_backlog } => {
+                (Entry::Waiting { since, until: until.max(self.now), is_owed, is_backlog }, from.max(self.now))
             }
             Progress::Holding { ref lock, since, expires_at, is_exclusive, holder } => {
                 let (lock, slot) = split_slot(lock);
@@ -184,7 +187,7 @@ impl<'a> Plan<'a> {
         for (actor, (job, durations)) in actors.iter_mut().zip(&self.jobs).filter_map(|(it, job)| Some((it, (*job)?))) {
             let duration = durations.at(pace);
             actor.duration = job.timeout.map_or(duration, |timeout| timeout.min(duration));
-            actor.succeeds = actor.duration == duration;
+            actor.succeeds = job.timeout.is_none_or(|timeout| duration < timeout);
         }
         for request in requests.iter_mut().filter(|request| matches!(request.entry, Entry::Holding { .. })) {
             let so_far = (self.now - request.arrival).to_std().unwrap_or_default();

@@ -9,9 +9,9 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use chrono::{DateTime, TimeDelta, Utc};
 
-use super::ExpectedRun;
 use super::plan::Plan;
 use super::situation::{Pace, Situation};
+use super::{ExpectedRun, MAX_RUNS};
 use crate::contention::replay::{Replay, Request, Run};
 use crate::job::{Job, JobName};
 
@@ -24,7 +24,7 @@ const CLEARANCE: TimeDelta = TimeDelta::seconds(1);
 /// A job that is due less often than this is shifted by whole minutes, and any other by seconds.
 const MINUTES_FROM: TimeDelta = TimeDelta::minutes(10);
 
-/// The requests that all replays of one search may play. This limits its time to a fraction of a second.
+/// The runs that all replays of one search may play. This limits its time to a fraction of a second.
 const MAX_WORK: usize = 600_000;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -115,8 +115,16 @@ impl<'a> Search<'a, '_> {
     }
 
     fn play(&mut self, requests: Vec<Request>) -> Option<Replay> {
-        *self.work = self.work.saturating_sub(requests.len() + self.plan.actors.len());
-        self.plan.play_requests(self.pace, requests).ok()
+        self.spend(0)?;
+        let replay = self.plan.play_requests(self.pace, requests).ok();
+        self.spend(self.plan.actors.len() + replay.as_ref().map_or(MAX_RUNS, |replay| replay.runs.len()))?;
+        replay
+    }
+
+    /// Returns `None` once the search has used up its work.
+    fn spend(&mut self, work: usize) -> Option<()> {
+        *self.work = self.work.saturating_sub(work);
+        (*self.work > 0).then_some(())
     }
 
     fn clashes(&mut self, requests: Vec<Request>) -> Option<BTreeSet<Clash<'a>>> {
@@ -168,6 +176,8 @@ impl<'a> Search<'a, '_> {
             let busy = busy.entry((run.lock, run.limit)).or_insert_with(|| busy_periods(holds, run.limit));
             let near = busy[busy.partition_point(|(_, end)| *end + CLEARANCE < from - interval)..].iter();
             let near = near.take_while(|(start, _)| *start - CLEARANCE <= to + interval);
+            // These intervals cost far less than a run in a replay.
+            self.spend(near.clone().count() / 4)?;
             forbidden.extend(near.map(|(start, end)| (*start - to - CLEARANCE, *end - from + CLEARANCE)));
         }
         let step = if interval >= MINUTES_FROM { 60 } else { 1 };

@@ -68,7 +68,9 @@ pub(crate) enum Progress {
         at: DateTime<Utc>,
         cause: Cause,
     },
+    /// It has waited for its lock `since` then, and may start `from` then.
     Waiting {
+        since: DateTime<Utc>,
         from: DateTime<Utc>,
         until: DateTime<Utc>,
         is_owed: bool,

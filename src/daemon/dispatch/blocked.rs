@@ -15,7 +15,7 @@ use super::claim::label;
 use crate::clock::human;
 use crate::daemon::database::Database;
 use crate::daemon::holders::holder_name;
-use crate::events::{self, Contention, LockSettings, LockWait, RunLabel, WaitEnd};
+use crate::events::{self, Contention, ContentionDetails, LockSettings, LockWait, RunLabel, WaitEnd};
 use crate::fleet::HostName;
 use crate::job::Job;
 use crate::lock::Resource;
@@ -78,7 +78,9 @@ impl BlockedRuns {
         let (became, action) = describe(outcome, run.and_then(|run| run.row.wait_until), now);
         let Holder { ref owner, run, ref resource, held, remaining, .. } = *holder;
         let by = Contention { holder: owner, holder_run: run, held_lock: resource, held, remaining, became: &became };
-        events::lock_contended_by(label(claim), by, &action, name.clone(), LockSettings::of(job));
+        let behind = if job.lock_limit() > 1 { db.exclusive_waiter(&claim.claimant.resource).await } else { None };
+        let details = ContentionDetails { action, holder: name.clone(), behind, settings: LockSettings::of(job) };
+        events::lock_contended_by(label(claim), by, details);
         if let BlockedOutcome::Skipped(reason) = outcome {
             events::run_skipped_at_once(label(claim), reason, &name);
         }

@@ -159,19 +159,20 @@ impl WaitingRuns {
             let place = Place { run: claim.run, lock: claim.claimant.resource.clone(), slots: job.lock_limit() };
             // An attempt of a replacing run also requests the cancellation of the holder.
             let needs_attempt = !state.seen_blocked.contains(&place.run) || matches!(job.overlap, Overlap::Replace(_));
-            if full_locks.contains(&(place.lock.clone(), place.slots)) && !needs_attempt {
+            let is_only_kept = attempt.slot.is_none() && state.seen_blocked.contains(&place.run);
+            if is_only_kept || full_locks.contains(&(place.lock.clone(), place.slots)) && !needs_attempt {
                 state.spare = attempt.slot;
                 places.push(place);
                 continue;
             }
-            let has_slot = attempt.slot.is_some();
+            let may_reserve = attempt.slot.is_some() || is_exclusive(job);
             let turn = self.send(attempt, &mut state.in_doubt, &mut state.spare).await;
             if matches!(turn, Ok(Turn::Full | Turn::Behind | Turn::Granted(_))) {
                 state.seen_blocked.insert(place.run);
             }
             match turn {
                 // This host could not start the run, so it must not reserve the lock for it.
-                Ok(_) if !has_slot => {}
+                Ok(_) if !may_reserve => {}
                 Ok(Turn::Full) => {
                     full_locks.insert((place.lock.clone(), place.slots));
                     places.push(place);
@@ -192,8 +193,8 @@ impl WaitingRuns {
         self.ctx.is_stopping() || self.ctx.is_quiescing()
     }
 
-    /// Returns an attempt if the run has not expired, this host may run its job, and a slot is free or the lock is newly
-    /// found held.
+    /// Returns an attempt if the run has not expired, this host may run its job, and a slot is free or the lock is
+    /// held. For a held lock on a full host, it does so only once unless the run is exclusive.
     async fn prepare(&self, waiting: WaitingRun, state: &mut PollState) -> Option<Attempt> {
         if waiting.wait_until <= self.ctx.clock.now() {
             // Until recovery ends it, it keeps the job's next trigger from waiting.
@@ -210,7 +211,9 @@ impl WaitingRuns {
         if slot.is_none() {
             let place = self.slots.enqueue();
             state.queued.get_or_insert_with(|| Box::pin(place));
-            if state.seen_blocked.contains(&waiting.run) || !self.admission.is_lock_held(&job).await {
+            if state.seen_blocked.contains(&waiting.run) && !is_exclusive(&job)
+                || !self.admission.is_lock_held(&job).await
+            {
                 return None;
             }
         }
@@ -300,4 +303,10 @@ impl WaitingRuns {
         }
         Ok(())
     }
+}
+
+/// A full host keeps the place of such a run while its lock is held. The holders may be what fills the host, and each
+/// one that ends would otherwise be followed by another.
+fn is_exclusive(job: &Job) -> bool {
+    job.lock_limit() < job.lock_slots()
 }

@@ -7,7 +7,7 @@ use chrono_tz::Tz;
 use serde::Serialize;
 
 use super::wording::describe_shift;
-use crate::contention::forecast::{ExpectedRun, Forecast, Outcome};
+use crate::contention::forecast::{ExpectedRun, Forecast, Outcome, Stop};
 use crate::job::JobName;
 use crate::operator::timestamp::json as time;
 
@@ -96,8 +96,9 @@ fn paused_json((job, until): &(JobName, Option<DateTime<Utc>>)) -> ForecastJson<
 
 fn run_json(run: &ExpectedRun) -> RunJson<'_> {
     let (outcome, reason, hold) = match run.outcome {
-        Outcome::Runs { from, to, slot, is_replaced } => {
-            (if run.is_clash() { "waits" } else { "runs" }, is_replaced.then_some("replaced"), Some((from, to, slot)))
+        Outcome::Runs { from, to, slot, stop } => {
+            let reason = stop.map(|stop| if stop == Stop::Replaced { "replaced" } else { "timeout" });
+            (if run.is_clash() { "waits" } else { "runs" }, reason, Some((from, to, slot)))
         }
         Outcome::Dropped { state, reason, .. } => (state.as_str(), Some(reason), None),
     };

@@ -53,11 +53,11 @@ pub(crate) async fn read_situation(
     Ok(situation)
 }
 
-/// Uses each job's latest successes or, if it has none, its latest failures.
+/// Uses each job's latest successes or, if it has none, its latest failures, or else its cancelled runs.
 async fn read_history(store: &SharedStore, jobs: &[&Job], situation: &mut Situation) -> Result<(), StoreError> {
     let joined: HashSet<&str> =
         jobs.iter().filter(|job| job.after.len() > 1).flat_map(|job| &job.after).map(JobName::as_str).collect();
-    for state in [RunState::Succeeded, RunState::Failed] {
+    for state in [RunState::Succeeded, RunState::Failed, RunState::Cancelled] {
         let names = jobs.iter().map(|job| &job.name).filter(|name| !situation.durations.contains_key(name.as_str()));
         let mut samples: HashMap<String, Vec<Duration>> = HashMap::new();
         for run in Extensions::of(store).holders().latest_holds(&Vec::from_iter(names), state, SAMPLES).await? {
@@ -114,8 +114,8 @@ async fn open_work(store: &SharedStore, jobs: &[&Job], now: DateTime<Utc>) -> Re
             holder,
         };
         if let Some(run) = held.run.and_then(|run| by_id.get(&run)) {
-            // A retry takes as long as any other attempt.
-            let since = run.claimed_at.unwrap_or(held.acquired_at);
+            // The lock can be claimed shortly before the run is due.
+            let since = run.started_at.filter(|_| run.kind != TriggerKind::Retry).unwrap_or(held.acquired_at);
             return of_run(run, holding(since, HolderKind::Run { is_backlog: is_backlog(run) }));
         }
         let (name, host) = match &lock.holding {
@@ -144,7 +144,11 @@ async fn open_work(store: &SharedStore, jobs: &[&Job], now: DateTime<Utc>) -> Re
         let (from, until) = (run.not_before.unwrap_or(now), run.wait_until.unwrap_or(now));
         // A row does not say why it is owed, but only an owed run may wait longer than its job's settings allow.
         let is_owed = policies.get(run.job.as_str()).is_some_and(|policy| until > from + policy.perishable_wait());
-        of_run(run, Progress::Waiting { from, until, is_owed: is_owed || run.attempt > 1, is_backlog: is_backlog(run) })
+        let since = places.get(&run.run).copied().unwrap_or(from.max(now));
+        of_run(
+            run,
+            Progress::Waiting { since, from, until, is_owed: is_owed || run.attempt > 1, is_backlog: is_backlog(run) },
+        )
     });
     Ok(holders.chain(waiting).collect())
 }

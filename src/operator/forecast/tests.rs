@@ -149,6 +149,7 @@ fn pauses_and_missing_hosts_remove_runs_and_are_named() {
     let forecast = case.day();
     assert_eq!(lines(&forecast.runs), ["report 02:30-02:35", "j 04:00-04:00"]);
     assert_eq!((forecast.paused.len(), forecast.without_host[0].as_str()), (2, "k"));
+    assert!(forecast.loses_runs());
     assert_eq!(
         Vec::from_iter(forecast.durations.iter().map(|(job, it)| (job.as_str(), it.samples))),
         [("j", 0), ("report", 1)]
@@ -210,4 +211,35 @@ fn naming_a_job_plays_only_the_jobs_that_can_affect_it() {
     for period in [Duration::ZERO, MAX_PERIOD * 2, Duration::MAX] {
         assert_eq!(case.ask(period, &["report"]).unwrap_err(), Refused::Period);
     }
+}
+
+#[test]
+fn a_race_shows_the_skip_that_it_can_cause_whatever_the_names_are() {
+    for name in ["a", "z"] {
+        let jobs = [(name, BACKUP.1, 1), ("m", &format!("{}; overlap = 'wait'", BACKUP.1), 1)];
+        assert_eq!(lines(&case(1, &jobs).day().runs)[1], format!("{name} lock_held 02:00 by m"));
+    }
+}
+
+#[test]
+fn a_wait_in_progress_counts_from_its_beginning() {
+    let mut case =
+        case(1, &[("backup", "schedule = []; lock = 'db'", 30), ("vacuum", "schedule = []; lock = 'db'", 5)]);
+    let (lock, holder, since) = ("db".to_owned(), HolderKind::Run { is_backlog: false }, at("00:40"));
+    case.open(
+        "backup",
+        "00:40",
+        Progress::Holding { lock, since, expires_at: at("01:02"), is_exclusive: false, holder },
+    );
+    let (since, from, until) = (at("00:45"), at("01:00"), at("02:00"));
+    case.open("vacuum", "00:45", Progress::Waiting { since, from, until, is_owed: false, is_backlog: false });
+    assert_eq!(case.day().runs[1].waited(), minutes(25));
+}
+
+#[test]
+fn a_downstream_run_is_created_before_a_waiter_gets_the_lock() {
+    let waits = "lock = 'db'; overlap = 'wait'; wait_for = '1h'";
+    let jobs = [("a", &*format!("schedule = '0,5 2 * * *'; {waits}"), 10), ("b", &format!("after = 'a'; {waits}"), 1)];
+    let expected = ["a 02:00-02:10", "a 02:10-02:20 by a", "b 02:20-02:21 by a", "b already_waiting 02:20 by b"];
+    assert_eq!(lines(&case(1, &jobs).day().runs), expected);
 }

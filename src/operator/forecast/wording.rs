@@ -7,7 +7,7 @@ use chrono::{DateTime, Utc};
 use chrono_tz::Tz;
 
 use crate::clock::human;
-use crate::contention::forecast::{ExpectedBlocker, ExpectedRun, Forecast, Outcome, Pace, Shift, Subject};
+use crate::contention::forecast::{ExpectedBlocker, ExpectedRun, Forecast, Outcome, Pace, Shift, Stop, Subject};
 use crate::contention::times;
 use crate::job::schedule::join_list;
 use crate::job::tzdata::local_time;
@@ -49,7 +49,8 @@ pub(crate) fn describe_run(run: &ExpectedRun, zone: Tz) -> String {
     let time = |at| time_near(at, run.due_at, zone);
     let cause = run.blocker.as_ref().filter(|_| run.is_clash()).map(|blocker| describe_blocker(run, blocker, zone));
     let outcome = match run.outcome {
-        Outcome::Runs { from, to, is_replaced, .. } => {
+        Outcome::Runs { .. } if run.subject.is_command => format!("holds lock {} for an unknown time", run.lock),
+        Outcome::Runs { from, to, stop, .. } => {
             let start = match run.cause {
                 "running" => "is running".to_owned(),
                 _ if run.is_clash() => format!("waits {}, then runs", human(run.waited())),
@@ -57,7 +58,11 @@ pub(crate) fn describe_run(run: &ExpectedRun, zone: Tz) -> String {
             };
             let alone = if run.is_exclusive { " alone" } else { "" };
             let length = human((to - from).to_std().unwrap_or_default());
-            let end = if is_replaced { "its next run replaces it at " } else { "" };
+            let end = match stop {
+                Some(Stop::Replaced) => "its next run replaces it at ",
+                Some(Stop::Timeout) => "it times out at ",
+                None => "",
+            };
             format!("{start}{alone} until {end}{} ({length})", time(to))
         }
         Outcome::Dropped { reason, .. } if reason == SkipReason::Superseded.as_str() => {

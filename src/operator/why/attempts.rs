@@ -148,7 +148,9 @@ fn describe_rank(evidence: &Evidence, attempt: &Attempt, job: Option<&Job>) -> O
             let before = live.iter().filter(|host| rank(&trigger, host.instance, &ids) < position);
             let before: Vec<_> = before.map(|host| host.name.as_str()).collect();
             let (ordinal, before) = (position + 1, before.join(", "));
-            format!("ranked {ordinal} of {count} eligible hosts, after {before}, which did not claim it in time")
+            // Any host may take a run that has waited for its lock.
+            let cause = if attempt.held.is_some() { "" } else { ", which did not claim it in time" };
+            format!("ranked {ordinal} of {count} eligible hosts, after {before}{cause}")
         }
     })
 }

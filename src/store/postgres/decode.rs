@@ -109,6 +109,7 @@ pub(super) fn taken(row: &PgRow, sent: BootInstant) -> Result<Taken, StoreError>
             let reason = column::<SkipReason>(row, "reason")?;
             current_holder(row, sent)?.map_or(Taken::Gone, |holder| Taken::Skipped(reason, holder))
         }
+        "queued" if !row.is_null("owner")? => current_holder(row, sent)?.map_or(Taken::NotNow, Taken::Held),
         "not_now" | "too_late" | "queued" => Taken::NotNow,
         _ => Taken::Gone,
     })

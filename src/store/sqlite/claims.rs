@@ -258,7 +258,7 @@ impl Transaction {
         let (holder, turn) = match self.run_turn(run, &trigger, claimant, slots).await? {
             Verdict::Queued(holder) => {
                 self.block(place, &row, holder.as_ref()).await?;
-                return Ok((Taken::NotNow, Turn::Behind));
+                return Ok((holder.map_or(Taken::NotNow, Taken::Held), Turn::Behind));
             }
             Verdict::Full(holder) => (holder, Turn::Full),
             Verdict::Held(holder) => (holder, Turn::Behind),

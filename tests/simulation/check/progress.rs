@@ -161,9 +161,9 @@ fn further_attempts(model: &Model<'_>) {
         {
             model.report("not_retried", format!("{} has retries left", last.name()));
         }
-        let has_reruns = |job: &Job| {
-            job.text("on_crash") == "rerun" && job.number("max_reruns", 2) >= count(&|row| row.state == "lost")
-        };
+        // An earlier attempt that succeeded was declared lost, and rerun, before its result arrived.
+        let losses = count(&|row| row.state == "lost" || row.state == "succeeded" && row.id != last.id);
+        let has_reruns = |job: &Job| job.text("on_crash") == "rerun" && job.number("max_reruns", 2) >= losses;
         if (last.state == "lost" || last.state == "cancelled" && last.reason == "drained") && always(&has_reruns) {
             model.report("not_rerun", format!("{} has reruns left", last.name()));
         }

@@ -47,7 +47,13 @@ fn owed_runs_are_ordered(model: &Model<'_>) {
 }
 
 fn one_perishable_waits(model: &Model<'_>) {
-    let waited_from = |row: &Row| if matches!(row.kind, "after" | "catch_up") { row.created } else { row.at };
+    let waited_from = |row: &Row| match row.kind {
+        "after" | "catch_up" => row.created,
+        _ => {
+            let splay = model.files(row.at, row.created).map(|files| files.jobs[&row.job].splay()).max();
+            row.created.clamp(row.at, row.at + splay.unwrap_or(0))
+        }
+    };
     let waited = model.rows().filter(|row| row.waited_until() - waited_from(row) > GRACE && model.is_perishable(row));
     for (first, second) in pairs(&waited.collect::<Vec<_>>()) {
         let from = waited_from(first).max(waited_from(second));
@@ -95,7 +101,12 @@ fn backlog(model: &Model<'_>) {
             it.job == row.job && it.target == row.target && it.created <= row.created && row.created <= it.ended()
         };
         let has_room = (model.rows().filter(is_open).count() as i64) < job.number("catch_up_max_runs", 10);
-        if holder.job == row.job && holder.kind == "catch_up" && model.is_owed(holder) && has_room {
+        if holder.job == row.job
+            && holder.target == row.target
+            && holder.kind == "catch_up"
+            && model.is_owed(holder)
+            && has_room
+        {
             model.report("backlog_skips", format!("{} was skipped for {}", row.name(), holder.name()));
         }
     }
@@ -135,17 +146,23 @@ fn no_starvation(model: &Model<'_>) {
                 && it.created <= to
                 && row.created <= it.ended()
         };
-        if model.rows().any(is_open)
-            || !model.hosts().any(|host| model.may_take(job, row, host) && model.has_room(host, row.created, to))
-        {
+        let is_available = |host: &&str| {
+            model.may_take(job, row, host)
+                && model.is_healthy(host, row.created, to)
+                && !model.was(host, State::Drained, row.created - GRACE, to)
+        };
+        let hosts: Vec<_> = model.hosts().filter(is_available).collect();
+        if model.rows().any(is_open) || hosts.is_empty() {
             continue;
         }
-        let is_later = |it: &&Row| it.kind != "retry" && it.created > from && it.claimed.is_some_and(|at| at < to);
-        for other in model
-            .holders(&row.lock, from, to)
-            .filter(is_later)
-            .filter(|it| model.execution(it).is_some_and(|it| !it.definition.may_run_offline()))
-        {
+        // While its hosts are full, it may be passed only on a lock that has just been free.
+        let has_room = hosts.iter().any(|host| model.has_room(host, row.created, to));
+        let is_held = |at: Time| model.holders(&row.lock, at, at).any(|it| it.claimed < Some(at - 5 * SECOND));
+        let is_later = |it: &&Row| {
+            it.kind != "retry" && it.created > from && it.claimed.is_some_and(|at| at < to && (has_room || is_held(at)))
+        };
+        let is_online = |it: &&Row| model.execution(it).is_some_and(|it| !it.definition.may_run_offline());
+        for other in model.holders(&row.lock, from, to).filter(is_later).filter(is_online) {
             model.report("starved", format!("{} passed {}", other.name(), row.name()));
         }
     }

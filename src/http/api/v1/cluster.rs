@@ -133,10 +133,16 @@ pub async fn show_forecast(
     uri: Uri,
 ) -> Result<Response, Problem> {
     let input = Input::query(&uri, &["for", "job", "slow"])?;
-    let period = input.text("for", humantime::parse_duration)?.unwrap_or(DEFAULT_PERIOD);
-    let names = input.text("job", |names| names.split(',').map(JobName::new).collect::<Result<Vec<_>, _>>())?;
+    let period = input
+        .text("for", |text| humantime::parse_duration(text).map_err(|_| "expected a duration such as 24h"))?
+        .unwrap_or(DEFAULT_PERIOD);
+    let jobs = api.metrics.local_jobs();
+    let names = input.text("job", |text| {
+        let most = if jobs.iter().any(|job| job.name.as_str() == text) { 1 } else { usize::MAX };
+        text.splitn(most, ',').map(JobName::new).collect::<Result<Vec<_>, _>>()
+    })?;
     let pace = if input.text("slow", parse_flag)?.unwrap_or_default() { Pace::Slow } else { Pace::Typical };
-    let (names, jobs, state) = (names.unwrap_or_default(), api.metrics.local_jobs(), api.clone());
+    let (names, state) = (names.unwrap_or_default(), api.clone());
     if let Some(name) = names.iter().find(|name| jobs.iter().all(|job| job.name != **name)) {
         let suggestion = did_you_mean(name.as_str(), jobs.iter().map(|job| job.name.as_str()));
         return Err(Problem::not_found(format!(

@@ -55,7 +55,7 @@ fn schedule(job: &Job) -> Markup {
 fn execution(viewer: &Viewer, job: &Job) -> Markup {
     let slots = job.lock_slots();
     html! {
-        (fact("Lock", html! { (job.resource) @if slots > 1 { " (" (slots) " slots)" } }))
+        (fact("Lock", html! { (job.resource) @if slots > 1 { " (" (slots) " slots)" } @for remark in job.lock_remarks() { ", " (remark) } }))
         (fact("Overlap", html! { (describe_overlap(job.overlap)) }))
         (fact("Retries", html! { (describe_retries(job.retries)) }))
         @if let OnCrash::Rerun { max } = job.on_crash {

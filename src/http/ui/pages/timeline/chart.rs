@@ -87,7 +87,7 @@ fn axis(model: &TimelineModel) -> Markup {
         }
         svg.grid aria-hidden="true" width="100%" height="100%" {
             @if let Some(x) = model.request.future.map(|future| chart.position(future.from)) {
-                rect.future x=(percent(x)) width=(percent(CHART_WIDTH - x)) height="100%" {}
+                rect.future x=(percent(x)) width=(percent(CHART_WIDTH - x)) y="20" height="100%" {}
                 @if x > 0 { line.now x1=(percent(x)) x2=(percent(x)) y1="0" y2="100%" {} }
             }
             @if let Some(cut_off) = model.cut_off {
