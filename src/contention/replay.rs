@@ -356,7 +356,7 @@ impl State<'_> {
         self.events.push(Reverse((to, Event::Release, id)));
     }
 
-    /// The job is assumed to stop as soon as it is told to.
+    /// The holder is assumed to exit as soon as it gets SIGTERM.
     fn replace(&mut self, holder: usize, now: Time) {
         if let Fate::Held { to, is_replaced, .. } = &mut self.replay.runs[holder].fate {
             (*to, *is_replaced) = (now, true);

@@ -125,6 +125,7 @@ fn listings(figures: &mut Figures, database: &Database, ask: impl Fn(&[&str]) ->
         &["hosts"],
         &["why", "often-0", &at],
         &["contention", "--since", "1h"],
+        &["forecast", "--for", "1m"],
         &["logs", &newest],
     ];
     // The short form covers these queries through the API, which costs no process.
