@@ -99,7 +99,7 @@ fn listings(figures: &mut Figures, database: &Database, ask: impl Fn(&[&str]) ->
     };
     let at = one(&format!("SELECT {at} FROM runs WHERE id = '{middle}'"));
     let end = &middle[middle.len() - 12..];
-    let commands: [&[&str]; 26] = [
+    let commands: [&[&str]; 27] = [
         &["status"],
         &["runs"],
         &["runs", "--before", &middle],
