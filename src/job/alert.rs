@@ -17,11 +17,27 @@ pub(crate) enum AlertEvent {
     Recovery,
     /// Any successful run.
     Success,
+    /// A host has not reached the database for `alert_after`.
+    DatabaseDown,
+    DatabaseUp,
+    /// The database has lost commits, and nothing runs until it is repaired.
+    DatabaseBehind,
+    DatabaseRestored,
+    /// A daemon has sent no heartbeat for `alert_after`, and did not shut down.
+    HostDown,
+    HostUp,
+    /// A host has refused a reload, or has started without some job files.
+    ConfigInvalid,
+    ConfigValid,
 }
 
 impl AlertEvent {
-    pub(crate) const ALL: [Self; 6] =
-        [Self::Failure, Self::Overdue, Self::TooLong, Self::TooShort, Self::Recovery, Self::Success];
+    #[rustfmt::skip]
+    pub(crate) const ALL: [Self; 14] = [
+        Self::Failure, Self::Overdue, Self::TooLong, Self::TooShort, Self::Recovery, Self::Success,
+        Self::DatabaseDown, Self::DatabaseUp, Self::DatabaseBehind, Self::DatabaseRestored,
+        Self::HostDown, Self::HostUp, Self::ConfigInvalid, Self::ConfigValid,
+    ];
 
     pub(crate) fn as_str(self) -> &'static str {
         match self {
@@ -31,6 +47,14 @@ impl AlertEvent {
             Self::TooShort => "too_short",
             Self::Recovery => "recovery",
             Self::Success => "success",
+            Self::DatabaseDown => "database_down",
+            Self::DatabaseUp => "database_up",
+            Self::DatabaseBehind => "database_behind",
+            Self::DatabaseRestored => "database_restored",
+            Self::HostDown => "host_down",
+            Self::HostUp => "host_up",
+            Self::ConfigInvalid => "config_invalid",
+            Self::ConfigValid => "config_valid",
         }
     }
 
@@ -40,7 +64,12 @@ impl AlertEvent {
 
     /// Whether the event reports a problem. These are the events for which `on_failure` runs.
     pub(crate) fn is_problem(self) -> bool {
-        !matches!(self, Self::Recovery | Self::Success)
+        !self.is_recovery() && self != Self::Success
+    }
+
+    /// Whether the event ends a problem.
+    pub(crate) fn is_recovery(self) -> bool {
+        matches!(self, Self::Recovery | Self::DatabaseUp | Self::DatabaseRestored | Self::HostUp | Self::ConfigValid)
     }
 }
 
@@ -69,7 +98,7 @@ impl Job {
 /// Every field that a notification can have. Those that do not apply to an event are absent or null.
 #[rustfmt::skip]
 pub(crate) const ALERT_FIELDS: &[&str] = &[
-    "notification_id", "event", "text", "job", "target", "state", "reason", "told_by", "url",
+    "notification_id", "incident", "event", "text", "job", "target", "state", "reason", "told_by", "url",
     "id", "scheduled_at", "attempt", "trigger", "host", "lock", "token", "started_at", "finished_at", "duration_ms",
     "exit_code", "signal", "output_tail", "failures_in_a_row",
     "scheduled_until", "count",

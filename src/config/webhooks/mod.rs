@@ -157,7 +157,7 @@ fn read_headers(value: &Value<'_>) -> Result<Headers, InvalidValue> {
     Ok(headers)
 }
 
-/// `failure` selects every problem, like `on_failure`.
+/// `failure` selects every problem, like `on_failure`, and `recovery` the end of each.
 fn read_events(value: &Value<'_>) -> Result<Vec<AlertEvent>, InvalidValue> {
     let names = AlertEvent::ALL.map(|event| (event.as_str(), event));
     let listed = value.one_or_more(|item| item.keyword(&names))?;
@@ -167,7 +167,11 @@ fn read_events(value: &Value<'_>) -> Result<Vec<AlertEvent>, InvalidValue> {
         );
     }
     let is_listed = |event: AlertEvent| listed.iter().any(|item| item.value == event);
-    let is_selected = |event: &AlertEvent| is_listed(*event) || (event.is_problem() && is_listed(AlertEvent::Failure));
+    let is_selected = |event: &AlertEvent| {
+        is_listed(*event)
+            || event.is_problem() && is_listed(AlertEvent::Failure)
+            || event.is_recovery() && is_listed(AlertEvent::Recovery)
+    };
     Ok(AlertEvent::ALL.into_iter().filter(is_selected).collect())
 }
 
