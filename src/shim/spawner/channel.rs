@@ -4,7 +4,6 @@ use std::io;
 use std::os::fd::{AsFd, OwnedFd};
 use std::sync::Arc;
 
-use rustix::net::Shutdown;
 use rustix::process::{Pid, Signal, pidfd_send_signal};
 use tokio::io::unix::AsyncFd;
 
@@ -20,8 +19,6 @@ pub(super) struct ShimChannel {
     pidfd: Option<Arc<OwnedFd>>,
     pid: Option<Pid>,
     shims: ShimRegistry,
-    /// Whether any message has arrived, even an unreadable one.
-    has_received: bool,
     /// Whether the shim has reported the end of its last run.
     is_idle: bool,
 }
@@ -30,14 +27,14 @@ impl ShimChannel {
     /// Wraps a channel whose other end was sent to the fork server. The shim is added to `shims` when it reports
     /// `Ready`.
     pub(super) fn new(socket: OwnedFd, shims: ShimRegistry) -> io::Result<Self> {
-        Ok(Self { socket: register(socket)?, pidfd: None, pid: None, shims, has_received: false, is_idle: false })
+        Ok(Self { socket: register(socket)?, pidfd: None, pid: None, shims, is_idle: false })
     }
 
     /// Wraps the channel of a shim that was inherited in an upgrade and is already in `shims`.
     pub(super) fn inherited(socket: OwnedFd, pid: Pid, shims: ShimRegistry) -> io::Result<Self> {
         let pidfd = shims.get(pid).ok_or_else(|| io::Error::other("the run's shim process is unknown"))?;
         let socket = register(socket)?;
-        Ok(Self { socket, pidfd: Some(pidfd), pid: Some(pid), shims, has_received: true, is_idle: false })
+        Ok(Self { socket, pidfd: Some(pidfd), pid: Some(pid), shims, is_idle: false })
     }
 
     /// Returns the socket and the shim's PID, or `None` if the shim has not reported `Ready`.
@@ -57,7 +54,6 @@ impl ShimChannel {
             match socket::receive(ready.get_inner()) {
                 Ok(Received::Nothing) => ready.clear_ready(),
                 Ok(Received::Message(message, descriptors)) => {
-                    self.has_received = true;
                     if let Some(pidfd) = descriptors.into_iter().next() {
                         self.pidfd = Some(Arc::new(pidfd));
                     }
@@ -70,10 +66,7 @@ impl ShimChannel {
                     }
                 }
                 Ok(Received::Closed) => return Ok(None),
-                Err(error) => {
-                    self.has_received = true;
-                    return Err(error);
-                }
+                Err(error) => return Err(error),
             }
         }
     }
@@ -87,22 +80,9 @@ impl ShimChannel {
         }
     }
 
-    /// Returns whether a shim has ever been at the other end. If the channel closes before that, the request is never
-    /// executed, because a shim exits if it cannot report `Ready`.
-    pub(super) fn has_received(&self) -> bool {
-        self.has_received
-    }
-
-    /// Shuts down the receiving side. Returns true if nothing was ever received; a shim that is forked later then fails
-    /// to report `Ready` and exits (`shutdown(2)`).
-    pub(super) fn shut_down_if_unanswered(&mut self) -> bool {
-        if rustix::net::shutdown(self.socket.get_ref(), Shutdown::Read).is_err() {
-            return false;
-        }
-        // Messages that were sent before the shutdown can still be read.
-        let pending = socket::receive(self.socket.get_ref());
-        self.has_received |= !matches!(pending, Ok(Received::Closed | Received::Nothing));
-        !self.has_received
+    /// Whether the shim has reported `Ready`.
+    pub(super) fn is_ready(&self) -> bool {
+        self.pid.is_some()
     }
 
     pub(super) fn is_idle(&self) -> bool {

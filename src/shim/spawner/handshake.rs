@@ -3,64 +3,52 @@
 use std::io;
 use std::time::Duration;
 
+use rustix::io::Errno;
+
 use super::channel::ShimChannel;
 use super::{SpawnError, exhausted};
 use crate::shim::wire::{Control, Report};
 
 /// How long a shim has to report the outcome of a cancelled start. One that takes longer must have been stopped, so it
 /// is killed, and its tree with it.
-const CANCEL_TIMEOUT: Duration = Duration::from_secs(2);
+pub(super) const CANCEL_TIMEOUT: Duration = Duration::from_secs(2);
 
-pub(super) const FORK_SERVER_UNRESPONSIVE: &str = "the fork server is not responding";
-
-/// Waits for the outcome of a start. Returns the PID of the main process, or `None` if no shim was forked.
-pub(super) async fn wait_for_start(channel: &mut ShimChannel) -> Result<Option<i32>, SpawnError> {
-    loop {
+/// Waits until this process has the shim's pidfd, without which the shim could not be killed if that became necessary.
+/// Returns false if no shim was forked. Cancel safe: a shim exits when its channel is closed.
+pub(super) async fn wait_until_ready(channel: &mut ShimChannel) -> Result<bool, SpawnError> {
+    while !channel.is_ready() {
         match channel.next().await {
-            Ok(Some(Report::Started { pid })) => return Ok(Some(pid)),
+            // A fork server that cannot fork reports the reason before it closes the channel.
             Ok(Some(Report::NotStarted(failure))) => return Err(failure.into()),
             Ok(Some(_)) => {}
-            Ok(None) if channel.has_received() => return Err(SpawnError::Vanished),
-            Ok(None) => return Ok(None),
-            // Without its pidfd the shim could not be killed if that became necessary, so the start is cancelled.
-            Err(error) => {
-                return match cancel_start(channel).await {
-                    Err(SpawnError::TooLate) => Err(exhausted(error)),
-                    other => other.map(Some),
-                };
-            }
+            Ok(None) => return Ok(false),
+            // The kernel has dropped the pidfd.
+            Err(error) if error.kind() == io::ErrorKind::InvalidData => return Err(exhausted(Errno::MFILE.into())),
+            Err(error) => return Err(exhausted(error)),
+        }
+    }
+    Ok(true)
+}
+
+/// Waits for the outcome of a start, and returns the PID of the main process. Cancel safe.
+pub(super) async fn wait_for_start(channel: &mut ShimChannel) -> Result<i32, SpawnError> {
+    loop {
+        match channel.next().await {
+            Ok(Some(Report::Started { pid })) => return Ok(pid),
+            Ok(Some(Report::NotStarted(failure))) => return Err(failure.into()),
+            Ok(Some(_)) => {}
+            Ok(None) | Err(_) => return Err(SpawnError::Vanished),
         }
     }
 }
 
-/// Cancels a start and waits for its outcome.
+/// Cancels a start and waits for its outcome. A program that has started first is being killed.
 pub(super) async fn cancel_start(channel: &mut ShimChannel) -> Result<i32, SpawnError> {
     channel.send_control(Control::Kill);
-    match tokio::time::timeout(CANCEL_TIMEOUT, wait_for_outcome(channel)).await {
-        Ok(outcome) => outcome,
-        // The fork server is stalled. If it forks the shim later, that shim executes nothing.
-        Err(_) if channel.shut_down_if_unanswered() => Err(SpawnError::Exhausted(FORK_SERVER_UNRESPONSIVE.to_owned())),
-        Err(_) => {
-            channel.kill_shim();
-            Err(SpawnError::Vanished)
-        }
-    }
-}
-
-async fn wait_for_outcome(channel: &mut ShimChannel) -> Result<i32, SpawnError> {
-    loop {
-        match channel.next().await {
-            Ok(Some(Report::NotStarted(failure))) => return Err(failure.into()),
-            // The program started first, and is now being killed.
-            Ok(Some(Report::Started { pid })) => return Ok(pid),
-            Ok(Some(_)) => {}
-            Ok(None) if channel.has_received() => return Err(SpawnError::Vanished),
-            Ok(None) => return Err(SpawnError::TooLate),
-            // The message was truncated, but more may follow.
-            Err(error) if error.kind() == io::ErrorKind::InvalidData => {}
-            Err(_) => return Err(SpawnError::Vanished),
-        }
-    }
+    tokio::time::timeout(CANCEL_TIMEOUT, wait_for_start(channel)).await.unwrap_or_else(|_| {
+        channel.kill_shim();
+        Err(SpawnError::Vanished)
+    })
 }
 
 #[cfg(test)]
@@ -89,51 +77,32 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_channel_that_closes_without_a_message_never_had_a_shim() {
+    async fn a_channel_that_closes_before_ready_never_had_a_shim() {
         let (mut channel, shim) = connect();
         drop(shim);
-        assert!(matches!(wait_for_start(&mut channel).await, Ok(None)));
-        let (mut channel, shim) = connect();
-        drop(shim);
-        assert!(matches!(cancel_start(&mut channel).await, Err(SpawnError::TooLate)));
+        assert!(matches!(wait_until_ready(&mut channel).await, Ok(false)));
     }
 
     #[tokio::test]
-    async fn a_channel_that_closes_after_any_message_has_an_unknown_outcome() {
-        for message in [encode(&READY), b"of another version".to_vec()] {
+    async fn a_channel_that_closes_after_ready_has_an_unknown_outcome() {
+        for is_cancelled in [false, true] {
             let (mut channel, shim) = connect();
-            socket::send(&shim, &message, &[]).unwrap();
+            send_report(&shim, &READY);
+            assert!(matches!(wait_until_ready(&mut channel).await, Ok(true)));
             drop(shim);
-            assert!(matches!(wait_for_start(&mut channel).await, Err(SpawnError::Vanished)));
-            let (mut channel, shim) = connect();
-            socket::send(&shim, &message, &[]).unwrap();
-            drop(shim);
-            assert!(matches!(cancel_start(&mut channel).await, Err(SpawnError::Vanished)));
+            let outcome =
+                if is_cancelled { cancel_start(&mut channel).await } else { wait_for_start(&mut channel).await };
+            assert!(matches!(outcome, Err(SpawnError::Vanished)));
         }
     }
 
     #[tokio::test]
-    async fn a_truncated_first_message_still_proves_that_a_shim_exists() {
+    async fn a_truncated_first_message_means_that_descriptors_are_short() {
         // Truncated, like a message whose descriptor exceeds the open file limit.
-        let oversized = vec![b' '; MAX_MESSAGE_LEN + 1];
         let (mut channel, shim) = connect();
-        socket::send(&shim, &oversized, &[]).unwrap();
-        drop(shim);
-        assert!(matches!(wait_for_start(&mut channel).await, Err(SpawnError::Vanished)));
-        let (mut channel, shim) = connect();
-        socket::send(&shim, &oversized, &[]).unwrap();
-        send_report(&shim, &Report::NotStarted(NotStarted::too_late()));
-        assert!(matches!(wait_for_start(&mut channel).await, Err(SpawnError::Exhausted(_))));
-        assert!(matches!(socket::receive(&shim), Ok(Received::Message(..))), "the kill message");
-    }
-
-    #[tokio::test]
-    async fn a_shim_forked_after_cancellation_cannot_report_ready() {
-        let (mut channel, shim) = connect();
-        assert!(matches!(cancel_start(&mut channel).await, Err(SpawnError::Exhausted(_))));
-        assert!(matches!(socket::receive(&shim), Ok(Received::Message(..))), "the kill message");
-        let outcome = socket::send(&shim, &encode(&READY), &[]);
-        assert_eq!(outcome.unwrap_err().kind(), io::ErrorKind::BrokenPipe);
+        socket::send(&shim, &vec![b' '; MAX_MESSAGE_LEN + 1], &[]).unwrap();
+        assert!(matches!(wait_until_ready(&mut channel).await, Err(SpawnError::Exhausted(_))));
+        assert!(matches!(socket::receive(&shim), Ok(Received::Nothing)), "the shim was asked for nothing");
     }
 
     #[tokio::test]
@@ -149,7 +118,7 @@ mod tests {
         let (mut channel, shim) = connect();
         send_report(&shim, &READY);
         send_report(&shim, &Report::Started { pid: 7 });
-        assert!(matches!(wait_for_start(&mut channel).await, Ok(Some(7))));
+        assert!(matches!(wait_for_start(&mut channel).await, Ok(7)));
         assert!(!channel.is_idle());
         send_report(&shim, &Report::NotStarted(NotStarted::too_late()));
         assert!(matches!(wait_for_start(&mut channel).await, Err(SpawnError::TooLate)));

@@ -15,11 +15,11 @@ mod streams;
 pub(crate) mod test_support;
 
 use std::io;
-use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
+use std::os::fd::{AsFd, AsRawFd, BorrowedFd, OwnedFd};
 use std::pin::Pin;
 use std::sync::Arc;
 
-use rustix::process::Pid;
+use rustix::process::{Pid, Resource, getrlimit};
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 
@@ -29,7 +29,7 @@ use super::{DescriptorNumber, Descriptors, Executable, User, current_user, socke
 use channel::ShimChannel;
 use child::ShimHandle;
 pub use child::{Child, ChildEvent, ChildSnapshot, Output};
-use handshake::{FORK_SERVER_UNRESPONSIVE, cancel_start, wait_for_start};
+use handshake::{CANCEL_TIMEOUT, cancel_start, wait_for_start, wait_until_ready};
 use monitor::{ForkServerMonitor, MonitorTask, ServerSocket};
 use pool::ShimPool;
 use reaper::{Reaper, ReaperSnapshot};
@@ -39,6 +39,9 @@ use streams::{PreparedSpawn, Streams};
 
 /// Limits the retries of one start. If the fork server dies every time, the cause is not transient.
 const MAX_ATTEMPTS: u32 = 3;
+
+/// Enough for a few connections to the database, and the files that a write to SQLite opens.
+const SPARE_DESCRIPTORS: u64 = 12;
 
 /// Why a process was not started.
 #[derive(Debug, thiserror::Error)]
@@ -218,7 +221,8 @@ impl Spawner {
         }
         let mut cancel = std::pin::pin!(cancel);
         for attempt in 1..=MAX_ATTEMPTS {
-            match self.try_spawn(request, streams, cancel.as_mut()).await? {
+            // The descriptors of shims that have exited may be what is missing.
+            match self.try_spawn(request, streams, cancel.as_mut()).await.inspect_err(|_| self.shims.remove_exited())? {
                 Some(child) => return Ok(child),
                 // Other idle shims may have died too.
                 None if attempt < MAX_ATTEMPTS => self.pool.clear(),
@@ -236,39 +240,38 @@ impl Spawner {
         mut cancel: Pin<&mut impl Future<Output = ()>>,
     ) -> Result<Option<Child>, SpawnError> {
         let prepared = PreparedSpawn::new(request, &self.user, streams).map_err(exhausted)?;
-        let mut shim = tokio::select! {
-            biased;
-            shim = self.acquire_shim() => shim.map_err(exhausted)?,
-            () = &mut cancel => return Err(SpawnError::Exhausted(FORK_SERVER_UNRESPONSIVE.to_owned())),
+        prepared.descriptors.iter().try_for_each(leave_spare_descriptors).map_err(exhausted)?;
+        let ready_shim = async {
+            let mut shim = self.acquire_shim().await.map_err(exhausted)?;
+            let is_ready = match &mut shim.channel {
+                Some(channel) => wait_until_ready(channel).await?,
+                None => false,
+            };
+            Ok::<_, SpawnError>(is_ready.then_some(shim))
         };
+        let mut ready_shim = std::pin::pin!(ready_shim);
+        let shim = tokio::select! {
+            biased;
+            shim = &mut ready_shim => shim?,
+            () = &mut cancel => return Err(match tokio::time::timeout(CANCEL_TIMEOUT, ready_shim).await {
+                Ok(_) => SpawnError::TooLate,
+                Err(_) => SpawnError::Exhausted("the fork server is not responding".to_owned()),
+            }),
+        };
+        let Some(mut shim) = shim else { return Ok(None) };
         let Some(channel) = &mut shim.channel else { return Ok(None) };
         if !channel.send_spawn(&prepared.message, &prepared.descriptors).map_err(exhausted)? {
-            // A fork server that cannot fork reports the reason before it closes the channel.
-            return match wait_for_start(channel).await {
-                Err(error @ SpawnError::Exhausted(_)) => Err(error),
-                _ => Ok(None),
-            };
+            return Ok(None);
         }
         drop(prepared.descriptors);
+
         let started = tokio::select! {
             biased;
             started = wait_for_start(channel) => started,
-            () = cancel => cancel_start(channel).await.map(Some),
+            () = cancel => cancel_start(channel).await,
         };
-        match started {
-            Ok(Some(pid)) => {
-                let pid = Pid::from_raw(pid).ok_or(SpawnError::Vanished)?;
-                Ok(Some(Child { shim, pid, output: prepared.output, input: prepared.input, exited_before_stop: false }))
-            }
-            Ok(None) => {
-                shim.channel = None;
-                Ok(None)
-            }
-            Err(not_started) => {
-                shim.return_to_pool();
-                Err(not_started)
-            }
-        }
+        let pid = Pid::from_raw(started.inspect_err(|_| shim.return_to_pool())?).ok_or(SpawnError::Vanished)?;
+        Ok(Some(Child { shim, pid, output: prepared.output, input: prepared.input, exited_before_stop: false }))
     }
 
     /// Returns an idle shim, or requests a new one from the current fork server.
@@ -282,6 +285,7 @@ impl Spawner {
                 return Ok(ShimHandle::new(channel, Some(server), pool));
             }
             let (ours, theirs) = socket::pair()?;
+            leave_spare_descriptors(&ours)?;
             if request_shim(&server, &theirs).await? {
                 let channel = ShimChannel::new(ours, self.shims.clone())?;
                 return Ok(ShimHandle::new(channel, Some(server), pool));
@@ -302,6 +306,16 @@ async fn request_shim(server: &ServerSocket, channel: &OwnedFd) -> io::Result<bo
             Err(error) => return Err(error),
         }
     }
+}
+
+/// Fails if a run would take one of the last descriptors. Renewals need those, so running jobs would be killed without
+/// them. A new descriptor always gets the lowest free number (`open(2)`).
+fn leave_spare_descriptors(new: &OwnedFd) -> io::Result<()> {
+    let limit = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
+    if u64::from(new.as_raw_fd().unsigned_abs()) >= limit - SPARE_DESCRIPTORS.min(limit / 5) {
+        return Err(rustix::io::Errno::MFILE.into());
+    }
+    Ok(())
 }
 
 fn exhausted(error: io::Error) -> SpawnError {
