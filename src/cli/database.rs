@@ -163,7 +163,11 @@ pub(super) fn open_options(
 
 pub(super) fn postgres_options(settings: &Settings) -> PostgresOptions {
     let database = &settings.database;
-    PostgresOptions { password_file: database.password_file.clone(), schema: database.url.schema().cloned() }
+    PostgresOptions {
+        password_file: database.password_file.clone(),
+        schema: database.url.schema().cloned(),
+        waits_to_connect: true,
+    }
 }
 
 /// Returns the database time at which `holder` was read.

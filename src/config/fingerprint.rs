@@ -37,6 +37,8 @@ impl Fingerprint {
         });
         fingerprint.add("descriptions", descriptions.map(|text| text.as_deref().unwrap_or_default()));
         fingerprint.add("daemon.watch", [loaded.reloadable.watch]);
+        fingerprint.add("daemon.notify", &loaded.reloadable.alerts.notify);
+        fingerprint.add("daemon.alert_after", [loaded.reloadable.alerts.after.as_millis()]);
         fingerprint.add("http.public_url", &loaded.reloadable.public_url);
         fingerprint.add("output", [loaded.reloadable.output.canonical_text()]);
         fingerprint.add("notify", loaded.reloadable.webhooks.values().map(|webhook| webhook.canonical_text()));

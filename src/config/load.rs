@@ -241,7 +241,8 @@ impl Loader {
         // A job that could not be loaded may use any webhook.
         if all_files_parsed && self.problems.as_slice().is_empty() {
             let used = self.jobs.iter().flat_map(|(_, job, _)| job.extra_keys().notify);
-            self.warnings.extend(webhooks.unused(used.chain(defaults.notices.webhook_names())));
+            let used = used.chain(defaults.notices.webhook_names()).chain(self.reloadable.alerts.notify.clone());
+            self.warnings.extend(webhooks.unused(used));
         }
     }
 

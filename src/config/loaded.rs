@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use super::cluster_alerts::ClusterAlerts;
 use super::digest::{Digest, DigestBuilder};
 use super::http::PublicUrl;
 use super::problem::{Problem, Scope};
@@ -38,6 +39,7 @@ pub struct Loaded {
 pub(crate) struct ReloadableSettings {
     /// `[daemon] watch`.
     pub watch: bool,
+    pub alerts: ClusterAlerts,
     pub output: OutputStorage,
     pub webhooks: Webhooks,
     /// `[http] public_url`, which alerts also use on a host without a listener.

@@ -18,7 +18,7 @@ use super::schedule_keys::{ScheduleCache, read_zone};
 use super::settings::{DaemonSettings, Drain, HistorySettings, LogFormat, LogLevel, LogSettings, Settings};
 use super::validation::Inherited;
 use super::webhooks::WebhookTables;
-use super::{ReloadableSettings, http, lock_slots, output_storage};
+use super::{ReloadableSettings, cluster_alerts, http, lock_slots, output_storage};
 use crate::fleet::{HostName, Label};
 use crate::lock::LeaseTiming;
 
@@ -44,8 +44,11 @@ pub struct MainFile {
 impl MainFile {
     pub fn read(top: &mut Section<'_>) -> Self {
         let (database, database_keys) = top.section("database", &DATABASE, database_keys::read).unzip();
-        let read = |section: &mut Section<'_>| (read_daemon(section), section.field("watch", Value::boolean));
-        let (daemon, watch) = top.section("daemon", &DAEMON, read).unzip();
+        let read = |section: &mut Section<'_>| {
+            (read_daemon(section), (section.field("watch", Value::boolean), cluster_alerts::read(section)))
+        };
+        let (daemon, reloadable) = top.section("daemon", &DAEMON, read).unzip();
+        let (watch, (alerts, alert_names)) = reloadable.unwrap_or_default();
         let (daemon, zone) = daemon.unzip();
         let (lock, lock_keys) = top.section("lock", &LOCK, read_lock).unzip();
         let lock_slots = lock_slots::read(top);
@@ -62,13 +65,15 @@ impl MainFile {
         let webhooks = WebhookTables::read(top);
         let lock_keys = lock_keys.unwrap_or_default();
         let defaults = top.section("defaults", &JOB, |section| read_defaults(section, &lock_keys)).unwrap_or_default();
-        webhooks.unknown_names(&defaults.notices.notify).into_iter().for_each(|problem| top.push(problem));
+        for names in [&alert_names, &defaults.notices.notify] {
+            webhooks.unknown_names(names).into_iter().for_each(|problem| top.push(problem));
+        }
         let timing = defaults.timing.with_defaults(&lock_keys);
         let database = database_keys.unwrap_or_default();
         let http::HttpKeys { token_file, public_url, warning: http_warning } = http_keys.unwrap_or_default();
-        let watch = watch.is_some_and(|watch| watch.value_or(false));
         let reloadable = ReloadableSettings {
-            watch,
+            watch: watch.value_or(false),
+            alerts,
             output,
             webhooks: webhooks.valid.clone(),
             lock_slots: lock_slots.clone(),

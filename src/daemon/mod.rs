@@ -58,4 +58,5 @@ pub use jobs::{ConfigValidity, JobSet};
 pub use lifecycle::{ControlMessage, Daemon, DaemonError, DaemonExit, HandoverState, PreparedUpgrade, STATE_VERSION};
 pub use maintenance::unknown_triggers;
 pub use monitoring::{SystemdNotifier, Vitals};
+pub(crate) use notifications::LocalAlerts;
 pub use options::{HealthPing, Options};

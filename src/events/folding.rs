@@ -109,7 +109,7 @@ fn emit(summary: &Summary) {
         Failure::Notice { job, reason } => {
             event!(error, "notice.failed", {
                 job, reason, count, within_ms,
-            }, "Notification for job {job} failed{repeats}: {}", with_period(reason));
+            }, "Notification for {} failed{repeats}: {}", super::notifications::subject(job), with_period(reason));
         }
         Failure::Authentication { reason } => {
             event!(error, "database.authentication_failed", {

@@ -3,7 +3,7 @@
 use super::event;
 use super::folding::{Failure, log_or_count};
 use super::wording::with_period;
-use crate::job::JobName;
+use crate::job::{CLUSTER, JobName};
 
 /// An `on_failure` or `on_recovery` command succeeded.
 pub fn notice_sent(job: &JobName, what: &str) {
@@ -11,17 +11,17 @@ pub fn notice_sent(job: &JobName, what: &str) {
 }
 
 /// A webhook accepted a notification.
-pub(crate) fn webhook_sent(job: &JobName, webhook: &str, what: &str) {
+pub(crate) fn webhook_sent(job: &str, webhook: &str, what: &str) {
     event!(info, "notice.sent", {
-        job = job.as_str(), notice = format!("notify.{webhook}"),
-    }, "Sent the {what} notification of job {job} to webhook {webhook}.");
+        job, notice = format!("notify.{webhook}"),
+    }, "Sent the {what} notification of {} to webhook {webhook}.", subject(job));
 }
 
 /// A notification will not be tried again.
 pub(crate) fn notice_abandoned(job: &str, destination: &str, tries: i64, reason: &str) {
     event!(error, "notice.abandoned", {
         job, destination, tries, reason,
-    }, "Gave up on a notification for job {job}: {}", with_period(reason));
+    }, "Gave up on a notification for {}: {}", subject(job), with_period(reason));
 }
 
 /// A run took longer or shorter than `expect_duration`. Only one host logs this.
@@ -31,7 +31,26 @@ pub(crate) fn unexpected_duration(job: &JobName, run: &str, kind: &str, text: &s
 
 /// A notification failed. Repeats are summarized.
 pub fn notice_failed(job: &JobName, why: &str) {
-    log_or_count(Failure::Notice { job: job.to_string(), reason: why.to_owned() });
+    delivery_failed(job.as_str(), why);
+}
+
+/// Like [`notice_failed`], for a job or the cluster.
+pub(crate) fn delivery_failed(job: &str, why: &str) {
+    log_or_count(Failure::Notice { job: job.to_owned(), reason: why.to_owned() });
+}
+
+/// Another host has sent no heartbeat for `alert_after`. Only one host logs this.
+pub(crate) fn host_down(peer: &str, text: &str) {
+    event!(error, "host.down", { peer, }, "{text}");
+}
+
+/// A host that was reported as down is back, or was forgotten. Only one host logs this.
+pub(crate) fn host_up(peer: &str, text: &str) {
+    event!(info, "host.up", { peer, }, "{text}");
+}
+
+pub(super) fn subject(job: &str) -> String {
+    if job == CLUSTER { "the cluster".to_owned() } else { format!("job {job}") }
 }
 
 /// Too many notifications of a job were queued, so the oldest was dropped.

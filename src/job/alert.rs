@@ -2,6 +2,9 @@
 
 use super::{Command, Job};
 
+/// Takes the place of the job's name in the queues of alerts about the cluster. No job can have this name.
+pub(crate) const CLUSTER: &str = "(cluster)";
+
 /// The `event` field of a notification.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum AlertEvent {

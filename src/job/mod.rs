@@ -27,7 +27,7 @@ pub mod schedule;
 pub(crate) mod tzdata;
 pub(crate) mod webhook;
 
-pub(crate) use alert::{ALERT_FIELDS, AlertEvent};
+pub(crate) use alert::{ALERT_FIELDS, AlertEvent, CLUSTER};
 #[doc(hidden)]
 pub use compat::*;
 pub use definition::{Command, Job};

@@ -114,6 +114,7 @@ macro_rules! kinds {
 }
 
 kinds! {
+    DiskFull = "disk_full", Critical;
     NoDaemon = "no_daemon", Critical;
     AllDrained = "all_drained", Critical;
     DatabaseBehind = "database_behind", Critical;
@@ -176,7 +177,7 @@ pub(crate) fn problems(status: &ClusterStatus, inputs: &HealthInputs, now: DateT
         of_jobs.extend(cause.map(|cause| chains::problem(blocked, cause)));
     }
     of_jobs.extend(notifications::problems(&inputs.undelivered, now));
-    with(cluster::problems(status, now), of_jobs)
+    with(cluster::problems(status, inputs.full_disk.as_deref(), now), of_jobs)
 }
 
 /// Merges two lists of problems, most severe first.

@@ -50,6 +50,7 @@ pub(crate) use notify::{
     Alert, AlertSink, COMMAND_TIMEOUT, MAX_CONCURRENT_DELIVERIES, OutboxSignal, Reported, payload_to_send, webhook,
 };
 pub use notify::{NotificationEvent, Notifier, ping_once};
+pub(crate) use offline::with_disk_timeout;
 pub use offline::{HostLockGuard, HostLockOutcome, HostLocks, OfflineRuns, OfflineStart};
 pub use output::LiveOutputs;
 pub(crate) use output::{

@@ -12,7 +12,7 @@ use chrono::{DateTime, Utc};
 
 use super::{OutcomeSubject, Silence, StoreError, TriggerOutcome};
 use crate::job::JobName;
-use crate::trigger::Target;
+use crate::trigger::{RunState, Target};
 
 /// The outcome of a trigger, and its place among the job's other scheduled times.
 #[derive(Clone, Debug)]
@@ -22,6 +22,8 @@ pub struct Standing {
     /// time has succeeded if it is a failure.
     pub is_outdated: bool,
     pub is_manual_rerun: bool,
+    /// The state of the last failure that was reported, if that is known.
+    pub told_state: Option<RunState>,
     /// For a failure, the series to [keep](AlertRecords::keep_series).
     pub series: Option<FailureSeries>,
 }
@@ -42,6 +44,9 @@ pub trait AlertRecords: Send + Sync {
 
     /// Stores a job's series, unless it has a later one, so that its failures still count when they have been pruned.
     async fn keep_series(&self, job: &JobName, target: &Target, series: FailureSeries) -> Result<(), StoreError>;
+
+    /// Sets [`Standing::told_state`]. The caller holds the notification lease.
+    async fn keep_told_state(&self, job: &JobName, target: &Target, state: RunState) -> Result<(), StoreError>;
 
     /// Whether the job's latest outcome is a failure that had ended by `at`.
     async fn was_failing(&self, job: &JobName, target: &Target, at: DateTime<Utc>) -> Result<bool, StoreError>;

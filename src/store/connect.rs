@@ -1,12 +1,15 @@
 //! Opens a connection to either database.
 
+use std::time::Duration;
+
 use sqlx::sqlite::SqliteConnectOptions;
 use sqlx::{ConnectOptions, PgConnection, SqliteConnection};
 use tokio::time::{Instant, timeout_at};
 
+use super::StoreError;
 use super::postgres::Endpoint;
-use super::sqlite::access;
 use super::sqlite::owner::poll_as_owner;
+use super::sqlite::{access, disk};
 
 /// The primary result code for a file that cannot be opened.
 const SQLITE_CANTOPEN: i32 = 14;
@@ -24,6 +27,16 @@ pub(super) trait Connection: sqlx::Connection + Sized + 'static {
 
     /// Returns the index of the server that the newest connection leads to.
     fn current_server(target: &Self::Target) -> usize;
+
+    /// Returns the time limit for connecting, if that uses the network.
+    fn connect_timeout(_target: &Self::Target) -> Option<Duration> {
+        None
+    }
+
+    /// Adds what this host knows about the cause of an error.
+    fn explain(_target: &Self::Target, error: StoreError) -> StoreError {
+        error
+    }
 }
 
 impl Connection for PgConnection {
@@ -36,6 +49,10 @@ impl Connection for PgConnection {
     fn current_server(target: &Endpoint) -> usize {
         target.current_server().0
     }
+
+    fn connect_timeout(target: &Endpoint) -> Option<Duration> {
+        Some(target.connect_timeout())
+    }
 }
 
 impl Connection for SqliteConnection {
@@ -43,6 +60,10 @@ impl Connection for SqliteConnection {
 
     fn current_server(_: &SqliteConnectOptions) -> usize {
         0
+    }
+
+    fn explain(target: &SqliteConnectOptions, error: StoreError) -> StoreError {
+        disk::explain(target.get_filename(), error)
     }
 
     async fn open(target: &SqliteConnectOptions, deadline: Instant) -> Result<(Self, usize), sqlx::Error> {

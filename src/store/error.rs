@@ -72,6 +72,14 @@ pub enum StoreError {
 }
 
 impl StoreError {
+    /// Whether the database is read-only or its disk is full.
+    pub(crate) fn is_write_refusal(&self) -> bool {
+        let (Self::Unavailable { source, .. } | Self::NotSent { source, .. }) = self else {
+            return matches!(self, Self::ReadOnly { .. });
+        };
+        matches!(&**source, sqlx::Error::Io(error) if error.kind() == std::io::ErrorKind::StorageFull)
+    }
+
     /// Whether the request contained a character that the database's encoding lacks.
     pub(crate) fn is_untranslatable(&self) -> bool {
         let Self::Refused { source, .. } = self else { return false };

@@ -269,11 +269,15 @@ impl AlertRecords for SharedStore {
     async fn standing_of(&self, subject: &OutcomeSubject) -> Result<Option<Standing>, StoreError> {
         Ok(self.standing(subject).await?.map(|outcome| {
             let is_outdated = outcome.told.through >= Some(outcome.ended_at);
-            Standing { outcome, is_outdated, is_manual_rerun: false, series: None }
+            Standing { outcome, is_outdated, is_manual_rerun: false, told_state: None, series: None }
         }))
     }
 
     async fn keep_series(&self, _: &JobName, _: &Target, _: FailureSeries) -> Result<(), StoreError> {
+        Ok(())
+    }
+
+    async fn keep_told_state(&self, _: &JobName, _: &Target, _: RunState) -> Result<(), StoreError> {
         Ok(())
     }
 

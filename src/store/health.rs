@@ -31,6 +31,11 @@ pub trait HealthRecords: Send + Sync {
     /// Deletes a host's dead daemons, ends its drain and marks its jobs as forgotten. Its runs and watermarks stay, so
     /// it catches up if it returns. Returns `false` and changes nothing if the host has a live daemon. Idempotent.
     async fn forget_host(&self, host: &HostName) -> Result<bool, StoreError>;
+
+    /// Returns a phrase that names the database's disk, if this host can see that it is full.
+    fn full_disk(&self) -> Option<String> {
+        None
+    }
 }
 
 #[async_trait]
@@ -54,6 +59,10 @@ impl<B: Backend> HealthRecords for B {
 
     async fn forget_host(&self, host: &HostName) -> Result<bool, StoreError> {
         self.write("forget a host", FORGET_HOST).bind(host).has_row().await
+    }
+
+    fn full_disk(&self) -> Option<String> {
+        self.describe_full_disk()
     }
 }
 
@@ -176,6 +185,8 @@ WITH host AS MATERIALIZED (
     WHERE name = (SELECT name FROM host) AND seen_at <= cronlatch_now_v1() - stale_after_ms * interval '1 millisecond'
 ), jobs AS (
     UPDATE host_jobs SET forgotten = true WHERE host = (SELECT name FROM host)
+), dismissed AS (
+    UPDATE incidents SET is_dismissed = true WHERE name = 'host/' || (SELECT name FROM host)
 ), drain AS (
     UPDATE host_drains SET drained_to = greatest(drained_from, cronlatch_now_v1())
     WHERE host = (SELECT name FROM host) AND drained_to IS NULL
@@ -186,6 +197,7 @@ DELETE FROM hosts WHERE name = $1 AND NOT EXISTS (
     SELECT 1 FROM hosts h WHERE h.name = $1
     AND h.seen_at > strftime('%Y-%m-%dT%H:%M:%fZ', cronlatch_now_v1(), (-h.stale_after_ms / 1000.0) || ' seconds'));
 UPDATE host_jobs SET forgotten = true WHERE host = $1 AND $1 NOT IN (SELECT name FROM hosts);
+UPDATE incidents SET is_dismissed = true WHERE name = 'host/' || $1 AND $1 NOT IN (SELECT name FROM hosts);
 UPDATE host_drains SET drained_to = max(drained_from, cronlatch_now_v1())
 WHERE host = $1 AND drained_to IS NULL AND $1 NOT IN (SELECT name FROM hosts);
 SELECT $1 AS name WHERE $1 NOT IN (SELECT name FROM hosts)",

@@ -70,6 +70,8 @@ pub(crate) struct PostgresOptions {
     pub(crate) password_file: Option<PathBuf>,
     /// The schema that holds the tables. Behind a pooler, this requires a direct URL.
     pub(crate) schema: Option<SchemaName>,
+    /// Whether the first call waits longer than others for its connection, because the caller does not try again.
+    pub(crate) waits_to_connect: bool,
 }
 
 /// Creates a store. It connects on first use, so that a process can start while the database is unreachable.

@@ -107,6 +107,15 @@ pub struct Undelivered {
     pub error: Option<String>,
 }
 
+/// A problem of the cluster that a destination has been told about, and whose end it has not.
+#[derive(Clone, Debug)]
+pub struct OpenIncident {
+    pub name: String,
+    pub destination: Destination,
+    /// Whether it concerns a host that was forgotten since.
+    pub is_dismissed: bool,
+}
+
 /// Every method is safe to repeat.
 #[async_trait]
 pub trait Outbox: Send + Sync {
@@ -116,6 +125,19 @@ pub trait Outbox: Send + Sync {
 
     /// Appends a notification to its queue, unless the table has one with the same ID and destination.
     async fn enqueue(&self, notification: &NewNotification<'_>) -> Result<(), StoreError>;
+
+    /// Returns the open incidents, ordered by name.
+    async fn open_incidents(&self) -> Result<Vec<OpenIncident>, StoreError>;
+
+    /// Opens or closes an incident for the notification's destination, and returns whether this call did. Only then,
+    /// and if `is_sent`, the same transaction queues the notification.
+    async fn record_incident(
+        &self,
+        name: &str,
+        opens: bool,
+        notification: &NewNotification<'_>,
+        is_sent: bool,
+    ) -> Result<bool, StoreError>;
 
     /// Returns the first row of every queue. A row that was written while the clock was ahead is due.
     async fn queue_heads(&self) -> Result<Vec<QueueHead>, StoreError>;

@@ -4,14 +4,17 @@
 //! statement may still be running. The wait for a connection must count against the call's deadline. And a ping before
 //! each use halves the throughput of short statements.
 
+mod opening;
+
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use std::{fmt, io};
 
 use futures_util::FutureExt;
 use parking_lot::Mutex;
 use sqlx::{Database, Postgres};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
 use tokio::time::error::Elapsed;
 use tokio::time::{Instant, timeout_at};
 
@@ -32,8 +35,19 @@ pub(super) struct Connections<C: Connection> {
     options: C::Target,
     /// Most recently used last.
     idle: Mutex<Vec<Idle<C>>>,
+    /// Notified when a connection becomes idle.
+    returned: Notify,
+    size: usize,
     permits: Arc<Semaphore>,
     timeout: Duration,
+    /// The pool whose idle connections are used if no new one can be opened.
+    lender: Option<Arc<Self>>,
+    /// Whether the last attempt to connect took most of a call's time.
+    is_slow: AtomicBool,
+    /// Admits one attempt to connect that no call waits for.
+    background: Arc<Semaphore>,
+    /// Whether the next call waits for its connection before its own time begins.
+    connects_first: AtomicBool,
     #[cfg(test)]
     pub(super) link: super::test_support::Route,
 }
@@ -69,15 +83,35 @@ pub(super) struct Call<C: Connection> {
 
 impl<C: Connection> Connections<C> {
     pub(super) fn new(options: C::Target, size: u32, timeout: Duration) -> Arc<Self> {
+        Self::with_lender(options, size, timeout, None)
+    }
+
+    pub(super) fn with_lender(
+        options: C::Target,
+        size: u32,
+        timeout: Duration,
+        lender: Option<Arc<Self>>,
+    ) -> Arc<Self> {
         let size = usize::try_from(size.max(1)).unwrap_or(1);
         Arc::new(Self {
             options,
             idle: Mutex::default(),
+            returned: Notify::new(),
+            size,
             permits: Arc::new(Semaphore::new(size)),
             timeout,
+            lender,
+            is_slow: AtomicBool::new(false),
+            background: Arc::new(Semaphore::new(1)),
+            connects_first: AtomicBool::new(false),
             #[cfg(test)]
             link: super::test_support::Route::current(),
         })
+    }
+
+    /// Gives the first call the whole time limit for connecting, for a command that does not try again.
+    pub(super) fn wait_for_first_connection(&self) {
+        self.connects_first.store(true, Ordering::Relaxed);
     }
 
     pub(super) fn options(&self) -> &C::Target {
@@ -91,6 +125,13 @@ impl<C: Connection> Connections<C> {
 
     /// Starts a call: waits for a free slot, then reuses an idle connection or opens one.
     pub(super) async fn call(self: &Arc<Self>, operation: &'static str) -> Result<Call<C>, StoreError> {
+        if self.connects_first.swap(false, Ordering::Relaxed)
+            && let Some(limit) = C::connect_timeout(&self.options)
+        {
+            let opened = self.open(Instant::now() + limit).await;
+            let (connection, server) = opened.map_err(|source| count_failure(not_sent(operation, source)))?;
+            self.put_back(connection, server);
+        }
         self.call_within(operation, self.timeout).await
     }
 
@@ -145,20 +186,13 @@ impl<C: Connection> Connections<C> {
     ) -> Result<Call<C>, StoreError> {
         #[cfg(test)]
         self.link.reach(operation, deadline, timeout).await?;
-        let (connection, server) = match self
-            .reuse(deadline)
-            .await
-            .map_err(|_| count_failure(StoreError::TimedOut { operation, after: timeout }))?
-        {
-            Some(connection) => connection,
-            None => {
-                let opening = C::open(&self.options, deadline);
-                #[cfg(test)]
-                let opening = self.link.complete(opening);
-                opening.await.map_err(|source| count_failure(not_sent(operation, source)))?
-            }
+        let timed_out = |_| count_failure(StoreError::TimedOut { operation, after: timeout });
+        let failed = |source| count_failure(C::explain(&self.options, not_sent(operation, source)));
+        let (connection, server, pool) = match self.reuse(deadline).await.map_err(timed_out)? {
+            Some((connection, server)) => (connection, server, self.clone()),
+            None => self.obtain(deadline).await.map_err(failed)?,
         };
-        let (pool, connection) = (self.clone(), Some(connection));
+        let connection = Some(connection);
         Ok(Call { pool, connection, server, operation, deadline, timeout, is_used: false, _permit: permit })
     }
 
@@ -204,7 +238,7 @@ impl<C: Connection> Call<C> {
                 Err(count_failure(server_changed(self.operation)))
             }
             Ok(Ok(value)) => Ok(value),
-            Ok(Err(source)) => Err(count_failure(classify(self.operation, source))),
+            Ok(Err(source)) => Err(count_failure(C::explain(&self.pool.options, classify(self.operation, source)))),
             Err(_) => Err(count_failure(StoreError::TimedOut { operation: self.operation, after: self.timeout })),
         }
     }
@@ -241,7 +275,7 @@ impl<C: Connection> Call<C> {
 impl<C: Connection> Drop for Call<C> {
     fn drop(&mut self) {
         if let Some(connection) = self.connection.take().filter(|_| !self.is_used) {
-            self.pool.idle.lock().push(Idle { connection, server: self.server, since: Instant::now() });
+            self.pool.put_back(connection, self.server);
         }
     }
 }

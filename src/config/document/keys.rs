@@ -39,6 +39,8 @@ pub static DAEMON: Keys = Keys {
         "ping_url",
         "ping_interval",
         "watch",
+        "notify",
+        "alert_after",
     ],
 };
 

@@ -16,7 +16,7 @@ const MAX_FAILURES: u32 = 1_000;
 const MAX_WEBHOOKS_PER_JOB: usize = 32;
 
 /// No cron job has to succeed more often than this.
-const MIN_ALERT_INTERVAL: Duration = Duration::from_secs(1);
+pub const MIN_ALERT_INTERVAL: Duration = Duration::from_secs(1);
 
 key_group! {
     pub struct RawNotifications {
@@ -86,7 +86,7 @@ fn read_notify_command(value: &Value<'_>) -> Result<NotifyCommand, InvalidValue>
     read_argv(value).map(Some)
 }
 
-fn read_webhook_names(value: &Value<'_>) -> Result<Vec<Located<String>>, InvalidValue> {
+pub fn read_webhook_names(value: &Value<'_>) -> Result<Vec<Located<String>>, InvalidValue> {
     let names = value.one_or_more(|item| {
         let name = item.string()?;
         validate_name(&name, item).map(|()| name)

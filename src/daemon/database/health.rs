@@ -32,6 +32,9 @@ pub(crate) struct DatabaseHealth(watch::Sender<State>);
 struct State {
     outage: Option<Outage>,
     last_success: Option<BootInstant>,
+    /// Since when heartbeats have failed, and the last error. This also covers a database that is always busy.
+    missed_heartbeats: Option<(BootInstant, String)>,
+    has_written: bool,
     /// Finished outages, each from the last success before it to the first one after it.
     unrecorded: Vec<(BootInstant, BootInstant)>,
     /// See [`DatabaseHealth::results_due_at`].
@@ -47,6 +50,8 @@ struct Outage {
     error: String,
     /// The end of an outage is logged only if its start was.
     is_logged: bool,
+    /// Whether the database has refused a write. Reads may still work, and then prove nothing.
+    needs_write: bool,
 }
 
 impl DatabaseHealth {
@@ -60,11 +65,33 @@ impl DatabaseHealth {
         result.inspect_err(|error| self.record_failure(error)).ok()
     }
 
+    /// Records the success of a call that may have only read.
     pub(crate) fn record_success(&self) {
+        self.record_answer(false);
+    }
+
+    pub(crate) fn record_heartbeat(&self) {
+        self.record_answer(true);
+    }
+
+    pub(crate) fn record_missed_heartbeat(&self, error: &StoreError) {
+        self.0.send_if_modified(|state| {
+            let since = state.missed_heartbeats.take().map_or_else(BootInstant::now, |(since, _)| since);
+            state.missed_heartbeats = Some((since, error.to_string()));
+            false
+        });
+        self.record_failure(error);
+    }
+
+    fn record_answer(&self, is_heartbeat: bool) {
         let now = BootInstant::now();
         let mut to_log = None;
         self.0.send_if_modified(|state| {
-            if state.outage.as_ref().is_some_and(|outage| now.since(outage.last_failure) < IN_FLIGHT) {
+            if is_heartbeat {
+                (state.missed_heartbeats, state.has_written) = (None, true);
+            }
+            let continues = |it: &Outage| now.since(it.last_failure) < IN_FLIGHT || it.needs_write && !is_heartbeat;
+            if state.outage.as_ref().is_some_and(continues) {
                 return false;
             }
             let last_success = state.last_success.replace(now);
@@ -91,17 +118,17 @@ impl DatabaseHealth {
         if matches!(error, StoreError::Busy { .. }) {
             return;
         }
-        let error = error.to_string();
+        let (needs_write, error) = (error.is_write_refusal(), error.to_string());
         let mut to_log = None;
         self.0.send_if_modified(|state| {
             let now = BootInstant::now();
             if let Some(outage) = &mut state.outage {
                 (outage.last_failure, outage.error) = (now, error.clone());
-                return false;
+                return needs_write && !std::mem::replace(&mut outage.needs_write, true);
             }
             let is_logged = state.count_loss(now);
             to_log = is_logged.then(|| (state.last_success.is_some(), std::mem::take(&mut state.unlogged_losses)));
-            state.outage = Some(Outage { since: now, last_failure: now, error: error.clone(), is_logged });
+            state.outage = Some(Outage { since: now, last_failure: now, error: error.clone(), is_logged, needs_write });
             true
         });
         match to_log {
@@ -124,6 +151,28 @@ impl DatabaseHealth {
 
     pub(crate) fn is_reachable(&self) -> bool {
         self.0.borrow().outage.is_none()
+    }
+
+    pub(crate) fn refuses_writes(&self) -> bool {
+        self.0.borrow().refuses_writes()
+    }
+
+    /// Whether a heartbeat has ever succeeded.
+    pub(crate) fn has_written(&self) -> bool {
+        self.0.borrow().has_written
+    }
+
+    /// Returns for how long this daemon has been unable to use the database, and the last error.
+    pub(crate) fn trouble(&self) -> Option<(Duration, String)> {
+        let state = self.0.borrow();
+        let outage = state.outage.as_ref().map(|outage| (outage.since, outage.error.clone()));
+        let (since, error) = outage.into_iter().chain(state.missed_heartbeats.clone()).min()?;
+        Some((BootInstant::now().since(since), error))
+    }
+
+    /// Cancel safe.
+    pub(crate) async fn until_writes_are_refused(&self) {
+        self.0.subscribe().wait_for(State::refuses_writes).await.map(drop).ok();
     }
 
     /// Returns the time by which all hosts have recorded the results that the last outage delayed, or `None` if that
@@ -171,6 +220,10 @@ impl DatabaseHealth {
 }
 
 impl State {
+    fn refuses_writes(&self) -> bool {
+        self.outage.as_ref().is_some_and(|outage| outage.needs_write)
+    }
+
     /// Counts the start of an outage and returns whether to log it.
     fn count_loss(&mut self, now: BootInstant) -> bool {
         if self.last_success.is_none() {

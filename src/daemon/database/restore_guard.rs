@@ -98,8 +98,8 @@ impl RestoreGuard {
     }
 
     /// Cancel safe.
-    pub(crate) async fn until_not_behind(&self) {
-        self.status.subscribe().wait_for(|status| *status != Status::Behind).await.map(drop).ok();
+    pub(crate) async fn until_behind_is(&self, is_behind: bool) {
+        self.status.subscribe().wait_for(|status| (*status == Status::Behind) == is_behind).await.map(drop).ok();
     }
 
     /// Updates the status from the database's token counter. `floor` is the highest token seen before the counter was

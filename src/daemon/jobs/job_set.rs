@@ -71,6 +71,10 @@ impl JobSet {
         self.jobs.values().map(|entry| &entry.job).filter(|job| job.enabled)
     }
 
+    pub(crate) fn has_alerts(&self) -> bool {
+        !self.settings.alerts.notify.is_empty() || self.jobs().any(|job| job.has_alerts())
+    }
+
     pub(crate) fn enabled(&self, name: &JobName) -> Option<&Arc<Job>> {
         self.find(name).filter(|job| job.enabled)
     }

@@ -101,7 +101,7 @@ impl Registrar {
     }
 
     async fn register_reload(&self, new: Arc<JobSet>, old: &JobSet, applied_at: BootInstant) {
-        self.db.restore.until_not_behind().await;
+        self.db.restore.until_behind_is(false).await;
         let mut backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(5));
         while self.db.health.on_error(self.register(&new, old, applied_at).await).is_none() {
             tokio::time::sleep(backoff.next_jittered()).await;

@@ -4,7 +4,6 @@
 //! cancellations need no such check, because the claim itself tests them in the database.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 
 use chrono::{DateTime, Utc};
 use parking_lot::Mutex;
@@ -148,20 +147,32 @@ pub(crate) fn accepts_parameters(job: &Job, details: &ManualDetails) -> bool {
 
 /// Whether the configuration files were valid when they were last read. Clones share the flag.
 #[derive(Clone, Debug)]
-pub struct ConfigValidity(Arc<AtomicBool>);
+pub struct ConfigValidity(Arc<Mutex<Option<String>>>);
+
+impl std::panic::UnwindSafe for ConfigValidity {}
+impl std::panic::RefUnwindSafe for ConfigValidity {}
 
 impl ConfigValidity {
     pub(crate) fn valid() -> Self {
-        Self(Arc::new(AtomicBool::new(true)))
+        Self(Arc::default())
     }
 
     /// Records the result of reading the files.
     pub fn set(&self, is_valid: bool) {
-        self.0.store(is_valid, Ordering::Relaxed);
+        self.set_problem((!is_valid).then(|| "run `cronlatch check` there".to_owned()));
+    }
+
+    /// Like [`Self::set`], with the words for an alert.
+    pub(crate) fn set_problem(&self, problem: Option<String>) {
+        *self.0.lock() = problem;
+    }
+
+    pub(crate) fn problem(&self) -> Option<String> {
+        self.0.lock().clone()
     }
 
     /// Returns whether the files were valid.
     pub fn get(&self) -> bool {
-        self.0.load(Ordering::Relaxed)
+        self.0.lock().is_none()
     }
 }

@@ -195,7 +195,7 @@ impl ZoneRules {
     pub(crate) async fn poll(&self) {
         let (mut checked, mut checked_at, mut warned) = (None, BootInstant::now(), Vec::new());
         loop {
-            self.db.restore.until_not_behind().await;
+            self.db.restore.until_behind_is(false).await;
             match self.synchronize().await {
                 Ok(mut hosts) => {
                     hosts.retain(|host| host.version.is_none());

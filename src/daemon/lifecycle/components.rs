@@ -1,5 +1,6 @@
 //! Creates the long-lived components and connects them to each other.
 
+use std::convert::Infallible;
 use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
 
@@ -12,7 +13,7 @@ use crate::daemon::dispatch::{
 use crate::daemon::jobs::{ConfigValidity, JobRegistry, JobSet, Registrar, ZoneRules};
 use crate::daemon::membership::{Heartbeat, Membership};
 use crate::daemon::monitoring::{StatusReporter, SystemdNotifier, Watchdogs};
-use crate::daemon::notifications::{Deliveries, OutboxWorker};
+use crate::daemon::notifications::{ClusterWatch, Deliveries, OutboxWorker, watch_jobs};
 use crate::daemon::requests::RequestPoller;
 use crate::daemon::scheduler::Scheduler;
 use crate::daemon::slots::RunSlots;
@@ -134,6 +135,14 @@ impl Components {
             outbox,
             status,
         }
+    }
+
+    /// Queues and delivers the alerts that go through the database, until dropped. Cancel safe.
+    pub(super) async fn send_alerts(&self) -> Infallible {
+        let (Self { ctx, db, jobs, outbox, .. }, notifier) = (self, &self.runner.notices);
+        let cluster = ClusterWatch { ctx, db, jobs, notifier };
+        tokio::join!(watch_jobs(ctx, db, jobs, notifier), cluster.run(), outbox.run());
+        std::future::pending().await
     }
 
     pub(super) fn request_poller(&self) -> RequestPoller<'_> {

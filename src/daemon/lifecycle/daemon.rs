@@ -18,7 +18,8 @@ use crate::daemon::context::Context;
 use crate::daemon::dispatch::BlockedRuns;
 use crate::daemon::jobs::{ConfigValidity, JobSet};
 use crate::daemon::maintenance::OfflineRecorder;
-use crate::daemon::monitoring::{SystemdNotifier, Vitals};
+use crate::daemon::monitoring::{StatusReporter, SystemdNotifier, Vitals};
+use crate::daemon::notifications::LocalAlerts;
 use crate::daemon::options::Options;
 use crate::events;
 use crate::fleet::InstanceId;
@@ -132,9 +133,10 @@ impl Daemon {
         mut reloads: mpsc::Receiver<Arc<JobSet>>,
     ) -> Result<DaemonExit, DaemonError> {
         let Self { parts, mut renewer, inherited } = self;
-        // A task of its own, which also runs while inherited and offline runs do and the daemon is not connected.
-        let mut output = JoinSet::new();
-        output.spawn(store_output(parts.runner.clone(), parts.jobs.watch()));
+        // Tasks of their own, which also run while inherited and offline runs do and the daemon is not connected.
+        let mut background = JoinSet::new();
+        background.spawn(store_output(parts.runner.clone(), parts.jobs.watch()));
+        background.spawn(send_local_alerts(parts.status.clone()));
         let mut shutdown = Shutdown::new(&parts.ctx, &parts.slots, &parts.status, &mut control);
         let connected = tokio::select! {
             connected = startup::connect(&parts) => connected.map(Some).map_err(DaemonError::from),
@@ -188,6 +190,11 @@ async fn store_output(runner: Arc<Runner>, mut jobs: watch::Receiver<Arc<JobSet>
         () = apply_reloads => {}
         never = recordings.upload(extensions.output(), &runner.handover) => match never {},
     }
+}
+
+async fn send_local_alerts(status: Arc<StatusReporter>) {
+    let Options { host, state_dir, .. } = &status.ctx.options;
+    match LocalAlerts::load(host, state_dir.as_deref()).await.run(&status).await {}
 }
 
 async fn leave_cluster(Components { ctx, db, jobs, runner, .. }: &Components, deadline: Instant) {

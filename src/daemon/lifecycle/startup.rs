@@ -37,8 +37,14 @@ pub(super) async fn connect(parts: &Components) -> Result<Connected, StoreError>
         timeout(OFFLINE_AFTER, parts.db.health.until_unreachable()).await.ok();
         parts.scheduler.run_offline(|due| parts.dispatcher.dispatch_offline(due)).await
     };
+    // Startup does not finish while the database is missing commits.
+    let alert_during_halt = async {
+        parts.db.restore.until_behind_is(true).await;
+        parts.send_alerts().await
+    };
     tokio::select! {
         connected = connect_with_retries(parts) => connected,
+        never = alert_during_halt => match never {},
         never = run_offline => match never {},
         never = parts.db.health.log_reminders() => match never {},
     }
@@ -60,7 +66,7 @@ async fn connect_with_retries(parts: &Components) -> Result<Connected, StoreErro
             }
             Ok(None) => status.report_behind(),
             Err(error) if error.is_transient() => {
-                parts.db.health.record_failure(&error);
+                parts.db.health.record_missed_heartbeat(&error);
                 systemd.status(&format!("Waiting for the database: {error}"));
             }
             Err(error) => return Err(error),

@@ -19,7 +19,6 @@ use crate::daemon::maintenance::{
 };
 use crate::daemon::membership::HeartbeatReply;
 use crate::daemon::monitoring::send_health_pings;
-use crate::daemon::notifications::watch_jobs;
 use crate::events;
 use crate::run::PreciseTimer;
 
@@ -111,8 +110,7 @@ async fn run_background_tasks(
         offline_recorder.run(),
         requests.run(manual_sender),
         parts.manual.run(manual_requests),
-        watch_jobs(ctx, db, jobs, notifier),
-        parts.outbox.run(),
+        parts.send_alerts(),
         send_health_pings(ctx, status),
         prune_history(ctx, db, jobs, membership),
         prune_stored_output(ctx, db, jobs, membership, runner.outputs.recordings.watch_uploaded()),

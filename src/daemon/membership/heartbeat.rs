@@ -6,7 +6,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use chrono::{DateTime, Utc};
+use futures_util::FutureExt;
 use tokio::sync::Mutex;
+use tokio::time::sleep;
 
 use super::peers::Membership;
 use super::warnings::FleetWarnings;
@@ -61,9 +63,11 @@ impl Heartbeat {
             let digest = self.jobs.registered_digest();
             // Just after a reload, the other hosts are probably about to reload too, so a difference means nothing.
             let reply = self.send(!follows_reload).await;
-            let is_normal = self.db.health.on_error(reply).is_some() && !self.db.restore.is_behind();
+            let reply = reply.inspect_err(|error| self.db.health.record_missed_heartbeat(error));
+            let is_normal = reply.is_ok() && !self.db.restore.is_behind();
             // Notice soon when the database is reachable again or has been repaired.
-            let delay = if is_normal { interval } else { (interval / 4).min(Duration::from_secs(2)) };
+            let soon = (interval / 4).min(Duration::from_secs(2));
+            let delay = if is_normal { interval } else { soon };
             events::log_repeated_failures();
             let dropped = telemetry::dropped_lines();
             if dropped > std::mem::replace(&mut dropped_lines, dropped) {
@@ -71,7 +75,12 @@ impl Heartbeat {
             }
             watchdog.expect_within(delay);
             // `status` compares the digest in the database with the files, so a reload is announced at once.
-            follows_reload = tokio::time::timeout(delay, self.until_registered_digest_is_not(&digest)).await.is_ok();
+            follows_reload = tokio::select! {
+                () = self.until_registered_digest_is_not(&digest) => true,
+                () = sleep(delay) => false,
+                // Only a heartbeat ends that state.
+                () = self.db.health.until_writes_are_refused().then(|()| sleep(soon)) => false,
+            };
         }
     }
 
@@ -79,7 +88,7 @@ impl Heartbeat {
         // The sender lives as long as `self`.
         self.jobs.watch().wait_for(|jobs| jobs.digest != digest).await.ok();
         while self.jobs.registered_digest() == digest {
-            tokio::time::sleep(REGISTRATION_POLL).await;
+            sleep(REGISTRATION_POLL).await;
         }
     }
 
@@ -109,7 +118,7 @@ impl Heartbeat {
             highest_token: token_floor,
         };
         let fleet = db.extensions().beat(&beat, &tzdata::host_data().version_in_use().to_string()).await?;
-        db.health.record_success();
+        db.health.record_heartbeat();
         let longest_ttl = jobs.longest_ttl(ctx.options.heartbeat);
         if let Trust::Stepped(step_ms) = ctx.clock.sample(fleet.sample, longest_ttl) {
             events::clock_stepped(step_ms, longest_ttl);

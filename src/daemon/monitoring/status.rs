@@ -123,6 +123,10 @@ impl Vitals {
         self.watchdogs.stalled()
     }
 
+    pub(crate) fn database_refuses_writes(&self) -> bool {
+        self.status.upgrade().is_some_and(|status| status.db.health.refuses_writes())
+    }
+
     /// Returns the daemon's state without querying the database, or `None` once the daemon has ended.
     pub fn state(&self) -> Option<HostState> {
         let status = self.status.upgrade()?;

@@ -17,7 +17,7 @@ use crate::daemon::jobs::JobRegistry;
 use crate::daemon::membership::{Membership, Peer};
 use crate::events;
 use crate::job::webhook::Webhook;
-use crate::job::{AlertEvent, Job, JobName};
+use crate::job::{AlertEvent, CLUSTER, Job, JobName};
 use crate::run::webhook::{DeliveryError, WEBHOOK_TIMEOUT, post_webhook};
 use crate::run::{COMMAND_TIMEOUT, MAX_CONCURRENT_DELIVERIES, Notifier, Reported, payload_to_send};
 use crate::store::StoreError;
@@ -60,7 +60,7 @@ pub(super) enum Action {
     Decide(Arc<Job>),
     Log(Arc<Job>),
     Run(Arc<Job>, AlertEvent),
-    Post(JobName, Arc<Webhook>),
+    Post(Arc<Webhook>),
     /// The outcome of a job that no longer has notifications.
     Drop,
     /// The job or the destination is unknown here.
@@ -100,6 +100,10 @@ impl Deliveries {
 
     fn action(&self, head: &QueueHead) -> Action {
         let jobs = self.jobs.current();
+        let post = |name| jobs.settings.webhooks.get(name).cloned().map_or(Action::Abandon, Action::Post);
+        if let (CLUSTER, Destination::Webhook(webhook)) = (head.job.as_str(), &head.destination) {
+            return post(webhook);
+        }
         let Ok(name) = JobName::new(&head.job) else { return Action::Abandon };
         let removed = || self.notifier.outbox_signal()?.last_definitions.lock().get(&name).cloned();
         let Some(job) = jobs.find(&name).cloned().or_else(removed) else { return Action::Abandon };
@@ -108,11 +112,7 @@ impl Deliveries {
             (Destination::Undecided, _) => Action::Drop,
             (Destination::Log, _) => Action::Log(job),
             (Destination::Command, Some(event)) if job.command_for(event).is_some() => Action::Run(job, event),
-            (Destination::Webhook(webhook), _) if job.extra_keys().notify.contains(webhook) => jobs
-                .settings
-                .webhooks
-                .get(webhook)
-                .map_or(Action::Abandon, |webhook| Action::Post(name, webhook.clone())),
+            (Destination::Webhook(webhook), _) if job.extra_keys().notify.contains(webhook) => post(webhook),
             _ => Action::Abandon,
         }
     }
@@ -174,7 +174,7 @@ impl Deliveries {
         if let Some(gate) = self.gates.lock().get_mut(&head.destination) {
             gate.closed_until = gate.closed_until.max(Instant::now() + error.retry_after.unwrap_or_default());
         }
-        match retry_delay(head, leased.blocks_others, &error, fastrand::f64()) {
+        match retry_delay(head.age, head.tries, leased.blocks_others, &error, fastrand::f64()) {
             Some(delay) => {
                 // A destination that keeps hanging then occupies a slot for at most half of the time.
                 let delay = if head.tries > 0 { delay.max(started_at.elapsed()) } else { delay };
@@ -195,8 +195,8 @@ impl Deliveries {
         stored: &str,
     ) -> Result<Tried, StoreError> {
         let payload = || payload_to_send(stored, &self.ctx.host.name, self.jobs.current().settings.public_url.as_ref());
-        let failed = |job: &JobName, error: DeliveryError| {
-            events::notice_failed(job, &error.message);
+        let failed = |error: DeliveryError| {
+            events::delivery_failed(&head.job, &error.message);
             Tried::Failed(error)
         };
         Ok(match action {
@@ -227,25 +227,21 @@ impl Deliveries {
                         Tried::Done
                     }
                     // A broken `on_recovery` must not hold up `on_failure` for days.
-                    Err(error) => failed(
-                        &job.name,
-                        DeliveryError {
-                            message: format!("`{key}` command: {error}"),
-                            retry_after: None,
-                            is_refusal: !event.is_problem(),
-                        },
-                    ),
+                    Err(error) => failed(DeliveryError {
+                        message: format!("`{key}` command: {error}"),
+                        retry_after: None,
+                        is_refusal: !event.is_problem(),
+                    }),
                 }
             }
-            Action::Post(job, webhook) => match post_webhook(webhook, &payload()).await {
+            Action::Post(webhook) => match post_webhook(webhook, &payload()).await {
                 Ok(()) => {
-                    events::webhook_sent(job, &webhook.name, &head.event);
+                    events::webhook_sent(&head.job, &webhook.name, &head.event);
                     Tried::Done
                 }
-                Err(error) => failed(
-                    job,
-                    DeliveryError { message: format!("webhook {}: {}", webhook.name, error.message), ..error },
-                ),
+                Err(error) => {
+                    failed(DeliveryError { message: format!("webhook {}: {}", webhook.name, error.message), ..error })
+                }
             },
             Action::Drop => Tried::Done,
             Action::Abandon => Tried::Failed("no running daemon has this job and destination".to_owned().into()),

@@ -3,8 +3,12 @@
 //! Each daemon lists the first row of every queue. `turn.rs` decides when this host may take a row, and `delivery.rs`
 //! handles it under a lease. A row leaves its queue only after it was handled, so a crash repeats it but cannot lose it.
 //! `watchdog.rs` queues the alerts that no outcome causes: overdue jobs and runs that take too long.
+//! `cluster_watch.rs` queues those about the cluster, except for the ones that `local.rs` sends without the database.
 
+mod cluster_watch;
 mod delivery;
+mod incident;
+mod local;
 mod outcome;
 mod passed;
 mod sink;
@@ -23,7 +27,9 @@ use super::jobs::JobSet;
 use crate::job::{AlertEvent, Job};
 use crate::store::StoreError;
 use crate::store::outbox::{Outbox, QueueHead};
+pub(crate) use cluster_watch::ClusterWatch;
 pub(crate) use delivery::Deliveries;
+pub(crate) use local::LocalAlerts;
 pub(crate) use passed::record_passed_times;
 pub(crate) use watchdog::watch_jobs;
 
@@ -108,8 +114,7 @@ impl OutboxWorker {
                 pruned_at = Instant::now();
                 db.health.on_error(outbox.prune_outbox().await);
             }
-            let has_alerts = jobs.current().jobs().any(|job| job.has_alerts());
-            let interval = if has_alerts { POLL_INTERVAL } else { IDLE_POLL_INTERVAL };
+            let interval = if jobs.current().has_alerts() { POLL_INTERVAL } else { IDLE_POLL_INTERVAL };
             // The random part lets each host have its share of the retries.
             let delay =
                 next_turn.map_or(interval, |turn| turn.min(interval)) + MIN_PAUSE.mul_f64(10.0 * fastrand::f64());
@@ -130,7 +135,7 @@ impl OutboxWorker {
     pub(crate) async fn flush(&self) {
         let Deliveries { db, jobs, notifier, .. } = &*self.deliveries;
         let (outbox, Some(signal)) = (db.extensions().outbox(), notifier.outbox_signal()) else { return };
-        if !jobs.current().jobs().any(|job| job.has_alerts()) && signal.last_definitions.lock().is_empty() {
+        if !jobs.current().has_alerts() && signal.last_definitions.lock().is_empty() {
             return;
         }
         let mut active = self.active.lock().await;

@@ -38,17 +38,18 @@ pub(super) fn wait_for_turn(head: &QueueHead, rank: Rank) -> Duration {
     (head.due_in + delay).saturating_sub(head.due_for)
 }
 
-/// Returns the delay after the try that began with `head` has failed, or `None` to give up. `jitter` is from 0 to 1.
+/// Returns the delay after a failed try that followed `tries` others, or `None` to give up. `jitter` is from 0 to 1.
 pub(super) fn retry_delay(
-    head: &QueueHead,
+    age: Duration,
+    tries: i64,
     blocks_others: bool,
     error: &DeliveryError,
     jitter: f64,
 ) -> Option<Duration> {
-    if head.age >= RETRY_PERIOD || error.is_refusal && blocks_others && head.tries + 1 >= MAX_REFUSALS {
+    if age >= RETRY_PERIOD || error.is_refusal && blocks_others && tries + 1 >= MAX_REFUSALS {
         return None;
     }
-    let growth = 1.5_f64.powi(i32::try_from(head.tries.clamp(0, 20)).unwrap_or_default());
+    let growth = 1.5_f64.powi(i32::try_from(tries.clamp(0, 20)).unwrap_or_default());
     Some(FIRST_DELAY.mul_f64(growth * (0.75 + jitter / 2.0)).min(MAX_DELAY).max(error.retry_after.unwrap_or_default()))
 }
 
@@ -82,21 +83,21 @@ mod tests {
 
     #[test]
     fn delays_grow_to_five_minutes_and_end_after_the_retry_period() {
-        let delays = [0, 1, 2, 15, i64::MAX - 1].map(|tries| retry_delay(&head(tries), true, &error(), 0.5).unwrap());
+        let delays = [0, 1, 2, 15, i64::MAX - 1].map(|tries| retry_delay(SECOND, tries, true, &error(), 0.5).unwrap());
         assert_eq!(delays.map(|delay| delay.as_millis()), [1_000, 1_500, 2_250, 300_000, 300_000]);
-        assert_eq!(retry_delay(&QueueHead { age: RETRY_PERIOD, ..head(0) }, false, &error(), 0.5), None);
+        assert_eq!(retry_delay(RETRY_PERIOD, 0, false, &error(), 0.5), None);
     }
 
     #[test]
     fn retry_after_only_lengthens_the_delay() {
-        let delay = |asked| retry_delay(&head(0), false, &DeliveryError { retry_after: Some(asked), ..error() }, 0.5);
+        let delay = |asked| retry_delay(SECOND, 0, false, &DeliveryError { retry_after: Some(asked), ..error() }, 0.5);
         assert_eq!([Duration::ZERO, 900 * SECOND].map(delay), [SECOND, 900 * SECOND].map(Some));
     }
 
     #[test]
     fn a_refused_notification_is_given_up_only_if_it_blocks_others() {
         let refusal = DeliveryError { is_refusal: true, ..error() };
-        let is_retried = |tries, blocks_others| retry_delay(&head(tries), blocks_others, &refusal, 0.5).is_some();
+        let is_retried = |tries, blocks_others| retry_delay(SECOND, tries, blocks_others, &refusal, 0.5).is_some();
         assert_eq!([is_retried(13, true), is_retried(14, true), is_retried(99, false)], [true, false, true]);
     }
 

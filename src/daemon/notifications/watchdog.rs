@@ -33,14 +33,15 @@ pub(crate) async fn watch_jobs(ctx: &Context, db: &Database, jobs: &JobRegistry,
         let interval = (shortest / 4).clamp(MIN_INTERVAL, MAX_INTERVAL);
         tokio::time::sleep(interval.mul_f64(0.75 + fastrand::f64() / 2.0)).await;
         let _work = ctx.handover.begin_work().await;
-        if !db.deadlines_are_reliable() || ctx.is_stopping() {
+        if ctx.clock.is_untrusted() || ctx.is_stopping() {
             continue;
         }
         let check = Check { ctx, db, jobs: &jobs.current(), notifier };
         if silence.is_some() {
             db.health.observe(check.overdue_jobs().await);
         }
-        if duration.is_some() {
+        // A database that has lost commits can show finished runs as active.
+        if duration.is_some() && !db.restore.is_behind() {
             db.health.observe(check.long_runs(&mut reported).await);
         }
     }

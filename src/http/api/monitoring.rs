@@ -32,10 +32,13 @@ pub async fn healthz(State(api): State<Arc<ApiState>>) -> Response {
 /// Reports whether the database is reachable and has a schema that this version supports. Does not require a token.
 #[utoipa::path(get, path = "/readyz", tag = "health", security(()), responses(
     (status = 200, description = "The database is ready.", content_type = "text/plain", body = String),
-    (status = 503, description = "The database is unreachable or its schema is incompatible."),
+    (status = 503, description = "The database is unreachable, refuses writes or has an incompatible schema."),
 ))]
 pub async fn readyz(State(api): State<Arc<ApiState>>) -> Response {
     match api.readiness.check(&api.store).await {
+        DatabaseStatus::Ready if api.vitals.database_refuses_writes() => {
+            Problem::unavailable("The database is not accepting writes. See the daemon's log.").into_response()
+        }
         DatabaseStatus::Ready => ok(),
         // The store's error can name the database, so it is withheld from this unauthenticated endpoint.
         DatabaseStatus::Unreachable => Problem::unavailable("The database is unreachable.").into_response(),

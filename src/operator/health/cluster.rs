@@ -6,8 +6,15 @@ use super::{Kind, Problem, argument};
 use crate::fleet::HostRow;
 use crate::operator::{ClusterStatus, HostRoster, describe_clock_offset, overdue, restored, timestamp};
 
-pub(super) fn problems(status: &ClusterStatus, now: DateTime<Utc>) -> Vec<Problem> {
-    let mut problems = host_problems(status, now);
+pub(super) fn problems(status: &ClusterStatus, full_disk: Option<&str>, now: DateTime<Utc>) -> Vec<Problem> {
+    // No heartbeat can be written to a full disk, so it is unknown which daemons are running.
+    let mut problems = match full_disk {
+        Some(cause) => {
+            let text = format!("Nothing can be claimed or recorded: {cause}. Free some space; daemons then resume.");
+            vec![Problem::new(Kind::DiskFull, "the database's disk is full", text)]
+        }
+        None => host_problems(status, now),
+    };
     if let Some(behind) = restored::behind_with_fix(&status.counter) {
         let text = format!("The database needs repair: {behind}.");
         problems.push(Problem::new(Kind::DatabaseBehind, "database is behind", text));

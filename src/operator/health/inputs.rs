@@ -43,6 +43,8 @@ pub(crate) struct HealthInputs {
     /// The blocked triggers that are still a problem, one for each job.
     pub blocked: Vec<MissedRow>,
     pub undelivered: Vec<Undelivered>,
+    /// A phrase that names the database's disk, if it is full.
+    pub full_disk: Option<String>,
 }
 
 impl HealthInputs {
@@ -81,6 +83,7 @@ impl HealthInputs {
             dependencies,
             blocked,
             undelivered,
+            full_disk: records.full_disk(),
             ..Self::default()
         };
         inputs.set_outcomes(&lines);

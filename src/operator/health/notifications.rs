@@ -4,6 +4,7 @@ use chrono::{DateTime, Utc};
 
 use super::{Kind, Problem, argument};
 use crate::clock::counted;
+use crate::job::CLUSTER;
 use crate::operator::timestamp;
 use crate::store::outbox::{Destination, Undelivered};
 
@@ -12,12 +13,14 @@ pub(super) fn problems(queues: &[Undelivered], now: DateTime<Utc>) -> impl Itera
     queues.chunk_by(|one, next| one.job == next.job).map(move |queues| {
         let job = &queues[0].job;
         let details: String = queues.iter().map(|queue| describe(queue, now)).collect();
+        let subject = if job == CLUSTER { "The cluster".to_owned() } else { format!("Job {job}") };
         let text = format!(
-            "Job {job} has undelivered notifications. {details}Repair the cause and reload, or delete them with \
+            "{subject} has undelivered notifications. {details}Repair the cause and reload, or delete them with \
              `cronlatch notify discard {}`.",
             argument(job)
         );
-        Problem::new(Kind::Undelivered, format!("{job} has undelivered alerts"), text).of_job(job)
+        let problem = Problem::new(Kind::Undelivered, format!("{job} has undelivered alerts"), text);
+        if job == CLUSTER { problem } else { problem.of_job(job) }
     })
 }
 

@@ -16,6 +16,7 @@ pub(super) enum Decision {
 }
 
 /// A series of failures is reported once, by the first failure that finds it unreported and at least `threshold` long.
+/// It is reported again by a failure in another state, such as a lost run after a failed one.
 /// A success is reported only after a series that was reported, and only if no later time has failed.
 pub(super) fn decide(standing: &Standing, threshold: u32) -> Decision {
     let TriggerOutcome { state, ended_at, failures, last_success, told, is_being_told, .. } = standing.outcome;
@@ -38,7 +39,8 @@ pub(super) fn decide(standing: &Standing, threshold: u32) -> Decision {
     // A problem with an older time is still news, unless a recovery has covered it or a repair has merely failed.
     let is_failed_repair = standing.is_manual_rerun && state != RunState::Missed;
     let is_stale = standing.is_outdated && (told.through >= ended_at || is_failed_repair);
-    if failures < u64::from(threshold) || is_reported || is_stale {
+    let changes_kind = standing.told_state.is_some_and(|told| told != state) && ended_at >= told.through;
+    if failures < u64::from(threshold) || is_reported && !changes_kind || is_stale {
         return Decision::Nothing;
     }
     Decision::Send(NotifiedState { through: ended_at, recovery_due: true })

@@ -146,9 +146,18 @@ pub(crate) fn payload_to_send(stored: &str, host: &HostName, public_url: Option<
     let mut fields: Map<String, Value> = serde_json::from_str(stored).unwrap_or_default();
     fields.retain(|name, _| ALERT_FIELDS.contains(&name.as_str()) && name != "url");
     let text = |name: &str| fields.get(name).and_then(Value::as_str);
-    if let Some(url) = public_url.zip(text("job")).map(|(url, job)| url.page_of(job, text("id"))) {
-        fields.insert("url".to_owned(), json!(url));
-    }
+    let url = public_url.map(|url| text("job").map_or_else(|| format!("{url}/"), |job| url.page_of(job, text("id"))));
+    // Added here, so that a notification that an earlier release has queued gets it too.
+    let incident = text("job").map(|job| {
+        let duration = text("event").filter(|event| event.starts_with("too_"));
+        let parts = [duration.unwrap_or("job"), job, text("target").unwrap_or_default()];
+        parts.join("/").trim_end_matches('/').to_owned()
+    });
+    fields.extend(
+        [("url", url), ("incident", incident)]
+            .into_iter()
+            .filter_map(|(name, value)| Some((name.to_owned(), json!(value?)))),
+    );
     fields.insert("told_by".to_owned(), json!(host.as_str()));
     Value::Object(fields)
 }

@@ -75,6 +75,9 @@ impl Reporter {
                     (Decision::Send(_), Some(alert)) => sink.accept(&alert).await?,
                     _ => true,
                 };
+                if is_accepted && matches!(decision, Decision::Send(_)) && state.recovery_due {
+                    records.keep_told_state(&job.name, target, history.state).await?;
+                }
                 // If another host has taken over the lease meanwhile, it records its own result.
                 self.store.stop_telling(&lease, is_accepted.then_some(state)).await?;
             }

@@ -2,19 +2,22 @@
 //!
 //! The `flock` on a file prevents overlapping runs. Its contents, a list of recent triggers, prevent duplicate runs.
 
+use std::collections::HashMap;
 use std::fs::{File, OpenOptions};
 use std::hash::Hasher;
-use std::io::{self, Read, Seek, Write};
+use std::io::{self, Read};
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
-use std::os::unix::fs::OpenOptionsExt;
+use std::os::unix::fs::{FileExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Duration;
 
 use chrono::SecondsFormat;
+use parking_lot::Mutex;
 use rustix::fs::{FlockOperation, flock};
 use siphasher::sip::SipHasher13;
 
-use super::with_disk_timeout;
+use super::{is_disk_full, with_disk_timeout};
 use crate::lock::Resource;
 use crate::run::supervisor::ORPHAN_CLEANUP_TIME;
 use crate::trigger::Trigger;
@@ -26,12 +29,22 @@ const LOCK_RETRY_DELAY: Duration = Duration::from_millis(10);
 /// More triggers than can be dispatched a second time after the clock is set back slightly.
 const REMEMBERED_TRIGGERS: usize = 100;
 
+/// The name of the directory of lock files, in the state directory.
+pub(super) const DIRECTORY: &str = "host-locks";
+
+/// The lists of triggers that did not fit on the disk, by the path of their file.
+type Unsaved = Mutex<HashMap<PathBuf, String>>;
+
 /// The locks that are local to this host.
 #[derive(Clone, Debug)]
 pub struct HostLocks {
     /// `None` if there is no state directory.
     directory: Option<PathBuf>,
+    unsaved: Arc<Unsaved>,
 }
+
+impl std::panic::UnwindSafe for HostLocks {}
+impl std::panic::RefUnwindSafe for HostLocks {}
 
 /// A held host lock, which is released when the last copy of its descriptor is closed. The run's shim keeps a copy, so
 /// the lock lasts as long as the job's processes even if the daemon is killed.
@@ -52,7 +65,7 @@ pub enum HostLockOutcome {
 impl HostLocks {
     /// Uses lock files under `state_dir`.
     pub fn new(state_dir: Option<&Path>) -> Self {
-        Self { directory: state_dir.map(|directory| directory.join("host-locks")) }
+        Self { directory: state_dir.map(|directory| directory.join(DIRECTORY)), unsaved: Arc::default() }
     }
 
     /// Takes `lock` and remembers `trigger`. With `allow_repeat`, a trigger that has already run is accepted too.
@@ -66,8 +79,8 @@ impl HostLocks {
         let directory = self.directory.clone().ok_or_else(|| io::Error::other("no state directory is configured"))?;
         let at = trigger.scheduled_at.to_rfc3339_opts(SecondsFormat::AutoSi, true);
         let line = format!("{at} {} {}", trigger.origin.as_str(), trigger.job);
-        let name = file_name(lock);
-        with_disk_timeout(move || take_blocking(&directory, &name, &line, allow_repeat)).await
+        let (name, unsaved) = (file_name(lock), self.unsaved.clone());
+        with_disk_timeout(move || take_blocking(&directory, &name, &line, allow_repeat, &unsaved)).await
     }
 }
 
@@ -92,7 +105,13 @@ fn file_name(lock: &Resource) -> String {
 }
 
 #[expect(clippy::disallowed_methods, reason = "runs on a blocking thread")]
-fn take_blocking(directory: &Path, name: &str, line: &str, allow_repeat: bool) -> io::Result<HostLockOutcome> {
+fn take_blocking(
+    directory: &Path,
+    name: &str,
+    line: &str,
+    allow_repeat: bool,
+    unsaved: &Unsaved,
+) -> io::Result<HostLockOutcome> {
     std::fs::create_dir_all(directory)?;
     let options = OpenOptions::new().create(true).truncate(false).read(true).write(true).mode(0o600).clone();
     let file = options.open(directory.join(name))?;
@@ -105,25 +124,30 @@ fn take_blocking(directory: &Path, name: &str, line: &str, allow_repeat: bool) -
             error => return Err(error.into()),
         }
     }
-    if !remember_trigger(&file, line)? && !allow_repeat {
+    if !remember_trigger(&file, directory.join(name), line, unsaved)? && !allow_repeat {
         return Ok(HostLockOutcome::RanBefore);
     }
     Ok(HostLockOutcome::Ours(HostLockGuard(file.into())))
 }
 
 /// Adds `line` to the file's list of triggers. Returns false if it was already there.
-fn remember_trigger(mut file: &File, line: &str) -> io::Result<bool> {
-    let mut text = String::new();
-    file.read_to_string(&mut text)?;
+fn remember_trigger(mut file: &File, path: PathBuf, line: &str, unsaved: &Unsaved) -> io::Result<bool> {
+    let mut text = unsaved.lock().get(&path).cloned().unwrap_or_default();
+    if text.is_empty() {
+        file.read_to_string(&mut text)?;
+    }
     let known: Vec<&str> = text.lines().collect();
     if known.contains(&line) {
         return Ok(false);
     }
     let kept = &known[known.len().saturating_sub(REMEMBERED_TRIGGERS - 1)..];
     let text = [kept, &[line, ""]].concat().join("\n");
-    file.rewind()?;
-    file.set_len(0)?;
-    file.write_all(text.as_bytes())?;
+    // Truncating first would give the file's space to other writers.
+    match file.write_all_at(text.as_bytes(), 0).and_then(|()| file.set_len(text.len() as u64)) {
+        Ok(()) => unsaved.lock().remove(&path),
+        Err(error) if is_disk_full(&error) => unsaved.lock().insert(path, text),
+        Err(error) => return Err(error),
+    };
     Ok(true)
 }
 

@@ -88,7 +88,12 @@ impl OfflineRuns {
     /// If the future is dropped, they stay unrecorded until the next start.
     pub async fn load_run_files(&self) {
         let Some(directory) = self.directory.clone() else { return };
-        let cause = match with_disk_timeout(move || Ok(RunFile::read_unowned(&directory))).await {
+        let load = move || {
+            // On a full disk an empty file can still be created, but a directory cannot.
+            std::fs::create_dir(directory.with_file_name(host_lock::DIRECTORY)).ok();
+            Ok(RunFile::read_unowned(&directory))
+        };
+        let cause = match with_disk_timeout(load).await {
             Ok(runs) => {
                 return runs.into_iter().for_each(|(file, start, result)| self.insert(start, None, file, result));
             }
@@ -189,8 +194,15 @@ fn label(claim: &Claim, token: Option<FencingToken>) -> events::RunLabel<'_> {
     events::RunLabel { trigger, run: *run, attempt: *attempt, lock: &claimant.resource, token }
 }
 
+/// A job may be meant to free the disk, so this error must not keep it from running.
+fn is_disk_full(error: &io::Error) -> bool {
+    matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
+}
+
 /// Runs blocking file I/O on another thread. After a timeout, the operation continues in the background.
-async fn with_disk_timeout<T: Send + 'static>(work: impl FnOnce() -> io::Result<T> + Send + 'static) -> io::Result<T> {
+pub(crate) async fn with_disk_timeout<T: Send + 'static>(
+    work: impl FnOnce() -> io::Result<T> + Send + 'static,
+) -> io::Result<T> {
     match tokio::time::timeout(DISK_TIMEOUT, tokio::task::spawn_blocking(work)).await {
         Ok(joined) => joined.map_err(io::Error::other)?,
         Err(_) => Err(io::ErrorKind::TimedOut.into()),

@@ -7,13 +7,13 @@ use std::fs::{File, OpenOptions};
 use std::io::{self, BufRead, BufReader, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use chrono::{DateTime, Utc};
 use rustix::fs::{FlockOperation, flock};
 use serde::{Deserialize, Serialize};
 
-use super::with_disk_timeout;
+use super::{is_disk_full, with_disk_timeout};
 use crate::store::{Claim, DownstreamJob, RunResult};
 
 /// The first line of a run file.
@@ -27,32 +27,40 @@ pub(super) struct StartRecord {
 #[derive(Debug)]
 pub(super) struct RunFile {
     path: PathBuf,
-    file: File,
+    /// Unset while the disk has had no space for it.
+    file: OnceLock<File>,
+    /// Written when the file is created.
+    first_line: Vec<u8>,
 }
 
 impl RunFile {
-    /// Creates the file of a run that is about to start, and syncs it to disk.
+    /// Creates the file of a run that is about to start, and syncs it to disk. On a full disk that is put off until the
+    /// run has ended.
     pub(super) async fn create(directory: PathBuf, start: &StartRecord) -> io::Result<Self> {
-        let (path, line) = (directory.join(start.claim.run.to_string()), json_line(start)?);
-        with_disk_timeout(move || Self::create_blocking(&directory, path, &line)).await
-    }
-
-    fn create_blocking(directory: &Path, path: PathBuf, line: &[u8]) -> io::Result<Self> {
-        std::fs::create_dir_all(directory)?;
-        let file = OpenOptions::new().create_new(true).append(true).mode(0o600).open(&path)?;
-        flock(&file, FlockOperation::NonBlockingLockExclusive)?;
-        let run_file = Self { path, file };
-        let written = run_file.append(line).and_then(|()| File::open(directory)?.sync_all());
-        if written.is_err() {
-            // Removal may work even though the write failed, for example on a full disk.
-            std::fs::remove_file(&run_file.path).ok();
-        }
-        written.map(|()| run_file)
+        let path = directory.join(start.claim.run.to_string());
+        let this = Self { path, file: OnceLock::new(), first_line: json_line(start)? };
+        with_disk_timeout(move || match this.append(&[]) {
+            Err(error) if !is_disk_full(&error) => Err(error),
+            _ => Ok(this),
+        })
+        .await
     }
 
     fn append(&self, line: &[u8]) -> io::Result<()> {
-        (&self.file).write_all(line)?;
-        self.file.sync_data()
+        if let Some(mut file) = self.file.get() {
+            return file.write_all(line).and_then(|()| file.sync_data());
+        }
+        let directory = self.path.parent().unwrap_or(&self.path);
+        std::fs::create_dir_all(directory)?;
+        let mut file = OpenOptions::new().create_new(true).append(true).mode(0o600).open(&self.path)?;
+        flock(&file, FlockOperation::NonBlockingLockExclusive)?;
+        let written = file.write_all(&[&self.first_line, line].concat()).and_then(|()| file.sync_data());
+        // Removal may work even though the write failed, for example on a full disk.
+        written
+            .and_then(|()| File::open(directory)?.sync_all())
+            .inspect_err(|_| drop(std::fs::remove_file(&self.path)))?;
+        self.file.get_or_init(|| file);
+        Ok(())
     }
 
     /// Appends the result. If that fails, the result exists only in this daemon's memory.
@@ -71,7 +79,7 @@ impl RunFile {
     /// Deletes the file. If it stays, the run is recorded a second time, which has no effect.
     pub(super) async fn remove(self: &Arc<Self>) {
         let this = self.clone();
-        if with_disk_timeout(move || std::fs::remove_file(&this.path)).await.is_err() {
+        if self.file.get().is_some() && with_disk_timeout(move || std::fs::remove_file(&this.path)).await.is_err() {
             tracing::warn!(
                 "Cannot remove `{}`, the file of an offline run that is already recorded. It is safe to delete.",
                 self.path.display()
@@ -97,7 +105,7 @@ impl RunFile {
             std::fs::remove_file(&path).ok();
             return None;
         };
-        Some((Self { path, file }, start, result))
+        Some((Self { path, file: file.into(), first_line: Vec::new() }, start, result))
     }
 }
 

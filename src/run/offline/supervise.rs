@@ -34,7 +34,7 @@ impl Runner {
     /// Takes the host lock and writes the run file for a trigger that cannot be claimed in the database.
     ///
     /// # Errors
-    /// Fails if the state directory cannot be written. The job must not run offline in that case.
+    /// Fails if the state directory cannot be written, unless its disk is full. The job must not run offline in that case.
     ///
     /// # Cancel safety
     /// If the future is dropped, the host may remember the trigger as having run.

@@ -13,7 +13,7 @@ use crate::store::outcomes::{is_original, repeats};
 use crate::store::rows::{self, RUN_COLUMNS, Row, column};
 use crate::store::{NotifiedState, OutcomeSubject, Silence, StoreError, TriggerOutcome, silences};
 use crate::trigger::outcome::{Verdict, latest_outcome};
-use crate::trigger::{RunId, Target};
+use crate::trigger::{RunId, RunState, Target};
 
 #[async_trait]
 impl<B: Backend> AlertRecords for B {
@@ -26,7 +26,7 @@ impl<B: Backend> AlertRecords for B {
         let query = self.read("read a job's notification state", SUBJECT).bind(job).bind(target);
         let attempts = query.bind(at).bind(origin).bind(from).map(attempt).await?;
         let attempts: Vec<_> = attempts.iter().collect();
-        let Some((own, outcome, stored)) = latest_outcome(&attempts, |(entry, ..)| entry.record()) else {
+        let Some((own, outcome, stored, told_state)) = latest_outcome(&attempts, |(entry, ..)| entry.record()) else {
             return Ok(None);
         };
         // Most successes follow no alert, and need no history.
@@ -40,6 +40,7 @@ impl<B: Backend> AlertRecords for B {
             outcome: TriggerOutcome { failures: series.map_or(0, |it| it.failures), last_success, ..outcome.clone() },
             is_outdated,
             is_manual_rerun: own.counts_for != own.scheduled_at,
+            told_state: *told_state,
             series: series.filter(|_| own.has_failed()),
         }))
     }
@@ -47,6 +48,10 @@ impl<B: Backend> AlertRecords for B {
     async fn keep_series(&self, job: &JobName, target: &Target, series: FailureSeries) -> Result<(), StoreError> {
         let query = self.write("count a failure", KEEP_SERIES).bind(job).bind(target).bind(series.from);
         query.bind(series.through).bind(i64::try_from(series.failures).unwrap_or(i64::MAX)).execute().await
+    }
+
+    async fn keep_told_state(&self, job: &JobName, target: &Target, state: RunState) -> Result<(), StoreError> {
+        self.write("record a notification", KEEP_TOLD_STATE).bind(job).bind(target).bind(state.as_str()).execute().await
     }
 
     async fn was_failing(&self, job: &JobName, target: &Target, at: DateTime<Utc>) -> Result<bool, StoreError> {
@@ -96,7 +101,7 @@ fn entry(row: &impl Row) -> Result<Entry, StoreError> {
 }
 
 /// Decodes a row of [`SUBJECT`]. The outcome lacks the fields that depend on the job's other runs.
-fn attempt(row: &impl Row) -> Result<(Entry, TriggerOutcome, Option<FailureSeries>), StoreError> {
+fn attempt(row: &impl Row) -> Result<(Entry, TriggerOutcome, Option<FailureSeries>, Option<RunState>), StoreError> {
     let entry = entry(row)?;
     let outcome = TriggerOutcome {
         run: column::<Option<RunId>>(row, "id")?.map(|_| rows::run_row(row)).transpose()?,
@@ -113,7 +118,7 @@ fn attempt(row: &impl Row) -> Result<(Entry, TriggerOutcome, Option<FailureSerie
         }
         None => None,
     };
-    Ok((entry, outcome, series))
+    Ok((entry, outcome, series, column::<Option<&str>>(row, "told_state")?.and_then(RunState::from_column)))
 }
 
 /// A run can be recorded just before its scheduled time. A time beyond this one was written under a wrong clock.
@@ -149,7 +154,7 @@ const SUBJECT: Sql = Sql::Composed(|dialect| {
     WHERE job = $1 AND target = $2 AND range_to = $3 AND range_from = $5 AND kind = 'missed'
 )
 SELECT own.*, told.told_through AS through, coalesce(told.recovery_due, false) AS recovery_due,
-       series.failed_from, series.failed_through, series.failures,
+       told.told_state, series.failed_from, series.failed_through, series.failures,
        EXISTS (SELECT 1 FROM notices WHERE {is_leased}) OR EXISTS (SELECT 1 FROM silences WHERE {is_leased})
            AS is_being_told,
        {RUN_COLUMNS}, r.output_tail
@@ -188,6 +193,8 @@ const RECENT: Sql = Sql::Composed(|dialect| {
 SELECT * FROM attempts UNION ALL SELECT NULL, NULL, {RANGE_COLUMNS} FROM ranges"
     )
 });
+
+const KEEP_TOLD_STATE: Sql = Sql::Same("UPDATE notices SET told_state = $3 WHERE job = $1 AND target = $2");
 
 const KEEP_SERIES: Sql = Sql::Composed(|dialect| {
     format!(

@@ -58,6 +58,11 @@ pub(super) trait Backend: Sized + Send + Sync {
     /// Implements [`StoredOutput::write_output`](super::output::StoredOutput::write_output).
     fn store_output(&self, writes: &[OutputWrite]) -> impl Future<Output = Result<(), StoreError>> + Send;
 
+    /// Implements [`HealthRecords::full_disk`](super::health::HealthRecords::full_disk).
+    fn describe_full_disk(&self) -> Option<String> {
+        None
+    }
+
     /// Waits until the connection of a dropped [`Listener`](super::Listener) has closed.
     fn close_listener(&self) -> impl Future<Output = ()> + Send {
         async {}

@@ -5,9 +5,9 @@ use std::time::Duration;
 use async_trait::async_trait;
 use chrono::{DateTime, Utc};
 
-use super::{Destination, Leased, NewNotification, Outbox, QueueHead, Undelivered};
+use super::{Destination, Leased, NewNotification, OpenIncident, Outbox, QueueHead, Undelivered};
 use crate::store::StoreError;
-use crate::store::backend::{Backend, List, Sql};
+use crate::store::backend::{Backend, Dialect, List, Query, Sql};
 use crate::store::rows::{Row, between, column};
 
 #[async_trait]
@@ -19,9 +19,22 @@ impl<B: Backend> Outbox for B {
     }
 
     async fn enqueue(&self, notification: &NewNotification<'_>) -> Result<(), StoreError> {
-        let NewNotification { id, job, target, destination, event, payload, host } = *notification;
-        let query = self.write("queue a notification", ENQUEUE).bind(id).bind(job).bind(target);
-        query.bind(destination.to_column()).bind(event).bind(payload).bind(host).execute().await
+        notification.bind(self.write("queue a notification", ENQUEUE)).execute().await
+    }
+
+    async fn open_incidents(&self) -> Result<Vec<OpenIncident>, StoreError> {
+        self.read("list the open incidents", OPEN_INCIDENTS).map(open_incident).await
+    }
+
+    async fn record_incident(
+        &self,
+        name: &str,
+        opens: bool,
+        notification: &NewNotification<'_>,
+        is_sent: bool,
+    ) -> Result<bool, StoreError> {
+        let query = self.write("record an incident", if opens { OPEN_INCIDENT } else { CLOSE_INCIDENT });
+        notification.bind(query).bind(name).bind(is_sent).has_row().await
     }
 
     async fn queue_heads(&self) -> Result<Vec<QueueHead>, StoreError> {
@@ -59,6 +72,22 @@ impl<B: Backend> Outbox for B {
         }
         Ok(())
     }
+}
+
+impl<'a> NewNotification<'a> {
+    /// Binds `$1` to `$7`.
+    fn bind<B: Backend>(&self, query: Query<'a, B>) -> Query<'a, B> {
+        let Self { id, job, target, destination, event, payload, host } = *self;
+        query.bind(id).bind(job).bind(target).bind(destination.to_column()).bind(event).bind(payload).bind(host)
+    }
+}
+
+fn open_incident(row: &impl Row) -> Result<OpenIncident, StoreError> {
+    Ok(OpenIncident {
+        name: column(row, "name")?,
+        destination: Destination::from_column(column(row, "destination")?),
+        is_dismissed: column(row, "is_dismissed")?,
+    })
 }
 
 fn queue_head(row: &impl Row) -> Result<QueueHead, StoreError> {
@@ -109,14 +138,39 @@ SELECT value ->> 0, value ->> 1, value ->> 2 FROM json_each($1)",
 };
 
 /// SQLite cannot parse `ON CONFLICT` after a `FROM` without a `WHERE`.
-const ENQUEUE: Sql = Sql::Composed(|dialect| {
+fn enqueue_if(dialect: Dialect, condition: &str) -> String {
     let clock = dialect.clock();
     format!(
         "INSERT INTO notifications (id, job, target, destination, event, payload, host, created_at, due_at)
-SELECT $1, $2, $3, $4, $5, $6, $7, c.now, c.now FROM {clock} WHERE true
+SELECT $1, $2, $3, $4, $5, $6, $7, c.now, c.now FROM {clock} WHERE {condition}
 ON CONFLICT (id, destination) DO NOTHING"
     )
+}
+
+const ENQUEUE: Sql = Sql::Composed(|dialect| enqueue_if(dialect, "true"));
+
+const OPEN_INCIDENTS: Sql = Sql::Same("SELECT name, destination, is_dismissed FROM incidents ORDER BY name");
+
+const OPEN_INCIDENT: Sql = Sql::Composed(|dialect| {
+    change_incident(dialect, "INSERT INTO incidents (name, destination) VALUES ($8, $4) ON CONFLICT DO NOTHING", "NOT")
 });
+
+const CLOSE_INCIDENT: Sql =
+    Sql::Composed(|dialect| change_incident(dialect, "DELETE FROM incidents WHERE name = $8 AND destination = $4", ""));
+
+/// `not` is `NOT` if the change applies to an incident that is not open.
+fn change_incident(dialect: Dialect, change: &str, not: &str) -> String {
+    match dialect {
+        Dialect::Postgres => {
+            let enqueue = enqueue_if(dialect, "$9 AND EXISTS (SELECT FROM changed)");
+            format!("WITH changed AS ({change} RETURNING name), queued AS ({enqueue}) SELECT name FROM changed")
+        }
+        Dialect::Sqlite => {
+            let applies = format!("$9 AND {not} EXISTS (SELECT 1 FROM incidents WHERE name = $8 AND destination = $4)");
+            format!("{}; {change} RETURNING name", enqueue_if(dialect, &applies))
+        }
+    }
+}
 
 /// Steps from one queue to the next in the index, so that a backlog costs nothing. With one row comparison, SQLite
 /// would read through the rows of the current queue.

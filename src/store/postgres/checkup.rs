@@ -9,7 +9,7 @@ use crate::store::rows::column;
 use crate::store::{Checkup, DatabaseFacts, PostgresFacts, StoreError};
 
 /// The privileges that the daemon and the CLI need on each table and view. `config/postgresql-roles.sql` grants them.
-pub(super) const PRIVILEGES: [(&str, &str); 36] = [
+pub(super) const PRIVILEGES: [(&str, &str); 37] = [
     ("cronlatch_hold_ends_v1", "SELECT"),
     ("cronlatch_queue_v1", "SELECT"),
     ("cronlatch_schema", "SELECT"),
@@ -23,6 +23,7 @@ pub(super) const PRIVILEGES: [(&str, &str); 36] = [
     ("host_jobs", "SELECT INSERT UPDATE DELETE"),
     ("hosts", "SELECT INSERT UPDATE DELETE"),
     ("job_definitions", "SELECT"),
+    ("incidents", "SELECT INSERT UPDATE DELETE"),
     ("job_policies", "SELECT INSERT UPDATE DELETE"),
     ("job_progress", "SELECT INSERT UPDATE DELETE"),
     ("job_upstreams", "SELECT INSERT DELETE"),

@@ -131,9 +131,14 @@ impl PostgresStore {
             Some(url) => connect("database.direct_url", url, false)?,
             None => endpoint.clone(),
         };
+        let work = Connections::new(endpoint.clone(), work_connections, options.call_timeout);
+        if postgres.waits_to_connect {
+            work.wait_for_first_connection();
+        }
         Ok(Self {
-            work: Connections::new(endpoint.clone(), work_connections, options.call_timeout),
-            heartbeat: Connections::new(endpoint, 1, options.heartbeat_timeout),
+            // A process that has a connection for claims can then renew, even if the server allows no other.
+            heartbeat: Connections::with_lender(endpoint, 1, options.heartbeat_timeout, Some(work.clone())),
+            work,
             heartbeat_clock: Mutex::default(),
             batches: Queues::new(options.call_timeout),
             direct: Connections::new(direct, 1, schema::MIGRATION_TIMEOUT),

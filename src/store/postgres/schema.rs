@@ -72,6 +72,7 @@ const MIGRATIONS: &[Migration] = &[
         min_reader: 2,
         sql: include_str!("../../../migrations/postgres/0020_exclusive_holders.sql"),
     },
+    Migration { version: 21, min_reader: 2, sql: include_str!("../../../migrations/postgres/0021_cluster_alerts.sql") },
 ];
 
 #[async_trait]

@@ -35,6 +35,10 @@ impl Backend for SqliteStore {
     async fn store_output(&self, writes: &[OutputWrite]) -> Result<(), StoreError> {
         self.write_chunks(writes).await
     }
+
+    fn describe_full_disk(&self) -> Option<String> {
+        super::disk::describe_if_full(self.work.options().get_filename())
+    }
 }
 
 pub(super) fn bound(text: String, parameters: Vec<Parameter<'_>>) -> Statement<'static> {

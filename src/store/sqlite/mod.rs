@@ -18,6 +18,7 @@ mod blocked;
 mod checkup;
 mod claims;
 mod decode;
+pub(super) mod disk;
 mod encoding;
 mod gate;
 mod holds;

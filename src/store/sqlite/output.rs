@@ -1,13 +1,43 @@
 //! Stores job output.
 
+use std::io;
+
 use super::SqliteStore;
+use super::access::directory_of;
+use super::disk::Space;
 use super::sql::output as sql;
 use crate::store::StoreError;
 use crate::store::output::{OutputWrite, bigint};
+use crate::store::rows::{column, first};
+
+const OPERATION: &str = "store job output";
+
+/// More than one write needs.
+const REUSABLE_BYTES: u64 = 1 << 20;
 
 impl SqliteStore {
+    /// Keeps output from filling the disk, which would stop all jobs. The pages that pruning has freed can still be used.
+    async fn require_room_for_output(&self) -> Result<(), StoreError> {
+        let database = self.work.options().get_filename();
+        let Some(Space { free, reserve }) = Space::of(database).filter(|it| it.free < it.reserve) else {
+            return Ok(());
+        };
+        let rows = self.fetch_all(OPERATION, sqlx::query(sql::UNUSED_BYTES)).await?;
+        if free >= reserve / 2 && column::<u64>(first(&rows)?, "unused")? >= REUSABLE_BYTES {
+            return Ok(());
+        }
+        let (directory, reserve) = (directory_of(database).display(), reserve >> 20);
+        let cause = format!(
+            "the disk that holds {directory} has less than {reserve} MiB free; free some space, or lower \
+             `output.max_total`"
+        );
+        let source = Box::new(io::Error::new(io::ErrorKind::StorageFull, cause).into());
+        Err(StoreError::Refused { operation: OPERATION, source })
+    }
+
     pub(super) async fn write_chunks(&self, writes: &[OutputWrite]) -> Result<(), StoreError> {
-        let mut transaction = self.begin("store job output").await?;
+        self.require_room_for_output().await?;
+        let mut transaction = self.begin(OPERATION).await?;
         for OutputWrite { run, state, omit, chunks } in writes {
             let of_run = |sql: &'static str| sqlx::query(sql).bind(run.to_string());
             let update = of_run(sql::WRITE_OUTPUT).bind(bigint(state.written));

@@ -44,6 +44,7 @@ pub(super) const MIGRATIONS: &[Migration] = &[
         min_reader: 2,
         sql: include_str!("../../../migrations/sqlite/0020_exclusive_holders.sql"),
     },
+    Migration { version: 21, min_reader: 2, sql: include_str!("../../../migrations/sqlite/0021_cluster_alerts.sql") },
 ];
 
 #[async_trait]

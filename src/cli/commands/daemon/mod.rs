@@ -18,15 +18,15 @@ use nix::sys::signal::Signal;
 use tokio::sync::{Notify, mpsc};
 
 use self::http_server::HttpTask;
-use self::reload::{LoadedJobs, Reloader};
+use self::reload::{LoadedJobs, Reloader, summarize};
 use self::watcher::Watcher;
 use crate::cli::database::{CALL_TIMEOUT, IfMissing, open_options, postgres_options};
 use crate::cli::process::{block_on_workers, own_executable};
 use crate::cli::{Failure, internal_error, print_notice};
 use crate::config::{self, DatabaseUrl, Loaded, Settings};
-use crate::daemon::{ControlMessage, Daemon, DaemonExit, HandoverState, JobSet, PreparedUpgrade};
+use crate::daemon::{ControlMessage, Daemon, DaemonExit, HandoverState, JobSet, LocalAlerts, PreparedUpgrade};
 use crate::shim::{self, Executable, InheritedState, Signals};
-use crate::store::{OpenOptions, SharedStore};
+use crate::store::{OpenOptions, PostgresOptions, SharedStore};
 use crate::{events, store, telemetry};
 
 pub(super) use options::{UNIT_STATE_DIR, describe_database, detect_drift, state_dir};
@@ -41,6 +41,7 @@ pub(super) fn run(path: &Path) -> Result<(), Failure> {
     let executable = own_executable()?;
     let (watcher, loaded) = Watcher::new(path);
     let (true, Some(settings)) = (loaded.is_usable(), loaded.settings.clone()) else {
+        alert_failed_start(&loaded)?;
         return Err(startup_failure(&loaded));
     };
     // After an upgrade the daemon has running jobs, and offline jobs do not need the database.
@@ -102,7 +103,7 @@ async fn serve(
     let signals = Signals::listen().map_err(internal_error("cannot listen for signals"))?;
     let reload_requested = Notify::new();
     let (systemd, config_valid) = (daemon.systemd(), daemon.config_validity());
-    config_valid.set(jobs.is_config_valid.get());
+    config_valid.set_problem(jobs.problem.take());
     let reloader = Reloader { path, settings, jobs, systemd: &systemd, config_valid: &config_valid };
     let mut exit = tokio::select! {
         // The daemon is polled first, because a signal that is read after it has handed over would be lost.
@@ -111,7 +112,7 @@ async fn serve(
         result = handle_signals(signals, &reload_requested, control_sender) => result.map(|never| match never {}),
         () = reloader.run(&reload_requested, job_set_sender) => Ok(DaemonExit::Stopped),
     };
-    jobs.is_config_valid.set(config_valid.get());
+    jobs.problem.replace(config_valid.problem());
     if let Some(http) = http {
         http.shut_down(exit.as_mut().ok()).await;
     }
@@ -138,6 +139,16 @@ fn exec_new_binary(upgrade: PreparedUpgrade, log: &telemetry::Log) -> InheritedS
     handover
 }
 
+/// Other hosts do not miss a daemon that was shut down, so nothing else reports one that cannot start again.
+fn alert_failed_start(loaded: &Loaded) -> Result<(), Failure> {
+    let Some(settings) = &loaded.settings else { return Ok(()) };
+    block_on_workers(1, async {
+        let alerts = LocalAlerts::load(&settings.daemon.host, state_dir(settings).as_deref()).await;
+        alerts.report_failed_start(&summarize("the daemon cannot start", Some(loaded)), &loaded.reloadable).await;
+        Ok(())
+    })
+}
+
 fn startup_failure(loaded: &Loaded) -> Failure {
     let mut lines: Vec<_> = loaded.problems.iter().map(ToString::to_string).collect();
     lines.push("cannot start the daemon: the configuration is invalid; fix it and run `cronlatch check`".to_owned());
@@ -152,7 +163,7 @@ fn open_stores(settings: &Settings, job_set: &JobSet) -> Result<(SharedStore, Op
     let heartbeat_timeout = job_timeouts.fold(settings.lock.call_timeout(), Duration::min);
     let options = open_options(settings, CALL_TIMEOUT, heartbeat_timeout, IfMissing::Create)?;
     let options = OpenOptions { listens: true, ..options };
-    let postgres = postgres_options(settings);
+    let postgres = PostgresOptions { waits_to_connect: false, ..postgres_options(settings) };
     let Some(http) = &settings.http else { return Ok((store::open_with(&options, &postgres)?, None)) };
     let http_options = OpenOptions {
         max_connections: http.max_connections,

@@ -17,8 +17,8 @@ use crate::shim;
 /// The result of the latest load. It outlives a daemon, so that reloads still apply after a failed upgrade.
 pub(super) struct LoadedJobs {
     pub(super) job_set: RefCell<Arc<JobSet>>,
-    /// Whether the configuration files were free of problems.
-    pub(super) is_config_valid: Cell<bool>,
+    /// What was wrong with the configuration files, if anything.
+    pub(super) problem: RefCell<Option<String>>,
     /// `[daemon] watch`. A refused reload leaves it unchanged, so that the repair of the files is noticed.
     is_watching: Cell<bool>,
     watcher: Watcher,
@@ -28,7 +28,9 @@ pub(super) struct LoadedJobs {
 impl LoadedJobs {
     pub(super) fn new(loaded: Loaded, settings: &Settings, watcher: Watcher) -> Self {
         Self {
-            is_config_valid: Cell::new(loaded.problems.is_empty()),
+            problem: RefCell::new(
+                (!loaded.problems.is_empty()).then(|| summarize("the jobs of invalid files do not run", Some(&loaded))),
+            ),
             is_watching: Cell::new(loaded.reloadable.watch),
             watcher,
             record: watch::Sender::new(LoadRecord::new(settings, &loaded)),
@@ -64,8 +66,10 @@ impl Reloader<'_> {
 
     async fn reload_repeatedly(&self, requested: &Notify, job_sets: mpsc::Sender<Arc<JobSet>>) {
         loop {
-            let loaded = self.next_load(requested).await.filter(|loaded| validate(loaded, self.settings));
-            self.config_valid.set(loaded.is_some());
+            let loaded = self.next_load(requested).await;
+            let problem = summarize("a reload was refused, and the previous jobs continue", loaded.as_ref());
+            let loaded = loaded.filter(|loaded| validate(loaded, self.settings));
+            self.config_valid.set_problem(loaded.is_none().then_some(problem));
             match loaded {
                 // The daemon notifies systemd once it uses the new jobs. The channel is closed only during shutdown.
                 Some(loaded) => {
@@ -110,6 +114,13 @@ impl Reloader<'_> {
             records.changed().await.ok();
         }
     }
+}
+
+/// Describes invalid files for an alert. It gives only the place, because a message can quote a job's command.
+pub(super) fn summarize(effect: &str, loaded: Option<&Loaded>) -> String {
+    let first = loaded.and_then(|loaded| loaded.problems.first());
+    let place = first.map(|problem| format!(" The first problem is in {}.", problem.file.display()));
+    format!("{effect}.{} Run `cronlatch check` on that host", place.unwrap_or_default())
 }
 
 /// Accepts the configuration only if it has no problems. At startup an invalid file in `jobs.d` disables only its own

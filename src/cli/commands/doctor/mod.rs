@@ -14,6 +14,7 @@ mod state_directory;
 mod time_zones;
 
 use std::path::Path;
+use std::sync::Arc;
 
 use clap::Args;
 
@@ -23,6 +24,7 @@ use crate::cli::table::{Column, Overflow, table, width};
 use crate::cli::{Failure, print, print_json};
 use crate::clock::counted;
 use crate::config::{self, Loaded};
+use crate::job::{AlertEvent, Job};
 
 const COLUMNS: [Column<'static>; 3] =
     [("STATE", Overflow::Keep), ("CHECK", Overflow::Keep), ("DETAILS", Overflow::Wrap)];
@@ -84,6 +86,7 @@ fn run_checks(path: &Path, loaded: &Loaded) -> Vec<Finding> {
             || has_schema.then(|| open_store(settings, timing.call_timeout(), IfMissing::Fail).ok()).flatten();
         findings.extend(new_store().and_then(|store| time_zones::check_cluster_rules(&store, loaded)));
         findings.extend(drift::finding(path, settings, new_store()));
+        findings.extend(check_alerts(loaded));
         findings.push(state_directory::finding(settings));
         findings.extend(host::findings(loaded, settings));
         findings.push(time_zones::check_host_tzdata(loaded));
@@ -111,4 +114,15 @@ fn check_configuration(path: &Path, loaded: &Loaded) -> Vec<Finding> {
         findings.push(Finding::ok("configuration", found));
     }
     findings
+}
+
+fn check_alerts(loaded: &Loaded) -> Option<Finding> {
+    let alerts =
+        |job: &&Arc<Job>| job.command_for(AlertEvent::Failure).is_some() || !job.extra_keys().notify.is_empty();
+    let job = loaded.jobs.iter().find(alerts).filter(|_| loaded.reloadable.alerts.notify.is_empty())?;
+    let remedy = match job.extra_keys().notify.first() {
+        Some(name) => format!("Set `notify = [\"{name}\"]` in [daemon]."),
+        None => "Add a [notify.NAME] webhook, and set `notify = [\"NAME\"]` in [daemon].".to_owned(),
+    };
+    Some(Finding::warn("alerts", "Jobs send alerts, but nobody is told if the database or a host is lost.", remedy))
 }

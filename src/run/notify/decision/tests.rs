@@ -15,7 +15,7 @@ fn told(through: usize, recovery_due: bool) -> NotifiedState {
 fn latest(state: RunState, told: NotifiedState) -> Standing {
     let (ended_at, last_success) = (minute(3), Some(minute(1)));
     let outcome = TriggerOutcome { run: None, state, ended_at, failures: 1, last_success, told, is_being_told: false };
-    Standing { outcome, is_outdated: false, is_manual_rerun: false, series: None }
+    Standing { outcome, is_outdated: false, is_manual_rerun: false, told_state: None, series: None }
 }
 
 fn outdated(state: RunState, told: NotifiedState) -> Standing {

@@ -18,6 +18,7 @@ use std::path::PathBuf;
 use std::str::FromStr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
 
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
@@ -33,6 +34,9 @@ use self::transport::Target;
 use super::sql;
 use crate::config::libpq::{Address, ConnectionSettings, Server, SessionAttributes, TlsMode};
 use crate::store::StoreError;
+
+/// Enough for TLS and a password with a round trip of one second.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The servers and the settings for connecting to them. Not `Debug`, because it holds the password.
 #[derive(Clone)]
@@ -132,6 +136,11 @@ impl Endpoint {
 
     pub(in crate::store) fn verifies_host_name(&self) -> bool {
         self.shared.settings.tls.mode == TlsMode::VerifyFull
+    }
+
+    /// The time limit for connecting to any of the servers. The URL's `connect_timeout` can raise it.
+    pub(in crate::store) fn connect_timeout(&self) -> Duration {
+        self.shared.settings.connect_timeout.unwrap_or_default().max(CONNECT_TIMEOUT)
     }
 
     pub(super) fn epoch(&self) -> &Epoch {

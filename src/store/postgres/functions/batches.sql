@@ -15,6 +15,7 @@ SET enable_seqscan = off SET enable_hashjoin = off SET enable_mergejoin = off SE
 SET plan_cache_mode = force_generic_plan AS $$
 DECLARE
     granted integer := 0;
+    committed bigint := cronlatch_committed_token_v1();
 BEGIN
     g.outcome := 'granted';
     FOR place, g.resource, g.owner, g.token, g.now, g.expires_at IN
@@ -24,7 +25,8 @@ BEGIN
                 SELECT id FROM distributed_locks WHERE resource = p_resources[n] AND released_at IS NOT NULL
                 FOR UPDATE SKIP LOCKED) AS l)
         UPDATE distributed_locks l
-        SET owner = p_owners[f.n], token = nextval('fencing_tokens'), acquired_at = f.now, renewed_at = f.now,
+        SET owner = p_owners[f.n], token = cronlatch_next_token_v1(greatest(l.token, committed)),
+            acquired_at = f.now, renewed_at = f.now,
             expires_at = f.now + p_ttls_ms[f.n] * interval '1 millisecond', released_at = NULL
         FROM free f WHERE l.id = f.id AND l.resource = ANY (p_resources)
         RETURNING f.n, l.resource, l.owner, l.token, l.acquired_at, l.expires_at
@@ -44,7 +46,7 @@ BEGIN
             GROUP BY 2 ORDER BY 2
         ), inserted AS (
             INSERT INTO distributed_locks (resource, owner, token, acquired_at, renewed_at, expires_at)
-            SELECT a.resource, p_owners[a.n], nextval('fencing_tokens'), a.now, a.now,
+            SELECT a.resource, p_owners[a.n], cronlatch_next_token_v1(committed), a.now, a.now,
                    a.now + p_ttls_ms[a.n] * interval '1 millisecond'
             FROM absent a
             ON CONFLICT (resource) DO NOTHING RETURNING *)

@@ -5,6 +5,22 @@
 CREATE OR REPLACE FUNCTION cronlatch_now_v1() RETURNS timestamptz
 LANGUAGE sql VOLATILE AS 'SELECT clock_timestamp()';
 
+-- Draws a fencing token above p_floor, which the caller has read before: the lock's previous token, or any other that
+-- was committed. A sequence with a cache gives each session a range of its own, so the range is dropped if it is too low.
+CREATE OR REPLACE FUNCTION cronlatch_next_token_v1(p_floor bigint) RETURNS bigint LANGUAGE plpgsql AS $$
+DECLARE
+    token bigint := nextval('fencing_tokens');
+BEGIN
+    IF token <= p_floor THEN
+        DISCARD SEQUENCES;
+        token := nextval('fencing_tokens');
+    END IF;
+    IF token <= p_floor THEN
+        RAISE EXCEPTION 'the sequence fencing_tokens is behind token %; run `cronlatch migrate --after-restore`', p_floor;
+    END IF;
+    RETURN token;
+END $$;
+
 -- Acquires a lock. After p_give_up_at the caller may be gone, so it returns 'too_late' and the database time, which
 -- also serves a caller that does not know that time yet and passes NULL. After a restore from a backup, every lock is
 -- reported as held for a while, because leases that the backup lacks may still be valid.
@@ -48,7 +64,7 @@ BEGIN
         IF NOT FOUND THEN
             -- Behind another insert this waits; the expiry then lies early, never late.
             INSERT INTO distributed_locks (resource, owner, token, acquired_at, renewed_at, expires_at)
-            VALUES (p_resource, p_owner, nextval('fencing_tokens'), a.now, a.now, a.now + ttl)
+            VALUES (p_resource, p_owner, cronlatch_next_token_v1(cronlatch_committed_token_v1()), a.now, a.now, a.now + ttl)
             ON CONFLICT (resource) DO NOTHING
             RETURNING * INTO l;
             IF NOT FOUND THEN CONTINUE; END IF;
@@ -84,7 +100,7 @@ BEGIN
             END IF;
             -- The token is drawn here, under the row lock.
             UPDATE distributed_locks
-            SET owner = p_owner, token = nextval('fencing_tokens'),
+            SET owner = p_owner, token = cronlatch_next_token_v1(greatest(l.token, cronlatch_committed_token_v1())),
                 acquired_at = a.now, renewed_at = a.now, expires_at = a.now + ttl, released_at = NULL
             WHERE id = l.id RETURNING * INTO l;
         END IF;
@@ -270,7 +286,7 @@ BEGIN
         outcome := 'forced';
         run := r.id;
         job := r.job;
-        drawn := nextval('fencing_tokens');
+        drawn := cronlatch_next_token_v1(greatest(l.token, cronlatch_committed_token_v1()));
         INSERT INTO forced_releases (token, resource, from_token, owner, run, made_by, made_at, reason)
         VALUES (drawn, p_resource, l.token, regexp_replace(l.owner, '^([^/]+/[0-9a-f-]{36})/[0-9a-f-]{36}$', '\1'), r.id, p_by, read_at, p_reason);
         UPDATE distributed_locks SET owner = p_tombstone, token = drawn WHERE id = l.id;

@@ -18,3 +18,6 @@ ON CONFLICT (run, first_byte) DO UPDATE SET end_byte = excluded.end_byte, data =
 pub const SET_OUTPUT_SIZE: &str = "
 UPDATE run_outputs SET size = (SELECT coalesce(sum(length(data) + 128), 0) FROM run_output_chunks WHERE run = $1)
 WHERE run = $1";
+
+pub const UNUSED_BYTES: &str =
+    "SELECT freelist_count * page_size AS unused FROM pragma_freelist_count, pragma_page_size";

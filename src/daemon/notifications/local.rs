@@ -1,0 +1,171 @@
+//! Sends the alerts that concern only this host, without the database: it is unusable, or the files are invalid.
+//!
+//! The open incidents and the undelivered alerts are copied to the state directory, so that a restart loses neither an
+//! alert nor its recovery. If that fails, as on a full disk, they are still sent from memory.
+
+use std::collections::BTreeSet;
+use std::convert::Infallible;
+use std::io::Write;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use chrono::{DateTime, Utc};
+use futures_util::future::join_all;
+use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
+use tokio::time::{Instant, sleep};
+
+use super::incident::Incident;
+use super::turn::retry_delay;
+use crate::clock::human;
+use crate::config::ReloadableSettings;
+use crate::daemon::monitoring::StatusReporter;
+use crate::events;
+use crate::fleet::HostName;
+use crate::job::CLUSTER;
+use crate::run::webhook::post_webhook;
+use crate::run::{payload_to_send, with_disk_timeout};
+
+const INTERVAL: Duration = Duration::from_millis(500);
+
+/// Other versions read the file, so the serialized names must not change.
+#[derive(Default, Serialize, Deserialize)]
+struct State {
+    open: BTreeSet<String>,
+    queue: Vec<Queued>,
+}
+
+#[derive(Clone, Serialize, Deserialize)]
+struct Queued {
+    webhook: String,
+    event: String,
+    payload: String,
+    queued_at: DateTime<Utc>,
+    #[serde(skip)]
+    tries: i64,
+    #[serde(skip)]
+    due_at: Option<Instant>,
+}
+
+pub(crate) struct LocalAlerts {
+    host: HostName,
+    file: Option<PathBuf>,
+    state: Mutex<State>,
+}
+
+impl LocalAlerts {
+    pub(crate) async fn load(host: &HostName, state_dir: Option<&Path>) -> Self {
+        let file = state_dir.map(|directory| directory.join(format!("alerts-{host}.json")));
+        let mut state = State::default();
+        if let Some(file) = file.clone() {
+            state = with_disk_timeout(|| Ok(serde_json::from_slice(&std::fs::read(file)?)?)).await.unwrap_or(state);
+        }
+        Self { host: host.clone(), file, state: state.into() }
+    }
+
+    /// Watches the daemon and sends its alerts. Cancel safe, but an alert that is being sent is repeated later.
+    pub(crate) async fn run(&self, status: &StatusReporter) -> Infallible {
+        let (host, mut reloads) = (self.host.as_str(), status.jobs.watch());
+        loop {
+            let jobs = reloads.borrow_and_update().clone();
+            let settings = &jobs.settings;
+            self.set(Incident::Config(host), status.config_validity.problem().as_deref(), settings).await;
+            match status.db.health.trouble() {
+                Some((lasted, error)) if lasted >= settings.alerts.after => {
+                    let reason = format!("calls have failed for {}. The last error: {error}", human(lasted));
+                    self.set(Incident::Database(host), Some(&reason), settings).await;
+                }
+                None if status.db.health.has_written() => self.set(Incident::Database(host), None, settings).await,
+                _ => {}
+            }
+            self.deliver(settings).await;
+            tokio::select! {
+                () = sleep(INTERVAL), if !settings.alerts.notify.is_empty() || !self.state.lock().queue.is_empty() => {}
+                // A reload may have repaired a webhook. The sender outlives this future.
+                _ = reloads.changed() => self.state.lock().queue.iter_mut().for_each(|alert| alert.due_at = None),
+            }
+        }
+    }
+
+    /// Tries once to report that a daemon cannot start with its files.
+    pub(crate) async fn report_failed_start(&self, problem: &str, settings: &ReloadableSettings) {
+        self.set(Incident::Config(self.host.as_str()), Some(problem), settings).await;
+        self.deliver(settings).await;
+    }
+
+    /// Queues an alert if the incident has begun or ended.
+    async fn set(&self, incident: Incident<'_>, reason: Option<&str>, settings: &ReloadableSettings) {
+        {
+            let State { open, queue } = &mut *self.state.lock();
+            let alert = match reason {
+                Some(reason) if !settings.alerts.notify.is_empty() && open.insert(incident.name()) => {
+                    incident.begins(reason)
+                }
+                None if open.remove(&incident.name()) => incident.ends(),
+                _ => return,
+            };
+            let is_wanted = |name: &&String| settings.webhooks.get(*name).is_some_and(|it| it.wants(alert.event));
+            queue.extend(settings.alerts.notify.iter().filter(is_wanted).map(|name| Queued {
+                webhook: name.clone(),
+                event: alert.event.as_str().to_owned(),
+                payload: alert.payload.to_string(),
+                queued_at: Utc::now(),
+                tries: 0,
+                due_at: None,
+            }));
+        }
+        self.save().await;
+    }
+
+    /// Tries the first alert of each webhook, if it is due.
+    async fn deliver(&self, settings: &ReloadableSettings) {
+        let (mut heads, mut seen) = (self.state.lock().queue.clone(), BTreeSet::new());
+        heads.retain(|alert| seen.insert(alert.webhook.clone()) && alert.due_at <= Some(Instant::now()));
+        if join_all(heads.iter().map(|alert| self.try_once(alert, settings))).await.contains(&true) {
+            self.save().await;
+        }
+    }
+
+    /// Returns whether the alert has left the queue.
+    async fn try_once(&self, alert: &Queued, settings: &ReloadableSettings) -> bool {
+        let payload = payload_to_send(&alert.payload, &self.host, settings.public_url.as_ref());
+        let result = match settings.webhooks.get(&alert.webhook) {
+            Some(webhook) => Some(post_webhook(webhook, &payload).await),
+            None => None,
+        };
+        let queue = &mut self.state.lock().queue;
+        let places: Vec<_> = (0..queue.len()).filter(|place| queue[*place].webhook == alert.webhook).collect();
+        let abandon = |reason: &str| {
+            events::notice_abandoned(CLUSTER, &format!("notify.{}", alert.webhook), alert.tries + 1, reason);
+        };
+        match result {
+            Some(Ok(_)) => events::webhook_sent(CLUSTER, &alert.webhook, &alert.event),
+            Some(Err(error)) => {
+                let reason = format!("webhook {}: {}", alert.webhook, error.message);
+                events::delivery_failed(CLUSTER, &reason);
+                let age = (Utc::now() - alert.queued_at).to_std().unwrap_or_default();
+                if let Some(delay) = retry_delay(age, alert.tries, places.len() > 1, &error, fastrand::f64()) {
+                    let due_at = Some(Instant::now() + delay);
+                    queue[places[0]] = Queued { tries: alert.tries + 1, due_at, ..alert.clone() };
+                    return false;
+                }
+                abandon(&reason);
+            }
+            None => abandon("the webhook is no longer configured"),
+        }
+        queue.remove(places[0]);
+        true
+    }
+
+    async fn save(&self) {
+        let (Some(file), Ok(json)) = (self.file.clone(), serde_json::to_vec(&*self.state.lock())) else { return };
+        let saved = with_disk_timeout(move || {
+            let mut new = tempfile::NamedTempFile::new_in(file.parent().unwrap_or(&file))?;
+            new.write_all(&json)?;
+            new.as_file().sync_data()?;
+            Ok(new.persist(&file).map(drop)?)
+        });
+        // `state.unwritable` already reports an unusable directory.
+        saved.await.unwrap_or_else(|error| tracing::debug!("Cannot save this host's alerts: {error}"));
+    }
+}
