@@ -29,8 +29,9 @@ groups:
             List its recent runs with `cronlatch runs {{ $labels.job_name }}`, and use `cronlatch why` to explain a
             specific trigger.
 
+      # The time comes from the database. A counter would miss a loss, because the crash that causes it also resets it.
       - alert: CronlatchRunLost
-        expr: sum by (job_name) (increase(cronlatch_runs_total{outcome="lost"}[15m])) > 0
+        expr: time() - max by (job_name) (cronlatch_last_lost_timestamp_seconds) < 15 * 60
         labels: { severity: page }
         annotations:
           summary: "A run of job {{ $labels.job_name }} was lost, and its outcome is unknown."

@@ -59,4 +59,6 @@ pub(crate) struct HealthState {
     pub job_problems: BTreeSet<(String, &'static str)>,
     /// The number of notifications that are late or were recently abandoned.
     pub undelivered: u64,
+    /// The jobs that have recently lost a run, with the Unix time of the latest loss.
+    pub losses: Vec<(String, Duration)>,
 }

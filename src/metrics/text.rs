@@ -168,6 +168,9 @@ fn add_health(all: &mut Registry, health: &HealthState) {
     gauge(all, "undelivered_notifications", help, health.undelivered);
     let counts = health.problems.iter().map(|(kind, count)| ([label("kind", kind)], ConstGauge::new(*count)));
     all.register("problems", "Problems that `cronlatch status --check` reports", Labelled(counts.collect()));
+    let losses = health.losses.iter().map(|(job, at)| ([label("job_name", job)], ConstGauge::new(at.as_secs_f64())));
+    let help = "Unix time at which a run of the job was last recorded as lost; absent after a day";
+    all.register("last_lost_timestamp_seconds", help, Labelled(losses.collect()));
     let labels = |(job, kind): &(String, &str)| [label("job_name", job), label("kind", kind)];
     let jobs = health.job_problems.iter().map(|problem| (labels(problem), ConstGauge::new(1_u32)));
     all.register(

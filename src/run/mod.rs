@@ -44,6 +44,7 @@ pub use compat::*;
 pub(crate) use environment::unpassed_variables;
 pub use environment::{RunIdentity, spawn_request};
 pub use handover::{DetachedRun, Handover, HandoverPhase, QuiesceCounts, RunSnapshot, WorkGuard};
+pub(crate) use notify::forget_root_certificates;
 #[cfg(test)]
 pub(crate) use notify::test_support;
 pub(crate) use notify::{
@@ -54,8 +55,8 @@ pub(crate) use offline::with_disk_timeout;
 pub use offline::{HostLockGuard, HostLockOutcome, HostLocks, OfflineRuns, OfflineStart};
 pub use output::LiveOutputs;
 pub(crate) use output::{
-    RecordingsSnapshot, STDOUT_OMITTED, Style, StyledText, Styler, Transcript, is_whole_tail, missing_output,
-    take_plain_text, unescape_tail,
+    RecordingsSnapshot, STDOUT_OMITTED, Style, StyledText, Styler, TAIL_SIZE, Transcript, is_whole_tail,
+    missing_output, take_plain_text, unescape_tail,
 };
 pub(crate) use precise_timer::PreciseTimer;
 pub use supervisor::{

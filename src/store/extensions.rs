@@ -226,6 +226,10 @@ impl HealthRecords for SharedStore {
         Ok(Vec::new())
     }
 
+    async fn latest_losses(&self) -> Result<Vec<(String, DateTime<Utc>)>, StoreError> {
+        Ok(Vec::new())
+    }
+
     async fn forget_host(&self, _: &HostName) -> Result<bool, StoreError> {
         Err(unsupported("forget a host"))
     }

@@ -28,6 +28,9 @@ pub trait HealthRecords: Send + Sync {
     /// Returns the latest range of triggers whose miss is a problem.
     async fn latest_missed_ranges(&self) -> Result<Vec<MissedRow>, StoreError>;
 
+    /// Returns the jobs that have lost a run in the last day, each with the time of its latest loss.
+    async fn latest_losses(&self) -> Result<Vec<(String, DateTime<Utc>)>, StoreError>;
+
     /// Deletes a host's dead daemons, ends its drain and marks its jobs as forgotten. Its runs and watermarks stay, so
     /// it catches up if it returns. Returns `false` and changes nothing if the host has a live daemon. Idempotent.
     async fn forget_host(&self, host: &HostName) -> Result<bool, StoreError>;
@@ -55,6 +58,10 @@ impl<B: Backend> HealthRecords for B {
 
     async fn latest_missed_ranges(&self) -> Result<Vec<MissedRow>, StoreError> {
         self.read("read the latest missed triggers", LATEST_MISSED_RANGES).unprepared().map(rows::missed_row).await
+    }
+
+    async fn latest_losses(&self) -> Result<Vec<(String, DateTime<Utc>)>, StoreError> {
+        self.read("read the latest lost runs", LATEST_LOSSES).map(rows::latest_loss).await
     }
 
     async fn forget_host(&self, host: &HostName) -> Result<bool, StoreError> {
@@ -170,6 +177,18 @@ const LATEST_MISSED_RANGES: Sql = Sql::Composed(|dialect| {
     format!(
         "SELECT t.job, t.target, t.kind, t.range_from, t.range_to, t.count, t.reason, t.recorded_at
 FROM job_progress p CROSS JOIN {range} WHERE {IS_COVERED}"
+    )
+});
+
+/// The first condition selects the index of unsuccessful runs, and the limit bounds the cost of a long history.
+const LATEST_LOSSES: Sql = Sql::Composed(|dialect| {
+    let since = dialect.plus("cronlatch_now_v1()", "-1 day");
+    format!(
+        "SELECT job, max(finished_at) AS lost_at FROM (
+    SELECT job, finished_at FROM runs
+    WHERE state IN ('failed', 'cancelled', 'lost', 'skipped', 'missed') AND state = 'lost'
+    ORDER BY created_at DESC LIMIT 2000
+) l WHERE finished_at > (SELECT {since}) GROUP BY job ORDER BY job"
     )
 });
 

@@ -75,6 +75,16 @@ fn a_mistake_in_a_webhook_is_one_problem_without_secrets() {
         (r#"body = '["{{job} hunter2"]'"#, "body:", "not followed by a field name"),
         (r#"body = '["hunter2 {job}"]'"#, "body:", "`{job}` is not a placeholder. Use `{{job}}`."),
         (r#"body = '{"{{job}}": "hunter2"}'"#, "body:", "key cannot contain"),
+        (r#"body = '["{{text|hunter2}}"]'"#, "body:", "`text` has an invalid filter. Use one of `|string`"),
+        (r#"body = '["{{text|last}}"]'"#, "body:", "invalid filter"),
+        (r#"body = '["{{text|last:0}}"]'"#, "body:", "invalid filter"),
+        (r#"body = '["{{text|last:-1}}"]'"#, "body:", "invalid filter"),
+        (r#"body = '["{{text|last:9|string}}"]'"#, "body:", "invalid filter"),
+        (r#"bodies = '["hunter2"]'"#, "bodies:", "Use `bodies.EVENT"),
+        (r#"bodies.recover = '["hunter2"]'"#, "bodies.recover:", "Unknown event. Did you mean `recovery`?"),
+        (r#"bodies.test = '["hunter2"]'"#, "bodies.test:", "Valid events: failure, overdue"),
+        ("bodies.failure = { key = 'hunter2' }", "bodies.failure:", "Expected a string that contains JSON."),
+        (r#"bodies.host_up = '["hunter2 {{hots}}"]'"#, "bodies.host_up:", "Unknown placeholder `hots`."),
     ] {
         let messages = problems_of(&webhook(&format!("url = 'https://h/hunter2'\n{keys}")));
         assert_one(&messages, "9:", text);
@@ -168,4 +178,22 @@ fn check_warns_about_unused_webhooks_and_variables() {
     assert_one(&warnings(&webhook("url = 'https://h/hunter2/${TOKEN}'")), "8:1: notify.ops.url:", "`url_file`");
     let header = webhook("url = 'https://h'\nheaders = { A = 'hunter2 $TOKEN' }");
     assert_one(&warnings(&header), "9:13: notify.ops.headers.A:", "`headers_file`");
+}
+
+#[test]
+fn check_warns_about_a_placeholder_outside_the_body() {
+    assert_one(&warnings(&webhook("url = 'https://h/hunter2/{{job}}'")), "8:1: notify.ops.url:", "only in `body`");
+    let header = webhook("url = 'https://h'\nheaders = { A = 'hunter2 {{job}}' }");
+    assert_one(&warnings(&header), "9:13: notify.ops.headers.A:", "only in `body`");
+}
+
+#[test]
+fn check_warns_about_one_ping_url_for_several_hosts() {
+    let pinging = |keys: &str| warnings(&job(&format!("ping_url = 'https://h/hunter2'\n{keys}")));
+    for hosts in ["", "hosts = ['web-*']", "hosts = ['a', 'b']"] {
+        assert_one(&pinging(&format!("run_on = 'every'\n{hosts}")), "6:1: jobs.a.ping_url:", "hides another's failure");
+    }
+    for keys in ["", "run_on = 'every'\nhosts = ['a']"] {
+        assert_eq!(pinging(keys), [""; 0]);
+    }
 }

@@ -68,4 +68,6 @@ mod time_zones;
 mod upgrade;
 mod upgrade_refused;
 mod watching;
+mod webhook_recipes;
+mod webhook_tls;
 mod webhooks;

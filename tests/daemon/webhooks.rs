@@ -10,11 +10,12 @@ use crate::support::cli::command;
 use crate::support::output::CommandOutput;
 use crate::support::receiver::{Receiver, Response};
 
-/// Runs `notify test NAME` with `keys` in `[notify.ops]`, without jobs or an existing database.
-fn notify_test(name: &str, keys: &str, env: &[(&str, &str)]) -> CommandOutput {
+/// Runs `notify test ARGUMENTS` with `keys` in `[notify.ops]`, without jobs or an existing database.
+pub(super) fn notify_test(arguments: &str, keys: &str, env: &[(&str, &str)]) -> CommandOutput {
     let main = format!("[database]\nurl = \"sqlite:///nonexistent/a.db\"\n[notify.ops]\n{keys}\n");
     let folder = folder(&[("cronlatch.toml", &main)]);
-    let mut command = command(&folder.path().join("cronlatch.toml"), &["notify", "test", name]);
+    let mut command = command(&folder.path().join("cronlatch.toml"), &["notify", "test"]);
+    command.args(arguments.split(' '));
     let output: CommandOutput = command.env_clear().envs(env.iter().copied()).output().unwrap().into();
     assert!(!format!("{output:?}").contains("hunter2"), "{output:?}");
     output
@@ -25,7 +26,7 @@ fn send(receiver: &Receiver, keys: &str) -> CommandOutput {
 }
 
 #[track_caller]
-fn assert_failure(output: &CommandOutput, code: i32, text: &str) {
+pub(super) fn assert_failure(output: &CommandOutput, code: i32, text: &str) {
     assert!(output.code == code && output.stderr.contains(text) && output.stdout.is_empty(), "{output:?}");
 }
 
@@ -34,15 +35,23 @@ fn the_default_body_has_a_chat_message_and_the_fields() {
     let receiver = Receiver::start(|_, _| 204);
     let output = send(&receiver, "events = ['success']");
     let host = receiver.url.trim_start_matches("http://");
-    assert_eq!((output.code, output.stdout), (0, format!("Delivered a test notification to webhook ops at {host}.\n")));
+    assert_eq!(
+        (output.code, output.stdout),
+        (0, format!("Delivered a test notification to webhook ops at {host}.\nAnswer: HTTP 204\n"))
+    );
     let [request] = &receiver.requests()[..] else { panic!("{:?}", receiver.requests()) };
     assert_eq!((&*request.method, &*request.path), ("POST", "/hooks/hunter2"));
     assert_eq!(request.headers["content-type"], "application/json");
     let body = request.json();
-    assert_eq!(body["notification_id"], request.headers["idempotency-key"]);
+    assert!(uuid::Uuid::parse_str(&request.headers["idempotency-key"]).is_ok());
     assert_eq!((&body["event"], &body["exit_code"]), (&json!("test"), &json!(1)));
     let text = body["text"].as_str().unwrap();
-    assert!(text.starts_with("This is a test") && text.contains("\n```\nThis is sample output.\n"), "{text}");
+    assert!(
+        text.starts_with("This is a test")
+            && text.contains("\n```\n…\n")
+            && text.contains("\nThis is sample output.\n"),
+        "{text}"
+    );
 }
 
 #[test]
@@ -58,7 +67,7 @@ fn files_credentials_headers_and_a_template_shape_the_request() {
     let keys = format!(
         "url_file = {url:?}\nheaders_file = {:?}\nheaders = {{ X-Key = 'old', Content-Type = 'text/json' }}\n{}",
         secret("headers", "x-key: hunter2\n"),
-        r#"body = '{"code": "{{exit_code}}", "log": "{{job}}: {{output_tail}}"}'"#
+        r#"body = '{"code": "{{exit_code}}", "log": "{{job}}: {{output_tail|last:58}}"}'"#
     );
     assert_eq!(notify_test("ops", &keys, &[]).code, 0);
     let request = &receiver.requests()[0];
@@ -85,6 +94,46 @@ fn a_failure_shows_the_response_without_secrets_and_the_requested_delay() {
     let output = send(&receiver, "headers = { X-Key = 'swordfish' }\nbody = '{\"key\": \"marlin\"}'");
     assert_failure(&output, 69, "HTTP 429: slow down: /***/*** with *** and ***; try again in 30s");
     assert_eq!(receiver.requests().len(), 1);
+}
+
+#[test]
+fn a_success_shows_the_answer_without_secrets() {
+    let body = r#"{"ok":false,"error":"invalid_auth","path":"/hooks/hunter2","key":"marlin"}"#;
+    let receiver = Receiver::start(move |_, _| Response { body, ..200.into() });
+    let keys = format!("url = '{}/hooks/hunter2'\nbodies.overdue = '[\"marlin\"]'", receiver.url);
+    let output = notify_test("ops --event overdue", &keys, &[]);
+    let answer = r#"Answer: HTTP 200: {"ok":false,"error":"invalid_auth","path":"/***/***","key":"***"}"#;
+    assert_eq!((output.code, output.stdout.lines().nth(1)), (0, Some(answer)));
+}
+
+#[test]
+fn a_sample_has_the_fields_of_its_event() {
+    let receiver = Receiver::start(|_, _| 200);
+    let keys = format!("url = '{}'", receiver.url);
+    let sample = |event: &str| {
+        assert_eq!(notify_test(&format!("ops --event {event}"), &keys, &[]).code, 0);
+        let body = receiver.requests().pop().unwrap().json();
+        assert_eq!(body["event"], event);
+        body
+    };
+    let (failure, overdue, recovery) = (sample("failure"), sample("overdue"), sample("recovery"));
+    assert_eq!(failure["output_tail"].as_str().unwrap().len(), 8 * 1024);
+    assert!(overdue.get("host").is_none() && overdue["silent_since"].is_string(), "{overdue}");
+    assert_eq!((&recovery["state"], &recovery["exit_code"]), (&json!("succeeded"), &json!(0)));
+    assert_eq!([&failure["incident"], &overdue["incident"]], [&recovery["incident"]; 2]);
+    for (problem, end, has_host) in [
+        ("database_down", "database_up", true),
+        ("database_behind", "database_restored", false),
+        ("host_down", "host_up", true),
+        ("config_invalid", "config_valid", true),
+    ] {
+        let (problem, end) = (sample(problem), sample(end));
+        let fields: Vec<_> = problem.as_object().unwrap().keys().collect();
+        assert_eq!(fields, ["event", "host", "incident", "notification_id", "reason", "text", "told_by"]);
+        assert_eq!(problem["host"].is_string(), has_host);
+        assert!(problem["incident"] == end["incident"] && end["incident"] != recovery["incident"], "{end}");
+    }
+    assert_failure(&notify_test("ops --event failed", &keys, &[]), 64, "possible values: failure, overdue");
 }
 
 #[test]

@@ -15,7 +15,7 @@ pub fn page(path: &str) -> String {
 
 /// Returns the first code block in `language` after a heading.
 #[track_caller]
-fn block<'a>(page: &'a str, heading: &str, language: &str) -> &'a str {
+pub fn block<'a>(page: &'a str, heading: &str, language: &str) -> &'a str {
     let Some((_, section)) = page.split_once(heading) else { panic!("the page has no heading {heading:?}") };
     let fence = format!("```{language}\n");
     let Some((_, block)) = section.split_once(&fence) else { panic!("no {language} block follows {heading:?}") };

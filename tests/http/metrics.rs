@@ -153,7 +153,9 @@ fn the_first_scrape_counts_each_outcome_once_and_includes_database_metrics() {
 
 #[test]
 fn alerts_dashboard_and_docs_match_the_exported_metrics() {
-    let exported = Scrape::of(&daemon_with_run_outcomes().door);
+    let stage = daemon_with_run_outcomes();
+    stage.database.execute("UPDATE runs SET state = 'lost' WHERE job = 'bad'");
+    let exported = Scrape::of(&stage.door);
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let name = Regex::new(r"\bcronlatch_[a-z_]+\b").unwrap();
     let named = |file: &str| -> BTreeSet<String> {

@@ -3,6 +3,7 @@
 
 mod access;
 mod actions;
+mod alert_rules;
 pub mod browser;
 mod chromium;
 mod conformity;

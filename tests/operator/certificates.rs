@@ -17,18 +17,18 @@ use crate::support::wait::{WAIT_TIMEOUT, eventually};
 const NEW_KEY: &str = "-newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes";
 
 /// A certificate authority that writes keys and certificates to a directory.
-pub(super) struct Authority<'a> {
+pub struct Authority<'a> {
     folder: &'a Path,
     name: &'static str,
 }
 
 impl<'a> Authority<'a> {
-    pub(super) fn new(folder: &'a Path, name: &'static str) -> Self {
+    pub fn new(folder: &'a Path, name: &'static str) -> Self {
         Self::self_signed(folder, name, name)
     }
 
     /// An authority whose own certificate is valid for a host.
-    pub(super) fn self_signed(folder: &'a Path, name: &'static str, host: &str) -> Self {
+    pub fn self_signed(folder: &'a Path, name: &'static str, host: &str) -> Self {
         let authority = Self { folder, name };
         let subject = format!("-subj /CN=NAME -addext subjectAltName=DNS:{host}");
         authority.openssl(&format!("req -x509 {NEW_KEY} -days 2 -keyout NAME.key -out NAME.crt {subject}"));
@@ -40,7 +40,7 @@ impl<'a> Authority<'a> {
     }
 
     /// Writes `FILE.key` and `FILE.crt` for a host.
-    pub(super) fn certify(&self, file: &str, host: &str) {
+    pub fn certify(&self, file: &str, host: &str) {
         let extension = format!("subjectAltName=DNS:{host}\nbasicConstraints=CA:FALSE\n");
         fs::write(self.folder.join("extension"), extension).unwrap();
         self.openssl(&format!("req {NEW_KEY} -keyout {file}.key -out {file}.csr -subj /CN={file}"));
@@ -50,7 +50,7 @@ impl<'a> Authority<'a> {
     }
 
     /// Writes a copy of the authority's certificate that has expired.
-    pub(super) fn expire(&self, file: &str) {
+    pub fn expire(&self, file: &str) {
         self.openssl(&format!("x509 -in NAME.crt -signkey NAME.key -days 0 -out {file}"));
         let expired_by = chrono::Utc::now() + chrono::TimeDelta::seconds(1);
         eventually("the certificate has expired", WAIT_TIMEOUT, || chrono::Utc::now() > expired_by);

@@ -1,6 +1,6 @@
 //! Tests operator commands and their output, using the real binary and real databases.
 
-mod certificates;
+pub mod certificates;
 mod check;
 mod cluster;
 mod contention;

@@ -14,6 +14,7 @@ use super::fixtures::*;
 on_both_databases!(
     the_latest_runs_are_the_outcome_and_the_displaced_runs_since,
     per_host_records_count_only_while_the_host_has_a_daemon,
+    the_latest_loss_is_the_last_one_recorded_within_a_day,
     a_host_is_forgotten_only_if_it_is_not_alive,
     the_jobs_of_a_host_are_kept_for_a_week_after_its_last_daemon,
 );
@@ -98,6 +99,19 @@ async fn per_host_records_count_only_while_the_host_has_a_daemon(db: &TestDb) {
     assert_eq!(latest(&restarted).await, (vec![], vec![]));
     restarted.beat().await;
     assert_eq!(latest(&restarted).await, (vec![1], vec![2]));
+}
+
+async fn the_latest_loss_is_the_last_one_recorded_within_a_day(db: &TestDb) {
+    db.freeze_clock(minute(60)).await;
+    let host = Host::new(db, "web-1");
+    for (at, state, ended) in [(1, "lost", 30), (2, "lost", 20), (3, "failed", 40)] {
+        insert_run(db, "", at, 1, state, "").await;
+        db.sql(format!("UPDATE runs SET finished_at = '{}' WHERE finished_at IS NULL", text(minute(ended)))).await;
+    }
+    let records = host.store.health_records().unwrap();
+    assert_eq!(records.latest_losses().await.unwrap(), [("backup".to_owned(), minute(30))]);
+    db.freeze_clock(minute(30) + TimeDelta::days(1)).await;
+    assert_eq!(records.latest_losses().await.unwrap(), []);
 }
 
 async fn a_host_is_forgotten_only_if_it_is_not_alive(db: &TestDb) {

@@ -12,13 +12,18 @@ use crate::cli::process::block_on_workers;
 use crate::cli::{Database, Failure, print};
 use crate::clock::{counted, human};
 use crate::config::{self, Destination, Loaded, is_webhook_problem};
+use crate::job::AlertEvent;
 use crate::operator::did_you_mean;
+use crate::run::TAIL_SIZE;
 use crate::run::webhook::post_webhook;
 use crate::store::Extensions;
+
+const SAMPLE_JOB: &str = "cronlatch-test";
 
 #[derive(Args, Debug)]
 #[command(after_help = "Examples:
   cronlatch notify test ops
+  cronlatch notify test ops --event recovery
   cronlatch notify discard backup")]
 pub(super) struct Notify {
     #[command(subcommand)]
@@ -31,6 +36,9 @@ enum Action {
     Test {
         /// The name of the webhook, as in its table header in the main configuration file
         name: String,
+        /// Send a sample of this event, instead of a failed run whose event is `test`
+        #[arg(long, value_parser = AlertEvent::ALL.map(AlertEvent::as_str))]
+        event: Option<String>,
     },
     /// Delete undelivered notifications, which `cronlatch status` lists
     Discard {
@@ -46,13 +54,13 @@ enum Action {
 impl Notify {
     pub(super) fn run(&self, path: &Path) -> Result<(), Failure> {
         match &self.action {
-            Action::Test { name } => send_test(path, name),
+            Action::Test { name, event } => send_test(path, name, event.as_deref().and_then(AlertEvent::parse)),
             Action::Discard { jobs, all } => discard(path, |job| *all || jobs.contains(job)),
         }
     }
 }
 
-fn send_test(path: &Path, name: &str) -> Result<(), Failure> {
+fn send_test(path: &Path, name: &str, event: Option<AlertEvent>) -> Result<(), Failure> {
     let loaded = config::load(path);
     let webhook = loaded.reloadable.webhooks.get(name).ok_or_else(|| unknown_webhook(&loaded, name, path))?;
     let Destination { url, .. } =
@@ -63,17 +71,17 @@ fn send_test(path: &Path, name: &str) -> Result<(), Failure> {
         Some(settings) => settings.daemon.host.to_string(),
         None => rustix::system::uname().nodename().to_string_lossy().into_owned(),
     };
-    let mut sample = sample(name, &host);
+    let mut sample = sample(name, &host, event);
     if let Some(url) = &loaded.reloadable.public_url {
         sample["url"] = json!(format!("{url}/"));
     }
-    block_on_workers(1, async {
+    let answer = block_on_workers(1, async {
         post_webhook(webhook, &sample).await.map_err(|error| {
             let delay = error.retry_after.map(|delay| format!("; try again in {}", human(delay))).unwrap_or_default();
             Failure::unavailable(format!("cannot deliver the test to {target}: {}{delay}", error.message))
         })
     })?;
-    print(&format!("Delivered a test notification to {target}.\n"))
+    print(&format!("Delivered a test notification to {target}.\nAnswer: {answer}\n"))
 }
 
 fn discard(path: &Path, is_selected: impl Fn(&String) -> bool) -> Result<(), Failure> {
@@ -103,33 +111,59 @@ fn unknown_webhook(loaded: &Loaded, name: &str, path: &Path) -> Failure {
     Failure::usage(format!("no webhook {name:?} in {}{suggestion}", path.display()))
 }
 
-/// Has the fields of a failed run, so that it exercises a body template as a real notification would.
-fn sample(webhook: &str, host: &str) -> Value {
+/// Has the fields of the event at their full size, so that it exercises a template as a real notification would.
+fn sample(webhook: &str, host: &str, event: Option<AlertEvent>) -> Value {
+    use AlertEvent::*;
+    let earlier = (Utc::now() - TimeDelta::hours(1)).to_rfc3339_opts(SecondsFormat::Secs, true);
+    // A sample must not resolve a real incident.
+    let (incident, mut sample) = match event.unwrap_or(Failure) {
+        event @ (Failure | TooLong | TooShort | Recovery | Success) => ("test/job", sample_run(host, event)),
+        Overdue => (
+            "test/job",
+            json!({"job": SAMPLE_JOB, "target": "", "state": "overdue", "last_success_at": earlier, "silent_since": earlier}),
+        ),
+        DatabaseDown | DatabaseUp => ("test/database", json!({"host": host})),
+        DatabaseBehind | DatabaseRestored => ("test/restore", json!({"host": null})),
+        HostDown | HostUp => ("test/host", json!({"host": host})),
+        ConfigInvalid | ConfigValid => ("test/config", json!({"host": host})),
+    };
+    sample["notification_id"] = json!(Uuid::now_v7());
+    sample["incident"] = json!(incident);
+    sample["event"] = json!(event.map_or("test", AlertEvent::as_str));
+    sample["text"] =
+        json!(format!("This is a test of the cronlatch webhook {webhook}, sent from {host}. No job has failed."));
+    sample["reason"] = json!((!matches!(event, Some(Recovery | Success))).then_some("sent by cronlatch notify test"));
+    sample["told_by"] = json!(host);
+    sample
+}
+
+fn sample_run(host: &str, event: AlertEvent) -> Value {
+    const LINES: &str = "This is sample output.\nIt has \"quotes\" and a backslash: \\\n";
+    let output = LINES.repeat(TAIL_SIZE.div_ceil(LINES.len()));
     let now = Utc::now();
     let [started, finished] =
         [now - TimeDelta::seconds(1), now].map(|at| at.to_rfc3339_opts(SecondsFormat::Secs, true));
-    json!({
-        "notification_id": Uuid::now_v7(),
-        "event": "test",
-        "text": format!("This is a test of the cronlatch webhook {webhook}, sent from {host}. No job has failed."),
-        "job": "cronlatch-test",
+    let has_failed = event == AlertEvent::Failure;
+    let mut run = json!({
+        "job": SAMPLE_JOB,
         "target": "",
-        "state": "failed",
-        "reason": "sent by cronlatch notify test",
-        "told_by": host,
+        "state": if has_failed { "failed" } else { "succeeded" },
         "id": Uuid::nil(),
         "scheduled_at": started,
         "attempt": 1,
         "trigger": "manual",
         "host": host,
-        "lock": "cronlatch-test",
+        "lock": SAMPLE_JOB,
         "token": 1,
         "started_at": started,
         "finished_at": finished,
         "duration_ms": 1_000,
-        "exit_code": 1,
+        "exit_code": u8::from(has_failed),
         "signal": null,
-        "output_tail": "This is sample output.\nIt has \"quotes\" and a backslash: \\\n",
-        "failures_in_a_row": 1,
-    })
+        "output_tail": output[output.len() - TAIL_SIZE..],
+    });
+    if matches!(event, AlertEvent::Failure | AlertEvent::Recovery) {
+        run["failures_in_a_row"] = json!(u8::from(has_failed));
+    }
+    run
 }

@@ -6,7 +6,7 @@ use crate::clock::human;
 use crate::config::document::Location;
 use crate::config::problem::Problem;
 use crate::config::raw_job::RawJob;
-use crate::job::{Job, JobName, OnLeaseLost, OutputTo, Overlap};
+use crate::job::{Job, JobName, OnLeaseLost, OutputTo, Overlap, RunOn};
 use crate::lock::{Resource, Ttl};
 
 pub fn warnings(job: &Job, keys: &RawJob) -> Vec<Problem> {
@@ -16,7 +16,18 @@ pub fn warnings(job: &Job, keys: &RawJob) -> Vec<Problem> {
         lost.location
             .problem(message, "Use \"kill\", or make the job reject outdated values of `CRONLATCH_FENCING_TOKEN`.")
     });
-    unfenced.into_iter().chain(short_replace_wait(job, keys)).chain(overridden_pass_env(job, keys)).collect()
+    [unfenced, short_replace_wait(job, keys), overridden_pass_env(job, keys), shared_ping_url(job, keys)]
+        .into_iter()
+        .flatten()
+        .collect()
+}
+
+fn shared_ping_url(job: &Job, keys: &RawJob) -> Option<Problem> {
+    let url = keys.notices.ping_url.located().filter(|_| job.placement.run_on == RunOn::Every)?;
+    let message =
+        format!("Job {} pings this URL from every host, so one host's success hides another's failure.", job.name);
+    let remedy = "Use `notify` and `alert_if_no_success`, which apply to each host, or a job and URL for each host.";
+    Some(url.location.problem(message, remedy).cross_key())
 }
 
 /// The `env` entry may come from `[defaults]`, where it is easy to overlook.

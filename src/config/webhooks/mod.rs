@@ -34,7 +34,7 @@ pub struct WebhookTables {
     /// These keep their locations so that `check` can report problems with the files.
     pub url_files: Vec<Field<PathBuf>>,
     pub headers_files: Vec<Field<PathBuf>>,
-    /// Warnings about variable references, which are sent as written.
+    /// Warnings about variable references and placeholders, which are sent as written.
     pub unexpanded: Vec<Problem>,
 }
 
@@ -75,17 +75,15 @@ impl WebhookTables {
         let headers_file = section.field("headers_file", Value::absolute_path);
         let events = section.field("events", read_events);
         let body = section.field("body", read_body);
+        let bodies = section.field("bodies", read_bodies);
         if url.is_absent() && url_file.is_absent() {
             section.push(section.location().missing_key("url", "Set `url = \"https://HOST/PATH\"` or `url_file`."));
         } else if let (false, Some(file)) = (url.is_absent(), url_file.located()) {
             section.push(file.location.problem("`url` is set too.", "Remove one of the two keys."));
         }
         for (key, file_key) in [("url", "url_file"), ("headers", "headers_file")] {
-            let texts = section.strings(&[], &[key]).into_iter().filter(|text| find_expansion(text.value).is_some());
-            let message = "Variables are not expanded in configuration files, so the value is used as written.";
-            let remedy = format!("Write the value in full, or use `{file_key}`.");
-            self.unexpanded
-                .extend(texts.filter(|_| section.is_valid()).map(|text| text.location.problem(message, &remedy)));
+            let texts = section.strings(&[], &[key]).into_iter().filter(|_| section.is_valid());
+            self.unexpanded.extend(texts.filter_map(|text| sent_as_written(&text, file_key)));
         }
         self.url_files.push(url_file.clone());
         self.headers_files.push(headers_file.clone());
@@ -97,6 +95,7 @@ impl WebhookTables {
             headers_file: headers_file.value(),
             events: events.value().unwrap_or_else(default_events),
             body: body.value(),
+            bodies: bodies.value().unwrap_or_default(),
         })
     }
 
@@ -128,6 +127,16 @@ impl WebhookTables {
 /// Returns whether `problem` is in a `[notify.NAME]` table. It then says nothing about the jobs in the same file.
 pub(crate) fn is_webhook_problem(problem: &Problem) -> bool {
     problem.scope == Scope::Settings && problem.key.as_ref().is_some_and(|key| key.split('.').next() == Some("notify"))
+}
+
+fn sent_as_written(text: &Located<&str>, file_key: &str) -> Option<Problem> {
+    if text.value.contains("{{") {
+        let message = "Placeholders are replaced only in `body` and `bodies`, so the value is used as written.";
+        return Some(text.location.problem(message, "Move the placeholder to the body."));
+    }
+    let message = "Variables are not expanded in configuration files, so the value is used as written.";
+    let remedy = format!("Write the value in full, or use `{file_key}`.");
+    find_expansion(text.value).map(|_| text.location.problem(message, remedy))
 }
 
 fn is_name(name: &str) -> bool {
@@ -175,6 +184,25 @@ fn read_events(value: &Value<'_>) -> Result<Vec<AlertEvent>, InvalidValue> {
     Ok(AlertEvent::ALL.into_iter().filter(is_selected).collect())
 }
 
+fn read_bodies(value: &Value<'_>) -> Result<BTreeMap<AlertEvent, BodyTemplate>, InvalidValue> {
+    if !value.is_table() {
+        return Err(value.reject("Expected a template for each event.", "Use `bodies.EVENT = '...'`, or `body`."));
+    }
+    let bodies = all(value.table()?.iter().map(|(name, entry)| {
+        let unknown =
+            || entry.reject("Unknown event.", suggest(name, "events", &AlertEvent::ALL.map(AlertEvent::as_str)));
+        Ok((AlertEvent::parse(name).ok_or_else(unknown)?, read_body(entry)?))
+    }))?;
+    Ok(bodies.into_iter().collect())
+}
+
+fn suggest(name: &str, kind: &str, valid: &[&str]) -> String {
+    match closest_match(name, valid.iter().copied()) {
+        Some(near) => format!("Did you mean `{near}`?"),
+        None => format!("Valid {kind}: {}.", valid.join(", ")),
+    }
+}
+
 fn read_body(value: &Value<'_>) -> Result<BodyTemplate, InvalidValue> {
     const EXAMPLE: &str =
         r#"Use JSON with each placeholder inside a string, as in `body = '{"message": "{{text}}"}'`."#;
@@ -193,11 +221,12 @@ fn read_body(value: &Value<'_>) -> Result<BodyTemplate, InvalidValue> {
         InvalidTemplate::SingleBraces(field) => {
             value.reject(format!("`{{{field}}}` is not a placeholder."), format!("Use `{{{{{field}}}}}`."))
         }
+        InvalidTemplate::Filter(field) => value.reject(
+            format!("The placeholder `{field}` has an invalid filter."),
+            "Use one of `|string`, `|first:N` and `|last:N`, where N is a positive number of bytes.",
+        ),
         InvalidTemplate::UnknownField(name) => {
-            let remedy = match closest_match(&name, BodyTemplate::fields()) {
-                Some(near) => format!("Did you mean `{near}`?"),
-                None => format!("Valid placeholders: {}.", BodyTemplate::fields().collect::<Vec<_>>().join(", ")),
-            };
+            let remedy = suggest(&name, "placeholders", &Vec::from_iter(BodyTemplate::fields()));
             value.reject(format!("Unknown placeholder `{name}`."), remedy)
         }
     })
@@ -221,9 +250,31 @@ mod tests {
             let events = AlertEvent::ALL.into_iter().filter(|event| webhook.wants(*event));
             events.map(AlertEvent::as_str).collect::<Vec<_>>().join(" ")
         };
-        assert_eq!(wanted(""), "failure overdue too_long too_short recovery");
-        assert_eq!(wanted("events = ['failure']"), "failure overdue too_long too_short");
+        assert_eq!(wanted(""), wanted("events = ['failure', 'recovery']"));
+        let problems = "failure overdue too_long too_short database_down database_behind host_down config_invalid";
+        assert_eq!(wanted("events = ['failure']"), problems);
+        assert_eq!(wanted("events = ['recovery']"), "recovery database_up database_restored host_up config_valid");
         assert_eq!(wanted("events = ['success', 'overdue', 'success']"), "overdue success");
+    }
+
+    #[test]
+    fn the_canonical_text_of_release_0_2_0_is_kept() {
+        let expected = r#"["ops","/a",{},null,["failure","overdue","too_long","too_short","recovery"],null]"#;
+        for keys in ["", "events = ['failure', 'recovery']", "bodies = {}"] {
+            assert_eq!(webhook(&format!("url_file = '/a'\n{keys}")).canonical_text(), expected, "{keys}");
+        }
+    }
+
+    #[test]
+    fn only_recoveries_fall_back_to_the_body_of_another_event() {
+        let bodies = "url_file = '/a'\nbodies = { failure = '[1]', recovery = '[2]', host_up = '[3]' }";
+        let chosen = |keys: &str| {
+            let webhook = webhook(keys);
+            ["failure", "overdue", "host_down", "test", "recovery", "database_up", "host_up"]
+                .map(|event| webhook.template(AlertEvent::parse(event)).and_then(|body| body.as_secret()[0].as_u64()))
+        };
+        assert_eq!(chosen(bodies), [Some(1), None, None, None, Some(2), Some(2), Some(3)]);
+        assert_eq!(chosen(&format!("{bodies}\nbody = '[0]'")), [1, 0, 0, 0, 2, 2, 3].map(Some));
     }
 
     #[test]
@@ -237,6 +288,12 @@ mod tests {
             "url_file = '/a'\nheaders = { a = '2' }",
             "url_file = '/a'\nevents = ['success']",
             "url_file = '/a'\nbody = '{}'",
+            "url_file = '/a'\nevents = ['success', 'host_up']",
+            "url_file = '/a'\nevents = ['failure']",
+            "url_file = '/a'\nevents = ['failure', 'host_up']",
+            "url_file = '/a'\nbodies.failure = '{}'",
+            "url_file = '/a'\nbodies.failure = '[]'",
+            "url_file = '/a'\nbodies.recovery = '{}'",
         ];
         let texts: BTreeSet<_> = variants.iter().map(|keys| webhook(keys).canonical_text()).collect();
         assert_eq!(texts.len(), variants.len());

@@ -235,7 +235,7 @@ impl Deliveries {
                 }
             }
             Action::Post(webhook) => match post_webhook(webhook, &payload()).await {
-                Ok(()) => {
+                Ok(_) => {
                     events::webhook_sent(&head.job, &webhook.name, &head.event);
                     Tried::Done
                 }

@@ -15,7 +15,7 @@ use crate::job::{Job, JobName};
 use crate::metrics::{ClusterState, HealthState, JobState};
 use crate::operator::ClusterStatus;
 use crate::operator::health::{self, HealthInputs, Kind, LocalFiles, Problem, Severity};
-use crate::store::{SharedStore, StoreError};
+use crate::store::{Extensions, SharedStore, StoreError};
 
 /// How long a result is reused, regardless of the number of scrapes.
 const TTL: Duration = Duration::from_secs(10);
@@ -122,11 +122,12 @@ impl MetricsCache {
             health::local_problems(files, jobs.jobs().map(|job| &**job), &inputs, inputs.read_at)
         });
         let problems = health::with(health::problems(&status, &inputs, inputs.read_at), local.unwrap_or_default());
-        Ok((ClusterState { read_at, jobs }, health_state(&problems, &inputs)))
+        let losses = Extensions::of(store).health().latest_losses().await?;
+        Ok((ClusterState { read_at, jobs }, health_state(&problems, &inputs, losses)))
     }
 }
 
-fn health_state(problems: &[Problem], inputs: &HealthInputs) -> HealthState {
+fn health_state(problems: &[Problem], inputs: &HealthInputs, losses: Vec<(String, DateTime<Utc>)>) -> HealthState {
     let count = |kind: &Kind| (kind.as_str(), problems.iter().filter(|problem| problem.kind == *kind).count());
     let of_job = |problem: &Problem| Some((problem.finding.job.clone()?, problem.kind.as_str()));
     HealthState {
@@ -134,6 +135,7 @@ fn health_state(problems: &[Problem], inputs: &HealthInputs) -> HealthState {
         problems: Kind::ALL.iter().map(count).collect(),
         job_problems: problems.iter().filter_map(of_job).collect(),
         undelivered: inputs.undelivered.iter().map(|queue| queue.count).sum(),
+        losses: losses.into_iter().map(|(job, at)| (job, since_epoch(at))).collect(),
     }
 }
 

@@ -7,6 +7,7 @@ use std::fmt;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use serde_json::json;
 use url::Url;
 
 use super::AlertEvent;
@@ -18,7 +19,7 @@ pub(crate) type Webhooks = BTreeMap<String, Arc<Webhook>>;
 /// HTTP headers, with their names in lower case.
 pub(crate) type Headers = BTreeMap<String, String>;
 
-/// The URL, the header values and the body template are secrets, so `Debug` omits them.
+/// The URL, the header values and the body templates are secrets, so `Debug` omits them.
 pub(crate) struct Webhook {
     pub name: String,
     pub url: UrlSource,
@@ -28,6 +29,8 @@ pub(crate) struct Webhook {
     /// Sorted.
     pub events: Vec<AlertEvent>,
     pub body: Option<BodyTemplate>,
+    /// Templates that replace `body` for single events.
+    pub bodies: BTreeMap<AlertEvent, BodyTemplate>,
 }
 
 pub(crate) enum UrlSource {
@@ -41,17 +44,30 @@ impl Webhook {
         self.events.contains(&event)
     }
 
+    /// Returns the template for an event, or `None` for the default body.
+    pub(crate) fn template(&self, event: Option<AlertEvent>) -> Option<&BodyTemplate> {
+        let recovery = event.filter(|event| event.is_recovery()).map(|_| AlertEvent::Recovery);
+        [event, recovery].iter().flatten().find_map(|event| self.bodies.get(event)).or(self.body.as_ref())
+    }
+
     /// Returns a text that changes with any setting. It contains secrets and must only be hashed.
     pub(crate) fn canonical_text(&self) -> String {
-        let Self { name, url, headers, headers_file, events, body } = self;
+        let Self { name, url, headers, headers_file, events, body, bodies } = self;
         let url = match url {
             UrlSource::Inline(url) => url.as_str().into(),
             UrlSource::File(path) => path.to_string_lossy(),
         };
         let headers_file = headers_file.as_ref().map(|path| path.to_string_lossy());
-        let events: Vec<_> = events.iter().map(|event| event.as_str()).collect();
-        serde_json::json!([name, url, headers, headers_file, events, body.as_ref().map(BodyTemplate::as_secret)])
-            .to_string()
+        // A file that release 0.2.0 accepts keeps its text, so the events that were added since are left out if implied.
+        let is_implied = |event: AlertEvent| {
+            let selector = if event.is_recovery() { AlertEvent::Recovery } else { AlertEvent::Failure };
+            event > AlertEvent::Success && self.wants(selector)
+        };
+        let events: Vec<_> = events.iter().filter(|event| !is_implied(**event)).map(|event| event.as_str()).collect();
+        let mut text =
+            json!([name, url, headers, headers_file, events, body.as_ref().map(BodyTemplate::as_secret)]).to_string();
+        text.extend(bodies.iter().map(|(event, body)| json!([event.as_str(), body.as_secret()]).to_string()));
+        text
     }
 }
 

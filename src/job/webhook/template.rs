@@ -1,4 +1,4 @@
-//! The `body` of a webhook: a JSON document with `{{field}}` placeholders in its strings.
+//! The `body` of a webhook: a JSON document with `{{field}}` or `{{field|filter}}` placeholders in its strings.
 //!
 //! The template is parsed as JSON first, and fields are substituted into the parsed strings. The result is serialized
 //! afterwards, so no value can change the structure of the document or is escaped incorrectly.
@@ -22,6 +22,8 @@ pub(crate) enum InvalidTemplate {
     /// A `{{` is not followed by a name and `}}`.
     Malformed,
     UnknownField(String),
+    /// The placeholder of this field has an unknown filter, several filters, or an invalid length.
+    Filter(&'static str),
     /// A field name in single braces, which would be sent as written.
     SingleBraces(&'static str),
     PlaceholderInKey,
@@ -42,8 +44,8 @@ impl BodyTemplate {
         Ok(Self(document))
     }
 
-    /// A string that is exactly one placeholder takes the field's JSON type. Within other text, a field that is null
-    /// or absent is empty.
+    /// A string that is exactly one placeholder without a filter takes the field's JSON type. Anywhere else, a field
+    /// that is null or absent is empty.
     pub(crate) fn render(&self, fields: &Value) -> Value {
         substitute(&self.0, fields)
     }
@@ -53,11 +55,45 @@ impl BodyTemplate {
     }
 }
 
-/// Splits `text` into the part before the first placeholder, the placeholder's name, and the rest.
-fn split_placeholder(text: &str) -> Option<(&str, &str, &str)> {
+/// Turns a field into a string. Lengths are in bytes, which also satisfies a service that counts characters.
+#[derive(Clone, Copy)]
+enum Filter {
+    String,
+    First(usize),
+    Last(usize),
+}
+
+impl Filter {
+    fn parse(text: &str) -> Option<Self> {
+        let length = |digits: &str| digits.trim().parse().ok().filter(|length| *length > 0);
+        match text.split_once(':') {
+            None if text == "string" => Some(Self::String),
+            Some(("first", digits)) => length(digits).map(Self::First),
+            Some(("last", digits)) => length(digits).map(Self::Last),
+            _ => None,
+        }
+    }
+
+    fn apply(self, text: &str) -> &str {
+        match self {
+            Self::String => text,
+            Self::First(length) => &text[..text.floor_char_boundary(length)],
+            Self::Last(length) => &text[text.ceil_char_boundary(text.len().saturating_sub(length))..],
+        }
+    }
+}
+
+struct Placeholder<'a> {
+    name: &'a str,
+    filter: Option<&'a str>,
+}
+
+/// Splits `text` into the part before the first placeholder, the placeholder, and the rest.
+fn split_placeholder(text: &str) -> Option<(&str, Placeholder<'_>, &str)> {
     let (before, after) = text.split_once("{{")?;
-    let (name, rest) = after.split_once("}}")?;
-    Some((before, name.trim(), rest))
+    let (inside, rest) = after.split_once("}}")?;
+    let (name, filter) = inside.split_once('|').map_or((inside, None), |(name, filter)| (name, Some(filter.trim())));
+    Some((before, Placeholder { name: name.trim(), filter }, rest))
 }
 
 fn validate(value: &Value) -> Result<(), InvalidTemplate> {
@@ -73,13 +109,16 @@ fn validate(value: &Value) -> Result<(), InvalidTemplate> {
 fn validate_string(mut text: &str) -> Result<(), InvalidTemplate> {
     // Anything longer is not a misspelled field, and may be a secret.
     const MAX_NAME_BYTES: usize = 24;
-    while let Some((before, name, rest)) = split_placeholder(text) {
+    while let Some((before, Placeholder { name, filter }, rest)) = split_placeholder(text) {
         validate_literal(before)?;
         if !(1..=MAX_NAME_BYTES).contains(&name.len()) || !name.chars().all(|c| c.is_ascii_alphabetic() || c == '_') {
             return Err(InvalidTemplate::Malformed);
         }
-        if BodyTemplate::fields().all(|field| field != name) {
+        let Some(field) = BodyTemplate::fields().find(|field| *field == name) else {
             return Err(InvalidTemplate::UnknownField(name.to_owned()));
+        };
+        if filter.is_some_and(|filter| Filter::parse(filter).is_none()) {
+            return Err(InvalidTemplate::Filter(field));
         }
         text = rest;
     }
@@ -105,16 +144,17 @@ fn substitute(value: &Value, fields: &Value) -> Value {
 }
 
 fn substitute_string(mut text: &str, fields: &Value) -> Value {
-    if let Some(("", name, "")) = split_placeholder(text) {
+    if let Some(("", Placeholder { name, filter: None }, "")) = split_placeholder(text) {
         return fields[name].clone();
     }
     let mut result = String::new();
-    while let Some((before, name, rest)) = split_placeholder(text) {
+    while let Some((before, Placeholder { name, filter }, rest)) = split_placeholder(text) {
         result.push_str(before);
+        let filter = filter.and_then(Filter::parse).unwrap_or(Filter::String);
         match &fields[name] {
             Value::Null => {}
-            Value::String(field) => result.push_str(field),
-            other => result.push_str(&other.to_string()),
+            Value::String(field) => result.push_str(filter.apply(field)),
+            other => result.push_str(filter.apply(&other.to_string())),
         }
         text = rest;
     }
@@ -132,6 +172,25 @@ mod tests {
         let text = r#"{"a": ["{{exit_code}}", "{{ signal }}", 1], "b": {"c": "{{job}}: {{exit_code}}{{signal}} {x}"}}"#;
         let rendered = BodyTemplate::parse(text).unwrap().render(&json!({"job": "backup", "exit_code": 3}));
         assert_eq!(rendered, json!({"a": [3, null, 1], "b": {"c": "backup: 3 {x}"}}));
+    }
+
+    #[test]
+    fn a_filter_makes_a_string_and_never_splits_a_character() {
+        let fields = json!({"exit_code": 127, "text": "aé🕒z", "signal": null});
+        for (placeholder, expected) in [
+            ("{{exit_code|string}}", "127"),
+            ("{{ signal | string }}", ""),
+            ("{{host|last:5}}", ""),
+            ("{{exit_code|first:2}}", "12"),
+            ("{{text|first:2}}", "a"),
+            ("{{text|first: 3}}", "aé"),
+            ("{{text|last:4}}", "z"),
+            ("<{{text|last:5}}>", "<🕒z>"),
+            ("{{text|first:99}} {{text|last:99}}", "aé🕒z aé🕒z"),
+        ] {
+            let template = BodyTemplate::parse(&json!([placeholder]).to_string()).unwrap();
+            assert_eq!(template.render(&fields), json!([expected]), "{placeholder}");
+        }
     }
 
     #[test]

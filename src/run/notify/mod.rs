@@ -32,6 +32,7 @@ use crate::store::{Extensions, RunResult, SharedStore, Silence, SilenceAlert};
 use crate::trigger::{MissedReason, RunState, Target, Trigger};
 pub(crate) use command::COMMAND_TIMEOUT;
 use direct::{DirectWorker, Subject};
+pub(crate) use http::forget_root_certificates;
 #[cfg(test)]
 pub(crate) use http::test_support;
 use job_queues::{Enqueued, JobQueues};

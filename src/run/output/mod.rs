@@ -40,7 +40,7 @@ pub(super) use stored::Recorder;
 pub(crate) use stored::{RecordingsSnapshot, Transcript, missing_output};
 pub(crate) use styled::{Style, StyledText, Styler};
 pub use tail::LiveOutputs;
-pub(crate) use tail::{STDOUT_OMITTED, is_whole_tail};
+pub(crate) use tail::{STDOUT_OMITTED, TAIL_SIZE, is_whole_tail};
 
 const STDOUT: &str = "stdout";
 const STDERR: &str = "stderr";

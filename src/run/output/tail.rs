@@ -12,7 +12,7 @@ use super::stored::Recordings;
 use super::{STDERR, bytes_as_string};
 use crate::trigger::RunId;
 
-const TAIL_SIZE: usize = 8 * 1024;
+pub(crate) const TAIL_SIZE: usize = 8 * 1024;
 
 /// The part of the tail that standard error keeps if later standard output would displace it.
 const STDERR_SHARE: usize = 2 * 1024;

@@ -107,6 +107,10 @@ pub fn last_success(row: &impl Row) -> Result<LastSuccess, StoreError> {
     Ok(LastSuccess { job: column(row, "job")?, at: column(row, "succeeded_at")? })
 }
 
+pub fn latest_loss(row: &impl Row) -> Result<(String, DateTime<Utc>), StoreError> {
+    Ok((column(row, "job")?, column(row, "lost_at")?))
+}
+
 /// Leaves [`Silence::quiet`] to the caller.
 pub fn alert_state(row: &impl Row) -> Result<Silence, StoreError> {
     Ok(Silence {

@@ -20,7 +20,10 @@ impl Scenario<'_> {
             self.webhook.requests().into_iter().find(|request| request.json()["job"] == "unreported")
         });
         self.observed.extend(shape("webhook ", &request.json()));
-        assert_eq!(request.json()["notification_id"], request.headers["idempotency-key"]);
+        // Release 0.2.0 sends `notification_id` as the key, and later releases derive the key from the request.
+        for id in [request.json()["notification_id"].as_str().unwrap(), &request.headers["idempotency-key"]] {
+            assert!(uuid::Uuid::parse_str(id).is_ok(), "{id}");
+        }
     }
 
     /// Queues a command and two runs for the lock `deploy`, which an HTTP client holds.

@@ -6,16 +6,27 @@
 mod proxy;
 #[cfg(test)]
 pub(crate) mod test_support;
+mod tls;
+#[allow(
+    clippy::duplicate_mod,
+    dead_code,
+    reason = "the rules are those of database connections, which keep them private"
+)]
+#[path = "../../../store/postgres/endpoint/tls/verifier.rs"]
+mod verifier;
 
 use std::io::Read;
-use std::sync::{Arc, LazyLock};
+use std::sync::LazyLock;
 use std::time::{Duration, Instant};
 
 use chrono::{DateTime, NaiveDateTime, Utc};
+use ureq::unversioned::resolver::DefaultResolver;
+use ureq::unversioned::transport::{ConnectProxyConnector, Connector, TcpConnector};
 use ureq::{Proxy, RequestBuilder};
 use url::Url;
 
 use crate::job::webhook::Headers;
+pub(crate) use tls::forget_root_certificates;
 
 const MAX_REDIRECTS: usize = 5;
 
@@ -142,7 +153,6 @@ fn send_once(
 fn describe(error: ureq::Error) -> String {
     match error {
         ureq::Error::Io(error) => error.to_string(),
-        ureq::Error::Rustls(error) => error.to_string(),
         ureq::Error::ConnectProxyFailed(reason) => reason,
         ureq::Error::Timeout(_) => TIMED_OUT.to_owned(),
         ureq::Error::HostNotFound => "cannot resolve the host name".to_owned(),
@@ -179,15 +189,7 @@ fn parse_date(value: &str) -> Option<DateTime<Utc>> {
     preferred.or_else(|| obsolete("%A, %d-%b-%y %T GMT")).or_else(|| obsolete("%a %b %e %T %Y"))
 }
 
-/// Shared and created on first use, because creating it reads the system's root certificates.
 static AGENT: LazyLock<ureq::Agent> = LazyLock::new(|| {
-    let native = rustls_native_certs::load_native_certs();
-    let roots = native.certs.into_iter().map(|certificate| ureq::tls::Certificate::from_der(&certificate).to_owned());
-    let tls = ureq::tls::TlsConfig::builder()
-        .provider(ureq::tls::TlsProvider::Rustls)
-        .unversioned_rustls_crypto_provider(Arc::new(rustls::crypto::ring::default_provider()))
-        .root_certs(ureq::tls::RootCerts::new_with_certs(&roots.collect::<Vec<_>>()))
-        .build();
     let config = ureq::Agent::config_builder()
         .http_status_as_error(false)
         .max_redirects(0)
@@ -195,9 +197,9 @@ static AGENT: LazyLock<ureq::Agent> = LazyLock::new(|| {
         .max_idle_connections(0)
         .timeout_recv_body(Some(RESPONSE_BODY_TIMEOUT))
         .user_agent(concat!("cronlatch/", env!("CARGO_PKG_VERSION")))
-        .tls_config(tls)
         .build();
-    config.into()
+    let connector = ConnectProxyConnector::default().chain(TcpConnector::default()).chain(tls::TlsConnector);
+    ureq::Agent::with_parts(config, connector, DefaultResolver::default())
 });
 
 #[cfg(test)]

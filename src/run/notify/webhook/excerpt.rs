@@ -1,4 +1,4 @@
-//! Makes the start of an error response safe to log.
+//! Makes the start of a response safe to log.
 //!
 //! Error pages often repeat the request's path or headers, in any encoding. The common encodings leave runs of letters
 //! and digits unchanged, so the response is compared with the secrets word by word.

@@ -7,11 +7,13 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use percent_encoding::percent_decode_str;
-use serde_json::Value;
+use ring::digest::{SHA256, digest};
+use serde_json::{Value, json};
 use url::{Position, Url};
 
 use super::http::{self, Request, Response};
 use crate::config::Destination;
+use crate::job::AlertEvent;
 use crate::job::webhook::{BodyTemplate, Headers, Webhook};
 
 /// The time limit of [`post_webhook`], including redirects.
@@ -37,37 +39,49 @@ impl From<String> for DeliveryError {
     }
 }
 
-/// Tries once. `payload` is a JSON object.
+/// Tries once, and returns the status and the start of the answer, without secrets. `payload` is a JSON object.
 ///
 /// Cancel safe, but the request may continue on its own thread until [`WEBHOOK_TIMEOUT`] has passed.
-pub(crate) async fn post_webhook(webhook: &Arc<Webhook>, payload: &Value) -> Result<(), DeliveryError> {
+pub(crate) async fn post_webhook(webhook: &Arc<Webhook>, payload: &Value) -> Result<String, DeliveryError> {
     let (webhook, payload) = (webhook.clone(), payload.clone());
     http::with_deadline(WEBHOOK_TIMEOUT, move |deadline| post(&webhook, &payload, deadline)).await
 }
 
-fn post(webhook: &Webhook, payload: &Value, deadline: Instant) -> Result<(), DeliveryError> {
+fn post(webhook: &Webhook, payload: &Value, deadline: Instant) -> Result<String, DeliveryError> {
     let Destination { mut url, headers: mut secret_headers } = Destination::of(webhook)?;
     let credentials = take_credentials(&mut url);
     if let Some(credentials) = &credentials {
         secret_headers.entry("authorization".to_owned()).or_insert_with(|| format!("Basic {}", base64(credentials)));
     }
+    let template = webhook.template(payload["event"].as_str().and_then(AlertEvent::parse));
+    let body = body::build(template, payload).to_string();
+    let key = payload["notification_id"].as_str().map(|id| idempotency_key(id, &webhook.name, &url, &body));
     let mut headers = Headers::from([("content-type".to_owned(), "application/json".to_owned())]);
-    headers.extend(payload["notification_id"].as_str().map(|id| ("idempotency-key".to_owned(), id.to_owned())));
-    let body = Some(body::build(webhook.body.as_ref(), payload).to_string());
-    let request = Request { url, body, needs_body: true, headers, secret_headers };
+    headers.extend(key.map(|key| ("idempotency-key".to_owned(), key)));
+    let request = Request { url, body: Some(body), needs_body: true, headers, secret_headers };
     let response = http::send(&request, deadline)?;
-    if response.is_success() {
-        return Ok(());
-    }
     let credentials = String::from_utf8_lossy(credentials.as_deref().unwrap_or_default());
+    let details = describe_response(&request, &response, &credentials, template);
+    if response.is_success() {
+        return Ok(format!("HTTP {}{details}", response.status));
+    }
     Err(DeliveryError {
-        message: describe_failure(&request, &response, &credentials, webhook.body.as_ref()),
+        message: response.describe_status() + &details,
         retry_after: response.retry_after,
         is_refusal: REFUSALS.contains(&response.status),
     })
 }
 
-fn describe_failure(
+/// A receiver may refuse a key that it has seen with another request, so the key changes with the URL and the body.
+/// Passwords and headers are left out, because a short secret could be guessed from the hash.
+fn idempotency_key(notification_id: &str, webhook: &str, url: &Url, body: &str) -> String {
+    let hash = digest(&SHA256, json!([notification_id, webhook, url.as_str(), body]).to_string().as_bytes());
+    let bytes = hash.as_ref().first_chunk().expect("SHA-256 has 32 bytes");
+    uuid::Builder::from_custom_bytes(*bytes).into_uuid().to_string()
+}
+
+/// Returns the text that follows the status in a message.
+fn describe_response(
     request: &Request,
     response: &Response,
     credentials: &str,
@@ -87,7 +101,7 @@ fn describe_failure(
     let excerpt = excerpt::excerpt(&response.body, &secrets).map(|text| format!(": {text}")).unwrap_or_default();
     let is_other_origin = response.url.origin() != request.url.origin() && !request.secret_headers.is_empty();
     let note = if is_other_origin { " after a redirect to another origin, which gets no credentials" } else { "" };
-    format!("{}{note}{excerpt}", response.describe_status())
+    format!("{note}{excerpt}")
 }
 
 /// Removes `USER:PASSWORD` from the URL and returns it decoded. ureq would send it still percent-encoded.
@@ -122,8 +136,20 @@ mod tests {
         assert_eq!(encoded, ["YQ==", "YWI=", "YWJj", "+//+Og=="]);
     }
 
+    #[test]
+    fn the_idempotency_key_changes_with_each_part_of_the_request() {
+        let key = |[id, name, url, body]: [&str; 4]| idempotency_key(id, name, &url.parse().unwrap(), body);
+        let request = ["1", "ops", "https://h/a", r#"{"told_by":"a"}"#];
+        assert_eq!(key(request), key(request));
+        for (part, other) in ["2", "dev", "https://h/b", r#"{"told_by":"b"}"#].into_iter().enumerate() {
+            let mut changed = request;
+            changed[part] = other;
+            assert_ne!(key(changed), key(request), "{other}");
+        }
+    }
+
     /// Posts to a service that writes `response` and then keeps the connection open.
-    fn post_to_service(response: String, timeout: Duration) -> Result<(), DeliveryError> {
+    fn post_to_service(response: String, timeout: Duration) -> Result<String, DeliveryError> {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let url = UrlSource::Inline(format!("http://{}/", listener.local_addr().unwrap()).parse().unwrap());
         std::thread::spawn(move || {
@@ -133,8 +159,9 @@ mod tests {
             std::io::copy(&mut stream, &mut std::io::sink()).ok();
         });
         let (name, headers) = ("ops".to_owned(), Headers::new());
-        let webhook = Webhook { name, url, headers, headers_file: None, events: Vec::new(), body: None };
-        post(&webhook, &serde_json::json!({}), Instant::now() + timeout)
+        let (events, bodies) = Default::default();
+        let webhook = Webhook { name, url, headers, headers_file: None, events, body: None, bodies };
+        post(&webhook, &json!({}), Instant::now() + timeout)
     }
 
     #[test]
