@@ -220,6 +220,60 @@ fn missing_privileges_are_reported() {
 }
 
 #[test]
+fn a_cached_token_sequence_fails() {
+    let fixture = Fixture::postgres(Cluster::shared());
+    fixture.database.query("ALTER SEQUENCE fencing_tokens CACHE 20");
+    fixture.assert_problem(69, "token cache", "fail", "ALTER SEQUENCE fencing_tokens CACHE 1");
+}
+
+#[test]
+fn unexpected_readers_are_listed() {
+    let cluster = Cluster::start();
+    let fixture = Fixture::postgres(&cluster);
+    fixture.database.execute(include_str!("../config/postgresql-roles.sql"));
+    fixture.database.execute(
+        "CREATE ROLE web LOGIN IN ROLE cronlatch_daemon; CREATE ROLE anon; CREATE ROLE shop;
+         CREATE TABLE orders (id serial); GRANT SELECT ON orders TO shop",
+    );
+    assert_eq!(fixture.problems(), (0, Vec::new()));
+    fixture.database.execute("GRANT SELECT ON runs, jobs TO anon; GRANT SELECT ON run_output_chunks TO PUBLIC");
+    for user in ["postgres@127", "web@127"] {
+        fixture.configure(&fixture.schedule().on("a").replace("postgres@127", user));
+        fixture.assert_problem(0, "readers", "warn", "job output: PUBLIC, anon.");
+    }
+}
+
+#[test]
+fn the_isolation_level_is_reported_only_if_it_takes_effect() {
+    let cluster = Cluster::start();
+    let fixture = Fixture::postgres(&cluster);
+    fixture.database.query("ALTER ROLE postgres SET default_transaction_isolation = 'repeatable read'");
+    assert_eq!(fixture.problems(), (0, Vec::new()));
+    let settings = "pool_mode = session\nignore_startup_parameters = extra_float_digits,options\n";
+    let pooler = Pgbouncer::before_with(&cluster, 10, settings);
+    let text = fixture.schedule().url(pooler.url(fixture.database.url(), &cluster)).on("a");
+    fixture.configure(&text);
+    fixture.assert_problem(0, "isolation", "warn", "is repeatable read");
+    fixture.configure(&text.replace("[daemon]", "pooler = true\n[daemon]"));
+    assert_eq!(fixture.problems(), (0, Vec::new()));
+}
+
+#[test]
+fn any_command_names_the_key_for_a_session_pooler() {
+    let cluster = Cluster::shared();
+    let fixture = Fixture::postgres(cluster);
+    let pooler = Pgbouncer::before_with(cluster, 10, "pool_mode = session\n");
+    let text = fixture.schedule().url(pooler.url(fixture.database.url(), cluster)).on("a");
+    fixture.configure(&text);
+    for command in [&["status"][..], &["migrate"], &["runs"], &["lock", "deploy", "--", "true"]] {
+        let answer = fixture.ask(command);
+        assert_eq!(answer.stderr.matches("set `pooler = true`").count(), 1, "{answer:?}");
+    }
+    fixture.configure(&text.replace("[daemon]", "pooler = true\n[daemon]"));
+    assert_eq!(fixture.ask(&["runs"]).code, 0);
+}
+
+#[test]
 fn an_undeclared_pooler_is_detected() {
     let cluster = Cluster::start();
     let fixture = Fixture::postgres(&cluster);

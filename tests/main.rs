@@ -19,6 +19,7 @@ mod inputs;
 mod layers;
 mod lock;
 mod million;
+mod moving;
 mod mutants;
 mod operator;
 mod own_store;

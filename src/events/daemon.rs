@@ -303,6 +303,15 @@ pub fn database_restored(last: FencingToken, held_until: Option<DateTime<Utc>>) 
     }, "The database was repaired; fencing tokens continue from {last}. {then}.");
 }
 
+/// The state directory knows another database, but not the one that the daemon now uses.
+pub(crate) fn database_changed(previous: &str) {
+    event!(warn, "database.changed", {
+        previous,
+    }, "This host used a different database before ({previous}). Its pauses, history and fencing tokens are not in \
+        this one. To move from SQLite, stop the daemon and copy them into an empty database with \
+        `cronlatch migrate --from sqlite:///PATH`.");
+}
+
 /// The highest fencing token cannot be saved in the state directory.
 pub fn state_unwritable(state_dir: &str, error: &str) {
     event!(warn, "state.unwritable", {

@@ -2,7 +2,8 @@
 
 use async_trait::async_trait;
 
-use super::StoreError;
+use super::postgres::PostgresStore;
+use super::{OpenOptions, PostgresOptions, StoreError};
 
 /// The result of [`Checkup::examine`].
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -24,7 +25,7 @@ pub struct PostgresFacts {
     pub is_standby: bool,
     /// Whether transactions are read-only by default.
     pub is_read_only: bool,
-    /// The value of `default_transaction_isolation`.
+    /// The isolation level of the store's transactions.
     pub isolation: String,
     /// The value of `statement_timeout` in milliseconds; 0 if disabled.
     pub statement_timeout_ms: i64,
@@ -46,6 +47,26 @@ pub struct SqliteFacts {
     pub version: String,
     /// The value of `journal_mode`.
     pub journal_mode: String,
+}
+
+/// The state of cronlatch's objects in a PostgreSQL database. New fields in [`PostgresFacts`] would break programs that
+/// construct it.
+#[derive(Debug)]
+pub(crate) struct SchemaFacts {
+    /// The sequences that would issue a value that is in use, among those that the role can read.
+    pub sequences_behind: Vec<String>,
+    /// How many fencing tokens a session reserves at a time.
+    pub token_cache: i64,
+    /// The roles that can read a table, other than its owner, this role and those of `config/postgresql-roles.sql`.
+    pub other_readers: Vec<String>,
+}
+
+/// Inspects a PostgreSQL database that has the current schema.
+pub(crate) async fn examine_schema(
+    options: &OpenOptions,
+    postgres: &PostgresOptions,
+) -> Result<SchemaFacts, StoreError> {
+    PostgresStore::new(options, postgres)?.examine_schema().await
 }
 
 /// Database diagnostics.

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use sqlx::error::DatabaseError;
+
 use crate::fleet::ClusterName;
 
 /// The failure of a store operation. Expected outcomes, such as a held lock, are enum results instead.
@@ -129,12 +131,26 @@ pub enum SchemaError {
     },
 }
 
+const POOLER_ADVICE: &str = "behind a connection pooler, even in session mode, set `pooler = true` in [database], and \
+                             set `direct_url` to a URL that bypasses it";
+
+/// Recognizes PgBouncer's refusal of the session settings, and a prepared statement that is missing or duplicated
+/// because the session changed. An error that combines those of several servers already has the advice.
+fn reveals_pooler(error: &dyn DatabaseError) -> bool {
+    let is_symptom = error.message().contains("unsupported startup parameter")
+        || matches!(error.code().as_deref(), Some("26000" | "42P05"));
+    is_symptom && !error.message().contains(POOLER_ADVICE)
+}
+
 /// Formats a driver error for users, without the line number in PostgreSQL's source that sqlx appends.
 pub(super) fn driver_message(error: &sqlx::Error) -> String {
     match error {
         // untranslatable_character
         sqlx::Error::Database(database) if database.code().as_deref() == Some("22P05") => {
             format!("{}; remove the character from the name or text, or use a UTF8 database", database.message())
+        }
+        sqlx::Error::Database(database) if reveals_pooler(&**database) => {
+            format!("{}; {POOLER_ADVICE}", database.message())
         }
         sqlx::Error::Database(database) => database.message().to_owned(),
         sqlx::Error::Tls(cause) => format!("TLS: {cause}"),

@@ -50,6 +50,7 @@ mod claims;
 mod compat;
 mod connect;
 mod contention;
+mod copy;
 mod drains;
 mod error;
 mod extensions;
@@ -93,10 +94,12 @@ use std::sync::Arc;
 
 pub use catch_up::{CatchUpPlan, FormerSchedule, JobProgress, LateRun, Pause, ProgressQuery, TriggerRange};
 pub use checkup::{Checkup, DatabaseFacts, PostgresFacts, SqliteFacts};
+pub(crate) use checkup::{SchemaFacts, examine_schema};
 pub use claims::{BlockedOutcome, Claim, Claimant, Claimed, Taken, WaitingRun, WhenHeld};
 #[doc(hidden)]
 pub use compat::*;
 pub use contention::tally;
+pub(crate) use copy::{CopyProgress, copy_from_sqlite};
 pub use drains::{DrainRequest, Drained, Drains, HostDrain};
 pub use error::{SchemaError, StoreError};
 pub(crate) use extensions::Extensions;

@@ -10,9 +10,9 @@ use std::time::Duration;
 use async_trait::async_trait;
 use chrono::{DateTime, Utc};
 
-use super::{Audit, Receipt, StoreError, TriggerRange};
+use super::{Audit, Pause, Receipt, StoreError, TriggerRange};
 use crate::lock::FencingToken;
-use crate::trigger::{RunId, Target};
+use crate::trigger::{MissedReason, RangeKind, RunId, Target};
 
 /// How far a repair advances the token sequence: more than any cluster uses between two backups.
 const TOKEN_JUMP: i64 = 1 << 32;
@@ -112,6 +112,27 @@ impl Restore<'_> {
         now + chrono::TimeDelta::from_std(hold).unwrap_or(chrono::TimeDelta::MAX)
     }
 
+    /// Returns the ranges that account for a gap. Triggers in one of the job's `pauses`, which are in ascending order,
+    /// are recorded as paused, because no host was going to run them.
+    pub(super) fn ranges(&self, gap: &RestoreGap, pauses: &[Pause]) -> Vec<TriggerRange> {
+        let triggers_in = |after, through| {
+            let with_row = gap.with_row.iter().copied().filter(|at| after < *at && *at <= through).collect();
+            let part = RestoreGap { job: gap.job.clone(), target: gap.target.clone(), after, through, with_row };
+            if after < through { (self.judge)(&part) } else { None }
+        };
+        let as_paused = |range| TriggerRange { kind: RangeKind::Paused, reason: MissedReason::Paused, ..range };
+        let (mut ranges, mut after) = (Vec::new(), gap.after);
+        for pause in pauses {
+            let from = pause.from.max(after).min(gap.through);
+            let until = pause.until.unwrap_or(gap.through).max(from).min(gap.through);
+            ranges.extend(triggers_in(after, from));
+            ranges.extend(triggers_in(from, until).map(as_paused));
+            after = until;
+        }
+        ranges.extend(triggers_in(after, gap.through));
+        ranges
+    }
+
     /// Returns the new position of the token sequence.
     pub(super) fn next_token(&self, counter: &TokenCounter) -> i64 {
         let highest = counter.behind(counter.last).unwrap_or(counter.last).max(counter.last);
@@ -145,9 +166,9 @@ pub trait Restores: Send + Sync {
     /// since, nothing is recorded.
     async fn note_behind(&self, seen: FencingToken, restored_at: Option<DateTime<Utc>>) -> Result<(), StoreError>;
 
-    /// Repairs the database in one transaction: advances the token sequence, moves all watermarks to now, marks
-    /// unfinished runs as lost, removes dead daemons and suspends grants for a time. Runs with live locks are not
-    /// changed, because they are being renewed in this database.
+    /// Repairs the database in one transaction: advances the token sequence and any other that is behind, moves all
+    /// watermarks to now, marks unfinished runs as lost, removes dead daemons and suspends grants for a time. Runs with
+    /// live locks are not changed, because they are being renewed in this database.
     ///
     /// The token sequence may advance even if the call fails or is cancelled.
     async fn restore(&self, restore: &Restore<'_>) -> Result<Restored, StoreError>;

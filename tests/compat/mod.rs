@@ -4,6 +4,7 @@
 //! a test pass. `docs/compatibility.md` describes them; `tests/released_api` checks the Rust API.
 
 mod build;
+mod copying;
 mod fixture;
 mod host_state;
 mod interface;

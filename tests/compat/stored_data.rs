@@ -37,7 +37,11 @@ pub fn assert_opens_whole(release: &Release, backend: &str) {
             assert!(is_kept, "migration lost or changed a row of {table}: {row}");
         }
     }
+    assert_answers_as_recorded(&restored);
+}
 
+pub fn assert_answers_as_recorded(restored: &Restored<'_>) {
+    let (release, current) = (restored.release, Build::current());
     let compare = |answer: &Value| {
         let command = answer["command"].as_str().unwrap();
         let output = restored.query(&current, answer["at"].as_str().unwrap(), command);
@@ -84,7 +88,7 @@ fn a_daemon_continues_on_the_postgres_database_and_records_the_offline_runs() {
     });
 }
 
-fn assert_continues(restored: &mut Restored<'_>) {
+pub fn assert_continues(restored: &mut Restored<'_>) {
     let highest_token = restored.database.runs().iter().filter_map(|run| run.token).max();
     restored.resume();
     let Restored { database, config, .. } = &*restored;

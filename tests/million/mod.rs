@@ -8,6 +8,7 @@
 #![allow(clippy::print_stdout)]
 
 pub mod claims;
+mod copy;
 pub mod figures;
 pub mod rows;
 

@@ -31,7 +31,7 @@ on_both_databases!(
     a_waiting_run_is_either_taken_or_closed_when_a_pause_races_with_a_take,
 );
 
-fn until(at: DateTime<Utc>) -> PauseRequest {
+pub fn until(at: DateTime<Utc>) -> PauseRequest {
     PauseRequest { until: Some(at), ..pause_request() }
 }
 

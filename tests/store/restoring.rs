@@ -6,8 +6,8 @@ use std::time::Duration;
 use chrono::DateTime;
 use cronlatch::lock::FencingToken;
 use cronlatch::store::{
-    Acquired, Claim, Claimed, HostHeartbeat, ManualRequest, Restore, RestoreGap, Restored, Taken, TriggerRange,
-    WhenHeld,
+    Acquired, Claim, Claimed, HostHeartbeat, ManualRequest, PauseRequest, Restore, RestoreGap, Restored, Taken,
+    TriggerRange, WhenHeld,
 };
 use cronlatch::trigger::{MissedReason, RangeKind, RunState, Target};
 
@@ -21,6 +21,7 @@ on_both_databases!(
     open_runs_are_lost_unless_their_lock_is_live,
     a_run_lost_by_a_restore_is_not_rerun_but_can_still_finish,
     the_restore_gap_is_recorded_as_a_missed_range,
+    triggers_in_a_pause_are_recorded_as_paused,
     nothing_is_granted_until_all_earlier_locks_have_expired,
     a_longer_lived_lock_extends_the_hold,
     an_exact_hold_overrides_earlier_holds,
@@ -158,6 +159,30 @@ async fn the_restore_gap_is_recorded_as_a_missed_range(db: &TestDb) {
     assert_eq!(host.store.claim(&host.claim("backup", now)).await.unwrap(), Claimed::Settled);
     db.freeze_clock(now + SECOND).await;
     host.run(&host.claim("backup", now + SECOND)).await;
+}
+
+async fn triggers_in_a_pause_are_recorded_as_paused(db: &TestDb) {
+    let host = at_noon(db).await;
+    repair(&host).await;
+    let at = |seconds: u32| noon() + SECOND * seconds;
+    for (from, until) in [(10, Some(at(20))), (30, None)] {
+        db.freeze_clock(at(from)).await;
+        let request = PauseRequest { until, ..super::pausing::until(at(from)) };
+        host.store.pause(&job("backup"), &request).await.unwrap();
+    }
+    db.freeze_clock(at(45)).await;
+    let every_second = |gap: &RestoreGap| {
+        let (kind, reason) = (RangeKind::Missed, MissedReason::Restored);
+        let count = (gap.through - gap.after).num_seconds().unsigned_abs();
+        Some(TriggerRange { kind, from: gap.after + SECOND, to: gap.through, count, reason })
+    };
+    let restored = host.store.restore(&Restore { judge: &every_second, ..restore() }).await.unwrap();
+    let unknown: Vec<_> = restored.unknown.iter().map(|(_, _, range)| (range.from, range.to)).collect();
+    assert_eq!(unknown, [(at(1), at(10)), (at(21), at(30))]);
+    assert_eq!(
+        db.sql("SELECT kind || ' ' || reason || ' ' || count FROM trigger_ranges ORDER BY range_from").await,
+        ["missed restored 10", "paused paused 10", "missed restored 10", "paused paused 15"]
+    );
 }
 
 async fn nothing_is_granted_until_all_earlier_locks_have_expired(db: &TestDb) {

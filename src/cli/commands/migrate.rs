@@ -1,32 +1,43 @@
-//! `cronlatch migrate`: creates or upgrades the schema, and repairs a database that was restored from a backup.
+//! `cronlatch migrate`: creates or upgrades the schema, copies a SQLite database into PostgreSQL, and repairs a
+//! database that was restored from a backup.
 
 use std::collections::BTreeMap;
 use std::path::Path;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use clap::Args;
 
-use crate::cli::database::require_settings;
+use crate::cli::database::{CALL_TIMEOUT, IfMissing, open_options, postgres_options, require_settings};
+use crate::cli::output::print_stderr;
 use crate::cli::process::requester;
 use crate::cli::{Database, Failure, print, timestamp};
 use crate::clock::{counted, human};
+use crate::config::{self, DatabaseUrl};
 use crate::daemon::unknown_triggers;
 use crate::job::{Job, JobName};
 use crate::lock::FencingToken;
 use crate::operator::time_zones::load_shared_rules;
-use crate::store::{Restore, RestoreGap, Restored, TriggerRange};
+use crate::store::{CopyProgress, Restore, RestoreGap, Restored, TriggerRange, copy_from_sqlite};
 use crate::trigger::{MissedReason, RangeKind, Target};
 
 /// The most jobs and runs that are listed. The database records all of them.
 const MAX_LISTED: usize = 20;
 
+/// How often the copy of a large table reports its progress.
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(2);
+
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:
   cronlatch migrate
+  cronlatch migrate --from sqlite:///var/lib/cronlatch/cronlatch.db
   cronlatch migrate --after-restore --dry-run
   cronlatch migrate --after-restore")]
 pub(super) struct Migrate {
+    /// Copy everything from this SQLite database into the configured PostgreSQL database, which must be empty. Stop
+    /// the daemons first
+    #[arg(long, value_name = "URL", conflicts_with_all = ["after_restore", "above", "hold", "dry_run"])]
+    from: Option<String>,
     /// Repair a database that was restored from a backup, was deleted, or lost commits in a failover. Raises the
     /// fencing tokens, marks unfinished runs as lost, and records the triggers in the gap as missed
     #[arg(long)]
@@ -44,6 +55,9 @@ pub(super) struct Migrate {
 
 impl Migrate {
     pub(super) fn run(&self, path: &Path) -> Result<(), Failure> {
+        if let Some(url) = &self.from {
+            return copy_from(url, path);
+        }
         if self.dry_run {
             let db = Database::open(path)?;
             db.query(async |store| store.check_schema().await)?;
@@ -65,6 +79,43 @@ impl Migrate {
         db.query(async |store| store.index_history().await)?;
         if self.after_restore { repair_after_restore(self, &db) } else { Ok(()) }
     }
+}
+
+/// The URL is parsed here because clap's errors would repeat it, with any password.
+fn copy_from(url: &str, path: &Path) -> Result<(), Failure> {
+    let Ok(DatabaseUrl::Sqlite(source)) = DatabaseUrl::parse(url) else {
+        return Err(Failure::usage(
+            "`--from` must be a SQLite URL with an absolute path, such as sqlite:///PATH/TO/FILE.db",
+        ));
+    };
+    if matches!(source.try_exists(), Ok(false)) {
+        return Err(Failure::unavailable(format!(
+            "the database {} does not exist; correct `--from`",
+            source.display()
+        )));
+    }
+    let loaded = config::load(path);
+    if require_settings(&loaded)?.database.url.sqlite_path().is_some() {
+        return Err(Failure::config("`--from` copies into PostgreSQL; set `database.url` to the new database first"));
+    }
+    let db = Database::with_config(loaded)?;
+    let settings = require_settings(db.config())?;
+    let target = open_options(settings, CALL_TIMEOUT, CALL_TIMEOUT, IfMissing::Fail)?;
+    let mut reported_at = Instant::now();
+    let report = |CopyProgress { table, copied, total }: CopyProgress<'_>| {
+        if copied == total || reported_at.elapsed() >= PROGRESS_INTERVAL {
+            print_stderr(&format!("{table}: {copied} of {total}\n"));
+            reported_at = Instant::now();
+        }
+    };
+    let copied = db.query(async |_| copy_from_sqlite(&source, &target, &postgres_options(settings), report).await)?;
+    db.query(async |store| store.name_cluster().await)?;
+    print(&format!(
+        "Copied {} from {}. Fencing tokens continue after {}.\n",
+        counted(usize::try_from(copied.rows).unwrap_or(usize::MAX), "row"),
+        source.display(),
+        copied.last_token
+    ))
 }
 
 fn parse_hold(text: &str) -> Result<Duration, String> {
@@ -149,7 +200,7 @@ fn describe_unknown(unknown: &[(String, Target, TriggerRange)]) -> String {
     let listed: String = unknown.iter().take(MAX_LISTED).map(line).collect();
     format!(
         "These triggers may or may not have run. They are recorded as missed and will not be run late:\n{listed}{}",
-        omitted_line(unknown.len(), "job")
+        omitted_line(unknown.len(), "period")
     )
 }
 

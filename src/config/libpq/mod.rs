@@ -97,6 +97,7 @@ impl ConnectionSettings {
         // As in libpq, the minimum is two seconds.
         let connect_timeout = connect_timeout.map(|timeout| seconds(timeout.max(2)));
         parameters.positive("statement-cache-capacity")?;
+        let warnings = session.warning().into_iter().chain(tls.warning()).chain(parameters.warnings()).collect();
         Ok(Self {
             servers,
             session,
@@ -109,7 +110,7 @@ impl ConnectionSettings {
             password: parameters.non_empty("password"),
             passfile: parameters.non_empty("passfile").map(|file| file.value.into()),
             driver_query: parameters.driver_query(),
-            warnings: session.warning().into_iter().chain(parameters.warnings()).collect(),
+            warnings,
         })
     }
 }

@@ -90,7 +90,7 @@ pub(in crate::config) fn unknown_parameter_remedy(name: &str) -> String {
         "timeout" | "logintimeout" => "use `connect_timeout=SECONDS`",
         "statementtimeout" => "use `options=-cstatement_timeout%3DMILLISECONDS`",
         "sslaccept" | "sslfactory" | "sslverify" => "use `sslmode=verify-full` to verify the server",
-        "unixsocket" | "socket" => "use `host=/DIRECTORY`",
+        "unixsock" | "unixsocket" | "socket" => "use `host=/DIRECTORY`, the directory that contains the socket",
         _ => match closest_match(name, PARAMETERS.iter().map(|(known, _)| *known)) {
             Some(near) => return format!("Did you mean `{near}`?"),
             None => return "Remove it. cronlatch accepts the connection parameters of libpq.".to_owned(),

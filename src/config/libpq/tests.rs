@@ -92,3 +92,21 @@ fn a_legacy_tls_parameter_never_weakens_verification() {
     assert_eq!(mode("h?sslmode=verify-full&ssl=true&requiressl=0"), Ok((TlsMode::VerifyFull, 0)));
     assert_eq!(mode("h?sslmode=disable&ssl=true"), Ok((TlsMode::Require, 1)));
 }
+
+#[test]
+fn a_missing_root_certificate_warns_only_where_it_disables_verification() {
+    let warnings = |rest: &str| resolve(rest, &[]).unwrap().warnings;
+    let missing = warnings("h?sslmode=require&sslrootcert=/missing/ca.crt");
+    assert!(matches!(&missing[..], [only] if only.message.contains("`sslrootcert` in `url` does not exist")));
+    let file = tempfile::NamedTempFile::new().unwrap();
+    assert_eq!(warnings(&format!("h?sslmode=require&sslrootcert={}", file.path().display())), []);
+    assert_eq!(warnings("h?sslmode=require&sslrootcert=-----BEGIN"), []);
+    assert_eq!(warnings("h?sslmode=require"), []);
+    assert_eq!(warnings("h?sslmode=verify-full&sslrootcert=/missing/ca.crt"), []);
+}
+
+#[test]
+fn the_socket_parameter_of_cloud_sql_is_replaced_by_host() {
+    let error = validate("u:p@/d?unix_sock=/cloudsql/project:region:instance/.s.PGSQL.5432").unwrap_err();
+    assert!(error.remedy().contains("use `host=/DIRECTORY`"), "{error} {}", error.remedy());
+}

@@ -1,6 +1,6 @@
 //! The TLS settings. Opens no certificate files.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use nix::unistd::{User, geteuid};
 
@@ -84,6 +84,19 @@ impl TlsSettings {
         Err(Diagnostic::new("cronlatch does not support certificate revocation lists", remedy))
     }
 
+    /// Warns if the named root certificate is missing, because `require` then verifies nothing. This may block.
+    pub(super) fn warning(&self) -> Option<Diagnostic> {
+        let root = self.root_certificate.as_ref().filter(|root| self.mode == TlsMode::Require && !root.exists())?;
+        let message = format!(
+            "the file named by {} does not exist or is inaccessible, so the server is not verified",
+            root.origin
+        );
+        Some(Diagnostic::new(
+            message,
+            "correct the path, and use `sslmode=verify-full` to make a missing file an error",
+        ))
+    }
+
     /// The home directory. Without `HOME` this asks the name service, which may block.
     pub(crate) fn home(&self) -> Option<PathBuf> {
         self.home.clone().or_else(|| Some(User::from_uid(geteuid()).ok()??.dir))
@@ -93,6 +106,17 @@ impl TlsSettings {
     pub(crate) fn default_file(&self, name: &str) -> Option<Parameter> {
         let value = self.home()?.join(".postgresql").join(name).to_string_lossy().into_owned();
         Some(Parameter::new(value, format!("~/.postgresql/{name}")))
+    }
+}
+
+impl Parameter {
+    /// sqlx accepts PEM text in place of a path, and existing installations may rely on that.
+    pub(crate) fn is_inline(&self) -> bool {
+        self.value.contains("-----BEGIN")
+    }
+
+    pub(crate) fn exists(&self) -> bool {
+        self.is_inline() || Path::new(&self.value).exists()
     }
 }
 

@@ -210,8 +210,15 @@ fn open(directory: &Path, location: &str, identity: &str) -> io::Result<(File, i
     std::fs::create_dir_all(directory)?;
     let names = std::fs::read_dir(directory)?.filter_map(|entry| Some(entry.ok()?.path()));
     let is_record = |path: &PathBuf| path.file_name().is_some_and(|name| name.to_string_lossy().starts_with(PREFIX));
-    let mut records: Vec<_> = names.filter(is_record).filter_map(|path| read(&path)).collect();
-    records.retain(|record| record.identity == identity || record.location == location);
+    let is_related = |record: &Stored| record.identity == identity || record.location == location;
+    let (mut records, others): (Vec<_>, Vec<_>) =
+        names.filter(is_record).filter_map(|path| read(&path)).partition(is_related);
+    // Logged only once, because the new database has a record from now on.
+    if records.is_empty()
+        && let Some(previous) = others.iter().max_by_key(|record| record.token)
+    {
+        events::database_changed(&previous.location);
+    }
     records.sort_by_key(|record| record.token);
     let token = records.last().map_or(0, |record| record.token);
     let mut receipts = Receipts::default();

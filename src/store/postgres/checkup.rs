@@ -1,12 +1,13 @@
 //! Implements [`Checkup`]: inspects the database for `cronlatch doctor`.
 
 use async_trait::async_trait;
-use sqlx::{Executor, PgConnection};
+use sqlx::{AssertSqlSafe, Executor, PgConnection};
 
-use super::{PostgresStore, sql};
+use super::schema::MIGRATION_TIMEOUT;
+use super::{PostgresStore, sequences, sql};
 use crate::store::pool::Call;
 use crate::store::rows::column;
-use crate::store::{Checkup, DatabaseFacts, PostgresFacts, StoreError};
+use crate::store::{Checkup, DatabaseFacts, PostgresFacts, SchemaFacts, StoreError};
 
 /// The privileges that the daemon and the CLI need on each table and view. `config/postgresql-roles.sql` grants them.
 pub(super) const PRIVILEGES: [(&str, &str); 37] = [
@@ -76,6 +77,21 @@ impl Checkup for PostgresStore {
 }
 
 impl PostgresStore {
+    pub(in crate::store) async fn examine_schema(&self) -> Result<SchemaFacts, StoreError> {
+        let mut call = self.work.call_within("inspect the sequences and privileges", MIGRATION_TIMEOUT).await?;
+        // The transaction keeps a pooler on one session. Dropping the call ends it.
+        call.run(|connection| connection.execute(AssertSqlSafe(sql::begin(self.schema.as_ref())))).await?;
+        let behind = sequences::behind(&mut call).await?;
+        let query =
+            sqlx::query_as(sql::EXAMINE_SCHEMA).persistent(false).bind(PRIVILEGES.map(|(table, _)| table).to_vec());
+        let (token_cache, other_readers) = call.run(|connection| query.fetch_one(connection)).await?;
+        Ok(SchemaFacts {
+            sequences_behind: behind.into_iter().map(|(name, _)| name).collect(),
+            token_cache,
+            other_readers,
+        })
+    }
+
     /// Checks that a connection keeps its server session. A transaction-mode pooler gives the first connection's
     /// session to the second, which pins it in a transaction, so the first connection gets a different one.
     async fn keeps_sessions(&self) -> Result<bool, StoreError> {

@@ -20,6 +20,7 @@ mod encoding;
 mod endpoint;
 mod holds;
 mod hosts;
+mod import;
 mod jobs;
 mod listener;
 mod locks;
@@ -31,6 +32,7 @@ mod requests;
 mod restores;
 mod runs;
 mod schema;
+mod sequences;
 mod sql;
 
 use std::sync::Arc;

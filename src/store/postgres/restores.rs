@@ -8,12 +8,12 @@ use sqlx::postgres::PgRow;
 use sqlx::{Executor, PgConnection};
 use tokio::time::Instant;
 
-use super::{PostgresStore, Statement, sql};
+use super::{PostgresStore, Statement, sequences, sql};
 use crate::lock::FencingToken;
 use crate::store::pool::Call;
 use crate::store::rows::{self, column};
 use crate::store::{Audit, Receipt, Restore, RestoreGap, Restored, Restores, StoreError, TokenCounter};
-use crate::trigger::Target;
+use crate::trigger::{RangeKind, Target};
 
 /// Long enough to wait for other sessions to release their table locks.
 const TIMEOUT: Duration = Duration::from_secs(60);
@@ -73,6 +73,8 @@ struct RestoreTransaction<'a> {
 impl RestoreTransaction<'_> {
     async fn run(mut self) -> Result<Restored, StoreError> {
         self.call.run(|connection| connection.execute(sqlx::raw_sql(sql::RESTORE_BEGIN))).await?;
+        // This comes first, because the counter is read from a sequence and the later steps insert rows.
+        sequences::repair(&mut self.call).await?;
         let counter = rows::counter(&self.one(query(sql::COUNTER)).await?)?;
         let lookup = self.one(query(sql::RESTORE_STATE)).await?;
         let at: DateTime<Utc> = column(&lookup, "now")?;
@@ -101,17 +103,22 @@ impl RestoreTransaction<'_> {
                 self.all(rows).await?.iter().map(|row| column(row, "scheduled_at")).collect::<Result<_, _>>()?;
             let unknown =
                 RestoreGap { job, target: Target::from_column(target), after, through: restored.at, with_row };
-            let Some(range) = (self.restore.judge)(&unknown) else { continue };
-            let query = query(sql::RESTORE_RANGE)
-                .bind(unknown.job.clone())
-                .bind(unknown.target.as_str())
-                .bind(range.kind.as_str())
-                .bind(range.reason.as_str())
-                .bind(range.from)
-                .bind(range.to)
-                .bind(i64::try_from(range.count).unwrap_or(i64::MAX));
-            self.all(query).await?;
-            restored.unknown.push((unknown.job, unknown.target, range));
+            let pauses = self.all(query(sql::RESTORE_PAUSES).bind(unknown.job.clone())).await?;
+            let pauses: Vec<_> = pauses.iter().map(rows::pause_period).collect::<Result<_, _>>()?;
+            for range in self.restore.ranges(&unknown, &pauses) {
+                let query = query(sql::RESTORE_RANGE)
+                    .bind(unknown.job.clone())
+                    .bind(unknown.target.as_str())
+                    .bind(range.kind.as_str())
+                    .bind(range.reason.as_str())
+                    .bind(range.from)
+                    .bind(range.to)
+                    .bind(i64::try_from(range.count).unwrap_or(i64::MAX));
+                self.all(query).await?;
+                if range.kind != RangeKind::Paused {
+                    restored.unknown.push((unknown.job.clone(), unknown.target.clone(), range));
+                }
+            }
         }
         self.all(query(sql::RESTORE_WATERMARKS).bind(restored.at)).await?;
         Ok(())

@@ -53,10 +53,13 @@ pub fn progress<R: Row>(watermarks: &[R], runs: &[R], pauses: &[R]) -> Result<Ve
         add_row(&mut progress, row.text("job")?, row.text("target")?, row.time("scheduled_at")?);
     }
     for row in pauses {
-        let pause = Pause { from: column(row, "paused_from")?, until: column(row, "paused_until")? };
-        add_pause(&mut progress, row.text("job")?, row.text("target")?, pause);
+        add_pause(&mut progress, row.text("job")?, row.text("target")?, pause_period(row)?);
     }
     Ok(progress)
+}
+
+pub fn pause_period(row: &impl Row) -> Result<Pause, StoreError> {
+    Ok(Pause { from: column(row, "paused_from")?, until: column(row, "paused_until")? })
 }
 
 fn job_progress(row: &impl Row) -> Result<JobProgress, StoreError> {

@@ -20,6 +20,7 @@ mod claims;
 mod decode;
 pub(super) mod disk;
 mod encoding;
+pub(super) mod export;
 mod gate;
 mod holds;
 mod hosts;

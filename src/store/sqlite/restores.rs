@@ -10,7 +10,7 @@ use super::{SqliteStore, sql};
 use crate::lock::{FencingToken, PublicOwner};
 use crate::store::rows::{self, Row, between, column};
 use crate::store::{Acquire, Holder, Restore, RestoreGap, Restored, Restores, StoreError, TokenCounter};
-use crate::trigger::Target;
+use crate::trigger::{RangeKind, Target};
 
 #[async_trait]
 impl Restores for SqliteStore {
@@ -101,17 +101,22 @@ impl Transaction {
                 self.all(rows).await?.iter().map(|row| row.time("scheduled_at")).collect::<Result<_, _>>()?;
             let unknown =
                 RestoreGap { job, target: Target::from_column(target), after, through: restored.at, with_row };
-            let Some(range) = (restore.judge)(&unknown) else { continue };
-            let query = sqlx::query(sql::RESTORE_RANGE)
-                .bind(unknown.job.clone())
-                .bind(unknown.target.as_str())
-                .bind(range.kind.as_str())
-                .bind(range.reason.as_str())
-                .bind(timestamp(range.from))
-                .bind(timestamp(range.to))
-                .bind(i64::try_from(range.count).unwrap_or(i64::MAX));
-            self.all(query).await?;
-            restored.unknown.push((unknown.job, unknown.target, range));
+            let pauses = self.all(sqlx::query(sql::RESTORE_PAUSES).bind(unknown.job.clone())).await?;
+            let pauses: Vec<_> = pauses.iter().map(rows::pause_period).collect::<Result<_, _>>()?;
+            for range in restore.ranges(&unknown, &pauses) {
+                let query = sqlx::query(sql::RESTORE_RANGE)
+                    .bind(unknown.job.clone())
+                    .bind(unknown.target.as_str())
+                    .bind(range.kind.as_str())
+                    .bind(range.reason.as_str())
+                    .bind(timestamp(range.from))
+                    .bind(timestamp(range.to))
+                    .bind(i64::try_from(range.count).unwrap_or(i64::MAX));
+                self.all(query).await?;
+                if range.kind != RangeKind::Paused {
+                    restored.unknown.push((unknown.job.clone(), unknown.target.clone(), range));
+                }
+            }
         }
         self.all(sqlx::query(sql::RESTORE_WATERMARKS).bind(at)).await.map(drop)
     }

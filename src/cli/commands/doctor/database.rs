@@ -4,14 +4,18 @@ use std::time::Duration;
 
 use chrono::{DateTime, Utc};
 
-use super::finding::{Finding, sentence};
+use super::finding::{Finding, Status, sentence};
 use super::{fleet, postgres, sqlite};
+use crate::cli::Failure;
+use crate::cli::database::{CALL_TIMEOUT, IfMissing, open_options, postgres_options};
 use crate::cli::process::current_thread_runtime;
 use crate::clock::{BootInstant, Expected, human};
 use crate::config::Settings;
 use crate::fleet::{ClusterName, InstanceId};
 use crate::lock::{LeaseTiming, Owner, Resource};
-use crate::store::{Acquire, Acquired, DatabaseFacts, SchemaError, SharedStore, StoreError};
+use crate::store::{
+    Acquire, Acquired, DatabaseFacts, SchemaError, SchemaFacts, SharedStore, StoreError, examine_schema,
+};
 
 const ROUND_TRIPS: u32 = 5;
 
@@ -51,15 +55,15 @@ async fn run_checks(store: &SharedStore, settings: &Settings, timing: LeaseTimin
         Ok(found) => findings.extend(check_cluster(found.as_deref(), settings.database.cluster.as_ref())),
         Err(error) => findings.push(Finding::fail("cluster", sentence(error), "")),
     }
-    match measure_round_trips(store, settings, timing).await {
-        Ok(trips) => {
-            findings.push(check_latency(&trips, timing));
-            findings.push(check_clock_offset(trips.offset_ms));
+    if let DatabaseFacts::Postgres(_) = examined {
+        match schema_facts(settings).await {
+            Ok(facts) => findings.extend(postgres::schema_findings(&facts)),
+            Err(failure) => findings.push(Finding::fail("sequences", sentence(failure), "")),
         }
-        Err(error) => {
-            let remedy = "Daemons cannot acquire locks until this is fixed.";
-            findings.push(Finding::fail("latency", sentence(error), remedy));
-        }
+    }
+    // With a sequence that is behind, the test lock would reuse tokens and could advance it enough to hide the problem.
+    if !findings.iter().any(|finding| finding.check == "sequences" && finding.status == Status::Fail) {
+        findings.extend(check_round_trips(store, settings, timing).await);
     }
     match fleet::findings(store, settings, &examined).await {
         Ok(more) => findings.extend(more),
@@ -68,12 +72,24 @@ async fn run_checks(store: &SharedStore, settings: &Settings, timing: LeaseTimin
     findings
 }
 
+async fn schema_facts(settings: &Settings) -> Result<SchemaFacts, Failure> {
+    let options = open_options(settings, CALL_TIMEOUT, CALL_TIMEOUT, IfMissing::Fail)?;
+    Ok(examine_schema(&options, &postgres_options(settings)).await?)
+}
+
+async fn check_round_trips(store: &SharedStore, settings: &Settings, timing: LeaseTiming) -> Vec<Finding> {
+    match measure_round_trips(store, settings, timing).await {
+        Ok(trips) => vec![check_latency(&trips, timing), check_clock_offset(trips.offset_ms)],
+        Err(error) => {
+            vec![Finding::fail("latency", sentence(error), "Daemons cannot acquire locks until this is fixed.")]
+        }
+    }
+}
+
 fn connection_failure(error: &StoreError, settings: &Settings) -> Finding {
     let text = sentence(error);
-    if text.contains("unsupported startup parameter") {
-        let remedy = "The server is a connection pooler. Under [database], set `pooler = true`, \
-                      and set `direct_url` for migrations.";
-        return Finding::fail("pooler", text, remedy);
+    if text.contains("`pooler = true`") {
+        return Finding::fail("pooler", text, "");
     }
     let is_tls = matches!(error, StoreError::NotSent { .. }) && text.contains(": TLS: ");
     if is_tls || settings.database.url.sqlite_path().is_some() {
@@ -180,7 +196,6 @@ fn check_clock_offset(ms: i64) -> Finding {
 
 #[cfg(test)]
 mod tests {
-    use super::super::finding::Status;
     use super::*;
 
     #[test]

@@ -1,7 +1,7 @@
-//! Checks the version and settings of a PostgreSQL server.
+//! Checks the version and settings of a PostgreSQL server, and cronlatch's sequences and tables on it.
 
 use super::finding::Finding;
-use crate::store::PostgresFacts;
+use crate::store::{PostgresFacts, SchemaFacts};
 
 /// PostgreSQL 13.
 const MIN_VERSION: i32 = 130_000;
@@ -12,6 +12,10 @@ const MIN_STATEMENT_TIMEOUT_MS: i64 = 5_000;
 pub(super) fn findings(facts: &PostgresFacts) -> Vec<Finding> {
     let checks = [version, pooler, writes, isolation, statement_timeout, durability, privileges];
     checks.map(|check| check(facts)).to_vec()
+}
+
+pub(super) fn schema_findings(facts: &SchemaFacts) -> [Finding; 3] {
+    [sequences(facts), token_cache(facts), readers(facts)]
 }
 
 fn version(facts: &PostgresFacts) -> Finding {
@@ -46,7 +50,8 @@ fn isolation(facts: &PostgresFacts) -> Finding {
     let found = format!("The transaction isolation level is {}.", facts.isolation);
     if facts.isolation != "read committed" {
         let remedy = "At this level, concurrent claims cause errors and retries. \
-                      Reset `default_transaction_isolation` for the role or the database.";
+                      Set `pooler = true` under [database] if a pooler discards cronlatch's session settings, \
+                      or reset `default_transaction_isolation` for the role or the database.";
         return Finding::warn("isolation", found, remedy);
     }
     Finding::ok("isolation", found)
@@ -79,6 +84,31 @@ fn privileges(facts: &PostgresFacts) -> Finding {
     let missing = facts.missing_rights.join(", ");
     let found = format!("The database role lacks these privileges: {missing}.");
     Finding::fail("rights", found, "Connect as the owner of the tables and `GRANT` them.")
+}
+
+fn sequences(facts: &SchemaFacts) -> Finding {
+    if facts.sequences_behind.is_empty() {
+        return Finding::ok("sequences", "No sequence that this role can read is behind its table.");
+    }
+    let behind = facts.sequences_behind.join(", ");
+    let found = format!("These sequences would issue values that are in use, as after logical replication: {behind}.");
+    Finding::fail("sequences", found, "Run `cronlatch migrate --after-restore`.")
+}
+
+fn token_cache(facts: &SchemaFacts) -> Finding {
+    if facts.token_cache == 1 {
+        return Finding::ok("token cache", "Fencing tokens are not cached.");
+    }
+    let found = format!("Each session caches {} fencing tokens, so they are issued out of order.", facts.token_cache);
+    Finding::fail("token cache", found, "Run `ALTER SEQUENCE fencing_tokens CACHE 1`.")
+}
+
+fn readers(facts: &SchemaFacts) -> Finding {
+    if facts.other_readers.is_empty() {
+        return Finding::ok("readers", "No unexpected role has been granted access to the tables.");
+    }
+    let found = format!("These roles can read the tables, which hold job output: {}.", facts.other_readers.join(", "));
+    Finding::warn("readers", found, "`REVOKE` their privileges, or make them members of `cronlatch_reader` instead.")
 }
 
 #[cfg(test)]

@@ -47,6 +47,8 @@ SELECT scheduled_at FROM runs
 WHERE job = $1 AND target = $2 AND origin = 'schedule' AND attempt = 1 AND scheduled_at > $3 AND scheduled_at <= $4
 ORDER BY scheduled_at";
 
+pub const RESTORE_PAUSES: &str = "SELECT paused_from, paused_until FROM pauses WHERE job = $1 ORDER BY paused_from";
+
 pub const RESTORE_RANGE: &str = "
 INSERT INTO trigger_ranges (job, target, kind, reason, range_from, range_to, count, recorded_at)
 VALUES ($1, $2, $3, $4, $5, $6, $7, (SELECT now FROM cronlatch_now_v1))";

@@ -1,6 +1,5 @@
 //! Reads the certificates and the key that the settings select. These functions block.
 
-use std::path::Path;
 use std::{fs, io};
 
 use rustls::RootCertStore;
@@ -94,15 +93,6 @@ pub(super) fn client_identity(settings: &TlsSettings) -> Result<Option<(Chain, P
 }
 
 impl Parameter {
-    /// sqlx accepts PEM text in place of a path, and existing installations may rely on that.
-    fn is_inline(&self) -> bool {
-        self.value.contains("-----BEGIN")
-    }
-
-    fn exists(&self) -> bool {
-        self.is_inline() || Path::new(&self.value).exists()
-    }
-
     /// Unlike `!exists()`, false for a file that is inaccessible.
     fn is_absent(&self) -> bool {
         let is_absence =
