@@ -13,7 +13,9 @@ mod source;
 use source::{Kind, Reference, Source};
 
 /// Each top-level module with its level. A layer may use only layers with a lower level.
-const LAYERS: [(&str, u32); 22] = [
+const LAYERS: [(&str, u32); 23] = [
+    // A private module.
+    ("certificates", 0),
     // A private module.
     ("text", 0),
     ("clock", 0),

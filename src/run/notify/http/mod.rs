@@ -7,13 +7,6 @@ mod proxy;
 #[cfg(test)]
 pub(crate) mod test_support;
 mod tls;
-#[allow(
-    clippy::duplicate_mod,
-    dead_code,
-    reason = "the rules are those of database connections, which keep them private"
-)]
-#[path = "../../../store/postgres/endpoint/tls/verifier.rs"]
-mod verifier;
 
 use std::io::Read;
 use std::sync::LazyLock;

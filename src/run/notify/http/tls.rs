@@ -14,7 +14,7 @@ use ureq::unversioned::transport::{
     Buffers, ConnectionDetails, Connector, Either, LazyBuffers, NextTimeout, Transport, TransportAdapter,
 };
 
-use super::verifier::{Roots, Verifier};
+use crate::certificates::{Roots, Verifier};
 
 /// The next connection fills the inner cell, so the mutex is not held while files are read.
 static CONFIG: LazyLock<Mutex<Arc<OnceLock<Arc<ClientConfig>>>>> = LazyLock::new(Mutex::default);

@@ -6,7 +6,7 @@ use rustls::RootCertStore;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
-use super::verifier::{Roots, is_out_of_date};
+use crate::certificates::{Roots, is_out_of_date};
 use crate::config::libpq::{Parameter, TlsMode, TlsSettings};
 use crate::text::Text;
 

@@ -5,7 +5,6 @@
 //! the driver through a Unix socket inside the process.
 
 mod files;
-mod verifier;
 
 use std::io;
 use std::sync::Arc;
@@ -20,7 +19,7 @@ use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 
-use self::verifier::{Verifier, is_version_1, public_key};
+use crate::certificates::{Verifier, is_version_1, public_key};
 use crate::config::libpq::{Address, Server, TlsMode, TlsSettings};
 
 /// The SSLRequest message: its length, then the code 1234.5679.

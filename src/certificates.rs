@@ -1,4 +1,4 @@
-//! Verifies the server's certificate: not at all, its chain, or its chain and name.
+//! Verifies the certificate of a database or web server: not at all, its chain, or its chain and name.
 
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{verify_server_cert_signed_by_trust_anchor, verify_server_name};
@@ -8,14 +8,14 @@ use rustls::server::ParsedCertificate;
 use rustls::{CertificateError, DigitallySignedStruct, Error, RootCertStore, SignatureScheme};
 
 #[derive(Debug)]
-pub(super) struct Roots {
-    pub(super) store: RootCertStore,
+pub(crate) struct Roots {
+    pub(crate) store: RootCertStore,
     /// The certificates that `store` was built from.
-    pub(super) certificates: Vec<CertificateDer<'static>>,
+    pub(crate) certificates: Vec<CertificateDer<'static>>,
 }
 
 #[derive(Debug)]
-pub(super) struct Verifier {
+pub(crate) struct Verifier {
     /// `None` accepts any certificate.
     roots: Option<Roots>,
     checks_name: bool,
@@ -23,7 +23,7 @@ pub(super) struct Verifier {
 }
 
 impl Verifier {
-    pub(super) fn new(roots: Option<Roots>, checks_name: bool, algorithms: WebPkiSupportedAlgorithms) -> Self {
+    pub(crate) fn new(roots: Option<Roots>, checks_name: bool, algorithms: WebPkiSupportedAlgorithms) -> Self {
         Self { roots, checks_name, algorithms }
     }
 }
@@ -95,7 +95,7 @@ impl ServerCertVerifier for Verifier {
 /// Whether a root certificate is outside its validity period, which OpenSSL checks and webpki does not.
 ///
 /// webpki does check the period of a server's certificate, before anything else, so the root is verified as one.
-pub(super) fn is_out_of_date(root: &CertificateDer<'_>) -> bool {
+pub(crate) fn is_out_of_date(root: &CertificateDer<'_>) -> bool {
     let Ok(parsed) = ParsedCertificate::try_from(root) else { return false };
     matches!(
         verify_server_cert_signed_by_trust_anchor(&parsed, &RootCertStore::empty(), &[], UnixTime::now(), &[]),
@@ -109,13 +109,13 @@ pub(super) fn is_out_of_date(root: &CertificateDer<'_>) -> bool {
 }
 
 /// Extracts the key without trusting the certificate. webpki parses X.509 version 1 only in the role of an anchor.
-pub(super) fn public_key(certificate: &CertificateDer<'_>) -> Result<SubjectPublicKeyInfoDer<'static>, Error> {
+pub(crate) fn public_key(certificate: &CertificateDer<'_>) -> Result<SubjectPublicKeyInfoDer<'static>, Error> {
     let parsed = webpki::anchor_from_trusted_cert(certificate).map_err(|_| CertificateError::BadEncoding)?;
     Ok(webpki::spki_for_anchor(&parsed))
 }
 
 /// Before OpenSSL 3.2, `openssl x509 -req` makes such a certificate unless it is given extensions.
-pub(super) fn is_version_1(error: &Error) -> bool {
+pub(crate) fn is_version_1(error: &Error) -> bool {
     matches!(webpki_error(error), Some(webpki::Error::UnsupportedCertVersion))
 }
 
