@@ -331,3 +331,13 @@ fn a_world_writable_directory_is_reported() {
     fs::set_permissions(folder, fs::Permissions::from_mode(0o777)).unwrap();
     fixture.assert_problem(0, "folder", "warn", "is world-writable");
 }
+
+#[test]
+fn alerts_for_jobs_without_alerts_for_the_daemon_are_a_warning() {
+    let fixture = Fixture::sqlite();
+    let config = fixture.schedule().on("a") + "notify = ['ops']\n[notify.ops]\nurl = 'http://127.0.0.1:9/'\n";
+    fixture.configure(&config);
+    fixture.assert_problem(0, "alerts", "warn", "Set `notify = [\"ops\"]` in [daemon].");
+    fixture.configure(&config.replacen("[daemon]\n", "[daemon]\nnotify = ['ops']\n", 1));
+    assert_eq!(fixture.problems(), (0, vec![]));
+}

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 use std::process::Command;
+use std::time::Duration;
 
 use rustix::process::{Pid, Resource, Signal, geteuid, getrlimit, kill_process};
 
@@ -10,8 +11,8 @@ use crate::support::daemon::{BINARY, Daemon};
 use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::machine::children_of;
-use crate::support::schedule::{EVERY_SECOND, Schedule};
-use crate::support::wait::WAIT_TIMEOUT;
+use crate::support::schedule::{EVERY_SECOND, Schedule, once_in};
+use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 /// Builds a command that runs as a non-root user, because root is exempt from the process limit. The user keeps access
 /// to root's files.
@@ -111,4 +112,22 @@ fn a_run_is_requeued_until_a_process_can_be_created() {
     fixture.wait_for_requeue("cannot start a process: Resource temporarily unavailable");
     limit(server, Resource::Nproc, None);
     fixture.assert_all_ran_once();
+}
+
+#[test]
+fn no_job_of_a_burst_is_killed_for_lack_of_descriptors() {
+    let (fleet, database) = (Fleet::new(), Database::postgres());
+    let (once, _) = once_in(Duration::from_secs(1));
+    let add_job = |schedule: Schedule, number| {
+        schedule.job(&format!("job-{number}"), &once, "sleep 0.5", &["overlap = 'wait'", "wait_for = '2m'"])
+    };
+    fleet.configure("a", &(0..30).fold(Schedule::new(&fleet, &database), add_job).on("a"));
+    let mut command = Command::new("prlimit");
+    command.args(["--nofile=64", BINARY, "daemon", "--config"]).arg(fleet.config_path("a")).current_dir(fleet.folder());
+    let daemon = Daemon::from_command("a", &command);
+    daemon.wait_for_event("run.given_back", |_| true);
+    let ended = || database.runs().into_iter().filter(|run| run.is_final());
+    eventually("all runs end", 2 * WAIT_TIMEOUT, || ended().count() == 30);
+    let failed: Vec<_> = ended().filter(|run| run.state != "succeeded").collect();
+    assert!(failed.is_empty(), "{failed:#?}");
 }

@@ -122,6 +122,7 @@ impl Generator<'_> {
         if self.with(FullHosts, 90) {
             host.insert("max_running_jobs".to_owned(), self.pick([1, 1, 2]).into());
         }
+        host.insert("alert_after".to_owned(), self.pick(["10s", "2m"]).into());
         if name != "b" {
             host.insert("labels".to_owned(), json!(["gpu"]));
         }

@@ -193,7 +193,7 @@ impl Files {
     pub fn to_toml(&self, daemon: &Keys) -> String {
         let mut text = format!(
             "[database]\nurl = 'sqlite:///unused'\n[lock]\nttl = '60s'\nheartbeat = '15s'\nkill_grace = '5s'\n\
-             [notify.hook]\nurl = 'http://receiver.invalid/alerts'\n[daemon]\n{}[history]\n{}\
+             [notify.hook]\nurl = 'http://receiver.invalid/alerts'\n[daemon]\nnotify = ['hook']\n{}[history]\n{}\
              [jobs.idle]\ncommand = ['job']\nschedule = []\n",
             lines(daemon),
             lines(&self.history)

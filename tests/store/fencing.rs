@@ -12,6 +12,7 @@ on_both_databases!(
     tokens_keep_increasing_after_a_lock_row_is_pruned,
     tokens_are_unique_during_concurrent_pruning,
     claims_and_acquires_share_one_token_sequence,
+    no_token_is_granted_at_or_below_the_previous_one,
 );
 
 async fn every_new_ownership_has_a_higher_token(db: &TestDb) {
@@ -85,4 +86,31 @@ async fn claims_and_acquires_share_one_token_sequence(db: &TestDb) {
     host.store.finish(&run, &success(), &[]).await.unwrap();
     let after = acquire(&host.store, "job:backup", "a").await.token;
     assert!(before < run.token && run.token < after);
+}
+
+async fn no_token_is_granted_at_or_below_the_previous_one(db: &TestDb) {
+    let host = Host::new(db, "web-1");
+    host.register("report", "digest").await;
+    let claim = host.claim("report", db.now().await);
+    let name = claim.claimant.resource.as_str();
+    acquire(&host.store, name, "a").await;
+    host.store.release(&resource(name), &owner("a"), None).await.unwrap();
+    db.sql("UPDATE distributed_locks SET token = 1000").await;
+    let refusal = host.store.acquire(&attempt(name, "b")).await.unwrap_err().to_string();
+    assert!(refusal.contains("cronlatch migrate --after-restore"), "{refusal}");
+    assert!(host.store.claim(&claim).await.is_err());
+    assert!(!is_held(&host.store, name).await);
+}
+
+#[tokio::test]
+async fn tokens_increase_although_each_session_caches_a_range() {
+    let db = TestDb::postgres().await;
+    db.sql("ALTER SEQUENCE fencing_tokens CACHE 100").await;
+    let (stores, mut tokens) = (warm_stores(&db, 2).await, Vec::new());
+    for store in stores.iter().cycle().take(6) {
+        tokens.push(acquire(store, "report", "a").await.token);
+        store.release(&resource("report"), &owner("a"), None).await.unwrap();
+    }
+    assert!(tokens.is_sorted_by(|a, b| a < b), "{tokens:?}");
+    db.remove().await;
 }

@@ -26,6 +26,7 @@ pub mod client;
 pub mod cpu;
 pub mod daemon;
 pub mod database;
+pub mod disk;
 pub mod fleet;
 pub mod ledger;
 pub mod length;

@@ -4,6 +4,7 @@
 //! require is demanded. Rules that promise promptness are checked only where no fault explains a delay.
 
 mod alerts;
+mod cluster_alerts;
 mod definition;
 mod forecast;
 mod history;
@@ -48,6 +49,7 @@ pub fn all(scenario: &Scenario, trace: &Trace, now: Time) -> Vec<Violation> {
         history::CHECKS,
         outcome::CHECKS,
         alerts::CHECKS,
+        cluster_alerts::CHECKS,
         forecast::CHECKS,
     ];
     apply(&checks, scenario, trace, now)
