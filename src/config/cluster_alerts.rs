@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use super::DaemonSettings;
 use super::document::{Field, Located, Section};
 use super::job_keys::notifications::{MIN_ALERT_INTERVAL, read_webhook_names};
 
@@ -14,11 +15,13 @@ pub(crate) struct ClusterAlerts {
     pub notify: BTreeSet<String>,
     /// How long the database or a host must be gone.
     pub after: Duration,
+    /// The sender's name and state directory, which are known even if other settings are invalid.
+    pub sender: Option<DaemonSettings>,
 }
 
 impl Default for ClusterAlerts {
     fn default() -> Self {
-        Self { notify: BTreeSet::new(), after: DEFAULT_ALERT_AFTER }
+        Self { notify: BTreeSet::new(), after: DEFAULT_ALERT_AFTER, sender: None }
     }
 }
 
@@ -27,5 +30,5 @@ pub(super) fn read(section: &mut Section<'_>) -> (ClusterAlerts, Field<Vec<Locat
     let names = section.secret_field("notify", read_webhook_names);
     let after = section.field("alert_after", |value| value.duration(MIN_ALERT_INTERVAL));
     let notify = names.value_or(Vec::new()).into_iter().map(|name| name.value).collect();
-    (ClusterAlerts { notify, after: after.value_or(DEFAULT_ALERT_AFTER) }, names)
+    (ClusterAlerts { notify, after: after.value_or(DEFAULT_ALERT_AFTER), sender: None }, names)
 }

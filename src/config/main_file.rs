@@ -48,7 +48,7 @@ impl MainFile {
             (read_daemon(section), (section.field("watch", Value::boolean), cluster_alerts::read(section)))
         };
         let (daemon, reloadable) = top.section("daemon", &DAEMON, read).unzip();
-        let (watch, (alerts, alert_names)) = reloadable.unwrap_or_default();
+        let (watch, (mut alerts, alert_names)) = reloadable.unwrap_or_default();
         let (daemon, zone) = daemon.unzip();
         let (lock, lock_keys) = top.section("lock", &LOCK, read_lock).unzip();
         let lock_slots = lock_slots::read(top);
@@ -56,7 +56,8 @@ impl MainFile {
         let output = top.section("output", &OUTPUT, output_storage::read).unwrap_or_default();
         let log = top.section("log", &LOG, read_log);
         let (http, http_keys) = top.section("http", &HTTP, http::read).unzip();
-        let host = daemon.as_ref().and_then(Option::as_ref).map(|daemon| daemon.host.clone());
+        alerts.sender = daemon.clone().flatten();
+        let host = alerts.sender.as_ref().map(|daemon| daemon.host.clone());
         let settings = top.is_valid().then(|| {
             let (database, daemon, lock) = (database.flatten()?, daemon.flatten()?, lock.flatten()?);
             Some(Settings { database, daemon, lock, history: history?, log: log?, http: http? })

@@ -90,6 +90,8 @@ fn forgetting_a_dead_host_ends_its_incident() {
     fleet.wait_until_up();
     fleet["b"].kill9();
     hook.wait_for("host_down", "host/b");
+    // As if its records had been pruned since.
+    database.execute("DELETE FROM hosts WHERE name = 'b'; DELETE FROM host_jobs WHERE host = 'b'");
     assert_eq!(run_cli(&fleet.config_path("a"), &["hosts", "forget", "b"]).code, 0);
     assert_eq!(hook.wait_for("host_up", "host/b")["reason"], "forgotten");
 }
@@ -115,13 +117,28 @@ fn an_outage_is_reported_without_the_database_and_once_despite_a_restart() {
 }
 
 #[test]
+fn a_database_that_accepts_heartbeats_but_refuses_claims_is_reported() {
+    let (mut fleet, database, hook) = (Fleet::new(), Database::postgres(), Hook::new());
+    let schedule = Schedule::new(&fleet, &database).job("tick", EVERY_SECOND, "true", &[]);
+    fleet.start(&["a"], |host| hook.added_to(&schedule.on(host)));
+    fleet.wait_until_up();
+    database
+        .execute("ALTER TABLE distributed_locks ADD CONSTRAINT no_grants CHECK (released_at IS NOT NULL) NOT VALID");
+    let alert = hook.wait_for("database_down", "database/a");
+    assert!(alert["reason"].as_str().unwrap().contains("no_grants"), "{alert}");
+    stays("heartbeats do not end it", TWO_CHECKS, || hook.events("database/a") == ["database_down"]);
+    database.execute("ALTER TABLE distributed_locks DROP CONSTRAINT no_grants");
+    hook.wait_for("database_up", "database/a");
+}
+
+#[test]
 fn lost_commits_are_reported_once_and_overdue_works_during_the_halt() {
     let (mut fleet, database, hook) = (Fleet::new(), Database::postgres(), Hook::new());
     let keys = ["notify = ['hook']", "alert_if_no_success = '6s'"];
     let schedule = Schedule::new(&fleet, &database).job("tick", EVERY_SECOND, "true", &keys);
     fleet.start(&["a", "b"], |host| hook.added_to(&schedule.on(host)));
     database.wait_for_run("tick", "succeeds", |run| run.state == "succeeded");
-    database.execute("UPDATE hosts SET highest_token = 1000000; SELECT setval('fencing_tokens', 1, false)");
+    database.execute("ALTER SEQUENCE fencing_tokens RESTART");
     let alert = hook.wait_for("database_behind", "lost_commits");
     assert!(alert["text"].as_str().unwrap().contains("cronlatch migrate --after-restore"), "{alert}");
     hook.wait_for("overdue", "job/tick");
@@ -161,13 +178,19 @@ fn invalid_files_at_startup_are_reported() {
     let alert = hook.wait_for("config_invalid", "config/job-file");
     assert!(alert["reason"].as_str().unwrap().contains("broken.toml"), "{alert}");
 
-    // systemd restarts a daemon that cannot start, which must not repeat the alert.
+    // A restart makes a refused reload worse, but a second restart changes nothing.
+    fleet.start(&["main-file"], |host| hook.added_to(&schedule.on(host)));
+    fleet.wait_until_up();
     fleet.configure("main-file", &hook.added_to(&schedule.on("main-file")).replace("[lock]\n", "[lock]\ntll = 1\n"));
+    fleet["main-file"].signal(Signal::HUP);
+    fleet["main-file"].wait_for_event("notice.sent", |_| true);
+    fleet["main-file"].signal(Signal::TERM);
+    fleet["main-file"].wait_exit(WAIT_TIMEOUT);
     for _ in 0..2 {
         fleet.launch("main-file");
         assert_eq!(fleet["main-file"].wait_exit(WAIT_TIMEOUT).code(), Some(78));
     }
-    assert_eq!(hook.events("config/main-file"), ["config_invalid"]);
+    assert_eq!(hook.events("config/main-file"), ["config_invalid"; 2]);
 }
 
 #[test]

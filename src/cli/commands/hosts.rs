@@ -158,7 +158,10 @@ fn forget(db: &Database, host: &HostName) -> Result<(), Failure> {
     // A host that was stopped has no daemon, but its jobs are still recorded.
     let (recorded, _) = db.query(async |store| Extensions::of(store).health().host_jobs().await)?;
     let state = known.iter().find(|known| known.name == *host);
-    if state.is_none() && recorded.iter().all(|recorded| recorded.host != *host) {
+    // The alert about a dead host outlasts its records.
+    let incidents = db.query(async |store| Extensions::of(store).outbox().open_incidents().await)?;
+    let is_down = incidents.iter().any(|incident| incident.name.strip_prefix("host/") == Some(host.as_str()));
+    if state.is_none() && !is_down && recorded.iter().all(|recorded| recorded.host != *host) {
         let stopped = recorded.iter().filter(|recorded| !recorded.is_forgotten).map(|recorded| &recorded.host);
         return Err(unknown_host(host, known.iter().map(|known| &known.name).chain(stopped)));
     }

@@ -34,6 +34,8 @@ struct State {
     last_success: Option<BootInstant>,
     /// Since when heartbeats have failed, and the last error. This also covers a database that is always busy.
     missed_heartbeats: Option<(BootInstant, String)>,
+    /// For how long the database has refused every claim, since when, and the last error. Heartbeats may still work.
+    refused_claims: Option<(Duration, BootInstant, String)>,
     has_written: bool,
     /// Finished outages, each from the last success before it to the first one after it.
     unrecorded: Vec<(BootInstant, BootInstant)>,
@@ -63,6 +65,22 @@ impl DatabaseHealth {
     /// Like [`Self::observe`], but records only a failure.
     pub(crate) fn on_error<T>(&self, result: Result<T, StoreError>) -> Option<T> {
         result.inspect_err(|error| self.record_failure(error)).ok()
+    }
+
+    /// Like [`Self::observe`], for a claim.
+    pub(crate) fn observe_claim<T>(&self, result: Result<T, StoreError>) -> Option<T> {
+        self.0.send_if_modified(|state| {
+            match &result {
+                Ok(_) => state.refused_claims = None,
+                Err(error @ StoreError::Refused { .. }) => {
+                    let since = state.refused_claims.take().map_or_else(BootInstant::now, |(_, since, _)| since);
+                    state.refused_claims = Some((BootInstant::now().since(since), since, error.to_string()));
+                }
+                Err(_) => {}
+            }
+            false
+        });
+        self.observe(result)
     }
 
     /// Records the success of a call that may have only read.
@@ -166,8 +184,9 @@ impl DatabaseHealth {
     pub(crate) fn trouble(&self) -> Option<(Duration, String)> {
         let state = self.0.borrow();
         let outage = state.outage.as_ref().map(|outage| (outage.since, outage.error.clone()));
-        let (since, error) = outage.into_iter().chain(state.missed_heartbeats.clone()).min()?;
-        Some((BootInstant::now().since(since), error))
+        let lasting = outage.into_iter().chain(state.missed_heartbeats.clone());
+        let refused = state.refused_claims.clone().map(|(lasted, _, error)| (lasted, error));
+        lasting.map(|(since, error)| (BootInstant::now().since(since), error)).chain(refused).max()
     }
 
     /// Cancel safe.

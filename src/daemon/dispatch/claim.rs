@@ -222,7 +222,7 @@ impl Claimer {
         if answer.as_ref().is_err_and(|error| error.may_have_committed()) {
             pending.in_doubt_since = Some(sent);
         }
-        let (answer, slot) = self.db.health.observe(answer)?;
+        let (answer, slot) = self.db.health.observe_claim(answer)?;
         if matches!(answer, Claimed::Granted(_)) {
             pending.claim.claimant.resource = slot;
         }

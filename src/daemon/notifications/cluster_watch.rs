@@ -37,18 +37,30 @@ impl ClusterWatch<'_> {
     pub(crate) async fn run(&self) {
         let (Self { ctx, db, jobs, .. }, Some(signal)) = (self, self.notifier.outbox_signal()) else { return };
         let mut reloads = jobs.watch();
+        let (mut awake_since, mut due_at) = (BootInstant::now(), BootInstant::now());
         loop {
             db.health.until_reachable().await;
             let (work, is_behind) = (ctx.handover.begin_work().await, db.restore.is_behind());
-            let result = db.health.on_error(self.check(is_behind).await);
+            // While this host was suspended or without the database, the others may have been too.
+            if BootInstant::now().since(due_at) > ctx.options.heartbeat {
+                awake_since = BootInstant::now();
+            }
+            let watched_for = db.health.results_due_at().map(|at| BootInstant::now().since(at.max(awake_since)));
+            let result = db.health.on_error(self.check(is_behind, watched_for).await);
             drop(work);
             if result != Some(false) {
                 signal.wakeup.notify_one();
             }
-            let interval = (jobs.current().settings.alerts.after / 4).clamp(MIN_INTERVAL, MAX_INTERVAL);
-            let interval = if result.is_some() { interval } else { interval.min(ctx.options.heartbeat) };
+            let interval = match result {
+                // The loss of commits may not be recorded yet.
+                _ if is_behind => MIN_INTERVAL,
+                Some(_) => (jobs.current().settings.alerts.after / 4).clamp(MIN_INTERVAL, MAX_INTERVAL),
+                None => ctx.options.heartbeat.min(MAX_INTERVAL),
+            };
+            let interval = interval.mul_f64(0.75 + fastrand::f64() / 2.0);
+            due_at = BootInstant::now() + interval;
             tokio::select! {
-                () = sleep(interval.mul_f64(0.75 + fastrand::f64() / 2.0)) => {}
+                () = sleep(interval) => {}
                 () = db.restore.until_behind_is(!is_behind) => {}
                 Ok(()) = reloads.changed() => {}
             }
@@ -56,18 +68,24 @@ impl ClusterWatch<'_> {
     }
 
     /// Returns whether it recorded a change.
-    async fn check(&self, is_behind: bool) -> Result<bool, StoreError> {
+    async fn check(&self, is_behind: bool, watched_for: Option<Duration>) -> Result<bool, StoreError> {
         // Incidents are read first, so that none is ended on evidence from before it began.
         let open = self.db.extensions().outbox().open_incidents().await?;
         let HostRoster { live, gone } = HostRoster::read(&self.db.store).await?;
         let is_live = |host: &str| live.iter().any(|row| row.name.as_str() == host);
-        let mut alerts = Vec::from_iter(is_behind.then(|| Incident::LostCommits.begins(LOST_COMMITS)));
-        // While this host was without the database, the others probably were too.
-        let watched_for = self.db.health.results_due_at().map(|at| BootInstant::now().since(at));
-        for row in gone.iter().filter(|row| !is_live(row.name.as_str()) && self.db.deadlines_are_reliable()) {
+        let mut alerts = Vec::new();
+        // The database decides, because this host can be the last to notice the loss or the repair.
+        if is_behind || open.iter().any(|row| row.name == Incident::LostCommits.name()) {
+            alerts.extend(match self.db.store.counter().await?.noticed {
+                Some(_) => Some(Incident::LostCommits.begins(LOST_COMMITS)),
+                None => (!is_behind).then(|| Incident::LostCommits.ends()),
+            });
+        }
+        let may_judge = live.iter().any(|row| row.instance == self.ctx.instance) && !self.ctx.clock.is_untrusted();
+        for row in gone.iter().filter(|row| may_judge && !is_live(row.name.as_str())) {
             let silent_for = (self.ctx.clock.now() - row.seen_at).to_std().unwrap_or_default();
-            if watched_for.min(Some(silent_for)) >= Some(self.jobs.current().settings.alerts.after.max(row.stale_after))
-            {
+            let limit = self.jobs.current().settings.alerts.after.max(row.stale_after);
+            if watched_for.min(Some(silent_for)) >= Some(limit) {
                 let reason = format!("its daemon has sent no heartbeat for {}", human(silent_for));
                 alerts.push(Incident::Host(row.name.as_str()).begins(&reason));
             }
@@ -78,10 +96,6 @@ impl ClusterWatch<'_> {
                 Some(host) if *is_dismissed => {
                     let text = format!("Host {host} was removed with `cronlatch hosts forget`.");
                     Some(Incident::Host(host).alert(AlertEvent::HostUp, text, Some("forgotten")))
-                }
-                // Another host may have noticed the loss before this one.
-                None if *name == Incident::LostCommits.name() && !is_behind => {
-                    self.db.store.counter().await?.noticed.is_none().then(|| Incident::LostCommits.ends())
                 }
                 _ => None,
             });

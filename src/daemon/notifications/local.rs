@@ -3,7 +3,7 @@
 //! The open incidents and the undelivered alerts are copied to the state directory, so that a restart loses neither an
 //! alert nor its recovery. If that fails, as on a full disk, they are still sent from memory.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
 use std::io::Write;
 use std::path::{Path, PathBuf};
@@ -31,7 +31,8 @@ const INTERVAL: Duration = Duration::from_millis(500);
 /// Other versions read the file, so the serialized names must not change.
 #[derive(Default, Serialize, Deserialize)]
 struct State {
-    open: BTreeSet<String>,
+    /// For each open incident, the webhooks that were told, and what.
+    open: BTreeMap<String, BTreeMap<String, String>>,
     queue: Vec<Queued>,
 }
 
@@ -78,7 +79,7 @@ impl LocalAlerts {
                 None if status.db.health.has_written() => self.set(Incident::Database(host), None, settings).await,
                 _ => {}
             }
-            self.deliver(settings).await;
+            self.deliver(settings, |_| true).await;
             tokio::select! {
                 () = sleep(INTERVAL), if !settings.alerts.notify.is_empty() || !self.state.lock().queue.is_empty() => {}
                 // A reload may have repaired a webhook. The sender outlives this future.
@@ -90,22 +91,35 @@ impl LocalAlerts {
     /// Tries once to report that a daemon cannot start with its files.
     pub(crate) async fn report_failed_start(&self, problem: &str, settings: &ReloadableSettings) {
         self.set(Incident::Config(self.host.as_str()), Some(problem), settings).await;
-        self.deliver(settings).await;
+        // The alerts for a webhook that is now invalid must wait for the next start.
+        let is_usable = |alert: &Queued| settings.webhooks.contains_key(&alert.webhook);
+        while self.deliver(settings, is_usable).await {}
     }
 
-    /// Queues an alert if the incident has begun or ended.
+    /// Queues a problem for the webhooks that have not had it, and a recovery for all that have.
     async fn set(&self, incident: Incident<'_>, reason: Option<&str>, settings: &ReloadableSettings) {
         {
             let State { open, queue } = &mut *self.state.lock();
-            let alert = match reason {
-                Some(reason) if !settings.alerts.notify.is_empty() && open.insert(incident.name()) => {
-                    incident.begins(reason)
+            let names: Vec<String> = match reason {
+                Some(reason) => {
+                    // Invalid files do more harm after a restart, but an outage is the same however long it lasts.
+                    let news = if matches!(incident, Incident::Config(_)) { reason } else { "" };
+                    let told = open.entry(incident.name()).or_default();
+                    let mut names = Vec::from_iter(settings.alerts.notify.iter().cloned());
+                    names.retain(|name| {
+                        settings.webhooks.contains_key(name)
+                            && told.insert(name.clone(), news.to_owned()).as_deref() != Some(news)
+                    });
+                    names
                 }
-                None if open.remove(&incident.name()) => incident.ends(),
-                _ => return,
+                None => open.remove(&incident.name()).unwrap_or_default().into_keys().collect(),
             };
+            if names.is_empty() {
+                return;
+            }
+            let alert = reason.map_or_else(|| incident.ends(), |reason| incident.begins(reason));
             let is_wanted = |name: &&String| settings.webhooks.get(*name).is_some_and(|it| it.wants(alert.event));
-            queue.extend(settings.alerts.notify.iter().filter(is_wanted).map(|name| Queued {
+            queue.extend(names.iter().filter(is_wanted).map(|name| Queued {
                 webhook: name.clone(),
                 event: alert.event.as_str().to_owned(),
                 payload: alert.payload.to_string(),
@@ -117,13 +131,17 @@ impl LocalAlerts {
         self.save().await;
     }
 
-    /// Tries the first alert of each webhook, if it is due.
-    async fn deliver(&self, settings: &ReloadableSettings) {
+    /// Tries the first alert of each webhook, if it is due and selected. Returns whether one has left the queue.
+    async fn deliver(&self, settings: &ReloadableSettings, select: impl Fn(&Queued) -> bool) -> bool {
         let (mut heads, mut seen) = (self.state.lock().queue.clone(), BTreeSet::new());
-        heads.retain(|alert| seen.insert(alert.webhook.clone()) && alert.due_at <= Some(Instant::now()));
-        if join_all(heads.iter().map(|alert| self.try_once(alert, settings))).await.contains(&true) {
+        heads.retain(|alert| {
+            seen.insert(alert.webhook.clone()) && alert.due_at <= Some(Instant::now()) && select(alert)
+        });
+        let has_changed = join_all(heads.iter().map(|alert| self.try_once(alert, settings))).await.contains(&true);
+        if has_changed {
             self.save().await;
         }
+        has_changed
     }
 
     /// Returns whether the alert has left the queue.

@@ -7,8 +7,9 @@ use crate::fleet::HostRow;
 use crate::operator::{ClusterStatus, HostRoster, describe_clock_offset, overdue, restored, timestamp};
 
 pub(super) fn problems(status: &ClusterStatus, full_disk: Option<&str>, now: DateTime<Utc>) -> Vec<Problem> {
-    // No heartbeat can be written to a full disk, so it is unknown which daemons are running.
-    let mut problems = match full_disk {
+    // No heartbeat can be written to a full disk, so it is unknown which daemons are running. One that is
+    // alive can still write, as root can to reserved blocks.
+    let mut problems = match full_disk.filter(|_| status.roll.live.is_empty()) {
         Some(cause) => {
             let text = format!("Nothing can be claimed or recorded: {cause}. Free some space; daemons then resume.");
             vec![Problem::new(Kind::DiskFull, "the database's disk is full", text)]

@@ -31,7 +31,7 @@ impl<C: Connection> Connections<C> {
         let borrowed = async {
             // The statement needs the other half of the time.
             let until = began + deadline.saturating_duration_since(began) / 2;
-            match if is_slow { lender.next_idle(until).await } else { None } {
+            match if is_slow { lender.next_idle(until, deadline).await } else { None } {
                 Some(borrowed) => borrowed,
                 None => pending().await,
             }
@@ -48,7 +48,7 @@ impl<C: Connection> Connections<C> {
             }
             Ok((connection, server)) => Ok((connection, server, self.clone())),
             Err(error @ sqlx::Error::Database(_)) => {
-                lender.next_idle(deadline.min(Instant::now() + WAIT_AFTER_REFUSAL)).await.ok_or(error)
+                lender.next_idle(deadline.min(Instant::now() + WAIT_AFTER_REFUSAL), deadline).await.ok_or(error)
             }
             Err(error) => Err(error),
         }
@@ -76,12 +76,12 @@ impl<C: Connection> Connections<C> {
         });
     }
 
-    /// Waits until the pool has an idle connection.
-    async fn next_idle(self: &Arc<Self>, until: Instant) -> Option<(C, usize, Arc<Self>)> {
+    /// Waits until the pool has an idle connection. Checking that it works may take until `deadline`.
+    async fn next_idle(self: &Arc<Self>, until: Instant, deadline: Instant) -> Option<(C, usize, Arc<Self>)> {
         loop {
             let mut returned = pin!(self.returned.notified());
             returned.as_mut().enable();
-            if let Some((connection, server)) = self.reuse(until).await.ok()? {
+            if let Some((connection, server)) = self.reuse(deadline).await.ok()? {
                 return Some((connection, server, self.clone()));
             }
             timeout_at(until, returned).await.ok()?;

@@ -39,7 +39,8 @@ fn incidents(model: &Model<'_>) {
                 model.report("repeated_cluster_alert", format!("{event} of {incident} at {}", clock(*time)));
             }
         }
-        if model.is_healthy(host, 0, alerts[0].0) {
+        let causes = [State::Down, State::Cut, State::Degraded];
+        if !causes.into_iter().any(|state| model.was(host, state, 0, alerts[0].0)) {
             model.report("false_cluster_alert", format!("{incident} at {}", clock(alerts[0].0)));
         }
         let has_settled = model.is_calm(model.now - LONG, model.now)

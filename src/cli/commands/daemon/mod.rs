@@ -141,9 +141,10 @@ fn exec_new_binary(upgrade: PreparedUpgrade, log: &telemetry::Log) -> InheritedS
 
 /// Other hosts do not miss a daemon that was shut down, so nothing else reports one that cannot start again.
 fn alert_failed_start(loaded: &Loaded) -> Result<(), Failure> {
-    let Some(settings) = &loaded.settings else { return Ok(()) };
+    let Some(daemon) = &loaded.reloadable.alerts.sender else { return Ok(()) };
     block_on_workers(1, async {
-        let alerts = LocalAlerts::load(&settings.daemon.host, state_dir(settings).as_deref()).await;
+        let state_dir = daemon.state_dir.clone().or_else(options::default_state_dir);
+        let alerts = LocalAlerts::load(&daemon.host, state_dir.as_deref()).await;
         alerts.report_failed_start(&summarize("the daemon cannot start", Some(loaded)), &loaded.reloadable).await;
         Ok(())
     })

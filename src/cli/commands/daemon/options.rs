@@ -58,7 +58,7 @@ pub(in crate::cli) fn state_dir(settings: &Settings) -> Option<PathBuf> {
     settings.daemon.state_dir.clone().or_else(default_state_dir)
 }
 
-fn default_state_dir() -> Option<PathBuf> {
+pub(super) fn default_state_dir() -> Option<PathBuf> {
     let variable = |name| std::env::var_os(name).filter(|value| !value.is_empty()).map(PathBuf::from);
     // systemd passes a colon-separated list, which has one entry for the supplied unit.
     let managed = std::env::var("STATE_DIRECTORY").ok().and_then(|list| Some(list.split(':').next()?.to_owned()));

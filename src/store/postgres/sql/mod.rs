@@ -23,12 +23,13 @@ macro_rules! claim_columns {
 
 /// The highest committed token, and the highest that a daemon has reported. Older daemons report the position of the
 /// sequence, which includes uncommitted draws, so a report shows a loss only if it is above the sequence. The sequence
-/// is read after the statement's snapshot, so it covers every token in that snapshot.
+/// is read after the statement's snapshot, so it covers every token in that snapshot, unless it was set back.
 macro_rules! counter {
     () => {
         "
 SELECT least(t.committed, t.drawn) AS last,
-       CASE WHEN h.told BETWEEN t.committed AND t.drawn THEN t.committed ELSE h.told END AS told,
+       CASE WHEN h.told BETWEEN t.committed AND t.drawn THEN t.committed
+            WHEN t.committed > t.drawn THEN greatest(t.committed, h.told) ELSE h.told END AS told,
        r.noticed, i.identity, r.restored_at, CASE WHEN r.held_until > cronlatch_now_v1() THEN r.held_until END AS held_until
 FROM (SELECT max(highest_token) AS told FROM hosts) AS h
 CROSS JOIN (SELECT cronlatch_committed_token_v1() AS committed,
