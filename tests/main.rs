@@ -23,6 +23,7 @@ mod moving;
 mod mutants;
 mod operator;
 mod own_store;
+mod patroni;
 mod pooler;
 mod protocol;
 mod reports;

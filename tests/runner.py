@@ -67,6 +67,7 @@ INTEGRATION_LANES = (
             "http::proxied::chromium",
             "http::renewal_margin::",
             "http::metrics::continuous_scraping",
+            "patroni::",
             "shim::",
         ),
         least=min(CORES + 1, 2 * CORES - 1),

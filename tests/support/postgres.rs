@@ -25,8 +25,7 @@ use super::wait::{WAIT_TIMEOUT, eventually, eventually_some, eventually_some_asy
 mod installation;
 mod port;
 
-use installation::Installation;
-pub use installation::User;
+pub use installation::{Installation, User};
 pub use port::Port;
 
 /// The startup timeout, which allows for crash recovery.
