@@ -139,7 +139,8 @@ mod tests {
         let mut missing: Vec<_> = settings.map(|(table, key)| format!("{table}.{key}")).collect();
         missing.retain(|key| !fingerprint.0.contains_key(key) && OVERRIDES.iter().all(|(other, _)| other != key));
         missing.sort();
-        assert_eq!(missing, ["daemon.timezone", "daemon.watch", "http.public_url"], "a reload applies these");
+        let reloaded = ["daemon.alert_after", "daemon.notify", "daemon.timezone", "daemon.watch", "http.public_url"];
+        assert_eq!(missing, reloaded, "a reload applies these");
     }
 
     #[test]

@@ -244,8 +244,10 @@ impl Tally {
     }
 
     fn trigger(&self, conflict: &LockConflict, granted: Option<&DateTime<Utc>>, now: DateTime<Utc>) -> BlockedTrigger {
-        let (outcome, until) = match (granted.filter(|at| **at >= conflict.at), self.closed.get(&conflict.run)) {
-            (Some(at), _) => (WaitOutcome::Ran, *at),
+        // Another host can get the lock for the run before this one has logged the conflict.
+        let granted = granted.copied().filter(|at| *at >= conflict.at).or(conflict.granted_at.map(|_| conflict.at));
+        let (outcome, until) = match (granted, self.closed.get(&conflict.run)) {
+            (Some(at), _) => (WaitOutcome::Ran, at),
             (None, Some((at, state, reason))) => (WaitOutcome::Over { state: *state, reason: reason.clone() }, *at),
             (None, None) => (WaitOutcome::Waiting, now),
         };

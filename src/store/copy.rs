@@ -20,7 +20,7 @@ const LEFT_OUT: [&str; 3] = [
     "cronlatch_schema",
     // A sequence on PostgreSQL.
     "fencing_tokens",
-    // A view on PostgreSQL. It describes running daemons, which register again when they start.
+    // A view on PostgreSQL. It is copied as one schedule for each daemon.
     "job_definitions",
 ];
 
@@ -30,6 +30,13 @@ pub(super) struct Table {
     /// The quoted column names.
     pub columns: Vec<String>,
     pub rows: u64,
+}
+
+/// The jobs that one daemon has loaded.
+pub(super) struct LoadedJobs {
+    pub instance: String,
+    pub names: Vec<String>,
+    pub digests: Vec<String>,
 }
 
 /// How far the copy of a table has come.
@@ -68,6 +75,9 @@ pub(crate) async fn copy_from_sqlite(
             after = batch.last_rowid;
             report(CopyProgress { table: &table.name, copied, total: table.rows });
         }
+    }
+    for jobs in export.loaded_jobs().await? {
+        import.write_loaded_jobs(jobs).await?;
     }
     let last_token = export.last_token().await?;
     import.commit(&tables, last_token, export.cluster()).await?;

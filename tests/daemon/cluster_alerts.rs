@@ -13,7 +13,7 @@ use crate::support::postgres::Cluster;
 use crate::support::proxy::{Mode, Proxy};
 use crate::support::receiver::{Receiver, Request};
 use crate::support::schedule::{EVERY_SECOND, NEVER, Schedule};
-use crate::support::wait::{WAIT_TIMEOUT, eventually_some, stays};
+use crate::support::wait::{WAIT_TIMEOUT, eventually, eventually_some, stays};
 
 /// Long enough for each host to check twice.
 const TWO_CHECKS: Duration = Duration::from_millis(2_500);
@@ -197,17 +197,20 @@ fn invalid_files_at_startup_are_reported() {
 fn a_series_of_failures_is_reported_again_when_it_changes_kind() {
     let (mut fleet, database, hook) = (Fleet::new(), Database::postgres(), Hook::new());
     let shell = "if test -e hang; then sleep 60; fi; exit 1";
-    let keys = ["notify = ['hook']", "timeout = '2s'"];
-    let schedule = Schedule::new(&fleet, &database).bare("job", shell, &[&keys[..], &["schedule = []"]].concat());
+    let schedule = Schedule::new(&fleet, &database).bare("job", shell, &["notify = ['hook']", "schedule = []"]);
     fleet.start(&["a"], |host| hook.added_to(&schedule.on(host)));
     fleet.wait_until_up();
-    let run = || assert_ne!(run_cli(&fleet.config_path("a"), &["trigger", "job", "--wait"]).code, 0);
+    let config = fleet.config_path("a");
+    let run = || assert_ne!(run_cli(&config, &["trigger", "job", "--wait"]).code, 0);
     let states = || Value::from_iter(hook.alerts().iter().map(|alert| alert["state"].clone()));
     run();
     hook.wait_for("failure", "job/job");
     run();
     std::fs::write(fleet.folder().join("hang"), "").unwrap();
-    run();
-    run();
-    stays("each kind is reported once", TWO_CHECKS, || states() == json!(["failed", "timed_out"]));
+    assert_eq!(run_cli(&config, &["trigger", "job"]).code, 0);
+    eventually("the third run starts", WAIT_TIMEOUT, || fleet["a"].log().events("run.started").len() == 3);
+    fleet["a"].kill9();
+    fleet.launch("a");
+    eventually("the lost run is reported", WAIT_TIMEOUT, || states() == json!(["failed", "lost"]));
+    stays("each kind is reported once", TWO_CHECKS, || states() == json!(["failed", "lost"]));
 }

@@ -10,7 +10,7 @@ use crate::support::database::Database;
 use crate::support::disk::SmallDisk;
 use crate::support::fleet::Fleet;
 use crate::support::schedule::{EVERY_SECOND, NEVER, Schedule};
-use crate::support::wait::{WAIT_TIMEOUT, stays};
+use crate::support::wait::{WAIT_TIMEOUT, eventually, stays};
 
 #[test]
 #[ignore = "needs root with namespaces"]
@@ -61,13 +61,18 @@ fn stored_output_does_not_fill_the_disk() {
     let schedule = Schedule::new(&fleet, &database).job("loud", NEVER, "head -c 3000000 /dev/urandom | base64", &keys);
     fleet.start(&["a"], |host| schedule.on(host) + "[output]\nmax_per_run = '4M'\n");
     fleet.wait_until_up();
-    // Together they write more than the disk holds.
-    for _ in 0..12 {
+    let run = || {
         let run = run_cli(&fleet.config_path("a"), &["trigger", "loud", "--wait"]);
         assert_eq!(run.code, 0, "{}", run.stderr);
-    }
+    };
+    // A busy daemon stores only part of each run's output, so the number of runs varies.
     let log = fleet["a"].log();
-    assert!(log.lines().iter().any(|line| line.to_string().contains("has less than 16 MiB free")));
+    eventually("output is refused", 4 * WAIT_TIMEOUT, || {
+        run();
+        log.lines().iter().any(|line| line.to_string().contains("has less than 16 MiB free"))
+    });
+    // Together they write more than is left.
+    (0..5).for_each(|_| run());
     assert!(log.events("database.lost").is_empty());
     fleet.drain(WAIT_TIMEOUT);
 }

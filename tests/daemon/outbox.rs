@@ -276,7 +276,10 @@ fn nothing_is_lost_with_kills_and_a_failing_receiver(fleet: &mut Fleet, database
         let good = format!("good-{number}");
         let succeeded = all_runs.iter().filter(|run| run.job == good && run.state == "succeeded");
         assert_eq!(of(&good, "id"), succeeded.map(|run| run.id.clone()).collect::<Vec<_>>(), "{good}");
-        assert_eq!(of(&format!("bad-{number}"), "notification_id").len(), 1, "bad-{number}");
+        // A kill can lose a run, and the series is reported again whenever its state changes.
+        let bad = format!("bad-{number}");
+        let alerts = of(&bad, "notification_id").len();
+        assert!(alerts > 0 && alerts == of(&bad, "state").len(), "{bad}: {:?}", of(&bad, "state"));
     }
     let (unique, requests) =
         (field(&accepted, "notification_id").into_iter().collect::<HashSet<_>>().len(), receiver.requests().len());

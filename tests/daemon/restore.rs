@@ -178,7 +178,8 @@ fn a_grant_with_a_reused_token_is_requeued(fleet: &mut Fleet, database: &Databas
     let schedule = schedule.job("tick", EVERY_SECOND, &short(fleet), &keys);
     fleet.start(&["a"], |host| schedule.on(host));
     database.wait_for_run("tick", "ends", |run| run.is_final() && run.token > Some(3));
-    database.query(set_back);
+    // The lock goes back with the counter, as in a backup. Otherwise the database would refuse the token.
+    database.execute(&format!("BEGIN; DELETE FROM distributed_locks; {set_back}; COMMIT"));
     fleet["a"].wait_for_event("database.behind", |event| event["token"] == 2);
     fleet["a"].wait_for_event("run.given_back", |event| event["reason"] == "database_behind");
     // A restore may also lose the rows that track `alert_if_no_success`.
@@ -199,7 +200,7 @@ fn a_grant_with_a_reused_token_is_requeued(fleet: &mut Fleet, database: &Databas
 #[test]
 fn on_postgres_a_grant_with_a_reused_token_is_requeued() {
     let mut fleet = Fleet::new();
-    let set_back = "SELECT setval('fencing_tokens', 1)::text";
+    let set_back = "DELETE FROM grant_log; SELECT setval('fencing_tokens', 1)";
     a_grant_with_a_reused_token_is_requeued(&mut fleet, &Database::postgres(), set_back);
 }
 
@@ -207,6 +208,6 @@ fn on_postgres_a_grant_with_a_reused_token_is_requeued() {
 fn on_sqlite_a_grant_with_a_reused_token_is_requeued() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
-    let set_back = "UPDATE fencing_tokens SET last = 1 RETURNING 'set back'";
+    let set_back = "UPDATE fencing_tokens SET last = 1";
     a_grant_with_a_reused_token_is_requeued(&mut fleet, &database, set_back);
 }

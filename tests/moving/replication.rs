@@ -1,6 +1,6 @@
 //! Logical replication, which copies the tables but not the sequences.
 
-use crate::support::cli::run_cli;
+use crate::support::cli::{command, run_cli};
 use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::postgres::{Cluster, Setup};
@@ -45,7 +45,8 @@ fn doctor_finds_the_sequences_that_are_behind_and_the_repair_advances_them() {
         assert_eq!(output.code, 0, "{arguments:?}: {output:?}");
     };
     let use_every_command = || {
-        succeed(&["lock", "deploy", "--", "true"]);
+        let locked = command(&config, &["lock", "deploy"]).args(["--", "true"]).output().unwrap();
+        assert!(locked.status.success(), "{locked:?}");
         succeed(&["hosts", "drain", "a"]);
         succeed(&["hosts", "undrain", "a"]);
     };

@@ -23,7 +23,8 @@ pub fn warnings(job: &Job, keys: &RawJob) -> Vec<Problem> {
 }
 
 fn shared_ping_url(job: &Job, keys: &RawJob) -> Option<Problem> {
-    let url = keys.notices.ping_url.located().filter(|_| job.placement.run_on == RunOn::Every)?;
+    let has_one_host = matches!(&job.placement.hosts[..], [only] if !only.as_str().contains(['*', '?']));
+    let url = keys.notices.ping_url.located().filter(|_| job.placement.run_on == RunOn::Every && !has_one_host)?;
     let message =
         format!("Job {} pings this URL from every host, so one host's success hides another's failure.", job.name);
     let remedy = "Use `notify` and `alert_if_no_success`, which apply to each host, or a job and URL for each host.";

@@ -106,6 +106,12 @@ fn attempts_with_one_token_form_one_hold() {
 }
 
 #[test]
+fn a_run_that_got_the_lock_before_its_conflict_was_logged_has_run() {
+    let report = report(&[hold(1, Some(0), Some(19)), blocked("quick", 20, Some(19))], window(0, 100, 1));
+    assert_eq!((report.held_off[0].became.as_str(), seconds(report.held_off[0].waited)), ("ran", 0));
+}
+
+#[test]
 fn blocked_triggers_have_an_outcome_and_a_wait_time() {
     let facts = [
         hold(1, Some(0), Some(50)),

@@ -218,7 +218,7 @@ mod tests {
     fn the_database_cannot_add_fields() {
         let stored = r#"{"job": "a", "exit_code": null, "config": "/other.toml", "told_by": "x", "url": "http://x/"}"#;
         let sent = payload_to_send(stored, &HostName::new("web-1").unwrap(), None);
-        assert_eq!(sent, json!({"job": "a", "exit_code": null, "told_by": "web-1"}));
+        assert_eq!(sent, json!({"job": "a", "exit_code": null, "incident": "job/a", "told_by": "web-1"}));
     }
 
     #[test]

@@ -5,7 +5,7 @@ use sqlx::{AssertSqlSafe, Executor, PgConnection};
 use super::{PostgresStore, sequences, sql};
 use crate::lock::FencingToken;
 use crate::store::StoreError;
-use crate::store::copy::Table;
+use crate::store::copy::{LoadedJobs, Table};
 use crate::store::pool::Call;
 use crate::store::schema::MIGRATION_WORK_TIMEOUT;
 
@@ -21,6 +21,8 @@ DELETE FROM distributed_locks WHERE resource LIKE 'doctor@%'";
 /// The highest committed token is read from the grant log, which SQLite does not keep. No daemon has a receipt for
 /// this grant, so any hash will do.
 const LOG_LAST_TOKEN: &str = "INSERT INTO grant_log (token, owner_hash) SELECT $1, 0 WHERE $1 > 0";
+
+const READ_SCHEDULE: &str = "SELECT cronlatch_read_schedule_v1($1::uuid, $2, $3, cronlatch_now_v1())";
 
 /// The transaction that writes the copy. Dropping it closes the connection, which rolls it back.
 pub(in crate::store) struct Import(Call<PgConnection>);
@@ -58,6 +60,12 @@ impl Import {
             sink.finish().await
         });
         writing.await
+    }
+
+    pub async fn write_loaded_jobs(&mut self, jobs: LoadedJobs) -> Result<(), StoreError> {
+        let query =
+            sqlx::query(READ_SCHEDULE).persistent(false).bind(jobs.instance).bind(jobs.names).bind(jobs.digests);
+        self.0.run(|connection| query.execute(connection)).await.map(drop)
     }
 
     /// Makes the sequences continue after the copied rows, enables the triggers and commits.

@@ -8,7 +8,7 @@ use tokio_stream::StreamExt;
 use super::schema::MIGRATIONS;
 use super::{SqliteStore, execute, sql};
 use crate::lock::FencingToken;
-use crate::store::copy::Table;
+use crate::store::copy::{LoadedJobs, Table};
 use crate::store::pool::Call;
 use crate::store::rows::{self, column};
 use crate::store::schema::MIGRATION_WORK_TIMEOUT;
@@ -24,6 +24,8 @@ const LOCK_FILE: &str = "PRAGMA locking_mode = EXCLUSIVE; BEGIN EXCLUSIVE";
 const TABLES: &str = "SELECT name FROM sqlite_schema WHERE type = 'table' AND name NOT GLOB 'sqlite_*' ORDER BY rowid";
 
 const COLUMNS: &str = r#"SELECT format('"%w"', name) FROM pragma_table_info($1)"#;
+
+const LOADED_JOBS: &str = "SELECT instance, job, digest FROM job_definitions ORDER BY instance, job";
 
 /// A transaction that has the database to itself, and is never committed.
 pub(in crate::store) struct Export {
@@ -96,6 +98,16 @@ impl Export {
             Ok(batch)
         });
         Ok(Some(reading.await?).filter(|batch| !batch.csv.is_empty()))
+    }
+
+    pub async fn loaded_jobs(&mut self) -> Result<Vec<LoadedJobs>, StoreError> {
+        let rows: Vec<(String, String, String)> =
+            self.call.run(|connection| sqlx::query_as(LOADED_JOBS).fetch_all(connection)).await?;
+        let of_daemon = |rows: &[(String, String, String)]| {
+            let (names, digests) = rows.iter().map(|(_, name, digest)| (name.clone(), digest.clone())).unzip();
+            Some(LoadedJobs { instance: rows.first()?.0.clone(), names, digests })
+        };
+        Ok(rows.chunk_by(|a, b| a.0 == b.0).filter_map(of_daemon).collect())
     }
 
     pub async fn last_token(&mut self) -> Result<FencingToken, StoreError> {
