@@ -112,7 +112,9 @@ pub fn describe_clock_offset(offset_ms: Option<i64>) -> String {
 
 fn dead_hosts(known: Vec<HostRow>, live: &[HostRow]) -> Vec<HostRow> {
     let is_live = |row: &HostRow| live.iter().any(|other| other.instance == row.instance);
-    let replaces = |other: &HostRow, row: &HostRow| other.name == row.name && other.started_at >= row.seen_at;
+    let replaces = |other: &HostRow, row: &HostRow| {
+        other.name == row.name && other.instance != row.instance && other.started_at >= row.seen_at
+    };
     let is_replaced = |row: &HostRow| known.iter().chain(live).any(|other| replaces(other, row));
     let mut dead: Vec<_> = known.iter().filter(|row| !is_live(row) && !is_replaced(row)).cloned().collect();
     dead.sort_by(|a, b| (&a.name, a.seen_at).cmp(&(&b.name, b.seen_at)));
@@ -150,6 +152,12 @@ mod tests {
         assert_eq!(describe_clock_offset(Some(-999)), "ok");
         assert_eq!(describe_clock_offset(Some(3_000)), "3s ahead");
         assert_eq!(describe_clock_offset(Some(-90_000)), "1m 30s behind");
+    }
+
+    #[test]
+    fn a_daemon_that_sent_only_its_first_heartbeat_is_dead() {
+        let known = vec![row("a", 5, 5)];
+        assert_eq!(dead_hosts(known.clone(), &[]), known);
     }
 
     #[test]
