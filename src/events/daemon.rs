@@ -305,11 +305,12 @@ pub fn database_restored(last: FencingToken, held_until: Option<DateTime<Utc>>) 
 
 /// The state directory knows another database, but not the one that the daemon now uses.
 pub(crate) fn database_changed(previous: &str) {
+    let path = previous.strip_prefix("SQLite ").unwrap_or("/PATH");
     event!(warn, "database.changed", {
         previous,
     }, "This host used a different database before ({previous}). Its pauses, history and fencing tokens are not in \
-        this one. To move from SQLite, stop the daemon and copy them into an empty database with \
-        `cronlatch migrate --from sqlite:///PATH`.");
+        this one. To move from SQLite, stop the daemon and copy them into a new, empty database with \
+        `cronlatch migrate --from sqlite://{path}`.");
 }
 
 /// The highest fencing token cannot be saved in the state directory.

@@ -346,6 +346,18 @@ pub fn run_given_back(label: RunLabel<'_>, reason: &str) {
     );
 }
 
+pub(crate) fn retry_unqueued(label: RunLabel<'_>, error: &str) {
+    run_event!(
+        warn, "run.retry_unqueued", label, { reason = error, },
+        "Cannot queue the retry of job {}: {}", scheduled(label.trigger), with_period(error)
+    );
+}
+
+/// `problem` names the file and the consequence.
+pub(crate) fn offline_file_failed(problem: &str, error: &str) {
+    event!(warn, "offline.file_failed", { reason = error, }, "{problem} Cause: {}", with_period(error));
+}
+
 /// The result could not be written, so recovery will record the run as lost.
 pub fn run_unrecorded(label: RunLabel<'_>, error: &str) {
     run_event!(

@@ -11,7 +11,7 @@ pub(crate) use self::rerun::Repetition;
 use super::{Refusal, RefusalKind, did_you_mean, restored, timestamp};
 use crate::fleet::{HostName, HostRow};
 use crate::job::{Job, JobName, validate_parameters};
-use crate::store::{HostDrain, JobHost, JobRow, ManualRequest, PausedJob, SharedStore, StoreError};
+use crate::store::{Extensions, HostDrain, JobHost, JobRow, ManualRequest, PausedJob, SharedStore, StoreError};
 use crate::trigger::ManualDetails;
 
 /// An operator's request to run a job.
@@ -87,6 +87,13 @@ impl RunRequest {
         match self.validate(row, local, ClusterHosts { live: &live, known: &known, drains: &drains }) {
             Ok(targets) => Ok(Ok(targets)),
             Err(refusal) => {
+                // Heartbeats cannot be written to a full disk, so every daemon looks dead.
+                if let Some(cause) = Extensions::of(store).health().full_disk().filter(|_| live.is_empty()) {
+                    return Ok(Err(Refusal::unavailable(format!(
+                        "cannot start job {}: {cause}; free some space",
+                        self.job
+                    ))));
+                }
                 // A daemon that starts while the database is behind does not register, so it looks dead.
                 let behind = match refusal.because {
                     RefusalKind::Unavailable => restored::behind_with_fix(&store.counter().await?),

@@ -42,6 +42,12 @@ fn a_full_disk_is_named_and_a_clean_up_job_can_free_it() {
         status.code == 2 && status.stdout.contains("disk is full") && !status.stdout.contains("restart"),
         "{status:?}"
     );
+    for command in [&["status"][..], &["doctor"], &["trigger", "clean"]] {
+        let answer = run_cli(&fleet.config_path("a"), command);
+        let text = format!("{}{}", answer.stdout, answer.stderr).split_whitespace().collect::<Vec<_>>().join(" ");
+        assert!(text.contains(&cause), "{text}");
+        assert!(["daemon is running", "DEAD", "Restart"].iter().all(|wrong| !text.contains(wrong)), "{text}");
+    }
 
     fs::write(fleet.folder().join("go"), "").unwrap();
     hook.wait_for("database_up", "database/a");

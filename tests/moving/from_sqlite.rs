@@ -111,7 +111,7 @@ fn a_daemon_on_a_different_database_names_the_command_once() {
     assert!(warnings_on(&source).is_empty());
     let warnings = warnings_on(&target);
     let [warning] = &warnings[..] else { panic!("{warnings:?}") };
-    assert!(warning["message"].as_str().unwrap().contains("cronlatch migrate --from"), "{warning}");
+    assert!(warning["message"].as_str().unwrap().contains(&format!("migrate --from {source}`")), "{warning}");
     assert!(warning["previous"].as_str().unwrap().ends_with("/cronlatch.db"), "{warning}");
     assert!(warnings_on(&target).is_empty());
 }

@@ -131,6 +131,11 @@ impl Patroni {
         eventually("Patroni promotes the standby", PATRONI_TIMEOUT, || self.second.is_primary());
     }
 
+    /// Until then, HAProxy gives some new connections to a demoted server, which refuses writes.
+    pub fn wait_until_the_former_primary_is_unrouted(&self) {
+        eventually("HAProxy drops the former primary", WAIT_TIMEOUT, || self.haproxy.log().contains("first is DOWN"));
+    }
+
     /// A direct connection to the server that began as the standby.
     pub fn new_primary(&self) -> Database {
         self.second.database()

@@ -117,6 +117,7 @@ fn jobs_continue(name: &str, route: Route, fault: fn(&Patroni)) {
     deployment.patroni.wait_for_promotion();
     let promotion = fault_at.elapsed();
     deployment.wait_for_ticks();
+    deployment.patroni.wait_until_the_former_primary_is_unrouted();
     deployment.run_a_job_on_each_host();
 
     fs::write(deployment.fleet.folder().join("release"), "").unwrap();

@@ -117,7 +117,8 @@ fn sample(webhook: &str, host: &str, event: Option<AlertEvent>) -> Value {
     let earlier = (Utc::now() - TimeDelta::hours(1)).to_rfc3339_opts(SecondsFormat::Secs, true);
     // A sample must not resolve a real incident.
     let (incident, mut sample) = match event.unwrap_or(Failure) {
-        event @ (Failure | TooLong | TooShort | Recovery | Success) => ("test/job", sample_run(host, event)),
+        event @ (Failure | Recovery | Success) => ("test/job", sample_run(host, event)),
+        event @ (TooLong | TooShort) => ("test/duration", sample_run(host, event)),
         Overdue => (
             "test/job",
             json!({"job": SAMPLE_JOB, "target": "", "state": "overdue", "last_success_at": earlier, "silent_since": earlier}),

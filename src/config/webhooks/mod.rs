@@ -117,8 +117,10 @@ impl WebhookTables {
         let Some(names) = self.names.as_ref().filter(|names| !names.is_empty()) else { return Vec::new() };
         let used: BTreeSet<String> = used.collect();
         let warning = |(name, location): (&String, &Location)| {
-            location
-                .problem("No job uses this webhook.", format!("Set `notify = [\"{name}\"]` in a job or in [defaults]."))
+            location.problem(
+                "No job uses this webhook.",
+                format!("Set `notify = [\"{name}\"]` in a job, in [defaults] or in [daemon]."),
+            )
         };
         names.iter().filter(|(name, _)| !used.contains(*name)).map(warning).collect()
     }

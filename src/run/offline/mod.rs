@@ -100,9 +100,8 @@ impl OfflineRuns {
             Err(error) if error.kind() == io::ErrorKind::TimedOut => "reading the state directory timed out".to_owned(),
             Err(error) => error.to_string(),
         };
-        tracing::warn!(
-            "Cannot read the files of earlier offline runs. They stay unrecorded until the next start: {cause}"
-        );
+        let problem = "Cannot read the files of earlier offline runs. They stay unrecorded until the next start.";
+        events::offline_file_failed(problem, &cause);
     }
 
     /// Returns whether a run of `job` has no row in the database yet. A trigger that seems missed may then have run.

@@ -14,6 +14,7 @@ use rustix::fs::{FlockOperation, flock};
 use serde::{Deserialize, Serialize};
 
 use super::{is_disk_full, with_disk_timeout};
+use crate::events;
 use crate::store::{Claim, DownstreamJob, RunResult};
 
 /// The first line of a run file.
@@ -68,22 +69,26 @@ impl RunFile {
         let Ok(line) = json_line(result) else { return };
         let this = self.clone();
         if let Err(error) = with_disk_timeout(move || this.append(&line)).await {
-            tracing::warn!(
-                "Cannot save the result of an offline run to `{}`. The run will count as lost if the daemon stops \
-                 before the database is reachable. Cause: {error}",
+            let problem = format!(
+                "Cannot save the result of an offline run to `{}`. The result is lost if the daemon stops before the \
+                 database is reachable.",
                 self.path.display()
             );
+            events::offline_file_failed(&problem, &error.to_string());
         }
     }
 
     /// Deletes the file. If it stays, the run is recorded a second time, which has no effect.
     pub(super) async fn remove(self: &Arc<Self>) {
         let this = self.clone();
-        if self.file.get().is_some() && with_disk_timeout(move || std::fs::remove_file(&this.path)).await.is_err() {
-            tracing::warn!(
+        if self.file.get().is_some()
+            && let Err(error) = with_disk_timeout(move || std::fs::remove_file(&this.path)).await
+        {
+            let problem = format!(
                 "Cannot remove `{}`, the file of an offline run that is already recorded. It is safe to delete.",
                 self.path.display()
             );
+            events::offline_file_failed(&problem, &error.to_string());
         }
     }
 

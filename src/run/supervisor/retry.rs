@@ -92,7 +92,7 @@ impl Runner {
             }
             Ok((Retried::Cancelled | Retried::Gone, _)) => false,
             Err(error) => {
-                tracing::warn!(run = %key.run, "Cannot queue the retry of job {}: {error}", current.trigger);
+                events::retry_unqueued(current.label(Some(token)), &error.to_string());
                 false
             }
         }

@@ -46,6 +46,9 @@ impl Export {
         let mut call = SqliteStore::new(path, options)?.work.call("read the SQLite database").await?;
         execute(&mut call, LOCK_FILE).await.map_err(|error| match error {
             StoreError::Busy { .. } => refusal("a daemon or another process has it open; stop that process first"),
+            StoreError::Refused { source, .. } => {
+                refusal(&format!("{source}; give `--from` the previous `database.url`"))
+            }
             other => other,
         })?;
         if !column::<bool>(&call.run(|connection| connection.fetch_one(sql::SCHEMA_EXISTS)).await?, "found")? {

@@ -10,7 +10,7 @@ use crate::clock::counted;
 use crate::config::Settings;
 use crate::fleet::HostRow;
 use crate::operator::{HostRoster, restored};
-use crate::store::{DatabaseFacts, Disagreement, HostDrain, SharedStore, StoreError, TokenCounter};
+use crate::store::{DatabaseFacts, Disagreement, Extensions, HostDrain, SharedStore, StoreError, TokenCounter};
 
 pub(super) async fn findings(
     store: &SharedStore,
@@ -18,14 +18,18 @@ pub(super) async fn findings(
     examined: &DatabaseFacts,
 ) -> Result<Vec<Finding>, StoreError> {
     let HostRoster { live: hosts, gone } = HostRoster::read(store).await?;
-    let mut findings = vec![
-        check_live_hosts(&hosts),
-        check_dead_hosts(&gone, Utc::now()),
+    let mut findings = match Extensions::of(store).health().full_disk().filter(|_| hosts.is_empty()) {
+        Some(cause) => {
+            vec![Finding::warn("hosts", format!("No heartbeat can be written: {cause}."), "Free some space.")]
+        }
+        None => vec![check_live_hosts(&hosts), check_dead_hosts(&gone, Utc::now())],
+    };
+    findings.extend([
         check_host_names(&hosts),
         check_definitions(&store.disagreements().await?),
         check_tokens(&store.counter().await?),
         check_drains(&store.drains().await?, &hosts),
-    ];
+    ]);
     if let DatabaseFacts::Postgres(facts) = examined {
         findings.push(check_connections(hosts.len(), settings.connections(), facts.max_connections));
     }

@@ -67,12 +67,14 @@ const MAX_PROBLEMS: usize = 20;
 pub(super) fn render(report: &Report, now: DateTime<Utc>) -> String {
     let Report { status, tzdata, drift, problems, .. } = report;
     let live = status.roll.live.iter().map(|host| host_cells(host, tzdata, now));
-    let dead = status.roll.gone.iter().map(|host| dead_host_cells(host, tzdata, now));
+    // On a full disk, it is unknown which daemons are running.
+    let is_disk_full = problems.iter().any(|problem| problem.kind == Kind::DiskFull);
+    let dead = status.roll.gone.iter().filter(|_| !is_disk_full).map(|host| dead_host_cells(host, tzdata, now));
     let requests = status.asked.iter().map(|request| request_cells(request, now));
     let runs = status.open.iter().map(|run| run_cells(run, now)).chain(requests);
     let parts = [
         restore_warning(&status.counter, now),
-        if status.roll.live.is_empty() { "No daemon is running.\n".to_owned() } else { String::new() },
+        if status.roll.live.is_empty() && !is_disk_full { "No daemon is running.\n".to_owned() } else { String::new() },
         optional_table(&HOSTS, live.chain(dead)).unwrap_or_default(),
         problem_section(problems),
         "\n".to_owned(),
