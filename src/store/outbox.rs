@@ -126,6 +126,9 @@ pub trait Outbox: Send + Sync {
     /// Appends a notification to its queue, unless the table has one with the same ID and destination.
     async fn enqueue(&self, notification: &NewNotification<'_>) -> Result<(), StoreError>;
 
+    /// Returns the time of the oldest heartbeat, or `None` if an incident is open.
+    async fn quiet_since(&self) -> Result<Option<DateTime<Utc>>, StoreError>;
+
     /// Returns the open incidents, ordered by name.
     async fn open_incidents(&self) -> Result<Vec<OpenIncident>, StoreError>;
 

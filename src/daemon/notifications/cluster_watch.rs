@@ -18,7 +18,7 @@ use crate::store::StoreError;
 use crate::store::outbox::{Destination, NewNotification, OpenIncident};
 use crate::trigger::Target;
 
-/// The interval is a quarter of `alert_after`, within these bounds.
+/// Unless all is quiet, the interval is a quarter of `alert_after`, within these bounds.
 const MIN_INTERVAL: Duration = Duration::from_secs(1);
 const MAX_INTERVAL: Duration = Duration::from_secs(30);
 
@@ -46,7 +46,11 @@ impl ClusterWatch<'_> {
                 awake_since = BootInstant::now();
             }
             let watched_for = db.health.results_due_at().map(|at| BootInstant::now().since(at.max(awake_since)));
-            let result = db.health.on_error(self.check(is_behind, watched_for).await);
+            let quiet_for = if is_behind { None } else { db.health.on_error(self.quiet_for().await).flatten() };
+            let result = match quiet_for {
+                Some(_) => Some(false),
+                None => db.health.on_error(self.check(is_behind, watched_for).await),
+            };
             drop(work);
             if result != Some(false) {
                 signal.wakeup.notify_one();
@@ -57,7 +61,7 @@ impl ClusterWatch<'_> {
                 Some(_) => (jobs.current().settings.alerts.after / 4).clamp(MIN_INTERVAL, MAX_INTERVAL),
                 None => ctx.options.heartbeat.min(MAX_INTERVAL),
             };
-            let interval = interval.mul_f64(0.75 + fastrand::f64() / 2.0);
+            let interval = interval.mul_f64(0.75 + fastrand::f64() / 2.0).max(quiet_for.unwrap_or_default());
             due_at = BootInstant::now() + interval;
             tokio::select! {
                 () = sleep(interval) => {}
@@ -65,6 +69,13 @@ impl ClusterWatch<'_> {
                 Ok(()) = reloads.changed() => {}
             }
         }
+    }
+
+    /// Returns the time until a host can first be down, or `None` if one may be or an incident is open.
+    async fn quiet_for(&self) -> Result<Option<Duration>, StoreError> {
+        let since = self.db.extensions().outbox().quiet_since().await?;
+        let silent_for = since.map(|at| (self.ctx.clock.now() - at).to_std().unwrap_or_default());
+        Ok(silent_for.and_then(|time| self.jobs.current().settings.alerts.after.checked_sub(time)))
     }
 
     /// Returns whether it recorded a change.

@@ -22,6 +22,10 @@ impl<B: Backend> Outbox for B {
         notification.bind(self.write("queue a notification", ENQUEUE)).execute().await
     }
 
+    async fn quiet_since(&self) -> Result<Option<DateTime<Utc>>, StoreError> {
+        self.read("check the other hosts", QUIET_SINCE).optional(|row| column(row, "seen_at")).await
+    }
+
     async fn open_incidents(&self) -> Result<Vec<OpenIncident>, StoreError> {
         self.read("list the open incidents", OPEN_INCIDENTS).map(open_incident).await
     }
@@ -148,6 +152,9 @@ ON CONFLICT (id, destination) DO NOTHING"
 }
 
 const ENQUEUE: Sql = Sql::Composed(|dialect| enqueue_if(dialect, "true"));
+
+const QUIET_SINCE: Sql =
+    Sql::Same("SELECT seen_at FROM hosts WHERE NOT EXISTS (SELECT 1 FROM incidents) ORDER BY seen_at LIMIT 1");
 
 const OPEN_INCIDENTS: Sql = Sql::Same("SELECT name, destination, is_dismissed FROM incidents ORDER BY name");
 
