@@ -126,7 +126,7 @@ pub trait Outbox: Send + Sync {
     /// Appends a notification to its queue, unless the table has one with the same ID and destination.
     async fn enqueue(&self, notification: &NewNotification<'_>) -> Result<(), StoreError>;
 
-    /// Returns the time of the oldest heartbeat, or `None` if an incident is open.
+    /// Returns the time of the oldest heartbeat of a daemon without a successor, or `None` if an incident is open.
     async fn quiet_since(&self) -> Result<Option<DateTime<Utc>>, StoreError>;
 
     /// Returns the open incidents, ordered by name.

@@ -138,6 +138,9 @@ fn lost_commits_are_reported_once_and_overdue_works_during_the_halt() {
     let schedule = Schedule::new(&fleet, &database).job("tick", EVERY_SECOND, "true", &keys);
     fleet.start(&["a", "b"], |host| hook.added_to(&schedule.on(host)));
     database.wait_for_run("tick", "succeeds", |run| run.state == "succeeded");
+    // Refused claims draw tokens too, so a sequence that is only a few behind catches up without harm.
+    database.execute("SELECT setval('fencing_tokens', 50000)");
+    database.wait_for_run("tick", "gets a high token", |run| run.state == "succeeded" && run.token > Some(50_000));
     database.execute("ALTER SEQUENCE fencing_tokens RESTART");
     let alert = hook.wait_for("database_behind", "lost_commits");
     assert!(alert["text"].as_str().unwrap().contains("cronlatch migrate --after-restore"), "{alert}");

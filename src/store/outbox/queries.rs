@@ -153,8 +153,12 @@ ON CONFLICT (id, destination) DO NOTHING"
 
 const ENQUEUE: Sql = Sql::Composed(|dialect| enqueue_if(dialect, "true"));
 
-const QUIET_SINCE: Sql =
-    Sql::Same("SELECT seen_at FROM hosts WHERE NOT EXISTS (SELECT 1 FROM incidents) ORDER BY seen_at LIMIT 1");
+const QUIET_SINCE: Sql = Sql::Same(
+    "SELECT h.seen_at FROM hosts h
+WHERE NOT EXISTS (SELECT 1 FROM incidents)
+  AND NOT EXISTS (SELECT 1 FROM hosts n WHERE n.name = h.name AND n.instance <> h.instance AND n.started_at >= h.seen_at)
+ORDER BY h.seen_at LIMIT 1",
+);
 
 const OPEN_INCIDENTS: Sql = Sql::Same("SELECT name, destination, is_dismissed FROM incidents ORDER BY name");
 
