@@ -45,7 +45,8 @@ END $$;
 
 -- Job output can contain secrets, and both roles can read it.
 GRANT SELECT ON
-    cronlatch_hold_ends_v1, cronlatch_queue_v1, cronlatch_schema, cronlatch_silences_v1, database_identity,
+    cleanups, cronlatch_hold_ends_v1, cronlatch_owed_cleanups_v1, cronlatch_queue_v1, cronlatch_schema,
+    cronlatch_silences_v1, database_identity,
     distributed_locks, forced_releases, grant_log, holds, host_drains, host_jobs, hosts, incidents, job_definitions,
     job_policies, job_progress, job_upstreams, jobs, lock_limits, lock_slots, lock_waiters, notices, notifications,
     outages, pauses, requests, restores, run_output_chunks, run_outputs, runs, scheduled_jobs, schedules_read, sign_outs,
@@ -53,8 +54,8 @@ GRANT SELECT ON
 TO cronlatch_daemon, cronlatch_reader;
 
 GRANT INSERT, UPDATE, DELETE ON
-    distributed_locks, holds, host_drains, host_jobs, hosts, incidents, job_policies, job_progress, lock_limits,
-    lock_slots, lock_waiters, notices, notifications, pauses, requests, run_output_chunks, run_outputs, runs,
+    cleanups, distributed_locks, holds, host_drains, host_jobs, hosts, incidents, job_policies, job_progress,
+    lock_limits, lock_slots, lock_waiters, notices, notifications, pauses, requests, run_output_chunks, run_outputs, runs,
     schedules_read, silences
 TO cronlatch_daemon;
 GRANT INSERT, UPDATE ON jobs TO cronlatch_daemon;

@@ -38,6 +38,7 @@ impl Digest {
         builder.add("ttl_ms", job.timing.ttl().as_millis());
         builder.add("heartbeat_ms", job.timing.heartbeat().as_millis());
         builder.add("kill_grace_ms", job.timing.kill_grace().as_millis());
+        builder.add_unless_default("on_stop_timeout_ms", job.timing.stop_timeout().as_millis(), 0);
         match job.overlap {
             Overlap::Skip => builder.add("overlap", "skip"),
             Overlap::Wait(wait_for) => builder.add("wait_for_ms", wait_for.as_millis()),

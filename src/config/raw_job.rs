@@ -7,6 +7,7 @@ use super::job_keys::catch_up::RawCatchUp;
 use super::job_keys::command::read_command;
 use super::job_keys::expect_duration::{RawExpectedDuration, read_expect_duration};
 use super::job_keys::notifications::RawNotifications;
+use super::job_keys::on_stop::RawOnStop;
 use super::job_keys::outcome::RawOutcome;
 use super::job_keys::output::RawOutput;
 use super::job_keys::placement::RawPlacement;
@@ -27,6 +28,7 @@ key_group! {
         pub is_exclusive: Field<bool> = key("lock_mode", |value| value.keyword(&LOCK_MODES)),
         pub timing: RawTiming = RawTiming::read,
         pub linger: Field<Duration> = key("linger", read_linger),
+        pub on_stop: RawOnStop = RawOnStop::read,
         pub overlap: Field<OverlapPolicy> = key("overlap", |value| value.keyword(&OVERLAPS)),
         pub wait_for: Field<Duration> = key("wait_for", |value| value.duration(MIN_TIMEOUT)),
         pub timeout: Field<Duration> = key("timeout", |value| value.duration(MIN_TIMEOUT)),

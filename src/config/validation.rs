@@ -153,9 +153,10 @@ impl Validator<'_> {
             return None;
         }
         let result = own.validate_with(&self.inherited.timing);
-        if own.is_absent() {
-            return result.ok();
+        if own.is_absent() && result.is_err() {
+            return None;
         }
+        let result = result.and_then(|timing| self.keys.on_stop.reserve_time(timing, &self.job.name));
         result.map_err(|problem| self.problems.push(*problem)).ok()
     }
 
@@ -193,6 +194,8 @@ impl Validator<'_> {
     fn validate_key_groups(&mut self) {
         let (own, keys) = (&self.job.keys, self.keys);
         self.problems.extend(own.outcome.validate(&keys.outcome));
+        self.problems.extend(own.on_stop.validate(&keys.on_stop));
+        self.problems.extend(own.placement.validate_choice(&keys.placement, &own.outcome.retries_elsewhere));
         self.problems.extend(own.output.validate(&keys.output));
         self.problems.extend(own.notices.validate(&keys.notices));
         self.problems.extend(own.placement.validate(&keys.placement));
@@ -224,6 +227,7 @@ impl Validator<'_> {
 /// Returns `env` together with the entries that carry `linger`, `pass_env` and the [`ExtraKeys`].
 fn variables(keys: &RawJob, lock_slots: Option<u32>, host_splay: Option<Duration>) -> BTreeMap<String, String> {
     let pass_env = keys.process.pass_env.located().and_then(|names| Job::pass_env_entry(&names.value));
+    let (has_choice, has_retries) = (!keys.placement.is_on_every_host(), keys.outcome.retries().most > 0);
     let extra = ExtraKeys {
         notify: keys.notices.webhook_names(),
         expect_duration: keys.expect_duration.value().flatten(),
@@ -233,6 +237,12 @@ fn variables(keys: &RawJob, lock_slots: Option<u32>, host_splay: Option<Duration
         cluster_lock: keys.placement.has_cluster_lock(),
         exclusive: keys.is_exclusive.value_or(false),
         host_splay,
+        on_stop: keys.on_stop.command.value().flatten(),
+        group_limits: keys.process.group_limits(),
+        retries_elsewhere: has_choice && has_retries && keys.outcome.retries_elsewhere.value_or(false),
+        no_retry_codes: keys.outcome.no_retry_codes.value().filter(|_| has_retries).unwrap_or_default(),
+        prefer_hosts: keys.placement.prefer_hosts.value().filter(|_| has_choice).unwrap_or_default(),
+        is_balanced: has_choice && keys.placement.is_balanced.value_or(false),
     };
     // The default has no entry, so jobs without the key keep their digest.
     let linger = keys.linger.value().filter(|linger| *linger != Job::DEFAULT_LINGER);

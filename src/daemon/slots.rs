@@ -13,7 +13,8 @@ use crate::clock::BootInstant;
 use crate::events;
 use crate::job::{Job, JobName};
 use crate::run::RunSlot;
-use crate::trigger::RunId;
+use crate::store::RunResult;
+use crate::trigger::{RunId, RunState};
 
 /// How long slots must stay available before that is logged. A host at its limit fills up many times a minute.
 const FREE_FOR: Duration = Duration::from_secs(30);
@@ -33,6 +34,8 @@ pub(crate) struct RunSlots {
     /// The runs with an attempt whose end is not in the database yet.
     recording: watch::Sender<BTreeSet<RunId>>,
     longest_kill_grace: Mutex<Duration>,
+    /// The jobs whose latest attempt on this host failed, and whether the latest of all did.
+    failures: Mutex<(BTreeSet<JobName>, bool)>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -51,6 +54,7 @@ impl RunSlots {
             active: watch::Sender::default(),
             recording: watch::Sender::default(),
             longest_kill_grace: Mutex::default(),
+            failures: Mutex::default(),
         }
     }
 
@@ -114,7 +118,7 @@ impl RunSlots {
     /// Counts a run as active, and holds its slot, until the guard is dropped.
     pub(crate) fn track(self: &Arc<Self>, job: &Job, slot: Option<Slot>) -> ActiveRun {
         let mut longest = self.longest_kill_grace.lock();
-        *longest = job.timing.kill_grace().max(*longest);
+        *longest = job.timing.stop_time().max(*longest);
         self.active.send_modify(|active| *active.entry(job.name.clone()).or_default() += 1);
         ActiveRun { slots: self.clone(), job: job.name.clone(), id: RunId::generate(), slot: Mutex::new(slot) }
     }
@@ -127,12 +131,18 @@ impl RunSlots {
         recording.wait_for(|now| now.is_disjoint(&pending)).await.map(drop).ok();
     }
 
+    /// Whether the latest attempt on this host failed, or the latest of this job.
+    pub(crate) fn has_just_failed(&self, job: &JobName) -> bool {
+        let (jobs, latest) = &*self.failures.lock();
+        *latest || jobs.contains(job)
+    }
+
     /// Waits until a run of the job is active. Cancel safe.
     pub(crate) async fn until_active(&self, job: &JobName) {
         self.active.subscribe().wait_for(|active| active.contains_key(job)).await.map(drop).ok();
     }
 
-    /// Returns the longest `kill_grace` of any run so far, which bounds how long a shutdown takes.
+    /// Returns the longest `kill_grace` and `on_stop_timeout` of any run so far, which bounds how long a shutdown takes.
     pub(crate) fn longest_kill_grace(&self) -> Duration {
         *self.longest_kill_grace.lock()
     }
@@ -162,6 +172,16 @@ impl RunSlot for ActiveRun {
             recording.insert(self.id);
             false
         });
+    }
+
+    fn ended(&self, result: &RunResult) {
+        let (jobs, latest) = &mut *self.slots.failures.lock();
+        *latest = result.state == RunState::Failed;
+        if *latest {
+            jobs.insert(self.job.clone());
+        } else {
+            jobs.remove(&self.job);
+        }
     }
 
     fn release(&self) {

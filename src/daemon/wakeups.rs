@@ -16,6 +16,8 @@ pub(crate) struct Wakeups {
     pub expired_run: Notify,
     /// The database has runs that need recovery. Every host sees this, so recovery runs after a random delay.
     pub stuck_runs: Notify,
+    /// A cleanup may be owed.
+    pub cleanups: Notify,
 }
 
 /// The jobs that need a catch-up scan because one of their triggers may have no run.

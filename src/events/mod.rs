@@ -10,6 +10,7 @@
 //! Two events look alike but mean opposite things. [`run_claimed_elsewhere`] is normal on all hosts but one.
 //! [`lock_contended`] warns that a previous run, or another job of the group, still held the lock.
 
+mod cleanup;
 mod compat;
 mod daemon;
 mod folding;
@@ -32,6 +33,7 @@ use crate::job::JobName;
 use crate::metrics;
 
 pub use crate::metrics::{DatabaseFailure, Margin, database_failed};
+pub(crate) use cleanup::*;
 #[doc(hidden)]
 pub use compat::*;
 pub use daemon::*;

@@ -106,6 +106,13 @@ pub(crate) fn run_variable_skipped(label: RunLabel<'_>, variable: &str, reason: 
     );
 }
 
+pub(crate) fn limit_unenforced(label: RunLabel<'_>, problem: &str) {
+    run_event!(
+        warn, "run.limit_unenforced", label, { reason = problem, },
+        "Job {} runs without a limit: {problem}.", label.trigger.job
+    );
+}
+
 /// The job's process started.
 pub fn run_started(label: RunLabel<'_>, late: Option<Duration>, kind: &str, pid: i32) {
     run_started_after(label, late, kind, pid, None, LockSettings::default());

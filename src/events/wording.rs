@@ -42,6 +42,8 @@ fn meaning(identifier: &str) -> Option<&'static str> {
         "drained" => "the host was drained",
         "draining" => "the daemon is shutting down",
         "edited" => "the job's definition changed",
+        "daemon_restarted" => "its daemon crashed or its host rebooted",
+        "out_of_memory" => "the kernel killed it because it ran out of memory",
         "lease_expired" => "the lease expired because the host crashed or lost its database connection",
         "lease_gone" => "the lock was deleted or released",
         "lease_not_renewed" => "the lease could not be renewed in time",

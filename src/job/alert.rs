@@ -16,6 +16,8 @@ pub(crate) enum AlertEvent {
     TooLong,
     /// A run succeeded in less than `expect_duration.min`.
     TooShort,
+    /// `on_stop` has failed, and the job cannot start until it succeeds.
+    OnStopFailed,
     /// The first success after a failure or overdue notification.
     Recovery,
     /// Any successful run.
@@ -36,8 +38,8 @@ pub(crate) enum AlertEvent {
 
 impl AlertEvent {
     #[rustfmt::skip]
-    pub(crate) const ALL: [Self; 14] = [
-        Self::Failure, Self::Overdue, Self::TooLong, Self::TooShort, Self::Recovery, Self::Success,
+    pub(crate) const ALL: [Self; 15] = [
+        Self::Failure, Self::Overdue, Self::TooLong, Self::TooShort, Self::OnStopFailed, Self::Recovery, Self::Success,
         Self::DatabaseDown, Self::DatabaseUp, Self::DatabaseBehind, Self::DatabaseRestored,
         Self::HostDown, Self::HostUp, Self::ConfigInvalid, Self::ConfigValid,
     ];
@@ -48,6 +50,7 @@ impl AlertEvent {
             Self::Overdue => "overdue",
             Self::TooLong => "too_long",
             Self::TooShort => "too_short",
+            Self::OnStopFailed => "on_stop_failed",
             Self::Recovery => "recovery",
             Self::Success => "success",
             Self::DatabaseDown => "database_down",

@@ -11,8 +11,8 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::policy::host_start_delay;
-use super::{Job, RunOn};
-use crate::fleet::HostName;
+use super::{Command, GroupLimits, Job, RunOn};
+use crate::fleet::{HostName, HostPattern};
 use crate::lock::EXCLUSIVE;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -41,6 +41,21 @@ pub(crate) struct ExtraKeys {
     /// `splay`, if `splay_by_host` is set. [`Job::start_delay`] is then that of the host that read the file.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub host_splay: Option<Duration>,
+    /// `on_stop`. Its time limit is part of [`Job::timing`].
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub on_stop: Option<Command>,
+    #[serde(skip_serializing_if = "GroupLimits::is_empty")]
+    pub group_limits: GroupLimits,
+    /// `retry_on = "other_host"`.
+    #[serde(skip_serializing_if = "Not::not")]
+    pub retries_elsewhere: bool,
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub no_retry_codes: BTreeSet<u8>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub prefer_hosts: Vec<HostPattern>,
+    /// `balance = "fewest_runs"`.
+    #[serde(skip_serializing_if = "Not::not")]
+    pub is_balanced: bool,
 }
 
 /// The range in which the duration of a run is normal.
@@ -98,6 +113,10 @@ impl Job {
     /// Whether a downstream run takes the value of this parameter from its upstream runs.
     pub(crate) fn inherits(&self, parameter: &str) -> bool {
         self.extra_keys().inherit.contains(parameter)
+    }
+
+    pub(crate) fn has_on_stop(&self) -> bool {
+        !self.timing.stop_timeout().is_zero()
     }
 
     pub(crate) fn extra_keys(&self) -> ExtraKeys {

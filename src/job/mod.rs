@@ -40,4 +40,5 @@ pub use parameter::{Accepts, Parameter, Pattern, validate_parameters};
 pub use placement::{Placement, RunOn, WhenUnreachable};
 pub(crate) use policy::host_start_delay;
 pub use policy::{CatchUp, OnCrash, OnLeaseLost, Overlap, Retries, SuccessCodes, start_delay};
+pub(crate) use process::GroupLimits;
 pub use process::{Limits, ProcessSetup, Stdin, Umask};

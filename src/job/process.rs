@@ -60,3 +60,20 @@ pub struct Limits {
     /// Processes of the job's user (`RLIMIT_NPROC`). The kernel does not enforce this for root.
     pub processes: Option<u64>,
 }
+
+/// The limits of a run as a whole, which its cgroup enforces.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct GroupLimits {
+    /// In bytes.
+    pub memory_max: Option<u64>,
+    /// In percent of one CPU.
+    pub cpu_quota: Option<u64>,
+    /// Processes and threads.
+    pub tasks: Option<u64>,
+}
+
+impl GroupLimits {
+    pub(crate) fn is_empty(&self) -> bool {
+        *self == Self::default()
+    }
+}

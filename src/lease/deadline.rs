@@ -11,7 +11,7 @@ use crate::store::Loss;
 pub struct Deadline {
     /// When the job receives `SIGTERM`: `kill_grace` before `kill_at`.
     pub term_at: BootInstant,
-    /// When the job receives `SIGKILL`: [`LeaseTiming::slack`] before the lock can expire.
+    /// When the job receives `SIGKILL`: [`LeaseTiming::slack`] and any `on_stop_timeout` before the lock can expire.
     pub kill_at: BootInstant,
 }
 
@@ -27,13 +27,13 @@ pub enum LeaseState {
 impl Deadline {
     /// Computes the deadline for a grant or renewal that is valid until `valid_until`.
     pub fn of(valid_until: BootInstant, timing: &LeaseTiming) -> Self {
-        let kill_at = valid_until - timing.slack();
+        let kill_at = valid_until - timing.slack() - timing.stop_timeout();
         Self { term_at: kill_at - timing.kill_grace(), kill_at }
     }
 
     /// Returns the end of the grant. This is the inverse of [`Self::of`].
     pub fn valid_until(&self, timing: &LeaseTiming) -> BootInstant {
-        self.kill_at + timing.slack()
+        self.kill_at + timing.stop_timeout() + timing.slack()
     }
 
     /// Returns when to kill a job that receives `SIGTERM` at `now`: after `grace`, but no later than `kill_at`.

@@ -90,8 +90,8 @@ impl TrackedLease {
     pub(super) fn margin(&self) -> Margin {
         let deadline = self.state.borrow().deadline();
         let (ends_at, reserved) = match self.on_lost {
-            OnLeaseLost::Kill => (deadline.term_at, self.timing.slack() + self.timing.kill_grace()),
-            OnLeaseLost::Continue => (deadline.kill_at + self.timing.slack(), Duration::ZERO),
+            OnLeaseLost::Kill => (deadline.term_at, self.timing.slack() + self.timing.stop_time()),
+            OnLeaseLost::Continue => (deadline.valid_until(&self.timing), Duration::ZERO),
         };
         let on_time = self.timing.ttl().get() - reserved - self.timing.heartbeat();
         Margin { left: ends_at.remaining(), on_time }

@@ -51,12 +51,15 @@ impl Ttl {
 /// The TTL, renewal interval and kill grace period of a lease, validated so that a job cannot outlive its lock.
 ///
 /// Unless the lease is renewed, the job receives `SIGTERM` at `slack + kill_grace` before the lock expires, and
-/// `SIGKILL` at `slack` before. The TTL must leave time for two failed renewals before that.
+/// `SIGKILL` at `slack` before. In a job with `on_stop`, both come earlier by `on_stop_timeout`. The TTL must leave time
+/// for two failed renewals before that.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LeaseTiming {
     ttl: Ttl,
     heartbeat: Duration,
     kill_grace: Duration,
+    #[serde(default, skip_serializing_if = "Duration::is_zero")]
+    stop_timeout: Duration,
 }
 
 /// The reason why three durations are not a valid [`LeaseTiming`].
@@ -99,13 +102,30 @@ impl LeaseTiming {
         if heartbeat < Duration::from_millis(10) {
             return Err(InvalidTiming::HeartbeatTooShort(heartbeat));
         }
-        let timing = Self { ttl, heartbeat, kill_grace };
+        let timing = Self { ttl, heartbeat, kill_grace, stop_timeout: Duration::ZERO };
         let needed = heartbeat.checked_mul(3).and_then(|three| three.checked_add(kill_grace));
         if needed.is_none_or(|needed| needed + timing.slack() > ttl.get()) {
             let (heartbeat, kill_grace) = (heartbeat.min(Ttl::MAX), kill_grace.min(Ttl::MAX));
             return Err(InvalidTiming::NoRoom { ttl, heartbeat, kill_grace });
         }
         Ok(timing)
+    }
+
+    /// Reserves time for `on_stop` between `SIGKILL` and the safety margin. The error is the TTL that this needs.
+    pub(crate) fn with_stop_timeout(self, stop_timeout: Duration) -> Result<Self, Duration> {
+        let stopping = self.kill_grace + stop_timeout.min(Ttl::MAX);
+        let valid = Self::new(self.ttl.get(), self.heartbeat, stopping);
+        valid.map(|_| Self { stop_timeout, ..self }).map_err(|_| min_ttl(self.heartbeat, stopping))
+    }
+
+    /// Returns the time limit of `on_stop`, which is zero without that key.
+    pub(crate) fn stop_timeout(&self) -> Duration {
+        self.stop_timeout
+    }
+
+    /// Returns the longest time that stopping a job takes.
+    pub(crate) fn stop_time(&self) -> Duration {
+        self.kill_grace + self.stop_timeout
     }
 
     /// Returns how long the lock stays valid after a grant or renewal.
@@ -143,7 +163,7 @@ impl LeaseTiming {
     /// renewal is one heartbeat old when the outage begins, and one more timeout and retry delay follow its end.
     pub fn survived_outage(&self) -> Duration {
         let one_attempt = self.call_timeout() + self.retry_pause();
-        (self.ttl.get() - self.slack() - self.kill_grace - self.heartbeat).saturating_sub(one_attempt)
+        (self.ttl.get() - self.slack() - self.stop_time() - self.heartbeat).saturating_sub(one_attempt)
     }
 }
 

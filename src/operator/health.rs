@@ -23,6 +23,7 @@ use chrono::{DateTime, Utc};
 pub(crate) use self::inputs::HealthInputs;
 use self::placement::Definitions;
 use super::ClusterStatus;
+use super::cleanups::describe_cleanup;
 use super::history::failed_upstream;
 use super::history::line::Line;
 use super::time_zones::mismatches;
@@ -118,6 +119,7 @@ kinds! {
     NoDaemon = "no_daemon", Critical;
     AllDrained = "all_drained", Critical;
     DatabaseBehind = "database_behind", Critical;
+    OnStopFailed = "on_stop_failed", Critical;
     Overdue = "overdue", Critical;
     StartsHeld = "starts_held", Warning;
     DeadHost = "dead_host", Warning;
@@ -175,6 +177,11 @@ pub(crate) fn problems(status: &ClusterStatus, inputs: &HealthInputs, now: DateT
     for blocked in inputs.blocked.iter().filter(|blocked| !is_suspended(&blocked.job)) {
         let cause = failed_upstream(blocked).filter(|cause| !is_suspended(cause));
         of_jobs.extend(cause.map(|cause| chains::problem(blocked, cause)));
+    }
+    for owed in inputs.cleanups.iter().filter(|owed| owed.error.is_some()) {
+        let job = owed.cleanup.job.as_str();
+        let problem = Problem::new(Kind::OnStopFailed, format!("on_stop of {job} failed"), describe_cleanup(owed));
+        of_jobs.push(problem.of_job(job));
     }
     of_jobs.extend(notifications::problems(&inputs.undelivered, now));
     with(cluster::problems(status, inputs.full_disk.as_deref(), now), of_jobs)
@@ -244,7 +251,7 @@ fn subject(job: &str, target: &str) -> String {
 }
 
 /// Quotes a name for a suggested command, so that pasting it into a shell passes exactly that name.
-fn argument(name: &str) -> Cow<'_, str> {
+pub(super) fn argument(name: &str) -> Cow<'_, str> {
     if name.chars().all(|c| c.is_alphanumeric() || "-_.:/".contains(c)) {
         return name.into();
     }

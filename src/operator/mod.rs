@@ -11,6 +11,7 @@
 //! snapshot.
 
 pub mod cancel;
+pub(crate) mod cleanups;
 mod compat;
 pub(crate) mod contention;
 pub(crate) mod drift;

@@ -14,6 +14,7 @@ use crate::fleet::HostName;
 use crate::job::{Job, OutputPlaceholders, OutputTo};
 use crate::lease::{Lease, LeaseTerms, RenewerHandle};
 use crate::lock::{FencingToken, Owner, Resource};
+use crate::store::cleanups::Cleanup;
 use crate::store::{DownstreamJob, RunKey};
 use crate::trigger::{ManualDetails, RunId, Trigger, TriggerKind};
 
@@ -106,6 +107,10 @@ impl Assignment {
             lock: Some((&self.resource, token)),
             particulars: &self.particulars,
         }
+    }
+
+    pub(super) fn cleanup(&self, host: &HostName, token: FencingToken) -> Cleanup {
+        self.identity(host, token).cleanup(&self.resource, token)
     }
 
     pub(super) fn label(&self, token: Option<FencingToken>) -> RunLabel<'_> {

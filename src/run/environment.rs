@@ -9,7 +9,7 @@ use crate::clock::BootInstant;
 use crate::fleet::HostName;
 use crate::job::Job;
 use crate::lock::{FencingToken, Resource, split_slot};
-use crate::shim::{Program, SpawnRequest};
+use crate::shim::{Program, RunOptions, SpawnRequest};
 use crate::trigger::{ManualDetails, RerunOf, RunId};
 
 /// The time limit for setting up a process. A name service or file system that takes longer is considered unreachable.
@@ -64,7 +64,7 @@ pub fn spawn_request(identity: &RunIdentity<'_>) -> SpawnRequest {
     SpawnRequest {
         program: Program::Execute(job.command.argv()),
         base_env: base_environment(),
-        env: environment(identity),
+        env: environment(identity).into_iter().chain(RunOptions::entry(job)).collect(),
         directory: job.directory.clone(),
         setup: job.process.clone(),
         deadline: BootInstant::NEVER,

@@ -17,6 +17,8 @@
 //! Mutual exclusion depends on this order: the lock is released only after all processes have exited and renewal has
 //! stopped. If it is unknown whether processes remain, the lock is left to expire instead.
 //!
+//! A job with `on_stop` has its cleanup recorded before step 2 and settled after step 3; see `cleanup.rs`.
+//!
 //! Three modules vary this path:
 //!
 //! - `handover/` detaches a run during step 3, so that the next daemon version can resume it ([`Handover`]).
@@ -25,6 +27,7 @@
 
 mod adhoc;
 mod assignment;
+mod cleanup;
 mod compat;
 mod environment;
 mod handover;
@@ -39,6 +42,7 @@ pub use adhoc::{
     wait_for_success,
 };
 pub use assignment::Assignment;
+pub(crate) use cleanup::{retry_delay_after, run_owed_cleanup};
 #[doc(hidden)]
 pub use compat::*;
 pub(crate) use environment::unpassed_variables;
@@ -62,4 +66,4 @@ pub(crate) use precise_timer::PreciseTimer;
 pub use supervisor::{
     CancelListener, Cancellations, NO_FREE_SLOT, Runner, SpawnBackoff, StopLevel, SupervisionOutcome,
 };
-pub(crate) use supervisor::{RESULT_GRACE, RunSlot};
+pub(crate) use supervisor::{RESULT_GRACE, RunSlot, result_without_process};

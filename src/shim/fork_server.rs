@@ -112,6 +112,7 @@ impl ForkServer {
             self.handle_requests()?;
             // The daemon may have requested another shim just before it exited.
             if self.socket.is_none() && no_children_left && self.shims.is_empty() {
+                super::record::fork_server_ended();
                 return Ok(());
             }
         }

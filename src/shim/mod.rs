@@ -20,6 +20,7 @@
 //!   its channel closes.
 //! - A script that is stopped does not run its next command, because the tree is suspended while it is signalled.
 //! - Processes that outlive the main process get the job's `linger` time to finish, unless the run is stopped first.
+//! - After a stop, the shim runs the job's `on_stop`. That ends no later than `on_stop_timeout` after the deadline.
 //! - If a shim is killed, the fork server kills its tree. If the fork server was killed too, the daemon does.
 //! - A failure to execute the program is reported with its cause. User lookups and access to the user's files happen in
 //!   the job's own process, where a hang blocks nothing else.
@@ -30,7 +31,7 @@
 //! # Not covered
 //! - Processes in uninterruptible sleep. The run does not end until they do.
 //! - A frozen machine, or set-user-ID children of an unprivileged daemon.
-//! - Work that a job passes to another daemon, such as Docker, `at` or `systemd-run`.
+//! - Work that a job passes to another daemon, such as Docker, `at` or `systemd-run`, unless its `on_stop` ends that.
 //! - Killing the daemon, its fork server and its shims all at once, unless the jobs are in a cgroup.
 
 // One module per process: `spawner` runs in the daemon, `supervisor` in a shim, `launch` in a job before `execve`.
@@ -43,7 +44,9 @@ mod writer;
 // Shared by those processes.
 mod cgroup;
 mod executable;
+mod options;
 mod passwd;
+mod record;
 mod socket;
 mod sys;
 mod tree;
@@ -59,6 +62,7 @@ mod signals;
 mod compat;
 
 pub use cgroup::is_cgroup_delegated;
+pub(crate) use cgroup::{delegated_cgroup, unenforced_limits};
 pub use command_reader::CommandReader;
 #[doc(hidden)]
 pub use compat::*;
@@ -68,7 +72,9 @@ pub use fork_server::run_fork_server_if_requested;
 pub use handover::{DescriptorNumber, Descriptors, InheritedState, Successor, take_inherited_state};
 pub(crate) use launch::inspect_environment;
 pub use launch::{Variable, VariableSource, environment_of};
+pub(crate) use options::{OnStopFailure, Remarks, RunOptions, StopReason};
 pub use passwd::{User, current_user};
+pub(crate) use record::{DaemonRecord, Predecessor, Proof};
 pub use signals::Signals;
 #[cfg(test)]
 pub(crate) use spawner::test_support;

@@ -14,9 +14,10 @@ use rustix::io::Errno;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
+use super::options::{Remarks, StopReason};
 use super::passwd::User;
 use super::socket::MAX_MESSAGE_LEN;
-use crate::clock::BootInstant;
+use crate::clock::{BootInstant, human};
 use crate::job::{Job, OutputRetention, ProcessSetup};
 
 /// The version of the shim messages. A daemon with another version cannot adopt running shims.
@@ -71,7 +72,7 @@ impl SpawnRequest {
             Program::AsCalled(command) => command.env.iter().find_map(|variable| {
                 str::from_utf8(variable).ok()?.strip_prefix(Job::LINGER_VARIABLE)?.strip_prefix('=')
             }),
-            _ => self.env.iter().find(|(name, _)| name == Job::LINGER_VARIABLE).map(|(_, value)| value.as_str()),
+            _ => self.variable(Job::LINGER_VARIABLE),
         };
         let linger = millis.and_then(|millis| millis.parse().ok()).map(Duration::from_millis);
         linger.unwrap_or(Job::DEFAULT_LINGER).min(Job::MAX_LINGER)
@@ -158,6 +159,8 @@ pub(super) enum Control {
     Kill,
     /// Sends this signal to the main process only.
     Signal(i32),
+    /// Explains the next stop. It is sent only for a job with `on_stop`, because older shims cannot read it.
+    Reason(StopReason),
 }
 
 /// A message from a shim to the daemon.
@@ -176,6 +179,8 @@ pub(super) enum Report {
     /// The main process exited before any stop, so a later stop affected only leftover processes. Sent right before
     /// `Ended`, so that a daemon need not remember it across an upgrade. Older daemons ignore it.
     ExitedBeforeStop,
+    /// Like `ExitedBeforeStop`, this is sent right before `Ended`, and only if there is something to say.
+    Remarks(Remarks),
     /// No process of the tree is left. This is the last report of the run.
     Ended(Ended),
 }
@@ -191,6 +196,18 @@ pub struct Ended {
     pub cpu: Duration,
     /// The peak resident memory of its largest process, in KiB.
     pub memory_peak_kib: u64,
+}
+
+impl Ended {
+    /// Describes why a command other than a job has failed, or returns `None` if it has not. `timeout` is its limit.
+    pub(crate) fn failure(&self, timeout: Duration) -> Option<String> {
+        match self.exit {
+            _ if self.by_itself.is_some() => Some(format!("timed out after {}", human(timeout))),
+            Exit::Code(0) => None,
+            Exit::Code(code) => Some(format!("exit code {code}")),
+            Exit::Signal(signal) => Some(format!("terminated by signal {signal}")),
+        }
+    }
 }
 
 /// Why a shim stopped a job without a request from the daemon.
@@ -250,6 +267,10 @@ impl NotStarted {
 
     pub(super) fn too_late() -> Self {
         Self { cause: Cause::TooLate, message: "the lease ended before the process could be started".to_owned() }
+    }
+
+    pub(super) fn unlimited(error: &io::Error) -> Self {
+        Self { cause: Cause::Job, message: format!("cannot apply the job's `limits` to its cgroup: {error}") }
     }
 
     pub(super) fn exhausted(action: &str, error: &io::Error) -> Self {

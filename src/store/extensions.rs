@@ -17,6 +17,7 @@ use uuid::Uuid;
 
 use super::alerts::{AlertRecords, FailureSeries, Standing};
 use super::backend::{Backend, Statement};
+use super::cleanups::Cleanups;
 use super::health::HealthRecords;
 use super::holders::{Holders, PastHold};
 use super::manual::Submissions;
@@ -58,6 +59,7 @@ impl<'a> Extensions<'a> {
             (self.0.time_zones().is_none(), "shared time zone rules"),
             (self.0.health_records().is_none(), "health checks for missed and skipped triggers"),
             (self.0.chains().is_none(), "the history of blocked downstream jobs"),
+            (self.0.cleanups().is_none(), "repeating `on_stop`, and freeing locks after a restart"),
             (self.0.pages().is_none(), "run listings through the API"),
             (self.0.submissions().is_none(), "triggers through the API"),
             (self.0.ui_sessions().is_none(), "shared sign-outs"),
@@ -94,6 +96,10 @@ impl<'a> Extensions<'a> {
 
     pub(crate) fn time_zones(self) -> &'a dyn TimeZones {
         self.0.time_zones().unwrap_or(&NoTables)
+    }
+
+    pub(crate) fn cleanups(self) -> &'a dyn Cleanups {
+        self.0.cleanups().unwrap_or(&NoTables)
     }
 
     pub(crate) fn chains(self) -> &'a dyn Chains {

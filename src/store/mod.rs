@@ -47,6 +47,7 @@ mod batch;
 mod catch_up;
 mod checkup;
 mod claims;
+pub(crate) mod cleanups;
 mod compat;
 mod connect;
 mod contention;

@@ -185,6 +185,12 @@ pub trait Runs: Send + Sync {
         None
     }
 
+    /// The cleanups of runs. Without them, an `on_stop` that did not complete is not repeated.
+    #[doc(hidden)]
+    fn cleanups(&self) -> Option<&dyn super::cleanups::Cleanups> {
+        None
+    }
+
     /// The dependencies between jobs. Without them, the history does not show blocked downstream jobs.
     #[doc(hidden)]
     fn chains(&self) -> Option<&dyn chains::Chains> {

@@ -1,4 +1,4 @@
-//! `cronlatch locks`: lists the holders and queues of locks, or force-releases a lock.
+//! `cronlatch locks`: lists the holders and queues of locks, force-releases a lock, or clears an owed cleanup.
 
 use std::path::Path;
 use std::time::Duration;
@@ -12,13 +12,16 @@ use crate::cli::process::requester;
 use crate::cli::table::{Column, Overflow, table, width};
 use crate::cli::{Database, Failure, print, print_json, timestamp};
 use crate::clock::human;
+use crate::job::JobName;
 use crate::lock::{Resource, split_slot};
+use crate::operator::cleanups::describe_cleanup;
 use crate::operator::held_locks::HeldLock;
 use crate::operator::held_locks::{describe_eviction, force_release, release_request};
 use crate::operator::lock_listing::{LockListing, describe_waiter};
 use crate::operator::parse_reason;
+use crate::store::cleanups::{Cleanup, RunNotes};
 use crate::store::queues::{Limits, Waiter, Waiting};
-use crate::store::{Forced, ForcedRelease, ForcedReleaseMode, SharedStore, StoreError};
+use crate::store::{Extensions, Forced, ForcedRelease, ForcedReleaseMode, SharedStore, StoreError};
 
 const COLUMNS: [Column<'static>; 7] = [
     ("LOCK", Overflow::Wrap),
@@ -45,7 +48,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(250);
 #[command(after_help = "Examples:
   cronlatch locks                                                   # All held locks
   cronlatch locks job:backup                                        # One lock
-  cronlatch locks release job:backup --force --reason \"disk hangs\"  # Force-release a lock")]
+  cronlatch locks release job:backup --force --reason \"disk hangs\"  # Force-release a lock
+  cronlatch locks clear backup                                      # Give up a job's failed `on_stop`")]
 pub(super) struct Locks {
     #[command(subcommand)]
     command: Option<LocksCommand>,
@@ -60,12 +64,21 @@ pub(super) struct Locks {
 enum LocksCommand {
     /// Force-release a lock and stop the run that holds it
     Release(Release),
+    /// Give up a job's failed or pending `on_stop`, so that the job and its lock are no longer blocked. UNSAFE unless the
+    /// stopped run's work has ended
+    Clear {
+        /// The job name
+        #[arg(value_parser = |name: &str| JobName::new(name))]
+        job: JobName,
+    },
 }
 
 impl Locks {
     pub(super) fn run(&self, path: &Path) -> Result<(), Failure> {
-        if let Some(LocksCommand::Release(release)) = &self.command {
-            return release.run(path);
+        match &self.command {
+            Some(LocksCommand::Release(release)) => return release.run(path),
+            Some(LocksCommand::Clear { job }) => return clear_cleanups(job, path),
+            None => {}
         }
         let resource = self.resource.as_deref().map(Resource::new).transpose();
         let resource = resource.map_err(|error| Failure::usage(error.to_string()))?;
@@ -78,19 +91,42 @@ impl Locks {
         if self.json {
             return print_json(&listing.to_json());
         }
+        let mut owed = db.query(async |store| Extensions::of(store).cleanups().owed().await)?;
+        owed.retain(|it| {
+            resource.as_ref().is_none_or(|lock| split_slot(it.cleanup.resource.as_str()).0 == lock.as_str())
+        });
+        let cleanups: String = owed.iter().map(|owed| describe_cleanup(owed) + "\n").collect();
         let holders = match (rows.as_slice(), resource) {
+            ([], _) if !owed.is_empty() => String::new(),
             ([], None) => "No locks are held.\n".to_owned(),
             ([], Some(name)) => format!("Lock {name} is not held.\n"),
             _ => table(&COLUMNS, &rows.iter().map(cells).collect::<Vec<_>>(), width()),
         };
         print(
-            &[holders, slot_usage(&listing), queues(&listing)]
+            &[holders, cleanups, slot_usage(&listing), queues(&listing)]
                 .into_iter()
                 .filter(|part| !part.is_empty())
                 .collect::<Vec<_>>()
                 .join("\n"),
         )
     }
+}
+
+fn clear_cleanups(job: &JobName, path: &Path) -> Result<(), Failure> {
+    let db = Database::open(path)?;
+    let mut owed = db.query_checked(async |store| Extensions::of(store).cleanups().owed().await)?;
+    owed.retain(|owed| owed.cleanup.job == *job);
+    if owed.is_empty() {
+        return Err(Failure::nothing_to_do(format!("job {job} has no failed or pending `on_stop`")));
+    }
+    let note = format!("cronlatch: on_stop was cleared by {}\n", requester());
+    let notes = RunNotes { cleanup_output: Some(note), host_choice: None };
+    for Cleanup { run, host, .. } in owed.iter().map(|owed| &owed.cleanup) {
+        db.query(async |store| Extensions::of(store).cleanups().settle(*run).await)?;
+        db.query(async |store| Extensions::of(store).cleanups().add_notes(*run, &notes).await)?;
+        print(&format!("Cleared the `on_stop` of job {job} for run {} on {host}.\n", run.short()))?;
+    }
+    Ok(())
 }
 
 /// One line for each listed lock that has several slots.

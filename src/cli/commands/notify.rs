@@ -119,6 +119,7 @@ fn sample(webhook: &str, host: &str, event: Option<AlertEvent>) -> Value {
     let (incident, mut sample) = match event.unwrap_or(Failure) {
         event @ (Failure | Recovery | Success) => ("test/job", sample_run(host, event)),
         event @ (TooLong | TooShort) => ("test/duration", sample_run(host, event)),
+        OnStopFailed => ("test/on_stop", sample_run(host, Failure)),
         Overdue => (
             "test/job",
             json!({"job": SAMPLE_JOB, "target": "", "state": "overdue", "last_success_at": earlier, "silent_since": earlier}),

@@ -20,6 +20,7 @@ use crate::job::instant::{TimeDirection, TimeInput, parse};
 use crate::job::{Job, JobName, validate_parameters};
 use crate::lock::EXCLUSIVE;
 use crate::run::{RunIdentity, spawn_request};
+use crate::shim::{delegated_cgroup, unenforced_limits};
 use crate::trigger::{ManualDetails, RunId};
 
 #[derive(Args, Debug)]
@@ -76,6 +77,9 @@ impl Run {
         };
         warn_about_unpassed_variables(job);
         let request = spawn_request(&identity);
+        if let Some(problem) = unenforced_limits(job.extra_keys().group_limits, delegated_cgroup().as_deref()) {
+            print_notice(&problem);
+        }
         if self.no_lock {
             let Job { name, resource, .. } = job;
             print_notice(&format!("running job {name} without lock {resource}; it may overlap with other runs"));
@@ -85,7 +89,7 @@ impl Run {
         }
         let (resource, name) = (job.resource_on(&settings.daemon.host), format!("run {}", job.name));
         let command = ForegroundCommand {
-            payload: Payload::Job(Box::new(request)),
+            payload: Payload::Job(Box::new(request), identity),
             // Sharing the lock could let the job overlap with its own run in another slot.
             lock: LockRequest::new(settings, resource, EXCLUSIVE, job.timing, name, Wait::Within(Duration::ZERO))?,
             is_quiet: false,

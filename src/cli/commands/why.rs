@@ -15,11 +15,14 @@ use crate::cli::wrap::wrap_line;
 use crate::cli::{Database, Failure, print, print_json, timestamp};
 use crate::job::instant::parse;
 use crate::job::{Job, JobName};
+use crate::lock::split_slot;
+use crate::operator::cleanups::describe_cleanup;
 use crate::operator::history::chain::Graph;
 use crate::operator::overdue;
 use crate::operator::time_zones::load_shared_rules;
 use crate::operator::why::{ChainEvidence, Evidence, Finding, JobContext, local, queue_finding};
-use crate::store::{Attempt, Extensions, Silence};
+use crate::store::cleanups::Cleanup;
+use crate::store::{Attempt, Extensions, SharedStore, Silence, StoreError};
 
 /// The most triggers that are explained at once.
 const MAX_TRIGGERS: usize = 50;
@@ -88,11 +91,22 @@ impl Why {
             }
             let places = evidence.attempts.iter().filter_map(|attempt| queue_finding(&waiters, attempt.row.run));
             let findings = evidence.findings_with_upstream(job, chain.findings(at));
-            let findings = findings.into_iter().chain(places).chain(earlier_rules_finding(job, at));
+            let choices = db.query(async |store| host_choices(store, &evidence.attempts).await)?;
+            let findings = findings.into_iter().chain(choices).chain(places).chain(earlier_rules_finding(job, at));
             all.push(Explanation { at, findings: findings.collect() });
         }
         if let Some(newest) = all.last_mut().filter(|one| one.at <= standing.now) {
             newest.findings.extend(standing.overdue.iter().map(overdue_finding));
+        }
+        if let Some(newest) = all.last_mut() {
+            let owed = db.query(async |store| Extensions::of(store).cleanups().owed().await)?;
+            let lock = job.map(|job| job.resource.as_str());
+            let blocks = |it: &Cleanup| it.job == name || Some(split_slot(it.resource.as_str()).0) == lock;
+            newest.findings.extend(
+                owed.iter().filter(|owed| blocks(&owed.cleanup)).map(|owed| {
+                    Finding::new("on_stop", describe_cleanup(owed)).with("run", owed.cleanup.run.to_string())
+                }),
+            );
         }
         if self.json {
             return print_json(&all.iter().flat_map(|one| one.to_json(&name)).collect::<Vec<_>>());
@@ -130,6 +144,16 @@ fn group_text(group: &[Explanation], name: &JobName, zone: Tz, now: DateTime<Utc
     let lines = lines.flat_map(|finding| finding.lines().into_iter().enumerate());
     let lines = lines.map(|(index, line)| wrap_line(&(None, line), width().filter(|_| index == 0)));
     format!("{}{}", wrap_line(&(None, head), width()), lines.collect::<String>())
+}
+
+/// Returns the reasons that hosts have recorded for taking the attempts.
+async fn host_choices(store: &SharedStore, attempts: &[Attempt]) -> Result<Vec<Finding>, StoreError> {
+    let mut findings = Vec::new();
+    for row in attempts.iter().map(|attempt| &attempt.row).filter(|row| row.host.is_some()) {
+        let choice = Extensions::of(store).cleanups().notes(row.run).await?.host_choice;
+        findings.extend(choice.map(|choice| Finding::new("host_choice", choice).with("run", row.run.to_string())));
+    }
+    Ok(findings)
 }
 
 /// Describes the job's current overdue state. It is shown once, after the newest trigger.

@@ -18,7 +18,7 @@ use crate::lock::{Resource, split_slot};
 use crate::operator::history::run_by_id;
 use crate::operator::restored;
 use crate::operator::run_details::describe_command;
-use crate::run::{CommandEvent, CommandOutcome, CommandProgram, CommandSpec, LockRelease, LockedCommand};
+use crate::run::{CommandEvent, CommandOutcome, CommandProgram, CommandSpec, LockRelease, LockedCommand, RunIdentity};
 use crate::shim::{CallersStreams, Executable, Exit, SpawnRequest, Spawner, Survivors};
 use crate::store::{Grant, Holder, SharedStore};
 
@@ -40,7 +40,7 @@ pub(in crate::cli) enum Payload<'a> {
     /// A command line that runs in the caller's session, directory and environment.
     CommandLine { argv: &'a [OsString], linger: Option<Duration> },
     /// A job that runs as under the daemon, but with the caller's streams.
-    Job(Box<SpawnRequest>),
+    Job(Box<SpawnRequest>, RunIdentity<'a>),
 }
 
 impl Payload<'_> {
@@ -52,7 +52,7 @@ impl Payload<'_> {
     fn spawner(&self, executable: Executable) -> io::Result<Spawner> {
         match self {
             Self::CommandLine { .. } => Spawner::start_in_session(executable),
-            Self::Job(_) => Spawner::start_as_reaper(executable),
+            Self::Job(..) => Spawner::start_as_reaper(executable),
         }
     }
 
@@ -61,7 +61,7 @@ impl Payload<'_> {
             Self::CommandLine { argv, linger } => {
                 CommandSpec { what: caller.inherit(argv, *linger), streams: CallersStreams::own()? }
             }
-            Self::Job(request) => {
+            Self::Job(request, _) => {
                 CommandSpec { what: CommandProgram::Job(request.clone()), streams: job_streams(request)? }
             }
         })
@@ -71,7 +71,7 @@ impl Payload<'_> {
 impl ForegroundCommand<'_> {
     pub(in crate::cli) async fn run(&self, executable: Executable) -> Result<Termination, Failure> {
         let LockRequest { store, resource, timing, .. } = &self.lock;
-        let within = (timing.ttl().get() - timing.slack() - timing.kill_grace()).saturating_sub(timing.heartbeat());
+        let within = (timing.ttl().get() - timing.slack() - timing.stop_time()).saturating_sub(timing.heartbeat());
         let mut signals = self.caller.signals(Some(SuspendLimit { within, store: store.clone() }))?;
         match self.lock.acquire(&mut signals).await {
             AcquireOutcome::Granted(slot, grant) => self.supervise(executable, &slot, &grant, &mut signals).await,
@@ -123,8 +123,12 @@ impl ForegroundCommand<'_> {
         let mut stop_signal = None;
         let (sender, mut forwarded) = mpsc::channel(64);
         let on_event = |event| print_notice(&describe_event(resource, &holding.command, &event));
+        let job = match self.payload {
+            Payload::Job(_, identity) if identity.job.has_on_stop() => Some(identity),
+            _ => None,
+        };
         let (end, after) = tokio::select! {
-            result = locked.run(grant, command, &mut forwarded, on_event) => result,
+            result = locked.run_with_cleanup(grant, command, job, &mut forwarded, on_event) => result,
             never = forward_signals(signals, &sender, has_terminal, &mut stop_signal) => match never {},
         };
         self.report_release(resource, &after);
@@ -170,11 +174,15 @@ async fn describe_holder(store: &SharedStore, resource: &Resource, holder: &Hold
         ..=1 => format!("lock {} is", holder.resource),
         count => format!("lock {resource} has {count} holders and no free slot; {} is", holder.resource),
     };
+    let end = match holder.remaining {
+        // An owed cleanup does not expire.
+        Duration::ZERO => "`cronlatch locks` has details".to_owned(),
+        remaining => format!("expires in {} unless renewed", human(remaining)),
+    };
     format!(
-        "{subject} held by {host}{by}\n  since {}, {} ago; expires in {} unless renewed",
+        "{subject} held by {host}{by}\n  since {}, {} ago; {end}",
         timestamp::utc(holder.acquired_at),
-        human(holder.held),
-        human(holder.remaining)
+        human(holder.held)
     )
 }
 

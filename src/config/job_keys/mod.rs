@@ -12,6 +12,7 @@ pub mod catch_up;
 pub mod command;
 pub mod expect_duration;
 pub mod notifications;
+pub mod on_stop;
 pub mod outcome;
 pub mod output;
 pub mod parameters;

@@ -76,7 +76,7 @@ fn read_alert(value: &Value<'_>) -> Result<Option<Duration>, InvalidValue> {
     value.duration(MIN_ALERT_INTERVAL).map(Some)
 }
 
-fn read_notify_command(value: &Value<'_>) -> Result<NotifyCommand, InvalidValue> {
+pub fn read_notify_command(value: &Value<'_>) -> Result<NotifyCommand, InvalidValue> {
     if value.is_string() {
         return read_shell(value).map(Some);
     }

@@ -10,6 +10,7 @@ use crate::job::{OnLeaseLost, Retries, SuccessCodes};
 /// More retries would hold the lock almost indefinitely.
 const MAX_RETRIES: u32 = 1_000;
 
+const RETRY_ON: [(&str, bool); 2] = [("same_host", false), ("other_host", true)];
 const ON_LEASE_LOST: [(&str, OnLeaseLost); 2] = [("kill", OnLeaseLost::Kill), ("continue", OnLeaseLost::Continue)];
 
 key_group! {
@@ -17,6 +18,9 @@ key_group! {
         pub retries: Field<u32> = key("retries", |value| value.integer(0..=MAX_RETRIES)),
         pub retry_delay: Field<Duration> = key("retry_delay", |value| value.duration(Duration::ZERO)),
         pub retry_max_delay: Field<Duration> = key("retry_max_delay", |value| value.duration(Duration::ZERO)),
+        pub retries_elsewhere: Field<bool> = key("retry_on", |value| value.keyword(&RETRY_ON)),
+        pub no_retry_codes: Field<BTreeSet<u8>> =
+            key("no_retry_codes", |value| value.integers(0..=u8::MAX).map(BTreeSet::from_iter)),
         pub success_codes: Field<SuccessCodes> = key("success_codes", read_codes),
         pub on_lease_lost: Field<OnLeaseLost> = key("on_lease_lost", |value| value.keyword(&ON_LEASE_LOST)),
     }
@@ -34,13 +38,15 @@ impl RawOutcome {
         }
     }
 
-    /// Rejects retry delays that have no effect or are out of order.
+    /// Rejects retry keys that have no effect, and delays that are out of order.
     pub fn validate(&self, keys: &Self) -> Vec<Problem> {
         const RETRIES: &str = "`retries`";
         if keys.retries.value_or(0) == 0 && !keys.retries.is_invalid() {
             let ineffective = [
                 self.retry_delay.ineffective_without("retry_delay", RETRIES),
                 self.retry_max_delay.ineffective_without("retry_max_delay", RETRIES),
+                self.retries_elsewhere.ineffective_without("retry_on", RETRIES),
+                self.no_retry_codes.ineffective_without("no_retry_codes", RETRIES),
             ];
             return ineffective.into_iter().flatten().collect();
         }

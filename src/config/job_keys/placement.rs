@@ -11,6 +11,7 @@ use crate::lock::Resource;
 const RUN_ON: [(&str, RunOn); 2] = [("one", RunOn::One), ("every", RunOn::Every)];
 const UNREACHABLE: [(&str, WhenUnreachable); 2] = [("wait", WhenUnreachable::Wait), ("run", WhenUnreachable::Run)];
 
+const BALANCE: [(&str, bool); 2] = [("hash", false), ("fewest_runs", true)];
 const LOCK_SCOPES: [(&str, LockScope); 2] = [("host", LockScope::Host), ("cluster", LockScope::Cluster)];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -27,6 +28,9 @@ key_group! {
         pub splay_by_host: Field<bool> = key("splay_by_host", Value::boolean),
         pub hosts: Field<Vec<HostPattern>> = key("hosts", |value| value.one_or_more(read_pattern).map(values)),
         pub labels: Field<BTreeSet<Label>> = key("labels", read_labels),
+        pub prefer_hosts: Field<Vec<HostPattern>> =
+            key("prefer_hosts", |value| value.one_or_more(read_pattern).map(values)),
+        pub is_balanced: Field<bool> = key("balance", |value| value.keyword(&BALANCE)),
     }
 }
 
@@ -47,7 +51,18 @@ impl RawPlacement {
         })
     }
 
-    fn is_on_every_host(&self) -> bool {
+    /// Rejects the keys that choose a host in a job that runs on every host.
+    pub fn validate_choice(&self, keys: &Self, retries_elsewhere: &Field<bool>) -> Vec<Problem> {
+        const ONE: &str = "`run_on = \"one\"`";
+        let ineffective = [
+            self.prefer_hosts.ineffective_without("prefer_hosts", ONE),
+            self.is_balanced.ineffective_without("balance", ONE),
+            retries_elsewhere.ineffective_without("retry_on", ONE),
+        ];
+        ineffective.into_iter().flatten().filter(|_| keys.is_on_every_host()).collect()
+    }
+
+    pub fn is_on_every_host(&self) -> bool {
         self.run_on.value() == Some(RunOn::Every)
     }
 

@@ -11,12 +11,14 @@ use crate::config::document::{
     Field, InvalidValue, LIMITS, Located, Location, STDIN, Value, key, key_group, secret_key,
 };
 use crate::config::duration::SECOND;
-use crate::job::{Job, Limits, ProcessSetup, Stdin, Umask};
+use crate::job::{GroupLimits, Job, Limits, ProcessSetup, Stdin, Umask};
 
 /// No program can be loaded into a smaller address space.
 const MIN_MEMORY: u64 = 1024 * 1024;
 /// Three for the standard streams, and a few more to load a program.
 const MIN_OPEN_FILES: u32 = 8;
+/// The kernel accepts no higher limit (`PID_MAX_LIMIT`).
+const MAX_TASKS: u32 = 4 * 1024 * 1024;
 
 key_group! {
     pub struct RawProcess {
@@ -51,6 +53,9 @@ key_group! {
         cpu_time: Field<Duration> = key("cpu_time", |value| value.whole_seconds(SECOND)),
         open_files: Field<u32> = key("open_files", |value| value.integer(MIN_OPEN_FILES..=u32::MAX)),
         processes: Field<u32> = key("processes", |value| value.integer(1..=u32::MAX)),
+        memory_max: Field<u64> = key("memory_max", |value| value.size(MIN_MEMORY)),
+        cpu_quota: Field<u64> = key("cpu_quota", read_cpu_quota),
+        tasks: Field<u32> = key("tasks", |value| value.integer(1..=MAX_TASKS)),
     }
 }
 
@@ -59,6 +64,12 @@ impl RawProcess {
     pub fn named_user(&self) -> Option<(&str, &Location)> {
         let Located { value: User::Named(name), location } = self.user.located()? else { return None };
         Some((name, location))
+    }
+
+    pub fn group_limits(&self) -> GroupLimits {
+        let Some(Located { value: limits, .. }) = self.limits.located() else { return GroupLimits::default() };
+        let tasks = limits.tasks.value().map(u64::from);
+        GroupLimits { memory_max: limits.memory_max.value(), cpu_quota: limits.cpu_quota.value(), tasks }
     }
 
     pub fn resolve(&self) -> ProcessSetup {
@@ -86,7 +97,16 @@ impl RawLimits {
 }
 
 fn read_limits(value: &Value<'_>) -> Result<Box<RawLimits>, InvalidValue> {
-    value.record(&LIMITS, "Use a value such as `limits = { memory = \"512M\" }`.", RawLimits::read).map(Box::new)
+    value.record(&LIMITS, "Use a value such as `limits = { memory_max = \"512M\" }`.", RawLimits::read).map(Box::new)
+}
+
+/// A plain number is refused, because it could mean either CPUs or percent.
+fn read_cpu_quota(value: &Value<'_>) -> Result<u64, InvalidValue> {
+    let percent = value.string().ok().and_then(|text| text.strip_suffix('%')?.trim_end().parse().ok());
+    percent.filter(|percent| (1..=1_000_000).contains(percent)).ok_or_else(|| {
+        let remedy = "Use `cpu_quota = \"50%\"` for half a CPU, or \"200%\" for two.";
+        value.reject("Expected a whole percentage of one CPU, from 1% to 1000000%.", remedy)
+    })
 }
 
 pub fn read_linger(value: &Value<'_>) -> Result<Duration, InvalidValue> {

@@ -42,14 +42,15 @@ fn overridden_pass_env(job: &Job, keys: &RawJob) -> Option<Problem> {
 
 /// Warns if `overlap = "replace"` does not give the replaced run enough time to stop.
 fn short_replace_wait(job: &Job, keys: &RawJob) -> Option<Problem> {
-    let grace = job.timing.kill_grace();
+    let grace = job.timing.stop_time();
+    let keys_named = if job.has_on_stop() { "`kill_grace` plus `on_stop_timeout`" } else { "`kill_grace`" };
     let wait_for = keys.wait_for.located().filter(|wait_for| wait_for.value <= grace)?;
     matches!(job.overlap, Overlap::Replace(_)).then(|| {
         let message = format!(
-            "The wait can end before the replaced run has stopped, which can take up to `kill_grace` ({}).",
+            "The wait can end before the replaced run has stopped, which can take up to {keys_named} ({}).",
             human(grace)
         );
-        wait_for.location.problem(message, "Make `wait_for` longer than `kill_grace`.").cross_key()
+        wait_for.location.problem(message, format!("Make `wait_for` longer than {keys_named}.")).cross_key()
     })
 }
 

@@ -6,6 +6,7 @@ mod job;
 mod output;
 mod paths;
 mod programs;
+mod remote_work;
 mod schedule;
 mod scripts;
 mod shell;
@@ -47,6 +48,7 @@ impl JobChecker {
         warnings.extend(accounts.warnings(table, keys));
         warnings.extend(schedule::warnings(job, &table.location, keys, now));
         warnings.extend(job::warnings(job, keys));
+        warnings.extend(remote_work::warning(job, keys));
         if let Some(to) = keys.output.to.located() {
             warnings.extend(self.outputs.add(job, &to.location));
             warnings.extend(output::warning(job, &to.location, accounts.user_id(keys)));
@@ -56,9 +58,11 @@ impl JobChecker {
         warnings
     }
 
-    /// Checks the form and the program of the job's command and of its notification commands.
+    /// Checks the form and the program of the job's command, of its notification commands and of `on_stop`.
     fn check_commands(&mut self, job: &Job, keys: &RawJob) -> Vec<Problem> {
-        let notices = [&keys.notices.on_failure, &keys.notices.on_recovery].into_iter().filter_map(Field::located);
+        let notices = [&keys.notices.on_failure, &keys.notices.on_recovery, &keys.on_stop.command]
+            .into_iter()
+            .filter_map(Field::located);
         let notices = notices.filter_map(|notice| Some((notice.value.as_ref()?, &notice.location)));
         let own = keys.command.located().map(|command| (&command.value, &command.location));
         let warnings = own.into_iter().chain(notices).flat_map(|(command, location)| {

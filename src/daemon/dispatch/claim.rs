@@ -251,6 +251,10 @@ impl Claimer {
                 events::run_claimed_elsewhere(&claim.trigger, run, host.as_deref());
             }
             Claimed::Held { holder, became } => {
+                // A cleanup is the only holder without a lease.
+                if holder.as_ref().is_some_and(|holder| holder.remaining.is_zero()) {
+                    self.ctx.wakeups.cleanups.notify_one();
+                }
                 self.blocked.log(&self.db, claim, &due.job, holder.as_ref(), became).await;
                 self.ctx.wakeups.waiting_runs.notify_one();
             }

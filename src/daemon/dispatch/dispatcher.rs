@@ -11,6 +11,7 @@ use tokio::sync::{OwnedMutexGuard, Semaphore};
 use super::admission::{Admission, Admitted};
 use super::claim::{ClaimOutcome, Claimer, log_unclaimed};
 use super::executor::Execute;
+use super::host_choice::{Counts, HostChoice};
 use super::standby::{MAX_STANDBY_CLAIMS, StandbyGroup};
 use crate::clock::BootInstant;
 use crate::daemon::context::Context;
@@ -18,12 +19,13 @@ use crate::daemon::database::Database;
 use crate::daemon::membership::{Membership, Peer};
 use crate::daemon::scheduler::{DueTrigger, MAX_DISPATCH_DELAY};
 use crate::job::RunOn;
-use crate::trigger::{claim_delay, is_standby, rank};
+use crate::trigger::{claim_delay, is_standby};
 
 pub(crate) struct Dispatcher {
     ctx: Arc<Context>,
     db: Arc<Database>,
     membership: Arc<Membership>,
+    choice: Arc<HostChoice>,
     admission: Arc<Admission>,
     claimer: Arc<Claimer>,
     executor: Arc<dyn Execute>,
@@ -45,12 +47,13 @@ impl Dispatcher {
         ctx: Arc<Context>,
         db: Arc<Database>,
         membership: Arc<Membership>,
+        choice: Arc<HostChoice>,
         admission: Arc<Admission>,
         claimer: Arc<Claimer>,
         executor: Arc<dyn Execute>,
     ) -> Self {
         let standby_permits = Arc::new(Semaphore::new(MAX_STANDBY_CLAIMS));
-        Self { ctx, db, membership, admission, claimer, executor, standby_permits, deferred: Mutex::default() }
+        Self { ctx, db, membership, choice, admission, claimer, executor, standby_permits, deferred: Mutex::default() }
     }
 
     /// Starts a task for each trigger that this host ranks first for. The others get one after the delay of their rank,
@@ -63,11 +66,25 @@ impl Dispatcher {
         if !self.db.restore.may_claim() {
             return self.ctx.wakeups.catch_up.request_all(triggers.iter().map(|due| &due.job.name));
         }
+        triggers.iter().for_each(|due| self.claimer.mutexes.note_trigger(due));
+        let (mut balanced, others): (Vec<_>, _) =
+            triggers.into_iter().partition(|due| due.job.extra_keys().is_balanced);
+        self.dispatch_by_rank(others, Counts::new());
+        if !balanced.is_empty() {
+            let this = self.clone();
+            self.ctx.tasks.spawn(async move {
+                balanced.sort_by(|a, b| (a.scheduled_at, &a.job.name).cmp(&(b.scheduled_at, &b.job.name)));
+                let loads = this.choice.loads(balanced.iter().map(|due| due.job.name.as_str()).collect()).await;
+                this.dispatch_by_rank(balanced, loads);
+            });
+        }
+    }
+
+    fn dispatch_by_rank(self: &Arc<Self>, triggers: Vec<DueTrigger>, mut loads: Counts) {
         let (peers, now) = (self.membership.eligible_peers(), self.ctx.clock.now());
         let mut by_rank: BTreeMap<Rank, Vec<DueTrigger>> = BTreeMap::new();
         for due in triggers {
-            self.claimer.mutexes.note_trigger(&due);
-            by_rank.entry(self.rank(&due, &peers, now)).or_default().push(due);
+            by_rank.entry(self.rank(&due, &peers, now, &mut loads)).or_default().push(due);
         }
         for (rank, group) in by_rank {
             self.ctx.tasks.spawn(self.clone().dispatch_group(rank, group));
@@ -80,14 +97,13 @@ impl Dispatcher {
         self.dispatch(deferred);
     }
 
-    fn rank(&self, due: &DueTrigger, peers: &[Peer], now: DateTime<Utc>) -> Rank {
+    fn rank(&self, due: &DueTrigger, peers: &[Peer], now: DateTime<Utc>, loads: &mut Counts) -> Rank {
         if due.job.placement.run_on == RunOn::Every {
             return Rank::default();
         }
         let Context { host, instance, .. } = &*self.ctx;
-        let rivals: Vec<_> =
-            peers.iter().filter(|peer| peer.host.may_run(&due.job)).map(|peer| peer.instance).collect();
-        let place = rank(&host.trigger(&due.job, due.scheduled_at), *instance, &rivals);
+        let rivals: Vec<_> = peers.iter().filter(|peer| peer.host.may_run(&due.job)).collect();
+        let place = self.choice.place(&due.job, &host.trigger(&due.job, due.scheduled_at), &rivals, loads);
         let delay = match claim_delay(place, rivals.len(), *instance) {
             Duration::ZERO => Duration::ZERO,
             // Other hosts may dispatch the trigger with a shorter lead, so the delay counts from when all have.

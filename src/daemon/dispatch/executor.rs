@@ -8,6 +8,7 @@ use chrono::{DateTime, Utc};
 
 use super::admission::Admitted;
 use super::claim::{assignment, label};
+use super::host_choice::HostChoice;
 use super::inheritance::{NotInherited, inherit};
 use crate::daemon::context::Context;
 use crate::daemon::database::Database;
@@ -54,6 +55,7 @@ pub(crate) struct RunExecutor {
     pub jobs: Arc<JobRegistry>,
     pub slots: Arc<RunSlots>,
     pub runner: Arc<Runner>,
+    pub choice: Arc<HostChoice>,
 }
 
 #[async_trait]
@@ -101,7 +103,9 @@ impl Execute for RunExecutor {
             }
         }
         let assignment = Arc::new(assignment);
-        self.hold_slot(&assignment, slot, |slot| self.runner.supervise_in(Some(slot), &assignment, &grant, wait)).await;
+        let run =
+            self.hold_slot(&assignment, slot, |slot| self.runner.supervise_in(Some(slot), &assignment, &grant, wait));
+        tokio::join!(run, self.choice.record(assignment.run, &assignment.trigger));
     }
 
     async fn run_offline(&self, due: &DueTrigger, claim: &Claim, admitted: Admitted) -> bool {
@@ -158,6 +162,9 @@ impl RunExecutor {
         let active = Arc::new(self.slots.track(&assignment.job, slot));
         let outcome = run(active.clone()).await;
         drop(active);
+        if assignment.job.has_on_stop() {
+            self.ctx.wakeups.cleanups.notify_one();
+        }
         // After a requeue, polling at once would only take the same run again.
         if outcome == SupervisionOutcome::Ended {
             self.ctx.wakeups.waiting_runs.notify_one();

@@ -1,4 +1,4 @@
-//! Claims manual triggers. They are claimed like scheduled ones, but without ranking: the first host wins.
+//! Claims manual triggers. They are claimed like scheduled ones, but the first host wins unless the job has a preference.
 //!
 //! A request stays open in the database until a host answers it, so returning early leaves it to the next poll or to
 //! another host. On a full host it does not wait for a run slot in memory: it becomes a waiting run, so that the
@@ -16,6 +16,7 @@ use uuid::Uuid;
 use super::admission::{Admission, Admitted};
 use super::claim::{ClaimOutcome, Claimer, label, new_claim, when_held};
 use super::executor::Execute;
+use super::host_choice::HostChoice;
 use crate::daemon::context::Context;
 use crate::daemon::database::Database;
 use crate::daemon::jobs::{JobRegistry, accepts_parameters};
@@ -53,6 +54,7 @@ pub(crate) struct ManualTriggers {
     pub claimer: Arc<Claimer>,
     pub executor: Arc<dyn Execute>,
     pub notifier: Notifier,
+    pub choice: Arc<HostChoice>,
 }
 
 impl ManualTriggers {
@@ -118,9 +120,21 @@ impl ManualTriggers {
     }
 
     /// Waits until the request is due and it is its turn to be claimed; `None` if it is given up. Cancel safe.
-    async fn admit(&self, due: &DueTrigger, previous: Option<oneshot::Receiver<()>>) -> Option<Admitted> {
+    async fn admit(
+        &self,
+        due: &DueTrigger,
+        request: &OpenStart,
+        previous: Option<oneshot::Receiver<()>>,
+    ) -> Option<Admitted> {
         if !self.admission.until_due(due, due.time_until_due(self.ctx.clock.now())).await {
             return None;
+        }
+        if request.host.is_none() && !self.choice.is_urgent(request.at + due.job.start_deadline / 2) {
+            let trigger = request.trigger(&due.job.name, self.ctx.host.target(&due.job));
+            let delay = self.choice.delay(&due.job, &trigger, 1).await;
+            if !delay.is_zero() {
+                tokio::time::sleep(delay).await;
+            }
         }
         let patience = tokio::time::sleep(FULL_HOST_DELAY);
         if let Some(previous) = previous {
@@ -138,7 +152,7 @@ impl ManualTriggers {
             biased;
             // The next version finds the open request.
             () = self.ctx.handover.quiescing() => None,
-            admitted = self.admit(&due, order.previous) => admitted,
+            admitted = self.admit(&due, &request, order.previous) => admitted,
         };
         let Some(admitted) = admitted else { return };
         let trigger = request.trigger(&due.job.name, self.ctx.host.target(&due.job));

@@ -4,6 +4,7 @@
 //! and `waiting` takes runs that are queued in the database. They share the later stages: `admission` (a run slot),
 //! `claim` (the retry loop) and `executor` (supervision until the run ends). `standby` keeps the hosts of a large fleet
 //! from all claiming the same late triggers, and `inheritance` finds the parameters of downstream runs.
+//! `host_choice` decides which host claims first.
 
 mod admission;
 mod blocked;
@@ -11,6 +12,7 @@ mod claim;
 mod claim_mutex;
 mod dispatcher;
 mod executor;
+mod host_choice;
 mod inheritance;
 mod manual;
 mod standby;
@@ -22,6 +24,7 @@ pub(crate) use claim::Claimer;
 pub(crate) use claim_mutex::ClaimMutexes;
 pub(crate) use dispatcher::Dispatcher;
 pub(crate) use executor::RunExecutor;
+pub(crate) use host_choice::HostChoice;
 pub(crate) use manual::ManualTriggers;
 pub(crate) use waiting::WaitingRuns;
 

@@ -2,7 +2,7 @@
 //!
 //! Each poll also confirms the place in its lock's queue of every run that this host could start if it had the lock.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -14,6 +14,7 @@ use super::admission::{Admission, Admitted};
 use super::blocked::BlockedRuns;
 use super::claim::{assignment, new_claim};
 use super::executor::Execute;
+use super::host_choice::HostChoice;
 use crate::clock::BootInstant;
 use crate::daemon::context::Context;
 use crate::daemon::database::Database;
@@ -44,6 +45,7 @@ pub(crate) struct WaitingRuns {
     pub admission: Arc<Admission>,
     pub blocked: Arc<BlockedRuns>,
     pub executor: Arc<dyn Execute>,
+    pub choice: Arc<HostChoice>,
     /// Receives the number of waiting runs at each poll, for metrics.
     pub waiting_runs: Arc<AtomicUsize>,
 }
@@ -60,6 +62,8 @@ struct PollState {
     places: Vec<Place>,
     /// The listed runs for which the database has seen a held lock. Only an attempt tells it that.
     seen_blocked: HashSet<RunId>,
+    /// Since when this host has left each listed run to hosts that the job prefers.
+    yielding: HashMap<RunId, BootInstant>,
 }
 
 struct Attempt {
@@ -141,6 +145,7 @@ impl WaitingRuns {
         self.waiting_runs.store(waiting.len(), Ordering::Relaxed);
         self.admission.set_waiting_runs(&waiting);
         state.seen_blocked = waiting.iter().map(|it| it.run).filter(|run| state.seen_blocked.contains(run)).collect();
+        state.yielding.retain(|run, _| waiting.iter().any(|it| it.run == *run));
         self.blocked.log_ended(&self.db, &self.ctx.host.name, &waiting).await?;
         self.cancel_obsolete(&waiting).await?;
         if self.membership.is_drained() || !self.admission.can_spawn() {
@@ -157,6 +162,11 @@ impl WaitingRuns {
             let Some(attempt) = self.prepare(run, state).await else { continue };
             let Attempt { claim, job, .. } = &attempt;
             let place = Place { run: claim.run, lock: claim.claimant.resource.clone(), slots: job.lock_limit() };
+            if self.yields(&attempt, state).await {
+                places.extend(state.seen_blocked.contains(&place.run).then_some(place));
+                state.spare = attempt.slot;
+                continue;
+            }
             // An attempt of a replacing run also requests the cancellation of the holder.
             let needs_attempt = !state.seen_blocked.contains(&place.run) || matches!(job.overlap, Overlap::Replace(_));
             let is_only_kept = attempt.slot.is_none() && state.seen_blocked.contains(&place.run);
@@ -187,6 +197,25 @@ impl WaitingRuns {
         // A trigger must not wait for the spare slot during the next call.
         (state.places, state.spare) = (places, None);
         self.keep_places(&state.places).await.and(result)
+    }
+
+    /// Whether this host still leaves a run to others. While the run keeps its place in the queue of a held lock, the
+    /// time starts anew.
+    async fn yields(&self, Attempt { waiting, job, .. }: &Attempt, state: &mut PollState) -> bool {
+        if !HostChoice::applies(job, waiting.attempt) {
+            return false;
+        }
+        let now = BootInstant::now();
+        if job.lock_limit() == 1 && self.admission.is_lock_held(job).await {
+            state.yielding.remove(&waiting.run);
+            // The first attempt puts the run into the queue, and those of a replacing run cancel the holder.
+            return state.seen_blocked.contains(&waiting.run)
+                && !matches!(job.overlap, Overlap::Replace(_))
+                && !self.choice.is_urgent(waiting.wait_until);
+        }
+        let delay = self.choice.delay(job, &waiting.trigger, waiting.attempt).await;
+        let since = *state.yielding.entry(waiting.run).or_insert(now);
+        now.since(since) < delay && !self.choice.is_urgent(waiting.wait_until)
     }
 
     fn is_winding_down(&self) -> bool {

@@ -8,9 +8,10 @@ use crate::clock::LoopWatchdog;
 use crate::daemon::context::Context;
 use crate::daemon::database::Database;
 use crate::daemon::dispatch::{
-    Admission, BlockedRuns, ClaimMutexes, Claimer, Dispatcher, ManualTriggers, RunExecutor, WaitingRuns,
+    Admission, BlockedRuns, ClaimMutexes, Claimer, Dispatcher, HostChoice, ManualTriggers, RunExecutor, WaitingRuns,
 };
 use crate::daemon::jobs::{ConfigValidity, JobRegistry, JobSet, Registrar, ZoneRules};
+use crate::daemon::maintenance::OwedCleanups;
 use crate::daemon::membership::{Heartbeat, Membership};
 use crate::daemon::monitoring::{StatusReporter, SystemdNotifier, Watchdogs};
 use crate::daemon::notifications::{ClusterWatch, Deliveries, OutboxWorker, watch_jobs};
@@ -40,6 +41,7 @@ pub(super) struct Components {
     pub executor: Arc<RunExecutor>,
     pub runner: Arc<Runner>,
     pub outbox: OutboxWorker,
+    pub cleanups: OwedCleanups,
     pub status: Arc<StatusReporter>,
 }
 
@@ -86,13 +88,42 @@ impl Components {
         let admission = Arc::new(admission);
         let resumed_at = Arc::<parking_lot::Mutex<_>>::default();
         let claimer = Arc::new(wire!(Claimer { ctx, db, runs, jobs, zones, mutexes, blocked, resumed_at }));
-        let executor = Arc::new(wire!(RunExecutor { ctx, db, jobs, slots, runner }));
-        let manual =
-            Arc::new(wire!(ManualTriggers { ctx, db, jobs, membership, admission, claimer, executor, notifier }));
-        let waiting =
-            wire!(WaitingRuns { ctx, db, jobs, zones, membership, slots, admission, blocked, executor, waiting_runs });
-        let dispatcher =
-            Dispatcher::new(ctx.clone(), db.clone(), membership.clone(), admission, claimer.clone(), executor.clone());
+        let choice = Arc::new(HostChoice::new(ctx.clone(), db.clone(), membership.clone(), slots.clone()));
+        let executor = Arc::new(wire!(RunExecutor { ctx, db, jobs, slots, runner, choice }));
+        let cleanups = wire!(OwedCleanups { ctx, db, jobs, membership, runner });
+        let manual = Arc::new(wire!(ManualTriggers {
+            ctx,
+            db,
+            jobs,
+            membership,
+            admission,
+            claimer,
+            executor,
+            notifier,
+            choice
+        }));
+        let waiting = wire!(WaitingRuns {
+            ctx,
+            db,
+            jobs,
+            zones,
+            membership,
+            slots,
+            admission,
+            blocked,
+            executor,
+            waiting_runs,
+            choice
+        });
+        let dispatcher = Dispatcher::new(
+            ctx.clone(),
+            db.clone(),
+            membership.clone(),
+            choice,
+            admission,
+            claimer.clone(),
+            executor.clone(),
+        );
 
         let outbox = OutboxWorker::new(Deliveries {
             ctx: ctx.clone(),
@@ -133,6 +164,7 @@ impl Components {
             executor,
             runner,
             outbox,
+            cleanups,
             status,
         }
     }

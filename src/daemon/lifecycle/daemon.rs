@@ -25,7 +25,7 @@ use crate::events;
 use crate::fleet::InstanceId;
 use crate::lease::LeaseRenewer;
 use crate::run::{LiveOutputs, Runner, StopLevel};
-use crate::shim::{Executable, InheritedState, Spawner};
+use crate::shim::{DaemonRecord, Executable, InheritedState, Spawner};
 use crate::store::{Extensions, SharedStore, StoreError};
 
 /// How much longer a shutdown waits for output to be stored. It overlaps with the wait for notifications.
@@ -66,8 +66,10 @@ impl Daemon {
         jobs: Arc<JobSet>,
         executable: Executable,
     ) -> Result<Self, DaemonError> {
-        let spawner = Spawner::start_as_reaper(executable).map_err(DaemonError::Spawner)?;
-        let ctx = Context::new(options, InstanceId::generate(), DatabaseClock::new());
+        let instance = InstanceId::generate();
+        let record = DaemonRecord::open(options.state_dir.as_deref(), instance);
+        let spawner = Spawner::start_recorded(executable, record).map_err(DaemonError::Spawner)?;
+        let ctx = Context::new(options, instance, DatabaseClock::new());
         let renewer = LeaseRenewer::start(store.clone());
         let parts = Components::new(ctx, store, jobs, spawner, renewer.handle(), BlockedRuns::default());
         Ok(Self { parts, renewer, inherited: None })
@@ -83,7 +85,9 @@ impl Daemon {
         inherited: InheritedState<HandoverState>,
     ) -> Result<Self, DaemonError> {
         let InheritedState { told: state, mut descriptors } = inherited;
-        let spawner = Spawner::resume(executable, &state.spawner, &mut descriptors).map_err(DaemonError::Spawner)?;
+        let record = DaemonRecord::open(options.state_dir.as_deref(), state.instance);
+        let spawner = Spawner::resume_recorded(executable, &state.spawner, &mut descriptors, record);
+        let spawner = spawner.map_err(DaemonError::Spawner)?;
         let ctx = Context::new(options, state.instance, DatabaseClock::from_snapshot(state.clock));
         let renewer = LeaseRenewer::start(store.clone());
         let blocked = BlockedRuns::from_snapshot(state.blocked);

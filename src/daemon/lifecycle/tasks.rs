@@ -15,7 +15,7 @@ use super::startup::Start;
 use super::upgrade;
 use crate::daemon::jobs::JobSet;
 use crate::daemon::maintenance::{
-    CatchUp, OfflineRecorder, Recovery, index_history, prune_history, prune_stored_output,
+    CatchUp, OfflineRecorder, Predecessors, Recovery, index_history, prune_history, prune_stored_output,
 };
 use crate::daemon::membership::HeartbeatReply;
 use crate::daemon::monitoring::send_health_pings;
@@ -103,9 +103,12 @@ async fn run_background_tasks(
     let recovery = Recovery { ctx, db, jobs, slots: &parts.slots, notifier, blocked: &parts.claimer.blocked };
     let catch_up = CatchUp { ctx, db, jobs, zones, membership, mutexes, offline_runs, notifier };
     let offline_recorder = OfflineRecorder { db, jobs, runner };
+    let predecessors = Predecessors { ctx, db, jobs, runner };
     tokio::join!(
         parts.heartbeat.run(&status.watchdogs.heartbeat),
         recovery.run(),
+        predecessors.run(),
+        parts.cleanups.run(),
         catch_up.run(first_heartbeat),
         offline_recorder.run(),
         requests.run(manual_sender),

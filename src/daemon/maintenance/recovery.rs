@@ -85,6 +85,7 @@ impl Recovery<'_> {
             events::lock_forced(label, lost.held, reason, Evicted::LostWithItsHost);
         }
         events::run_lost(label, &lost.host, Some(lost.held), reason, after);
+        self.ctx.wakeups.cleanups.notify_one();
         match lost.rerun {
             Some(_) => self.ctx.wakeups.waiting_runs.notify_one(),
             None => self.notify(trigger, RunState::Lost, reason),

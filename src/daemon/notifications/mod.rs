@@ -31,6 +31,7 @@ pub(crate) use cluster_watch::ClusterWatch;
 pub(crate) use delivery::Deliveries;
 pub(crate) use local::LocalAlerts;
 pub(crate) use passed::record_passed_times;
+pub(super) use sink::OutboxSink;
 pub(crate) use watchdog::watch_jobs;
 
 /// How often to look for rows that other hosts have queued or left behind.

@@ -8,7 +8,7 @@ use crate::run::{Alert, AlertSink};
 use crate::store::StoreError;
 use crate::store::outbox::{Destination, NewNotification, Outbox};
 
-pub(super) struct OutboxSink<'a> {
+pub(in crate::daemon) struct OutboxSink<'a> {
     pub outbox: &'a dyn Outbox,
     pub job: &'a Job,
     pub webhooks: &'a Webhooks,

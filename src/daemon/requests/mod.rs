@@ -52,6 +52,7 @@ impl RequestPoller<'_> {
             }
             if pending.runs_are_stuck {
                 ctx.wakeups.stuck_runs.notify_one();
+                ctx.wakeups.cleanups.notify_one();
             }
             listener.notify_other_hosts(pending.runs_wait);
             self.cancel_runs(pending.cancels).await;

@@ -11,6 +11,7 @@ use crate::operator::history::Entry;
 use crate::operator::history::chain::Graph;
 use crate::operator::history::line::Line;
 use crate::operator::time_zones::host_versions;
+use crate::store::cleanups::OwedCleanup;
 use crate::store::outbox::Undelivered;
 use crate::store::{Attempt, Extensions, HostTzdata, MissedRow, RunRow, SharedStore, StoreError};
 use crate::trigger::RunState;
@@ -43,6 +44,7 @@ pub(crate) struct HealthInputs {
     /// The blocked triggers that are still a problem, one for each job.
     pub blocked: Vec<MissedRow>,
     pub undelivered: Vec<Undelivered>,
+    pub cleanups: Vec<OwedCleanup>,
     /// A phrase that names the database's disk, if it is full.
     pub full_disk: Option<String>,
 }
@@ -83,6 +85,7 @@ impl HealthInputs {
             dependencies,
             blocked,
             undelivered,
+            cleanups: extensions.cleanups().owed().await?,
             full_disk: records.full_disk(),
             ..Self::default()
         };

@@ -107,6 +107,8 @@ pub fn describe_reason(reason: &str) -> String {
         "lease_taken_over" => "its lease expired, and another holder took over the lock",
         "lease_gone" => "its lock had been deleted or released",
         "timeout" => "it exceeded its `timeout`",
+        "daemon_restarted" => "its daemon crashed or its host rebooted, and the next daemon found its processes gone",
+        "out_of_memory" => "the kernel killed it because it ran out of memory; see its `limits.memory_max`",
         "not_seen_out" => "its daemon or shim was killed during an offline run, so the outcome is unknown",
         "history_pruned" => {
             "the history of this time was pruned before an upstream job was rerun, so it is unknown whether the job \
@@ -131,6 +133,10 @@ fn ran_offline(evidence: &Evidence, attempt: &Attempt) -> bool {
 fn describe_rank(evidence: &Evidence, attempt: &Attempt, job: Option<&Job>) -> Option<String> {
     let (row, instance) = (&attempt.row, attempt.instance?);
     if row.origin != Origin::schedule() || !row.target.as_str().is_empty() || row.attempt > 1 {
+        return None;
+    }
+    // The finding `host_choice` explains these.
+    if job.map(Job::extra_keys).is_some_and(|keys| keys.is_balanced || !keys.prefer_hosts.is_empty()) {
         return None;
     }
     let may_run = |host: &HostRow| job.is_none_or(|job| job.placement.admits(&host.name, &host.labels));
@@ -166,7 +172,7 @@ fn describe_lock(held: &HeldBy, at: DateTime<Utc>) -> String {
         let earlier = if since <= at { format!(" ({} earlier)", elapsed(since, at)) } else { String::new() };
         format!(" since {}{earlier}", timestamp::utc(since))
     });
-    let left = held.left.map(|left| format!(", with {} left on the lease", human(left)));
+    let left = held.left.filter(|left| !left.is_zero()).map(|left| format!(", with {} left on the lease", human(left)));
     format!("{lock} was held by {}{}{}", describe_holder(held), since.unwrap_or_default(), left.unwrap_or_default())
 }
 

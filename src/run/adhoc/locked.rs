@@ -12,8 +12,10 @@ use crate::lease::{Lease, LeaseTerms, RenewerHandle, StoppedLease};
 use crate::lock::{FencingToken, LeaseTiming, Owner, Resource};
 use crate::run::environment::{START_TIMEOUT, lock_variables};
 use crate::run::supervisor::{LeasedTree, ORPHAN_CLEANUP_TIME, StopCause, TreeEvent, limit_to_lease, sleep_until};
+use crate::run::{RunIdentity, cleanup};
 use crate::shim::{
-    CallersStreams, Child, ChildEvent, Program, ShimStopCause, SpawnError, SpawnRequest, Spawner, VerbatimCommand,
+    CallersStreams, Child, ChildEvent, Program, ShimStopCause, SpawnError, SpawnRequest, Spawner, StopReason,
+    VerbatimCommand,
 };
 use crate::store::{Grant, Released, SharedStore, StoreError};
 
@@ -88,13 +90,40 @@ impl LockedCommand<'_> {
         grant: &Grant,
         command: CommandSpec,
         signals: &mut mpsc::Receiver<i32>,
+        on_event: impl FnMut(CommandEvent),
+    ) -> (CommandOutcome, LockRelease) {
+        self.run_with_cleanup(grant, command, None, signals, on_event).await
+    }
+
+    /// Like [`Self::run`]. `job` identifies the run of a job that has `on_stop`, whose cleanup is then recorded.
+    pub(crate) async fn run_with_cleanup(
+        self,
+        grant: &Grant,
+        command: CommandSpec,
+        job: Option<RunIdentity<'_>>,
+        signals: &mut mpsc::Receiver<i32>,
         mut on_event: impl FnMut(CommandEvent),
     ) -> (CommandOutcome, LockRelease) {
         let (resource, owner) = (self.resource.clone(), self.owner.clone());
         let terms = LeaseTerms { resource, owner, timing: self.timing, on_lost: self.on_lease_lost };
         let lease = self.keeper.start_renewing(grant.token, grant.valid_until, terms).await;
-        let outcome = match self.spawn(&lease, command).await {
-            Ok(child) => self.monitor(&lease, child, signals, &mut on_event).await,
+        let cleanup = job.map(|identity| (identity.job, identity.cleanup(&self.resource, grant.token)));
+        let spawned = async {
+            if let Some((job, cleanup)) = &cleanup {
+                let expected = cleanup::expect(self.store, job, cleanup).await;
+                expected.map_err(|error| SpawnError::Hung(error.to_string()))?;
+            }
+            self.spawn(&lease, command).await
+        };
+        let mut failure = None;
+        let outcome = match spawned.await {
+            Ok(child) => {
+                let (pid, watch) = (child.pid(), lease.watch());
+                let mut tree = LeasedTree::new(child, watch, self.timing, self.on_lease_lost);
+                let outcome = self.monitor(&lease, &mut tree, pid, signals, &mut on_event).await;
+                failure = tree.remarks().on_stop_failure.clone();
+                outcome
+            }
             Err(SpawnError::Vanished) => CommandOutcome::Vanished,
             Err(error) => CommandOutcome::NotStarted(error),
         };
@@ -104,6 +133,10 @@ impl LockedCommand<'_> {
             tokio::time::sleep(ORPHAN_CLEANUP_TIME).await;
             lease.stop().await;
             return (outcome, LockRelease::RunsOut(None));
+        }
+        if let Some((job, cleanup)) = &cleanup {
+            // After an error the cleanup stays owed, and a daemon runs it.
+            cleanup::settle(self.store, job, cleanup, failure.as_ref()).await.ok();
         }
         (outcome, self.release(&lease.stop().await).await)
     }
@@ -118,12 +151,12 @@ impl LockedCommand<'_> {
     async fn monitor(
         &self,
         lease: &Lease,
-        child: Child,
+        tree: &mut LeasedTree,
+        pid: i32,
         signals: &mut mpsc::Receiver<i32>,
         on_event: &mut impl FnMut(CommandEvent),
     ) -> CommandOutcome {
-        let mut record_pid = std::pin::pin!(self.store.note_process(lease.token(), child.pid()));
-        let mut tree = LeasedTree::new(child, lease.watch(), self.timing, self.on_lease_lost);
+        let mut record_pid = std::pin::pin!(self.store.note_process(lease.token(), pid));
         let timeout_at = self.timeout.map(|timeout| BootInstant::now() + timeout);
         // The first cause of a stop determines the outcome.
         let (mut stop_outcome, mut pid_recorded) = (None, false);
@@ -151,7 +184,7 @@ impl LockedCommand<'_> {
                     }
                 },
                 () = sleep_until(timeout_at), if stop_outcome.is_none() => {
-                    tree.terminate();
+                    tree.terminate(StopReason::Timeout);
                     stop_outcome = Some(CommandOutcome::TimedOut);
                     self.timeout.map(CommandEvent::TimedOut).into_iter().for_each(&mut *on_event);
                 }

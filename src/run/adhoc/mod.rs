@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use crate::shim::{Exit, SpawnError, Survivors};
 pub use helper_process::wait_for_success;
+pub(super) use helper_process::wait_with_output;
 pub use locked::{CommandProgram, CommandSpec, LockRelease, LockedCommand};
 pub use unlocked::run_unlocked;
 

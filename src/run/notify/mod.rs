@@ -164,7 +164,7 @@ impl Notifier {
         self.enqueue(job, Subject::Overdue { silence: Box::new(silence), due });
     }
 
-    pub(super) fn notify_result(&self, job: &Arc<Job>, trigger: &Trigger, result: &RunResult) {
+    pub(crate) fn notify_result(&self, job: &Arc<Job>, trigger: &Trigger, result: &RunResult) {
         let (state, reason) = (result.state, result.reason.clone());
         self.notify(job, &trigger.target, NotificationEvent::Ended { trigger: trigger.clone(), state, reason });
     }
@@ -176,7 +176,7 @@ impl Notifier {
     }
 
     /// A cancelled run pings as a failure, because it has not done its work either.
-    pub(super) fn ping_result(&self, job: &Job, trigger: &Trigger, result: &RunResult) {
+    pub(crate) fn ping_result(&self, job: &Job, trigger: &Trigger, result: &RunResult) {
         let kind = if result.state == RunState::Succeeded { PingKind::Success } else { PingKind::Failure };
         let body = [&result.output_tail, &result.reason].map(|text| text.as_deref().unwrap_or_default()).concat();
         self.pings.enqueue(job, Some(trigger), kind, &body);

@@ -11,7 +11,9 @@ use crate::clock::human;
 use crate::config::PublicUrl;
 use crate::fleet::HostName;
 use crate::job::{ALERT_FIELDS, AlertEvent, ExpectedDuration, JobName};
+use crate::operator::cleanups::describe_cleanup;
 use crate::operator::why::{describe_missed_reason, describe_reason};
+use crate::store::cleanups::{Cleanup, OwedCleanup};
 use crate::store::{RunRow, Silence, SilenceAlert};
 use crate::trigger::{MissedReason, RunState, Target};
 
@@ -118,6 +120,25 @@ impl Alert {
         Some(alert)
     }
 
+    /// The ID depends only on the run, so its further failures are not sent again.
+    pub(crate) fn on_stop_failed(owed: &OwedCleanup) -> Self {
+        let Cleanup { run, job, target, host, resource, token, details } = &owed.cleanup;
+        let payload = json!({
+            "id": run.to_string(),
+            "job": job.as_str(),
+            "scheduled_at": timestamp(details.scheduled_at),
+            "target": target.as_str(),
+            "attempt": details.attempt,
+            "state": "on_stop_failed",
+            "host": host.as_str(),
+            "lock": resource.as_str(),
+            "token": token.get(),
+            "reason": owed.error,
+        });
+        let alert = Self::new(AlertEvent::OnStopFailed, target, &run.to_string(), describe_cleanup(owed), payload);
+        Self { host: alert.host.filter(|_| owed.has_daemon), ..alert }
+    }
+
     pub(super) fn silence(silence: &Silence, due: SilenceAlert) -> Self {
         let (event, state, what, since) = match due {
             SilenceAlert::Alert => (AlertEvent::Overdue, "overdue", "is overdue", silence.since),
@@ -149,8 +170,8 @@ pub(crate) fn payload_to_send(stored: &str, host: &HostName, public_url: Option<
     let url = public_url.map(|url| text("job").map_or_else(|| format!("{url}/"), |job| url.page_of(job, text("id"))));
     // Added here, so that a notification that an earlier release has queued gets it too.
     let incident = text("job").map(|job| {
-        let duration = text("event").filter(|event| event.starts_with("too_"));
-        let parts = [duration.unwrap_or("job"), job, text("target").unwrap_or_default()];
+        let kind = text("event").filter(|event| event.starts_with("too_") || *event == "on_stop_failed");
+        let parts = [kind.unwrap_or("job"), job, text("target").unwrap_or_default()];
         parts.join("/").trim_end_matches('/').to_owned()
     });
     fields.extend(

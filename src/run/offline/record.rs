@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
-use super::{Adoption, EXIT_NOT_OBSERVED, OfflineRuns, StartRecord, label};
+use super::{Adoption, EXIT_NOT_OBSERVED, ON_STOP_FAILED, OfflineRuns, StartRecord, label};
 use crate::events::{self, AfterLoss};
 use crate::job::{Job, JobName};
 use crate::lock::FencingToken;
 use crate::run::supervisor::result_without_process;
-use crate::run::{HostLockOutcome, Runner};
+use crate::run::{HostLockOutcome, RunIdentity, Runner, cleanup};
 use crate::store::{Claim, Claimant, Recorded, RunKey, RunResult, StoreError, Taken};
 use crate::trigger::{RunId, RunState};
 
@@ -102,6 +102,15 @@ impl Runner {
     ) -> Result<(), StoreError> {
         let Claim { run, trigger, claimant, .. } = &start.claim;
         let key = RunKey { run: *run, owner: claimant.owner.clone(), resource: claimant.resource.clone(), token };
+        let needs_cleanup = |reason: &str| reason == EXIT_NOT_OBSERVED || reason.ends_with(ON_STOP_FAILED);
+        if let Some(job) = job.as_deref().filter(|job| job.has_on_stop())
+            && result.reason.as_deref().is_some_and(needs_cleanup)
+        {
+            let (scheduled_at, attempt, particulars) = (trigger.scheduled_at, start.claim.attempt, &Default::default());
+            let identity =
+                RunIdentity { job, run: *run, scheduled_at, attempt, host: &self.host, lock: None, particulars };
+            cleanup::expect(&self.store, job, &identity.cleanup(&key.resource, token)).await?;
+        }
         let finished = self.store.finish(&key, result, &start.followers).await?;
         let label = label(&start.claim, Some(token));
         events::run_recorded(label, result.state.as_str());

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use futures_util::FutureExt;
 
-use super::{Adoption, EXIT_NOT_OBSERVED, Entry, HostLockGuard, HostLockOutcome, RunFile, StartRecord};
+use super::{Adoption, EXIT_NOT_OBSERVED, Entry, HostLockGuard, HostLockOutcome, ON_STOP_FAILED, RunFile, StartRecord};
 use crate::clock::BootInstant;
 use crate::events;
 use crate::lease::Lease;
@@ -77,10 +77,14 @@ impl Runner {
             AssertUnwindSafe(self.run_attempt(assignment, &mut context, &mut cancel)).catch_unwind().await.ok();
         let result = loop {
             match outcome.unwrap_or(AttemptOutcome::Vanished) {
-                AttemptOutcome::Ended(result) => {
+                AttemptOutcome::Ended(mut result, failure) => {
                     let duration = BootInstant::now().since(held_since);
                     log_result(assignment.label(Some(token)), self.host.as_str(), &result, duration);
                     self.notices.ping_result(&assignment.job, &assignment.trigger, &result);
+                    if failure.is_some() {
+                        result.reason =
+                            Some([result.reason.as_slice(), &[ON_STOP_FAILED.to_owned()]].concat().join("; "));
+                    }
                     break result;
                 }
                 AttemptOutcome::NotStarted(reason) => {

@@ -34,6 +34,10 @@ impl Cancellations {
         CancelListener { run, cause, registry: self.clone() }
     }
 
+    pub(crate) fn is_active(&self, run: RunId) -> bool {
+        self.runs.lock().contains_key(&run)
+    }
+
     /// Cancels a run, keeping the first cause if there are several. Returns false if the run is not active here.
     pub fn cancel(&self, run: RunId, cause: CancelCause) -> bool {
         let runs = self.runs.lock();

@@ -10,7 +10,7 @@ use crate::job::OnLeaseLost;
 use crate::lease::{Deadline, LeaseState};
 use crate::lock::LeaseTiming;
 use crate::run::environment::START_TIMEOUT;
-use crate::shim::{Child, ChildEvent, SpawnRequest};
+use crate::shim::{Child, ChildEvent, Remarks, SpawnRequest, StopReason};
 
 /// The time allowed for finding and killing the processes that a dead shim leaves behind.
 pub(in crate::run) const ORPHAN_CLEANUP_TIME: Duration = Duration::from_secs(3);
@@ -76,12 +76,12 @@ impl LeasedTree {
                 event = self.child.next() => return self.handle_child_event(event),
                 Ok(()) = self.lease.changed() => {
                     if let Some(cause) = self.handle_lease_change() {
-                        self.terminate();
+                        self.terminate(StopReason::LeaseLost);
                         return TreeEvent::LeaseEnded(cause);
                     }
                 }
                 () = sleep_until(term_at), if !self.is_stopping() => {
-                    self.terminate();
+                    self.terminate(StopReason::LeaseLost);
                     return TreeEvent::LeaseEnded(StopCause::LeaseNotRenewed);
                 }
                 () = sleep_until(kill_shim_at), if self.may_kill_shim => {
@@ -119,16 +119,29 @@ impl LeasedTree {
     }
 
     /// Sends SIGTERM now, and SIGKILL after the grace period or at the lease deadline, whichever comes first.
-    pub(in crate::run) fn terminate(&mut self) {
+    pub(in crate::run) fn terminate(&mut self, reason: StopReason) {
+        self.explain(reason);
         let (now, grace) = (BootInstant::now(), self.timing.kill_grace());
         let kill_at = if self.may_outlive_lease() { now + grace } else { self.deadline.kill_after(now, grace) };
         self.child.terminate(kill_at);
         self.report_by = Some(kill_at + REPORT_TIMEOUT);
     }
 
-    pub(super) fn kill(&mut self) {
+    pub(super) fn kill(&mut self, reason: StopReason) {
+        self.explain(reason);
         self.child.kill();
         self.report_by = Some(BootInstant::now() + REPORT_TIMEOUT);
+    }
+
+    fn explain(&self, reason: StopReason) {
+        if !self.timing.stop_timeout().is_zero() {
+            self.child.explain_stop(reason);
+        }
+    }
+
+    /// Complete after [`ChildEvent::Ended`].
+    pub(in crate::run) fn remarks(&self) -> &Remarks {
+        &self.child.remarks
     }
 
     /// Stops tracking the lease. From now on, only the shim enforces the deadline.
@@ -169,9 +182,10 @@ impl LeasedTree {
 
     /// Returns when a shim that has not reported back counts as unresponsive. At the end of a lease, that is a third of
     /// the way through the safety margin, which leaves time to kill the tree before the lock expires.
+    /// The shim runs `on_stop` before it reports.
     fn kill_shim_at(&self) -> Option<BootInstant> {
         let after_lease = (!self.may_outlive_lease()).then(|| self.deadline.kill_at + self.timing.slack() / 3);
-        [after_lease, self.report_by].into_iter().flatten().min()
+        [after_lease, self.report_by].into_iter().flatten().min().map(|at| at + self.timing.stop_timeout())
     }
 }
 

@@ -83,17 +83,23 @@ impl Runner {
             let attempt = async {
                 match resumed.take() {
                     Some((process, _)) => self.monitor(&assignment, &context, &mut cancel, process).await,
-                    None => self.run_attempt(&assignment, &mut context, &mut cancel).await,
+                    None => match self.expect_cleanup(&assignment, &context, &mut cancel).await {
+                        Some(interrupted) => interrupted,
+                        None => self.run_attempt(&assignment, &mut context, &mut cancel).await,
+                    },
                 }
             };
             // A panic that gets this far has dropped the process handle, so the last exit can no longer be observed.
-            let result = match AssertUnwindSafe(attempt).catch_unwind().await.unwrap_or(AttemptOutcome::Vanished) {
-                AttemptOutcome::Ended(result) => result,
+            let outcome = AssertUnwindSafe(attempt).catch_unwind().await.unwrap_or(AttemptOutcome::Vanished);
+            let duration = BootInstant::now().since(began);
+            let is_cleaned_up = self.settle_cleanup(&assignment, &context, &outcome).await;
+            let result = match outcome {
+                AttemptOutcome::Ended(result, _) => result,
                 outcome => return self.conclude(assignment, context, outcome, began).await,
             };
             context.begin_recording();
-            let duration = BootInstant::now().since(began);
-            match self.claim_retry(&assignment, &result, &context).await {
+            context.slot.iter().for_each(|slot| slot.ended(&result));
+            match self.claim_retry(&assignment, &result, &context, is_cleaned_up).await {
                 RetryDecision::Retry(next, delay) => {
                     log_result(assignment.label(Some(context.token)), self.host.as_str(), &result, duration);
                     cancel = self.stops.register(next.run);
@@ -119,7 +125,7 @@ impl Runner {
         began: BootInstant,
     ) -> SupervisionOutcome {
         match outcome {
-            AttemptOutcome::Ended(result) => {
+            AttemptOutcome::Ended(result, _) => {
                 context.begin_recording();
                 self.finish(&assignment, context, &result, BootInstant::now().since(began), None).await
             }

@@ -1,6 +1,7 @@
 //! Supervises granted runs. `lifecycle.rs` is the entry point, and the parent module lists the steps in order.
 
 mod cancellation;
+mod cleanup;
 mod leased_tree;
 mod lifecycle;
 mod monitor;
@@ -22,14 +23,15 @@ use crate::events::LockWait;
 use crate::fleet::{HostName, InstanceId};
 use crate::lease::{Lease, RenewerHandle};
 use crate::lock::FencingToken;
-use crate::shim::Spawner;
+use crate::shim::{OnStopFailure, Spawner};
 use crate::store::{RunResult, SharedStore};
 pub use cancellation::{CancelListener, Cancellations};
 pub(super) use leased_tree::{LeasedTree, ORPHAN_CLEANUP_TIME, TreeEvent, limit_to_lease, sleep_until};
 pub(super) use monitor::JobProcess;
 pub use record::NO_FREE_SLOT;
 pub(crate) use record::RESULT_GRACE;
-pub(super) use result::{StopCause, log_result, result_without_process};
+pub(crate) use result::result_without_process;
+pub(super) use result::{StopCause, log_result};
 pub use spawn_backoff::SpawnBackoff;
 
 /// The requeue reason for a run whose lease ends before the job can start.
@@ -104,6 +106,9 @@ pub(crate) trait RunSlot: Send + Sync {
     /// Reports that an attempt is over and that the database has yet to learn this.
     fn begin_recording(&self);
 
+    /// Reports the result of an attempt.
+    fn ended(&self, result: &RunResult);
+
     /// Frees the slot for a retry delay. The failed attempt has been recorded.
     fn release(&self);
 
@@ -134,8 +139,8 @@ impl RunContext {
 }
 
 pub(super) enum AttemptOutcome {
-    /// The attempt has a result, and none of its processes remain.
-    Ended(RunResult),
+    /// The attempt has a result, and none of its processes remain. Its work may, if `on_stop` has failed.
+    Ended(RunResult, Option<OnStopFailure>),
     /// Certainly nothing was executed, so the run can be requeued with this reason.
     NotStarted(String),
     /// The shim exited without reporting a result, or the supervising code panicked. Processes may remain.

@@ -16,8 +16,9 @@ use crate::clock::BootInstant;
 use crate::events::{self, RunLabel};
 use crate::run::output::{Pump, is_whole_tail};
 use crate::run::{Assignment, HandoverPhase};
-use crate::shim::{Child, ChildEvent, Ended, Exit, ShimStopCause};
+use crate::shim::{Child, ChildEvent, Ended, Exit, ShimStopCause, StopReason};
 use crate::store::{RunKey, RunResult};
+use crate::trigger::RunState;
 
 /// The start is recorded only if the job runs this long, which saves short runs a database write.
 const RECORD_START_AFTER: Duration = Duration::from_secs(1);
@@ -101,7 +102,14 @@ impl Monitor<'_> {
             recorder.end(ended.is_some() && output_tail.as_deref().is_some_and(is_whole_tail));
         }
         match ended {
-            Some(ended) => AttemptOutcome::Ended(self.result(&ended, finished_at, output_tail)),
+            Some(ended) => {
+                let result = self.result(&ended, finished_at, output_tail);
+                let failure = self.tree.remarks().on_stop_failure.clone();
+                if let Some(failure) = &failure {
+                    events::on_stop_failed(&self.assignment.job.name, self.assignment.run, &failure.error);
+                }
+                AttemptOutcome::Ended(result, failure)
+            }
             None => AttemptOutcome::Vanished,
         }
     }
@@ -165,8 +173,7 @@ impl Monitor<'_> {
 
     /// Kills the job, which can no longer be supervised properly, and waits for its exit so the lock can be released.
     async fn kill_after_panic(&mut self, cause: StopCause) -> MonitorExit {
-        self.stop_cause.get_or_insert(cause);
-        self.tree.kill();
+        self.tree.kill(self.stop_cause.get_or_insert(cause).stop_reason());
         loop {
             match self.tree.next().await {
                 TreeEvent::Child(ChildEvent::Ended(ended)) => return MonitorExit::Exited(ended),
@@ -181,15 +188,14 @@ impl Monitor<'_> {
 
     fn stop(&mut self, cause: StopCause) {
         if self.stop_cause.is_none() {
-            self.tree.terminate();
+            self.tree.terminate(cause.stop_reason());
             self.stop_cause = Some(cause);
         }
     }
 
     fn shut_down(&mut self, level: StopLevel) {
         if level == StopLevel::Kill {
-            self.tree.kill();
-            self.stop_cause.get_or_insert(StopCause::Shutdown);
+            self.tree.kill(self.stop_cause.get_or_insert(StopCause::Shutdown).stop_reason());
         } else {
             self.stop(StopCause::Shutdown);
         }
@@ -202,6 +208,8 @@ impl Monitor<'_> {
             self.stop_cause.get_or_insert(StopCause::LeaseNotRenewed);
         }
         let (state, reason) = classify_exit(ended.exit, self.stop_cause.as_ref(), &self.assignment.job.success_codes);
+        let is_out_of_memory = state == RunState::Failed && self.tree.remarks().is_out_of_memory;
+        let reason = reason.or_else(|| is_out_of_memory.then(|| StopReason::OutOfMemory.name()));
         let (exit_code, signal) = match ended.exit {
             Exit::Code(code) => (Some(code), None),
             Exit::Signal(signal) => (None, Some(signal)),

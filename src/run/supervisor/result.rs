@@ -8,7 +8,7 @@ use chrono::{DateTime, Utc};
 
 use crate::events::{self, AfterLoss, RunEnded, RunLabel};
 use crate::job::SuccessCodes;
-use crate::shim::Exit;
+use crate::shim::{Exit, StopReason};
 use crate::store::{CancelCause, Loss, RunResult};
 use crate::trigger::RunState;
 
@@ -50,6 +50,17 @@ impl StopCause {
         })
     }
 
+    /// Returns the reason that `on_stop` is told.
+    pub(super) fn stop_reason(&self) -> StopReason {
+        match self {
+            Self::Timeout => StopReason::Timeout,
+            Self::LeaseNotRenewed | Self::LeaseLost(_) => StopReason::LeaseLost,
+            Self::Shutdown => StopReason::Shutdown,
+            Self::Cancelled(CancelCause::Replaced { .. }) => StopReason::Replaced,
+            Self::Cancelled(_) | Self::Panicked(_) => StopReason::Cancelled,
+        }
+    }
+
     pub(super) fn state(&self) -> RunState {
         match self {
             Self::Timeout | Self::Panicked(_) => RunState::Failed,
@@ -76,7 +87,7 @@ pub(super) fn classify_exit(
 }
 
 /// Builds the result of a run that has no exit status, because its job never started or its exit was not observed.
-pub(in crate::run) fn result_without_process(state: RunState, reason: String, finished_at: DateTime<Utc>) -> RunResult {
+pub(crate) fn result_without_process(state: RunState, reason: String, finished_at: DateTime<Utc>) -> RunResult {
     RunResult {
         state,
         exit_code: None,

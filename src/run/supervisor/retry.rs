@@ -35,20 +35,34 @@ pub(super) struct NextAttempt {
 
 impl Runner {
     /// Records a failure and claims the next attempt, provided that the job has retries left, the daemon is not
-    /// shutting down and the lease is still held.
+    /// shutting down and the lease is still held. A retry that is meant for another host, or must wait for the failed
+    /// attempt's cleanup, is queued instead.
     pub(super) async fn claim_retry(
         &self,
         current: &Assignment,
         result: &RunResult,
         context: &RunContext,
+        is_cleaned_up: bool,
     ) -> RetryDecision {
         if result.state != RunState::Failed || current.retries >= current.job.retries.most {
+            return RetryDecision::Finish;
+        }
+        let keys = current.job.extra_keys();
+        // After a stop, the exit code is only the job's reaction to the signal.
+        let code = result.exit_code.filter(|_| result.reason.is_none()).and_then(|code| u8::try_from(code).ok());
+        if code.is_some_and(|code| keys.no_retry_codes.contains(&code)) {
             return RetryDecision::Finish;
         }
         let (key, run) = (current.key(context.token), RunId::generate());
         let delay = retry_delay(&current.job.retries, current.retries + 1, fastrand::f64());
         let (lease, mut stop, mut writes) = (context.lease.watch(), self.stop.clone(), WriteRetries::new());
         let reason = loop {
+            if !is_cleaned_up {
+                break "on_stop_failed";
+            }
+            if keys.retries_elsewhere {
+                break "other_host";
+            }
             if *stop.borrow_and_update() != StopLevel::No {
                 break DRAINING;
             }

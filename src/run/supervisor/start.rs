@@ -18,7 +18,7 @@ use crate::events;
 use crate::lease::{Deadline, LeaseState};
 use crate::run::output::{FileOutput, FileWriter, OutputSource, Pump, finish_writing};
 use crate::run::{Assignment, PreciseTimer, spawn_request, unpassed_variables};
-use crate::shim::SpawnError;
+use crate::shim::{SpawnError, delegated_cgroup, unenforced_limits};
 use crate::store::CancelCause;
 use crate::trigger::RunState;
 
@@ -126,9 +126,10 @@ impl Runner {
         match cause.state() {
             // Nothing was executed, so the attempt can still run under another lease.
             RunState::Lost => AttemptOutcome::NotStarted(LEASE_TOO_SHORT.to_owned()),
-            state => {
-                AttemptOutcome::Ended(result_without_process(state, cause.reason().into_owned(), self.clock.now()))
-            }
+            state => AttemptOutcome::Ended(
+                result_without_process(state, cause.reason().into_owned(), self.clock.now()),
+                None,
+            ),
         }
     }
 
@@ -152,6 +153,12 @@ impl Runner {
         self.exhaustion.record_success();
         for (variable, reason) in unpassed_variables(&assignment.job) {
             events::run_variable_skipped(assignment.label(Some(context.token)), variable, reason);
+        }
+        let limits = request.options().limits;
+        if !limits.is_empty()
+            && let Some(problem) = unenforced_limits(limits, delegated_cgroup().as_deref())
+        {
+            events::limit_unenforced(assignment.label(Some(context.token)), &problem);
         }
         let lateness = assignment.lateness(started_at);
         let (label, settings) = (assignment.label(Some(context.token)), events::LockSettings::of(&assignment.job));
@@ -195,9 +202,10 @@ impl Runner {
                 self.exhaustion.record_failure();
                 AttemptOutcome::NotStarted(error.to_string())
             }
-            (SpawnError::Job(_) | SpawnError::NoProgram(_) | SpawnError::Hung(_), None) => {
-                AttemptOutcome::Ended(result_without_process(RunState::Failed, error.to_string(), self.clock.now()))
-            }
+            (SpawnError::Job(_) | SpawnError::NoProgram(_) | SpawnError::Hung(_), None) => AttemptOutcome::Ended(
+                result_without_process(RunState::Failed, error.to_string(), self.clock.now()),
+                None,
+            ),
         }
     }
 }

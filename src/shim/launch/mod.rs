@@ -47,6 +47,12 @@ pub(super) struct Streams {
     pub(super) stderr: OwnedFd,
 }
 
+impl Streams {
+    pub(super) fn outputs(&self) -> io::Result<Self> {
+        Ok(Self { stdin: None, stdout: self.stdout.try_clone()?, stderr: self.stderr.try_clone()? })
+    }
+}
+
 /// A failed setup step, reported as "cannot {action}: {source}".
 #[derive(Debug)]
 struct SetupError {
@@ -85,12 +91,15 @@ pub(super) fn main(spawn: &SpawnMessage, streams: &Streams, setup_socket: OwnedF
             drop(setup_socket);
             run_writer(path, keep, &spawn.request.env)
         }
-        Err(failure) => {
-            // If this fails, the shim is gone and this process is about to be killed.
-            socket::send(&setup_socket, &encode(&failure), &[]).ok();
-            NOT_EXECUTED
-        }
+        Err(failure) => give_up(&setup_socket, &failure),
     }
+}
+
+/// Tells the shim why nothing was executed, and returns the exit code.
+pub(super) fn give_up(setup_socket: &OwnedFd, failure: &NotStarted) -> i32 {
+    // If this fails, the shim is gone and this process is about to be killed.
+    socket::send(setup_socket, &encode(failure), &[]).ok();
+    NOT_EXECUTED
 }
 
 /// Returns `Ok` only for an output writer, which runs in this process instead of executing a program.

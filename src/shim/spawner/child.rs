@@ -9,7 +9,7 @@ use super::monitor::ServerSocket;
 use super::pool::ShimPool;
 use crate::clock::BootInstant;
 use crate::shim::wire::{Control, Ended, Report, Survivors};
-use crate::shim::{DescriptorNumber, Descriptors};
+use crate::shim::{DescriptorNumber, Descriptors, Remarks, StopReason};
 
 /// A job's main process and all its descendants. Dropping it before the run has ended kills them.
 #[derive(Debug)]
@@ -18,7 +18,9 @@ pub struct Child {
     pub(super) pid: Pid,
     pub(super) output: Option<Output>,
     pub(super) input: Option<pipe::Sender>,
-    pub(super) exited_before_stop: bool,
+    exited_before_stop: bool,
+    /// Complete after [`ChildEvent::Ended`].
+    pub(crate) remarks: Remarks,
 }
 
 /// A shim that is assigned to a run.
@@ -65,6 +67,10 @@ pub enum ChildEvent {
 }
 
 impl Child {
+    pub(super) fn new(shim: ShimHandle, pid: Pid, output: Option<Output>, input: Option<pipe::Sender>) -> Self {
+        Self { shim, pid, output, input, exited_before_stop: false, remarks: Remarks::default() }
+    }
+
     /// Returns the PID of the main process, for display only. Signals are sent through the shim.
     pub fn pid(&self) -> i32 {
         self.pid.as_raw_pid()
@@ -96,6 +102,10 @@ impl Child {
                     self.exited_before_stop = true;
                     continue;
                 }
+                Ok(Some(Report::Remarks(remarks))) => {
+                    self.remarks = remarks;
+                    continue;
+                }
                 Ok(Some(Report::Ended(ended))) => {
                     self.shim.return_to_pool();
                     ChildEvent::Ended(ended)
@@ -106,7 +116,7 @@ impl Child {
                     self.shim.channel = None;
                     ChildEvent::Vanished
                 }
-                // These are sent only before the `Child` exists.
+                // These are sent before the `Child` exists, or concern its `on_stop`.
                 Ok(Some(Report::Ready { .. } | Report::Started { .. } | Report::NotStarted(_))) => continue,
             };
         }
@@ -121,6 +131,11 @@ impl Child {
     /// Sends TERM and CONT to the whole tree, then KILL at `kill_at` or at the deadline, whichever is earlier.
     pub fn terminate(&self, kill_at: BootInstant) {
         self.shim.send_control(Control::Terminate(kill_at));
+    }
+
+    /// Gives the reason for the next stop. Only for a job with `on_stop`.
+    pub(crate) fn explain_stop(&self, reason: StopReason) {
+        self.shim.send_control(Control::Reason(reason));
     }
 
     /// Kills the whole tree.

@@ -25,7 +25,7 @@ use tokio::sync::watch;
 
 use super::fork_server::{FORK_REQUEST, Session};
 use super::wire::{self, Cause, NotStarted, SpawnRequest};
-use super::{DescriptorNumber, Descriptors, Executable, User, current_user, socket};
+use super::{DaemonRecord, DescriptorNumber, Descriptors, Executable, User, current_user, socket};
 use channel::ShimChannel;
 use child::ShimHandle;
 pub use child::{Child, ChildEvent, ChildSnapshot, Output};
@@ -75,6 +75,7 @@ pub struct Spawner {
     pool: ShimPool,
     shims: ShimRegistry,
     user: User,
+    record: Arc<DaemonRecord>,
     /// `None` unless this process is a subreaper.
     reaper_state: Option<watch::Receiver<ReaperSnapshot>>,
     #[cfg(test)]
@@ -92,36 +93,57 @@ pub struct SpawnerSnapshot {
     reaper_state: ReaperSnapshot,
     /// The PID and pidfd of each live shim.
     shims: Vec<(i32, DescriptorNumber)>,
+    /// Whether the daemon has a [`DaemonRecord`].
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    is_recorded: bool,
 }
 
 impl Spawner {
     /// Starts the fork server. Must be called inside a runtime.
     pub fn start(executable: Executable) -> io::Result<Self> {
-        Self::start_with(executable, Session::Own, None)
+        Self::start_with(executable, Session::Own, None, DaemonRecord::default())
     }
 
     /// Like [`Self::start`], but makes this process a subreaper, so that it can kill jobs whose shim and fork server
     /// were both killed. Children that it starts by other means may be killed too. Requires a multi-threaded runtime.
     pub fn start_as_reaper(executable: Executable) -> io::Result<Self> {
-        Self::start_with(executable, Session::Own, Some(Reaper::new()?))
+        Self::start_recorded(executable, DaemonRecord::default())
+    }
+
+    /// Like [`Self::start_as_reaper`], and keeps `record` for this daemon's successor.
+    pub(crate) fn start_recorded(executable: Executable, record: DaemonRecord) -> io::Result<Self> {
+        Self::start_with(executable, Session::Own, Some(Reaper::new()?), record)
     }
 
     /// Like [`Self::start_as_reaper`], but shims stay in this process's session, so that a
     /// [`Program::AsCalled`](super::Program::AsCalled) can share its terminal.
     pub fn start_in_session(executable: Executable) -> io::Result<Self> {
-        Self::start_with(executable, Session::Callers, Some(Reaper::new()?))
+        Self::start_with(executable, Session::Callers, Some(Reaper::new()?), DaemonRecord::default())
     }
 
     /// Like [`Self::start_as_reaper`], after an upgrade. The old fork servers stay until their shims have exited, and
     /// new runs use a new one. Also fails if a descriptor is missing from `from`.
     pub fn resume(executable: Executable, snapshot: &SpawnerSnapshot, from: &mut Descriptors) -> io::Result<Self> {
+        Self::resume_recorded(executable, snapshot, from, DaemonRecord::default())
+    }
+
+    /// Like [`Self::resume`], and continues `record`.
+    pub(crate) fn resume_recorded(
+        executable: Executable,
+        snapshot: &SpawnerSnapshot,
+        from: &mut Descriptors,
+        record: DaemonRecord,
+    ) -> io::Result<Self> {
         let shims = ShimRegistry::default();
         for (pid, number) in &snapshot.shims {
             if let Some(pid) = Pid::from_raw(*pid) {
                 shims.add(pid, Arc::new(from.take(*number)?));
             }
         }
-        Self::start_with(executable, Session::Own, Some(Reaper::resume(shims, &snapshot.reaper_state)?))
+        let reaper = Reaper::resume(shims, &snapshot.reaper_state)?;
+        let spawner = Self::start_with(executable, Session::Own, Some(reaper), record)?;
+        spawner.record.end_upgrade(snapshot.is_recorded);
+        Ok(spawner)
     }
 
     /// Returns the state for [`Self::resume`]. Call it only when no start is in progress.
@@ -129,7 +151,7 @@ impl Spawner {
         let reaper_state = self.reaper_state.as_ref().map(|state| state.borrow().clone()).unwrap_or_default();
         let pidfds = self.shims.duplicate_pidfds()?.into_iter();
         let shims = pidfds.map(|(pid, pidfd)| (pid.as_raw_pid(), to.keep(pidfd))).collect();
-        Ok(SpawnerSnapshot { reaper_state, shims })
+        Ok(SpawnerSnapshot { reaper_state, shims, is_recorded: self.record.begin_upgrade() })
     }
 
     /// Adopts a child that was running before the upgrade.
@@ -146,23 +168,37 @@ impl Spawner {
         let (pid, shim) = pids.ok_or_else(|| io::Error::other("the inherited run has an invalid process ID"))?;
         let channel = ShimChannel::inherited(channel, shim, self.shims.clone())?;
         let shim = ShimHandle::new(channel, None, self.pool.clone());
-        Ok(Child { shim, pid, output: None, input: None, exited_before_stop: false })
+        Ok(Child::new(shim, pid, None, None))
     }
 
-    fn start_with(executable: Executable, session: Session, reaper: Option<Reaper>) -> io::Result<Self> {
+    fn start_with(
+        executable: Executable,
+        session: Session,
+        reaper: Option<Reaper>,
+        record: DaemonRecord,
+    ) -> io::Result<Self> {
         #[cfg(test)]
         if let Some(machine) = test_support::Machine::current() {
             return Ok(machine.spawner());
         }
-        let pool = ShimPool::default();
+        let (pool, record) = (ShimPool::default(), Arc::new(record));
         let shims = reaper.as_ref().map(|reaper| reaper.shims.clone()).unwrap_or_default();
         let reaper_state = reaper.as_ref().map(Reaper::subscribe);
-        let server = MonitorTask { executable, session, pool: pool.clone(), shims: shims.clone(), reaper }.start()?;
+        let server = MonitorTask {
+            executable,
+            session,
+            record: record.clone(),
+            pool: pool.clone(),
+            shims: shims.clone(),
+            reaper,
+        }
+        .start()?;
         Ok(Self {
             server,
             pool,
             shims,
             user: current_user(),
+            record,
             reaper_state,
             #[cfg(test)]
             machine: None,
@@ -271,7 +307,7 @@ impl Spawner {
             () = cancel => cancel_start(channel).await,
         };
         let pid = Pid::from_raw(started.inspect_err(|_| shim.return_to_pool())?).ok_or(SpawnError::Vanished)?;
-        Ok(Some(Child { shim, pid, output: prepared.output, input: prepared.input, exited_before_stop: false }))
+        Ok(Some(Child::new(shim, pid, prepared.output, prepared.input)))
     }
 
     /// Returns an idle shim, or requests a new one from the current fork server.

@@ -19,7 +19,7 @@ use crate::clock::{Backoff, BootInstant};
 use crate::events;
 use crate::shim::fork_server::Session;
 use crate::shim::sys::register;
-use crate::shim::{Executable, socket};
+use crate::shim::{DaemonRecord, Executable, socket};
 
 /// The pause before a restart doubles while fork servers keep dying early.
 const FIRST_PAUSE: Duration = Duration::from_millis(50);
@@ -79,6 +79,7 @@ impl Drop for ForkServerMonitor {
 pub(super) struct MonitorTask {
     pub(super) executable: Executable,
     pub(super) session: Session,
+    pub(super) record: Arc<DaemonRecord>,
     pub(super) pool: ShimPool,
     pub(super) shims: ShimRegistry,
     /// `None` unless this process is a subreaper.
@@ -123,7 +124,7 @@ impl MonitorTask {
     }
 
     fn start_server(&mut self) -> io::Result<ForkServerProcess> {
-        let server = ForkServerProcess::start(&self.executable, self.session)?;
+        let server = ForkServerProcess::start(&self.executable, self.session, &self.record)?;
         if let Some(reaper) = &mut self.reaper {
             reaper.server_started(Pid::from_child(&server.process));
         }
@@ -163,14 +164,14 @@ impl MonitorTask {
 }
 
 impl ForkServerProcess {
-    fn start(executable: &Executable, session: Session) -> io::Result<Self> {
+    fn start(executable: &Executable, session: Session, record: &DaemonRecord) -> io::Result<Self> {
         let (ours, theirs) = socket::pair()?;
         let socket = Arc::new(register(ours)?);
         // The daemon's environment may contain passwords. Its streams are not passed on either, so that a pipe that
         // receives its log closes when the daemon exits.
         let mut command = Command::new(executable.path());
         command.arg0("cronlatch").args(session.arguments()).env_clear().current_dir("/").process_group(0);
-        command.stdin(Stdio::from(theirs)).stdout(Stdio::null()).stderr(Stdio::null());
+        command.stdin(Stdio::from(theirs)).stdout(record.open_fork_server()).stderr(Stdio::null());
         let mut process = command.spawn()?;
         let pidfd = pidfd_open(Pid::from_child(&process), PidfdFlags::NONBLOCK);
         match pidfd.map_err(io::Error::from).and_then(register) {

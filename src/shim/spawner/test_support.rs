@@ -72,7 +72,15 @@ impl Machine {
 
     pub(super) fn spawner(self: Arc<Self>) -> Spawner {
         let (server, pool, shims) = (ForkServerMonitor::idle(), Default::default(), Default::default());
-        Spawner { server, pool, shims, user: current_user(), reaper_state: None, machine: Some(self) }
+        Spawner {
+            server,
+            pool,
+            shims,
+            user: current_user(),
+            record: Arc::default(),
+            reaper_state: None,
+            machine: Some(self),
+        }
     }
 
     pub(super) fn spawn(&self, request: &SpawnRequest) -> Result<Child, SpawnError> {
@@ -96,7 +104,7 @@ impl Machine {
     pub(super) fn child(&self, pid: i32) -> Child {
         let stand_in = Some(self.processes.lock()[usize::try_from(pid - 1).unwrap()].clone());
         let shim = ShimHandle { channel: None, server: None, pool: Default::default(), stand_in };
-        Child { shim, pid: Pid::from_raw(pid).unwrap(), output: None, input: None, exited_before_stop: false }
+        Child::new(shim, Pid::from_raw(pid).unwrap(), None, None)
     }
 }
 
@@ -137,7 +145,7 @@ async fn supervise(
                 Control::Deadline(at) if !has_term => kill_at = kill_at.max(at),
                 Control::Terminate(at) => (kill_at, has_term) = (kill_at.min(at), true),
                 Control::Kill => kill_at = BootInstant::now(),
-                Control::Deadline(_) | Control::Signal(_) => {}
+                Control::Deadline(_) | Control::Signal(_) | Control::Reason(_) => {}
             },
             () = until(kill_at - request.kill_grace), if !has_term => {
                 (has_term, by_itself) = (true, Some(ShimStopCause::Deadline));

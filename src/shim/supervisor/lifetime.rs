@@ -5,6 +5,7 @@ use std::time::Duration;
 use nix::libc::{SIGHUP, SIGINT, SIGQUIT, SIGTERM};
 
 use crate::clock::BootInstant;
+use crate::shim::options::StopReason;
 use crate::shim::wire::{Control, STOP_REQUESTED, ShimStopCause};
 
 /// The deadline of a process tree, and how far stopping it has progressed.
@@ -27,6 +28,10 @@ pub(super) struct Lifetime {
     exited_at: Option<BootInstant>,
     stage: Stage,
     stop_cause: Option<ShimStopCause>,
+    /// The first explanation of a stop.
+    reason: Option<StopReason>,
+    /// Whether only the deadline can stop the tree.
+    is_fixed: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,7 +53,34 @@ pub(super) enum Action {
 
 impl Lifetime {
     pub(super) fn new(deadline: BootInstant, grace: Duration, linger: Duration) -> Self {
-        Self { deadline, grace, linger, exited_at: None, stage: Stage::Running, stop_cause: None }
+        Self {
+            deadline,
+            grace,
+            linger,
+            exited_at: None,
+            stage: Stage::Running,
+            stop_cause: None,
+            reason: None,
+            is_fixed: false,
+        }
+    }
+
+    /// Makes control messages and the loss of the daemon have no effect, as `on_stop` requires.
+    pub(super) fn fix(&mut self) {
+        self.is_fixed = true;
+    }
+
+    pub(super) fn deadline(&self) -> BootInstant {
+        self.deadline
+    }
+
+    /// Returns why the tree was stopped, if it was.
+    pub(super) fn stop_reason(&self) -> Option<StopReason> {
+        match self.stage {
+            Stage::Running => self.reason,
+            _ if self.exited_before_stop() => Some(StopReason::LeftBehind),
+            _ => self.reason.or(Some(StopReason::Cancelled)),
+        }
     }
 
     /// Advances the state to `now`.
@@ -56,6 +88,7 @@ impl Lifetime {
         match self.stage {
             Stage::Running if now >= self.term_at() => {
                 self.stop_cause.get_or_insert(ShimStopCause::Deadline);
+                self.reason.get_or_insert(StopReason::LeaseLost);
                 if now >= self.deadline {
                     self.stage = Stage::Killed;
                     return Action::Kill;
@@ -85,6 +118,11 @@ impl Lifetime {
 
     pub(super) fn apply(&mut self, control: Control) -> Action {
         match control {
+            _ if self.is_fixed => Action::Nothing,
+            Control::Reason(reason) => {
+                self.reason.get_or_insert(reason);
+                Action::Nothing
+            }
             Control::Deadline(to) => {
                 if self.stage != Stage::Killed {
                     self.deadline = self.deadline.max(to);
@@ -98,6 +136,7 @@ impl Lifetime {
             }
             Control::Signal(STOP_REQUESTED | SIGHUP | SIGINT | SIGQUIT | SIGTERM) => {
                 self.linger = Duration::ZERO;
+                self.reason.get_or_insert(StopReason::Signal);
                 Action::Nothing
             }
             // The program decides how to react to other signals.
@@ -111,7 +150,11 @@ impl Lifetime {
 
     /// Stops the tree, because its deadline can no longer be renewed.
     pub(super) fn daemon_gone(&mut self, now: BootInstant) -> Action {
+        if self.is_fixed {
+            return Action::Nothing;
+        }
         self.stop_cause.get_or_insert(ShimStopCause::DaemonGone);
+        self.reason.get_or_insert(StopReason::DaemonLost);
         self.terminate(now + self.grace)
     }
 

@@ -6,6 +6,7 @@
 //! deadline. Its clock is `CLOCK_BOOTTIME`, which keeps running during suspend.
 
 mod lifetime;
+mod on_stop;
 mod run_loop;
 mod terminating;
 
@@ -18,11 +19,14 @@ use rustix::process::{Pid, PidfdFlags, getpid, pidfd_open};
 use super::cgroup::{DelegatedCgroup, RunCgroup};
 use super::fork_server::Session;
 use super::launch::{self, Streams};
-use super::socket;
+use super::options::{Remarks, StopReason};
 use super::sys::shared_vm::{ChildFds, Launcher};
 use super::sys::{self, signals};
-use super::wire::{self, NotStarted, Report, SpawnMessage, ToShim, decode, encode};
+use super::wire::{self, Ended, Exit, NotStarted, Report, SpawnMessage, ToShim, decode, encode};
+use super::{record, socket};
 use crate::clock::Timer;
+use crate::job::GroupLimits;
+use lifetime::Lifetime;
 use run_loop::RunLoop;
 
 /// Runs a shim, which serves runs until the daemon closes the channel. Shims are reused, because forking one costs half
@@ -89,25 +93,81 @@ impl Shim<'_> {
         let _kept = if spawn.has_kept_descriptor { Some(next()?) } else { None };
         // Held so that a daemon that dies does not break the pipes. SIGPIPE would end a script's current command before
         // TERM reaches its shell, which would then run the next one.
-        let _read_ends = if spawn.private_pipes { Some((next()?, next()?)) } else { None };
+        let read_ends = if spawn.private_pipes { vec![next()?, next()?] } else { Vec::new() };
         let (stdout, stderr) = (next()?, next()?);
         let streams = Streams { stdin: next().ok(), stdout, stderr };
-        self.prepare_cgroup();
-        match self.start(&spawn, &streams) {
-            Ok(process) => RunLoop::new(self, &spawn, streams, process).run()?,
-            Err(failure) => self.report(&Report::NotStarted(failure)),
+        let options = spawn.request.options();
+        let for_on_stop = options.on_stop.as_ref().map(|_| streams.outputs()).transpose();
+        let for_on_stop = for_on_stop.map_err(|error| NotStarted::exhausted("keep the output for `on_stop`", &error));
+        let (outcome, for_on_stop) = match for_on_stop {
+            Ok(for_on_stop) => (self.supervise(&spawn, streams, options.limits, false)?, for_on_stop),
+            Err(failure) => (Err(failure), None),
+        };
+        let (mut ended, lifetime) = match outcome {
+            Ok(outcome) => outcome,
+            Err(failure) => {
+                self.report(&Report::NotStarted(failure));
+                return Ok(());
+            }
+        };
+        let (peak_kib, is_out_of_memory) = self.cgroup.as_ref().map(RunCgroup::memory_use).unwrap_or_default();
+        ended.memory_peak_kib = peak_kib.unwrap_or(ended.memory_peak_kib);
+        let reason = (lifetime.stop_reason()).or(is_out_of_memory.then_some(StopReason::OutOfMemory)).or(matches!(
+            ended.exit,
+            Exit::Signal(_)
+        )
+        .then_some(StopReason::Signal));
+        let on_stop_failure = match for_on_stop.zip(reason) {
+            Some((streams, reason)) => self.run_on_stop(&spawn, streams, reason, lifetime.deadline())?,
+            None => None,
+        };
+        let is_cleaned_up = options.on_stop.is_some() && on_stop_failure.is_none();
+        if lifetime.exited_before_stop() {
+            self.report(&Report::ExitedBeforeStop);
         }
-        self.launcher.free_if_reaped();
+        if is_out_of_memory || on_stop_failure.is_some() {
+            self.report(&Report::Remarks(Remarks { is_out_of_memory, on_stop_failure }));
+        }
+        if !self.try_report(&Report::Ended(ended)) {
+            record::run_stopped(&spawn.request, is_cleaned_up, &read_ends);
+        }
         Ok(())
     }
 
-    /// If no cgroup can be created, the tree is killed only by walking it.
-    fn prepare_cgroup(&mut self) {
-        if !self.cgroup.as_ref().is_some_and(RunCgroup::is_reusable) {
-            // Remove the old cgroup first, because the new one has the same name.
-            self.cgroup = None;
-            self.cgroup = self.delegated.and_then(|delegated| delegated.create(getpid()).ok());
+    /// Runs one process tree to its end. With `is_fixed`, only its deadline can stop it.
+    fn supervise(
+        &mut self,
+        spawn: &SpawnMessage,
+        streams: Streams,
+        limits: GroupLimits,
+        is_fixed: bool,
+    ) -> io::Result<Result<(Ended, Lifetime), NotStarted>> {
+        let process = match self.prepare_cgroup(limits).and_then(|()| self.start(spawn, &streams)) {
+            Ok(process) => process,
+            Err(failure) => return Ok(Err(failure)),
+        };
+        let mut run_loop = RunLoop::new(self, spawn, streams, process);
+        if is_fixed {
+            run_loop.lifetime.fix();
         }
+        let (outcome, lifetime) = run_loop.run()?;
+        self.launcher.free_if_reaped();
+        Ok(outcome.map(|ended| (ended, lifetime)))
+    }
+
+    /// If no cgroup can be created for a run without limits, its tree is killed only by walking it.
+    fn prepare_cgroup(&mut self, limits: GroupLimits) -> Result<(), NotStarted> {
+        // The peak and the kills of a cgroup cannot be reset, so a run with limits gets a new one.
+        if limits.is_empty() && self.cgroup.as_ref().is_some_and(RunCgroup::is_reusable) {
+            return Ok(());
+        }
+        // Remove the old cgroup first, because the new one has the same name.
+        self.cgroup = None;
+        self.cgroup = match self.delegated.map(|delegated| delegated.create(getpid(), limits)).transpose() {
+            Err(error) if !limits.is_empty() => return Err(NotStarted::unlimited(&error)),
+            created => created.unwrap_or_default(),
+        };
+        Ok(())
     }
 
     /// Starts the main process with the fast launcher if possible, and by forking otherwise.
@@ -119,6 +179,10 @@ impl Shim<'_> {
     }
 
     fn start_fast(&mut self, spawn: &SpawnMessage, streams: &Streams) -> Option<MainProcess> {
+        // The kernel's OOM killer would also kill the shim, whose memory the new process shares at first.
+        if self.cgroup.as_ref().is_some_and(RunCgroup::is_limited) {
+            return None;
+        }
         let (setup_socket, theirs) = socket::pair().ok()?;
         let plan = launch::fast_plan(spawn, streams)?;
         let fds = ChildFds {
@@ -135,7 +199,10 @@ impl Shim<'_> {
         let forked = socket::pair().and_then(|(setup_socket, theirs)| {
             // The shim's other descriptors are closed when the child executes its program.
             let cgroup = self.cgroup.as_ref().map(AsFd::as_fd);
-            let pid = sys::fork(cgroup, || launch::main(spawn, streams, theirs, self.channel.as_ref()))?;
+            let pid = sys::fork(cgroup, || match self.cgroup.as_ref().map_or(Ok(()), RunCgroup::enter_if_limited) {
+                Ok(()) => launch::main(spawn, streams, theirs, self.channel.as_ref()),
+                Err(error) => launch::give_up(&theirs, &NotStarted::unlimited(&error)),
+            })?;
             Ok(MainProcess { pid, setup_socket, is_fast: false })
         });
         forked.map_err(|error| NotStarted::exhausted("start a process", &error))
@@ -144,8 +211,12 @@ impl Shim<'_> {
     /// Sends a report to the daemon. Errors are ignored: the shim must not wait for a daemon that does not read, and it
     /// detects a closed channel when receiving.
     fn report(&self, report: &Report) {
-        if let Some(channel) = &self.channel {
-            socket::send(channel, &encode(report), &[]).ok();
-        }
+        self.try_report(report);
+    }
+
+    /// Returns false if the daemon is gone.
+    fn try_report(&self, report: &Report) -> bool {
+        let Some(channel) = &self.channel else { return false };
+        !socket::send(channel, &encode(report), &[]).is_err_and(|error| socket::is_disconnected(&error))
     }
 }

@@ -155,6 +155,12 @@ pub(super) fn live_descendants_of(root: i32) -> Vec<(OwnedFd, String, String)> {
     found
 }
 
+/// Returns whether each of the processes is this one or descends from it.
+pub(super) fn are_own(processes: &[i32]) -> bool {
+    let descendants = descendants(&HashSet::new());
+    processes.iter().all(|pid| *pid == own_pid() || descendants.contains(pid))
+}
+
 fn descendants(spared: &HashSet<Pid>) -> HashSet<i32> {
     let children = Children::new();
     let mut found = HashSet::new();

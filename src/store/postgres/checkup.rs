@@ -10,8 +10,10 @@ use crate::store::rows::column;
 use crate::store::{Checkup, DatabaseFacts, PostgresFacts, SchemaFacts, StoreError};
 
 /// The privileges that the daemon and the CLI need on each table and view. `config/postgresql-roles.sql` grants them.
-pub(super) const PRIVILEGES: [(&str, &str); 37] = [
+pub(super) const PRIVILEGES: [(&str, &str); 39] = [
+    ("cleanups", "SELECT INSERT UPDATE DELETE"),
     ("cronlatch_hold_ends_v1", "SELECT"),
+    ("cronlatch_owed_cleanups_v1", "SELECT"),
     ("cronlatch_queue_v1", "SELECT"),
     ("cronlatch_schema", "SELECT"),
     ("cronlatch_silences_v1", "SELECT"),

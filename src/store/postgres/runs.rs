@@ -32,6 +32,10 @@ impl Runs for PostgresStore {
         Some(self)
     }
 
+    fn cleanups(&self) -> Option<&dyn crate::store::cleanups::Cleanups> {
+        Some(self)
+    }
+
     fn chains(&self) -> Option<&dyn crate::store::runs::chains::Chains> {
         Some(self)
     }

@@ -73,6 +73,7 @@ const MIGRATIONS: &[Migration] = &[
         sql: include_str!("../../../migrations/postgres/0020_exclusive_holders.sql"),
     },
     Migration { version: 21, min_reader: 2, sql: include_str!("../../../migrations/postgres/0021_cluster_alerts.sql") },
+    Migration { version: 22, min_reader: 2, sql: include_str!("../../../migrations/postgres/0022_cleanups.sql") },
 ];
 
 #[async_trait]

@@ -134,6 +134,15 @@ impl Transaction {
                 holders.push(holder);
             }
         }
+        if column(first, "has_cleanups")? {
+            for row in self.all(sqlx::query(sql::OWED_CLEANUPS).bind(lock.as_str())).await? {
+                let cleanup = rows::holder(&row)?;
+                most = if column(&row, "is_alone")? { 1 } else { most };
+                if holders.iter().all(|holder| holder.resource != cleanup.resource) {
+                    holders.insert(0, cleanup);
+                }
+            }
+        }
         let now = first.time("now")?;
         let has_stepped =
             expected_now.is_some_and(|it| (now - it.at(BootInstant::now())).abs() > TimeDelta::seconds(1));

@@ -45,13 +45,19 @@ impl SqliteStore {
         let rows = self.fetch_all(operation, sqlx::query(sql::RECOVERABLE)).await?;
         let row = rows::first(&rows)?;
         let any = |name| Ok::<_, StoreError>(column::<i64>(row, name)? > 0);
-        Ok(Stuck { now: row.time("now")?, lost: any("lost")?, overdue: any("overdue")? })
+        Ok(Stuck {
+            now: row.time("now")?,
+            lost: any("lost")?,
+            overdue: any("overdue")?,
+            has_cleanups: any("has_cleanups")?,
+        })
     }
 }
 
-/// Whether there are active runs without a live lock, and waiting runs past their deadline.
+/// Whether there are active runs without a live lock, waiting runs past their deadline, and owed cleanups.
 pub(super) struct Stuck {
     now: DateTime<Utc>,
     pub(super) lost: bool,
     pub(super) overdue: bool,
+    pub(super) has_cleanups: bool,
 }

@@ -1,13 +1,15 @@
 //! Checks this host's kernel, users, resource limits, cgroup, clock and time zone.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use rustix::process::{Resource, geteuid, getrlimit};
 
 use super::finding::{Finding, sentence};
 use crate::config::{Loaded, Settings};
 use crate::job::tzdata;
-use crate::shim::{current_user, is_cgroup_delegated, is_clock_synchronised, kernel};
+use crate::shim::{
+    current_user, delegated_cgroup, is_cgroup_delegated, is_clock_synchronised, kernel, unenforced_limits,
+};
 
 /// The most descriptors that one run uses in the daemon: its channel, its shim, two streams and its file writer.
 const DESCRIPTORS_PER_RUN: u64 = 8;
@@ -22,18 +24,36 @@ const CAP_SETUID: u32 = 7;
 
 /// The cgroup of the supplied systemd unit.
 const UNIT_CGROUP: &str = "/sys/fs/cgroup/system.slice/cronlatch.service";
+const UNPRIVILEGED_UNIT_CGROUP: &str = "/sys/fs/cgroup/system.slice/cronlatch-unprivileged.service";
 
 pub(super) fn findings(loaded: &Loaded, settings: &Settings) -> Vec<Finding> {
     let running = u64::from(settings.daemon.max_running_jobs);
     let soft_limit = |resource| getrlimit(resource).current;
     let root = geteuid().is_root();
-    vec![
+    let findings = [
         check_users(loaded),
         check_limits(running, soft_limit(Resource::Nofile), soft_limit(Resource::Nproc).filter(|_| !root)),
         check_cgroup(Path::new(UNIT_CGROUP)),
         check_clock(is_clock_synchronised()),
         check_time_zone(),
-    ]
+    ];
+    findings.into_iter().chain(check_job_limits(loaded)).collect()
+}
+
+/// Checks the cgroup that is delegated to this process or else to a supplied unit, if any job has limits that need it.
+fn check_job_limits(loaded: &Loaded) -> Option<Finding> {
+    let units = [UNIT_CGROUP, UNPRIVILEGED_UNIT_CGROUP].map(PathBuf::from);
+    let group = delegated_cgroup().or_else(|| units.into_iter().find(|unit| unit.exists()));
+    let jobs = loaded.jobs.iter().map(|job| (&job.name, job.extra_keys().group_limits));
+    let mut jobs = jobs.filter(|(_, limits)| !limits.is_empty()).peekable();
+    jobs.peek()?;
+    Some(match jobs.find_map(|(job, limits)| Some((job, unenforced_limits(limits, group.as_deref())?))) {
+        None => Finding::ok("job limits", "The cgroup has the controllers that the jobs' `limits` need."),
+        Some((job, problem)) => {
+            let remedy = "Start the daemon with the supplied systemd unit, on a host that uses only cgroup v2.";
+            Finding::warn("job limits", format!("Job {job} runs without a limit: {problem}."), remedy)
+        }
+    })
 }
 
 pub(super) fn check_kernel() -> Finding {

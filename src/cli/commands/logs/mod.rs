@@ -21,8 +21,10 @@ use crate::cli::{Database, Failure, print, print_notice};
 use crate::clock::BootInstant;
 use crate::job::OutputTo;
 use crate::operator::history::run_by_id;
+use crate::operator::run_details::printable;
 use crate::run::{Transcript, is_whole_tail, missing_output};
-use crate::store::RunRow;
+use crate::store::{Extensions, RunRow};
+use crate::trigger::RunState;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
@@ -67,12 +69,19 @@ impl Logs {
     pub(super) fn run(&self, path: &Path) -> Result<(), Failure> {
         let db = Database::open(path)?;
         let row = find_run(&db, &self.run)?;
+        let run = row.run;
+        self.print_job_output(&db, row)?;
+        let notes = db.query(async |store| Extensions::of(store).cleanups().notes(run).await)?;
+        print(&printable(&notes.cleanup_output.unwrap_or_default()))
+    }
+
+    fn print_job_output(&self, db: &Database, row: RunRow) -> Result<(), Failure> {
         let own_host = require_settings(db.config())?.daemon.host.as_str();
         let job = db.config().jobs.iter().find(|job| job.name.as_str() == row.job);
         let storage = db.config().reloadable.output;
         let expects_stored = job.map_or(storage.store, |job| storage.applies_to(job));
         let is_recent = row.finished_at.is_none_or(|at| Utc::now() - at < RECENT);
-        let mut printer = Printer { db: &db, row, follow: self.follow, is_recent, expects_stored };
+        let mut printer = Printer { db, row, follow: self.follow, is_recent, expects_stored };
         // The sources depend on the host, which a waiting run does not have yet.
         while self.follow && printer.row.host.is_none() && !printer.row.state.is_final() {
             printer.poll_row()?;
@@ -240,6 +249,18 @@ impl Printer<'_> {
 fn explain(row: &RunRow, transcript: &Transcript, file: Option<PathBuf>, is_logged: bool) {
     let (run, state) = (row.run, row.state);
     let mut clauses = missing_output(row, transcript);
+    let is_own_line = |line: &str| line.starts_with("cronlatch: ");
+    let is_silent = row
+        .output_tail
+        .as_deref()
+        .map_or(transcript.position() == 0, |tail| tail.lines().next().is_none_or(is_own_line));
+    let was_stopped =
+        row.signal.is_some() || row.state == RunState::Lost || row.exit_code.is_some() && row.reason.is_some();
+    if is_silent && was_stopped {
+        print_notice(
+            "a program that is stopped loses the output that it has buffered; for Python, set PYTHONUNBUFFERED=1 in `env`",
+        );
+    }
     if clauses.is_empty() && transcript.position() == 0 && output_tail(row).is_none() {
         if state.is_final() {
             return print_notice(&format!("run {run} ({state}) has no recorded output"));

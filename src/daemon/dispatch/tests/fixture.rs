@@ -11,6 +11,7 @@ use parking_lot::Mutex;
 use crate::clock::{BootInstant, Expected};
 use crate::daemon::context::Context;
 use crate::daemon::database::Database;
+use crate::daemon::dispatch::HostChoice;
 use crate::daemon::dispatch::admission::Admitted;
 use crate::daemon::dispatch::executor::Execute;
 use crate::daemon::dispatch::{Admission, Claimer, Dispatcher};
@@ -66,6 +67,7 @@ impl Fixture {
             ctx.clone(),
             db.clone(),
             membership.clone(),
+            HostChoice::new(ctx.clone(), db.clone(), membership.clone(), slots.clone()).into(),
             admission.into(),
             claimer.into(),
             fake.clone(),

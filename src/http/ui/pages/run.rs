@@ -33,7 +33,7 @@ use crate::operator::history::Entry;
 use crate::operator::run_details::run_duration;
 use crate::operator::run_details::{describe_holder, memory, parameters, printable};
 use crate::run::{StyledText, Transcript, missing_output, unescape_tail};
-use crate::store::{RunRow, StartedBy};
+use crate::store::{Extensions, RunRow, StartedBy};
 use crate::trigger::{RunState, TerminationSignal};
 
 /// Shows a run. An ID suffix, as printed in the log, redirects to the full ID.
@@ -168,7 +168,9 @@ impl ShownOutput {
                 "no output is stored so far; if the job stores none, its end appears when the run finishes".to_owned(),
             );
         }
-        Self { text: StyledText::of(if text.is_empty() { &tail } else { &text }), notes, may_grow }
+        let cleanup = Extensions::of(&ui.store).cleanups().notes(row.run).await.unwrap_or_default().cleanup_output;
+        let text = if text.is_empty() { tail } else { text } + &printable(&cleanup.unwrap_or_default());
+        Self { text: StyledText::of(&text), notes, may_grow }
     }
 }
 

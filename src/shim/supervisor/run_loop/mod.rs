@@ -48,7 +48,7 @@ pub(super) struct RunLoop<'a, 'd> {
     spawn: &'a SpawnMessage,
     /// Kept until the program is executed, in case the start has to be retried.
     streams: Option<Streams>,
-    lifetime: Lifetime,
+    pub(super) lifetime: Lifetime,
     phase: Phase,
     setup_deadline: BootInstant,
     /// Whether the main process was started by the fast launcher.
@@ -94,7 +94,7 @@ impl<'a, 'd> RunLoop<'a, 'd> {
     }
 
     /// Handles events until no process of the tree is left.
-    pub(super) fn run(mut self) -> io::Result<()> {
+    pub(super) fn run(mut self) -> io::Result<(Result<Ended, NotStarted>, Lifetime)> {
         loop {
             let action = self.lifetime.advance(BootInstant::now());
             self.perform(action);
@@ -112,7 +112,7 @@ impl<'a, 'd> RunLoop<'a, 'd> {
             if ready.sigchld {
                 signals::drain(&self.shim.sigchld);
                 if self.reap()? {
-                    return Ok(());
+                    return Ok((self.outcome(), self.lifetime));
                 }
             }
         }
@@ -171,7 +171,7 @@ impl<'a, 'd> RunLoop<'a, 'd> {
         }
     }
 
-    /// Reaps exited children. Returns true once none is left and the final report has been sent.
+    /// Reaps exited children. Returns true once none is left.
     fn reap(&mut self) -> io::Result<bool> {
         let reaped = tree::reap()?;
         reaped.ended.iter().for_each(|ended| self.usage.add(&ended.usage));
@@ -187,7 +187,6 @@ impl<'a, 'd> RunLoop<'a, 'd> {
             }
         }
         if reaped.no_children_left && self.exit.is_some() {
-            self.report_end();
             return Ok(true);
         }
         if self.exit.is_some() {
@@ -203,21 +202,17 @@ impl<'a, 'd> RunLoop<'a, 'd> {
         }
     }
 
-    fn report_end(&mut self) {
-        let last = match (&self.phase, &self.setup_failure) {
-            (Phase::Preparing(_), Some(failure)) | (Phase::Failed(failure), _) => Report::NotStarted(failure.clone()),
-            _ => Report::Ended(Ended {
+    fn outcome(&self) -> Result<Ended, NotStarted> {
+        match (&self.phase, &self.setup_failure) {
+            (Phase::Preparing(_), Some(failure)) | (Phase::Failed(failure), _) => Err(failure.clone()),
+            _ => Ok(Ended {
                 // The main process was a child of the shim and no child is left, so `exit` is set.
                 exit: self.exit.unwrap_or(Exit::Signal(Signal::KILL.as_raw())),
                 by_itself: self.lifetime.stop_cause(),
                 cpu: self.usage.cpu,
                 memory_peak_kib: self.usage.memory_peak_kib,
             }),
-        };
-        if self.lifetime.exited_before_stop() {
-            self.shim.report(&Report::ExitedBeforeStop);
         }
-        self.shim.report(&last);
     }
 
     /// Blocks until an event source is ready or a timer is due.

@@ -97,6 +97,8 @@ BEGIN
                                    OR pruned_through >= p_scheduled_at[n]) OFFSET 0)
               AND NOT EXISTS (SELECT FROM job_progress WHERE job = p_jobs[n] AND target = p_targets[n]
                               AND caught_up_through >= p_scheduled_at[n] OFFSET 0)
+              AND NOT EXISTS (SELECT FROM cleanups WHERE job = p_jobs[n] OFFSET 0)
+              AND NOT EXISTS (SELECT FROM cleanups WHERE lock = p_resources[n] OFFSET 0)
               AND NOT EXISTS (SELECT FROM lock_waiters WHERE lock = p_resources[n] OFFSET 0));
         c.outcome := 'granted';
         FOR r IN

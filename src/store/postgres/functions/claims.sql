@@ -278,7 +278,8 @@ END $$;
 
 -- Returns 'held' if the job has an active run under a different lock, because its `lock` setting changed or hosts
 -- disagree about it. A run for the fleet and a run for one host exclude each other too, because `run_on` has changed.
--- This includes a run that is still stopping after a forced release. Otherwise all fields are NULL.
+-- This includes a run that is still stopping after a forced release, and one whose cleanup is owed. Otherwise all
+-- fields are NULL.
 CREATE OR REPLACE FUNCTION cronlatch_other_run_v1(
     p_job text, p_target text, p_resource text
 ) RETURNS cronlatch_grant_v1 LANGUAGE plpgsql AS $$
@@ -293,6 +294,13 @@ BEGIN
       AND (l.token = o.token OR EXISTS (
           SELECT FROM forced_releases f WHERE f.token = l.token AND f.from_token = o.token))
     LIMIT 1;
+    IF NOT FOUND AND EXISTS (SELECT FROM cleanups WHERE job = p_job) THEN
+        SELECT 'held', c.resource, c.owner, c.token, c.created_at, t, t
+        INTO a.outcome, a.resource, a.owner, a.token, a.acquired_at, a.expires_at, a.now
+        FROM cronlatch_owed_cleanups_v1 c, cronlatch_now_v1() AS t
+        WHERE c.job = p_job AND (c.target IN (p_target, '') OR p_target = '') AND c.resource <> p_resource
+        LIMIT 1;
+    END IF;
     RETURN a;
 END $$;
 

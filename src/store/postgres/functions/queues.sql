@@ -47,7 +47,7 @@ END $$;
 -- Decides whether a caller may have a slot of a lock now. The outcome is 'free' with the slot's name as the resource,
 -- 'full' if no caller with this limit may, 'held' if an earlier waiter's lower limit is reached, or 'queued' if the free
 -- slots are reserved for earlier waiters. A refusal comes with the oldest holder, if there is one. The limit is the
--- lowest of the caller's, the live daemons', the holders' and those waiters'.
+-- lowest of the caller's, the live daemons', the holders' and those waiters'. An owed cleanup counts as a holder.
 --
 -- 'free' is confirmed under an advisory lock, so two callers cannot both take the last slot. A refusal locks nothing.
 -- A job's own lock has no slots, so its row is enough.
@@ -100,6 +100,19 @@ BEGIN
             a.acquired_at := h.acquired_at;
             a.expires_at := h.expires_at;
         END LOOP;
+        -- After the holders, so that a grant that expires meanwhile is seen as one or the other.
+        IF EXISTS (SELECT FROM cleanups WHERE lock = p_lock) THEN
+            FOR h IN SELECT * FROM cronlatch_owed_cleanups_v1 WHERE lock = p_lock LOOP
+                most := CASE WHEN h.is_alone THEN 1 ELSE most END;
+                CONTINUE WHEN h.resource = ANY (held);
+                held := held || h.resource;
+                a.resource := h.resource;
+                a.owner := h.owner;
+                a.token := h.token;
+                a.acquired_at := h.created_at;
+                a.expires_at := a.now;
+            END LOOP;
+        END IF;
         IF most > 1 THEN
             SELECT least(most, min(m.slots)) INTO most FROM lock_limits m JOIN hosts d ON d.instance = m.instance
             WHERE m.lock = p_lock AND d.seen_at > a.now - d.stale_after_ms * interval '1 millisecond';

@@ -45,3 +45,18 @@ LEFT JOIN LATERAL (
 WHERE EXISTS (
     SELECT FROM job_definitions d JOIN hosts h ON h.instance = d.instance
     WHERE d.job = s.job AND (s.target = '' OR h.name = s.target));
+
+-- The cleanups that keep a lock from being granted, because their run no longer has it. One that only the run's own host
+-- has to do counts while that host has a live daemon.
+CREATE OR REPLACE VIEW cronlatch_owed_cleanups_v1 AS
+SELECT * FROM (
+    SELECT c.*, 'the pending on_stop of job ' || c.job AS owner, EXISTS (
+        SELECT 1 FROM hosts h
+        WHERE h.name = c.host AND h.seen_at + h.stale_after_ms * interval '1 millisecond' > cronlatch_now_v1()) AS has_daemon
+    FROM cleanups c
+    WHERE NOT EXISTS (
+        SELECT 1 FROM distributed_locks l
+        WHERE l.resource = c.resource AND l.released_at IS NULL AND l.expires_at > cronlatch_now_v1()
+          AND (l.token = c.token OR EXISTS (
+              SELECT 1 FROM forced_releases f WHERE f.token = l.token AND f.from_token = c.token)))) AS c
+WHERE has_daemon OR NOT is_for_own_host;

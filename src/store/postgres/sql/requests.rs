@@ -78,7 +78,7 @@ SELECT 'waiting', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NU
 WHERE (SELECT count(*) FROM runs r WHERE r.state = 'waiting') > 0
 UNION ALL
 SELECT 'stuck', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL
-WHERE $2 AND cronlatch_are_stuck_v1()"
+WHERE $2 AND (cronlatch_are_stuck_v1() OR EXISTS (SELECT FROM cronlatch_owed_cleanups_v1))"
 );
 
 /// The open cancellation requests for one daemon's runs.

@@ -81,6 +81,7 @@ pub const CLAIM_BATCH: &str = concat!(
                   AND (paused AND (paused_until IS NULL OR paused_until > c.now) OR pruned_through >= i.value ->> 9))
   AND NOT EXISTS (SELECT 1 FROM job_progress WHERE job = i.value ->> 8 AND target = i.value ->> 10
                   AND caught_up_through >= i.value ->> 9)
+  AND NOT EXISTS (SELECT 1 FROM cleanups WHERE job = i.value ->> 8 OR lock = i.value ->> 1)
   AND NOT EXISTS (SELECT 1 FROM lock_waiters WHERE lock = i.value ->> 1)
   AND NOT EXISTS (SELECT 1 FROM lock_slots WHERE lock = i.value ->> 1 AND resource <> lock)"
     ),

@@ -13,6 +13,7 @@ pub const SLOT_HOLDERS: &str = concat!(
     "
 SELECT c.now, l.resource, l.owner, l.token, l.acquired_at, l.expires_at, r.id AS lock_run, s.slots,
        EXISTS (SELECT 1 FROM lock_waiters WHERE lock = $1) AS has_waiters,
+       EXISTS (SELECT 1 FROM cleanups WHERE lock = $1) AS has_cleanups,
        (SELECT min(m.slots) FROM ",
     live_limits!(),
     " AND m.lock = $1) AS daemon_slots
@@ -25,6 +26,11 @@ LEFT JOIN runs r ON r.resource = l.resource AND r.token = l.token AND r.state IN
                 AND r.state <> 'waiting'
 ORDER BY l.acquired_at"
 );
+
+/// The owed cleanups of a lock, in the form of its holders.
+pub const OWED_CLEANUPS: &str = "
+SELECT c.now, o.resource, o.owner, o.token, o.created_at AS acquired_at, c.now AS expires_at, NULL AS lock_run, o.is_alone
+FROM cronlatch_owed_cleanups_v1 o CROSS JOIN cronlatch_now_v1 c WHERE o.lock = $1";
 
 /// Counts up to `$3` waiters that come before `$2`. A caller that is not in the queue comes last.
 pub const AHEAD: &str = "

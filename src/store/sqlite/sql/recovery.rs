@@ -11,7 +11,8 @@ SELECT c.now,
               AND (l.token = r.token OR EXISTS (
                   SELECT 1 FROM forced_releases f WHERE f.token = l.token AND f.from_token = r.token)))) AS lost,
        (SELECT count(*) FROM runs
-        WHERE state IN ('waiting', 'claimed', 'running') AND state = 'waiting' AND wait_until <= c.now) AS overdue
+        WHERE state IN ('waiting', 'claimed', 'running') AND state = 'waiting' AND wait_until <= c.now) AS overdue,
+       EXISTS (SELECT 1 FROM cronlatch_owed_cleanups_v1) AS has_cleanups
 FROM cronlatch_now_v1 c";
 
 pub const MARK_LOST: &str = "

@@ -70,6 +70,10 @@ WHERE o.job = $1 AND (o.target IN ($2, '') OR $2 = '')
   AND o.resource <> $3 AND l.released_at IS NULL AND l.expires_at > c.now
   AND (l.token = o.token OR EXISTS (
       SELECT 1 FROM forced_releases f WHERE f.token = l.token AND f.from_token = o.token))
+UNION ALL
+SELECT o.resource, o.owner, o.token, o.created_at, c.now, c.now, NULL
+FROM cronlatch_owed_cleanups_v1 o CROSS JOIN cronlatch_now_v1 c
+WHERE o.job = $1 AND (o.target IN ($2, '') OR $2 = '') AND o.resource <> $3
 LIMIT 1";
 
 /// Finds a force-released run of a job that is still stopping.

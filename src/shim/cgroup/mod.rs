@@ -3,6 +3,8 @@
 //! `cgroup.kill` (Linux 5.14) kills all members at once, however fast they fork and whichever user they have become. It
 //! is only an additional way to kill: the end of a process tree is always detected by reaping.
 
+mod limits;
+
 use std::fs;
 use std::io;
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
@@ -11,12 +13,19 @@ use std::path::{Path, PathBuf};
 use rustix::fs::{AtFlags, Mode, OFlags};
 use rustix::process::Pid;
 
+use crate::job::GroupLimits;
+pub(crate) use limits::unenforced_limits;
+
 /// The extended attributes that mark a delegated cgroup. The first can be read without privileges.
 const DELEGATE_XATTRS: [&str; 2] = ["user.delegate", "trusted.delegate"];
 
+/// Where the daemon, its fork servers and its shims are once a run has needed limits. The kernel allows controllers
+/// only below a cgroup that has no processes of its own.
+const OWN_LEAF: &str = "daemon";
+
 /// The cgroup of this process, if it is delegated.
 #[derive(Debug)]
-pub(super) struct DelegatedCgroup(OwnedFd);
+pub(super) struct DelegatedCgroup(OwnedFd, PathBuf);
 
 /// The cgroup of one shim's run.
 #[derive(Debug)]
@@ -26,28 +35,30 @@ pub(super) struct RunCgroup {
     directory: OwnedFd,
     /// Some kernels (seen on 6.12) kill any process that is later created in a killed cgroup, so it is not reused.
     was_killed: bool,
+    /// Set if the cgroup has limits.
+    limited_path: Option<PathBuf>,
 }
 
 impl DelegatedCgroup {
     /// Returns `None` if the cgroup is not delegated or the kernel lacks `cgroup.kill`.
     pub(super) fn find() -> Option<Self> {
-        let own = fs::read_to_string("/proc/self/cgroup").ok()?;
-        let mounts = fs::read_to_string("/proc/self/mountinfo").ok()?;
-        let path = own_cgroup_path(&own, &mounts)?;
-        if !is_delegated(&path) {
-            return None;
-        }
-        rustix::fs::open(&path, OFlags::DIRECTORY | OFlags::CLOEXEC, Mode::empty()).ok().map(Self)
+        let path = delegated_cgroup()?;
+        Some(Self(rustix::fs::open(&path, OFlags::DIRECTORY | OFlags::CLOEXEC, Mode::empty()).ok()?, path))
     }
 
-    pub(super) fn create(&self, shim: Pid) -> io::Result<RunCgroup> {
+    /// Limits whose controller is not available are left out; see [`unenforced_limits`].
+    pub(super) fn create(&self, shim: Pid, limits: GroupLimits) -> io::Result<RunCgroup> {
         let name = cgroup_name(shim);
+        let path = self.1.join(&name);
         match rustix::fs::mkdirat(&self.0, &name, Mode::from_raw_mode(0o755)) {
+            Ok(()) => {}
             // An earlier shim with this PID may have died before removing it.
-            Ok(()) | Err(rustix::io::Errno::EXIST) => {}
+            Err(rustix::io::Errno::EXIST) => limits::lift(&path),
             Err(error) => return Err(error.into()),
         }
-        self.open(name)
+        let mut group = self.open(name)?;
+        group.limited_path = limits::apply(&self.1, &path, limits)?.then_some(path);
+        Ok(group)
     }
 
     /// Kills the processes that a dead shim left behind, and removes its cgroup if that is empty.
@@ -60,7 +71,7 @@ impl DelegatedCgroup {
 
     fn open(&self, name: String) -> io::Result<RunCgroup> {
         let directory = rustix::fs::openat(&self.0, &name, OFlags::DIRECTORY | OFlags::CLOEXEC, Mode::empty())?;
-        Ok(RunCgroup { parent: self.0.try_clone()?, name, directory, was_killed: false })
+        Ok(RunCgroup { parent: self.0.try_clone()?, name, directory, was_killed: false, limited_path: None })
     }
 }
 
@@ -79,7 +90,21 @@ impl RunCgroup {
     }
 
     pub(super) fn is_reusable(&self) -> bool {
-        !self.was_killed
+        !self.was_killed && !self.is_limited()
+    }
+
+    pub(super) fn is_limited(&self) -> bool {
+        self.limited_path.is_some()
+    }
+
+    /// Moves this process into the cgroup. Without `clone3`, it was not created there.
+    pub(super) fn enter_if_limited(&self) -> io::Result<()> {
+        self.limited_path.iter().try_for_each(|path| fs::write(path.join("cgroup.procs"), "0"))
+    }
+
+    /// For a cgroup with limits, returns its peak memory in KiB, and whether the kernel has killed in it for memory.
+    pub(super) fn memory_use(&self) -> (Option<u64>, bool) {
+        self.limited_path.as_deref().map(limits::memory_use).unwrap_or_default()
     }
 }
 
@@ -100,6 +125,27 @@ impl Drop for RunCgroup {
 /// Returns whether a daemon in the cgroup at `group` can give each run a cgroup, or `None` if the path does not exist.
 pub fn is_cgroup_delegated(group: &Path) -> Option<bool> {
     group.exists().then(|| is_delegated(group))
+}
+
+/// Returns the cgroup that is delegated to this process, if there is one.
+pub(crate) fn delegated_cgroup() -> Option<PathBuf> {
+    let own = fs::read_to_string("/proc/self/cgroup").ok()?;
+    let path = own_cgroup_path(&own, &fs::read_to_string("/proc/self/mountinfo").ok()?)?;
+    let parent = path.parent().filter(|_| path.ends_with(OWN_LEAF)).map(Path::to_owned);
+    parent.into_iter().chain([path]).find(|path| is_delegated(path))
+}
+
+/// Returns the processes in a cgroup and in those below it. One in another PID namespace has the ID 0.
+pub(super) fn members(group: &Path) -> io::Result<Vec<i32>> {
+    let listed = fs::read_to_string(group.join("cgroup.procs"))?;
+    let mut found: Vec<_> = listed.lines().map(|pid| pid.parse().unwrap_or(0)).collect();
+    for entry in fs::read_dir(group)? {
+        let path = entry?.path();
+        if path.is_dir() {
+            found.extend(members(&path)?);
+        }
+    }
+    Ok(found)
 }
 
 fn is_delegated(path: &Path) -> bool {

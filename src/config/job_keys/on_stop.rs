@@ -1,0 +1,46 @@
+//! The `on_stop` and `on_stop_timeout` keys.
+
+use std::time::Duration;
+
+use super::notifications::{NotifyCommand, read_notify_command};
+use crate::clock::human;
+use crate::config::document::{Field, key, key_group};
+use crate::config::problem::Problem;
+use crate::job::JobName;
+use crate::lock::LeaseTiming;
+
+const DEFAULT_TIMEOUT: Duration = Duration::from_secs(10);
+/// Starting a process can take this long on a busy host.
+const MIN_TIMEOUT: Duration = Duration::from_millis(100);
+
+key_group! {
+    pub struct RawOnStop {
+        pub command: Field<NotifyCommand> = key("on_stop", read_notify_command),
+        pub timeout: Field<Duration> = key("on_stop_timeout", |value| value.duration(MIN_TIMEOUT)),
+    }
+}
+
+impl RawOnStop {
+    /// Rejects `on_stop_timeout` in a job without `on_stop`.
+    pub fn validate(&self, keys: &Self) -> Option<Problem> {
+        let has_command = keys.command.is_invalid() || keys.command.value().flatten().is_some();
+        self.timeout.ineffective_without("on_stop_timeout", "`on_stop`").filter(|_| !has_command)
+    }
+
+    /// Makes the time limit part of the job's lease.
+    pub fn reserve_time(&self, timing: LeaseTiming, job: &JobName) -> Result<LeaseTiming, Box<Problem>> {
+        let command = self.command.located().filter(|it| it.value.is_some() && !self.timeout.is_invalid());
+        let (Some(command), timeout) = (command, self.timeout.value_or(DEFAULT_TIMEOUT)) else { return Ok(timing) };
+        timing.with_stop_timeout(timeout).map_err(|needed| {
+            let [heartbeat, grace, timeout, ttl, needed] =
+                [timing.heartbeat(), timing.kill_grace(), timeout, timing.ttl().get(), needed].map(human);
+            let message = format!(
+                "The TTL of job {job} leaves no time for `on_stop`: 3 * heartbeat ({heartbeat}) + kill_grace ({grace}) \
+                 + on_stop_timeout ({timeout}) + ttl / 12 exceeds ttl ({ttl})."
+            );
+            let location = self.timeout.located().map_or(&command.location, |timeout| &timeout.location);
+            let remedy = format!("Raise `ttl` to {needed} or more, or shorten one of the other three.");
+            Box::new(location.clone().secret().problem(message, remedy).cross_key())
+        })
+    }
+}

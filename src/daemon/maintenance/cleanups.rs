@@ -1,0 +1,154 @@
+//! Runs the `on_stop` of runs that did not complete it, and alerts about failures.
+//!
+//! The run's own host does so if it has a daemon, because only it can reach a local container engine. Otherwise any
+//! eligible host does, under the lock, and the run's host repeats it when it returns.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::task::JoinHandle;
+
+use crate::clock::BootInstant;
+use crate::daemon::context::Context;
+use crate::daemon::database::Database;
+use crate::daemon::jobs::JobRegistry;
+use crate::daemon::membership::Membership;
+use crate::daemon::notifications::OutboxSink;
+use crate::events;
+use crate::job::Job;
+use crate::lock::{Owner, Ttl};
+use crate::run::{Alert, AlertSink, Runner, retry_delay_after, run_owed_cleanup};
+use crate::store::cleanups::{Cleanup, OwedCleanup, RunNotes};
+use crate::store::{Acquire, Acquired, CommandHolder, StoreError};
+use crate::trigger::RunId;
+
+const MIN_INTERVAL: Duration = Duration::from_secs(1);
+/// A cleanup that no host has tried for this long counts as failed.
+const UNTRIED_AFTER: Duration = Duration::from_secs(60);
+/// How much longer than `on_stop_timeout` the lock is taken for. It is not renewed.
+const LOCK_MARGIN: Duration = Duration::from_secs(10);
+
+#[derive(Clone)]
+pub(crate) struct OwedCleanups {
+    pub ctx: Arc<Context>,
+    pub db: Arc<Database>,
+    pub jobs: Arc<JobRegistry>,
+    pub membership: Arc<Membership>,
+    pub runner: Arc<Runner>,
+}
+
+/// What this host knows about one owed cleanup.
+#[derive(Default)]
+struct Progress {
+    task: Option<JoinHandle<()>>,
+    due_since: Option<BootInstant>,
+    is_alerted: bool,
+}
+
+impl OwedCleanups {
+    /// Looks at startup, when woken, and while any cleanup is owed. Cancel safe: each try has its own task.
+    pub(crate) async fn run(&self) {
+        let mut known = HashMap::new();
+        loop {
+            self.db.health.until_reachable().await;
+            self.db.restore.until_may_claim().await;
+            let work = self.ctx.handover.begin_work().await;
+            let next = self.db.health.on_error(self.check(&mut known).await).unwrap_or(Some(MIN_INTERVAL));
+            drop(work);
+            tokio::select! {
+                () = self.ctx.wakeups.cleanups.notified() => {}
+                () = tokio::time::sleep(next.unwrap_or_default().max(MIN_INTERVAL)), if next.is_some() => {}
+            }
+        }
+    }
+
+    /// Returns when the next cleanup is due.
+    async fn check(&self, known: &mut HashMap<RunId, Progress>) -> Result<Option<Duration>, StoreError> {
+        // Before the read, so that it shows what these tasks have written.
+        known.values_mut().for_each(|progress| drop(progress.task.take_if(|task| task.is_finished())));
+        let all = self.db.extensions().cleanups().owed().await?;
+        known.retain(|run, progress| progress.task.is_some() || all.iter().any(|owed| owed.cleanup.run == *run));
+        for owed in &all {
+            let (progress, jobs) = (known.entry(owed.cleanup.run).or_default(), self.jobs.current());
+            let job = jobs.find(&owed.cleanup.job);
+            if let Some(job) = job.filter(|_| owed.error.is_some() && !progress.is_alerted) {
+                let sink = OutboxSink { outbox: self.db.extensions().outbox(), job, webhooks: &jobs.settings.webhooks };
+                progress.is_alerted = sink.accept(&Alert::on_stop_failed(owed)).await?;
+                self.runner.notices.outbox_signal().inspect(|signal| signal.wakeup.notify_one());
+            }
+            if owed.due_in.is_zero() && progress.task.is_none() && !self.ctx.is_stopping() {
+                self.start(owed, job.filter(|job| job.has_on_stop()), progress).await?;
+            }
+        }
+        Ok(all.iter().map(|owed| owed.due_in).min())
+    }
+
+    async fn start(
+        &self,
+        owed: &OwedCleanup,
+        job: Option<&Arc<Job>>,
+        progress: &mut Progress,
+    ) -> Result<(), StoreError> {
+        let Cleanup { run, job: name, host, .. } = &owed.cleanup;
+        let is_own = *host == self.ctx.host.name;
+        // After an outage, the run's host may be about to report that nothing is owed.
+        let are_results_in = self.db.health.results_due_at().is_some_and(|at| at.has_passed());
+        if if is_own { self.runner.stops.is_active(*run) } else { owed.has_daemon || !are_results_in } {
+            return Ok(());
+        }
+        let due_for = BootInstant::now().since(*progress.due_since.get_or_insert_with(BootInstant::now));
+        let error = match job.filter(|job| is_own || self.membership.may_take(job)) {
+            Some(job) => {
+                let (this, owed, job) = (self.clone(), owed.clone(), job.clone());
+                progress.task = Some(self.ctx.tasks.spawn(async move {
+                    this.db.health.on_error(this.try_once(&owed, &job, is_own).await);
+                }));
+                return Ok(());
+            }
+            None if is_own => format!("the job has no `on_stop` on {host} any more"),
+            None if owed.error.is_none() && due_for > UNTRIED_AFTER => "no running daemon can run it".to_owned(),
+            None => return Ok(()),
+        };
+        events::on_stop_failed(name, *run, &error);
+        self.db.extensions().cleanups().fail(*run, &owed.reason, &error, retry_delay_after(owed.tries)).await
+    }
+
+    async fn try_once(&self, owed: &OwedCleanup, job: &Job, is_own: bool) -> Result<(), StoreError> {
+        let (Context { host, instance, clock, .. }, store) = (&*self.ctx, &self.db.store);
+        let (Cleanup { run, resource, .. }, cleanups) = (&owed.cleanup, self.db.extensions().cleanups());
+        let needed = job.timing.stop_timeout() + LOCK_MARGIN;
+        let (owner, ttl) = (Owner::generate(&host.name, *instance), Ttl::new(needed).unwrap_or(job.timing.ttl()));
+        let acquire = Acquire { resource: resource.clone(), owner, ttl, expected_now: clock.expected() };
+        let command = format!("on_stop of job {}", job.name);
+        let holder = CommandHolder { host: host.name.clone(), user: "daemon".to_owned(), command, pid: None };
+        let grant = match store.hold(&acquire, &holder).await? {
+            Acquired::Granted(grant) => Some(grant),
+            // The work may overlap with the holder's, so it must be ended all the sooner.
+            Acquired::Held(_) if is_own => None,
+            Acquired::Held(_) | Acquired::ClockStepped { .. } => return Ok(()),
+        };
+        let attempt = async {
+            // Another host may have tried it before this one got the lock.
+            let is_due = |it: &OwedCleanup| it.due_in.is_zero() && (is_own || !it.has_daemon);
+            if !cleanups.owed().await?.iter().any(|it| it.cleanup.run == *run && is_due(it)) {
+                return Ok(());
+            }
+            let latest = grant.as_ref().map(|grant| grant.valid_until - (needed - LOCK_MARGIN / 2));
+            let from = latest.unwrap_or(BootInstant::NEVER).min(BootInstant::now());
+            let (output, result) = run_owed_cleanup(&self.runner.spawner, job, owed, &host.name, from).await;
+            match result {
+                Ok(()) if is_own => cleanups.settle(*run).await?,
+                Ok(()) => cleanups.leave_to_own_host(*run).await?,
+                Err(error) => cleanups.fail(*run, &owed.reason, &error, retry_delay_after(owed.tries)).await?,
+            }
+            cleanups.add_notes(*run, &RunNotes { cleanup_output: Some(output), host_choice: None }).await
+        };
+        let result = attempt.await;
+        if let Some(grant) = grant {
+            store.let_go(resource, &acquire.owner, Some(grant.token)).await?;
+        }
+        self.ctx.wakeups.waiting_runs.notify_one();
+        result
+    }
+}

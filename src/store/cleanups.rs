@@ -1,0 +1,236 @@
+//! What a stopped or crashed run leaves to do, and the notes that are added to a run.
+//!
+//! A *cleanup* is the `on_stop` of one run. It is recorded before the job starts and deleted once it is known to be
+//! done or unnecessary, so no crash can lose it. It is *owed* while the run no longer has its lock. The view
+//! `cronlatch_owed_cleanups_v1` defines that, and runs and commands then find the lock held.
+//!
+//! The types are `pub` only because [`Runs::cleanups`](super::Runs::cleanups) mentions them. They are not exported.
+
+use std::time::Duration;
+
+use async_trait::async_trait;
+use chrono::{DateTime, Utc};
+use serde::{Deserialize, Serialize};
+
+use super::backend::{Backend, Sql};
+use super::rows::{self, Row, between, column};
+use super::{RunKey, StoreError};
+use crate::fleet::{HostName, InstanceId};
+use crate::job::JobName;
+use crate::lock::{FencingToken, Owner, Resource};
+use crate::trigger::{ManualDetails, RunId, Target, Trigger};
+
+/// The run whose `on_stop` may be needed.
+#[derive(Clone, Debug)]
+pub struct Cleanup {
+    pub run: RunId,
+    pub job: JobName,
+    pub target: Target,
+    pub host: HostName,
+    /// The slot that the run was granted.
+    pub resource: Resource,
+    pub token: FencingToken,
+    pub details: CleanupDetails,
+}
+
+/// The rest of the run's environment. It is stored as JSON, so the names must not change.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct CleanupDetails {
+    pub scheduled_at: DateTime<Utc>,
+    pub attempt: u32,
+    pub particulars: ManualDetails,
+}
+
+#[derive(Clone, Debug)]
+pub struct OwedCleanup {
+    pub cleanup: Cleanup,
+    /// Whether the run's host has a live daemon. No other host runs the cleanup then.
+    pub has_daemon: bool,
+    /// The value of `CRONLATCH_STOP_REASON`.
+    pub reason: String,
+    /// The number of failures, and the latest one.
+    pub tries: u32,
+    pub error: Option<String>,
+    pub due_in: Duration,
+}
+
+/// An active run of a daemon, with what is needed to end it.
+#[derive(Clone, Debug)]
+pub struct LeftRun {
+    pub key: RunKey,
+    pub trigger: Trigger,
+    pub attempt: u32,
+    pub host: String,
+}
+
+#[derive(Clone, Debug, Default)]
+pub struct RunNotes {
+    /// The end of the output of cleanups that ran after the run had ended.
+    pub cleanup_output: Option<String>,
+    /// Why the run's host was chosen.
+    pub host_choice: Option<String>,
+}
+
+/// Every method is safe to repeat.
+#[async_trait]
+pub trait Cleanups: Send + Sync {
+    /// Records a cleanup unless it exists. With `is_alone`, it keeps all slots of `lock` from being granted.
+    async fn expect(
+        &self,
+        cleanup: &Cleanup,
+        lock: &Resource,
+        is_alone: bool,
+        is_for_own_host: bool,
+    ) -> Result<(), StoreError>;
+
+    /// Deletes a cleanup.
+    async fn settle(&self, run: RunId) -> Result<(), StoreError>;
+
+    /// Records that another host has done a cleanup, so that it is left only to the run's own.
+    async fn leave_to_own_host(&self, run: RunId) -> Result<(), StoreError>;
+
+    /// Records a failure. The next try is due after `delay`.
+    async fn fail(&self, run: RunId, reason: &str, error: &str, delay: Duration) -> Result<(), StoreError>;
+
+    /// Returns the owed cleanups, oldest first.
+    async fn owed(&self) -> Result<Vec<OwedCleanup>, StoreError>;
+
+    /// Returns the active runs of a daemon.
+    async fn left_by(&self, instance: InstanceId) -> Result<Vec<LeftRun>, StoreError>;
+
+    /// Returns the number of active runs on each host, except those of the given jobs.
+    async fn loads(&self, except: Vec<&str>) -> Result<Vec<(String, usize)>, StoreError>;
+
+    /// Appends to the run's `cleanup_output`, and replaces its `host_choice`.
+    async fn add_notes(&self, run: RunId, notes: &RunNotes) -> Result<(), StoreError>;
+
+    async fn notes(&self, run: RunId) -> Result<RunNotes, StoreError>;
+}
+
+#[async_trait]
+impl<B: Backend> Cleanups for B {
+    async fn expect(
+        &self,
+        cleanup: &Cleanup,
+        lock: &Resource,
+        is_alone: bool,
+        is_for_own_host: bool,
+    ) -> Result<(), StoreError> {
+        let Cleanup { run, job, target, host, resource, token, details } = cleanup;
+        let query = self.write("record a cleanup", EXPECT).bind(*run).bind(job).bind(target).bind(host);
+        let query = query.bind(lock).bind(resource).bind(token.get()).bind(is_alone).bind(is_for_own_host);
+        query.bind(serde_json::json!(details).to_string()).execute().await
+    }
+
+    async fn settle(&self, run: RunId) -> Result<(), StoreError> {
+        self.write("end a cleanup", Sql::Same("DELETE FROM cleanups WHERE run = $1")).bind(run).execute().await
+    }
+
+    async fn leave_to_own_host(&self, run: RunId) -> Result<(), StoreError> {
+        self.write("end a cleanup", LEAVE_TO_OWN_HOST).bind(run).execute().await
+    }
+
+    async fn fail(&self, run: RunId, reason: &str, error: &str, delay: Duration) -> Result<(), StoreError> {
+        self.write("record a failed cleanup", FAIL).bind(run).bind(reason).bind(error).bind(delay).execute().await
+    }
+
+    async fn owed(&self) -> Result<Vec<OwedCleanup>, StoreError> {
+        self.read("list owed cleanups", OWED).map(owed_cleanup).await
+    }
+
+    async fn left_by(&self, instance: InstanceId) -> Result<Vec<LeftRun>, StoreError> {
+        self.read("list the runs of an earlier daemon", LEFT_BY).unprepared().bind(instance).map(left_run).await
+    }
+
+    async fn loads(&self, except: Vec<&str>) -> Result<Vec<(String, usize)>, StoreError> {
+        let query = self.read("count active runs", LOADS).unprepared().bind(except);
+        query.map(|row| Ok((column(row, "name")?, usize::try_from(row.bigint("running")?).unwrap_or_default()))).await
+    }
+
+    async fn add_notes(&self, run: RunId, notes: &RunNotes) -> Result<(), StoreError> {
+        let query = self.write("add a note to a run", ADD_NOTES).unprepared().bind(run);
+        query.bind(notes.cleanup_output.as_ref()).bind(notes.host_choice.as_ref()).execute().await
+    }
+
+    async fn notes(&self, run: RunId) -> Result<RunNotes, StoreError> {
+        let query = self.read("read the notes of a run", NOTES).unprepared().bind(run);
+        let notes = query.optional(|row| {
+            Ok(RunNotes { cleanup_output: column(row, "cleanup_output")?, host_choice: column(row, "host_choice")? })
+        });
+        Ok(notes.await?.unwrap_or_default())
+    }
+}
+
+fn owed_cleanup(row: &impl Row) -> Result<OwedCleanup, StoreError> {
+    let cleanup = Cleanup {
+        run: column(row, "run")?,
+        job: column(row, "job")?,
+        target: column(row, "target")?,
+        host: HostName::new(row.text("host")?).map_err(rows::malformed)?,
+        resource: column(row, "resource")?,
+        token: column(row, "token")?,
+        details: serde_json::from_str(row.text("details")?).map_err(rows::malformed)?,
+    };
+    Ok(OwedCleanup {
+        cleanup,
+        has_daemon: column(row, "has_daemon")?,
+        reason: column(row, "reason")?,
+        tries: u32::try_from(row.bigint("tries")?).unwrap_or(u32::MAX),
+        error: column(row, "error")?,
+        due_in: between(column(row, "now")?, column(row, "due_at")?),
+    })
+}
+
+fn left_run(row: &impl Row) -> Result<LeftRun, StoreError> {
+    let owner = Owner::new(row.text("owner")?).map_err(rows::malformed)?;
+    let key =
+        RunKey { run: column(row, "id")?, owner, resource: column(row, "resource")?, token: column(row, "token")? };
+    Ok(LeftRun { key, trigger: rows::trigger(row)?, attempt: rows::attempt_number(row)?, host: column(row, "host")? })
+}
+
+const EXPECT: Sql = Sql::Same(
+    "INSERT INTO cleanups (run, job, target, host, lock, resource, token, is_alone, is_for_own_host, details, created_at,
+                      due_at)
+VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, cronlatch_now_v1(), cronlatch_now_v1()) ON CONFLICT DO NOTHING",
+);
+
+const LEAVE_TO_OWN_HOST: Sql =
+    Sql::Same("UPDATE cleanups SET is_for_own_host = true, tries = 0, error = NULL WHERE run = $1");
+
+const FAIL: Sql = Sql::Composed(|dialect| {
+    let due_at = dialect.plus_millis("cronlatch_now_v1()", "$4");
+    format!("UPDATE cleanups SET reason = $2, error = $3, tries = tries + 1, due_at = {due_at} WHERE run = $1")
+});
+
+const OWED: Sql = Sql::Same(
+    "SELECT run, job, target, host, resource, token, details, has_daemon, reason, tries, error, due_at,
+       cronlatch_now_v1() AS now
+FROM cronlatch_owed_cleanups_v1 ORDER BY run",
+);
+
+/// The lock has the owner with its secret. If the run has lost the lock, the public owner is enough to end the run.
+const LEFT_BY: Sql = Sql::Same(
+    "SELECT r.id, r.job, r.scheduled_at, r.target, r.origin, r.attempt, r.host, r.resource, r.token,
+       coalesce(l.owner, r.owner) AS owner
+FROM runs r LEFT JOIN distributed_locks l ON l.resource = r.resource AND l.token = r.token
+WHERE r.state IN ('waiting', 'claimed', 'running') AND r.state <> 'waiting' AND r.instance = $1",
+);
+
+const LOADS: Sql = Sql::Composed(|dialect| {
+    format!(
+        "SELECT host AS name, count(*) AS running FROM runs
+WHERE state IN ('waiting', 'claimed', 'running') AND state <> 'waiting' AND NOT (job {}) GROUP BY host",
+        dialect.in_list("$1")
+    )
+});
+
+const ADD_NOTES: Sql = Sql::Composed(|dialect| {
+    let output = dialect
+        .pick("right(coalesce(cleanup_output, '') || $2, 16384)", "substr(coalesce(cleanup_output, '') || $2, -16384)");
+    format!(
+        "UPDATE runs SET cleanup_output = coalesce({output}, cleanup_output), host_choice = coalesce($3, host_choice)
+WHERE id = $1"
+    )
+});
+
+const NOTES: Sql = Sql::Same("SELECT cleanup_output, host_choice FROM runs WHERE id = $1");
