@@ -18,6 +18,6 @@ pub(crate) fn on_stop_failed(job: &JobName, run: RunId, error: &str) {
 pub(crate) fn on_stop_done(job: &JobName, run: RunId, holder: &HostName) {
     let (job, run, holder) = (job.as_str(), run.to_string(), holder.as_str());
     event!(info, "run.on_stop_done", {
-        job, run, holder,
+        job, run, holder_host = holder,
     }, "The `on_stop` of job {job} has completed for its stopped run on {holder}.");
 }

@@ -43,10 +43,12 @@ pub(super) async fn settle(
     failure: Option<&OnStopFailure>,
 ) -> Result<(), StoreError> {
     let cleanups = Extensions::of(store).cleanups();
-    let Some(OnStopFailure { reason, error }) = failure else { return cleanups.settle(cleanup.run).await };
+    let Some(OnStopFailure { reason, error }) = failure else {
+        return cleanups.settle(cleanup.run, cleanup.token).await;
+    };
     // A run that started offline has no record yet.
     expect(store, job, cleanup).await?;
-    cleanups.fail(cleanup.run, reason, error, FIRST_RETRY_DELAY).await
+    cleanups.fail(cleanup, reason, error, FIRST_RETRY_DELAY).await
 }
 
 /// Returns the delay after a failure that follows `tries` earlier ones.

@@ -71,7 +71,7 @@ pub struct RunNotes {
     pub host_choice: Option<String>,
 }
 
-/// Every method is safe to repeat.
+/// Every method is safe to repeat. A write that arrives late does not affect a later grant to the same run.
 #[async_trait]
 pub trait Cleanups: Send + Sync {
     /// Records a cleanup unless it exists. With `is_alone`, it keeps all slots of `lock` from being granted.
@@ -84,13 +84,13 @@ pub trait Cleanups: Send + Sync {
     ) -> Result<(), StoreError>;
 
     /// Deletes a cleanup.
-    async fn settle(&self, run: RunId) -> Result<(), StoreError>;
+    async fn settle(&self, run: RunId, token: FencingToken) -> Result<(), StoreError>;
 
     /// Records that another host has done a cleanup, so that it is left only to the run's own.
-    async fn leave_to_own_host(&self, run: RunId) -> Result<(), StoreError>;
+    async fn leave_to_own_host(&self, run: RunId, token: FencingToken) -> Result<(), StoreError>;
 
     /// Records a failure. The next try is due after `delay`.
-    async fn fail(&self, run: RunId, reason: &str, error: &str, delay: Duration) -> Result<(), StoreError>;
+    async fn fail(&self, of: &Cleanup, reason: &str, error: &str, delay: Duration) -> Result<(), StoreError>;
 
     /// Returns the owed cleanups, oldest first.
     async fn owed(&self) -> Result<Vec<OwedCleanup>, StoreError>;
@@ -122,16 +122,17 @@ impl<B: Backend> Cleanups for B {
         query.bind(serde_json::json!(details).to_string()).execute().await
     }
 
-    async fn settle(&self, run: RunId) -> Result<(), StoreError> {
-        self.write("end a cleanup", Sql::Same("DELETE FROM cleanups WHERE run = $1")).bind(run).execute().await
+    async fn settle(&self, run: RunId, token: FencingToken) -> Result<(), StoreError> {
+        self.write("end a cleanup", SETTLE).bind(run).bind(token.get()).execute().await
     }
 
-    async fn leave_to_own_host(&self, run: RunId) -> Result<(), StoreError> {
-        self.write("end a cleanup", LEAVE_TO_OWN_HOST).bind(run).execute().await
+    async fn leave_to_own_host(&self, run: RunId, token: FencingToken) -> Result<(), StoreError> {
+        self.write("end a cleanup", LEAVE_TO_OWN_HOST).bind(run).bind(token.get()).execute().await
     }
 
-    async fn fail(&self, run: RunId, reason: &str, error: &str, delay: Duration) -> Result<(), StoreError> {
-        self.write("record a failed cleanup", FAIL).bind(run).bind(reason).bind(error).bind(delay).execute().await
+    async fn fail(&self, of: &Cleanup, reason: &str, error: &str, delay: Duration) -> Result<(), StoreError> {
+        let query = self.write("record a failed cleanup", FAIL).bind(of.run).bind(of.token.get());
+        query.bind(reason).bind(error).bind(delay).execute().await
     }
 
     async fn owed(&self) -> Result<Vec<OwedCleanup>, StoreError> {
@@ -188,18 +189,27 @@ fn left_run(row: &impl Row) -> Result<LeftRun, StoreError> {
     Ok(LeftRun { key, trigger: rows::trigger(row)?, attempt: rows::attempt_number(row)?, host: column(row, "host")? })
 }
 
+/// A run that was requeued before it started keeps its ID, so the row of an earlier grant is replaced.
 const EXPECT: Sql = Sql::Same(
     "INSERT INTO cleanups (run, job, target, host, lock, resource, token, is_alone, is_for_own_host, details, created_at,
                       due_at)
-VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, cronlatch_now_v1(), cronlatch_now_v1()) ON CONFLICT DO NOTHING",
+VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, cronlatch_now_v1(), cronlatch_now_v1())
+ON CONFLICT (run) DO UPDATE
+SET host = $4, lock = $5, resource = $6, token = $7, is_alone = $8, is_for_own_host = $9, tries = 0, error = NULL
+WHERE cleanups.token < $7",
 );
 
+const SETTLE: Sql = Sql::Same("DELETE FROM cleanups WHERE run = $1 AND token = $2");
+
 const LEAVE_TO_OWN_HOST: Sql =
-    Sql::Same("UPDATE cleanups SET is_for_own_host = true, tries = 0, error = NULL WHERE run = $1");
+    Sql::Same("UPDATE cleanups SET is_for_own_host = true, tries = 0, error = NULL WHERE run = $1 AND token = $2");
 
 const FAIL: Sql = Sql::Composed(|dialect| {
-    let due_at = dialect.plus_millis("cronlatch_now_v1()", "$4");
-    format!("UPDATE cleanups SET reason = $2, error = $3, tries = tries + 1, due_at = {due_at} WHERE run = $1")
+    let due_at = dialect.plus_millis("cronlatch_now_v1()", "$5");
+    format!(
+        "UPDATE cleanups SET reason = $3, error = $4, tries = tries + 1, due_at = {due_at}
+WHERE run = $1 AND token = $2"
+    )
 });
 
 const OWED: Sql = Sql::Same(

@@ -10,6 +10,7 @@ pub(crate) mod fixtures;
 mod lock_slots;
 mod mistakes;
 mod notifications;
+mod on_stop;
 mod outcome;
 mod output;
 mod parameters;

@@ -8,12 +8,15 @@ use rustix::mount::{MountFlags, UnmountFlags, mount, unmount};
 use rustix::process::Signal;
 
 use crate::daemon::jobs::wait_for_beat;
+use crate::daemon::on_stop::{ON_STOP, WORK, kill_all, tree, wait_for_line};
+use crate::daemon::predecessors::{assert_stays_held, long_lease, wait_until_freed};
+use crate::support::cli::run_cli;
 use crate::support::daemon::{BINARY, Daemon};
 use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::length::is_long;
 use crate::support::machine::is_alive;
-use crate::support::schedule::{EVERY_SECOND, Schedule};
+use crate::support::schedule::{EVERY_SECOND, NEVER, Schedule};
 use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 /// A cgroup marked as delegated, as by systemd's `Delegate=yes`. Removed on drop.
@@ -115,4 +118,43 @@ fn killing_a_cgroup_never_lets_a_script_run_its_next_command() {
     daemon.signal(Signal::TERM);
     assert!(daemon.wait_exit(WAIT_TIMEOUT).success());
     eventually("the cgroups are removed", WAIT_TIMEOUT, || cgroup.groups().is_empty());
+}
+
+#[test]
+#[ignore = "needs root with containers"]
+fn an_empty_cgroup_proves_that_a_predecessors_jobs_are_gone() {
+    let fleet = Fleet::new();
+    let cgroup = Cgroup::new(fleet.folder());
+    let database = Database::sqlite_in(fleet.folder());
+    let schedule = long_lease(&fleet, &database).job("job", NEVER, WORK, &ON_STOP);
+    let first = cgroup.start_daemon(&fleet, &schedule);
+    first.wait_for_event("daemon.started", |_| true);
+    fleet.trigger("a", "job");
+    let run = wait_for_line(&fleet, "starts", 0);
+    let job: i32 = wait_for_line(&fleet, "pid", 0).parse().unwrap();
+    kill_all(&Vec::from_iter(tree(first.pid()).into_iter().filter(|pid| *pid != job)));
+
+    let mut second = cgroup.start_daemon(&fleet, &schedule);
+    second.wait_for_event("daemon.started", |_| true);
+    assert_stays_held(&database, "job");
+    kill_all(&[job]);
+    wait_until_freed(&database, "job");
+    assert_eq!(wait_for_line(&fleet, "stops", 0), format!("lost a a {run}"));
+    second.signal(Signal::TERM);
+    assert!(second.wait_exit(WAIT_TIMEOUT).success());
+    cgroup.groups().iter().for_each(|group| fs::remove_dir(cgroup.path.join(group)).unwrap_or_default());
+}
+
+#[test]
+fn a_limit_that_cannot_be_enforced_is_reported_and_the_job_runs() {
+    let mut fleet = Fleet::new();
+    let database = Database::sqlite_in(fleet.folder());
+    let schedule = Schedule::new(&fleet, &database).job("job", NEVER, "true", &["limits = { memory_max = \"64M\" }"]);
+    fleet.start(&["a"], |host| schedule.on(host));
+    fleet.trigger("a", "job");
+    database.wait_for_run("job", "succeeds", |run| run.state == "succeeded");
+    let problem = "`limits.memory_max` cannot be enforced";
+    fleet["a"].wait_for_event("run.limit_unenforced", |event| event["reason"].as_str().unwrap().starts_with(problem));
+    assert!(run_cli(&fleet.config_path("a"), &["doctor", "--json"]).stdout.contains(problem));
+    assert!(run_cli(&fleet.config_path("a"), &["run", "job"]).stderr.contains(problem));
 }

@@ -121,8 +121,8 @@ fn clear_cleanups(job: &JobName, path: &Path) -> Result<(), Failure> {
     }
     let note = format!("cronlatch: on_stop was cleared by {}\n", requester());
     let notes = RunNotes { cleanup_output: Some(note), host_choice: None };
-    for Cleanup { run, host, .. } in owed.iter().map(|owed| &owed.cleanup) {
-        db.query(async |store| Extensions::of(store).cleanups().settle(*run).await)?;
+    for Cleanup { run, host, token, .. } in owed.iter().map(|owed| &owed.cleanup) {
+        db.query(async |store| Extensions::of(store).cleanups().settle(*run, *token).await)?;
         db.query(async |store| Extensions::of(store).cleanups().add_notes(*run, &notes).await)?;
         print(&format!("Cleared the `on_stop` of job {job} for run {} on {host}.\n", run.short()))?;
     }

@@ -111,12 +111,12 @@ impl OwedCleanups {
             None => return Ok(()),
         };
         events::on_stop_failed(name, *run, &error);
-        self.db.extensions().cleanups().fail(*run, &owed.reason, &error, retry_delay_after(owed.tries)).await
+        self.db.extensions().cleanups().fail(&owed.cleanup, &owed.reason, &error, retry_delay_after(owed.tries)).await
     }
 
     async fn try_once(&self, owed: &OwedCleanup, job: &Job, is_own: bool) -> Result<(), StoreError> {
         let (Context { host, instance, clock, .. }, store) = (&*self.ctx, &self.db.store);
-        let (Cleanup { run, resource, .. }, cleanups) = (&owed.cleanup, self.db.extensions().cleanups());
+        let (Cleanup { run, resource, token, .. }, cleanups) = (&owed.cleanup, self.db.extensions().cleanups());
         let needed = job.timing.stop_timeout() + LOCK_MARGIN;
         let (owner, ttl) = (Owner::generate(&host.name, *instance), Ttl::new(needed).unwrap_or(job.timing.ttl()));
         let acquire = Acquire { resource: resource.clone(), owner, ttl, expected_now: clock.expected() };
@@ -138,9 +138,9 @@ impl OwedCleanups {
             let from = latest.unwrap_or(BootInstant::NEVER).min(BootInstant::now());
             let (output, result) = run_owed_cleanup(&self.runner.spawner, job, owed, &host.name, from).await;
             match result {
-                Ok(()) if is_own => cleanups.settle(*run).await?,
-                Ok(()) => cleanups.leave_to_own_host(*run).await?,
-                Err(error) => cleanups.fail(*run, &owed.reason, &error, retry_delay_after(owed.tries)).await?,
+                Ok(()) if is_own => cleanups.settle(*run, *token).await?,
+                Ok(()) => cleanups.leave_to_own_host(*run, *token).await?,
+                Err(error) => cleanups.fail(&owed.cleanup, &owed.reason, &error, retry_delay_after(owed.tries)).await?,
             }
             cleanups.add_notes(*run, &RunNotes { cleanup_output: Some(output), host_choice: None }).await
         };

@@ -74,7 +74,7 @@ impl Predecessors<'_> {
                     cleanups.add_notes(run.key.run, &RunNotes { cleanup_output, host_choice: None }).await.ok();
                 }
                 if stop.is_some_and(|stop| stop.is_cleaned_up) {
-                    cleanups.settle(run.key.run).await?;
+                    cleanups.settle(run.key.run, run.key.token).await?;
                 }
                 self.end(&run).await?;
             }
