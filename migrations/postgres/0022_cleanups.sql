@@ -10,7 +10,7 @@ CREATE TABLE cleanups (
     token           bigint NOT NULL,
     -- Whether the run excludes the other slots.
     is_alone        boolean NOT NULL,
-    -- Whether another host has done it, or none may.
+    -- Whether another host has done it, or none may because the run can outlive its lock.
     is_for_own_host boolean NOT NULL,
     -- JSON: the rest of the environment of the run.
     details         text NOT NULL,

@@ -10,7 +10,7 @@ CREATE TABLE cleanups (
     token           INTEGER NOT NULL,
     -- Whether the run excludes the other slots.
     is_alone        INTEGER NOT NULL,
-    -- Whether another host has done it, or none may.
+    -- Whether another host has done it, or none may because the run can outlive its lock.
     is_for_own_host INTEGER NOT NULL,
     -- JSON: the rest of the environment of the run.
     details         TEXT NOT NULL,

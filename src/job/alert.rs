@@ -16,12 +16,12 @@ pub(crate) enum AlertEvent {
     TooLong,
     /// A run succeeded in less than `expect_duration.min`.
     TooShort,
-    /// `on_stop` has failed, and the job cannot start until it succeeds.
-    OnStopFailed,
     /// The first success after a failure or overdue notification.
     Recovery,
     /// Any successful run.
     Success,
+    /// `on_stop` has failed, and the job cannot start until it succeeds.
+    OnStopFailed,
     /// A host has not reached the database for `alert_after`.
     DatabaseDown,
     DatabaseUp,
@@ -39,7 +39,7 @@ pub(crate) enum AlertEvent {
 impl AlertEvent {
     #[rustfmt::skip]
     pub(crate) const ALL: [Self; 15] = [
-        Self::Failure, Self::Overdue, Self::TooLong, Self::TooShort, Self::OnStopFailed, Self::Recovery, Self::Success,
+        Self::Failure, Self::Overdue, Self::TooLong, Self::TooShort, Self::Recovery, Self::Success, Self::OnStopFailed,
         Self::DatabaseDown, Self::DatabaseUp, Self::DatabaseBehind, Self::DatabaseRestored,
         Self::HostDown, Self::HostUp, Self::ConfigInvalid, Self::ConfigValid,
     ];

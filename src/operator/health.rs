@@ -123,6 +123,7 @@ kinds! {
     Overdue = "overdue", Critical;
     StartsHeld = "starts_held", Warning;
     DeadHost = "dead_host", Warning;
+    OnStopPending = "on_stop_pending", Warning;
     ClockSkew = "clock_skew", Warning;
     NoHost = "no_host", Warning;
     Failed = "failed", Warning;
@@ -178,10 +179,12 @@ pub(crate) fn problems(status: &ClusterStatus, inputs: &HealthInputs, now: DateT
         let cause = failed_upstream(blocked).filter(|cause| !is_suspended(cause));
         of_jobs.extend(cause.map(|cause| chains::problem(blocked, cause)));
     }
-    for owed in inputs.cleanups.iter().filter(|owed| owed.error.is_some()) {
+    // A job for each host is not held up on a host without a daemon.
+    for owed in inputs.cleanups.iter().filter(|owed| owed.has_daemon || owed.cleanup.target.as_str().is_empty()) {
+        let (kind, state) =
+            if owed.error.is_some() { (Kind::OnStopFailed, "failed") } else { (Kind::OnStopPending, "is pending") };
         let job = owed.cleanup.job.as_str();
-        let problem = Problem::new(Kind::OnStopFailed, format!("on_stop of {job} failed"), describe_cleanup(owed));
-        of_jobs.push(problem.of_job(job));
+        of_jobs.push(Problem::new(kind, format!("on_stop of {job} {state}"), describe_cleanup(owed)).of_job(job));
     }
     of_jobs.extend(notifications::problems(&inputs.undelivered, now));
     with(cluster::problems(status, inputs.full_disk.as_deref(), now), of_jobs)

@@ -139,7 +139,7 @@ fn quotes_operators(state: RunState) -> bool {
 /// Replaces everything but a code, such as `lock_held`. An error can quote the job's program, directory or other
 /// settings, and its wording depends on the release that recorded it.
 fn hide_error_message(reason: &mut String) {
-    if !reason.bytes().all(|byte| byte.is_ascii_lowercase() || byte == b'_') {
+    if !reason.split("; ").flat_map(str::bytes).all(|byte| byte.is_ascii_lowercase() || byte == b'_') {
         let summary = if reason.starts_with(PANICKED) { PANICKED } else { NOT_STARTED };
         summary.clone_into(reason);
     }
@@ -182,7 +182,8 @@ pub(crate) fn redact_health(inputs: &mut HealthInputs) {
     inputs.missed.redact();
     inputs.displaced.redact();
     inputs.displaced.iter_mut().filter_map(|run| run.held.as_mut()).for_each(|held| held.holding = None);
-    for error in inputs.undelivered.iter_mut().filter_map(|queue| queue.error.as_mut()) {
+    let cleanups = inputs.cleanups.iter_mut().map(|owed| &mut owed.error);
+    for error in inputs.undelivered.iter_mut().map(|queue| &mut queue.error).chain(cleanups).flatten() {
         "the error is shown only to clients with a token".clone_into(error);
     }
 }

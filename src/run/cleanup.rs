@@ -8,7 +8,7 @@ use crate::clock::BootInstant;
 use crate::events;
 use crate::fleet::HostName;
 use crate::job::{Job, OnLeaseLost, RunOn};
-use crate::lock::{FencingToken, Resource, split_slot};
+use crate::lock::{FencingToken, Resource};
 use crate::shim::{OnStopFailure, Spawner};
 use crate::store::cleanups::{Cleanup, CleanupDetails, OwedCleanup};
 use crate::store::{Extensions, SharedStore, StoreError};
@@ -28,10 +28,9 @@ impl RunIdentity<'_> {
 
 /// Records a cleanup. The job must not start before this has succeeded.
 pub(super) async fn expect(store: &SharedStore, job: &Job, cleanup: &Cleanup) -> Result<(), StoreError> {
-    // Another host must not stop a run that may outlive its lock, and does not need a lock that is per host.
-    let is_for_own_host = job.on_lease_lost == OnLeaseLost::Continue || job.has_host_lock();
-    let lock = Resource::new(split_slot(cleanup.resource.as_str()).0).unwrap_or_else(|_| cleanup.resource.clone());
-    let lock = if job.lock_slots() > 1 { &lock } else { &cleanup.resource };
+    // Another host must not stop a run that may outlive its lock.
+    let is_for_own_host = job.on_lease_lost == OnLeaseLost::Continue && !job.has_host_lock();
+    let lock = &job.resource_on(&cleanup.host);
     Extensions::of(store).cleanups().expect(cleanup, lock, job.lock_limit() == 1, is_for_own_host).await
 }
 

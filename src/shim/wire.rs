@@ -194,7 +194,7 @@ pub struct Ended {
     pub by_itself: Option<ShimStopCause>,
     /// The user and system CPU time of the whole process tree.
     pub cpu: Duration,
-    /// The peak resident memory of its largest process, in KiB.
+    /// The peak resident memory of its largest process or, with cgroup limits, of the whole tree, in KiB.
     pub memory_peak_kib: u64,
 }
 

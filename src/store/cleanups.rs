@@ -89,7 +89,7 @@ pub trait Cleanups: Send + Sync {
     /// Records that another host has done a cleanup, so that it is left only to the run's own.
     async fn leave_to_own_host(&self, run: RunId, token: FencingToken) -> Result<(), StoreError>;
 
-    /// Records a failure. The next try is due after `delay`.
+    /// Records a failure, after which the cleanup is owed whether or not its host has a daemon. The next try is due after `delay`.
     async fn fail(&self, of: &Cleanup, reason: &str, error: &str, delay: Duration) -> Result<(), StoreError>;
 
     /// Returns the owed cleanups, oldest first.
@@ -207,7 +207,8 @@ const LEAVE_TO_OWN_HOST: Sql =
 const FAIL: Sql = Sql::Composed(|dialect| {
     let due_at = dialect.plus_millis("cronlatch_now_v1()", "$5");
     format!(
-        "UPDATE cleanups SET reason = $3, error = $4, tries = tries + 1, due_at = {due_at}
+        "UPDATE cleanups SET reason = $3, error = $4, tries = tries + 1, due_at = {due_at},
+    is_for_own_host = false
 WHERE run = $1 AND token = $2"
     )
 });

@@ -206,6 +206,8 @@ WITH host AS MATERIALIZED (
     UPDATE host_jobs SET forgotten = true WHERE host = (SELECT name FROM host)
 ), dismissed AS (
     UPDATE incidents SET is_dismissed = true WHERE name = 'host/' || (SELECT name FROM host)
+), cleanups AS (
+    DELETE FROM cleanups WHERE host = (SELECT name FROM host) AND (is_for_own_host OR target <> '')
 ), drain AS (
     UPDATE host_drains SET drained_to = greatest(drained_from, cronlatch_now_v1())
     WHERE host = (SELECT name FROM host) AND drained_to IS NULL
@@ -217,6 +219,7 @@ DELETE FROM hosts WHERE name = $1 AND NOT EXISTS (
     AND h.seen_at > strftime('%Y-%m-%dT%H:%M:%fZ', cronlatch_now_v1(), (-h.stale_after_ms / 1000.0) || ' seconds'));
 UPDATE host_jobs SET forgotten = true WHERE host = $1 AND $1 NOT IN (SELECT name FROM hosts);
 UPDATE incidents SET is_dismissed = true WHERE name = 'host/' || $1 AND $1 NOT IN (SELECT name FROM hosts);
+DELETE FROM cleanups WHERE host = $1 AND (is_for_own_host OR target <> '') AND $1 NOT IN (SELECT name FROM hosts);
 UPDATE host_drains SET drained_to = max(drained_from, cronlatch_now_v1())
 WHERE host = $1 AND drained_to IS NULL AND $1 NOT IN (SELECT name FROM hosts);
 SELECT $1 AS name WHERE $1 NOT IN (SELECT name FROM hosts)",

@@ -158,6 +158,6 @@ pub struct RunRow {
     pub output_tail: Option<String>,
     /// The CPU time of all processes.
     pub cpu: Option<Duration>,
-    /// The peak resident memory of the largest process, in KiB.
+    /// The peak resident memory of the largest process or, with cgroup limits, of the whole tree, in KiB.
     pub memory_peak_kib: Option<u64>,
 }

@@ -41,7 +41,7 @@ pub struct RunResult {
     pub output_tail: Option<String>,
     /// The user and system CPU time of all processes, with millisecond precision.
     pub cpu: Option<Duration>,
-    /// The peak resident memory of the largest process, in KiB.
+    /// The peak resident memory of the largest process or, with cgroup limits, of the whole tree, in KiB.
     pub memory_peak_kib: Option<u64>,
 }
 

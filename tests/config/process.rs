@@ -108,7 +108,7 @@ fn invalid_process_keys_are_reported_with_location_and_fix() {
         ("limits = { files = 3 }", r#"6:12: jobs.a.limits.files: Unknown key. Did you mean `open_files`?"#),
         (
             "limits = 3",
-            r#"6:1: jobs.a.limits = 3: Expected a table, found an integer. Use a value such as `limits = { memory = "512M" }`."#,
+            r#"6:1: jobs.a.limits = 3: Expected a table, found an integer. Use a value such as `limits = { memory_max = "512M" }`."#,
         ),
         ("memory = 3", "6:1: jobs.a.memory: This key is not valid in a job. It belongs in a job's `limits`."),
     ];

@@ -8,7 +8,7 @@ use rustix::process::Signal;
 use crate::support::cli::run_cli;
 use crate::support::database::{Database, Run};
 use crate::support::fleet::Fleet;
-use crate::support::schedule::{NEVER, Schedule};
+use crate::support::schedule::{EVERY_SECOND, NEVER, Schedule, once_in};
 use crate::support::wait::{WAIT_TIMEOUT, eventually, eventually_some};
 
 /// Starts the hosts, and waits until each has had a heartbeat that shows the others.
@@ -75,19 +75,29 @@ fn a_preferred_host_takes_manual_and_downstream_runs_until_it_is_gone() {
 }
 
 #[test]
-fn a_burst_evens_out_the_runs_of_the_hosts() {
+fn a_burst_of_scheduled_runs_evens_out_the_hosts() {
+    let (expression, _) = once_in(Duration::from_secs(3));
+    check_burst(&format!("schedule = {expression:?}"));
+}
+
+#[test]
+fn a_burst_of_downstream_runs_evens_out_the_hosts() {
+    check_burst("after = [\"up\"]");
+}
+
+/// Host a has four runs when eight more become due.
+fn check_burst(when: &str) {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
     let mut schedule = Schedule::new(&fleet, &database).job("up", NEVER, "true", &[]).drain(Duration::ZERO);
     for number in 0..4 {
-        schedule = schedule.job(&format!("busy{number}"), NEVER, "sleep 600", &["hosts = \"a\""]);
+        schedule = schedule.job(&format!("busy{number}"), EVERY_SECOND, "sleep 600", &["hosts = \"a\""]);
     }
     for number in 0..8 {
-        schedule =
-            schedule.bare(&format!("burst{number}"), "sleep 600", &["after = [\"up\"]", "balance = \"fewest_runs\""]);
+        schedule = schedule.bare(&format!("burst{number}"), "sleep 600", &[when, "balance = \"fewest_runs\""]);
     }
     start(&mut fleet, &database, &["a", "b"], &schedule);
-    (0..4).for_each(|number| fleet.trigger("a", &format!("busy{number}")));
+    eventually("host a is busy", WAIT_TIMEOUT, || database.held_locks().len() >= 4);
     fleet.trigger("a", "up");
     let hosts = eventually_some("the burst has started", WAIT_TIMEOUT, || {
         let burst = database.runs().into_iter().filter(|run| run.job.starts_with("burst"));

@@ -9,6 +9,8 @@ use crate::support::cli::run_cli;
 use crate::support::database::{Database, Run};
 use crate::support::fleet::Fleet;
 use crate::support::machine::{children_of, is_alive};
+use crate::support::postgres::Cluster;
+use crate::support::proxy::{Mode, Proxy};
 use crate::support::schedule::{EVERY_SECOND, NEVER, Schedule};
 use crate::support::wait::{WAIT_TIMEOUT, eventually, eventually_some, stays};
 
@@ -95,7 +97,7 @@ fn it_is_told_why_the_job_was_stopped_and_does_not_run_after_an_exit() {
 fn it_ends_before_the_lock_expires_while_the_daemon_is_frozen_and_the_pipes_are_full() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
-    let work = "echo >> starts; until test -e go; do sleep 0.05; done; yes";
+    let work = "echo >> starts; until test -e go; do sleep 0.05; done; yes >&2";
     let keys = ["on_stop = 'echo cleaning; echo $CRONLATCH_STOP_REASON $$ >> stops; exec sleep 600'", ON_STOP[1]];
     let schedule = Schedule::new(&fleet, &database).job("job", NEVER, work, &keys);
     fleet.start(&["a"], |host| schedule.on(host));
@@ -131,7 +133,8 @@ fn a_failure_is_reported_and_blocks_the_job_and_its_lock_until_a_retry_succeeds(
         let cli = |arguments: &[&str]| run_cli(&fleet.config_path("a"), arguments);
         fleet.trigger("a", "job");
         assert_eq!(wait_for_line(&fleet, "alerts", 0), "on_stop_failed");
-        for arguments in [&["status"][..], &["locks"], &["why", "job"], &["why", "other"]] {
+        let at = database.runs_of("job")[0].scheduled_at.to_rfc3339();
+        for arguments in [&["status"][..], &["locks"], &["why", "job", &at], &["why", "other", &at]] {
             let text = cli(arguments).stdout.split_whitespace().collect::<Vec<_>>().join(" ");
             assert!(text.contains("`cronlatch locks clear job`"), "{arguments:?}: {text}");
         }
@@ -211,7 +214,8 @@ fn the_run_command_runs_it_and_leaves_a_failure_to_the_daemon() {
     fleet.wait_until_up();
     let run = || run_cli(&fleet.config_path("a"), &["run", "job"]);
     let answer = run();
-    assert_eq!((answer.code, answer.stdout.as_str()), (124, "cleaning\n"));
+    assert_eq!((answer.code, answer.stdout.as_str()), (124, ""));
+    assert!(answer.stderr.contains("running on_stop (timeout)\ncleaning\n"), "{answer:?}");
     assert!(database.rows("cleanups").is_empty());
 
     fs::write(fleet.folder().join("broken"), "").unwrap();
@@ -234,4 +238,21 @@ fn it_survives_an_upgrade_in_place() {
     database.wait_for_run("job", "has ended", Run::is_final);
     assert_eq!(lines(&fleet, "stops"), [format!("cancelled a a {run}")]);
     assert!(database.rows("cleanups").is_empty());
+}
+
+#[test]
+fn a_job_that_runs_offline_continues_if_an_outage_begins_during_a_run() {
+    let mut fleet = Fleet::new();
+    let database = Database::postgres();
+    let proxy = Proxy::to_port(Cluster::shared().port());
+    let work = "echo >> starts; until test -e go; do sleep 0.05; done";
+    let keys = keys(&["run_on = \"every\"", "when_unreachable = \"run\""]);
+    let schedule =
+        Schedule::new(&fleet, &database).url(proxy.url(database.url())).job("job", EVERY_SECOND, work, &keys);
+    fleet.start(&["a"], |host| schedule.on(host));
+    wait_for_line(&fleet, "starts", 0);
+    proxy.set(Mode::Reset);
+    fs::write(fleet.folder().join("go"), "").unwrap();
+    wait_for_line(&fleet, "starts", 2);
+    assert!(lines(&fleet, "stops").is_empty());
 }

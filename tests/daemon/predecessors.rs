@@ -19,7 +19,7 @@ pub fn long_lease(fleet: &Fleet, database: &Database) -> Schedule {
 }
 
 fn state_of(fleet: &Fleet, host: &str) -> PathBuf {
-    fleet.folder().join(format!("state-{host}"))
+    fleet.folder().join(host).join(format!("state-{host}"))
 }
 
 fn records(fleet: &Fleet, host: &str) -> Vec<PathBuf> {
@@ -73,7 +73,7 @@ fn each_run_is_freed_when_its_own_processes_are_gone() {
 
     fs::write(fleet.folder().join("go"), "").unwrap();
     ["stubborn", "resting"].into_iter().for_each(|job| wait_until_freed(&database, job));
-    assert_eq!(database.held_locks(), ["job:job"]);
+    assert!(["job:stubborn", "job:resting"].iter().all(|lock| database.lock(lock).unwrap().is_released));
     eventually("the old record is deleted", WAIT_TIMEOUT, || records(&fleet, "a").len() == 1);
 }
 
@@ -105,6 +105,7 @@ fn nothing_is_freed_while_a_job_has_outlived_its_supervisors() {
 fn a_copy_of_the_state_directory_frees_nothing_even_after_a_boot() {
     let (mut fleet, database, schedule) = start_job(&[]);
     for (host, is_rebooted) in [("copy", false), ("clone", true)] {
+        fleet.configure(host, "");
         assert!(
             Command::new("cp")
                 .arg("-a")
@@ -122,6 +123,22 @@ fn a_copy_of_the_state_directory_frees_nothing_even_after_a_boot() {
     assert_stays_held(&database, "job");
 }
 
+#[test]
+fn a_reboot_is_a_proof_only_on_known_hardware_and_without_a_heartbeat_since() {
+    let (mut fleet, database, _) = start_job(&[]);
+    kill_all(&tree(fleet["a"].pid()));
+    let record = records(&fleet, "a").remove(0);
+    pretend_reboot(&record);
+    let has_hardware_identity = !fs::read_to_string(&record).unwrap().contains("\"hardware\":[]");
+    fleet.launch("a");
+    fleet.wait_until_up();
+    assert_stays_held(&database, "job");
+
+    let instance = record.file_name().unwrap().display();
+    database.execute(&format!("UPDATE hosts SET seen_at = '2001-01-01T00:00:00.000Z' WHERE instance = '{instance}'"));
+    if has_hardware_identity { wait_until_freed(&database, "job") } else { assert_stays_held(&database, "job") }
+}
+
 /// Changes the boot ID in a record, without replacing the file.
 fn pretend_reboot(record: &PathBuf) {
     let boot = fs::read_to_string("/proc/sys/kernel/random/boot_id").unwrap();
@@ -132,7 +149,7 @@ fn pretend_reboot(record: &PathBuf) {
 
 #[test]
 fn an_upgraded_daemon_is_not_taken_for_dead_but_its_crash_is_proven() {
-    let mut fleet = Fleet::new();
+    let fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     let keys = ["retries = 1", "retry_delay = \"5m\""];
     let schedule = long_lease(&fleet, &database).job("job", NEVER, "false", &keys);
@@ -142,10 +159,10 @@ fn an_upgraded_daemon_is_not_taken_for_dead_but_its_crash_is_proven() {
     database.wait_for_run("job", "waits for its retry", |run| run.attempt == 2);
 
     // This daemon shares the state directory.
-    fleet.launch("a");
-    fleet.wait_until_up();
-    stays("the lock is held", Duration::from_secs(2), || database.held_locks() == ["job:job"]);
+    let mut second = fleet.start_installed("a", &[]);
+    stays("the lock is held", Duration::from_secs(2), || !database.lock("job:job").unwrap().is_released);
     first.kill9();
-    fleet.launch("a");
+    second.kill9();
+    let _third = fleet.start_installed("a", &[]);
     wait_until_freed(&database, "job");
 }

@@ -87,3 +87,18 @@ fn error_messages_are_hidden_however_they_are_worded_and_other_reasons_stay() {
     browser.read("/api/v1/contention").has("/srv/two");
     browser.read("/api/v1/status").has("/srv/three");
 }
+
+#[test]
+fn the_output_of_a_failed_on_stop_is_hidden() {
+    let keys = [&format!("on_stop = 'echo {SECRET}; false'"), "on_stop_timeout = '1s'"];
+    let fixture = Fixture::tcp_with("", |schedule| schedule.job("job", NEVER, "kill $$", &keys));
+    let config = fixture.fleet.config_path("web-1");
+    fixture.fleet.trigger("web-1", "job");
+    eventually("`status` quotes it", WAIT_TIMEOUT, || run_cli(&config, &["status"]).stdout.contains(SECRET));
+    let mut browser = Browser::new(&fixture.door);
+    eventually("the overview shows the failure without it", WAIT_TIMEOUT, || {
+        let text = browser.read("/").text;
+        assert!(!text.contains(SECRET), "{text}");
+        text.contains("has failed 2 times") || text.contains("has failed 3 times")
+    });
+}

@@ -248,7 +248,7 @@ fn run_details(
         ("finished", row.finished_at.map(at)),
         ("took", run_duration(row)),
         ("cpu time", row.cpu.map(human)),
-        ("memory", row.memory_peak_kib.map(|kib| format!("{} (peak of the largest process)", memory(kib)))),
+        ("memory", row.memory_peak_kib.map(|kib| format!("{} at the peak", memory(kib)))),
         ("exit code", row.exit_code.map(|code| code.to_string())),
         ("signal", row.signal.map(|signal| signal.to_string())),
     ];

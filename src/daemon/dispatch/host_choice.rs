@@ -24,7 +24,9 @@ const READ_TIMEOUT: Duration = Duration::from_millis(250);
 const BURST: Duration = Duration::from_millis(750);
 /// Hosts learn of a waiting run or a request up to a second apart.
 const STEP: Duration = Duration::from_millis(1_500);
-const MAX_DELAY: Duration = Duration::from_secs(3);
+const MAX_DELAY: Duration = Duration::from_secs(4);
+/// The longest delay for a host that only `balance` puts behind others.
+const MAX_BALANCE_DELAY: Duration = Duration::from_millis(2_500);
 
 /// A number for each host name: its active runs, or its failed attempts at a trigger.
 pub(super) type Counts = HashMap<String, usize>;
@@ -42,7 +44,7 @@ struct Standing {
 struct Burst {
     began: Option<BootInstant>,
     loads: Counts,
-    places: HashMap<(Trigger, u32), usize>,
+    delays: HashMap<(Trigger, u32), Duration>,
 }
 
 pub(crate) struct HostChoice {
@@ -95,7 +97,7 @@ impl HostChoice {
         if burst.began.is_none_or(|began| (began + BURST).has_passed()) {
             *burst = Burst { began: Some(BootInstant::now()), ..Burst::default() };
         }
-        if !burst.places.contains_key(&key) {
+        if !burst.delays.contains_key(&key) {
             if keys.is_balanced && burst.loads.is_empty() {
                 burst.loads = self.loads(Vec::new()).await;
             }
@@ -104,10 +106,16 @@ impl HostChoice {
             let peers = self.membership.eligible_peers();
             let rivals: Vec<_> = peers.iter().filter(|peer| peer.host.may_run(job)).collect();
             let (place, better) = self.order(job, trigger, &rivals, &failures, &mut burst.loads);
-            // Hosts of equal standing can race, unless that would undo the spreading.
-            burst.places.insert(key.clone(), if keys.is_balanced { place } else { better });
+            let steps = |count: usize| STEP.saturating_mul(u32::try_from(count).unwrap_or(u32::MAX));
+            let delay = match (keys.is_balanced, better) {
+                // Hosts of equal standing can race.
+                (false, _) => steps(better).min(MAX_DELAY),
+                (true, 0) => steps(place).min(MAX_BALANCE_DELAY),
+                (true, _) => MAX_DELAY,
+            };
+            burst.delays.insert(key.clone(), delay);
         }
-        STEP.saturating_mul(u32::try_from(burst.places[&key]).unwrap_or(u32::MAX)).min(MAX_DELAY)
+        burst.delays[&key]
     }
 
     async fn failures(&self, trigger: &Trigger) -> Counts {
@@ -121,7 +129,7 @@ impl HostChoice {
         failures
     }
 
-    /// Returns this host's place, and the number of standings that are better than its own.
+    /// Returns this host's place, and the number of standings that are better than its own whatever their load.
     ///
     /// With `balance`, it adds the run to the load of the first host. All hosts therefore spread a burst in the same
     /// way, if they consider its runs in the same order.
@@ -159,7 +167,8 @@ impl HostChoice {
                 place = peers;
             }
         }
-        (place, BTreeSet::from_iter(better.iter().map(|(standing, ..)| standing)).len())
+        let kinds = BTreeSet::from_iter(better.iter().map(|(other, ..)| (other.failures, other.preference)));
+        (place, kinds.range(..(own.failures, own.preference)).count())
     }
 
     /// Stores with a granted run why this host took it, if the job has a preference.

@@ -179,6 +179,7 @@ impl WaitingRuns {
             let turn = self.send(attempt, &mut state.in_doubt, &mut state.spare).await;
             if matches!(turn, Ok(Turn::Full | Turn::Behind | Turn::Granted(_))) {
                 state.seen_blocked.insert(place.run);
+                state.yielding.remove(&place.run);
             }
             match turn {
                 // This host could not start the run, so it must not reserve the lock for it.

@@ -16,15 +16,15 @@ use crate::daemon::jobs::JobRegistry;
 use crate::daemon::membership::Membership;
 use crate::daemon::notifications::OutboxSink;
 use crate::events;
-use crate::job::Job;
+use crate::job::{Job, OnLeaseLost};
 use crate::lock::{Owner, Ttl};
-use crate::run::{Alert, AlertSink, Runner, retry_delay_after, run_owed_cleanup};
+use crate::run::{Alert, AlertSink, Runner, StopLevel, retry_delay_after, run_owed_cleanup};
 use crate::store::cleanups::{Cleanup, OwedCleanup, RunNotes};
 use crate::store::{Acquire, Acquired, CommandHolder, StoreError};
 use crate::trigger::RunId;
 
 const MIN_INTERVAL: Duration = Duration::from_secs(1);
-/// A cleanup that no host has tried for this long counts as failed.
+/// A cleanup counts as failed if no host has tried it for this long after one could have.
 const UNTRIED_AFTER: Duration = Duration::from_secs(60);
 /// How much longer than `on_stop_timeout` the lock is taken for. It is not renewed.
 const LOCK_MARGIN: Duration = Duration::from_secs(10);
@@ -39,10 +39,9 @@ pub(crate) struct OwedCleanups {
 }
 
 /// What this host knows about one owed cleanup.
-#[derive(Default)]
 struct Progress {
     task: Option<JoinHandle<()>>,
-    due_since: Option<BootInstant>,
+    first_seen: BootInstant,
     is_alerted: bool,
 }
 
@@ -69,21 +68,27 @@ impl OwedCleanups {
         known.values_mut().for_each(|progress| drop(progress.task.take_if(|task| task.is_finished())));
         let all = self.db.extensions().cleanups().owed().await?;
         known.retain(|run, progress| progress.task.is_some() || all.iter().any(|owed| owed.cleanup.run == *run));
+        let mut next = Vec::new();
         for owed in &all {
-            let (progress, jobs) = (known.entry(owed.cleanup.run).or_default(), self.jobs.current());
+            let new = || Progress { task: None, first_seen: BootInstant::now(), is_alerted: false };
+            let (progress, jobs) = (known.entry(owed.cleanup.run).or_insert_with(new), self.jobs.current());
             let job = jobs.find(&owed.cleanup.job);
             if let Some(job) = job.filter(|_| owed.error.is_some() && !progress.is_alerted) {
                 let sink = OutboxSink { outbox: self.db.extensions().outbox(), job, webhooks: &jobs.settings.webhooks };
                 progress.is_alerted = sink.accept(&Alert::on_stop_failed(owed)).await?;
                 self.runner.notices.outbox_signal().inspect(|signal| signal.wakeup.notify_one());
             }
-            if owed.due_in.is_zero() && progress.task.is_none() && !self.ctx.is_stopping() {
-                self.start(owed, job.filter(|job| job.has_on_stop()), progress).await?;
+            if owed.due_in.is_zero() && progress.task.is_none() && self.ctx.stop_level() < StopLevel::Terminate {
+                self.start(owed, job, progress).await?;
             }
+            // One that nothing happens to is looked at once per heartbeat, when the poll for requests finds it.
+            let is_recent = !(progress.first_seen + UNTRIED_AFTER).has_passed();
+            next.extend((is_recent || progress.task.is_some() || !owed.due_in.is_zero()).then_some(owed.due_in));
         }
-        Ok(all.iter().map(|owed| owed.due_in).min())
+        Ok(next.into_iter().min())
     }
 
+    /// Starts a try if that is up to this host. Otherwise it records a failure if no host has tried for too long.
     async fn start(
         &self,
         owed: &OwedCleanup,
@@ -94,11 +99,19 @@ impl OwedCleanups {
         let is_own = *host == self.ctx.host.name;
         // After an outage, the run's host may be about to report that nothing is owed.
         let are_results_in = self.db.health.results_due_at().is_some_and(|at| at.has_passed());
-        if if is_own { self.runner.stops.is_active(*run) } else { owed.has_daemon || !are_results_in } {
+        // Nothing else waits for a lock that is per host, and a run that may outlive its lock may still be going.
+        let is_left_to_host =
+            |job: &Arc<Job>| job.has_host_lock() || owed.has_daemon && job.on_lease_lost == OnLeaseLost::Continue;
+        if if is_own { self.runner.stops.is_active(*run) } else { !are_results_in || job.is_some_and(is_left_to_host) }
+        {
             return Ok(());
         }
-        let due_for = BootInstant::now().since(*progress.due_since.get_or_insert_with(BootInstant::now));
-        let error = match job.filter(|job| is_own || self.membership.may_take(job)) {
+        let may_stand_in = |job: &Job| !owed.has_daemon && !self.ctx.is_stopping() && self.membership.may_take(job);
+        // The lost daemon counts as live for three heartbeats.
+        let patience = UNTRIED_AFTER
+            + self.ctx.options.heartbeat * 3
+            + job.map(|job| job.timing.stop_timeout()).unwrap_or_default();
+        let error = match job.filter(|job| job.has_on_stop() && (is_own || may_stand_in(job))) {
             Some(job) => {
                 let (this, owed, job) = (self.clone(), owed.clone(), job.clone());
                 progress.task = Some(self.ctx.tasks.spawn(async move {
@@ -107,7 +120,9 @@ impl OwedCleanups {
                 return Ok(());
             }
             None if is_own => format!("the job has no `on_stop` on {host} any more"),
-            None if owed.error.is_none() && due_for > UNTRIED_AFTER => "no running daemon can run it".to_owned(),
+            None if owed.error.is_none() && (progress.first_seen + patience).has_passed() => {
+                "no daemon has run it".to_owned()
+            }
             None => return Ok(()),
         };
         events::on_stop_failed(name, *run, &error);

@@ -35,10 +35,9 @@ impl Predecessors<'_> {
             self.db.health.until_reachable().await;
             self.db.restore.until_may_claim().await;
             let (work, state_dir) = (self.ctx.handover.begin_work().await, state_dir.clone());
-            let Ok(records) = with_disk_timeout(move || Ok(Predecessor::read_all(&state_dir, own))).await else {
-                return;
-            };
-            if records.is_empty() || self.db.health.on_error(self.check(records, started).await) == Some(true) {
+            if let Ok(records) = with_disk_timeout(move || Ok(Predecessor::read_all(&state_dir, own))).await
+                && (records.is_empty() || self.db.health.on_error(self.check(records, started).await) == Some(true))
+            {
                 return;
             }
             drop(work);

@@ -109,7 +109,8 @@ impl LockedCommand<'_> {
         let lease = self.keeper.start_renewing(grant.token, grant.valid_until, terms).await;
         let cleanup = job.map(|identity| (identity.job, identity.cleanup(&self.resource, grant.token)));
         let spawned = async {
-            if let Some((job, cleanup)) = &cleanup {
+            // A daemon could not tell whether a command that outlives its lock is still running.
+            if let Some((job, cleanup)) = cleanup.as_ref().filter(|_| self.on_lease_lost == OnLeaseLost::Kill) {
                 let expected = cleanup::expect(self.store, job, cleanup).await;
                 expected.map_err(|error| SpawnError::Hung(error.to_string()))?;
             }

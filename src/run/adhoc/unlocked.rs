@@ -30,23 +30,21 @@ pub async fn run_unlocked(
     let mut is_timed_out = false;
     loop {
         tokio::select! {
-                    biased;
-                    event = child.next() => match event {
-                        ChildEvent::Ended(_) if is_timed_out && !child.exited_before_stop() => return CommandOutcome::TimedOut,
-                        ChildEvent::Ended(ended) => return CommandOutcome::Ended(ended.exit),
-                        ChildEvent::Vanished => return CommandOutcome::Vanished,
-                        ChildEvent::LeftBehind(survivors) => on_event(CommandEvent::LeftBehind(survivors)),
-                        ChildEvent::Unkillable(survivors) => on_event(CommandEvent::Unkillable(survivors)),
-                    },
-                    () = sleep_until(timeout_at), if !is_timed_out => {
-                        if request.options().on_stop.is_some() {
-        child.explain_stop(StopReason::Timeout);
+            biased;
+            event = child.next() => match event {
+                ChildEvent::Ended(_) if is_timed_out && !child.exited_before_stop() => return CommandOutcome::TimedOut,
+                ChildEvent::Ended(ended) => return CommandOutcome::Ended(ended.exit),
+                ChildEvent::Vanished => return CommandOutcome::Vanished,
+                ChildEvent::LeftBehind(survivors) => on_event(CommandEvent::LeftBehind(survivors)),
+                ChildEvent::Unkillable(survivors) => on_event(CommandEvent::Unkillable(survivors)),
+            },
+            () = sleep_until(timeout_at), if !is_timed_out => {
+                request.options().on_stop.inspect(|_| child.explain_stop(StopReason::Timeout));
+                child.terminate(BootInstant::now() + request.kill_grace);
+                is_timed_out = true;
+                timeout.map(CommandEvent::TimedOut).into_iter().for_each(&mut on_event);
+            }
+            Some(signal) = signals.recv() => child.signal(signal),
         }
-        child.terminate(BootInstant::now() + request.kill_grace);
-                        is_timed_out = true;
-                        timeout.map(CommandEvent::TimedOut).into_iter().for_each(&mut on_event);
-                    }
-                    Some(signal) = signals.recv() => child.signal(signal),
-                }
     }
 }

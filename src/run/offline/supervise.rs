@@ -102,6 +102,8 @@ impl Runner {
                 AttemptOutcome::Detach(process) => {
                     if let Some(lease) = self.take_adopted_lease(assignment.run).await {
                         context = RunContext { token: lease.token(), lease, ..context };
+                        // The run file, which stood for the cleanup, is gone.
+                        self.expect_cleanup(assignment, &context, &mut cancel).await;
                         return self.detach(assignment.clone(), context, *process, held_since).await;
                     }
                     let monitor = self.monitor(assignment, &context, &mut cancel, *process);

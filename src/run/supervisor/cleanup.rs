@@ -2,12 +2,15 @@
 
 use super::record::WriteRetries;
 use super::{AttemptOutcome, CancelListener, RunContext, Runner, result_without_process};
+use crate::lock::FencingToken;
 use crate::run::{Assignment, cleanup};
+use crate::shim::OnStopFailure;
+use crate::store::StoreError;
 use crate::trigger::RunState;
 
 impl Runner {
     /// Returns the outcome of the attempt if it must not start.
-    pub(super) async fn expect_cleanup(
+    pub(in crate::run) async fn expect_cleanup(
         &self,
         assignment: &Assignment,
         context: &RunContext,
@@ -15,6 +18,11 @@ impl Runner {
     ) -> Option<AttemptOutcome> {
         let cleanup = assignment.job.has_on_stop().then(|| assignment.cleanup(&self.host, context.token))?;
         let write = || cleanup::expect(&self.store, &assignment.job, &cleanup);
+        if assignment.job.may_run_offline() {
+            // Such a job does not wait for the database.
+            write().await.ok();
+            return None;
+        }
         tokio::select! {
             biased;
             written = self.repeat_write(WriteRetries::new(), write) => written.err().map(|error| {
@@ -28,22 +36,25 @@ impl Runner {
         }
     }
 
-    /// Returns whether nothing of the attempt is left to clean up. If the write fails, the cleanup stays owed.
+    /// If the write fails, the cleanup stays owed.
     pub(super) async fn settle_cleanup(
         &self,
         assignment: &Assignment,
-        context: &RunContext,
-        outcome: &AttemptOutcome,
-    ) -> bool {
-        let failure = match outcome {
-            _ if !assignment.job.has_on_stop() => return true,
-            AttemptOutcome::Ended(_, failure) => failure.as_ref(),
-            AttemptOutcome::NotStarted(_) => None,
-            AttemptOutcome::Vanished | AttemptOutcome::Detach(_) => return false,
-        };
-        context.begin_recording();
-        let cleanup = assignment.cleanup(&self.host, context.token);
-        let write = || cleanup::settle(&self.store, &assignment.job, &cleanup, failure);
-        self.repeat_write(WriteRetries::new(), write).await.is_ok() && failure.is_none()
+        token: FencingToken,
+        failure: Option<&OnStopFailure>,
+    ) {
+        self.repeat_write(WriteRetries::new(), || self.try_settle_cleanup(assignment, token, failure)).await.ok();
+    }
+
+    pub(super) async fn try_settle_cleanup(
+        &self,
+        assignment: &Assignment,
+        token: FencingToken,
+        failure: Option<&OnStopFailure>,
+    ) -> Result<(), StoreError> {
+        if !assignment.job.has_on_stop() {
+            return Ok(());
+        }
+        cleanup::settle(&self.store, &assignment.job, &assignment.cleanup(&self.host, token), failure).await
     }
 }

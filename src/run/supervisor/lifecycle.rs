@@ -17,6 +17,7 @@ use crate::lease::Deadline;
 use crate::lock::FencingToken;
 use crate::run::output::finish_writing;
 use crate::run::{Assignment, HostLockOutcome};
+use crate::shim::OnStopFailure;
 use crate::store::{Grant, Recorded, RunResult};
 use crate::trigger::RunState;
 
@@ -90,16 +91,15 @@ impl Runner {
                 }
             };
             // A panic that gets this far has dropped the process handle, so the last exit can no longer be observed.
-            let outcome = AssertUnwindSafe(attempt).catch_unwind().await.unwrap_or(AttemptOutcome::Vanished);
-            let duration = BootInstant::now().since(began);
-            let is_cleaned_up = self.settle_cleanup(&assignment, &context, &outcome).await;
-            let result = match outcome {
-                AttemptOutcome::Ended(result, _) => result,
-                outcome => return self.conclude(assignment, context, outcome, began).await,
-            };
+            let (result, failure) =
+                match AssertUnwindSafe(attempt).catch_unwind().await.unwrap_or(AttemptOutcome::Vanished) {
+                    AttemptOutcome::Ended(result, failure) => (result, failure),
+                    outcome => return self.conclude(assignment, context, outcome, began).await,
+                };
             context.begin_recording();
             context.slot.iter().for_each(|slot| slot.ended(&result));
-            match self.claim_retry(&assignment, &result, &context, is_cleaned_up).await {
+            let duration = BootInstant::now().since(began);
+            match self.claim_retry(&assignment, &result, &context, failure.is_none()).await {
                 RetryDecision::Retry(next, delay) => {
                     log_result(assignment.label(Some(context.token)), self.host.as_str(), &result, duration);
                     cancel = self.stops.register(next.run);
@@ -109,9 +109,11 @@ impl Runner {
                     }
                 }
                 RetryDecision::Queue(next) => {
-                    return self.finish(&assignment, context, &result, duration, Some(next)).await;
+                    return self.finish(&assignment, context, &result, failure, duration, Some(next)).await;
                 }
-                RetryDecision::Finish => return self.finish(&assignment, context, &result, duration, None).await,
+                RetryDecision::Finish => {
+                    return self.finish(&assignment, context, &result, failure, duration, None).await;
+                }
             }
         }
     }
@@ -125,13 +127,15 @@ impl Runner {
         began: BootInstant,
     ) -> SupervisionOutcome {
         match outcome {
-            AttemptOutcome::Ended(result, _) => {
+            AttemptOutcome::Ended(result, failure) => {
                 context.begin_recording();
-                self.finish(&assignment, context, &result, BootInstant::now().since(began), None).await
+                self.finish(&assignment, context, &result, failure, BootInstant::now().since(began), None).await
             }
             AttemptOutcome::NotStarted(reason) => {
                 context.begin_recording();
+                context.host_lock = None;
                 context.lease.stop().await;
+                self.settle_cleanup(&assignment, context.token, None).await;
                 let requeued = self.requeue(&assignment, context.token, &reason).await;
                 // The previous attempt may have left a writer.
                 finish_writing(&mut context.writer).await;
@@ -160,6 +164,7 @@ impl Runner {
         assignment: &Assignment,
         context: RunContext,
         result: &RunResult,
+        on_stop_failure: Option<OnStopFailure>,
         duration: Duration,
         next: Option<NextAttempt>,
     ) -> SupervisionOutcome {
@@ -167,6 +172,7 @@ impl Runner {
         drop(host_lock);
         lease.stop().await;
         log_result(assignment.label(Some(token)), self.host.as_str(), result, duration);
+        self.settle_cleanup(assignment, token, on_stop_failure.as_ref()).await;
         if let Some(next) = next
             && self.queue_retry(assignment, token, result, next).await
         {

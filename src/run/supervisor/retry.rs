@@ -16,6 +16,9 @@ use crate::trigger::{RunId, RunState};
 /// How long the database may refuse to queue a retry before the failure is recorded without one.
 const QUEUE_REFUSAL_TIMEOUT: Duration = Duration::from_secs(5);
 
+/// The requeue reason for `retry_on = "other_host"`.
+const OTHER_HOST: &str = "other_host";
+
 pub(super) enum RetryDecision {
     /// The failure is recorded and the next attempt is claimed. It starts after the delay.
     Retry(Arc<Assignment>, Duration),
@@ -61,7 +64,7 @@ impl Runner {
                 break "on_stop_failed";
             }
             if keys.retries_elsewhere {
-                break "other_host";
+                break OTHER_HOST;
             }
             if *stop.borrow_and_update() != StopLevel::No {
                 break DRAINING;
@@ -69,7 +72,11 @@ impl Runner {
             if !is_held(&lease.borrow()) {
                 break LEASE_TOO_SHORT;
             }
-            match self.store.retry(&key, result, run, delay).await {
+            let claim = async {
+                self.try_settle_cleanup(current, context.token, None).await?;
+                self.store.retry(&key, result, run, delay).await
+            };
+            match claim.await {
                 Ok(Retried::Claimed { attempt }) => {
                     return RetryDecision::Retry(Arc::new(current.retry(run, attempt)), delay);
                 }
@@ -101,7 +108,9 @@ impl Runner {
             Ok((Retried::Claimed { attempt }, _)) => {
                 let next = current.retry(run, attempt);
                 events::run_retrying(next.label(Some(token)), delay);
-                events::run_given_back(next.label(Some(token)), reason);
+                if reason != OTHER_HOST {
+                    events::run_given_back(next.label(Some(token)), reason);
+                }
                 true
             }
             Ok((Retried::Cancelled | Retried::Gone, _)) => false,

@@ -48,8 +48,9 @@ pub(super) struct Streams {
 }
 
 impl Streams {
-    pub(super) fn outputs(&self) -> io::Result<Self> {
-        Ok(Self { stdin: None, stdout: self.stdout.try_clone()?, stderr: self.stderr.try_clone()? })
+    /// Returns streams that send all output to this standard error.
+    pub(super) fn stderr_only(&self) -> io::Result<Self> {
+        Ok(Self { stdin: None, stdout: self.stderr.try_clone()?, stderr: self.stderr.try_clone()? })
     }
 }
 

@@ -30,8 +30,8 @@ pub(super) struct Lifetime {
     stop_cause: Option<ShimStopCause>,
     /// The first explanation of a stop.
     reason: Option<StopReason>,
-    /// Whether only the deadline can stop the tree.
-    is_fixed: bool,
+    /// Whether only the deadline can stop the tree, as `on_stop` requires.
+    pub(super) is_fixed: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -63,11 +63,6 @@ impl Lifetime {
             reason: None,
             is_fixed: false,
         }
-    }
-
-    /// Makes control messages and the loss of the daemon have no effect, as `on_stop` requires.
-    pub(super) fn fix(&mut self) {
-        self.is_fixed = true;
     }
 
     pub(super) fn deadline(&self) -> BootInstant {

@@ -97,7 +97,7 @@ impl Shim<'_> {
         let (stdout, stderr) = (next()?, next()?);
         let streams = Streams { stdin: next().ok(), stdout, stderr };
         let options = spawn.request.options();
-        let for_on_stop = options.on_stop.as_ref().map(|_| streams.outputs()).transpose();
+        let for_on_stop = options.on_stop.as_ref().map(|_| streams.stderr_only()).transpose();
         let for_on_stop = for_on_stop.map_err(|error| NotStarted::exhausted("keep the output for `on_stop`", &error));
         let (outcome, for_on_stop) = match for_on_stop {
             Ok(for_on_stop) => (self.supervise(&spawn, streams, options.limits, false)?, for_on_stop),
@@ -121,8 +121,10 @@ impl Shim<'_> {
             Some((streams, reason)) => self.run_on_stop(&spawn, streams, reason, lifetime.deadline())?,
             None => None,
         };
-        let is_cleaned_up = options.on_stop.is_some() && on_stop_failure.is_none();
-        if lifetime.exited_before_stop() {
+        let has_on_stop = options.on_stop.is_some();
+        let is_cleaned_up = has_on_stop && on_stop_failure.is_none();
+        // A stop that the daemon has requested during `on_stop` must not change the result.
+        if lifetime.exited_before_stop() || has_on_stop && !lifetime.is_stopping() {
             self.report(&Report::ExitedBeforeStop);
         }
         if is_out_of_memory || on_stop_failure.is_some() {
@@ -147,9 +149,7 @@ impl Shim<'_> {
             Err(failure) => return Ok(Err(failure)),
         };
         let mut run_loop = RunLoop::new(self, spawn, streams, process);
-        if is_fixed {
-            run_loop.lifetime.fix();
-        }
+        run_loop.lifetime.is_fixed = is_fixed;
         let (outcome, lifetime) = run_loop.run()?;
         self.launcher.free_if_reaped();
         Ok(outcome.map(|ended| (ended, lifetime)))

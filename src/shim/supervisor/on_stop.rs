@@ -28,13 +28,11 @@ impl Shim<'_> {
         let Some(request) = job.request.on_stop(&reason, None, deadline.min(BootInstant::now())) else {
             return Ok(None);
         };
-        // The job may have filled its pipes while the daemon was not reading. Other kinds of stream refuse this.
-        for stream in [&streams.stdout, &streams.stderr] {
-            rustix::pipe::fcntl_setpipe_size(stream, PIPE_SIZE).ok();
-        }
+        // The job may have filled the pipe while the daemon was not reading. Other kinds of stream refuse this.
+        rustix::pipe::fcntl_setpipe_size(&streams.stderr, PIPE_SIZE).ok();
         let (timeout, spawn) = (request.start_within, SpawnMessage { request, ..job.clone() });
         announce(&streams.stderr, &format!("running on_stop ({reason})"));
-        let error = match self.supervise(&spawn, streams.outputs()?, GroupLimits::default(), true)? {
+        let error = match self.supervise(&spawn, streams.stderr_only()?, GroupLimits::default(), true)? {
             Ok((ended, _)) => ended.failure(timeout),
             Err(failure) => Some(failure.message),
         };

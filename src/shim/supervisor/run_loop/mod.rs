@@ -259,9 +259,9 @@ impl<'a, 'd> RunLoop<'a, 'd> {
         Ok(())
     }
 
-    /// Sends a signal to the main process, unless it has been reaped.
+    /// Sends a signal to the main process, unless it has been reaped or is `on_stop`.
     fn forward_signal(&self, signal: i32) {
-        if let (None, Some(signal)) = (self.exit, Signal::from_named_raw(signal)) {
+        if let (None, Some(signal), false) = (self.exit, Signal::from_named_raw(signal), self.lifetime.is_fixed) {
             // The PID cannot have been reused, because this child has not been reaped.
             kill_process(self.main_pid, signal).ok();
         }
