@@ -107,7 +107,7 @@ END $$;
 -- has to do counts while that host has a live daemon.
 CREATE OR REPLACE VIEW cronlatch_owed_cleanups_v1 AS
 SELECT * FROM (
-    SELECT c.*, 'the pending on_stop of job ' || c.job AS owner, EXISTS (
+    SELECT c.*, 'the unfinished on_stop of job ' || c.job AS owner, EXISTS (
         SELECT 1 FROM hosts h
         WHERE h.name = c.host AND h.seen_at + h.stale_after_ms * interval '1 millisecond' > cronlatch_now_v1()) AS has_daemon
     FROM cleanups c

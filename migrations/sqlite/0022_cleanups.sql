@@ -17,8 +17,8 @@ CREATE TABLE cleanups (
     reason          TEXT NOT NULL DEFAULT 'lost',
     tries           INTEGER NOT NULL DEFAULT 0,
     error           TEXT,
-    created_at      TEXT NOT NULL,
-    due_at          TEXT NOT NULL
+    created_at      TEXT NOT NULL CHECK (created_at GLOB '????-??-??T??:??:??.???Z'),
+    due_at          TEXT NOT NULL CHECK (due_at GLOB '????-??-??T??:??:??.???Z')
 );
 CREATE INDEX cleanups_by_lock ON cleanups (lock);
 CREATE INDEX cleanups_by_job ON cleanups (job);
@@ -31,7 +31,7 @@ ALTER TABLE runs ADD COLUMN host_choice TEXT;
 -- has to do counts while that host has a live daemon.
 CREATE VIEW cronlatch_owed_cleanups_v1 AS
 SELECT * FROM (
-    SELECT c.*, 'the pending on_stop of job ' || c.job AS owner, EXISTS (
+    SELECT c.*, 'the unfinished on_stop of job ' || c.job AS owner, EXISTS (
         SELECT 1 FROM hosts h
         WHERE h.name = c.host AND strftime('%Y-%m-%dT%H:%M:%fZ', h.seen_at, (h.stale_after_ms / 1000.0) || ' seconds') > n.now) AS has_daemon
     FROM cleanups c CROSS JOIN cronlatch_now_v1 n

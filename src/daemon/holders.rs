@@ -41,8 +41,9 @@ pub(crate) fn holder_name(held: Option<&HeldBy>) -> HolderName {
             (Some(format!("HTTP client {command}")), None)
         }
         Some(CommandHolder { user, command, host, .. }) => {
-            // `cronlatch run` records its arguments, and `cronlatch lock` its program.
-            let subcommand = if command.starts_with("run ") { "" } else { "lock -- " };
+            // `cronlatch run` records its arguments, a daemon its cleanup, and `cronlatch lock` its program.
+            let subcommand =
+                if command.starts_with("run ") || command.starts_with("on_stop of ") { "" } else { "lock -- " };
             (Some(format!("{user}: cronlatch {subcommand}{command}")), Some(host.to_string()))
         }
         None => (held.job.clone(), held.host.clone()),

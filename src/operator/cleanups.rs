@@ -13,7 +13,8 @@ pub(crate) fn describe_cleanup(OwedCleanup { cleanup, tries, error, .. }: &OwedC
     };
     format!(
         "The `on_stop` of job {job} for run {} on {host} {state}, so the run's work may continue. The job does not start \
-         and lock {resource} stays blocked until it succeeds. If the work has ended, run `cronlatch locks clear {}`.",
+         and lock {resource} stays blocked until a repeat succeeds; `cronlatch logs {}` shows each try. If the work has ended, run `cronlatch locks clear {}`.",
+        run.short(),
         run.short(),
         argument(job.as_str())
     )

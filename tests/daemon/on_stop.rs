@@ -133,10 +133,16 @@ fn a_failure_is_reported_and_blocks_the_job_and_its_lock_until_a_retry_succeeds(
         let cli = |arguments: &[&str]| run_cli(&fleet.config_path("a"), arguments);
         fleet.trigger("a", "job");
         assert_eq!(wait_for_line(&fleet, "alerts", 0), "on_stop_failed");
+        // Every daemon that sees the failure queues the alert.
+        fleet.start(&["b"], |host| schedule.on(host));
         let at = database.runs_of("job")[0].scheduled_at.to_rfc3339();
         for arguments in [&["status"][..], &["locks"], &["why", "job", &at], &["why", "other", &at]] {
             let text = cli(arguments).stdout.split_whitespace().collect::<Vec<_>>().join(" ");
             assert!(text.contains("`cronlatch locks clear job`"), "{arguments:?}: {text}");
+        }
+        for arguments in [&["locks", "clear", "other"][..], &["locks", "release", "db", "--force", "--reason", "x"]] {
+            let output = cli(arguments);
+            assert!(output.code == 1 && output.stderr.contains("`cronlatch locks clear job`"), "{}", output.stderr);
         }
         assert_eq!(cli(&["status", "--check"]).code, 2);
         assert_eq!(cli(&["lock", "db", "--", "true"]).code, 75);
@@ -182,6 +188,8 @@ fn a_failure_blocks_one_slot_and_its_own_schedule_until_it_is_cleared() {
         assert_eq!((cli(&["locks", "clear", "own"]).code, cli(&["locks", "clear", "other"]).code), (0, 1));
         wait_for_line(&fleet, "own", 1);
         assert_eq!(lines(&fleet, "shared").len(), 1);
+        assert_eq!(cli(&["locks", "clear", "db"]).code, 0);
+        wait_for_line(&fleet, "shared", 1);
     });
 }
 

@@ -35,7 +35,7 @@ fn claims_do_not_deduplicate_triggers() {
 
 #[test]
 fn a_claim_ignores_a_run_under_another_lock() {
-    mutant(&[("AND o.resource <> $3", "AND false")])
+    mutant(&[("AND o.resource <> $3 AND l.released_at", "AND false AND l.released_at")])
         .assert_fails("claiming::an_active_run_under_another_lock_blocks_the_job");
 }
 

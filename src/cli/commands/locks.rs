@@ -12,14 +12,13 @@ use crate::cli::process::requester;
 use crate::cli::table::{Column, Overflow, table, width};
 use crate::cli::{Database, Failure, print, print_json, timestamp};
 use crate::clock::human;
-use crate::job::JobName;
 use crate::lock::{Resource, split_slot};
 use crate::operator::cleanups::describe_cleanup;
 use crate::operator::held_locks::HeldLock;
 use crate::operator::held_locks::{describe_eviction, force_release, release_request};
 use crate::operator::lock_listing::{LockListing, describe_waiter};
 use crate::operator::parse_reason;
-use crate::store::cleanups::{Cleanup, RunNotes};
+use crate::store::cleanups::{Cleanup, OwedCleanup, RunNotes};
 use crate::store::queues::{Limits, Waiter, Waiting};
 use crate::store::{Extensions, Forced, ForcedRelease, ForcedReleaseMode, SharedStore, StoreError};
 
@@ -67,9 +66,8 @@ enum LocksCommand {
     /// Give up a job's failed or pending `on_stop`, so that the job and its lock are no longer blocked. UNSAFE unless the
     /// stopped run's work has ended
     Clear {
-        /// The job name
-        #[arg(value_parser = |name: &str| JobName::new(name))]
-        job: JobName,
+        /// The name of the job, or of the blocked lock
+        job: String,
     },
 }
 
@@ -91,13 +89,9 @@ impl Locks {
         if self.json {
             return print_json(&listing.to_json());
         }
-        let mut owed = db.query(async |store| Extensions::of(store).cleanups().owed().await)?;
-        owed.retain(|it| {
-            resource.as_ref().is_none_or(|lock| split_slot(it.cleanup.resource.as_str()).0 == lock.as_str())
-        });
-        let cleanups: String = owed.iter().map(|owed| describe_cleanup(owed) + "\n").collect();
+        let cleanups = describe_cleanups(&db, resource.as_ref())?;
         let holders = match (rows.as_slice(), resource) {
-            ([], _) if !owed.is_empty() => String::new(),
+            ([], _) if !cleanups.is_empty() => String::new(),
             ([], None) => "No locks are held.\n".to_owned(),
             ([], Some(name)) => format!("Lock {name} is not held.\n"),
             _ => table(&COLUMNS, &rows.iter().map(cells).collect::<Vec<_>>(), width()),
@@ -112,16 +106,30 @@ impl Locks {
     }
 }
 
-fn clear_cleanups(job: &JobName, path: &Path) -> Result<(), Failure> {
+fn blocks(OwedCleanup { cleanup: Cleanup { resource, .. }, .. }: &OwedCleanup, lock: &str) -> bool {
+    resource.as_str() == lock || split_slot(resource.as_str()).0 == lock
+}
+
+/// One line for each owed cleanup that blocks `lock`, or any lock.
+fn describe_cleanups(db: &Database, lock: Option<&Resource>) -> Result<String, Failure> {
+    let mut owed = db.query(async |store| Extensions::of(store).cleanups().owed().await)?;
+    owed.retain(|it| lock.is_none_or(|lock| blocks(it, lock.as_str())));
+    Ok(owed.iter().map(|owed| describe_cleanup(owed) + "\n").collect())
+}
+
+fn clear_cleanups(name: &str, path: &Path) -> Result<(), Failure> {
     let db = Database::open(path)?;
     let mut owed = db.query_checked(async |store| Extensions::of(store).cleanups().owed().await)?;
-    owed.retain(|owed| owed.cleanup.job == *job);
+    let is_named = |owed: &OwedCleanup| owed.cleanup.job.as_str() == name;
+    let is_job = owed.iter().any(is_named);
+    owed.retain(|owed| if is_job { is_named(owed) } else { blocks(owed, name) });
     if owed.is_empty() {
-        return Err(Failure::nothing_to_do(format!("job {job} has no failed or pending `on_stop`")));
+        let message = format!("{name:?} has no failed or pending `on_stop`\n{}", describe_cleanups(&db, None)?);
+        return Err(Failure::nothing_to_do(message.trim_end()));
     }
     let note = format!("cronlatch: on_stop was cleared by {}\n", requester());
     let notes = RunNotes { cleanup_output: Some(note), host_choice: None };
-    for Cleanup { run, host, token, .. } in owed.iter().map(|owed| &owed.cleanup) {
+    for Cleanup { run, job, host, token, .. } in owed.iter().map(|owed| &owed.cleanup) {
         db.query(async |store| Extensions::of(store).cleanups().settle(*run, *token).await)?;
         db.query(async |store| Extensions::of(store).cleanups().add_notes(*run, &notes).await)?;
         print(&format!("Cleared the `on_stop` of job {job} for run {} on {host}.\n", run.short()))?;
@@ -208,7 +216,9 @@ impl Release {
         match db.query_checked(async |store| force_release(store, &release).await)? {
             Forced::Free => {
                 require_lock(&db, name, path)?;
-                return Err(Failure::nothing_to_do(format!("cannot release lock {name}: it is not held")));
+                let message =
+                    format!("cannot release lock {name}: it is not held\n{}", describe_cleanups(&db, Some(name))?);
+                return Err(Failure::nothing_to_do(message.trim_end()));
             }
             Forced::Before { owner, free_at } => {
                 let by = owner.forced_by().unwrap_or(owner.as_str());
@@ -217,11 +227,11 @@ impl Release {
             }
             Forced::Forced(previous) => print(&describe_eviction(&release, &previous))?,
         }
-        if !self.wait || self.now {
-            return Ok(());
+        if self.wait && !self.now {
+            db.query(async |store| wait_until_free(store, &release).await)?;
+            print(&format!("Lock {name} is free.\n"))?;
         }
-        db.query(async |store| wait_until_free(store, &release).await)?;
-        print(&format!("Lock {name} is free.\n"))
+        print(&describe_cleanups(&db, Some(name))?)
     }
 }
 

@@ -131,7 +131,11 @@ impl<'a> Value<'a> {
     where
         N: Copy + fmt::Display + PartialOrd + TryFrom<i64>,
     {
-        let remedy = || format!("Use `{} = [{}, ...]`.", self.key, bounds.start());
+        let example = || match self.inner {
+            DeValue::Integer(number) => number.to_string(),
+            _ => format!("{}, ...", bounds.start()),
+        };
+        let remedy = || format!("Use `{} = [{}]`.", self.key, example());
         let elements = self.elements("a list of integers", remedy)?;
         all(elements.iter().map(|element| element.integer(bounds.clone())))
     }

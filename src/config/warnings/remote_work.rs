@@ -42,7 +42,7 @@ fn advice(job: &Job, words: &[&str]) -> Option<(String, String)> {
             "Set `on_stop` to a command that ends the process in the container.".to_owned()
         }
         "docker" | "podman" if has(&["run"]) && !has(&["-d", "--detach"]) => {
-            format!("Name the container after `$CRONLATCH_RUN_ID`, and set `on_stop` to `{program} rm -f` that name.")
+            format!("Label the container with `$CRONLATCH_RUN_ID`, and remove it in `on_stop` with `{program} rm -f`.")
         }
         "ssh" if !has(&["-tt"]) && !arguments.iter().any(|word| word.contains("RequestTTY=force")) => {
             "Use `ssh -tt`, or set `on_stop` to a command that ends the remote process.".to_owned()

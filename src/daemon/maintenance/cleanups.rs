@@ -119,7 +119,7 @@ impl OwedCleanups {
                 }));
                 return Ok(());
             }
-            None if is_own => format!("the job has no `on_stop` on {host} any more"),
+            None if is_own => format!("the job or its `on_stop` was removed on {host}; restore it and reload"),
             None if owed.error.is_none() && (progress.first_seen + patience).has_passed() => {
                 "no daemon has run it".to_owned()
             }

@@ -162,8 +162,10 @@ impl Deliveries {
         let Some(leased) = outbox.lease(head, lease_for(&head.destination)).await? else { return Ok(()) };
         let started_at = Instant::now();
         let error = match self.perform(outbox, head, action, &leased.payload).await? {
-            // The row keeps this alert from being queued again while the run continues.
-            Tried::Done if head.event == AlertEvent::TooLong.as_str() => {
+            // The row keeps these alerts from being queued again while their cause lasts.
+            Tried::Done
+                if matches!(AlertEvent::parse(&head.event), Some(AlertEvent::TooLong | AlertEvent::OnStopFailed)) =>
+            {
                 return write(|| outbox.close(head, None)).await;
             }
             Tried::Done => return write(|| outbox.delete(head)).await,

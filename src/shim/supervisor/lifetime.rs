@@ -73,7 +73,7 @@ impl Lifetime {
     pub(super) fn stop_reason(&self) -> Option<StopReason> {
         match self.stage {
             Stage::Running => self.reason,
-            _ if self.exited_before_stop() => Some(StopReason::LeftBehind),
+            _ if self.exited_before_stop() && self.reason != Some(StopReason::Signal) => Some(StopReason::LeftBehind),
             _ => self.reason.or(Some(StopReason::Cancelled)),
         }
     }
