@@ -1,11 +1,15 @@
 """The faults. Each is a context manager that injects the fault on entry and repairs it, if possible, on exit."""
 
+import time
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager
 from dataclasses import dataclass
 
 from network import Host
 from products import Product
+
+# RestartSec in cronlatch.service.
+RESTART_SECONDS = 5
 
 
 @contextmanager
@@ -16,6 +20,14 @@ def no_fault(product: Product, host: Host) -> Iterator[None]:
 @contextmanager
 def kill_daemon(product: Product, host: Host) -> Iterator[None]:
     host.signal(product.daemon, "KILL")
+    yield
+
+
+@contextmanager
+def restart_daemon(product: Product, host: Host) -> Iterator[None]:
+    host.signal(product.daemon, "KILL")
+    time.sleep(RESTART_SECONDS)
+    host.start_again(product.service)
     yield
 
 
@@ -62,6 +74,8 @@ class Fault:
     target_ends_after: float
     # Whether the fault disables the host of the target run, so that another host has to take over.
     disables_host: bool
+    # Whether that host returns during the fault, so that a start on it is also a takeover.
+    host_returns: bool = False
 
 
 # Consul can take 50 s to hand over a lock: twice the TTL, the lock delay and one retry. A fault on a host and the
@@ -70,6 +84,7 @@ class Fault:
 FAULTS = {
     "none": Fault(no_fault, 0, 20, disables_host=False),
     "kill": Fault(kill_daemon, 55, 60, disables_host=True),
+    "restart": Fault(restart_daemon, 55, 60, disables_host=True, host_returns=True),
     "stop": Fault(stop_daemon, 55, 60, disables_host=True),
     "host-loss": Fault(lose_host, 55, 60, disables_host=True),
     "partition": Fault(partition, 55, 60, disables_host=True),

@@ -74,7 +74,9 @@ def overlap_seconds(intervals: Iterable[tuple[float, float]]) -> float:
     return total
 
 
-def measure(runs: list[Run], timeline: Timeline, recorded: set[int] | None, host_disabled: bool) -> Metrics:
+def measure(
+    runs: list[Run], timeline: Timeline, recorded: set[int] | None, host_disabled: bool, host_returns: bool = False
+) -> Metrics:
     target = find_target(runs)
     if target is None:
         raise ValueError("the ledger has no target run")
@@ -85,7 +87,7 @@ def measure(runs: list[Run], timeline: Timeline, recorded: set[int] | None, host
         for run in runs
         if "done" not in run.events and run.events["main"][-1] < timeline.end - STILL_RUNNING_SECONDS
     ]
-    successors = [run.start for run in runs if run.start > timeline.fault and run.host != target.host]
+    successors = [run.start for run in runs if run.start > timeline.fault and (host_returns or run.host != target.host)]
     gaps = (b - a for run in runs for times in run.events.values() for a, b in pairwise(times))
     return Metrics(
         overlap=overlap_seconds(run.lifetime(ROLES) for run in runs),

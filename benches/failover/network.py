@@ -113,6 +113,7 @@ class Host:
         self.name, self.address = name, address
         self.directory = WORK / name
         self.directory.mkdir()
+        self._commands: dict[str, tuple[str | Path, ...]] = {}
         # The shell is the host's init process and reaps orphans. In the new /sys, fs/cgroup is empty, so the products
         # cannot create control groups on the machine.
         init = f"hostname {name}; mount -t sysfs none /sys; echo; sleep inf & wait"
@@ -137,7 +138,11 @@ class Host:
 
     def start(self, name: str, *command: str | Path) -> None:
         """Starts a background process, with its output in NAME.log and its ID in NAME.pid."""
+        self._commands[name] = command
         self.run("setsid", "--fork", "sh", "-c", f'echo $$ >{name}.pid; exec "$@" >>{name}.log 2>&1', "sh", *command)
+
+    def start_again(self, name: str) -> None:
+        self.start(name, *self._commands[name])
 
     def signal(self, name: str, signal: str) -> None:
         self.run("sh", "-c", f'kill -s {signal} "$(cat {name}.pid)"')

@@ -41,6 +41,8 @@ class Product(ABC):
     package: str | None = None
     # The name of the process that the `kill` and `stop` faults signal.
     daemon = "daemon"
+    # The name of the process that ends with it, and that the `restart` fault starts again.
+    service = "daemon"
     # A variant of a product is measured only with the faults for which it makes a difference.
     only_faults: tuple[str, ...] | None = None
     # False if `lock-loop` has to choose the scheduled times and prevent duplicates.
@@ -126,6 +128,7 @@ class Etcd(Product):
     package = "etcd"
     has_scheduler = False
     daemon = "lock"
+    service = "loop"
     URL = f"http://{STORE_ADDRESS}:2379"
 
     def start_store(self) -> None:
@@ -147,6 +150,7 @@ class Consul(Product):
     package = "consul"
     has_scheduler = False
     daemon = "lock"
+    service = "loop"
 
     def _start_agent(self, host: Host, name: str, **settings: object) -> None:
         common = {"data_dir": "data", "bind_addr": host.address, "disable_update_check": True}

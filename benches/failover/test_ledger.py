@@ -51,6 +51,10 @@ class LedgerTest(unittest.TestCase):
         self.assertEqual(measure(run("b", 90, 90), KILLED_TARGET, run("a", 110, 110)).takeover, math.inf)
         self.assertIsNone(measure(KILLED_TARGET, host_disabled=False).takeover)
 
+    def test_a_host_that_returns_can_take_over_from_itself(self):
+        runs = ledger.parse(KILLED_TARGET + run("a", 110, 110))
+        self.assertEqual(ledger.measure(runs, TIMELINE, None, host_disabled=True, host_returns=True).takeover, 8)
+
     def test_an_incomplete_last_line_is_ignored(self):
         self.assertEqual(len(ledger.parse(KILLED_TARGET + "110 b-110 b")), 1)
 

@@ -65,7 +65,7 @@ def observe(product: Product, fault: Fault, phase: float, settle: float) -> dict
 
     timeline = ledger.Timeline(injected, checked_until, end=time.time())
     runs = read_runs()
-    metrics = ledger.measure(runs, timeline, product.recorded_times(), fault.disables_host)
+    metrics = ledger.measure(runs, timeline, product.recorded_times(), fault.disables_host, fault.host_returns)
     return {"metrics": asdict(metrics), "timeline": asdict(timeline), "host": host.name}
 
 
