@@ -26,6 +26,7 @@ mod own_store;
 mod patroni;
 mod pooler;
 mod protocol;
+mod real_work;
 mod reports;
 mod schedule;
 mod selftest;

@@ -68,6 +68,9 @@ INTEGRATION_LANES = (
             "http::renewal_margin::",
             "http::metrics::continuous_scraping",
             "patroni::",
+            "real_work::docker",
+            "real_work::limits::",
+            "real_work::podman",
             "shim::",
         ),
         least=min(CORES + 1, 2 * CORES - 1),
@@ -134,6 +137,10 @@ REQUIREMENTS: dict[str, Callable[[], bool]] = {
     "needs a host without journald": lambda: not Path("/run/systemd/journal/socket").exists(),
     "needs Exim": lambda: Path("/usr/sbin/exim4").exists(),
     "needs --long": lambda: "CRONLATCH_TEST_LONG" in os.environ,
+    "needs --long and root with containers": lambda: (
+        REQUIREMENTS["needs --long"]() and REQUIREMENTS["needs root with containers"]()
+    ),
+    "needs --long on x86-64": lambda: REQUIREMENTS["needs --long"]() and os.uname().machine == "x86_64",
     "subprocess of another test": lambda: False,
     "a tool for debugging": lambda: False,
 }

@@ -60,13 +60,55 @@ debian_tool() {
     PATH=$PATH:$tool_dir/usr/bin:$tool_dir/usr/sbin
 }
 
+unpack_package() {
+    private_apt apt-get update
+    unpack "$1"
+}
+
+# debian_tree NAME PACKAGE...: sets $tool_dir to a directory with these packages and the dependencies that this machine
+# lacks. Installing them could start services, or upgrade and remove other packages.
+debian_tree() {
+    local name=$1 digest
+    shift
+    digest=$(cat /etc/os-release - <<<"$*" | sha256sum)
+    cached "$name-${digest:0:12}" unpack_with_dependencies "$@"
+}
+
+unpack_with_dependencies() {
+    local plan packages
+    private_apt apt-get update
+    plan=$(private_apt apt-get --simulate --no-install-recommends install "$@")
+    # The third field of an upgrade is the installed version, in brackets.
+    mapfile -t packages < <(awk '$1 == "Inst" && $3 !~ /^\[/ { print $2 }' <<<"$plan")
+    unpack "$@" "${packages[@]}"
+}
+
+# debian_kernel: sets $tool_dir to a directory whose boot/ has Debian's kernel for x86-64 virtual machines.
+debian_kernel() {
+    local digest
+    digest=$(sha256sum </etc/os-release)
+    cached "kernel-${digest:0:12}" unpack_kernel
+}
+
+unpack_kernel() {
+    local dependencies
+    private_apt apt-get update
+    dependencies=$(private_apt apt-cache depends linux-image-cloud-amd64)
+    unpack "$(awk '$1 == "Depends:" { print $2; exit }' <<<"$dependencies")"
+    rm -rf "${tool_dir:?}"/{lib,usr}
+}
+
 # The package lists are private, so this needs no root and does not depend on the age of the system's lists.
-unpack_package() (
+private_apt() {
+    mkdir -p "$tool_dir/apt/lists/partial"
+    "$1" -qq -o "Dir::State::Lists=$tool_dir/apt/lists" -o "Dir::Cache=$tool_dir/apt" -o "APT::Sandbox::User=$(id -un)" "${@:2}"
+}
+
+unpack() (
     cd "$tool_dir" || exit
-    mkdir -p apt/lists/partial
-    local apt=(apt-get -qq -o "Dir::State::Lists=$tool_dir/apt/lists" -o "Dir::Cache=$tool_dir/apt" -o "APT::Sandbox::User=$(id -un)")
-    "${apt[@]}" update
-    "${apt[@]}" download "$1"
-    dpkg-deb --extract "$1"_*.deb .
-    rm -r apt "$1"_*.deb
+    private_apt apt-get download "$@"
+    for file in *.deb; do
+        dpkg-deb --extract "$file" .
+    done
+    rm -r apt ./*.deb
 )

@@ -45,12 +45,17 @@ pub struct Host {
 impl Host {
     /// Boots a container with both units installed and waits for systemd. `config` is the text of `cronlatch.toml`.
     pub fn boot(name: &str, config: &str) -> Self {
+        Self::boot_sharing(name, config, &[])
+    }
+
+    /// Like [`Self::boot`], and mounts these directories of the machine at the same paths.
+    pub fn boot_sharing(name: &str, config: &str, shared: &[PathBuf]) -> Self {
         let scratch = Scratch::new("systemd", CleanupSignal::Kill);
         create_root(&scratch.path().join("root"), name, config);
         let machine_name = scratch.path().file_name().unwrap().to_str().unwrap().to_owned();
         let groups = groups(&machine_name);
         groups.iter().for_each(|group| fs::create_dir_all(group).unwrap());
-        let outside = start(&scratch, name, &machine_name, &groups);
+        let outside = start(&scratch, name, &machine_name, &groups, shared);
         let mut host = Self { name: name.to_owned(), scratch, outside, init: 0, groups };
         host.init = eventually_some("the container starts", WAIT_TIMEOUT, || {
             let nspawn = only_child(i32::try_from(host.outside.id()).unwrap())?;
@@ -61,6 +66,11 @@ impl Host {
             host.run(["systemctl", "is-system-running"]).stdout == "running\n"
         });
         host
+    }
+
+    /// The pid of the container's systemd, as seen from outside.
+    pub fn init(&self) -> i32 {
+        self.init
     }
 
     /// Runs a command in the container.
@@ -168,7 +178,7 @@ fn create_root(root: &Path, name: &str, config: &str) {
     }
 }
 
-fn start(scratch: &Scratch, name: &str, machine_name: &str, groups: &[PathBuf]) -> Child {
+fn start(scratch: &Scratch, name: &str, machine_name: &str, groups: &[PathBuf], shared: &[PathBuf]) -> Child {
     let console = fs::File::create(scratch.path().join("console")).unwrap();
     let groups: Vec<_> = groups.iter().map(|group| group.to_str().unwrap()).collect();
     Command::new("/bin/sh")
@@ -177,7 +187,10 @@ fn start(scratch: &Scratch, name: &str, machine_name: &str, groups: &[PathBuf]) 
         .args(["env", "SYSTEMD_NSPAWN_UNIFIED_HIERARCHY=1", "systemd-nspawn", "--quiet", "--boot"])
         .args(["--register=no", "--keep-unit", "--link-journal=no", "--resolv-conf=off", "--timezone=off"])
         .args(["--console=pipe", "--bind-ro=/usr"])
+        // runc needs this call to restrict the devices of a nested container.
+        .arg("--system-call-filter=bpf")
         .arg(format!("--bind-ro={BINARY}:{PROGRAM}"))
+        .args(shared.iter().map(|directory| format!("--bind={}", directory.display())))
         .arg(format!("--directory={}", scratch.path().join("root").display()))
         .arg(format!("--machine={machine_name}"))
         .arg(format!("--hostname={name}"))

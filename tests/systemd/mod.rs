@@ -1,6 +1,6 @@
 //! Tests the unit files and journal logging under a real systemd as PID 1.
 
-mod host;
+pub mod host;
 
 use std::time::Duration;
 

@@ -1,0 +1,160 @@
+//! Jobs whose work is done by a real PostgreSQL, Docker, Podman or sshd, and resource limits on a real cgroup v2.
+//!
+//! The jobs are the recipes of `docs/stopping-work.md`. Only the psql tests run without `--long`.
+
+mod deployment;
+mod limits;
+mod recipe;
+mod scenarios;
+mod service;
+mod vm;
+
+use std::path::{Path, PathBuf};
+
+use self::deployment::Manager;
+use self::recipe::Recipe;
+use self::scenarios::Fault;
+
+/// Returns the path of a file in `scripts/`.
+fn script(name: &str) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/real_work/scripts").join(name)
+}
+
+/// Declares a test for each fault other than a killed shim.
+macro_rules! fault_tests {
+    ($scenario:ident, $recipe:expr, $manager:expr $(, #[$attribute:meta])?) => {
+        #[test]
+        $(#[$attribute])?
+        fn a_timeout_ends_the_work() {
+            scenarios::$scenario($recipe, $manager, Fault::Timeout);
+        }
+
+        #[test]
+        $(#[$attribute])?
+        fn a_cancellation_ends_the_work() {
+            scenarios::$scenario($recipe, $manager, Fault::Cancel);
+        }
+
+        #[test]
+        $(#[$attribute])?
+        fn a_lost_lease_ends_the_work() {
+            scenarios::$scenario($recipe, $manager, Fault::LostLease);
+        }
+
+        #[test]
+        $(#[$attribute])?
+        fn a_killed_daemon_ends_the_work() {
+            scenarios::$scenario($recipe, $manager, Fault::KillDaemon);
+        }
+    };
+}
+
+/// Declares the tests of a recipe that has `on_stop`. The attribute applies to those that need no systemd.
+macro_rules! on_stop_tests {
+    ($recipe:expr $(, #[$attribute:meta])?) => {
+        use super::*;
+
+        fault_tests!(stop_with_on_stop, $recipe, Manager::None $(, #[$attribute])?);
+
+        #[test]
+        $(#[$attribute])?
+        fn a_restart_ends_the_work_of_a_killed_shim() {
+            scenarios::stop_with_on_stop($recipe, Manager::None, Fault::KillAll);
+        }
+
+        #[test]
+        $(#[$attribute])?
+        fn on_stop_ends_only_its_run_is_repeatable_and_fails_if_it_cannot_tell() {
+            scenarios::run_without_cronlatch($recipe);
+        }
+
+        mod under_systemd {
+            use super::*;
+
+            fault_tests!(
+                stop_with_on_stop,
+                $recipe,
+                Manager::Systemd,
+                #[ignore = "needs --long and root with containers"]
+            );
+
+            #[test]
+            #[ignore = "needs --long and root with containers"]
+            fn a_restart_ends_the_work_of_a_killed_shim() {
+                scenarios::stop_with_on_stop($recipe, Manager::Systemd, Fault::KillAll);
+            }
+        }
+    };
+}
+
+mod psql {
+    on_stop_tests!(Recipe::Psql);
+
+    #[test]
+    fn another_host_ends_the_work_and_the_returning_host_spares_a_later_run() {
+        scenarios::take_over(Recipe::Psql);
+    }
+
+    #[test]
+    #[ignore = "needs root with containers"]
+    fn systemd_restarts_a_killed_daemon_which_ends_the_work_and_frees_the_lock_at_once() {
+        scenarios::restart_with_long_ttl(Recipe::Psql, Fault::KillDaemon);
+    }
+}
+
+mod docker_run {
+    on_stop_tests!(Recipe::DockerRun, #[ignore = "needs --long and root with containers"]);
+
+    #[test]
+    #[ignore = "needs --long and root with containers"]
+    fn systemd_restarts_a_killed_daemon_which_ends_the_work_and_frees_the_lock_at_once() {
+        scenarios::restart_with_long_ttl(Recipe::DockerRun, Fault::KillDaemon);
+    }
+
+    #[test]
+    #[ignore = "needs --long and root with containers"]
+    fn systemd_restarts_a_killed_unit_which_runs_the_owed_cleanup_and_frees_the_lock_at_once() {
+        scenarios::restart_with_long_ttl(Recipe::DockerRun, Fault::KillAll);
+    }
+}
+
+mod docker_exec {
+    on_stop_tests!(Recipe::DockerExec, #[ignore = "needs --long and root with containers"]);
+}
+
+mod podman_run {
+    on_stop_tests!(Recipe::PodmanRun, #[ignore = "needs --long and root with containers"]);
+}
+
+mod ssh {
+    on_stop_tests!(Recipe::Ssh, #[ignore = "needs --long and root with containers"]);
+
+    #[test]
+    #[ignore = "needs --long and root with containers"]
+    fn another_host_ends_the_work_and_the_returning_host_spares_a_later_run() {
+        scenarios::take_over(Recipe::Ssh);
+    }
+}
+
+/// Declares the tests of a recipe that relies on the server to notice a closed connection.
+macro_rules! disconnection_tests {
+    ($recipe:expr, #[$attribute:meta]) => {
+        use super::*;
+
+        fault_tests!(stop_by_disconnecting, $recipe, Manager::None, #[$attribute]);
+
+        #[test]
+        #[ignore = "needs --long and root with containers"]
+        fn systemd_ends_the_work_of_a_killed_shim() {
+            scenarios::stop_by_disconnecting($recipe, Manager::Systemd, Fault::KillAll);
+        }
+    };
+}
+
+mod psql_with_connection_check {
+    disconnection_tests!(Recipe::PsqlWithConnectionCheck, #[ignore = "needs --long"]);
+}
+
+mod ssh_with_terminal {
+    disconnection_tests!(Recipe::SshWithTerminal, #[ignore = "needs --long and root with containers"]);
+}
