@@ -155,7 +155,8 @@ fn two_hosts_on_postgres_block_each_other_and_take_over_after_a_crash() {
     holder.must(&format!("kill -KILL {}", holder.property(UNIT, "MainPID")));
     eventually("the unit has no processes left", WAIT_TIMEOUT, || holder.processes(UNIT).is_empty());
     let lost = database.wait_for_run("backup", "is lost", |run| run.id == first.id && run.state == "lost");
-    assert_eq!(lost.reason.as_deref(), Some("lease_expired"));
+    // The restart and the expiry of the lock come at about the same time.
+    assert!(matches!(lost.reason.as_deref(), Some("daemon_restarted" | "lease_expired")), "{lost:?}");
     let next = database.wait_for_run("backup", "is taken over", |run| run.state == "running" && run.id != first.id);
     assert!(next.token > first.token, "{next:?}");
     eventually("the host that crashed is back", WAIT_TIMEOUT, || holder.property(UNIT, "ActiveState") == "active");
