@@ -64,3 +64,8 @@ fn check_suggests_a_remedy_for_work_that_outlives_the_job() {
         assert_eq!(advice(keys), [""; 0], "{keys}");
     }
 }
+
+#[test]
+fn check_warns_about_several_preferred_hosts_in_one_string() {
+    assert!(warnings(&job("prefer_hosts = 'a,b'")).concat().contains(r#"a list: ["a", "b"]"#));
+}

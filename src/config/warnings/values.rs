@@ -59,7 +59,9 @@ pub fn check_job_values(job: &Section<'_>) -> Vec<Problem> {
 fn check_job_keys(section: &Section<'_>, table: &[&'static str]) -> Vec<Problem> {
     let mut warnings = unexpanded(section, table, &JOB_KEYS);
     warnings.extend(section.strings(table, &["env"]).iter().filter_map(unexpanded_env));
-    warnings.extend(section.strings(table, &["hosts"]).iter().filter_map(host_list));
+    for key in ["hosts", "prefer_hosts"] {
+        warnings.extend(section.strings(table, &[key]).iter().filter_map(host_list));
+    }
     warnings
 }
 

@@ -111,6 +111,10 @@ impl Runner {
                 RunIdentity { job, run: *run, scheduled_at, attempt, host: &self.host, lock: None, particulars };
             cleanup::expect(&self.store, job, &identity.cleanup(&key.resource, token)).await?;
         }
+        // The mark is only for the run's file.
+        let reason = result.reason.as_deref().filter(|reason| *reason != ON_STOP_FAILED);
+        let reason = reason.map(|it| it.strip_suffix(&format!("; {ON_STOP_FAILED}")).unwrap_or(it).to_owned());
+        let result = &RunResult { reason, ..result.clone() };
         let finished = self.store.finish(&key, result, &start.followers).await?;
         let label = label(&start.claim, Some(token));
         events::run_recorded(label, result.state.as_str());
