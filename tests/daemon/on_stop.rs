@@ -130,7 +130,8 @@ fn a_failure_is_reported_and_blocks_the_job_and_its_lock_until_a_retry_succeeds(
             &["lock = \"db\""],
         );
         fleet.start(&["a"], |host| schedule.on(host));
-        let cli = |arguments: &[&str]| run_cli(&fleet.config_path("a"), arguments);
+        let config = fleet.config_path("a");
+        let cli = |arguments: &[&str]| run_cli(&config, arguments);
         fleet.trigger("a", "job");
         assert_eq!(wait_for_line(&fleet, "alerts", 0), "on_stop_failed");
         // Every daemon that sees the failure queues the alert.
@@ -145,7 +146,8 @@ fn a_failure_is_reported_and_blocks_the_job_and_its_lock_until_a_retry_succeeds(
             assert!(output.code == 1 && output.stderr.contains("`cronlatch locks clear job`"), "{}", output.stderr);
         }
         assert_eq!(cli(&["status", "--check"]).code, 2);
-        assert_eq!(cli(&["lock", "db", "--", "true"]).code, 75);
+        let blocked = cli(&["lock", "db", "--config", config.to_str().unwrap(), "--", "true"]);
+        assert_eq!(blocked.code, 75, "{}", blocked.stderr);
         cli(&["trigger", "other"]);
         assert_eq!(database.wait_for_run("other", "is decided", Run::is_final).state, "skipped");
 

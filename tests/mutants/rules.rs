@@ -148,7 +148,10 @@ static RULES: &[(&str, Removal)] = &[
         "pruning keeps the latest outcome",
         Sqlite(&[("AND p.target = r.target AND p.digest <> '')\n    OR EXISTS (", "AND false)\n    OR EXISTS (")]),
     ),
-    ("a change of `run_on` causes no overlap", Sqlite(&[("(o.target IN ($2, '') OR $2 = '')", "o.target = $2")])),
+    (
+        "a change of `run_on` causes no overlap",
+        Sqlite(&[("(o.target IN ($2, '') OR $2 = '')\n  AND o.state", "o.target = $2\n  AND o.state")]),
+    ),
     (
         "the times of a briefly missing job are recorded",
         Sqlite(&[("(p.digest = '' AND p.removed_at > ", "(false AND p.removed_at > ")]),
