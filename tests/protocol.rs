@@ -1,7 +1,7 @@
 //! Model-checks the protocol: the guarantees hold in every history, and each rule is necessary. The model is the
 //! separate package `tests/protocol`.
 
-use cronlatch_protocol::{Findings, Mutant, Protocol};
+use cronlatch_protocol::{CleanupMutant, Cleanups, Findings, Mutant, Protocol, Reach};
 
 use crate::support::length::is_long;
 
@@ -42,6 +42,47 @@ fn removing_any_rule_violates_a_guarantee() {
         // A wrongly confirmed renewal is harmful only if a lock can be lost before its holder's deadline.
         let clock_steps = mutant == Mutant::RenewWithoutOwner;
         let findings = Protocol { mutant: Some(mutant), faults: 2, clock_steps }.check();
+        assert!(findings.broken.is_some(), "{mutant:?} breaks nothing in {} states", findings.states);
+    }
+}
+
+#[test]
+fn external_work_overlaps_only_if_no_live_host_can_end_it() {
+    // Three hosts with three faults take minutes.
+    let (hosts, faults) = if is_long() { (3, 3) } else { (2, 2) };
+    for reach in [Reach::AnyHost, Reach::OwnHost] {
+        let Findings { states, broken, mut reached } = Cleanups { mutant: None, hosts, faults, reach }.check();
+        assert_eq!(broken, None, "{reach:?}, in one of {states} states");
+        let mut expected = vec![
+            "a host cleans up during another run",
+            "a restarted daemon releases a lock",
+            "a run follows another host's cleanup",
+            "an owed cleanup fails",
+        ];
+        expected.extend((reach == Reach::OwnHost).then_some("external work overlaps"));
+        reached.sort_unstable();
+        assert_eq!(reached, expected, "{reach:?}");
+    }
+}
+
+#[test]
+fn removing_any_rule_for_on_stop_or_restarts_violates_a_guarantee() {
+    for mutant in [
+        CleanupMutant::NoTimeForOnStop,
+        CleanupMutant::StartBeforeRow,
+        CleanupMutant::StartAfterDeadline,
+        CleanupMutant::DeleteAfterFailure,
+        CleanupMutant::DeleteWithoutRunId,
+        CleanupMutant::RetryAfterFailure,
+        CleanupMutant::GrantDespiteOwedCleanup,
+        CleanupMutant::GrantDespiteReturnedHost,
+        CleanupMutant::ForeignCleanupWithoutLock,
+        CleanupMutant::ForeignCleanupDeletesRow,
+        CleanupMutant::CleanupDuringEviction,
+        CleanupMutant::ReleaseWithoutProof,
+        CleanupMutant::ReleaseWithoutToken,
+    ] {
+        let findings = Cleanups { mutant: Some(mutant), hosts: 2, faults: 2, reach: Reach::OwnHost }.check();
         assert!(findings.broken.is_some(), "{mutant:?} breaks nothing in {} states", findings.states);
     }
 }

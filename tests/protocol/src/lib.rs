@@ -3,9 +3,10 @@
 //!
 //! | Module | Models |
 //! |---|---|
-//! | `tables` | `store`: every statement is atomic |
+//! | `database` | `store`: every statement is atomic |
 //! | `host` | `daemon`, `lease` and `shim`: one request at a time, and the job dies at its deadline even without the daemon |
 //! | `history` | the transitions and the properties to check |
+//! | `cleanup` | `on_stop` and restarted daemons, in a second model that builds on this one |
 //!
 //! Requests and responses can be delayed arbitrarily, which also models a stopped daemon. Other faults count against a
 //! limit: killed daemons, lost responses, statements that arrive after their sender has stopped waiting, slow clocks
@@ -13,10 +14,15 @@
 //!
 //! The model does not cover how processes are killed in time, or a database that loses commits.
 
+mod cleanup;
 mod database;
 mod history;
 mod host;
 
+use std::fmt::Debug;
+use std::hash::Hash;
+
+pub use cleanup::{CleanupMutant, Cleanups, Reach};
 use stateright::{Checker, HasDiscoveries, Model};
 
 /// A deliberate violation of one protocol rule.
@@ -64,17 +70,26 @@ pub struct Findings {
 impl Protocol {
     /// Explores all histories, stopping at the first that violates a guarantee.
     pub fn check(self) -> Findings {
-        let threads = std::thread::available_parallelism().map_or(1, usize::from);
-        let checker = self.checker().threads(threads).finish_when(HasDiscoveries::AnyFailures).spawn_bfs().join();
-        let mut findings = Findings { states: checker.unique_state_count(), broken: None, reached: Vec::new() };
-        for (name, path) in checker.discoveries() {
-            if self.property(name).expectation.discovery_is_failure() {
-                let steps: Vec<_> = path.into_actions().iter().map(|step| format!("{step:?}")).collect();
-                findings.broken = Some((name, steps.join(", ")));
-            } else {
-                findings.reached.push(name);
-            }
-        }
-        findings
+        explore(self)
     }
+}
+
+fn explore<M>(model: M) -> Findings
+where
+    M: Model + Copy + Send + Sync + 'static,
+    M::State: Clone + Hash + PartialEq + Send + Sync,
+    M::Action: Clone + Debug + PartialEq,
+{
+    let threads = std::thread::available_parallelism().map_or(1, usize::from);
+    let checker = model.checker().threads(threads).finish_when(HasDiscoveries::AnyFailures).spawn_bfs().join();
+    let mut findings = Findings { states: checker.unique_state_count(), broken: None, reached: Vec::new() };
+    for (name, path) in checker.discoveries() {
+        if model.property(name).expectation.discovery_is_failure() {
+            let steps: Vec<_> = path.into_actions().iter().map(|step| format!("{step:?}")).collect();
+            findings.broken = Some((name, steps.join(", ")));
+        } else {
+            findings.reached.push(name);
+        }
+    }
+    findings
 }
