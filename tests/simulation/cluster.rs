@@ -30,6 +30,7 @@ pub struct Cluster {
     database: Database,
     /// The steps that are in progress.
     steps: TaskTracker,
+    pub background: TaskTracker,
 }
 
 pub fn open_options(location: Location) -> OpenOptions {
@@ -46,7 +47,8 @@ pub fn play(scenario: Scenario, location: Location, directory: &Path) -> (Trace,
     let hosts = scenario.hosts.iter().map(|(name, keys)| Arc::new(Host::new(name, keys, directory))).collect();
     let trace = Trace { versions: vec![(start, scenario.files.clone())], healed: NEVER, ..Trace::default() };
     let (trace, database, steps) = (Arc::new(Mutex::new(trace)), Database::default(), TaskTracker::new());
-    let cluster = Arc::new(Cluster { scenario, trace: trace.clone(), hosts, location, database, steps });
+    let background = TaskTracker::new();
+    let cluster = Arc::new(Cluster { scenario, trace: trace.clone(), hosts, location, database, steps, background });
     observe_alerts_and_panics(&trace);
     runtime::run(seed, start, cluster.clone().run());
     let trace = std::mem::take(&mut *trace.lock());
@@ -107,9 +109,8 @@ impl Cluster {
     async fn run(self: Arc<Self>) {
         let link = Arc::new(Link { is_instant: true, ..Link::default() });
         let operator = Arc::new(Operator::new(self.clone(), self.open(link, Duration::from_secs(5))));
-        let background = TaskTracker::new();
-        self.hosts.iter().for_each(|host| drop(background.spawn(host.clone().run(self.clone()))));
-        background.spawn(observe(self.clone(), operator.clone()));
+        self.hosts.iter().for_each(|host| drop(self.background.spawn(host.clone().run(self.clone()))));
+        self.background.spawn(observe(self.clone(), operator.clone()));
         let mut origin = now();
         for step in &self.scenario.steps {
             sleep_until(origin + step.at).await;
@@ -184,7 +185,7 @@ impl Cluster {
     }
 
     /// Returns how much time has passed.
-    async fn skip(&self, how: Option<Halt>, lasts: Time, operator: &Operator) -> Time {
+    async fn skip(self: &Arc<Self>, how: Option<Halt>, lasts: Time, operator: &Operator) -> Time {
         let began = now();
         if let Some(how) = how {
             self.hosts.iter().for_each(|host| host.halt(self, how, began + lasts));
@@ -192,7 +193,10 @@ impl Cluster {
             return lasts;
         }
         // The guarantees exclude a job that is frozen while it runs.
-        let is_busy = || self.trace.lock().executions.iter().any(|execution| execution.end == NEVER);
+        let is_busy = || {
+            let trace = self.trace.lock();
+            trace.executions.iter().chain(trace.stops.iter().map(|stop| &stop.process)).any(|it| it.end == NEVER)
+        };
         while is_busy() && now() < began + 60 * SECOND {
             sleep_until(now() + 100).await;
         }

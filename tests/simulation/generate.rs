@@ -8,16 +8,16 @@ use std::path::Path;
 use fastrand::Rng;
 use serde_json::{Value, json};
 
-use super::host;
 use super::runtime::Time;
 use super::scenario::{Action, Files, Halt, Job, Keys, SECOND, Scenario, Step, format_time, parse_time};
+use super::{host, overlay};
 use crate::store::test_support::LinkFault;
 
 /// Both are 90 seconds before the clocks change in Berlin.
 const STARTS: [&str; 2] = ["2027-03-28T00:58:30Z", "2027-10-31T00:58:30Z"];
 
 /// The steps happen within this many seconds.
-const LENGTH: i64 = 170;
+pub const LENGTH: i64 = 170;
 
 const HOUR: Time = 3_600 * SECOND;
 const DAY: Time = 24 * HOUR;
@@ -80,10 +80,11 @@ pub fn scenario(seed: u64, directory: &Path) -> Scenario {
         }
     }
     let files = generator.files.clone();
-    Scenario { seed, start: format_time(start), hosts, files, steps: generator.steps() }
+    let scenario = Scenario { seed, start: format_time(start), hosts, files, steps: generator.steps() };
+    overlay::apply(scenario, directory)
 }
 
-fn keys(value: Value) -> Keys {
+pub fn keys(value: Value) -> Keys {
     serde_json::from_value(value).unwrap()
 }
 

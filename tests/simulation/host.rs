@@ -1,7 +1,6 @@
 //! A simulated host: it runs the real daemon, restarts it, and scripts its jobs.
 
 use std::fs;
-use std::hash::{DefaultHasher, Hash, Hasher};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,13 +9,15 @@ use parking_lot::Mutex;
 use tokio::sync::mpsc;
 
 use super::cluster::Cluster;
+use super::record::Record;
 use super::runtime::{Time, now, sleep_until};
-use super::scenario::{Files, Halt, Job, Keys, SECOND, parse_time};
-use super::trace::{Execution, NEVER, State};
+use super::scenario::{Files, Halt, Keys, SECOND};
+use super::script::script;
+use super::trace::State;
 use crate::config::{self, Drain, Settings};
 use crate::daemon::{ControlMessage, Daemon, DaemonExit, HandoverState, JobSet, Options};
-use crate::shim::test_support::{Machine, Script};
-use crate::shim::{Executable, Exit, InheritedState, SpawnRequest};
+use crate::shim::test_support::Machine;
+use crate::shim::{Executable, InheritedState};
 use crate::store::test_support::{Link, LinkFault};
 
 pub struct Host {
@@ -33,6 +34,10 @@ struct HostState {
     faults: Vec<LinkFault>,
     down_until: Time,
     daemon: Option<Process>,
+    /// The record of the latest daemon.
+    record: Option<Record>,
+    /// The machines of killed daemons, whose shims may still be running.
+    orphans: Vec<Arc<Machine>>,
 }
 
 struct Process {
@@ -87,13 +92,15 @@ impl Host {
                 sleep_until(self.down_until()).await;
             }
             cluster.end_all(&self.name, |state| state == State::Down);
-            let author = cluster.clone();
-            let machine = Machine::new(Box::new(move |request| script(&author, request)));
+            let (author, name) = (cluster.clone(), self.name.clone());
+            let machine = Machine::new(Box::new(move |request, caller| script(&author, &name, request, caller)));
             let mut handover = None;
             while let Some(next) = self.serve(&cluster, &machine, handover.take()).await {
                 handover = Some(next);
             }
-            machine.power.cancel();
+            if !machine.daemon.is_cancelled() {
+                machine.power.cancel();
+            }
             self.went_down(&cluster);
             sleep_until(now() + SECOND).await;
         }
@@ -117,7 +124,12 @@ impl Host {
         let (options, executable) = (self.options(settings), Executable::own().unwrap());
         machine.make_current();
         let daemon = match handover {
-            None => Daemon::new(options, store, jobs, executable),
+            None => {
+                let (daemon, record) =
+                    Record::made_by(&self.name, &self.directory, || Daemon::new(options, store, jobs, executable));
+                self.state.lock().record = Some(record);
+                daemon
+            }
             Some(handover) => Daemon::from_handover(options, store, jobs, executable, handover),
         };
         let ((control, controls), (reloads, job_sets)) = (mpsc::channel(16), mpsc::channel(16));
@@ -161,18 +173,30 @@ impl Host {
     }
 
     /// A crashed daemon is cut off from everything and then told to exit, which frees its tasks and file locks.
-    pub fn halt(&self, cluster: &Cluster, how: Halt, until: Time) {
+    pub fn halt(&self, cluster: &Arc<Cluster>, how: Halt, until: Time) {
         let mut state = self.state.lock();
         state.down_until = state.down_until.max(until);
-        let Some(process) = &mut state.daemon else { return };
+        if matches!(how, Halt::Crash | Halt::KillUnit) {
+            state.orphans.drain(..).for_each(|machine| machine.power.cancel());
+        }
+        let HostState { daemon: Some(process), record, orphans, .. } = &mut *state else { return };
         let was_halting = std::mem::replace(&mut process.is_halting, true);
-        let signals = if how == Halt::Crash { 2 } else { usize::from(!was_halting) };
+        let signals = if how != Halt::Stop { 2 } else { usize::from(!was_halting) };
         for _ in 0..signals {
             process.control.try_send(ControlMessage::Stop("SIGTERM")).ok();
         }
-        if how == Halt::Crash {
+        if how != Halt::Stop {
             process.link.faults.lock().insert(0, LinkFault::Refused);
-            process.machine.power.cancel();
+            let machine = &process.machine;
+            if how == Halt::KillDaemon {
+                machine.daemon.cancel();
+                orphans.push(machine.clone());
+            } else {
+                machine.power.cancel();
+            }
+            if let Some(record) = record.take().filter(|_| how != Halt::Crash) {
+                cluster.background.spawn(record.complete(cluster.clone(), machine.clone()));
+            }
             self.went_down(cluster);
         } else if !was_halting {
             cluster.begin(&self.name, State::Stopping);
@@ -200,60 +224,8 @@ impl Host {
         let mut state = self.state.lock();
         change(&mut state.faults);
         state.faults.sort_by_key(|fault| *fault as u8);
-        if let Some(process) = state.daemon.as_ref().filter(|process| !process.machine.power.is_cancelled()) {
+        if let Some(process) = state.daemon.as_ref().filter(|process| !process.machine.daemon.is_cancelled()) {
             process.link.faults.lock().clone_from(&state.faults);
         }
     }
-}
-
-/// Records the start of a process and decides what it does. That depends only on the seed and the attempt, so it stays
-/// the same while a scenario is shortened. Once the faults have ended, runs are short, so that any backlog drains.
-fn script(cluster: &Arc<Cluster>, request: &SpawnRequest) -> Script {
-    let variable = |name: &str| request.env.iter().find(|(key, _)| key == name).map(|(_, value)| value.clone());
-    let Some(run) = variable("CRONLATCH_RUN_ID").filter(|_| variable("CRONLATCH_NOTIFICATION_ID").is_none()) else {
-        // An alert command, or the check before an upgrade.
-        return Script {
-            duration: Duration::from_millis(50),
-            exit_code: 0,
-            ignores_term: false,
-            on_exit: Box::new(|_, _| ()),
-        };
-    };
-    let required = |name: &str| variable(&format!("CRONLATCH_{name}")).unwrap();
-    let execution = Execution {
-        run,
-        job: required("JOB"),
-        definition: serde_json::from_str(&variable("DEFINITION").unwrap()).unwrap(),
-        time: parse_time(&required("SCHEDULED_AT")),
-        attempt: required("ATTEMPT").parse().unwrap(),
-        host: required("HOST"),
-        lock: required("LOCK"),
-        token: required("FENCING_TOKEN").parse().unwrap(),
-        day: variable("CRONLATCH_PARAM_DAY"),
-        start: now(),
-        end: NEVER,
-        exit_code: None,
-        had_term: false,
-    };
-    let mut hasher = DefaultHasher::new();
-    let is_late = now() - execution.time > 20 * SECOND;
-    (cluster.scenario.seed, &execution.job, execution.time / SECOND, execution.attempt, is_late).hash(&mut hasher);
-    let (mut random, mut trace) = (fastrand::Rng::with_seed(hasher.finish()), cluster.trace.lock());
-    let job: &Job = &execution.definition;
-    let longest = if now() > trace.healed { SECOND } else { job.number("_takes", 1) * SECOND };
-    let duration = Duration::from_millis(random.i64(longest / 3..=longest).unsigned_abs());
-    let duration = if job.has("_is_fixed") && now() <= trace.healed {
-        Duration::from_millis(longest.unsigned_abs())
-    } else {
-        duration
-    };
-    let (exit_code, ignores_term) = (i32::from(random.i64(0..100) < job.number("_fails", 0)), job.has("_ignores_term"));
-    let (cluster, index) = (cluster.clone(), trace.executions.len());
-    trace.executions.push(execution);
-    let on_exit = Box::new(move |exit, had_term| {
-        let execution = &mut cluster.trace.lock().executions[index];
-        (execution.end, execution.had_term) = (now(), had_term);
-        execution.exit_code = if let Exit::Code(code) = exit { Some(code) } else { None };
-    });
-    Script { duration, exit_code, ignores_term, on_exit }
 }

@@ -14,8 +14,11 @@ mod forecast;
 mod generate;
 mod host;
 mod operator;
+mod overlay;
+mod record;
 mod runtime;
 mod scenario;
+mod script;
 mod search;
 mod trace;
 
@@ -118,7 +121,7 @@ fn a_seed_gives_the_same_events_every_time() {
 /// A new key must be added to the generator or, if it cannot affect which runs start, to this list.
 #[test]
 fn the_generator_uses_every_key() {
-    const WITHOUT_EFFECT: &str = "command shell user group directory umask env env_file pass_env stdin nice limits linger \
+    const WITHOUT_EFFECT: &str = "command shell user group directory umask env env_file pass_env stdin nice linger \
                                   store_output output_keep notify";
     let template = Template::new();
     let text: String = (0..300).map(|seed| template.generate(seed).to_text()).collect();

@@ -19,7 +19,9 @@ use crate::operator::forecast::read_situation;
 use crate::operator::health::{self, HealthInputs};
 use crate::operator::manual_run::{Repetition, RunRequest};
 use crate::operator::{ClusterStatus, cancel, held_locks, history};
-use crate::store::{Attempt, Cancel, DrainRequest, ForcedReleaseMode, MissedRow, PauseRequest, Paused, SharedStore};
+use crate::store::{
+    Attempt, Cancel, DrainRequest, Extensions, ForcedReleaseMode, MissedRow, PauseRequest, Paused, SharedStore,
+};
 use crate::trigger::{ManualDetails, RunState};
 
 const USER: &str = "operator";
@@ -63,6 +65,7 @@ impl Operator {
                 self.store.undrain(&request.host).await.unwrap();
             }
             Action::Release { job } => self.release(&name(job)).await,
+            Action::Clear { job } => self.clear(job).await,
             _ => {}
         }
     }
@@ -156,6 +159,14 @@ impl Operator {
         let release = held_locks::release_request(lock, USER.to_owned(), "a test".to_owned(), mode);
         if let crate::store::Forced::Forced(evicted) = held_locks::force_release(&self.store, &release).await.unwrap() {
             self.cluster.trace.lock().cancelled.extend(evicted.run.map(|(run, _)| run.to_string()));
+        }
+    }
+
+    async fn clear(&self, job: &str) {
+        let cleanups = Extensions::of(&self.store).cleanups();
+        for owed in cleanups.owed().await.unwrap().iter().filter(|owed| owed.cleanup.job.as_str() == job) {
+            cleanups.settle(owed.cleanup.run, owed.cleanup.token).await.unwrap();
+            self.cluster.trace.lock().clears.push((now(), owed.cleanup.run.to_string()));
         }
     }
 

@@ -45,6 +45,8 @@ pub struct Files {
 /// - `_is_fixed`: every run takes exactly that long.
 /// - `_fails`: the percentage of runs that fail.
 /// - `_ignores_term`: the job has to be killed.
+/// - `_is_local`: only an `on_stop` on the run's own host ends its external work, as with a container.
+/// - `_stop_fails`: the percentage of `on_stop` commands that fail or hang.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Job(pub Keys);
 
@@ -93,6 +95,10 @@ pub enum Action {
     Release {
         job: String,
     },
+    /// `cronlatch locks clear JOB`.
+    Clear {
+        job: String,
+    },
     /// Changes keys, removing those set to null. The hosts reload one after the other, `skew` apart.
     Edit {
         job: String,
@@ -138,7 +144,12 @@ pub enum Action {
 #[serde(rename_all = "snake_case")]
 pub enum Halt {
     Stop,
+    /// The daemon and all processes die, and the next daemon has no proof of that.
     Crash,
+    /// Like a crash, but the next daemon has proof, as when systemd kills the whole unit.
+    KillUnit,
+    /// Only the daemon dies. The shims stop their jobs and record that for the next daemon.
+    KillDaemon,
 }
 
 pub fn parse_time(text: &str) -> Time {

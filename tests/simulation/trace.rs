@@ -16,6 +16,9 @@ pub struct Trace {
     pub versions: Vec<(Time, Files)>,
     pub periods: Vec<Period>,
     pub executions: Vec<Execution>,
+    pub stops: Vec<OnStop>,
+    /// The runs whose cleanup `locks clear` gave up, with the time.
+    pub clears: Vec<(Time, String)>,
     pub alerts: Vec<(Time, Value)>,
     pub requests: Vec<Request>,
     /// The runs that an operator cancelled or evicted.
@@ -27,6 +30,9 @@ pub struct Trace {
     /// The runs of a forecast, and its period.
     pub predictions: Vec<Prediction>,
     pub predicted: std::ops::Range<Time>,
+    /// The runs whose shims recorded a complete stop, because their daemon was dead.
+    pub unattended: Vec<String>,
+    pub proofs: Vec<Proof>,
     pub panics: Vec<String>,
     /// When the last fault, pause and drain had ended.
     pub healed: Time,
@@ -77,6 +83,30 @@ pub struct Execution {
     pub exit_code: Option<i32>,
     /// A job can exit by itself after it was told to stop.
     pub had_term: bool,
+}
+
+/// One process of an `on_stop` command.
+#[derive(Clone, Debug)]
+pub struct OnStop {
+    /// The process, with the variables of the stopped run.
+    pub process: Execution,
+    /// `CRONLATCH_STOP_REASON`.
+    pub reason: String,
+    /// `CRONLATCH_STOP_HOST`.
+    pub named_host: String,
+    /// The host on which it ran.
+    pub host: String,
+    /// Whether a daemon started it, rather than the run's shim.
+    pub is_owed: bool,
+}
+
+/// The record of a killed daemon, once it shows that none of its processes is left.
+#[derive(Clone, Debug)]
+pub struct Proof {
+    pub host: String,
+    /// From the daemon's start to its death.
+    pub life: std::ops::Range<Time>,
+    pub written: Time,
 }
 
 /// A manual trigger or rerun that was accepted.
@@ -168,6 +198,16 @@ impl Trace {
             let text = format!("{job}@{time}#{attempt} {run} on {host} under {lock}, day {day:?}, until {end}");
             events.push((*start, format!("process {text}: {exit_code:?}")));
         }
+        for OnStop { process, reason, host, is_owed, .. } in &self.stops {
+            let (job, run, end, code) = (&process.job, short(&process.run), clock(process.end), process.exit_code);
+            let kind = if *is_owed { "owed" } else { "in the shim" };
+            events.push((
+                process.start,
+                format!("on_stop {job} {run} on {host}, {kind}, {reason}, until {end}: {code:?}"),
+            ));
+        }
+        events.extend(self.clears.iter().map(|(time, run)| (*time, format!("clear   {}", short(run)))));
+        events.extend(self.proofs.iter().map(|it| (it.written, format!("proof   {}", it.host))));
         for Request { id, job, made, at, host, day, repeats, .. } in &self.requests {
             let (id, at, repeats) = (short(id), clock(*at), repeats.map(clock));
             events.push((*made, format!("request {job}@{at} {id}, host {host:?}, day {day:?}, repeats {repeats:?}")));

@@ -91,7 +91,9 @@ impl Child {
     pub async fn next(&mut self) -> ChildEvent {
         #[cfg(test)]
         if let Some(process) = &mut self.shim.stand_in {
-            return process.end().await;
+            let (event, remarks) = process.end().await;
+            self.remarks = remarks;
+            return event;
         }
         loop {
             let Some(channel) = &mut self.shim.channel else { return ChildEvent::Vanished };

@@ -1,4 +1,5 @@
-//! Scripted stand-ins for shims and their jobs, for the simulator. They keep a shim's promises about deadlines.
+//! Scripted stand-ins for shims and their jobs, for the simulator. They keep a shim's promises about deadlines
+//! and `on_stop`.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,7 +17,9 @@ use super::monitor::ForkServerMonitor;
 use super::{Child, ChildEvent, ChildSnapshot, SpawnError, Spawner};
 use crate::clock::BootInstant;
 use crate::shim::wire::Control;
-use crate::shim::{Descriptors, Ended, Exit, ShimStopCause, SpawnRequest, current_user};
+use crate::shim::{
+    Descriptors, Ended, Exit, OnStopFailure, Remarks, ShimStopCause, SpawnRequest, StopReason, current_user,
+};
 
 /// The time that a process takes to exit after TERM.
 const STOP_TIME: Duration = Duration::from_millis(300);
@@ -28,18 +31,40 @@ pub(crate) struct Script {
     pub duration: Duration,
     pub exit_code: i32,
     pub ignores_term: bool,
-    /// Also gets whether the process was told to stop.
-    pub on_exit: Box<dyn FnOnce(Exit, bool) + Send + Sync>,
+    pub on_exit: OnExit,
 }
 
-type Author = Box<dyn Fn(&SpawnRequest) -> Script + Send + Sync>;
+/// Also gets whether the process was told to stop.
+pub(crate) type OnExit = Box<dyn FnOnce(Exit, bool) + Send + Sync>;
 
-/// One boot of a simulated host.
+/// What starts a process. A shim starts only the `on_stop` of its own run.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Caller {
+    Daemon,
+    Shim,
+}
+
+struct Outcome {
+    ended: Ended,
+    had_term: bool,
+    /// Why the process was stopped, if it was.
+    reason: Option<StopReason>,
+    /// The latest deadline of its lease.
+    deadline: BootInstant,
+}
+
+type Controls = mpsc::UnboundedReceiver<Control>;
+type Author = Box<dyn Fn(&SpawnRequest, Caller) -> Script + Send + Sync>;
+
+/// The processes of one daemon on a simulated host, across its upgrades.
 pub(crate) struct Machine {
     author: Author,
     /// The index of a process is its ID minus one.
     processes: Mutex<Vec<Process>>,
     tasks: Mutex<JoinSet<()>>,
+    stopped: Mutex<Vec<(String, bool)>>,
+    /// Cancelling it separates the shims from their daemon, so they stop their jobs. A power loss implies it.
+    pub daemon: CancellationToken,
     /// Cancelling it ends all processes at once, without a report to the daemon.
     pub power: CancellationToken,
 }
@@ -47,7 +72,8 @@ pub(crate) struct Machine {
 #[derive(Clone, Debug)]
 pub(super) struct Process {
     controls: mpsc::UnboundedSender<Control>,
-    end: watch::Receiver<Option<ChildEvent>>,
+    end: watch::Receiver<Option<(ChildEvent, Remarks)>>,
+    daemon: CancellationToken,
 }
 
 impl fmt::Debug for Machine {
@@ -58,7 +84,9 @@ impl fmt::Debug for Machine {
 
 impl Machine {
     pub(crate) fn new(author: Author) -> Arc<Self> {
-        Arc::new(Self { author, processes: Mutex::default(), tasks: Mutex::default(), power: CancellationToken::new() })
+        let (processes, tasks, stopped) = Default::default();
+        let power = CancellationToken::new();
+        Arc::new(Self { author, processes, tasks, stopped, daemon: power.child_token(), power })
     }
 
     /// Makes the spawners that this process creates from now on use this machine.
@@ -83,22 +111,65 @@ impl Machine {
         }
     }
 
-    pub(super) fn spawn(&self, request: &SpawnRequest) -> Result<Child, SpawnError> {
-        if self.power.is_cancelled() {
+    /// Whether no shim is left.
+    pub(crate) fn is_idle(&self) -> bool {
+        self.processes.lock().iter().all(|process| process.end.borrow().is_some())
+    }
+
+    /// Returns the runs that have ended without their daemon since the last call, and whether each is cleaned up.
+    pub(crate) fn take_stopped(&self) -> Vec<(String, bool)> {
+        std::mem::take(&mut self.stopped.lock())
+    }
+
+    pub(super) fn spawn(self: &Arc<Self>, request: &SpawnRequest) -> Result<Child, SpawnError> {
+        if self.daemon.is_cancelled() {
             return Err(SpawnError::Vanished);
         } else if request.deadline.has_passed() {
             return Err(SpawnError::TooLate);
         }
         let ((controls, received), (report, end)) = (mpsc::unbounded_channel(), watch::channel(None));
-        let (script, request, power) = ((self.author)(request), request.clone(), self.power.clone());
+        let (script, request, this) = ((self.author)(request, Caller::Daemon), request.clone(), self.clone());
         self.tasks.lock().spawn(async move {
-            let (ended, had_term) = power.run_until_cancelled(supervise(&script, &request, received)).await.unzip();
-            (script.on_exit)(ended.map_or(Exit::Signal(9), |ended| ended.exit), had_term == Some(true));
-            report.send_replace(Some(ended.map_or(ChildEvent::Vanished, ChildEvent::Ended)));
+            let ended = this.shim(script, &request, received).await;
+            let vanished = (ChildEvent::Vanished, Remarks::default());
+            report.send_replace(Some(ended.map_or(vanished, |(ended, remarks)| (ChildEvent::Ended(ended), remarks))));
         });
-        self.processes.lock().push(Process { controls, end });
+        self.processes.lock().push(Process { controls, end, daemon: self.daemon.clone() });
         let pid = self.processes.lock().len();
         Ok(self.child(pid.try_into().unwrap()))
+    }
+
+    /// Runs a process and, if it was stopped, its `on_stop`. Returns `None` after a power loss.
+    async fn shim(&self, script: Script, request: &SpawnRequest, controls: Controls) -> Option<(Ended, Remarks)> {
+        let Outcome { ended, reason, deadline, .. } = self.execute(script, request, controls, &self.daemon).await?;
+        let (reason, mut on_stop_failure) = (reason.map(StopReason::name), None);
+        if let Some(reason) = reason
+            && let Some(on_stop) = request.on_stop(&reason, None, deadline.min(BootInstant::now()))
+        {
+            // Neither the daemon nor its death affects `on_stop`.
+            let (script, controls) = ((self.author)(&on_stop, Caller::Shim), mpsc::unbounded_channel().1);
+            let outcome = self.execute(script, &on_stop, controls, &CancellationToken::new()).await?;
+            on_stop_failure = outcome.ended.failure(on_stop.start_within).map(|error| OnStopFailure { reason, error });
+        }
+        let run = request.variable("CRONLATCH_FENCING_TOKEN").and(request.variable("CRONLATCH_RUN_ID"));
+        if let Some(run) = run.filter(|_| self.daemon.is_cancelled()) {
+            let is_cleaned_up = request.options().on_stop.is_some() && on_stop_failure.is_none();
+            self.stopped.lock().push((run.to_owned(), is_cleaned_up));
+        }
+        Some((ended, Remarks { on_stop_failure, ..Remarks::default() }))
+    }
+
+    async fn execute(
+        &self,
+        script: Script,
+        request: &SpawnRequest,
+        controls: Controls,
+        daemon: &CancellationToken,
+    ) -> Option<Outcome> {
+        let outcome = self.power.run_until_cancelled(supervise(&script, request, controls, daemon)).await;
+        let (exit, had_term) = outcome.as_ref().map_or((Exit::Signal(9), false), |it| (it.ended.exit, it.had_term));
+        (script.on_exit)(exit, had_term);
+        outcome
     }
 
     pub(super) fn child(&self, pid: i32) -> Child {
@@ -113,9 +184,9 @@ impl Process {
         self.controls.send(control).ok();
     }
 
-    pub(super) async fn end(&mut self) -> ChildEvent {
-        let end = self.end.wait_for(Option::is_some).await;
-        end.ok().and_then(|end| end.clone()).unwrap_or(ChildEvent::Vanished)
+    pub(super) async fn end(&mut self) -> (ChildEvent, Remarks) {
+        let end = self.daemon.run_until_cancelled(self.end.wait_for(Option::is_some)).await;
+        end.and_then(|end| end.ok()?.clone()).unwrap_or((ChildEvent::Vanished, Remarks::default()))
     }
 }
 
@@ -123,14 +194,15 @@ pub(super) fn snapshot(pid: i32, to: &mut Descriptors) -> ChildSnapshot {
     ChildSnapshot { pid, shim: pid, channel: to.keep(fs::File::open("/dev/null").unwrap()) }
 }
 
-/// Also returns whether the process got TERM.
 async fn supervise(
     script: &Script,
     request: &SpawnRequest,
-    mut controls: mpsc::UnboundedReceiver<Control>,
-) -> (Ended, bool) {
+    mut controls: Controls,
+    daemon: &CancellationToken,
+) -> Outcome {
     let (mut exit_at, mut exit) = (Instant::now() + script.duration, Exit::Code(script.exit_code));
     let (mut kill_at, mut has_term, mut by_itself) = (request.deadline, false, None);
+    let (mut deadline, mut reason) = (request.deadline, None);
     let until = |at: BootInstant| sleep(at.remaining().min(script.duration + STOP_TIME));
     loop {
         let had_term = has_term;
@@ -141,19 +213,32 @@ async fn supervise(
                 break;
             }
             () = sleep_until(exit_at) => break,
-            Some(control) = controls.recv() => match control {
-                Control::Deadline(at) if !has_term => kill_at = kill_at.max(at),
+            () = daemon.cancelled(), if !has_term => {
+                (has_term, by_itself) = (true, Some(ShimStopCause::DaemonGone));
+                kill_at = kill_at.min(BootInstant::now() + request.kill_grace);
+                reason.get_or_insert(StopReason::DaemonLost);
+            }
+            Some(control) = controls.recv(), if !daemon.is_cancelled() => match control {
+                _ if daemon.is_cancelled() => {}
+                Control::Deadline(at) => {
+                    deadline = deadline.max(at);
+                    kill_at = if has_term { kill_at } else { deadline };
+                }
                 Control::Terminate(at) => (kill_at, has_term) = (kill_at.min(at), true),
                 Control::Kill => kill_at = BootInstant::now(),
-                Control::Deadline(_) | Control::Signal(_) | Control::Reason(_) => {}
+                Control::Reason(given) => _ = reason.get_or_insert(given),
+                Control::Signal(_) => {}
             },
             () = until(kill_at - request.kill_grace), if !has_term => {
                 (has_term, by_itself) = (true, Some(ShimStopCause::Deadline));
+                reason.get_or_insert(StopReason::LeaseLost);
             }
         }
         if has_term && !had_term && !script.ignores_term && Instant::now() + STOP_TIME < exit_at {
             (exit_at, exit) = (Instant::now() + STOP_TIME, Exit::Signal(15));
         }
     }
-    (Ended { exit, by_itself, cpu: Duration::ZERO, memory_peak_kib: 0 }, has_term)
+    let reason = reason.or((has_term || matches!(exit, Exit::Signal(_))).then_some(StopReason::Cancelled));
+    let ended = Ended { exit, by_itself, cpu: Duration::ZERO, memory_peak_kib: 0 };
+    Outcome { ended, had_term: has_term, reason, deadline }
 }

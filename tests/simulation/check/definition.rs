@@ -64,12 +64,24 @@ impl Job {
         self.duration("wait_for").unwrap_or(self.start_deadline())
     }
 
+    pub fn on_stop_timeout(&self) -> Time {
+        self.duration("on_stop_timeout").unwrap_or(10 * SECOND)
+    }
+
+    pub fn has_host_lock(&self) -> bool {
+        self.runs_everywhere() && self.text("lock_scope") != "cluster"
+    }
+
     pub fn splay(&self) -> Time {
         self.duration("splay").unwrap_or(0)
     }
 
     pub fn is_success(&self, exit_code: i32) -> bool {
-        exit_code == 0 || self.has("success_codes")
+        exit_code == 0 || self.lists_code("success_codes", exit_code)
+    }
+
+    pub fn lists_code(&self, key: &str, exit_code: i32) -> bool {
+        self.0.get(key).and_then(Value::as_array).is_some_and(|codes| codes.contains(&exit_code.into()))
     }
 
     pub fn inherits_day(&self) -> bool {

@@ -8,10 +8,13 @@ mod cluster_alerts;
 mod definition;
 mod forecast;
 mod history;
+mod host_choice;
 mod model;
 mod outcome;
 mod progress;
+mod restarts;
 mod safety;
+mod stopping;
 mod waiting;
 
 use serde::{Deserialize, Serialize};
@@ -38,7 +41,7 @@ fn apply(checks: &[&[Check]], scenario: &Scenario, trace: &Trace, now: Time) -> 
 
 /// Returns what is still to happen. It is a violation only if it lasts.
 pub fn progress(scenario: &Scenario, trace: &Trace, now: Time) -> Vec<Violation> {
-    apply(&[progress::CHECKS], scenario, trace, now)
+    apply(&[progress::CHECKS, stopping::PROGRESS], scenario, trace, now)
 }
 
 pub fn all(scenario: &Scenario, trace: &Trace, now: Time) -> Vec<Violation> {
@@ -46,6 +49,10 @@ pub fn all(scenario: &Scenario, trace: &Trace, now: Time) -> Vec<Violation> {
         safety::CHECKS,
         waiting::CHECKS,
         progress::CHECKS,
+        stopping::CHECKS,
+        stopping::PROGRESS,
+        restarts::CHECKS,
+        host_choice::CHECKS,
         history::CHECKS,
         outcome::CHECKS,
         alerts::CHECKS,

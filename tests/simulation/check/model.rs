@@ -51,6 +51,15 @@ impl Execution {
         format!("{}@{}#{} ({}) on {}", self.job, clock(self.time), self.attempt, short(&self.run), self.host)
     }
 
+    /// Whether cronlatch or a crash ended it.
+    pub fn was_stopped(&self) -> bool {
+        self.end != NEVER && (self.exit_code.is_none() || self.had_term)
+    }
+
+    pub fn forbids_retry(&self, job: &Job) -> bool {
+        !self.had_term && self.exit_code.is_some_and(|code| job.lists_code("no_retry_codes", code))
+    }
+
     pub fn succeeded(&self) -> bool {
         self.exit_code.is_some_and(|code| self.definition.is_success(code))
     }

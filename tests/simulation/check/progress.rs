@@ -156,7 +156,8 @@ fn further_attempts(model: &Model<'_>) {
             continue;
         }
         if last.state == "failed"
-            && model.execution(last).is_some()
+            && let Some(execution) = model.execution(last)
+            && always(&|job| !execution.forbids_retry(job))
             && always(&|job| job.number("retries", 0) > count(&|row| row.kind == "retry"))
         {
             model.report("not_retried", format!("{} has retries left", last.name()));

@@ -89,7 +89,11 @@ fn slots(model: &Model<'_>) {
             model.report("slots", format!("{} exceeds the {limit} slots of its lock", execution.name()));
         }
         let limit = model.scenario.hosts[&execution.host].get("max_running_jobs").and_then(|limit| limit.as_u64());
-        if limit.is_some_and(|limit| active.iter().filter(|it| it.host == execution.host).count() as u64 > limit) {
+        // A daemon does not know the jobs that the shims of its predecessor are still stopping.
+        let is_own = |it: &&&Execution| {
+            it.host == execution.host && !model.was(&it.host, State::Down, it.start + 1, execution.start)
+        };
+        if limit.is_some_and(|limit| active.iter().filter(is_own).count() as u64 > limit) {
             model.report("max_running_jobs", format!("{} started on a full host", execution.name()));
         }
     }
@@ -106,7 +110,7 @@ fn sharing(model: &Model<'_>) {
     }
     for execution in &model.trace.executions {
         let job = &execution.definition;
-        if execution.lock.contains('@') != (job.runs_everywhere() && job.text("lock_scope") != "cluster") {
+        if execution.lock.contains('@') != job.has_host_lock() {
             model.report("lock_scope", format!("{} ran under {}", execution.name(), execution.lock));
         }
     }

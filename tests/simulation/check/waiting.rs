@@ -124,6 +124,7 @@ fn promptness(model: &Model<'_>) {
             && model.is_calm(from - 60 * SECOND, to)
             && model.holders(&row.lock, from - 4 * SECOND, to).next().is_none()
             && !model.rows().any(is_open)
+            && !model.may_wait_for_cleanup(row, from - 4 * SECOND, to)
             && !model.was(&row.job, State::Paused, from, to)
             && model.hosts().any(|host| model.may_take(job, row, host) && model.has_room(host, from, to))
         {
