@@ -48,9 +48,9 @@ fn removing_any_rule_violates_a_guarantee() {
 
 #[test]
 fn external_work_overlaps_only_if_no_live_host_can_end_it() {
-    // Three hosts with three faults take minutes.
-    let (hosts, faults) = if is_long() { (3, 3) } else { (2, 2) };
-    for reach in [Reach::AnyHost, Reach::OwnHost] {
+    // A third host or a third fault multiplies the states by about ten.
+    let sizes: &[_] = if is_long() { &[(3, 2), (2, 3)] } else { &[(2, 2)] };
+    for ((hosts, faults), reach) in sizes.iter().flat_map(|&size| [(size, Reach::AnyHost), (size, Reach::OwnHost)]) {
         let Findings { states, broken, mut reached } = Cleanups { mutant: None, hosts, faults, reach }.check();
         assert_eq!(broken, None, "{reach:?}, in one of {states} states");
         let mut expected = vec![
@@ -73,6 +73,9 @@ fn removing_any_rule_for_on_stop_or_restarts_violates_a_guarantee() {
         CleanupMutant::StartAfterDeadline,
         CleanupMutant::DeleteAfterFailure,
         CleanupMutant::DeleteWithoutRunId,
+        CleanupMutant::DeleteWithoutToken,
+        CleanupMutant::InsertKeepsEarlierRow,
+        CleanupMutant::InsertReplacesLaterRow,
         CleanupMutant::RetryAfterFailure,
         CleanupMutant::GrantDespiteOwedCleanup,
         CleanupMutant::GrantDespiteReturnedHost,

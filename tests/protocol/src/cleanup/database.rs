@@ -20,17 +20,20 @@ pub(super) struct Row {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Statement {
     Insert { run: u8, grant: Ownership },
-    Delete { run: u8 },
-    LeaveToOwnHost { run: u8 },
+    Delete { run: u8, grant: Ownership },
+    LeaveToOwnHost { run: u8, grant: Ownership },
     Release(Ownership),
     ReleaseOfPredecessor(Ownership),
 }
 
 impl Statement {
-    pub(super) fn grant(self) -> Option<Ownership> {
+    pub(super) fn grant(&mut self) -> &mut Ownership {
         match self {
-            Self::Insert { grant, .. } | Self::Release(grant) | Self::ReleaseOfPredecessor(grant) => Some(grant),
-            Self::Delete { .. } | Self::LeaveToOwnHost { .. } => None,
+            Self::Insert { grant, .. }
+            | Self::Delete { grant, .. }
+            | Self::LeaveToOwnHost { grant, .. }
+            | Self::Release(grant)
+            | Self::ReleaseOfPredecessor(grant) => grant,
         }
     }
 }
@@ -83,12 +86,25 @@ impl Database {
     pub(super) fn execute(&mut self, rules: &Cleanups, statement: Statement) {
         match statement {
             Statement::Insert { run, grant } => {
-                self.rows[usize::from(run)].get_or_insert(Row { grant, is_for_own_host: false });
+                let row = &mut self.rows[usize::from(run)];
+                row.take_if(|row| match rules.mutant {
+                    Some(CleanupMutant::InsertKeepsEarlierRow) => false,
+                    Some(CleanupMutant::InsertReplacesLaterRow) => true,
+                    _ => row.grant.token < grant.token,
+                });
+                row.get_or_insert(Row { grant, is_for_own_host: false });
             }
-            Statement::Delete { .. } if rules.has(CleanupMutant::DeleteWithoutRunId) => self.rows = [None; RUNS],
-            Statement::Delete { run } => self.rows[usize::from(run)] = None,
-            Statement::LeaveToOwnHost { run } => {
-                self.rows[usize::from(run)].iter_mut().for_each(|row| row.is_for_own_host = true);
+            Statement::Delete { run, grant } => {
+                for (of, row) in (0..).zip(&mut self.rows) {
+                    let is_of_run = of == run || rules.has(CleanupMutant::DeleteWithoutRunId);
+                    row.take_if(|row| {
+                        is_of_run && (row.grant == grant || rules.has(CleanupMutant::DeleteWithoutToken))
+                    });
+                }
+            }
+            Statement::LeaveToOwnHost { run, grant } => {
+                let row = self.rows[usize::from(run)].iter_mut().filter(|row| row.grant == grant);
+                row.for_each(|row| row.is_for_own_host = true);
             }
             Statement::ReleaseOfPredecessor(grant) if rules.has(CleanupMutant::ReleaseWithoutToken) => {
                 self.release_if(|holder| holder.host == grant.host);

@@ -25,6 +25,8 @@ pub struct State {
     /// A statement that will arrive a second time.
     duplicate: Option<Statement>,
     runs: u8,
+    /// A run that did not start, and keeps its ID for the next claim.
+    requeued: Option<u8>,
     /// The hosts are alike, so they come into use in the order of their numbers.
     hosts_used: u8,
     faults_left: u8,
@@ -44,6 +46,8 @@ pub enum Call {
     RecordEnd,
     /// The next attempt, under the same grant.
     Retry,
+    /// Releases the lock of a run that has not started, and returns the run to the queue.
+    Requeue,
     Release,
     ReleasePredecessor,
 }
@@ -80,6 +84,7 @@ impl Step {
         matches!(
             self,
             Self::CallTwice(..)
+                | Self::Call(_, Call::Requeue)
                 | Self::OnStopFails(..)
                 | Self::DaemonDies(_)
                 | Self::PowerLoss(_)
@@ -105,13 +110,22 @@ impl State {
         self.host(host).task_of(daemon).as_mut().filter(|task| task.phase == phase)
     }
 
-    /// Tokens are only compared for equality here. Reusing those that nothing refers to keeps the model finite.
     fn acquire(&mut self, host: u8) -> Option<Ownership> {
-        let of_tasks = self.hosts.iter().flat_map(Host::tasks).filter_map(|task| task.grant);
-        let of_rows = self.tables.rows.iter().flatten().map(|row| row.grant);
-        let used = of_tasks.chain(of_rows).chain(self.duplicate.and_then(Statement::grant));
-        let grant = (0..=u8::MAX).map(|token| Ownership { host, token }).find(|new| used.clone().all(|it| it != *new));
-        self.tables.acquire(grant?)
+        let token = self.grants().map(|grant| grant.token + 1).max().unwrap_or(0);
+        self.tables.acquire(Ownership { host, token })
+    }
+
+    fn grants(&mut self) -> impl Iterator<Item = &mut Ownership> {
+        let tasks = self.hosts.iter_mut().flat_map(|host| host.task.iter_mut().chain(&mut host.orphan));
+        let of_tasks = tasks.flat_map(|task| task.grant.iter_mut().chain([&mut task.of_row]));
+        let of_rows = self.tables.rows.iter_mut().flatten().map(|row| &mut row.grant);
+        of_tasks.chain(of_rows).chain(&mut self.tables.lock.of).chain(self.duplicate.iter_mut().map(Statement::grant))
+    }
+
+    /// Closes the gaps between the tokens that are still in use, which keeps their order and makes the model finite.
+    fn renumber_tokens(&mut self) {
+        let used = self.grants().fold(0_u32, |used, grant| used | 1 << grant.token);
+        self.grants().for_each(|grant| grant.token = (used & ((1 << grant.token) - 1)).count_ones() as u8);
     }
 
     fn next_run(&mut self) -> Option<u8> {
@@ -126,18 +140,19 @@ impl State {
         for work in self.work.iter_mut().flatten().filter(|work| work.has_survived) {
             work.is_out_of_reach |= rules.reach == Reach::OwnHost && !self.tables.has_live_daemon(work.host);
         }
-        Some(Task::new(Purpose::Run, self.next_run()?, Some(self.acquire(host)?)))
+        let (run, grant) = (self.requeued.take().or_else(|| self.next_run())?, self.acquire(host)?);
+        Some(Task::new(Purpose::Run, run, grant, Some(grant)))
     }
 
     fn claim_cleanup(&mut self, rules: &Cleanups, host: u8, run: u8) -> Option<Task> {
         let row = self.tables.owed(rules, run)?;
         if row.grant.host == host {
-            return Some(Task::new(Purpose::OwnCleanup, run, self.acquire(host)));
+            return Some(Task::new(Purpose::OwnCleanup, run, row.grant, self.acquire(host)));
         } else if row.is_for_own_host || self.tables.has_live_daemon(row.grant.host) {
             return None;
         }
         let grant = if rules.has(CleanupMutant::ForeignCleanupWithoutLock) { None } else { Some(self.acquire(host)?) };
-        Some(Task::new(Purpose::ForeignCleanup, run, grant))
+        Some(Task::new(Purpose::ForeignCleanup, run, row.grant, grant))
     }
 
     /// Makes a call. Returns its statement if that may arrive twice; the model of claims covers the others.
@@ -156,22 +171,31 @@ impl State {
 
     /// Returns what becomes of a task after a call, and the statement to execute.
     fn advance(&mut self, rules: &Cleanups, task: Task, call: Call) -> Option<(Option<Task>, Option<Statement>)> {
-        let Task { purpose, run, grant, phase, .. } = task;
+        let Task { purpose, run, of_row, grant, phase, .. } = task;
         let is_clean = phase == Phase::Clean || phase == Phase::Failed && rules.has(CleanupMutant::DeleteAfterFailure);
         let may_retry =
             phase == Phase::Recorded || phase == Phase::Failed && rules.has(CleanupMutant::RetryAfterFailure);
         match call {
             Call::Renew => self.tables.renew(grant?).map(|()| (Some(Task { left: TTL, ..task }), None)),
             Call::WriteRow if phase == Phase::Granted => {
-                Some((Some(Task { phase: Phase::Ready, ..task }), Some(Statement::Insert { run, grant: grant? })))
+                Some((Some(Task { phase: Phase::Ready, ..task }), Some(Statement::Insert { run, grant: of_row })))
             }
             Call::RecordEnd if is_clean => {
                 let stays = purpose == Purpose::ForeignCleanup && !rules.has(CleanupMutant::ForeignCleanupDeletesRow);
-                let statement = if stays { Statement::LeaveToOwnHost { run } } else { Statement::Delete { run } };
+                let statement = if stays {
+                    Statement::LeaveToOwnHost { run, grant: of_row }
+                } else {
+                    Statement::Delete { run, grant: of_row }
+                };
                 Some((Some(Task { phase: Phase::Recorded, ..task }), Some(statement)))
             }
             Call::Retry if purpose == Purpose::Run && may_retry => {
                 Some((Some(Task { run: self.next_run()?, phase: Phase::Granted, ..task }), None))
+            }
+            Call::Requeue if purpose == Purpose::Run && matches!(phase, Phase::Granted | Phase::Ready) => {
+                self.requeued = Some(run);
+                self.tables.execute(rules, Statement::Release(of_row));
+                Some((None, Some(Statement::Delete { run, grant: of_row })))
             }
             // A daemon may give up at any point without processes, also before it could record a clean end.
             Call::Release if !task.has_processes() => Some((None, grant.map(Statement::Release))),
@@ -282,7 +306,7 @@ impl State {
         if !is_connected {
             return steps.push(Step::Return(number));
         }
-        let repeatable = [Call::WriteRow, Call::RecordEnd, Call::Release, Call::ReleasePredecessor];
+        let repeatable = [Call::WriteRow, Call::RecordEnd, Call::Requeue, Call::Release, Call::ReleasePredecessor];
         let cleanups = (0..self.runs).map(|run| Call::ClaimCleanup { run });
         let calls = [Call::Claim, Call::Renew, Call::Retry].into_iter().chain(repeatable).chain(cleanups);
         steps.extend(calls.map(|call| Step::Call(number, call)));
@@ -315,6 +339,7 @@ impl Model for Cleanups {
         let mut state = State { has_released_early: false, ..last.clone() };
         state.apply(self, step)?;
         state.hosts.iter_mut().for_each(Host::forget);
+        state.renumber_tokens();
         if state == *last {
             return None;
         }

@@ -37,6 +37,9 @@ pub(super) enum Phase {
 pub(super) struct Task {
     pub(super) purpose: Purpose,
     pub(super) run: u8,
+    /// The grant that is in the run's row.
+    pub(super) of_row: Ownership,
+    /// The task's own grant.
     pub(super) grant: Option<Ownership>,
     /// Steps until the lease ends.
     pub(super) left: u8,
@@ -44,9 +47,9 @@ pub(super) struct Task {
 }
 
 impl Task {
-    pub(super) fn new(purpose: Purpose, run: u8, grant: Option<Ownership>) -> Self {
+    pub(super) fn new(purpose: Purpose, run: u8, of_row: Ownership, grant: Option<Ownership>) -> Self {
         let phase = if purpose == Purpose::Run { Phase::Granted } else { Phase::Ready };
-        Self { purpose, run, grant, left: grant.map_or(0, |_| TTL), phase }
+        Self { purpose, run, of_row, grant, left: grant.map_or(0, |_| TTL), phase }
     }
 
     pub(super) fn has_processes(&self) -> bool {
@@ -113,8 +116,9 @@ impl Host {
     /// Clears state that can no longer affect any transition.
     pub(super) fn forget(&mut self) {
         if let Some(orphan) = self.orphan.filter(|orphan| !orphan.has_processes()) {
-            let ended = Task { purpose: Purpose::Run, run: 0, left: 0, phase: Phase::Failed, ..orphan };
-            self.orphan = orphan.grant.map(|_| ended);
+            let ended =
+                |grant| Task { left: 0, phase: Phase::Failed, ..Task::new(Purpose::Run, 0, grant, Some(grant)) };
+            self.orphan = orphan.grant.map(ended);
         }
     }
 }

@@ -6,7 +6,7 @@
 //! which covers timeouts, cancellations and every earlier deadline.
 //!
 //! These faults count against a limit: killed daemons, power losses, hosts that are cut off, an `on_stop` that fails,
-//! statements that arrive a second time, forced releases and `cronlatch locks clear`.
+//! statements that arrive a second time, requeued runs, forced releases and `cronlatch locks clear`.
 //!
 //! A restarted daemon has proof exactly when its predecessor's processes are gone. The model does not cover how it
 //! obtains that proof, locks with several slots, or `on_lease_lost = "continue"`.
@@ -29,8 +29,14 @@ pub enum CleanupMutant {
     StartAfterDeadline,
     /// The row is deleted although `on_stop` failed.
     DeleteAfterFailure,
-    /// Deleting a run's row also deletes those of the job's other runs.
+    /// Deleting a run's row also deletes those of the other attempts under its grant.
     DeleteWithoutRunId,
+    /// Deleting a run's row ignores the token, although a requeued run has a new row under the same ID.
+    DeleteWithoutToken,
+    /// A requeued run keeps the row of its earlier grant.
+    InsertKeepsEarlierRow,
+    /// A late insert replaces the row of a later grant to the same run.
+    InsertReplacesLaterRow,
     /// A retry starts under the same grant although `on_stop` failed.
     RetryAfterFailure,
     /// A run gets the lock although a cleanup is owed.
