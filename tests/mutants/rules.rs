@@ -1,4 +1,5 @@
-//! Removes each rule of `docs/run-rules.md` from the simulator's binary, and requires that its tests in CI fail.
+//! Removes each rule of `docs/run-rules.md`, `on_stop`, restarts and host choice from the simulator's binary, and
+//! requires that its tests in CI fail.
 #![allow(clippy::print_stdout, reason = "the test reports what detected each mutant")]
 
 use std::path::Path;
@@ -166,6 +167,70 @@ static RULES: &[(&str, Removal)] = &[
             "src/store/silences/excused.rs",
             "Some(schedule) => periods.extend(",
             "Some(_) if MUTATED => {} Some(schedule) => periods.extend(",
+        ),
+    ),
+    (
+        "the lease reserves time for `on_stop`",
+        rust(
+            "src/lease/deadline.rs",
+            "valid_until - timing.slack() - timing.stop_timeout();",
+            "valid_until - timing.slack() - timing.stop_timeout() * u32::from(!MUTATED);",
+        ),
+    ),
+    (
+        "a cleanup is recorded before its job starts",
+        rust(
+            "src/run/supervisor/cleanup.rs",
+            "assignment.job.has_on_stop().then(",
+            "(!MUTATED && assignment.job.has_on_stop()).then(",
+        ),
+    ),
+    (
+        "an owed cleanup blocks its lock",
+        rust(
+            "src/store/sqlite/queues.rs",
+            "if column(first, \"has_cleanups\")? {",
+            "if !MUTATED && column(first, \"has_cleanups\")? {",
+        ),
+    ),
+    (
+        "a retry waits for a failed `on_stop`",
+        rust("src/run/supervisor/retry.rs", "if !is_cleaned_up {", "if !MUTATED && !is_cleaned_up {"),
+    ),
+    (
+        "the run's own host repeats another host's cleanup",
+        rust("src/daemon/maintenance/cleanups.rs", "Ok(()) if is_own =>", "Ok(()) if MUTATED || is_own =>"),
+    ),
+    (
+        "a failed `on_stop` is alerted",
+        rust("src/daemon/maintenance/cleanups.rs", "&& !progress.is_alerted", "&& !MUTATED && !progress.is_alerted"),
+    ),
+    (
+        "a restarted daemon waits without proof",
+        rust("src/daemon/maintenance/predecessors.rs", "Proof::None => false,", "Proof::None => MUTATED,"),
+    ),
+    (
+        "a restarted daemon releases locks with proof",
+        rust("src/daemon/maintenance/predecessors.rs", "Proof::Gone => true,", "Proof::Gone => !MUTATED,"),
+    ),
+    (
+        "`no_retry_codes` are not retried",
+        rust(
+            "src/run/supervisor/retry.rs",
+            "keys.no_retry_codes.contains(&code)",
+            "!MUTATED && keys.no_retry_codes.contains(&code)",
+        ),
+    ),
+    (
+        "a retry goes to another host",
+        rust("src/run/supervisor/retry.rs", "if keys.retries_elsewhere {", "if !MUTATED && keys.retries_elsewhere {"),
+    ),
+    (
+        "a preferred host comes first",
+        rust(
+            "src/daemon/dispatch/host_choice.rs",
+            "!pattern.matches(&peer.host.name)",
+            "MUTATED || !pattern.matches(&peer.host.name)",
         ),
     ),
 ];

@@ -1,8 +1,8 @@
 //! The simulator: real daemons and a real database in virtual time, with scripted jobs and a scripted webhook.
 //!
-//! `generate` turns a seed into a `scenario`. `cluster` plays it on `host`s, with an `operator`, in a deterministic
-//! `runtime`, and records a `trace`. `check` compares the trace with the rules. `search` runs many scenarios and
-//! shortens those that fail. See "The simulator" in `docs/testing.md`.
+//! `generate` and `overlay` turn a seed into a `scenario`. `cluster` plays it on `host`s, whose processes follow a
+//! `script`, with an `operator`, in a deterministic `runtime`, and records a `trace`. `check` compares the trace with
+//! the rules. `search` runs many scenarios and shortens those that fail. See "The simulator" in `docs/testing.md`.
 //!
 //! It is a module of the unit tests, because it needs the stand-ins in the `test_support` modules of `store`, `shim`
 //! and `run`.

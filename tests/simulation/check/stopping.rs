@@ -113,6 +113,10 @@ fn overlap(model: &Model<'_>) {
 fn under_the_lock(model: &Model<'_>) {
     for stop in &model.trace.stops {
         let OnStop { process, is_owed, .. } = stop;
+        // Another host cleans up only under the lock, so the lock had expired by then.
+        if !is_owed && model.stops(&process.run).any(|other| other.is_foreign() && other.process.start < process.end) {
+            model.report("on_stop_outlives_lock", format!("{} ended after its lock had expired", stop.name()));
+        }
         for other in model.trace.executions.iter().filter(|it| it.start < process.end && process.start < it.end) {
             if other.run == process.run {
                 model.report("on_stop_during_its_run", format!("{} did not wait for the job", stop.name()));
