@@ -131,6 +131,7 @@ impl Cluster {
             if now() > limit || check::progress(&self.scenario, &self.trace.lock(), now()).is_empty() {
                 return;
             }
+            operator.clear_impossible_cleanups().await;
         }
     }
 

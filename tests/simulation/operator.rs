@@ -162,6 +162,14 @@ impl Operator {
         }
     }
 
+    /// Clears the cleanups that no daemon can run, because their job has lost its `on_stop`, as `status` advises.
+    pub async fn clear_impossible_cleanups(&self) {
+        let jobs = self.cluster.trace.lock().versions.last().unwrap().1.jobs.clone();
+        for (name, _) in jobs.iter().filter(|(_, job)| !job.is_enabled() || !job.has("on_stop")) {
+            self.clear(name).await;
+        }
+    }
+
     async fn clear(&self, job: &str) {
         let cleanups = Extensions::of(&self.store).cleanups();
         for owed in cleanups.owed().await.unwrap().iter().filter(|owed| owed.cleanup.job.as_str() == job) {

@@ -64,7 +64,9 @@ impl<'a> Model<'a> {
     fn may_be_owed(&self, row: &Row, from: Time, to: Time) -> bool {
         let (Some(host), Some(claimed)) = (&row.host, row.claimed) else { return false };
         let last = self.stops(&row.id).last();
-        let is_done = |stop: &&OnStop| stop.succeeded() && !stop.is_foreign();
+        let is_done = |stop: &&OnStop| {
+            stop.succeeded() && !stop.is_foreign() && self.is_healthy(host, stop.process.end, stop.process.end + SECOND)
+        };
         let done = match last {
             Some(_) => last.filter(is_done).map_or(NEVER, |stop| stop.process.end),
             None if self.is_healthy(host, claimed, row.ended()) || row.state == "succeeded" => row.ended(),
@@ -97,9 +99,8 @@ fn overlap(model: &Model<'_>) {
             // A retry has its lock from the first attempt on.
             let granted = model.trace.executions.iter().find(|it| it.lock == later.lock && it.token == later.token);
             let claimed = granted.and_then(|it| model.trace.rows.get(&it.run)?.claimed).unwrap_or(later.start);
-            let is_absent = !model.is_healthy(&earlier.host, claimed, later.start);
-            let is_left_to_own_host = earlier.definition.has_host_lock();
-            if later.start < anywhere && !(is_left_to_own_host && is_absent && later.host != earlier.host) {
+            let is_absent = later.host != earlier.host && !model.is_healthy(&earlier.host, claimed, later.start);
+            if later.start < anywhere && !(earlier.definition.has_host_lock() && is_absent) {
                 model.report("work_overlap", format!("{} started during the work of {}", later.name(), earlier.name()));
             } else if !is_absent {
                 let text = format!("{} started before the own host had cleaned up {}", later.name(), earlier.name());
@@ -133,7 +134,8 @@ fn context(model: &Model<'_>) {
     for stop in &model.trace.stops {
         let Some(run) = model.trace.executions.iter().find(|it| it.run == stop.process.run) else { continue };
         // An offline run gets its token when it is recorded.
-        let has_grant = (&run.lock, run.token) == (&stop.process.lock, stop.process.token) || run.token == 0;
+        let has_grant =
+            (&run.lock, run.token) == (&stop.process.lock, stop.process.token) || run.definition.may_run_offline();
         if variables(run) != variables(&stop.process) || !has_grant || stop.named_host != stop.host {
             model.report("on_stop_variables", format!("{} got {stop:?}", stop.name()));
         }
@@ -198,7 +200,10 @@ fn retries(model: &Model<'_>) {
             let (limit, cleared) = (failed + LONGEST_RETRY_DELAY + GRACE, model.cleaned_at(&run.run, |_| false));
             if next.min(cleared) > limit && can_clean_up(model, run, stop.process.start, limit) {
                 model.report("on_stop_not_retried", format!("{} failed", stop.name()));
-            } else if next < failed + SECOND && model.is_calm(stop.process.start, next) && run.token > 0 {
+            } else if next < failed + SECOND
+                && model.is_calm(stop.process.start, next)
+                && !run.definition.may_run_offline()
+            {
                 model.report("on_stop_retried_at_once", format!("{} failed", stop.name()));
             }
         }
@@ -238,7 +243,10 @@ fn alerts(model: &Model<'_>) {
     }
     for run in BTreeSet::from_iter(alerts().filter_map(|alert| alert["id"].as_str())) {
         let ids = alerts().filter(|alert| alert["id"] == run).map(|alert| alert["notification_id"].as_str());
-        if BTreeSet::from_iter(ids).len() > 1 {
+        let times = model.trace.alerts.iter().filter(|(_, it)| it["event"] == "on_stop_failed" && it["id"] == run);
+        // A delivery is repeated only if a fault kept its success from being recorded.
+        let is_repeated = Vec::from_iter(times).windows(2).any(|pair| model.is_calm(pair[0].0, pair[0].0 + GRACE));
+        if BTreeSet::from_iter(ids).len() > 1 || is_repeated {
             model.report("repeated_on_stop_alert", format!("run {} was reported more than once", short(run)));
         }
         if model.trace.rows.get(run).is_some_and(|row| !may_have_failed(model, row)) {
