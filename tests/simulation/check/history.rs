@@ -30,8 +30,7 @@ fn results(model: &Model<'_>) {
         let is_true = match row.state {
             "succeeded" => execution.succeeded(),
             "failed" => !execution.succeeded() || row.reason == "timeout",
-            // The reason of an offline run also notes a failed `on_stop`.
-            "cancelled" => match row.reason.split("; ").next().unwrap() {
+            "cancelled" => match row.reason.as_str() {
                 "drained" => model.was(&execution.host, State::Stopping, execution.start, execution.end),
                 "replaced" => model.ever(&row.job, row.created, execution.end, |job| job.text("overlap") == "replace"),
                 _ => model.was_cancelled(row),

@@ -1,7 +1,7 @@
 //! `no_retry_codes`, `retry_on` and `prefer_hosts`. The other checks show that a preference loses or delays no run.
 
 use super::Check;
-use super::model::{GRACE, Model};
+use super::model::{GRACE, Model, lock_of};
 use crate::simulation::runtime::Time;
 use crate::simulation::scenario::{Job, SECOND};
 use crate::simulation::trace::{Row, State};
@@ -35,7 +35,15 @@ fn choice<'a>(model: &Model<'a>, row: &Row) -> Option<(&'a Job, Vec<&'a str>)> {
             && model.has_room(host, from, claimed + SECOND)
             && !model.was(host, State::Drained, from - GRACE, claimed)
     };
-    model.is_calm(from, claimed).then(|| (job, model.hosts().filter(is_available).collect()))
+    // Runs that wait for the same lock take it in the order of its queue, on whichever host asks first.
+    let is_rival = |it: &Row| {
+        it.id != row.id
+            && lock_of(&it.lock) == lock_of(&row.lock)
+            && it.created < claimed
+            && claimed <= it.waited_until()
+    };
+    (model.is_calm(from, claimed) && !model.rows().any(is_rival))
+        .then(|| (job, model.hosts().filter(is_available).collect()))
 }
 
 fn retries_elsewhere(model: &Model<'_>) {

@@ -23,6 +23,11 @@ pub struct Model<'a> {
     violations: RefCell<Vec<Violation>>,
 }
 
+/// Returns the name of a lock, given that of one of its slots.
+pub fn lock_of(slot: &str) -> &str {
+    slot.split("#slot").next().unwrap()
+}
+
 impl Row {
     pub fn name(&self) -> String {
         format!(

@@ -6,7 +6,8 @@
 use std::collections::BTreeSet;
 
 use super::Check;
-use super::model::{GRACE, Model};
+use super::definition::HOUR;
+use super::model::{GRACE, Model, lock_of};
 use crate::simulation::runtime::Time;
 use crate::simulation::scenario::{Job, SECOND};
 use crate::simulation::trace::{Execution, NEVER, OnStop, Row, State, clock, short};
@@ -30,11 +31,6 @@ impl OnStop {
     fn is_foreign(&self) -> bool {
         self.host != self.process.host
     }
-}
-
-/// Returns the name of a lock, given that of one of its slots.
-fn lock_of(slot: &str) -> &str {
-    slot.split("#slot").next().unwrap()
 }
 
 impl<'a> Model<'a> {
@@ -244,8 +240,10 @@ fn alerts(model: &Model<'_>) {
     for run in BTreeSet::from_iter(alerts().filter_map(|alert| alert["id"].as_str())) {
         let ids = alerts().filter(|alert| alert["id"] == run).map(|alert| alert["notification_id"].as_str());
         let times = model.trace.alerts.iter().filter(|(_, it)| it["event"] == "on_stop_failed" && it["id"] == run);
-        // A delivery is repeated only if a fault kept its success from being recorded.
-        let is_repeated = Vec::from_iter(times).windows(2).any(|pair| model.is_calm(pair[0].0, pair[0].0 + GRACE));
+        // A fault can keep a delivery from being recorded, and the record of a delivery is pruned after a day.
+        let is_repeated = Vec::from_iter(times.map(|(time, _)| *time))
+            .windows(2)
+            .any(|pair| pair[1] - pair[0] < 24 * HOUR && model.is_calm(pair[0], pair[0] + GRACE));
         if BTreeSet::from_iter(ids).len() > 1 || is_repeated {
             model.report("repeated_on_stop_alert", format!("run {} was reported more than once", short(run)));
         }
