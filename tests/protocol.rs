@@ -79,6 +79,7 @@ fn removing_any_rule_for_on_stop_or_restarts_violates_a_guarantee() {
         CleanupMutant::RetryAfterFailure,
         CleanupMutant::GrantDespiteOwedCleanup,
         CleanupMutant::GrantDespiteReturnedHost,
+        CleanupMutant::GrantBeforeHeartbeat,
         CleanupMutant::ForeignCleanupWithoutLock,
         CleanupMutant::ForeignCleanupDeletesRow,
         CleanupMutant::CleanupDuringEviction,

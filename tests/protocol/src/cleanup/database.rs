@@ -62,12 +62,13 @@ impl Database {
         !self.is_silent[usize::from(host)]
     }
 
-    /// Whether an owed cleanup keeps runs from getting the lock.
-    pub(super) fn is_blocked(&self, rules: &Cleanups) -> bool {
+    /// Whether an owed cleanup keeps this host's run from getting the lock.
+    pub(super) fn is_blocked(&self, rules: &Cleanups, host: u8) -> bool {
         let blocks = |row: Row| match rules.mutant {
             Some(CleanupMutant::GrantDespiteOwedCleanup) => false,
             Some(CleanupMutant::GrantDespiteReturnedHost) => !row.is_for_own_host,
-            _ => !row.is_for_own_host || self.has_live_daemon(row.grant.host),
+            Some(CleanupMutant::GrantBeforeHeartbeat) => !row.is_for_own_host || self.has_live_daemon(row.grant.host),
+            _ => !row.is_for_own_host || self.has_live_daemon(row.grant.host) || row.grant.host == host,
         };
         (0..).take(RUNS).filter_map(|run| self.owed(rules, run)).any(blocks)
     }

@@ -13,7 +13,7 @@ pub(super) struct Work {
     host: u8,
     /// Whether the shim's `on_stop` failed, or a power loss prevented it.
     has_survived: bool,
-    /// Whether it survived out of the other hosts' reach, and a run got the lock while its host had no live daemon.
+    /// Whether it survived out of the other hosts' reach, and another host got the lock while its own had no live daemon.
     pub(super) is_out_of_reach: bool,
 }
 
@@ -134,10 +134,10 @@ impl State {
     }
 
     fn claim(&mut self, rules: &Cleanups, host: u8) -> Option<Task> {
-        if self.tables.is_blocked(rules) {
+        if self.tables.is_blocked(rules, host) {
             return None;
         }
-        for work in self.work.iter_mut().flatten().filter(|work| work.has_survived) {
+        for work in self.work.iter_mut().flatten().filter(|work| work.has_survived && work.host != host) {
             work.is_out_of_reach |= rules.reach == Reach::OwnHost && !self.tables.has_live_daemon(work.host);
         }
         let (run, grant) = (self.requeued.take().or_else(|| self.next_run())?, self.acquire(host)?);
@@ -304,6 +304,8 @@ impl State {
             steps.push(if host.is_down { Step::HeartbeatExpires(number) } else { Step::CutOff(number) });
         }
         if !is_connected {
+            // A host that reconnects may claim before its first heartbeat has arrived.
+            steps.extend((!host.is_down).then_some(Step::Call(number, Call::Claim)));
             return steps.push(Step::Return(number));
         }
         let repeatable = [Call::WriteRow, Call::RecordEnd, Call::Requeue, Call::Release, Call::ReleasePredecessor];

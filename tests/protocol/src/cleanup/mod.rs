@@ -43,6 +43,8 @@ pub enum CleanupMutant {
     GrantDespiteOwedCleanup,
     /// A cleanup that only its own host still owes never blocks the lock.
     GrantDespiteReturnedHost,
+    /// Such a cleanup does not block a claim by its own host until that host's heartbeat has arrived.
+    GrantBeforeHeartbeat,
     /// Another host runs an owed cleanup without holding the lock.
     ForeignCleanupWithoutLock,
     /// Another host's success deletes the row, so the run's own host never cleans up.
