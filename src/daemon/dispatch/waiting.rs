@@ -159,7 +159,11 @@ impl WaitingRuns {
                 self.keep_places(&earlier_places).await?;
                 confirm_at = BootInstant::now() + INTERVAL;
             }
-            let Some(attempt) = self.prepare(run, state).await else { continue };
+            let id = run.run;
+            let Some(attempt) = self.prepare(run, state).await else {
+                state.yielding.remove(&id);
+                continue;
+            };
             let Attempt { claim, job, .. } = &attempt;
             let place = Place { run: claim.run, lock: claim.claimant.resource.clone(), slots: job.lock_limit() };
             if self.yields(&attempt, state).await {

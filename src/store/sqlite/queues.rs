@@ -135,7 +135,7 @@ impl Transaction {
             }
         }
         if column(first, "has_cleanups")? {
-            for row in self.all(sqlx::query(sql::OWED_CLEANUPS).bind(lock.as_str())).await? {
+            for row in self.all(sqlx::query(sql::OWED_CLEANUPS).bind(lock.as_str()).bind(owner.reveal())).await? {
                 let cleanup = rows::holder(&row)?;
                 most = if column(&row, "is_alone")? { 1 } else { most };
                 if holders.iter().all(|holder| holder.resource != cleanup.resource) {

@@ -102,7 +102,14 @@ BEGIN
         END LOOP;
         -- After the holders, so that a grant that expires meanwhile is seen as one or the other.
         IF EXISTS (SELECT FROM cleanups WHERE lock = p_lock) THEN
-            FOR h IN SELECT * FROM cronlatch_owed_cleanups_v1 WHERE lock = p_lock LOOP
+            FOR h IN
+                SELECT resource, owner, token, created_at, is_alone FROM cronlatch_owed_cleanups_v1 WHERE lock = p_lock
+                UNION ALL
+                -- The claim of a returning daemon may arrive before its heartbeat.
+                SELECT c.resource, 'the unfinished on_stop of job ' || c.job, c.token, c.created_at, c.is_alone
+                FROM cleanups c JOIN hosts d ON d.name = c.host
+                WHERE c.lock = p_lock AND c.is_for_own_host AND starts_with(p_owner, d.name || '/' || d.instance || '/')
+            LOOP
                 most := CASE WHEN h.is_alone THEN 1 ELSE most END;
                 CONTINUE WHEN h.resource = ANY (held);
                 held := held || h.resource;

@@ -27,10 +27,15 @@ LEFT JOIN runs r ON r.resource = l.resource AND r.token = l.token AND r.state IN
 ORDER BY l.acquired_at"
 );
 
-/// The owed cleanups of a lock, in the form of its holders.
+/// The owed cleanups of a lock, in the form of its holders. They include those that are left to the daemon of owner `$2`,
+/// whose claim may arrive before its heartbeat when it returns.
 pub const OWED_CLEANUPS: &str = "
 SELECT c.now, o.resource, o.owner, o.token, o.created_at AS acquired_at, c.now AS expires_at, NULL AS lock_run, o.is_alone
-FROM cronlatch_owed_cleanups_v1 o CROSS JOIN cronlatch_now_v1 c WHERE o.lock = $1";
+FROM cronlatch_owed_cleanups_v1 o CROSS JOIN cronlatch_now_v1 c WHERE o.lock = $1
+UNION ALL
+SELECT c.now, o.resource, 'the unfinished on_stop of job ' || o.job, o.token, o.created_at, c.now, NULL, o.is_alone
+FROM cleanups o JOIN hosts d ON d.name = o.host CROSS JOIN cronlatch_now_v1 c
+WHERE o.lock = $1 AND o.is_for_own_host AND instr($2, d.name || '/' || d.instance || '/') = 1";
 
 /// Counts up to `$3` waiters that come before `$2`. A caller that is not in the queue comes last.
 pub const AHEAD: &str = "
