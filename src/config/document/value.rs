@@ -127,15 +127,11 @@ impl<'a> Value<'a> {
             .ok_or_else(|| self.reject("The value is out of range.", remedy()))
     }
 
-    pub fn integers<N>(&self, bounds: RangeInclusive<N>) -> Result<Vec<N>, InvalidValue>
+    pub fn integers<N>(&self, bounds: RangeInclusive<N>, example: N) -> Result<Vec<N>, InvalidValue>
     where
         N: Copy + fmt::Display + PartialOrd + TryFrom<i64>,
     {
-        let example = || match self.inner {
-            DeValue::Integer(number) => number.to_string(),
-            _ => format!("{}, ...", bounds.start()),
-        };
-        let remedy = || format!("Use `{} = [{}]`.", self.key, example());
+        let remedy = || format!("Use `{} = [{example}, ...]`.", self.key);
         let elements = self.elements("a list of integers", remedy)?;
         all(elements.iter().map(|element| element.integer(bounds.clone())))
     }

@@ -20,7 +20,7 @@ key_group! {
         pub retry_max_delay: Field<Duration> = key("retry_max_delay", |value| value.duration(Duration::ZERO)),
         pub retries_elsewhere: Field<bool> = key("retry_on", |value| value.keyword(&RETRY_ON)),
         pub no_retry_codes: Field<BTreeSet<u8>> =
-            key("no_retry_codes", |value| value.integers(0..=u8::MAX).map(BTreeSet::from_iter)),
+            key("no_retry_codes", |value| value.integers(0..=u8::MAX, 2).map(BTreeSet::from_iter)),
         pub success_codes: Field<SuccessCodes> = key("success_codes", read_codes),
         pub on_lease_lost: Field<OnLeaseLost> = key("on_lease_lost", |value| value.keyword(&ON_LEASE_LOST)),
     }
@@ -73,7 +73,7 @@ impl RawOutcome {
 }
 
 fn read_codes(value: &Value<'_>) -> Result<SuccessCodes, InvalidValue> {
-    let codes: BTreeSet<u8> = value.integers(0..=u8::MAX)?.into_iter().collect();
+    let codes: BTreeSet<u8> = value.integers(0..=u8::MAX, 0)?.into_iter().collect();
     let remedy = "List at least one exit code, as in `success_codes = [0]`.";
     SuccessCodes::new(codes).ok_or_else(|| value.reject("The list is empty, so no run could succeed.", remedy))
 }
