@@ -225,7 +225,9 @@ fn the_run_command_runs_it_and_leaves_a_failure_to_the_daemon() {
     let run = || run_cli(&fleet.config_path("a"), &["run", "job"]);
     let answer = run();
     assert_eq!((answer.code, answer.stdout.as_str()), (124, ""));
-    assert!(answer.stderr.contains("running on_stop (timeout)\ncleaning\n"), "{answer:?}");
+    // The command and the shim share the stream, so this line can come anywhere.
+    let of_shim = answer.stderr.replace("cronlatch: run job exceeded its `timeout` of 1s; terminating it\n", "");
+    assert!(of_shim.contains("running on_stop (timeout)\ncleaning\n"), "{answer:?}");
     assert!(database.rows("cleanups").is_empty());
 
     fs::write(fleet.folder().join("broken"), "").unwrap();

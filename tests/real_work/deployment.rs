@@ -91,9 +91,12 @@ impl Deployment {
 
     /// Triggers `report`, and returns its run once the work has begun.
     pub fn start_work(&self) -> Run {
+        // A crashed run counts as running until it is recorded as lost.
+        let earlier = self.database.runs_of("report");
         self.must(&["trigger", "report"]);
         self.service.wait_for_work(1);
-        self.database.wait_for_run("report", "runs", |run| run.state == "running")
+        let is_new = |run: &Run| earlier.iter().all(|it| it.id != run.id);
+        self.database.wait_for_run("report", "runs", |run| run.state == "running" && is_new(run))
     }
 
     /// Waits until `next` has run, and asserts that it found nothing.
