@@ -64,7 +64,7 @@ fn ambiguous_run_message(input: &str, runs: &[RunRow]) -> String {
     let limit = usize::try_from(MAX_MATCHES).unwrap_or(usize::MAX);
     let line = |row: &RunRow| {
         let host = row.host.as_deref().map(|host| format!(" on {host}")).unwrap_or_default();
-        format!("\n  {}  {} at {}, {}{host}", row.run, row.job, timestamp::utc(row.scheduled_at), row.state)
+        format!("\n  {}  {} at {}, {}{host}", row.run, row.job, timestamp::display(row.scheduled_at), row.state)
     };
     let lines: String = runs.iter().take(limit).map(line).collect();
     format!("{input:?} matches several runs; specify one by its ID or its last digits:{lines}")

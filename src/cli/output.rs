@@ -43,7 +43,7 @@ pub(super) fn print_notice(message: &str) {
 
 /// Formats a time like `2026-12-02 08:00:00Z (5m ago)`.
 pub(super) fn time_with_age(at: DateTime<Utc>, now: DateTime<Utc>) -> String {
-    format!("{} ({})", timestamp::utc(at), timestamp::relative(at, now))
+    format!("{} ({})", timestamp::display(at), timestamp::relative(at, now))
 }
 
 /// Returns the stored end of a run's output, made safe for a terminal and ending in a newline. `None` if it is empty.

@@ -24,6 +24,7 @@ mod placement;
 mod policy;
 mod process;
 pub mod schedule;
+mod selector;
 pub(crate) mod tzdata;
 pub(crate) mod webhook;
 
@@ -42,3 +43,4 @@ pub(crate) use policy::host_start_delay;
 pub use policy::{CatchUp, OnCrash, OnLeaseLost, Overlap, Retries, SuccessCodes, start_delay};
 pub(crate) use process::GroupLimits;
 pub use process::{Limits, ProcessSetup, Stdin, Umask};
+pub(crate) use selector::JobSelector;

@@ -10,7 +10,7 @@ use crate::trigger::{RunId, Target};
 /// # Errors
 /// Returns a [`Refusal`] if there was nothing to cancel.
 pub fn describe_outcome(run: &RunRow, outcome: CancelOutcome) -> Result<String, Refusal> {
-    let name = format!("{} ({} at {})", run.run, run.job, timestamp::utc(run.scheduled_at));
+    let name = format!("{} ({} at {})", run.run, run.job, timestamp::display(run.scheduled_at));
     match outcome {
         CancelOutcome::Cancelled => Ok(format!("Cancelled waiting run {name}.")),
         CancelOutcome::Asked => {

@@ -77,14 +77,14 @@ pub async fn force_release(store: &SharedStore, release: &ForcedRelease) -> Resu
 pub fn describe_eviction(release: &ForcedRelease, evicted: &Evicted) -> String {
     let Evicted { owner, run, acquired_at, free_at, now } = evicted;
     let (name, holder) = (&release.resource, owner.describe());
-    let since = format!("{} ({})", timestamp::utc(*acquired_at), timestamp::relative(*acquired_at, *now));
+    let since = format!("{} ({})", timestamp::display(*acquired_at), timestamp::relative(*acquired_at, *now));
     let effect = match run {
         Some((run, job)) => format!(
             "Run {run} of job {job} will be stopped. The daemon on {holder} will see the request within two seconds.\n"
         ),
         None => "The holder will find out when it next tries to renew its lease.\n".to_owned(),
     };
-    let (at, until) = (timestamp::utc(*free_at), timestamp::relative(*free_at, *now));
+    let (at, until) = (timestamp::display(*free_at), timestamp::relative(*free_at, *now));
     let free = match (release.when, run) {
         (ForcedReleaseMode::Now, _) => {
             "The lock is free now, even though its previous holder may still be running.\n".to_owned()

@@ -267,7 +267,7 @@ pub fn describe_range(missed: &MissedRow) -> String {
     if missed.count == 1 {
         return missed.reason.clone();
     }
-    format!("{} (last of {} triggers since {})", missed.reason, missed.count, timestamp::utc(missed.from))
+    format!("{} (last of {} triggers since {})", missed.reason, missed.count, timestamp::display(missed.from))
 }
 
 /// Parses a state filter. The error lists the valid values.

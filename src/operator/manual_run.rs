@@ -275,8 +275,8 @@ fn join_names<'a>(hosts: impl Iterator<Item = &'a HostName>) -> String {
 fn describe_pause(pause: &PausedJob) -> String {
     let by = pause.by.as_deref().map(|by| format!(" by {by}")).unwrap_or_default();
     let why = pause.reason.as_deref().map(|reason| format!(" ({reason})")).unwrap_or_default();
-    let until = pause.until.map(|until| format!(" until {}", timestamp::utc(until))).unwrap_or_default();
-    format!("it was paused{by} at {}{until}{why}; resume it, or use `--even-if-paused`", timestamp::utc(pause.from))
+    let until = pause.until.map(|until| format!(" until {}", timestamp::display(until))).unwrap_or_default();
+    format!("it was paused{by} at {}{until}{why}; resume it, or use `--even-if-paused`", timestamp::display(pause.from))
 }
 
 #[doc(hidden)]

@@ -15,8 +15,10 @@ pub fn subject(silence: &Silence) -> String {
 /// States that the job is overdue and when it last succeeded.
 pub fn sentence(silence: &Silence) -> String {
     let last = match silence.last_success {
-        Some(at) => format!("Its last success was at {}.", timestamp::utc(at)),
-        None => format!("It has had no successful run since it was first seen at {}.", timestamp::utc(silence.since)),
+        Some(at) => format!("Its last success was at {}.", timestamp::display(at)),
+        None => {
+            format!("It has had no successful run since it was first seen at {}.", timestamp::display(silence.since))
+        }
     };
     format!(
         "Job {} has not succeeded for {} (`alert_if_no_success` is {}). {last}",

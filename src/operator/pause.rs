@@ -17,17 +17,17 @@ pub fn paused(
     resume_hint: &str,
 ) -> String {
     let end = match until {
-        Some(until) => format!("until {} ({})", timestamp::utc(until), timestamp::relative(until, now)),
+        Some(until) => format!("until {} ({})", timestamp::display(until), timestamp::relative(until, now)),
         None => format!("until {resume_hint}"),
     };
-    format!("Job {job} is paused from {} {end}.\n", timestamp::utc(from))
+    format!("Job {job} is paused from {} {end}.\n", timestamp::display(from))
 }
 
 /// Reports that a job was resumed from a pause that began at `from`.
 pub fn resumed(job: &JobName, from: DateTime<Utc>) -> String {
     format!(
         "Resumed job {job}, which had been paused since {}. Runs due during the pause are not made up.\n",
-        timestamp::utc(from)
+        timestamp::display(from)
     )
 }
 
@@ -62,7 +62,7 @@ pub(crate) fn owed_runs(runs: &[(RunId, DateTime<Utc>)]) -> String {
     if runs.is_empty() {
         return String::new();
     }
-    let command = |(run, at): &(RunId, _)| format!("  cronlatch rerun {run}  # {}\n", timestamp::utc(*at));
+    let command = |(run, at): &(RunId, _)| format!("  cronlatch rerun {run}  # {}\n", timestamp::display(*at));
     format!("To make up for the owed runs after the pause:\n{}", runs.iter().map(command).collect::<String>())
 }
 

@@ -35,7 +35,7 @@ pub fn describe_repair_wait(counter: &TokenCounter, now: DateTime<Utc>) -> Optio
     let until = counter.held_until?;
     Some(format!(
         "the database was repaired; no jobs start before {} ({}), when all earlier locks will have expired",
-        timestamp::utc(until),
+        timestamp::display(until),
         timestamp::relative(until, now)
     ))
 }

@@ -1,10 +1,28 @@
 //! Formats timestamps for messages and JSON.
 
+use std::sync::OnceLock;
+
 use chrono::{DateTime, SecondsFormat, Utc};
 use chrono_tz::Tz;
 
 use crate::clock::human;
 use crate::job::tzdata;
+
+/// Set only by commands that print for people, so the daemon's log, notifications and API stay in UTC.
+static DISPLAY_ZONE: OnceLock<Tz> = OnceLock::new();
+
+/// Chooses the zone of [`display`] for this process. Only the first call has an effect.
+pub(crate) fn set_display_zone(zone: Tz) {
+    DISPLAY_ZONE.get_or_init(|| zone);
+}
+
+/// Formats a time for people, for example `2026-12-01 03:15:00+01:00`. Every command accepts the result as input.
+pub(crate) fn display(at: DateTime<Utc>) -> String {
+    match DISPLAY_ZONE.get() {
+        None | Some(Tz::UTC) => utc(at),
+        Some(zone) => tzdata::local_time(at, *zone).format("%Y-%m-%d %H:%M:%S%:z").to_string(),
+    }
+}
 
 /// Formats a time as RFC 3339 in UTC.
 pub fn json(at: DateTime<Utc>) -> String {

@@ -47,7 +47,7 @@ impl Cancel {
                     db.query(async |store| run_by_id(store, run).await)?.ok_or_else(|| run_was_pruned(&open))?
                 }
                 None => {
-                    let (job, at) = (&open.job, timestamp::utc(open.made_at));
+                    let (job, at) = (&open.job, timestamp::display(open.made_at));
                     return print(&format!(
                         "Cancelled the request for job {job} made at {at}. No host had claimed it.\n"
                     ));
@@ -56,7 +56,7 @@ impl Cancel {
         };
         let reply = db.query(async |store| store.request_cancel(run.run, &cancellation).await)?;
         if self.wait && reply == CancelOutcome::Asked {
-            let name = format!("{} ({} at {})", run.run, run.job, timestamp::utc(run.scheduled_at));
+            let name = format!("{} ({} at {})", run.run, run.job, timestamp::display(run.scheduled_at));
             let finished = db.query(async |store| wait_until_finished(store, &run).await)?;
             let outcome =
                 finished.as_ref().map_or_else(|| "it is no longer in the history".to_owned(), describe_final_state);
@@ -144,7 +144,12 @@ fn find_request(db: &Database, input: &str) -> Result<Option<OpenStart>, Failure
         [] | [_] => Ok(pending.pop()),
         several => {
             let line = |request: &OpenStart| {
-                format!("\n  {}  {}, requested at {}", request.request, request.job, timestamp::utc(request.made_at))
+                format!(
+                    "\n  {}  {}, requested at {}",
+                    request.request,
+                    request.job,
+                    timestamp::display(request.made_at)
+                )
             };
             let lines: String = several.iter().map(line).collect();
             Err(Failure::usage(format!("{input:?} matches several pending requests; specify one by its ID:{lines}")))

@@ -140,7 +140,7 @@ impl Drain {
 fn undrain(db: &Database, host: &HostName) -> Result<(), Failure> {
     match db.query_checked(async |store| store.undrain(host).await)? {
         Some(drain) => {
-            let (since, drained) = (timestamp::utc(drain.from), drain.describe());
+            let (since, drained) = (timestamp::display(drain.from), drain.describe());
             print(&format!("Host {host} can claim runs again. At {since} it was {drained}.\n"))
         }
         None => {
@@ -226,7 +226,7 @@ fn unknown_host<'a>(host: &HostName, known: impl Iterator<Item = &'a HostName>) 
 }
 
 fn drained_message(host: &HostName, drained: Drained) -> String {
-    let from = timestamp::utc(drained.from);
+    let from = timestamp::display(drained.from);
     match drained.before {
         true => format!("Host {host} has already been drained since {from}.\n"),
         false => format!("Host {host} is drained as of {from}. To undo this, run `cronlatch hosts undrain {host}`.\n"),

@@ -76,7 +76,7 @@ fn cells(job: &ListedJob, now: DateTime<Utc>) -> Vec<String> {
         job.name.to_string(),
         job.state().to_owned(),
         last_trigger.unwrap_or_default(),
-        job.next_at(now).map(timestamp::utc).unwrap_or_default(),
+        job.next_at(now).map(timestamp::display).unwrap_or_default(),
         job.definition.as_ref().map_or_else(|| "not configured on this host".to_owned(), |job| job.describe_schedule()),
     ]
 }

@@ -222,7 +222,7 @@ impl Release {
             }
             Forced::Before { owner, free_at } => {
                 let by = owner.forced_by().unwrap_or(owner.as_str());
-                let at = timestamp::utc(free_at);
+                let at = timestamp::display(free_at);
                 print(&format!("Lock {name} was already force-released by {by}. It will be free by {at}.\n"))?;
             }
             Forced::Forced(previous) => print(&describe_eviction(&release, &previous))?,

@@ -144,9 +144,9 @@ fn repair_after_restore(args: &Migrate, db: &Database) -> Result<(), Failure> {
 fn describe_repair(restored: &Restored, dry_run: bool) -> String {
     let newest = restored
         .newest_run
-        .map(|at| format!("The newest run in the database was created at {}.\n", timestamp::utc(at)));
+        .map(|at| format!("The newest run in the database was created at {}.\n", timestamp::display(at)));
     let held = (restored.held_until - restored.at).to_std().unwrap_or_default();
-    let until = timestamp::utc(restored.held_until);
+    let until = timestamp::display(restored.held_until);
     let parts = [
         if dry_run { "Dry run: nothing was changed. The result would be:\n" } else { "" }.to_owned(),
         newest.unwrap_or_else(|| "The database contains no runs.\n".to_owned()),
@@ -189,7 +189,7 @@ fn describe_unknown(unknown: &[(String, Target, TriggerRange)]) -> String {
             "" => String::new(),
             host => format!(" on {host}"),
         };
-        let (from, to) = (timestamp::utc(range.from), timestamp::utc(range.to));
+        let (from, to) = (timestamp::display(range.from), timestamp::display(range.to));
         let count = match range.count {
             0 => "unknown number of triggers (the job is not configured on this host)".to_owned(),
             count => counted(usize::try_from(count).unwrap_or(usize::MAX), "trigger"),
@@ -210,7 +210,7 @@ fn describe_lost_runs(restored: &Restored) -> String {
             .to_owned();
     }
     let line = |(run, job, at): &(crate::trigger::RunId, String, _)| {
-        format!("  {job}, due {}, run {}\n", timestamp::utc(*at), run.short())
+        format!("  {job}, due {}, run {}\n", timestamp::display(*at), run.short())
     };
     let listed: String = restored.lost.iter().take(MAX_LISTED).map(line).collect();
     format!("These runs were unfinished and are marked as lost:\n{listed}{}", omitted_line(restored.lost.len(), "run"))

@@ -178,7 +178,7 @@ impl Next {
     }
 
     fn format_time(&self, at: DateTime<Utc>, zone: Tz) -> String {
-        if self.utc { timestamp::utc(at) } else { timestamp::local(at, zone) }
+        if self.utc { timestamp::display(at) } else { timestamp::local(at, zone) }
     }
 }
 

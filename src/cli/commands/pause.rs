@@ -87,7 +87,7 @@ impl Pause {
                 print(&lines.concat())
             }
             Paused::Over => {
-                let now = timestamp::utc(row.now);
+                let now = timestamp::display(row.now);
                 Err(Failure::usage(format!(
                     "cannot pause job {job}: the end of the pause is in the past (the database time is {now})"
                 )))

@@ -118,7 +118,7 @@ impl Runs {
         let since = resolve_time("--since", self.since.as_ref(), db.timezone(), now, TimeDirection::Past)?;
         let until = resolve_time("--until", self.until.as_ref(), db.timezone(), now, TimeDirection::Past)?;
         if let Some((since, until)) = since.zip(until).filter(|(since, until)| since > until) {
-            let (since, until) = (timestamp::utc(since), timestamp::utc(until));
+            let (since, until) = (timestamp::display(since), timestamp::display(until));
             return Err(Failure::usage(format!(
                 "`--until` ({until}) is before `--since` ({since}); swap or change them"
             )));
@@ -167,7 +167,7 @@ fn entry_cells(line: &Line, now: DateTime<Utc>) -> Vec<String> {
     match &line.entry {
         Entry::Run(row) => vec![
             row.job.clone(),
-            timestamp::utc(row.scheduled_at),
+            timestamp::display(row.scheduled_at),
             timestamp::ago(row.scheduled_at, now),
             row.state.to_string(),
             row.host.clone().unwrap_or_default(),
@@ -180,7 +180,7 @@ fn entry_cells(line: &Line, now: DateTime<Utc>) -> Vec<String> {
         ],
         Entry::Range(missed) => vec![
             missed.job.clone(),
-            timestamp::utc(missed.to),
+            timestamp::display(missed.to),
             timestamp::ago(missed.to, now),
             range_state(missed).to_owned(),
             missed.target.as_str().to_owned(),

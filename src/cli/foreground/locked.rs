@@ -181,7 +181,7 @@ async fn describe_holder(store: &SharedStore, resource: &Resource, holder: &Hold
     };
     format!(
         "{subject} held by {host}{by}\n  since {}, {} ago; {end}",
-        timestamp::utc(holder.acquired_at),
+        timestamp::display(holder.acquired_at),
         human(holder.held)
     )
 }

@@ -38,7 +38,7 @@ pub(super) async fn read_blocked(
 }
 
 pub(super) fn problem(blocked: &MissedRow, cause: &str) -> Problem {
-    let (job, at) = (&blocked.job, timestamp::utc(blocked.to));
+    let (job, at) = (&blocked.job, timestamp::display(blocked.to));
     let text = format!(
         "Job {job} depends on job {cause}, whose trigger at {at} did not succeed. Use `cronlatch rerun` on that \
          trigger; `cronlatch trigger` would start a chain for a new time instead."

@@ -118,7 +118,7 @@ impl Line {
     /// Says which time a rerun repeats, or gives the reason of a range and how much of it was made up.
     pub(crate) fn remark(&self) -> Option<String> {
         match (&self.entry, self.made_up) {
-            (Entry::Run(_), _) => self.repeats.map(|at| format!("rerun for {}", timestamp::utc(at))),
+            (Entry::Run(_), _) => self.repeats.map(|at| format!("rerun for {}", timestamp::display(at))),
             (Entry::Range(range), 0) => Some(describe_range(range)),
             (Entry::Range(range), made_up) => Some(format!("{}; {made_up} made up", describe_range(range))),
         }

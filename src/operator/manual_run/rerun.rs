@@ -74,8 +74,9 @@ impl Repetition {
         let (name, graph) = (job.as_str(), Graph::read(store).await?);
         let jobs = Vec::from_iter(&graph.ancestors([name]) | &BTreeSet::from([name]));
         let records = Records::read_at(store, &jobs, at).await?;
-        let refuse =
-            |cause: &str| Ok(Err(Refusal::invalid(format!("cannot rerun {job} for {}: {cause}", timestamp::utc(at)))));
+        let refuse = |cause: &str| {
+            Ok(Err(Refusal::invalid(format!("cannot rerun {job} for {}: {cause}", timestamp::display(at)))))
+        };
         let targets = Vec::from_iter(records.targets(name, at));
         let chosen = match (target, targets.as_slice()) {
             (Some(target), _) | (None, &[target]) => target,
@@ -125,7 +126,7 @@ impl Repetition {
             return Ok(Vec::new());
         }
         let (at, target) = (self.scheduled_at, self.host.as_ref().map_or("", HostName::as_str));
-        let (records, time) = (Records::read_at(store, &downstream, at).await?, timestamp::utc(at));
+        let (records, time) = (Records::read_at(store, &downstream, at).await?, timestamp::display(at));
         let warning = |job: &&str| match records.outcome(job, at, target).run() {
             Some(RunRow { run, state, .. }) => Some(format!(
                 "Downstream job {job} already has a run for {time} ({state}) and will not be started again. To repeat \
@@ -144,7 +145,7 @@ impl Repetition {
 }
 
 fn unfinished_message(row: &RunRow, unfinished: &RunRow) -> String {
-    let run = format!("{} ({} at {})", row.run, row.job, timestamp::utc(row.scheduled_at));
+    let run = format!("{} ({} at {})", row.run, row.job, timestamp::display(row.scheduled_at));
     let RunRow { run: id, attempt, state, .. } = unfinished;
     let reason = if *id == row.run {
         format!("it has not finished ({state})")

@@ -80,7 +80,9 @@ fn describe_run(evidence: &Evidence, attempt: &Attempt, job: Option<&Job>) -> St
     }
     let started = row.started_at.map(|at| ("started", at));
     match started.or(row.claimed_at.map(|at| ("was claimed", at))) {
-        Some((event, at)) => format!("{sentence} It {event} at {} and {}.", timestamp::utc(at), describe_end(attempt)),
+        Some((event, at)) => {
+            format!("{sentence} It {event} at {} and {}.", timestamp::display(at), describe_end(attempt))
+        }
         None => format!("{sentence} It {}.", describe_end(attempt)),
     }
 }
@@ -170,7 +172,7 @@ fn describe_lock(held: &HeldBy, at: DateTime<Utc>) -> String {
     }
     let since = held.since.map(|since| {
         let earlier = if since <= at { format!(" ({} earlier)", elapsed(since, at)) } else { String::new() };
-        format!(" since {}{earlier}", timestamp::utc(since))
+        format!(" since {}{earlier}", timestamp::display(since))
     });
     let left = held.left.filter(|left| !left.is_zero()).map(|left| format!(", with {} left on the lease", human(left)));
     format!("{lock} was held by {}{}{}", describe_holder(held), since.unwrap_or_default(), left.unwrap_or_default())
@@ -210,7 +212,7 @@ fn describe_skipped(attempt: &Attempt) -> String {
 fn describe_waiting(attempt: &Attempt) -> String {
     let row = &attempt.row;
     let until =
-        row.wait_until.map_or_else(|| "no deadline".to_owned(), |at| format!("deadline {}", timestamp::utc(at)));
+        row.wait_until.map_or_else(|| "no deadline".to_owned(), |at| format!("deadline {}", timestamp::display(at)));
     let details = format!("{until}; run {}", row.run);
     match (&attempt.held, row.reason.as_deref()) {
         (Some(_), _) | (None, Some("lock_held")) => {

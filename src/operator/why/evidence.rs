@@ -111,7 +111,7 @@ impl Evidence {
 }
 
 fn outage_finding(outage: &Outage) -> Finding {
-    let (from, to) = (timestamp::utc(outage.from), timestamp::utc(outage.to));
+    let (from, to) = (timestamp::display(outage.from), timestamp::display(outage.to));
     let sentence = format!("Host {} could not reach the database between {from} and {to}.", outage.host);
     Finding::new("outage", sentence)
         .with("host", outage.host.as_str())
@@ -139,8 +139,8 @@ fn drain_findings(evidence: &Evidence, job: Option<&Job>) -> Vec<Finding> {
 }
 
 fn drain_finding(drain: &HostDrain) -> Finding {
-    let (host, since) = (&drain.host, timestamp::utc(drain.from));
-    let until = drain.to.map(|to| format!(" until {}", timestamp::utc(to))).unwrap_or_default();
+    let (host, since) = (&drain.host, timestamp::display(drain.from));
+    let until = drain.to.map(|to| format!(" until {}", timestamp::display(to))).unwrap_or_default();
     Finding::new("drained", format!("Host {host} was not available from {since}{until}: it was {}.", drain.describe()))
         .with("host", host.as_str())
         .with("drained_by", drain.by.clone())

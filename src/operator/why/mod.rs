@@ -67,7 +67,7 @@ impl Finding {
 
 /// Formats a time in `zone`, followed by UTC unless the zone is UTC.
 pub fn local(at: DateTime<Utc>, zone: Tz) -> String {
-    let utc = timestamp::utc(at);
+    let utc = timestamp::display(at);
     if zone == Tz::UTC { utc } else { format!("{}, {utc}", timestamp::local(at, zone)) }
 }
 

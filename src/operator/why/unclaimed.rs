@@ -59,7 +59,7 @@ pub(super) fn range_finding(at: &RangeAt, job: Option<&Job>) -> Finding {
             ("missed", format!("Missed{target}: {explanation}.{requirements}"))
         }
     };
-    let (from, to) = (timestamp::utc(range.from), timestamp::utc(range.to));
+    let (from, to) = (timestamp::display(range.from), timestamp::display(range.to));
     let all = match range.count {
         // The host that recorded the range did not have the job, so it could not count the triggers.
         0 => format!(" The same may apply to other triggers from {from} to {to}."),
@@ -102,7 +102,8 @@ pub(super) fn findings(evidence: &Evidence, job: Option<&Job>) -> Vec<Finding> {
         return vec![Finding::new("not_due", format!("Not due yet.{pause}"))];
     }
     if let Some(through) = pruned_through {
-        let sentence = format!("No record is left: the history has been pruned through {}.", timestamp::utc(through));
+        let sentence =
+            format!("No record is left: the history has been pruned through {}.", timestamp::display(through));
         return vec![Finding::new("pruned", sentence).with("pruned_through", timestamp::json(through))];
     }
     let mut findings: Vec<_> =
@@ -114,7 +115,7 @@ pub(super) fn findings(evidence: &Evidence, job: Option<&Job>) -> Vec<Finding> {
             Finding::new("unknown", "No host has registered the job. Start a daemon whose configuration includes it.")
         }
         Some(through) if through < evidence.at => {
-            let through = timestamp::utc(through);
+            let through = timestamp::display(through);
             Finding::new(
                 "open",
                 format!("No host has claimed it yet. The job's triggers have been processed through {through}."),
@@ -183,8 +184,8 @@ fn pause_finding(evidence: &Evidence) -> Option<Finding> {
     let pause = standing.pause.as_ref()?;
     let is_inside =
         pause.from.is_some_and(|from| from <= evidence.at) && pause.until.is_none_or(|until| until > evidence.at);
-    let until = pause.until.map(|until| format!(" until {}", timestamp::utc(until))).unwrap_or_default();
-    let since = pause.from.map(|from| format!(" from {}", timestamp::utc(from))).unwrap_or_default();
+    let until = pause.until.map(|until| format!(" until {}", timestamp::display(until))).unwrap_or_default();
+    let since = pause.from.map(|from| format!(" from {}", timestamp::display(from))).unwrap_or_default();
     let details = pause_details(pause.by.as_deref(), pause.reason.as_deref());
     let is = if standing.is_paused { "is" } else { "was" };
     is_inside.then(|| {
@@ -210,7 +211,7 @@ pub(super) fn no_daemon_finding(evidence: &Evidence) -> Option<Finding> {
     let first = evidence.hosts.iter().min_by_key(|host| host.started_at)?;
     let later = first.started_at > evidence.at;
     later.then(|| {
-        let since = timestamp::utc(first.started_at);
+        let since = timestamp::display(first.started_at);
         let sentence = format!(
             "It is unknown whether a daemon was running at that time: stopped daemons leave no record, and the oldest \
              one on record (on {}) started later, at {since}.",

@@ -74,6 +74,9 @@ const MIGRATIONS: &[Migration] = &[
     },
     Migration { version: 21, min_reader: 2, sql: include_str!("../../../migrations/postgres/0021_cluster_alerts.sql") },
     Migration { version: 22, min_reader: 2, sql: include_str!("../../../migrations/postgres/0022_cleanups.sql") },
+    Migration { version: 23, min_reader: 2, sql: include_str!("../../../migrations/postgres/0023_pause_windows.sql") },
+    Migration { version: 24, min_reader: 2, sql: include_str!("../../../migrations/postgres/0024_daemon_uptime.sql") },
+    Migration { version: 25, min_reader: 2, sql: include_str!("../../../migrations/postgres/0025_backfills.sql") },
 ];
 
 #[async_trait]

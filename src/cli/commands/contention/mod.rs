@@ -72,11 +72,11 @@ impl Activity {
     /// The first line of the report: its period and source.
     fn heading(&self) -> String {
         let (Window { from, to, .. }, source) = (self.window, self.source);
-        let since = timestamp::utc(from);
+        let since = timestamp::display(from);
         if self.db.is_some() {
             return format!("Lock activity in {source} since {since} ({}).\n", timestamp::relative(from, to));
         }
-        let until = timestamp::utc(to);
+        let until = timestamp::display(to);
         format!(
             "Lock activity in {source} from {since} to {until}.\n\
              Times marked \"ago\" count back from the end of this period.\n"

@@ -164,13 +164,13 @@ impl FileSummary {
         let extends_period = covered.is_some_and(|(from, to)| last > to || selection.since.is_none() && first < from);
         let cause = match (selection.since, self.last_selected, &selection.lock) {
             (Some(since), ..) if is_before_since => {
-                format!("it ends at {}, before `--since` ({})", timestamp::utc(last), timestamp::utc(since))
+                format!("it ends at {}, before `--since` ({})", timestamp::display(last), timestamp::display(since))
             }
             (Some(since), Some(at), _) => {
                 format!(
                     "its lock activity ends at {}, before `--since` ({})",
-                    timestamp::utc(at),
-                    timestamp::utc(since)
+                    timestamp::display(at),
+                    timestamp::display(since)
                 )
             }
             (_, _, Some(lock)) if self.has_facts => format!("it has no events about lock {lock:?}"),

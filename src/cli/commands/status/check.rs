@@ -89,7 +89,7 @@ impl Report {
     fn notes(&self, now: DateTime<Utc>) -> impl Iterator<Item = String> {
         let paused = self.status.paused.iter().map(move |paused| {
             let by = paused.by.as_deref().map(|by| format!(" by {by}")).unwrap_or_default();
-            let until = paused.until.map(|until| format!(", until {}", timestamp::utc(until))).unwrap_or_default();
+            let until = paused.until.map(|until| format!(", until {}", timestamp::display(until))).unwrap_or_default();
             let since = timestamp::relative(paused.from.min(now), now);
             format!("paused: {}\n", sanitize(&format!("{}{by}, {since}{until}", paused.job)))
         });

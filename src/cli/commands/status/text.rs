@@ -139,7 +139,7 @@ fn dead_host_cells(host: &HostRow, tzdata: &TzdataReport, now: DateTime<Utc>) ->
 fn run_cells(run: &RunRow, now: DateTime<Utc>) -> Vec<String> {
     vec![
         run.job.clone(),
-        timestamp::utc(run.scheduled_at),
+        timestamp::display(run.scheduled_at),
         run.state.to_string(),
         run.host.clone().unwrap_or_else(|| run.target.as_str().to_owned()),
         timestamp::ago(state_since(run).min(now), now),
@@ -152,7 +152,7 @@ fn paused_cells(paused: &PausedJob, now: DateTime<Utc>) -> Vec<String> {
     vec![
         paused.job.clone(),
         timestamp::relative(paused.from.min(now), now),
-        paused.until.map_or_else(|| "indefinite".to_owned(), timestamp::utc),
+        paused.until.map_or_else(|| "indefinite".to_owned(), timestamp::display),
         paused.by.clone().unwrap_or_default(),
         paused.reason.clone().unwrap_or_default(),
     ]
@@ -173,7 +173,7 @@ fn request_cells(request: &OpenStart, now: DateTime<Utc>) -> Vec<String> {
         StartedBy { by: request.by.clone(), reason: request.reason.clone(), particulars: request.particulars.clone() };
     vec![
         request.job.clone(),
-        timestamp::utc(request.at),
+        timestamp::display(request.at),
         if request.at > now { "planned" } else { "requested" }.to_owned(),
         request.host.as_ref().map(ToString::to_string).unwrap_or_default(),
         if request.at > now {
@@ -189,15 +189,16 @@ fn request_cells(request: &OpenStart, now: DateTime<Utc>) -> Vec<String> {
 fn drain_cells(drain: &HostDrain, now: DateTime<Utc>) -> Vec<String> {
     vec![
         drain.host.to_string(),
-        format!("{} ({})", timestamp::utc(drain.from), timestamp::relative(drain.from.min(now), now)),
+        format!("{} ({})", timestamp::display(drain.from), timestamp::relative(drain.from.min(now), now)),
         drain.by.clone(),
         drain.reason.clone().unwrap_or_default(),
     ]
 }
 
 fn overdue_cells(overdue: &Silence, now: DateTime<Utc>) -> Vec<String> {
-    let last =
-        overdue.last_success.map(|at| format!("{} ({})", timestamp::utc(at), timestamp::relative(at.min(now), now)));
+    let last = overdue
+        .last_success
+        .map(|at| format!("{} ({})", timestamp::display(at), timestamp::relative(at.min(now), now)));
     vec![subject(overdue), last.unwrap_or_else(|| "never".to_owned()), human(overdue.quiet), human(overdue.alert_after)]
 }
 
@@ -213,7 +214,7 @@ fn restore_warning(counter: &TokenCounter, now: DateTime<Utc>) -> String {
 fn time_zone_section(report: &TzdataReport) -> String {
     let rows = report.zones.iter().map(|history| {
         let latest = history.latest();
-        vec![history.zone().to_string(), latest.rules.version.to_string(), timestamp::utc(latest.switch_from)]
+        vec![history.zone().to_string(), latest.rules.version.to_string(), timestamp::display(latest.switch_from)]
     });
     let outdated = report.outdated_hosts().join(", ");
     let newest = report.newest_version().filter(|_| !outdated.is_empty());

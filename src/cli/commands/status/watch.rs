@@ -85,7 +85,7 @@ impl Screen {
         let head = match &self.outage {
             None => format!(
                 "Status at {}, refreshed every {}s. Press Ctrl-C to exit.\n\n",
-                timestamp::utc(now),
+                timestamp::display(now),
                 REFRESH_INTERVAL.as_secs()
             ),
             Some((since, error)) => {

@@ -138,7 +138,7 @@ impl Trigger {
     /// Returns the time given with `--at`, which must be in the future.
     fn start_time(&self, db: &Database, now: DateTime<Utc>) -> Result<Option<DateTime<Utc>>, Failure> {
         match resolve_time("--at", self.at.as_ref(), db.timezone(), now, TimeDirection::Future)? {
-            Some(at) if at <= now => Err(Failure::usage(format!("--at: {} is in the past", timestamp::utc(at)))),
+            Some(at) if at <= now => Err(Failure::usage(format!("--at: {} is in the past", timestamp::display(at)))),
             at => Ok(at),
         }
     }
@@ -151,7 +151,7 @@ impl Trigger {
             return print_json(&planned.iter().map(object).collect::<Vec<_>>());
         }
         let line = |request: &Request| {
-            let (job, at, until) = (&self.job, timestamp::utc(at), timestamp::relative(at, now));
+            let (job, at, until) = (&self.job, timestamp::display(at), timestamp::relative(at, now));
             format!("Scheduled a run of {job} for {at} ({until}) as request {}.\n", request.id)
         };
         print(&planned.iter().map(line).collect::<String>())
@@ -165,7 +165,9 @@ impl Trigger {
             return format!("No host has claimed the run: {behind}, then request the run again.\n");
         }
         let cause = match counter.and_then(|counter| counter.held_until) {
-            Some(until) => format!("The database was repaired, and no jobs start before {}.", timestamp::utc(until)),
+            Some(until) => {
+                format!("The database was repaired, and no jobs start before {}.", timestamp::display(until))
+            }
             None => "The eligible hosts may be unreachable or have no free run slot.".to_owned(),
         };
         let late = deadline.map_or_else(
