@@ -114,6 +114,10 @@ impl TimeInput {
         Ok(from..to)
     }
 
+    pub(crate) fn day(&self, zone: Tz, now: DateTime<Utc>, _: TimeDirection) -> Option<Range<DateTime<Utc>>> {
+        self.span(zone, now).ok().filter(|span| span.end - span.start > TimeDelta::seconds(1))
+    }
+
     fn resolve(&self, zone: Tz, now: DateTime<Utc>, direction: TimeDirection) -> Result<Moment, String> {
         let (days, time) = match self.form {
             Form::Moment(moment) => return Ok(moment),

@@ -105,7 +105,7 @@ impl RunRequest {
         }
     }
 
-    fn record(&self, request: Uuid, host: Option<HostName>) -> ManualRequest {
+    pub(super) fn record(&self, request: Uuid, host: Option<HostName>) -> ManualRequest {
         ManualRequest {
             request,
             job: self.job.clone(),

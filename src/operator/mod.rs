@@ -4,12 +4,13 @@
 //! - This host: `drift` compares the configuration files with the daemon's `load_record`.
 //! - Runs: [`history`] finds and lists them, [`run_details`] describes one, and [`why`] explains a trigger.
 //! - JSON: the listings, `history::json` and `status::json` define the objects of both `--json` and the HTTP API.
-//! - Actions: [`manual_run`], [`cancel`], [`pause`] and [`held_locks`]. `job_lookup` reads the job to act on.
+//! - Actions: [`manual_run`], `backfill`, [`cancel`], [`pause`] and [`held_locks`]. `job_lookup` reads the job to act on.
 //!
 //! This layer returns data and sentences and leaves their layout to the caller. It reaches the database only through
 //! the store traits and makes no scheduling decisions. Values that take several queries to read are not a consistent
 //! snapshot.
 
+pub(crate) mod backfill;
 pub mod cancel;
 pub(crate) mod cleanups;
 mod compat;

@@ -25,6 +25,7 @@ use super::outbox::Outbox;
 use super::output::{OutputWrite, StoredOutput};
 use super::pages::HistoryPages;
 use super::queues::{CommandTurn, HeldInTurn, Limits, LockQueues, Place, Waiter};
+use super::runs::backfills::Backfills;
 use super::runs::chains::Chains;
 use super::runs::policies::Policies;
 use super::sessions::SharedSessions;
@@ -129,6 +130,11 @@ impl<'a> Extensions<'a> {
     /// Fails for a store without pages, because an empty page would claim that nothing ran.
     pub(crate) fn pages(self) -> Result<&'a dyn HistoryPages, StoreError> {
         self.0.pages().ok_or_else(|| unsupported("page the history"))
+    }
+
+    /// Fails for a store without backfills, because it would seem to have queued them.
+    pub(crate) fn backfills(self) -> Result<&'a dyn Backfills, StoreError> {
+        self.0.backfills().ok_or_else(|| unsupported("rerun a period"))
     }
 
     /// Records a heartbeat, with the tzdata version if the store keeps it.

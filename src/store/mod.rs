@@ -128,6 +128,7 @@ pub use results::{
     DownstreamJob, Finished, LockAtEnd, LostRun, OverdueRun, Recorded, Recovered, Retried, RunKey, RunResult,
 };
 pub use runs::Runs;
+pub(crate) use runs::backfills::RegisteredSchedule;
 pub use sandbox::{Sandbox, Server};
 pub use schema::{Migrated, SCHEMA_VERSION, Schema};
 pub use silences::{Silence, SilenceAlert, Silences, WatchedJob};

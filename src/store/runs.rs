@@ -2,6 +2,8 @@
 
 #[macro_use]
 pub(super) mod chains;
+// After `chains`, whose macro it uses.
+pub(super) mod backfills;
 pub(super) mod policies;
 
 use std::time::Duration;
@@ -188,6 +190,12 @@ pub trait Runs: Send + Sync {
     /// The cleanups of runs. Without them, an `on_stop` that did not complete is not repeated.
     #[doc(hidden)]
     fn cleanups(&self) -> Option<&dyn super::cleanups::Cleanups> {
+        None
+    }
+
+    /// Reruns of a period. Without them, `rerun --since` fails.
+    #[doc(hidden)]
+    fn backfills(&self) -> Option<&dyn backfills::Backfills> {
         None
     }
 

@@ -5,6 +5,7 @@
 
 pub mod accounting;
 mod after_a_failure;
+pub mod backfill;
 mod cancel;
 mod catch_up;
 mod cgroup;

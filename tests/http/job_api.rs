@@ -68,6 +68,30 @@ fn sqlite_stage() -> Fixture {
 }
 
 #[test]
+fn a_script_makes_up_for_a_period_and_cancels_the_rest() {
+    let fleet = Fleet::new();
+    let database = Database::sqlite_in(fleet.folder());
+    let stage = Fixture::with(fleet, database, |schedule| {
+        schedule.job("a", "30 0 * * *", "exec sleep 60", &["timezone = \"Europe/Berlin\""])
+    });
+    crate::daemon::backfill::miss_four_days(&stage.database, "a", "");
+    let backfill = |dry_run: bool| {
+        let body = json!({"since": "2026-01-04", "until": "2026-01-06", "dry_run": dry_run});
+        let times = expect(200, &post(&stage.door, "jobs/a/backfill", body))["times"].clone();
+        Vec::from_iter(times.as_array().unwrap().iter().map(|time| json!([time["state"], time["queued"]])))
+    };
+    assert_eq!(backfill(true), vec![json!(["missed", true]); 3]);
+    assert_eq!(backfill(false), vec![json!(["missed", true]); 3]);
+    assert_eq!(backfill(false), vec![json!(["open", false]); 3]);
+    stage.database.wait_for_run("a", "starts", |run| run.state == "running");
+    assert_eq!(expect(200, &post(&stage.door, "jobs/a/backfill/cancel", json!({})))["cancelled"], 2);
+    assert_eq!(backfill(true), [json!(["open", false]), json!(["cancelled", true]), json!(["cancelled", true])]);
+    post(&stage.door, "jobs/a/backfill", json!({})).problem(422);
+    post(&stage.door, "jobs/a/backfill", json!({"since": "tomorrow"})).problem(422);
+    post(&stage.door, "jobs/b/backfill", json!({"since": "today"})).problem(404);
+}
+
+#[test]
 fn a_script_triggers_follows_reruns_and_cancels_runs() {
     let stage = sqlite_stage();
     let (door, config) = (&stage.door, stage.fleet.config_path("web-1"));

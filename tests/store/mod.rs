@@ -63,6 +63,7 @@ mod renewing;
 
 mod adopting;
 mod alert_state;
+mod backfills;
 mod batch_equivalence;
 mod batches;
 mod cancelling;

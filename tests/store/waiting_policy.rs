@@ -52,24 +52,24 @@ const CATCHES_UP: (&str, &str) = ("up", "schedule = '* * * * *'\ncatch_up = 'all
 const UP: (&str, &str) = ("up", "schedule = '* * * * *'");
 const DOWN: (&str, &str) = ("down", "after = ['up']");
 
-async fn host_with(db: &TestDb, jobs: &[(&str, &str)]) -> Host {
+pub(super) async fn host_with(db: &TestDb, jobs: &[(&str, &str)]) -> Host {
     db.freeze_clock(noon()).await;
     let host = Host::new(db, "web-1");
     load(&host, jobs).await;
     host
 }
 
-fn ago(minutes: u32) -> DateTime<Utc> {
+pub(super) fn ago(minutes: u32) -> DateTime<Utc> {
     noon() - minutes * MINUTE
 }
 
 /// Returns `STATE|REASON` of each run of a job, oldest first.
-async fn states(db: &TestDb, job: &str) -> Vec<String> {
+pub(super) async fn states(db: &TestDb, job: &str) -> Vec<String> {
     db.sql(format!("SELECT state, coalesce(reason, '') FROM runs WHERE job = '{job}' ORDER BY scheduled_at, attempt"))
         .await
 }
 
-async fn succeed(host: &Host, run: &RunKey) -> Vec<RunId> {
+pub(super) async fn succeed(host: &Host, run: &RunKey) -> Vec<RunId> {
     host.store.finish(run, &success(), &[]).await.unwrap().followed.into_iter().map(|(_, run)| run).collect()
 }
 
@@ -101,7 +101,7 @@ async fn queue_backlog(host: &Host, ages: &[u32]) {
     assert!(host.store.catch_up(&plan).await.unwrap());
 }
 
-fn request() -> ManualRequest {
+pub(super) fn request() -> ManualRequest {
     ManualRequest {
         request: Uuid::now_v7(),
         job: job("up"),
@@ -114,7 +114,7 @@ fn request() -> ManualRequest {
     }
 }
 
-fn rerun_request(scheduled_at: DateTime<Utc>) -> ManualRequest {
+pub(super) fn rerun_request(scheduled_at: DateTime<Utc>) -> ManualRequest {
     let rerun_of = Some(RerunOf { run: RunId::generate(), scheduled_at });
     ManualRequest { particulars: ManualDetails { rerun_of, ..ManualDetails::default() }, ..request() }
 }

@@ -6,15 +6,16 @@ use std::time::Duration;
 use chrono::Utc;
 use clap::Args;
 
-use crate::cli::lookup::{no_run_or_job, single_run};
+use crate::cli::lookup::{no_run_or_job, single_run, unregistered_job};
 use crate::cli::process::requester;
-use crate::cli::{Database, Failure, print, timestamp};
+use crate::cli::{Database, Failure, print, print_notice, timestamp};
+use crate::clock::counted;
 use crate::job::JobName;
 use crate::operator::cancel::describe_outcome;
 use crate::operator::history::{Found, find, matches_id, newest_run, open_runs, run_by_id};
 use crate::operator::run_details::state_reason;
-use crate::operator::{cancel, parse_reason};
-use crate::store::{Cancel as Cancellation, CancelOutcome, OpenStart, RunRow, SharedStore, StoreError};
+use crate::operator::{cancel, parse_reason, pause};
+use crate::store::{Cancel as Cancellation, CancelOutcome, Extensions, OpenStart, RunRow, SharedStore, StoreError};
 use crate::trigger::{RunId, RunState};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
@@ -22,7 +23,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(250);
 #[derive(Args, Debug)]
 #[command(after_help = "Examples:
   cronlatch cancel backup                            # Cancel a job's current run
-  cronlatch cancel a390bfce --reason \"hangs\" --wait  # Cancel one run and wait for it to end")]
+  cronlatch cancel a390bfce --reason \"hangs\" --wait  # Cancel one run and wait for it to end
+  cronlatch cancel backup --backfill                 # Cancel the rest of `rerun --since`")]
 pub(super) struct Cancel {
     /// A job name or an ID. A job name cancels its active run, otherwise its waiting run, otherwise its pending
     /// request. An ID can be shortened to at least six hex digits from its start or end
@@ -34,12 +36,18 @@ pub(super) struct Cancel {
     /// Wait until the run has ended
     #[arg(long)]
     wait: bool,
+    /// Cancel the runs of the job RUN that `rerun --since` has queued and that have not started
+    #[arg(long, conflicts_with = "wait")]
+    backfill: bool,
 }
 
 impl Cancel {
     pub(super) fn run(&self, path: &Path) -> Result<(), Failure> {
         let db = Database::open(path)?;
         let cancellation = Cancellation { by: requester(), reason: self.reason.clone() };
+        if self.backfill {
+            return self.cancel_backfill(&db, &cancellation, path);
+        }
         let run = match self.find_target(&db)? {
             CancelTarget::Run(run) => *run,
             CancelTarget::Request(open) => match withdraw_request(&db, &open, cancellation.clone())? {
@@ -54,6 +62,9 @@ impl Cancel {
                 }
             },
         };
+        if let Some(rest) = rest_of_backfill(&db, &run.job)?.filter(|_| self.run == run.job) {
+            print_notice(&rest);
+        }
         let reply = db.query(async |store| store.request_cancel(run.run, &cancellation).await)?;
         if self.wait && reply == CancelOutcome::Asked {
             let name = format!("{} ({} at {})", run.run, run.job, timestamp::display(run.scheduled_at));
@@ -63,6 +74,20 @@ impl Cancel {
             return print(&format!("Run {name} has ended: {outcome}.\n"));
         }
         print(&format!("{}\n", describe_outcome(&run, reply)?))
+    }
+
+    fn cancel_backfill(&self, db: &Database, cancellation: &Cancellation, path: &Path) -> Result<(), Failure> {
+        let job = JobName::new(self.run.as_str()).map_err(|error| Failure::usage(error.to_string()))?;
+        let row = db.query_checked(async |store| store.job(&job).await)?;
+        let row = row.ok_or_else(|| unregistered_job(db, &job, path))?;
+        match db.query(async |store| Extensions::of(store).backfills()?.cancel_backfill(&job, cancellation).await)? {
+            0 => Err(Failure::nothing_to_do(format!("nothing to cancel: job {job} has no queued backfill runs"))),
+            count => print(&format!(
+                "Cancelled {} of job {job}.\n{}",
+                counted(count, "queued run"),
+                pause::continuing(&job, row.under_way)
+            )),
+        }
     }
 
     fn find_target(&self, db: &Database) -> Result<CancelTarget, Failure> {
@@ -80,6 +105,12 @@ impl Cancel {
         if all_finished {
             return Err(Failure::nothing_to_do(format!("nothing to cancel: job {input} has no active or waiting run")));
         }
+        if let Found::Many(runs) = &found
+            && runs.iter().all(|run| run.state == RunState::Waiting)
+            && let Some(rest) = rest_of_backfill(db, input)?
+        {
+            return Err(Failure::usage(format!("{rest}, or give the ID of one run")));
+        }
         let run = single_run(found, input, || no_run_or_job(db, input))?;
         Ok(CancelTarget::Run(Box::new(run)))
     }
@@ -89,6 +120,14 @@ enum CancelTarget {
     Run(Box<RunRow>),
     /// A manual trigger that no host has claimed.
     Request(Box<OpenStart>),
+}
+
+/// Says how to cancel the job's queued backfill runs, if it has any.
+fn rest_of_backfill(db: &Database, job: &str) -> Result<Option<String>, Failure> {
+    let Ok(job) = JobName::new(job) else { return Ok(None) };
+    let left = db.query(async |store| Extensions::of(store).backfills()?.backfill_left(&job).await)?;
+    let runs = counted(left, "queued backfill run");
+    Ok((left > 0).then(|| format!("job {job} has {runs}; to cancel them, use `cronlatch cancel {job} --backfill`")))
 }
 
 fn run_was_pruned(OpenStart { job, .. }: &OpenStart) -> Failure {

@@ -26,6 +26,8 @@ use crate::http::problem::ProblemBody;
         super::v1::jobs::resume_job,
         super::v1::triggers::trigger_job,
         super::v1::triggers::rerun_run,
+        super::v1::backfills::backfill_job,
+        super::v1::backfills::cancel_backfill,
         super::v1::triggers::show_request,
         super::v1::runs::list_runs,
         super::v1::runs::show_run,

@@ -274,6 +274,11 @@ impl Records {
         Ok(failures)
     }
 
+    /// Returns the scheduled times within `within` that are part of a missed or paused range.
+    pub(crate) fn unrun_times(&self, within: &Range<DateTime<Utc>>) -> impl Iterator<Item = DateTime<Utc>> {
+        self.ranges.iter().flat_map(|range| range.times(within))
+    }
+
     /// Returns the runs of a job for a scheduled time, including reruns, oldest first.
     pub(crate) fn runs(&self, job: &str, at: DateTime<Utc>) -> &[RunRow] {
         self.runs.get(&at).and_then(|jobs| jobs.get(job)).map_or(&[], Vec::as_slice)

@@ -231,7 +231,8 @@ WHERE {IS_COVERED} AND p.job IN (SELECT job FROM job_upstreams UNION SELECT upst
 const UNRUN_RANGES: Sql = Sql::Composed(|dialect| {
     let in_jobs = dialect.in_list("$1");
     format!(
-        "SELECT g.job, g.target, g.kind, g.range_from, g.range_to, g.count, g.reason, g.recorded_at, p.schedule
+        "SELECT g.job, g.target, g.kind, g.range_from, g.range_to, g.count, g.reason, g.recorded_at,
+                coalesce(CASE WHEN g.range_to < p.edited_at THEN p.former_schedule END, p.schedule) AS schedule
 FROM trigger_ranges g LEFT JOIN job_progress p ON p.job = g.job AND p.target = g.target
 WHERE g.job {in_jobs} AND g.range_to >= $2 AND g.range_from < $3 AND g.kind IN ('missed', 'paused')
 ORDER BY g.range_to DESC LIMIT 1000"

@@ -43,7 +43,9 @@ impl<B: Backend> Policies for B {
         for &(job, digest) in jobs {
             let policy = WaitPolicy::of(job);
             entries.extend(job.after.iter().map(|upstream| (job, digest, upstream.as_str())));
-            let is_default = policy.lock_wait().is_none() && policy.max_backlog == 0 && job.start_delay.is_zero();
+            let waits_by_default = policy.lock_wait().is_none() && policy.max_backlog == 0 && job.start_delay.is_zero();
+            // A backfill takes the lock and the number of crash reruns from here.
+            let is_default = waits_by_default && job.max_reruns() == 0 && job.resource == job.name.own_lock();
             if job.after.is_empty() && (!is_default || job.extra_keys().cluster_lock) {
                 entries.push((job, digest, ""));
             }

@@ -14,7 +14,7 @@ use crate::fleet::HostName;
 use crate::store::queues::Place;
 use crate::store::rows::{self, Row, column, millis, missing};
 use crate::store::{BlockedOutcome, Claim, Holder, StoreError, WhenHeld};
-use crate::trigger::{MissedReason, OWED_WAIT, RunId, RunState, SkipReason, Trigger};
+use crate::trigger::{MissedReason, OWED_WAIT, RunId, RunState, SkipReason, Trigger, TriggerKind};
 
 impl Transaction {
     /// Records the outcome of a claim that was not granted its lock. `held` is `None` if the lock is passing to an
@@ -55,7 +55,15 @@ impl Transaction {
         let lookup = sqlx::query(sql::WAIT_STATE).bind(run.to_string()).bind(due.map(timestamp));
         let Some(row) = self.optional(lookup).await? else { return Ok(None) };
         let (trigger, now, mut deadline) = (rows::trigger(&row)?, timestamp(row.time("now")?), None);
-        if is_owed || column(&row, "owed")? {
+        let mut is_owed = is_owed || column(&row, "owed")?;
+        if !is_owed
+            && row.text("trigger")? == TriggerKind::After.as_str()
+            && let Some(until) = self.behind_backfill(&trigger, row.text("resource")?).await?
+        {
+            self.join_backfill(run, until).await?;
+            is_owed = true;
+        }
+        if is_owed {
             let wait = column::<Option<Duration>>(&row, "owed_wait_ms")?.unwrap_or(OWED_WAIT);
             let until = saturating_add(row.time("since")?, wait).max(row.time("start_by")?);
             self.all(sqlx::query(sql::MAKE_OWED).bind(run.to_string()).bind(timestamp(until))).await?;
@@ -95,6 +103,20 @@ impl Transaction {
             self.keep_places(&[place]).await?;
         }
         Ok(())
+    }
+
+    /// Returns the `backfill_until` of a trigger that a backfill holds up, or `None` if none does.
+    pub(super) async fn behind_backfill(
+        &mut self,
+        trigger: &Trigger,
+        lock: &str,
+    ) -> Result<Option<DateTime<Utc>>, StoreError> {
+        let query = sqlx::query(sql::BEHIND_BACKFILL).bind(trigger.job.as_str()).bind(trigger.target.as_str());
+        self.optional(query.bind(lock)).await?.map_or(Ok(None), |row| column(&row, "until"))
+    }
+
+    pub(super) async fn join_backfill(&mut self, run: RunId, until: DateTime<Utc>) -> Result<(), StoreError> {
+        self.all(sqlx::query(sql::JOIN_BACKFILL).bind(run.to_string()).bind(timestamp(until))).await.map(drop)
     }
 
     /// Whether another perishable run of the same job and target is waiting.

@@ -67,10 +67,15 @@ impl Transaction {
         row: &SqliteRow,
     ) -> Result<(Claimed, Resource), StoreError> {
         let refused = |answer: Claimed| Ok((answer, claim.claimant.resource.clone()));
-        let (now, is_backlog) = (row.time("now")?, column::<bool>(row, "joins_backlog")?);
+        let verdict = self.run_turn(claim.run, &claim.trigger, &claim.claimant, slots).await?;
+        let behind_until = match claim.trigger.origin == Origin::schedule() && !matches!(verdict, Verdict::Free(_)) {
+            true => self.behind_backfill(&claim.trigger, claim.claimant.resource.as_str()).await?,
+            false => None,
+        };
+        let (now, is_backlog) = (row.time("now")?, behind_until.is_some() || column(row, "joins_backlog")?);
         let is_owed = is_backlog || column(row, "is_rerun")?;
         let is_behind = is_owed && column(row, "owes_older")?;
-        let verdict = match self.run_turn(claim.run, &claim.trigger, &claim.claimant, slots).await? {
+        let verdict = match verdict {
             Verdict::Free(_) if is_behind => Verdict::Queued(None),
             verdict => verdict,
         };
@@ -114,7 +119,12 @@ impl Transaction {
             },
         };
         let became = if is_owed {
-            self.wait(claim.run, if is_backlog { "catch_up" } else { "rerun" }, holder.as_ref(), now).await?;
+            let reason = match behind_until {
+                Some(until) => self.join_backfill(claim.run, until).await.map(|()| "backfill")?,
+                None if is_backlog => "catch_up",
+                None => "rerun",
+            };
+            self.wait(claim.run, reason, holder.as_ref(), now).await?;
             BlockedOutcome::Waiting { until: self.apply_policy(claim.run, true, None).await?.unwrap_or(now) }
         } else {
             self.record_blocked(claim, holder.as_ref(), now).await?

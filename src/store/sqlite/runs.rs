@@ -36,6 +36,10 @@ impl Runs for SqliteStore {
         Some(self)
     }
 
+    fn backfills(&self) -> Option<&dyn crate::store::runs::backfills::Backfills> {
+        Some(self)
+    }
+
     fn chains(&self) -> Option<&dyn crate::store::runs::chains::Chains> {
         Some(self)
     }

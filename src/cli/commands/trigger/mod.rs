@@ -63,16 +63,16 @@ pub(super) struct TriggerOptions {
     /// Wait for the run to finish and print the end of its output. Exit with 0 if it succeeded, 75 if its lock was
     /// held, and 1 otherwise
     #[arg(long)]
-    wait: bool,
+    pub(super) wait: bool,
     /// Run the job even if it is paused
     #[arg(long)]
-    even_if_paused: bool,
+    pub(super) even_if_paused: bool,
     /// Reason for the run, recorded in the history
     #[arg(long, value_name = "TEXT", value_parser = parse_reason)]
-    reason: Option<String>,
+    pub(super) reason: Option<String>,
     /// Print the result as a JSON array instead of text
     #[arg(long)]
-    json: bool,
+    pub(super) json: bool,
 }
 
 impl Trigger {

@@ -4,6 +4,7 @@
 //! [`Caller::json`](caller::Caller::json), which removes what the client may not see. No response has an absolute URL,
 //! because a proxy may serve the API at a sub-path.
 
+pub(super) mod backfills;
 mod caller;
 pub(super) mod cluster;
 mod input;
@@ -30,6 +31,8 @@ pub(super) fn routes(api: &Arc<ApiState>) -> Router<Arc<ApiState>> {
         .route("/api/v1/jobs/{name}/trigger", post(triggers::trigger_job))
         .route("/api/v1/jobs/{name}/pause", post(jobs::pause_job))
         .route("/api/v1/jobs/{name}/resume", post(jobs::resume_job))
+        .route("/api/v1/jobs/{name}/backfill", post(backfills::backfill_job))
+        .route("/api/v1/jobs/{name}/backfill/cancel", post(backfills::cancel_backfill))
         .route("/api/v1/requests/{id}", get(triggers::show_request))
         .route("/api/v1/runs", get(runs::list_runs))
         .route("/api/v1/runs/{id}", get(runs::show_run))

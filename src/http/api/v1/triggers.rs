@@ -204,7 +204,7 @@ async fn find_targets(
     Ok(request.targets(&api.store, row, local).await?)
 }
 
-fn conflict(refusal: Refusal) -> Problem {
+pub(super) fn conflict(refusal: Refusal) -> Problem {
     Problem::conflict(sentence(&refusal.text.replace("use `--even-if-paused`", "send `\"even_if_paused\": true`")))
 }
 

@@ -67,6 +67,7 @@ DECLARE
     is_backlog boolean;
     is_owed boolean;
     is_behind boolean;
+    behind_until timestamptz;
     is_exclusive boolean := p_slots = 0;
     t timestamptz := cronlatch_now_v1();
 BEGIN
@@ -126,7 +127,10 @@ BEGIN
             RETURN c;
         END IF;
         g := cronlatch_run_turn_v1(p_run, p_job, p_target, p_resource, p_slots, p_owner, p_expected_now);
-        is_backlog := p_origin = 'schedule' AND p.max_backlog > 0
+        IF p_origin = 'schedule' AND g.outcome <> 'free' THEN
+            behind_until := cronlatch_behind_backfill_v1(p_job, p_target, p_resource);
+        END IF;
+        is_backlog := behind_until IS NOT NULL OR p_origin = 'schedule' AND p.max_backlog > 0
             AND cronlatch_joins_backlog_v1(p_job, p_target, p.max_backlog);
         is_owed := is_backlog OR q.rerun_at IS NOT NULL;
         is_behind := is_owed AND cronlatch_owes_older_v1(p_job, p_target, p_scheduled_at, p_host);
@@ -147,11 +151,12 @@ BEGIN
             RETURN c;
         END IF;
         INSERT INTO runs (id, job, scheduled_at, target, origin, attempt, trigger, state, created_at, host, instance,
-                          owner, resource, start_deadline_ms, start_by, reruns_left, owed, backlog, exclusive)
+                          owner, resource, start_deadline_ms, start_by, reruns_left, owed, backlog, exclusive,
+                          backfill_until)
         VALUES (p_run, p_job, p_scheduled_at, p_target, p_origin, p_attempt, p_trigger, 'claimed', t, p_host, p_instance,
                 p_public_owner, p_resource, p_start_deadline_ms,
                 greatest(t, p_scheduled_at) + p_start_deadline_ms * interval '1 millisecond', p_reruns_left,
-                is_owed, is_backlog, is_exclusive)
+                is_owed, is_backlog, is_exclusive, behind_until)
         ON CONFLICT DO NOTHING;
         inserted := FOUND;
         IF NOT inserted THEN
@@ -211,7 +216,7 @@ BEGIN
     t := cronlatch_now_v1();
     IF is_owed THEN
         c.state := 'waiting';
-        c.reason := CASE WHEN is_backlog THEN 'catch_up' ELSE 'rerun' END;
+        c.reason := CASE WHEN behind_until IS NOT NULL THEN 'backfill' WHEN is_backlog THEN 'catch_up' ELSE 'rerun' END;
         c.wait_until := t + p.owed_wait_ms * interval '1 millisecond';
         UPDATE runs SET start_by = c.wait_until WHERE id = p_run;
         -- A run that is not the job's next must not reserve the lock.

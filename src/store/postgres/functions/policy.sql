@@ -45,6 +45,11 @@ BEGIN
         RETURN;
     END IF;
     p := cronlatch_policy_v1(r.job);
+    IF r.trigger = 'after' AND NOT r.owed THEN
+        until := cronlatch_behind_backfill_v1(r.job, r.target, r.resource);
+        UPDATE runs SET backlog = true, backfill_until = until WHERE id = p_run AND until IS NOT NULL;
+        r.owed := FOUND;
+    END IF;
     IF p_owed OR r.owed OR r.attempt > 1 THEN
         r.owed := true;
         until := greatest(r.start_by, coalesce(r.not_before, r.created_at) + p.owed_wait_ms * interval '1 millisecond');

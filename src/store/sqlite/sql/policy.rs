@@ -46,10 +46,24 @@ macro_rules! owes_older {
 #[rustfmt::skip]
 pub const WAIT_STATE: &str = concat!("
 SELECT c.now, r.job, r.scheduled_at, r.target, r.origin, r.owed OR r.attempt > 1 AS owed, r.start_by,
+       r.trigger, r.resource,
        coalesce(r.not_before, r.created_at) AS since, ", policy!("owed_wait_ms", "r.job"), " AS owed_wait_ms,
        coalesce(", policy!("replaces", "r.job"), ", false) AS replaces,
        ", is_paused!("r.job", "r.origin", "r.trigger", "coalesce($2, c.now)"), " AS paused
 FROM cronlatch_now_v1 c JOIN runs r ON r.id = $1 AND r.state = 'waiting'");
+
+/// See `cronlatch_behind_backfill_v1` in `postgres/functions`. It returns no row or a null if no backfill is in the way.
+pub const BEHIND_BACKFILL: &str = "
+SELECT max(coalesce(o.backfill_until, strftime('%Y-%m-%dT%H:%M:%fZ', c.now, '1 hour'))) AS until
+FROM cronlatch_now_v1 c CROSS JOIN runs o INDEXED BY runs_open_by_job
+WHERE o.state IN ('waiting', 'claimed', 'running') AND o.owed
+  AND (o.job = $1 AND o.target = $2 OR o.resource = $3 OR instr(o.resource, $3 || '#slot') = 1)
+  AND (o.backfill_until > c.now OR EXISTS (SELECT 1 FROM requests q WHERE q.id = o.origin AND q.is_backfill)
+       OR o.backlog AND o.origin <> 'schedule'
+          AND EXISTS (SELECT 1 FROM requests q WHERE q.rerun_at = o.scheduled_at AND q.is_backfill))
+HAVING count(o.backfill_until) FILTER (WHERE o.job = $1) < 1000";
+
+pub const JOIN_BACKFILL: &str = "UPDATE runs SET backlog = true, backfill_until = $2 WHERE id = $1";
 
 pub const MAKE_OWED: &str = "UPDATE runs SET owed = true, wait_until = $2, start_by = $2 WHERE id = $1";
 

@@ -1,10 +1,15 @@
-//! `cronlatch rerun`: requests a new run that repeats a finished one.
+//! `cronlatch rerun`: requests a new run that repeats a finished one, or makes up for a period.
+
+mod backfill;
+mod progress;
 
 use std::path::Path;
 
 use chrono::Utc;
-use clap::Args;
+use chrono_tz::Tz;
+use clap::{ArgGroup, Args};
 
+use self::backfill::Period;
 use super::trigger::{Trigger, TriggerOptions};
 use crate::cli::lookup::{find_run, unregistered_job};
 use crate::cli::output::print_stderr;
@@ -12,6 +17,7 @@ use crate::cli::{Database, Failure};
 use crate::fleet::HostName;
 use crate::job::JobName;
 use crate::job::instant::{TimeDirection, TimeInput, parse};
+use crate::operator::backfill::only_time_of_day;
 use crate::operator::manual_run::Repetition;
 
 #[derive(Args, Debug)]
@@ -19,17 +25,22 @@ use crate::operator::manual_run::Repetition;
   cronlatch rerun backup                           # Rerun the latest run of a job
   cronlatch rerun a390bfce --wait                  # Rerun one run and wait for it
   cronlatch rerun backup --reason \"disk was full\"  # Record why
-  cronlatch rerun backup --scheduled-at 02:15      # Run a trigger that was missed")]
+  cronlatch rerun backup --scheduled-at 02:15      # Run a trigger that was missed
+  cronlatch rerun backup --since 7d --dry-run      # Show what is missing in a period
+  cronlatch rerun backup --since 7d --wait         # Make up for it",
+    group(ArgGroup::new("times").args(["scheduled_at", "since"])))]
 pub(super) struct Rerun {
     /// The ID of a finished run (or at least six hex digits from its start or end), or a job name for its latest run
     #[arg(value_name = "RUN")]
     run: String,
-    /// Rerun the job RUN for this scheduled time, even if the trigger was missed and has no run. Without an offset, the
-    /// job's time zone applies
+    /// Rerun the job RUN for this scheduled time, even if the trigger was missed and has no run. A day is enough if the
+    /// job has one trigger on it. Without an offset, the job's time zone applies
     #[arg(long, value_name = "TIME", value_parser = parse)]
     scheduled_at: Option<TimeInput>,
-    /// With `--scheduled-at`, the host whose trigger to rerun, for a job with `run_on = "every"`
-    #[arg(long, requires = "scheduled_at", value_parser = |name: &str| HostName::new(name))]
+    #[command(flatten)]
+    period: Period,
+    /// With `--scheduled-at` or `--since`, the host whose triggers to rerun, for a job with `run_on = "every"`
+    #[arg(long, requires = "times", value_parser = |name: &str| HostName::new(name))]
     host: Option<HostName>,
     #[command(flatten)]
     options: TriggerOptions,
@@ -38,6 +49,9 @@ pub(super) struct Rerun {
 impl Rerun {
     pub(super) fn run(&self, path: &Path) -> Result<(), Failure> {
         let db = Database::open(path)?;
+        if let Some(since) = &self.period.since {
+            return self.backfill(&db, since, path);
+        }
         let repetition = match &self.scheduled_at {
             Some(time) => self.of_time(&db, time, path)?,
             None => self.of_run(&db)?,
@@ -60,14 +74,23 @@ impl Rerun {
     }
 
     fn of_time(&self, db: &Database, time: &TimeInput, path: &Path) -> Result<Repetition, Failure> {
-        let job = JobName::new(self.run.as_str()).map_err(|error| Failure::usage(error.to_string()))?;
-        let zone = db.config().job(&job).map_or_else(|| db.timezone(), |job| job.schedule.zone());
+        let (job, zone) = self.job_and_zone(db)?;
         let at = time.at(zone, Utc::now(), TimeDirection::Past);
-        let at = at.map_err(|error| Failure::usage(format!("--scheduled-at: {error}")))?;
+        let mut at = at.map_err(|error| Failure::usage(format!("--scheduled-at: {error}")))?;
         if db.query_checked(async |store| store.job(&job).await)?.is_none() {
             return Err(unregistered_job(db, &job, path));
         }
+        if let Some(day) = time.day(zone, Utc::now(), TimeDirection::Past) {
+            at = db.query(async |store| only_time_of_day(store, &job, &day).await)??;
+        }
         let host = self.host.as_ref().map(HostName::as_str);
         Ok(db.query(async |store| Repetition::of_time(store, &job, at, host).await)??)
+    }
+
+    /// Reads the argument as a job name, and returns it with the zone of its schedule.
+    fn job_and_zone(&self, db: &Database) -> Result<(JobName, Tz), Failure> {
+        let job = JobName::new(self.run.as_str()).map_err(|error| Failure::usage(error.to_string()))?;
+        let zone = db.config().job(&job).map_or_else(|| db.timezone(), |job| job.schedule.zone());
+        Ok((job, zone))
     }
 }

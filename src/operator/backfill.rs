@@ -1,0 +1,287 @@
+//! Backfills: reruns the scheduled times of a job within a period that have no success.
+//!
+//! [`survey`] finds the times and their standing, and [`Backfill::plan`] selects among them. The store checks each one
+//! again when it queues them, so a plan may be stale.
+
+mod survey;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+
+use chrono::{DateTime, Utc};
+use serde::Serialize;
+use utoipa::ToSchema;
+use uuid::Uuid;
+
+pub(crate) use self::survey::{DueTime, Standing, survey};
+use super::history::chain::{Graph, Records};
+use super::manual_run::{LocalJob, RunRequest};
+use super::{Refusal, timestamp};
+use crate::clock::counted;
+use crate::fleet::HostName;
+use crate::job::JobName;
+use crate::store::{Extensions, JobRow, SharedStore, StoreError};
+use crate::trigger::{ManualDetails, RerunOf, Target};
+
+/// The most runs that one backfill queues. Every daemon reads all waiting runs once a second.
+pub(crate) const MAX_RUNS: usize = 1_000;
+
+/// An operator's request to make up for a period.
+#[derive(Clone, Debug)]
+pub(crate) struct Backfill {
+    pub job: JobName,
+    /// The part that is still in the future is ignored.
+    pub period: Range<DateTime<Utc>>,
+    /// Restricts a job that runs on every host to one of them.
+    pub host: Option<HostName>,
+    pub includes_unrecorded: bool,
+    pub includes_succeeded: bool,
+    pub even_if_paused: bool,
+    pub by: String,
+    pub reason: Option<String>,
+}
+
+/// The scheduled times of a period, oldest first, each with whether the backfill runs it.
+#[derive(Clone, Debug)]
+pub(crate) struct Plan {
+    pub times: Vec<(DueTime, bool)>,
+    /// Sentences about the times that are left out, and the downstream jobs that will not start.
+    pub warnings: Vec<String>,
+}
+
+/// One scheduled time of a backfill.
+#[derive(Serialize, ToSchema)]
+pub(crate) struct BackfillTime {
+    scheduled_at: String,
+    /// Null unless the job runs on every host.
+    host: Option<String>,
+    /// The state before this backfill: that of a run, `paused`, `open`, `blocked`, `undecided`, `unrecorded` or `unknown`.
+    state: &'static str,
+    /// The ID of the run that has this state, if there is one.
+    run: Option<String>,
+    /// Whether this backfill has queued the time or, in a dry run, would queue it.
+    queued: bool,
+}
+
+impl Plan {
+    pub(crate) fn selected(&self) -> impl Iterator<Item = &DueTime> {
+        self.times.iter().filter(|(_, is_selected)| *is_selected).map(|(time, _)| time)
+    }
+
+    pub(crate) fn json(&self) -> Vec<BackfillTime> {
+        let object = |(time, queued): &(DueTime, bool)| BackfillTime {
+            scheduled_at: timestamp::json(time.at),
+            host: Some(time.target.as_str().to_owned()).filter(|host| !host.is_empty()),
+            state: time.standing.as_str(),
+            run: time.run.map(|run| run.to_string()),
+            queued: *queued,
+        };
+        self.times.iter().map(object).collect()
+    }
+}
+
+impl Backfill {
+    /// Selects the times to run, and changes nothing. `row` is the job's row in the database. Cancel safe.
+    pub(crate) async fn plan(&self, store: &SharedStore, row: &JobRow) -> Result<Result<Plan, Refusal>, StoreError> {
+        let (job, period) = (&self.job, self.period.start..self.period.end.min(row.now));
+        if period.is_empty() {
+            let end = if period.end == row.now { "now" } else { "its end" };
+            let start = timestamp::display(period.start);
+            return Ok(Err(Refusal::invalid(format!("the period must start before {end}, but starts at {start}"))));
+        }
+        let graph = Graph::read(store).await?;
+        let found = survey(store, &graph, job, &period).await?;
+        let times = match found.and_then(|times| self.select(times)) {
+            Ok(times) => times,
+            Err(refusal) => return Ok(Err(refusal)),
+        };
+        let mut plan = Plan { warnings: self.left_out(&times), times };
+        plan.warnings.extend(self.unstarted_downstream(store, &graph, &plan).await?);
+        Ok(Ok(plan))
+    }
+
+    fn select(&self, mut times: Vec<DueTime>) -> Result<Vec<(DueTime, bool)>, Refusal> {
+        let job = &self.job;
+        if let Some(host) = self.host.as_ref().filter(|_| !times.is_empty()) {
+            times.retain(|time| time.target == Target::of_host(host));
+            if times.is_empty() {
+                return Err(Refusal::invalid(format!(
+                    "job {job} has no scheduled times of its own on host {host}; a host can be chosen only for a job \
+                     that runs on every host"
+                )));
+            }
+        }
+        let times: Vec<_> = times.into_iter().map(|time| (time.clone(), self.includes(time.standing))).collect();
+        let selected: Vec<_> = times.iter().filter(|(_, is_selected)| *is_selected).collect();
+        let Some((excess, _)) = selected.get(MAX_RUNS) else { return Ok(times) };
+        Err(Refusal::invalid(format!(
+            "job {job} would run {} times, and a backfill is limited to {MAX_RUNS}; end the period before {}",
+            selected.len(),
+            timestamp::display(excess.at)
+        )))
+    }
+
+    fn includes(&self, standing: Standing) -> bool {
+        match standing {
+            Standing::Unsuccessful(_) => true,
+            Standing::Succeeded => self.includes_succeeded,
+            Standing::Unrecorded => self.includes_unrecorded,
+            Standing::Unknown => self.includes_succeeded && self.includes_unrecorded,
+            Standing::Open | Standing::Blocked | Standing::Undecided => false,
+        }
+    }
+
+    /// Returns a sentence for each reason why times are not selected.
+    fn left_out(&self, times: &[(DueTime, bool)]) -> Vec<String> {
+        let mut counts: BTreeMap<Standing, usize> = BTreeMap::new();
+        times
+            .iter()
+            .filter(|(_, is_selected)| !is_selected)
+            .for_each(|(time, _)| *counts.entry(time.standing).or_default() += 1);
+        let sentence = |(standing, count)| {
+            let why = match standing {
+                Standing::Succeeded => "already succeeded. To repeat them, use `--include-succeeded`",
+                Standing::Open => "already queued or running",
+                Standing::Blocked => "blocked by an upstream job. Rerun that job for the period instead",
+                Standing::Undecided => "no daemon has decided yet whether to catch up. Try again in a moment",
+                Standing::Unrecorded => {
+                    "no record, because the job did not exist or had another schedule. To run them, use \
+                     `--include-unrecorded`"
+                }
+                Standing::Unknown => {
+                    "the history is pruned or lost, so they may have succeeded. To run them, use both \
+                     `--include-succeeded` and `--include-unrecorded`"
+                }
+                Standing::Unsuccessful(_) => return None,
+            };
+            Some(format!("Leaving out {}: {why}.", counted(count, "time")))
+        };
+        counts.into_iter().filter_map(sentence).collect()
+    }
+
+    /// Returns a sentence for each downstream job that some of the successes will not start. Cancel safe.
+    async fn unstarted_downstream(
+        &self,
+        store: &SharedStore,
+        graph: &Graph,
+        plan: &Plan,
+    ) -> Result<Vec<String>, StoreError> {
+        let (mut records, mut warnings) = (Records::default(), Vec::new());
+        for job in graph.descendants([self.job.as_str()]) {
+            let times = BTreeSet::from_iter(plan.selected().map(|time| (job, time.at)));
+            records.load_runs(store, &Vec::from_iter(times)).await?;
+            let has_run = |time: &&DueTime| records.outcome(job, time.at, time.target.as_str()).run().is_some();
+            let count = plan.selected().filter(|time| has_run(time) || graph.is_pruned(job, time.at)).count();
+            if count > 0 {
+                warnings.push(format!(
+                    "Downstream job {job} will not be started for {}, because it has a run already or its history is \
+                     pruned. Rerun it for the period afterwards.",
+                    counted(count, "time")
+                ));
+            }
+        }
+        Ok(warnings)
+    }
+
+    /// Queues the selected times, and deselects those that it could not queue. Fails if none of them can run. Safe to
+    /// repeat after an error.
+    pub(crate) async fn queue(
+        &self,
+        store: &SharedStore,
+        row: &JobRow,
+        local: Option<LocalJob<'_>>,
+        plan: &mut Plan,
+    ) -> Result<Result<(), Refusal>, StoreError> {
+        let targets = BTreeSet::from_iter(plan.selected().map(|time| time.target.as_str().to_owned()));
+        let mut refusals = BTreeMap::new();
+        for target in &targets {
+            refusals
+                .extend(self.check(store, row, local, target).await?.err().map(|refusal| (target.as_str(), refusal)));
+        }
+        if refusals.len() == targets.len() {
+            return Ok(refusals.into_values().next().map_or(Ok(()), Err));
+        }
+        plan.warnings.extend(refusals.values().map(|refusal| format!("Leaving out one host: {}", refusal.text)));
+
+        let rerun = |time: &DueTime| {
+            let of = time.run.map_or(RerunOf::without_run(time.at), |run| RerunOf { run, scheduled_at: time.at });
+            (of, time.target.clone())
+        };
+        let reruns =
+            Vec::from_iter(plan.selected().filter(|time| !refusals.contains_key(time.target.as_str())).map(rerun));
+        let request = self.request(row, "").record(Uuid::nil(), None);
+        let queued =
+            Extensions::of(store).backfills()?.queue_backfill(&request, &reruns, self.includes_succeeded).await?;
+        for (time, is_selected) in plan.times.iter_mut().filter(|(_, is_selected)| *is_selected) {
+            *is_selected = queued.iter().any(|(at, target)| *at == time.at && *target == time.target);
+            if !*is_selected && !refusals.contains_key(time.target.as_str()) {
+                // Another command was faster.
+                time.standing = Standing::Open;
+            }
+        }
+        Ok(Ok(()))
+    }
+
+    fn request(&self, row: &JobRow, target: &str) -> RunRequest {
+        RunRequest {
+            job: self.job.clone(),
+            host: HostName::new(target).ok(),
+            by: self.by.clone(),
+            reason: self.reason.clone(),
+            even_if_paused: self.even_if_paused,
+            at: None,
+            particulars: ManualDetails { rerun_of: Some(RerunOf::without_run(row.now)), ..ManualDetails::default() },
+        }
+    }
+
+    /// Applies the checks of a single rerun to one target. Cancel safe.
+    async fn check(
+        &self,
+        store: &SharedStore,
+        row: &JobRow,
+        local: Option<LocalJob<'_>>,
+        target: &str,
+    ) -> Result<Result<(), Refusal>, StoreError> {
+        let runs_on_every_host = row.hosts.iter().any(|host| host.own_triggers);
+        Ok(self.request(row, target).targets(store, row, local).await?.and_then(|_| {
+            match runs_on_every_host == target.is_empty() {
+                true => Err(Refusal::invalid(format!(
+                    "cannot rerun times from before `run_on` of job {} changed; use `cronlatch trigger`",
+                    self.job
+                ))),
+                false => Ok(()),
+            }
+        }))
+    }
+}
+
+/// Returns the job's scheduled time on a day. A trigger at the start of the day is chosen even if there are others,
+/// because a date has always meant that time. Cancel safe.
+pub(crate) async fn only_time_of_day(
+    store: &SharedStore,
+    job: &JobName,
+    day: &Range<DateTime<Utc>>,
+) -> Result<Result<DateTime<Utc>, Refusal>, StoreError> {
+    let found = match survey(store, &Graph::read(store).await?, job, day).await? {
+        Ok(found) => found,
+        Err(refusal) => return Ok(Err(refusal)),
+    };
+    // After a change of the schedule, the recorded time counts, not the one of the current schedule.
+    let has_record = |time: &&DueTime| !matches!(time.standing, Standing::Unrecorded | Standing::Unknown);
+    let mut times = BTreeSet::from_iter(found.iter().filter(has_record).map(|time| time.at));
+    if times.is_empty() {
+        times.extend(found.iter().map(|time| time.at));
+    }
+    let start = timestamp::display(day.start);
+    Ok(match (times.first(), times.last()) {
+        (Some(first), Some(last)) if first == last || *first == day.start => Ok(*first),
+        (Some(first), Some(last)) => Err(Refusal::invalid(format!(
+            "job {job} has {} scheduled times on that day, from {} to {}; give one of them, or make up for the whole day \
+             with `--since DAY --until DAY`",
+            times.len(),
+            timestamp::display(*first),
+            timestamp::display(*last)
+        ))),
+        _ => Err(Refusal::invalid(format!("job {job} has no scheduled time on the day that starts at {start}"))),
+    })
+}

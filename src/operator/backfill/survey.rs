@@ -1,0 +1,174 @@
+//! Lists the scheduled times of a job within a period, each with what has become of it.
+
+use std::collections::BTreeSet;
+use std::ops::Range;
+
+use chrono::{DateTime, TimeDelta, Utc};
+
+use crate::job::JobName;
+use crate::job::schedule::Schedule;
+use crate::operator::Refusal;
+use crate::operator::history::chain::{Graph, Outcome, Records};
+use crate::store::{Extensions, RegisteredSchedule, SharedStore, StoreError};
+use crate::trigger::{MissedReason, RunId, RunState, Target};
+
+/// Enough for a month of a job that runs every minute.
+const MAX_TIMES: usize = 50_000;
+/// How many scheduled times one query reads.
+const BATCH: usize = 1_000;
+
+/// What has become of a scheduled time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Standing {
+    Succeeded,
+    /// A run or a rerun is requested, waiting or active.
+    Open,
+    /// It has a record but no success. The text is the state that `runs` shows.
+    Unsuccessful(&'static str),
+    /// An upstream job has not succeeded.
+    Blocked,
+    /// It has no record yet, and a daemon may still start it.
+    Undecided,
+    /// The job did not exist, was disabled or had another schedule.
+    Unrecorded,
+    /// Its record may have been pruned, or lost in a restore.
+    Unknown,
+}
+
+impl Standing {
+    pub(crate) fn as_str(self) -> &'static str {
+        match self {
+            Self::Succeeded => "succeeded",
+            Self::Open => "open",
+            Self::Unsuccessful(state) => state,
+            Self::Blocked => "blocked",
+            Self::Undecided => "undecided",
+            Self::Unrecorded => "unrecorded",
+            Self::Unknown => "unknown",
+        }
+    }
+}
+
+/// One scheduled time on one target.
+#[derive(Clone, Debug)]
+pub(crate) struct DueTime {
+    pub at: DateTime<Utc>,
+    pub target: Target,
+    pub standing: Standing,
+    /// The run that gives the standing.
+    pub run: Option<RunId>,
+}
+
+/// Returns the job's scheduled times within `period`, oldest first. They are the recorded ones and those of the current
+/// schedule. A downstream job has the times of its upstream jobs. Cancel safe.
+pub(crate) async fn survey(
+    store: &SharedStore,
+    graph: &Graph,
+    job: &JobName,
+    period: &Range<DateTime<Utc>>,
+) -> Result<Result<Vec<DueTime>, Refusal>, StoreError> {
+    let jobs = Vec::from_iter(&graph.ancestors([job.as_str()]) | &BTreeSet::from([job.as_str()]));
+    let registered = Extensions::of(store).backfills()?.registered_schedules(&jobs).await?;
+    let schedules: Vec<_> = registered.iter().filter_map(|row| Some((row, schedule_of(row)?))).collect();
+    let times = scheduled_times(store, &jobs, &schedules, period).await?;
+    if times.len() > MAX_TIMES {
+        return Ok(Err(Refusal::invalid(format!(
+            "job {job} has more than {MAX_TIMES} scheduled times in this period; choose a shorter one"
+        ))));
+    }
+
+    let targets = registered.iter().filter(|row| row.job == *job).map(|row| row.target.as_str()).collect();
+    let mut judge = Judge { job: job.as_str(), graph, targets, schedules: &schedules, pruned_through: None };
+    let mut found = Vec::new();
+    for batch in times.chunks(BATCH) {
+        let within = batch[0]..batch[batch.len() - 1] + TimeDelta::milliseconds(1);
+        let mut records = Records::read(store, &jobs, &within).await?;
+        let triggers: Vec<_> = batch.iter().flat_map(|at| jobs.iter().map(|job| (*job, *at))).collect();
+        records.load_runs(store, &triggers).await?;
+        // Read after the runs, so that one of the two reads shows a success that is pruned meanwhile.
+        judge.pruned_through = store.job_standing(job).await?.and_then(|state| state.pruned_through);
+        found.extend(batch.iter().flat_map(|at| judge.due_times(&records, *at)));
+    }
+    Ok(Ok(found))
+}
+
+fn schedule_of(row: &RegisteredSchedule) -> Option<Schedule> {
+    Schedule::from_stored(row.stored.as_deref()?, &row.job).filter(|schedule| !schedule.is_manual())
+}
+
+/// Returns the sorted times of `jobs`. If there are more than [`MAX_TIMES`], it returns only enough to show that.
+async fn scheduled_times(
+    store: &SharedStore,
+    jobs: &[&str],
+    schedules: &[(&RegisteredSchedule, Schedule)],
+    period: &Range<DateTime<Utc>>,
+) -> Result<Vec<DateTime<Utc>>, StoreError> {
+    let limit = MAX_TIMES + 1;
+    let of_runs = Extensions::of(store).backfills()?.scheduled_runs(jobs, period, limit as u32).await?;
+    let mut times = BTreeSet::from_iter(of_runs);
+    let records = Records::read(store, jobs, period).await?;
+    for at in records.unrun_times(period) {
+        if times.insert(at) && times.len() >= limit {
+            break;
+        }
+    }
+    for (_, schedule) in schedules {
+        let first = schedule.next_after(period.start - TimeDelta::seconds(1));
+        let due = std::iter::successors(first, |at| schedule.next_after(*at)).take_while(|at| *at < period.end);
+        times.extend(due.filter(|at| *at >= period.start).take(limit));
+    }
+    Ok(times.into_iter().collect())
+}
+
+/// What decides the standing of a time, besides its records.
+struct Judge<'a> {
+    job: &'a str,
+    graph: &'a Graph,
+    /// The targets that the job has now.
+    targets: BTreeSet<&'a str>,
+    schedules: &'a [(&'a RegisteredSchedule, Schedule)],
+    pruned_through: Option<DateTime<Utc>>,
+}
+
+impl Judge<'_> {
+    fn due_times(&self, records: &Records, at: DateTime<Utc>) -> Vec<DueTime> {
+        let mut targets = &records.targets(self.job, at) | &self.targets;
+        if targets.is_empty() {
+            targets.insert("");
+        }
+        let due_time = |target: &str| {
+            let outcome = records.outcome(self.job, at, target);
+            let standing = match outcome {
+                Outcome::Succeeded(_) if has_open_run(records, self.job, at, target) => Standing::Open,
+                Outcome::Succeeded(_) => Standing::Succeeded,
+                Outcome::Active(_) | Outcome::Requested => Standing::Open,
+                Outcome::Ended(run) if run.reason.as_deref() == Some("history_pruned") => Standing::Unknown,
+                Outcome::Ended(run) => Standing::Unsuccessful(RunState::as_str(run.state)),
+                Outcome::Unrun(range) if range.reason == MissedReason::Restored.as_str() => Standing::Unknown,
+                Outcome::Unrun(range) => Standing::Unsuccessful(range.kind.as_str()),
+                Outcome::Absent => self.without_record(records, at, target),
+            };
+            DueTime { at, target: Target::from_column(target), standing, run: outcome.run().map(|run| run.run) }
+        };
+        targets.into_iter().map(due_time).collect()
+    }
+
+    fn without_record(&self, records: &Records, at: DateTime<Utc>, target: &str) -> Standing {
+        let causes = self.graph.causes(records, self.job, at);
+        let is_pending =
+            |(row, _): &(&RegisteredSchedule, _)| row.target.as_str() == target && row.caught_up_through < at;
+        if self.pruned_through.is_some_and(|through| through >= at) {
+            Standing::Unknown
+        } else if causes.iter().flatten().any(|cause| cause.target == target) {
+            Standing::Blocked
+        } else if self.schedules.iter().any(is_pending) {
+            Standing::Undecided
+        } else {
+            Standing::Unrecorded
+        }
+    }
+}
+
+fn has_open_run(records: &Records, job: &str, at: DateTime<Utc>, target: &str) -> bool {
+    records.runs(job, at).iter().any(|run| run.target.as_str() == target && !run.state.is_final())
+}

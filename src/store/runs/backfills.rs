@@ -1,0 +1,181 @@
+//! Backfills: reruns of many scheduled times of one job, which are queued at once.
+//!
+//! Each is an owed waiting run with a closed request, as if a host had claimed the rerun and found the lock held. The
+//! waiting policy therefore starts them one by one, oldest first, on daemons of any version. The runs belong to the
+//! job's backlog, and a scheduled or downstream run that they hold up joins it instead of being skipped.
+//!
+//! The types are `pub` only because [`Runs::backfills`](super::Runs::backfills) mentions them. They are not exported.
+
+use std::ops::Range;
+
+use async_trait::async_trait;
+use chrono::{DateTime, Utc};
+use uuid::Uuid;
+
+use crate::job::JobName;
+use crate::store::backend::{Backend, Dialect, List, Sql};
+use crate::store::rows::{Row, column};
+use crate::store::{Cancel, ManualRequest, StoreError};
+use crate::trigger::{RerunOf, RunId, Target};
+
+/// A job's registered schedule for one target.
+#[derive(Clone, Debug)]
+pub struct RegisteredSchedule {
+    pub job: JobName,
+    pub target: Target,
+    pub stored: Option<String>,
+    /// Later times may still be claimed or caught up.
+    pub caught_up_through: DateTime<Utc>,
+}
+
+#[async_trait]
+pub trait Backfills: Send + Sync {
+    async fn registered_schedules(&self, jobs: &[&str]) -> Result<Vec<RegisteredSchedule>, StoreError>;
+
+    /// Returns up to `limit` times within `period` for which the schedule of one of `jobs` has made a run.
+    async fn scheduled_runs(
+        &self,
+        jobs: &[&str],
+        period: &Range<DateTime<Utc>>,
+        limit: u32,
+    ) -> Result<Vec<DateTime<Utc>>, StoreError>;
+
+    /// Queues `reruns` in their order and in one transaction, with the job, user, reason and `even_if_paused` of
+    /// `request`. Returns their times and targets. It leaves out those that have an open run or request or, unless
+    /// `repeats_successes`, a success, so concurrent calls queue nothing twice.
+    async fn queue_backfill(
+        &self,
+        request: &ManualRequest,
+        reruns: &[(RerunOf, Target)],
+        repeats_successes: bool,
+    ) -> Result<Vec<(DateTime<Utc>, Target)>, StoreError>;
+
+    /// Cancels the backfill runs of a job that have not started, and returns their number.
+    async fn cancel_backfill(&self, job: &JobName, cancel: &Cancel) -> Result<usize, StoreError>;
+
+    /// Counts the runs that [`Self::cancel_backfill`] would cancel.
+    async fn backfill_left(&self, job: &JobName) -> Result<usize, StoreError>;
+}
+
+#[async_trait]
+impl<B: Backend> Backfills for B {
+    async fn registered_schedules(&self, jobs: &[&str]) -> Result<Vec<RegisteredSchedule>, StoreError> {
+        self.read("read schedules", SCHEDULES).bind(jobs).map(registered_schedule).await
+    }
+
+    async fn scheduled_runs(
+        &self,
+        jobs: &[&str],
+        period: &Range<DateTime<Utc>>,
+        limit: u32,
+    ) -> Result<Vec<DateTime<Utc>>, StoreError> {
+        let query = self.read("list scheduled times", SCHEDULED_RUNS).unprepared().bind(jobs);
+        query.bind(period.start).bind(period.end).bind(limit).map(|row| column(row, "scheduled_at")).await
+    }
+
+    async fn queue_backfill(
+        &self,
+        request: &ManualRequest,
+        reruns: &[(RerunOf, Target)],
+        repeats_successes: bool,
+    ) -> Result<Vec<(DateTime<Utc>, Target)>, StoreError> {
+        let ManualRequest { job, by, reason, even_if_paused, .. } = request;
+        let columns = [
+            List::Uuids(reruns.iter().map(|_| Uuid::now_v7()).collect()),
+            List::Uuids(reruns.iter().map(|_| *RunId::generate().as_uuid()).collect()),
+            List::Times(reruns.iter().map(|(of, _)| of.scheduled_at).collect()),
+            List::Texts(reruns.iter().map(|(_, target)| target.as_str()).collect()),
+            List::Uuids(reruns.iter().map(|(of, _)| *of.run.as_uuid()).collect()),
+        ];
+        let query = self.write_and_notify("queue a backfill", QUEUE).bind(job).bind(by).bind(reason.as_ref());
+        let query = query.bind(*even_if_paused).bind(repeats_successes).bind(columns);
+        query.map(|row| Ok((column(row, "rerun_at")?, column(row, "target")?))).await
+    }
+
+    async fn cancel_backfill(&self, job: &JobName, cancel: &Cancel) -> Result<usize, StoreError> {
+        Ok(self.write("cancel a backfill", CANCEL).bind(job).bind(cancel.describe()).rows().await?.len())
+    }
+
+    async fn backfill_left(&self, job: &JobName) -> Result<usize, StoreError> {
+        Ok(self.read("count the rest of a backfill", LEFT).bind(job).rows().await?.len())
+    }
+}
+
+fn registered_schedule(row: &impl Row) -> Result<RegisteredSchedule, StoreError> {
+    Ok(RegisteredSchedule {
+        job: column(row, "job")?,
+        target: column(row, "target")?,
+        stored: column(row, "schedule")?,
+        caught_up_through: column(row, "caught_up_through")?,
+    })
+}
+
+const SCHEDULES: Sql = Sql::Composed(|dialect| {
+    format!(
+        "SELECT job, target, schedule, caught_up_through FROM job_progress WHERE job {} AND digest <> ''",
+        dialect.in_list("$1")
+    )
+});
+
+const SCHEDULED_RUNS: Sql = Sql::Composed(|dialect| {
+    format!(
+        "SELECT DISTINCT scheduled_at FROM runs
+         WHERE job {} AND scheduled_at >= $2 AND scheduled_at < $3 AND origin = 'schedule' LIMIT $4",
+        dialect.in_list("$1")
+    )
+});
+
+/// See `cronlatch_backfill_v1` in `postgres/functions`.
+const QUEUE: Sql = Sql::Composed(|dialect| {
+    match dialect {
+    Dialect::Postgres => "SELECT rerun_at, coalesce(host, '') AS target
+                          FROM cronlatch_backfill_v1($1, $2, $3, $4, $5, $6, $7, $8, $9, $10)"
+        .to_owned(),
+    Dialect::Sqlite => format!(
+        "INSERT INTO requests (id, kind, job, host, made_by, made_at, reason, even_if_paused, rerun_of, rerun_at, done_at,
+                               outcome, is_backfill)
+         SELECT i.value ->> 0, 'start', $1, nullif(i.value ->> 3, ''), $2, {made_at}, $3, $4, i.value ->> 4, i.value ->> 2,
+                c.now, 'claimed', true
+         FROM cronlatch_now_v1 c CROSS JOIN json_each($6) i
+         WHERE NOT EXISTS ({blocking_runs}) AND NOT EXISTS (
+             SELECT 1 FROM requests q
+             WHERE q.rerun_at = i.value ->> 2 AND q.job = $1 AND q.done_at IS NULL AND i.value ->> 3 IN ('', q.host))
+         RETURNING rerun_at, coalesce(host, '') AS target;
+         INSERT INTO runs (id, job, scheduled_at, target, origin, trigger, state, reason, created_at, wait_until, resource,
+                           start_deadline_ms, start_by, reruns_left, owed, backlog)
+         SELECT i.value ->> 1, $1, q.made_at, i.value ->> 3, q.id, 'manual', 'waiting', 'rerun', q.done_at, {until},
+                coalesce(p.resource, 'job:' || $1) || iif(q.host IS NULL OR p.cluster_lock, '', '@' || q.host),
+                coalesce(p.start_deadline_ms, 300000), {until}, coalesce(p.reruns_left, 0), true, true
+         FROM json_each($6) i CROSS JOIN requests q ON q.id = i.value ->> 0
+         LEFT JOIN (SELECT y.* FROM jobs j JOIN job_policies y ON y.job = j.name AND y.digest = j.digest
+                    WHERE j.name = $1 LIMIT 1) p",
+        made_at = dialect.plus_millis("c.now", "(i.key + 1 - json_array_length($6))"),
+        until = dialect.plus_millis("q.done_at", "coalesce(p.owed_wait_ms, 604800000)"),
+        blocking_runs = sqlite_runs_for!(
+            "1",
+            "",
+            "$1",
+            "i.value ->> 2",
+            "r.target = i.value ->> 3 AND (+r.state IN ('waiting', 'claimed', 'running') OR r.state = 'succeeded' AND NOT $5)"
+        ),
+    ),
+}
+});
+
+/// Selects the backfill runs of job `$1` that have not started. A retry is part of a run in progress.
+fn not_started(dialect: Dialect) -> String {
+    format!(
+        "job = $1 AND state IN ('waiting', 'claimed', 'running') AND state = 'waiting' AND attempt = 1
+         AND EXISTS (SELECT 1 FROM requests q WHERE q.id = {} AND q.is_backfill)",
+        dialect.pick("cronlatch_request_of_v1(runs.origin)", "runs.origin")
+    )
+}
+
+const CANCEL: Sql = Sql::Composed(|dialect| {
+    format!(
+        "UPDATE runs SET state = 'cancelled', reason = $2, finished_at = cronlatch_now_v1() WHERE {} RETURNING id",
+        not_started(dialect)
+    )
+});
+
+const LEFT: Sql = Sql::Composed(|dialect| format!("SELECT id FROM runs WHERE {}", not_started(dialect)));
