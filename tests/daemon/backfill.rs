@@ -44,7 +44,7 @@ fn missed_days_are_made_up_once(fleet: &mut Fleet, database: &Database) {
         Vec::from_iter(times.iter().map(|time| format!("{} {}", time["state"].as_str().unwrap(), time["queued"])))
     };
     assert_eq!(states("a"), ["unrecorded false", "missed true", "missed true", "missed true", "missed true"]);
-    assert_eq!(states("b")[1..], ["blocked false"; 4]);
+    assert_eq!(states("b")[..4], ["blocked false"; 4]);
 
     let first = rerun("a", &["--wait"]);
     assert!(first.code == 1 && first.stdout.starts_with("Queued 4 runs of a, for "), "{first:?}");
@@ -102,16 +102,16 @@ fn on_time_triggers_wait_for_a_backfill_and_the_rest_can_be_cancelled() {
     assert!(several.code == 64 && several.stderr.contains("choose a shorter one"), "{several:?}");
     assert!(until("2026-01-01 00:16:39").stdout.starts_with("Queued 1000 runs"));
 
-    let has_reason = |reason| database.query(&format!("SELECT id FROM runs WHERE reason = '{reason}'")).len();
+    let has_reason = |reason| database.query(&format!("SELECT id::text FROM runs WHERE reason = '{reason}'")).len();
     let is_running =
-        || !database.query("SELECT id FROM runs WHERE trigger = 'manual' AND state = 'running'").is_empty();
+        || !database.query("SELECT id::text FROM runs WHERE trigger = 'manual' AND state = 'running'").is_empty();
     eventually("two triggers wait", WAIT_TIMEOUT, || is_running() && has_reason("backfill") >= 2);
-    let held_up = database.query("SELECT id FROM runs WHERE reason = 'backfill'");
+    let held_up = database.query("SELECT id::text FROM runs WHERE reason = 'backfill'");
     let cancelled = cli(&["cancel", "a", "--backfill"]);
     assert!(cancelled.stdout.starts_with("Cancelled 999 queued runs of job a.\n1 run is in progress"), "{cancelled:?}");
     assert_ne!(cli(&["cancel", "a", "--backfill"]).code, 0);
     fs::write(fleet.folder().join("go"), "").unwrap();
-    let succeeded = || database.query("SELECT id FROM runs WHERE state = 'succeeded'");
+    let succeeded = || database.query("SELECT id::text FROM runs WHERE state = 'succeeded'");
     eventually("the triggers have run", WAIT_TIMEOUT, || held_up.iter().all(|run| succeeded().contains(run)));
 }
 
