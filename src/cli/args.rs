@@ -4,9 +4,10 @@ use std::time::Duration;
 
 use chrono::{DateTime, Utc};
 use chrono_tz::Tz;
+use clap::{Arg, ArgMatches, Command};
 
-use super::Failure;
-use crate::job::instant::{TimeDirection, TimeInput};
+use super::{Failure, print_notice};
+use crate::job::instant::{self, TimeDirection, TimeInput};
 
 pub(super) fn parse_duration(text: &str) -> Result<Duration, String> {
     humantime::parse_duration(text).map_err(|_| "expected a duration such as `60s` or `2m 30s`".to_owned())
@@ -28,4 +29,35 @@ pub(super) fn resolve_time(
 ) -> Result<Option<DateTime<Utc>>, Failure> {
     let time = value.map(|value| value.at(zone, now, side)).transpose();
     time.map_err(|error| Failure::usage(format!("invalid `{flag}` value {error}")))
+}
+
+fn takes_time(argument: &Arg) -> bool {
+    argument.get_value_names().is_some_and(|names| names.iter().any(|name| name == "TIME"))
+}
+
+/// Lets every option with a `TIME` take a value such as `-1h`. A positional argument would also take the options that
+/// follow it, so it needs `--` for such a value.
+pub(super) fn allow_negative_times(command: Command) -> Command {
+    let allow = |argument: Arg| match takes_time(&argument) && !argument.is_positional() {
+        true => argument.allow_hyphen_values(true),
+        false => argument,
+    };
+    command.mut_args(allow).mut_subcommands(allow_negative_times)
+}
+
+/// Returns the innermost subcommand with its arguments.
+pub(super) fn selected_command<'a>(command: &'a Command, matches: &'a ArgMatches) -> (&'a Command, &'a ArgMatches) {
+    let inner = matches.subcommand().and_then(|(name, matches)| Some((command.find_subcommand(name)?, matches)));
+    inner.map_or((command, matches), |(command, matches)| selected_command(command, matches))
+}
+
+/// Prints a warning for each `TIME` that has the unit `M`.
+pub(super) fn warn_about_months(command: &Command, matches: &ArgMatches) {
+    for argument in command.get_arguments().filter(|argument| takes_time(argument)) {
+        let words = matches.get_raw(argument.get_id().as_str()).into_iter().flatten();
+        let text = words.map(|word| word.to_string_lossy()).collect::<Vec<_>>().join(" ");
+        if let Some(warning) = instant::parse(&text).ok().and_then(|time| time.months_warning()) {
+            print_notice(&format!("warning: {warning}"));
+        }
+    }
 }

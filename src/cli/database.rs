@@ -8,7 +8,7 @@ use chrono_tz::Tz;
 
 use super::failure::invalid_config;
 use super::process::current_thread_runtime;
-use super::{Failure, internal_error};
+use super::{Failure, internal_error, timestamp};
 use crate::config::{self, DatabaseUrl, Loaded, Settings};
 use crate::store::{self, Holder, Location, OpenOptions, PostgresOptions, SharedStore, StoreError};
 
@@ -106,9 +106,18 @@ pub(super) fn open_store(
     Ok(store::open_with(&options, &postgres_options(settings))?)
 }
 
-/// Returns the settings even if some jobs are invalid, so that the database can still be inspected.
+/// Returns the settings even if some jobs are invalid, so that the database can still be inspected. From here on, times
+/// are printed in their zone.
 pub(super) fn require_settings(loaded: &Loaded) -> Result<&Settings, Failure> {
+    display_in_configured_zone(loaded);
     loaded.settings.as_ref().ok_or_else(|| invalid_config(loaded))
+}
+
+/// Prints times in `[daemon] timezone`, unless `--utc` or `--json` has already chosen UTC.
+pub(super) fn display_in_configured_zone(loaded: &Loaded) {
+    if let Some(settings) = &loaded.settings {
+        timestamp::set_display_zone(settings.daemon.timezone);
+    }
 }
 
 /// What to do if the SQLite file does not exist.

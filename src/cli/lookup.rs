@@ -2,14 +2,20 @@
 
 use std::collections::BTreeSet;
 use std::path::Path;
+use std::slice;
+
+use chrono::Utc;
 
 use super::database::require_settings;
 use super::failure::invalid_config;
+use super::output::time_with_age;
 use super::{Database, Failure, timestamp};
 use crate::config::{Loaded, Settings};
-use crate::job::{Job, JobName};
+use crate::job::{Job, JobName, JobSelector};
 use crate::lock::Resource;
 use crate::operator::history::{Found, MAX_MATCHES, find_by_job_or_id};
+use crate::operator::job_listing::{ListedJob, read_jobs};
+use crate::operator::time_zones::load_shared_rules;
 use crate::operator::{did_you_mean, restored};
 use crate::store::RunRow;
 
@@ -20,8 +26,69 @@ fn suggest_job(db: &Database, input: &str) -> String {
     did_you_mean(input, registered.iter().map(JobName::as_str).chain(configured))
 }
 
+/// Returns whether the job is in the local configuration or has been registered by a daemon.
+pub(super) fn is_known_job(db: &Database, job: &JobName) -> Result<bool, Failure> {
+    db.query_checked(async |store| Ok(db.config().job(job).is_some() || store.job(job).await?.is_some()))
+}
+
+/// Reads an argument as a job name or pattern. A known job whose name contains `*` or `?` selects only itself.
+pub(super) fn select_jobs(db: &Database, input: &JobName) -> Result<JobSelector, Failure> {
+    match JobSelector::parse(input.as_str()) {
+        Ok(pattern @ JobSelector::Pattern(_)) if !is_known_job(db, input)? => Ok(pattern),
+        _ => Ok(JobSelector::Name(input.clone())),
+    }
+}
+
+/// Returns those of `names` that match, and fails if there are none.
+pub(super) fn matching_jobs(
+    pattern: &JobSelector,
+    names: impl IntoIterator<Item = JobName>,
+) -> Result<Vec<JobName>, Failure> {
+    let matching: BTreeSet<_> = names.into_iter().filter(|name| pattern.matches(name.as_str())).collect();
+    if matching.is_empty() {
+        return Err(Failure::usage(format!("no job matches {:?}; `cronlatch jobs` lists them", pattern.to_string())));
+    }
+    Ok(matching.into_iter().collect())
+}
+
+/// Reads the state of the named jobs.
+pub(super) fn listed_jobs(db: &Database, names: &[JobName]) -> Result<Vec<ListedJob>, Failure> {
+    db.query(async |store| {
+        load_shared_rules(store).await?;
+        read_jobs(store, names, &db.config().jobs, Utc::now()).await
+    })
+}
+
+/// Returns the failure for an argument that selects no run.
 pub(super) fn no_run_or_job(db: &Database, input: &str) -> Failure {
-    Failure::usage(format!("no run or job {input:?} in the history{}", suggest_job(db, input)))
+    match known_job(db, input) {
+        Ok(Some(job)) => Failure::usage(format!("job {input} has not run yet; {}", describe_first_run(&job))),
+        Ok(None) => Failure::usage(format!("no run or job {input:?} in the history{}", suggest_job(db, input))),
+        Err(failure) => failure,
+    }
+}
+
+fn known_job(db: &Database, input: &str) -> Result<Option<ListedJob>, Failure> {
+    match JobName::new(input) {
+        Ok(name) if is_known_job(db, &name)? => Ok(listed_jobs(db, slice::from_ref(&name))?.pop()),
+        _ => Ok(None),
+    }
+}
+
+fn describe_first_run(job: &ListedJob) -> String {
+    let now = Utc::now();
+    let next = match (job.next_start(now), &job.definition) {
+        (Some(at), _) => format!("its next run is at {}", time_with_age(at, now)),
+        _ if job.pause.is_some() => "it is paused".to_owned(),
+        (None, None) => "run `cronlatch next` on a host that has the job to see its next time".to_owned(),
+        (None, Some(job)) if !job.enabled => "it is disabled".to_owned(),
+        (None, Some(job)) if job.schedule.is_manual() => format!("it runs {}", job.describe_schedule()),
+        (None, Some(_)) => "its schedule has no more times".to_owned(),
+    };
+    match job.latest.trigger {
+        Some(_) => format!("{next}. `cronlatch runs` lists its triggers that did not run"),
+        None => next,
+    }
 }
 
 /// Returns the failure for a job that is in neither the configuration nor the history.

@@ -38,8 +38,15 @@ pub fn main() -> ExitCode {
     if let Some(code) = crate::shim::run_fork_server_if_requested() {
         return code;
     }
-    match help::parser().try_get_matches().and_then(|matches| Arguments::from_arg_matches(&matches)) {
-        Ok(arguments) => arguments.run().unwrap_or_else(Failure::report),
+    let mut parser = args::allow_negative_times(help::parser());
+    let parsed = parser.try_get_matches_from_mut(std::env::args_os());
+    match parsed.and_then(|matches| Ok((Arguments::from_arg_matches(&matches)?, matches))) {
+        Ok((arguments, matches)) => {
+            let (command, matches) = args::selected_command(&parser, &matches);
+            args::warn_about_months(command, matches);
+            let is_json = matches!(matches.try_get_one("json"), Ok(Some(&true)));
+            arguments.run(is_json).unwrap_or_else(Failure::report)
+        }
         Err(error) => failure::report_clap_error(error),
     }
 }

@@ -1,17 +1,29 @@
 //! Lays out text tables for a terminal or a pipe.
+//!
+//! A table that is too wide for the terminal first loses its optional columns, and then wraps its text. If that is not
+//! enough, the remaining columns of each row continue on an indented line. Names and times are never split.
 
 use std::io::IsTerminal;
 use std::os::fd::AsFd;
 
-use comfy_table::{ColumnConstraint, ContentArrangement, Table, presets};
+use comfy_table::{ContentArrangement, Table, presets};
 use rustix::termios::tcgetwinsize;
+
+use super::escape;
+use super::wrap::{words, wrap};
+
+/// The space between columns, and the indentation of a row's continuation.
+const GAP: usize = 2;
+
+/// Text in a narrower column is hard to read.
+const MIN_TEXT_WIDTH: usize = 16;
 
 /// How a column behaves when the table is wider than the terminal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Overflow {
-    /// Never wrapped. For times and numbers.
+    /// Never wrapped. For names, times and numbers.
     Keep,
-    /// Wrapped over several lines.
+    /// Wrapped between words.
     Wrap,
     /// Omitted.
     Omit,
@@ -27,60 +39,113 @@ pub(super) fn width() -> Option<usize> {
 
 /// Like [`width`], for any stream.
 pub(super) fn width_of(stream: &(impl IsTerminal + AsFd)) -> Option<usize> {
-    const MIN_WIDTH: usize = 80;
+    const DEFAULT_WIDTH: usize = 80;
+    const MIN_WIDTH: usize = 40;
     if !stream.is_terminal() {
         return None;
     }
     let from_env = std::env::var("COLUMNS").ok().and_then(|columns| columns.parse().ok());
     let width = from_env.or_else(|| tcgetwinsize(stream).ok().map(|size| usize::from(size.ws_col)));
-    Some(width.unwrap_or(MIN_WIDTH).max(MIN_WIDTH))
+    Some(width.filter(|width| *width > 0).unwrap_or(DEFAULT_WIDTH).max(MIN_WIDTH))
 }
 
 /// Formats a table with a header and no borders. Without a `width`, each row is one line, for `grep`. Empty cells are
 /// shown as `-`, for `awk`.
 pub(super) fn table(columns: &[Column<'_>], rows: &[Vec<String>], width: Option<usize>) -> String {
-    let lines = lay_out(columns, rows, None);
-    let Some(width) = width.filter(|width| lines.iter().any(|line| line.chars().count() > *width)) else {
-        return join_lines(&lines);
+    let header = columns.iter().map(|(heading, _)| (*heading).to_owned()).collect();
+    let cells = |row: &Vec<String>| row.iter().map(|cell| format_cell(cell)).collect();
+    let rows: Vec<Vec<String>> = [header].into_iter().chain(rows.iter().map(cells)).collect();
+    let whole = grid(&rows);
+    let widths: Vec<_> = whole.column_max_content_widths().into_iter().map(usize::from).collect();
+    let lines = match width.filter(|width| total_width(widths.iter().copied()) > *width) {
+        Some(width) => fit(columns, &rows, &widths, width),
+        None => whole.lines().collect(),
     };
-    let kept: Vec<bool> = columns.iter().map(|(_, overflow)| *overflow != Overflow::Omit).collect();
-    let keep =
-        |row: &[String]| row.iter().zip(&kept).filter(|(_, kept)| **kept).map(|(cell, _)| cell.clone()).collect();
-    let rows: Vec<Vec<String>> = rows.iter().map(|row| keep(row)).collect();
-    let columns: Vec<Column<'_>> = columns.iter().zip(&kept).filter(|(_, kept)| **kept).map(|(c, _)| *c).collect();
-    join_lines(&lay_out(&columns, &rows, Some(width)))
+    lines.iter().map(|line| format!("{}\n", line.trim_end())).collect()
 }
 
-fn join_lines(lines: &[String]) -> String {
-    format!("{}\n", lines.join("\n"))
+/// A column of a table that is too wide.
+struct Layout {
+    index: usize,
+    width: usize,
+    min_width: usize,
 }
 
-fn lay_out(columns: &[Column<'_>], rows: &[Vec<String>], width: Option<usize>) -> Vec<String> {
-    let mut table = Table::new();
-    table.load_style(presets::NOTHING).set_header(columns.iter().map(|(heading, _)| *heading));
-    table.set_content_arrangement(ContentArrangement::Disabled);
-    if let Some(width) = width {
-        table.set_content_arrangement(ContentArrangement::Dynamic);
-        table.set_width(u16::try_from(width).unwrap_or(u16::MAX));
+/// Lays out the header and the rows in `limit` columns, given the `widths` of their contents.
+fn fit(columns: &[Column<'_>], rows: &[Vec<String>], widths: &[usize], limit: usize) -> Vec<String> {
+    let layouts = columns.iter().zip(widths).enumerate().filter_map(|(index, ((heading, overflow), &width))| {
+        let words = rows.iter().filter_map(|row| row.get(index)).flat_map(|cell| words(cell));
+        let word_widths = words.map(|word| word.trim_end().chars().count());
+        let min_width = match overflow {
+            Overflow::Keep => width,
+            Overflow::Wrap => word_widths.fold(MIN_TEXT_WIDTH.max(heading.len()), usize::max).min(width),
+            Overflow::Omit => return None,
+        };
+        Some(Layout { index, width, min_width })
+    });
+    let mut layouts = layouts.peekable();
+    let (mut lines, mut indent) = (Vec::new(), 0);
+    while let Some(first) = layouts.next() {
+        let room = limit.saturating_sub(indent);
+        let mut group = vec![first];
+        while let Some(next) =
+            layouts.next_if(|next| total_width(group.iter().chain([next]).map(|column| column.min_width)) <= room)
+        {
+            group.push(next);
+        }
+        shrink(&mut group, room);
+        lines.extend(group_lines(&group, rows, indent));
+        indent = GAP;
     }
-    for row in rows {
-        table.add_row(row.iter().map(|cell| format_cell(cell)));
+    // The sort is stable, so the lines of a row keep their order.
+    lines.sort_by_key(|(row, _)| *row);
+    lines.into_iter().map(|(_, line)| line).collect()
+}
+
+/// Narrows the widest columns until the group fits in `room`.
+fn shrink(group: &mut [Layout], room: usize) {
+    for _ in room..total_width(group.iter().map(|column| column.width)) {
+        let flexible = group.iter_mut().filter(|column| column.width > column.min_width);
+        let Some(widest) = flexible.max_by_key(|column| column.width) else { return };
+        widest.width -= 1;
     }
-    for (index, (_, overflow)) in columns.iter().enumerate() {
-        if let Some(column) = table.column_mut(index) {
-            column.set_padding((0, 2));
-            if *overflow == Overflow::Keep && width.is_some() {
-                column.set_constraint(ColumnConstraint::ContentWidth);
-            }
+}
+
+/// Returns the lines of the columns that stand side by side, each with the number of its row.
+fn group_lines(group: &[Layout], rows: &[Vec<String>], indent: usize) -> Vec<(usize, String)> {
+    let (mut numbers, mut lines) = (Vec::new(), Vec::new());
+    for (number, row) in rows.iter().enumerate() {
+        let cell = |column: &Layout| row.get(column.index).map_or("-", String::as_str);
+        if indent > 0 && group.iter().all(|column| cell(column) == "-") {
+            continue;
+        }
+        let cells: Vec<_> = group.iter().map(|column| wrap(String::new(), cell(column), 0, column.width)).collect();
+        for line in 0..cells.iter().map(Vec::len).max().unwrap_or(0) {
+            numbers.push(number);
+            lines.push(cells.iter().map(|cell| cell.get(line).cloned().unwrap_or_default()).collect());
         }
     }
-    table.lines().map(|line| line.trim_end().to_owned()).collect()
+    numbers.into_iter().zip(grid(&lines).lines().map(|line| " ".repeat(indent) + &line)).collect()
+}
+
+fn total_width(widths: impl Iterator<Item = usize>) -> usize {
+    widths.map(|width| width + GAP).sum::<usize>().saturating_sub(GAP)
+}
+
+/// Aligns cells of one line each.
+fn grid(rows: &[Vec<String>]) -> Table {
+    let mut table = Table::new();
+    table.load_style(presets::NOTHING).set_content_arrangement(ContentArrangement::Disabled).add_rows(rows);
+    for column in table.column_iter_mut() {
+        column.set_padding((0, GAP as u16));
+    }
+    table
 }
 
 fn format_cell(cell: &str) -> String {
     match cell {
         "" => "-".to_owned(),
-        cell => cell.chars().map(|c| if c.is_control() { ' ' } else { c }).collect(),
+        cell => escape::line(&cell.replace(char::is_control, " ")),
     }
 }
 
@@ -103,14 +168,29 @@ mod tests {
     }
 
     #[test]
-    fn long_cells_wrap_at_80_columns_but_times_do_not() {
-        let job = "copy-the-warehouse-of-the-north-to-the-archive-of-the-south-every-night";
-        let why = "could not be started: /usr/local/bin/copy-warehouse: No such file or directory (os error 2)";
-        let text = table(&COLUMNS, &[row(job, why), row("b", "")], Some(80));
-        assert!(text.lines().all(|line| line.chars().count() <= 80), "{text}");
-        assert_eq!(text.matches(AT).count(), 2, "{text}");
-        assert_eq!(text.matches("succeeded").count(), 2, "{text}");
-        assert!(!text.contains("ID") && text.lines().count() > 3, "{text}");
+    fn names_and_times_are_whole_at_any_width() {
+        let (job, since) = ("report-daily-warehouse-of-the-north", "2026-12-01 08:00:00+01:00");
+        let why = format!("upstream_failed (extract-the-orders), last of 7200 triggers since {since}");
+        for width in 40..200 {
+            let text = table(&COLUMNS, &[row(job, &why), row("b", "")], Some(width));
+            assert!(text.lines().all(|line| line.chars().count() <= width), "{width}:\n{text}");
+            for (part, count) in [(job, 1), (AT, 2), (since, 1), ("extract-the-orders", 1), ("succeeded", 2)] {
+                assert_eq!(text.matches(part).count(), count, "{width}:\n{text}");
+            }
+        }
+    }
+
+    #[test]
+    fn columns_that_do_not_fit_continue_on_an_indented_line() {
+        let rows = [row("report-daily", "lock_held by\u{202e}"), row("b", "")];
+        let expected = [
+            "JOB           SCHEDULED             STATE",
+            "  WHY",
+            "report-daily  2026-12-02 10:18:00Z  succeeded",
+            "  lock_held by\\u{202e}",
+            "b             2026-12-02 10:18:00Z  succeeded",
+        ];
+        assert_eq!(Vec::from_iter(table(&COLUMNS, &rows, Some(50)).lines()), expected);
     }
 
     #[test]

@@ -89,6 +89,12 @@ impl ListedJob {
         job.schedule.next_after(after)
     }
 
+    /// Returns when the job next starts, which `splay` delays. The scheduled time of that run may have passed.
+    pub(crate) fn next_start(&self, now: DateTime<Utc>) -> Option<DateTime<Utc>> {
+        let delay = self.definition.as_ref()?.start_delay;
+        Some(self.next_at(now - delay)? + delay)
+    }
+
     pub(crate) fn to_json(&self, now: DateTime<Utc>) -> JobJson {
         let (job, pause) = (self.definition.as_deref(), self.pause.as_ref());
         JobJson {
@@ -105,6 +111,7 @@ impl ListedJob {
             last_trigger: self.latest.trigger.as_ref().map(EntryJson::from),
             configured: job.is_some(),
             next_at: self.next_at(now).map(timestamp::json),
+            next_start_at: self.next_start(now).map(timestamp::json),
             description: job.and_then(|job| job.description.clone()),
             enabled: job.map(|job| job.enabled),
             schedule: job.map(Job::describe_schedule),
@@ -145,6 +152,8 @@ pub(crate) struct JobJson {
     configured: bool,
     /// The next scheduled time after any pause.
     next_at: Option<String>,
+    /// The next start, including the delay of `splay`. Null if `next_at` is null and no run is waiting for its delay.
+    next_start_at: Option<String>,
     description: Option<String>,
     enabled: Option<bool>,
     /// The schedule in words.

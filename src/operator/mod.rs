@@ -20,6 +20,7 @@ pub mod health;
 pub mod held_locks;
 pub mod history;
 pub(crate) mod host_listing;
+pub(crate) mod job_definition;
 pub(crate) mod job_listing;
 pub(crate) mod job_lookup;
 pub(crate) mod load_record;

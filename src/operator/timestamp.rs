@@ -16,12 +16,27 @@ pub(crate) fn set_display_zone(zone: Tz) {
     DISPLAY_ZONE.get_or_init(|| zone);
 }
 
+/// Returns the zone of [`display`].
+pub(crate) fn display_zone() -> Tz {
+    DISPLAY_ZONE.get().copied().unwrap_or(Tz::UTC)
+}
+
 /// Formats a time for people, for example `2026-12-01 03:15:00+01:00`. Every command accepts the result as input.
 pub(crate) fn display(at: DateTime<Utc>) -> String {
-    match DISPLAY_ZONE.get() {
-        None | Some(Tz::UTC) => utc(at),
-        Some(zone) => tzdata::local_time(at, *zone).format("%Y-%m-%d %H:%M:%S%:z").to_string(),
+    display_in(at, display_zone())
+}
+
+/// Like [`display`], in another zone.
+pub(crate) fn display_in(at: DateTime<Utc>, zone: Tz) -> String {
+    match zone {
+        Tz::UTC => utc(at),
+        zone => tzdata::local_time(at, zone).format("%Y-%m-%d %H:%M:%S%:z").to_string(),
     }
+}
+
+/// Formats a time for a suggested command: exact, without spaces, and in the zone of [`display`].
+pub(crate) fn argument(at: DateTime<Utc>) -> String {
+    tzdata::local_time(at, display_zone()).to_rfc3339_opts(SecondsFormat::AutoSi, true)
 }
 
 /// Formats a time as RFC 3339 in UTC.
@@ -56,3 +71,24 @@ pub(super) fn elapsed(from: DateTime<Utc>, to: DateTime<Utc>) -> String {
 
 #[doc(hidden)]
 pub use utc as people;
+
+#[cfg(test)]
+mod tests {
+    use chrono::TimeDelta;
+
+    use super::*;
+    use crate::job::instant::{TimeDirection, parse};
+
+    #[test]
+    fn printed_times_are_read_back_in_any_zone_across_a_clock_change() {
+        let start: DateTime<Utc> = "2026-10-24T23:30:00Z".parse().unwrap();
+        for at in (0..4).map(|hours| start + TimeDelta::hours(hours)) {
+            for zone in [Tz::UTC, Tz::Europe__Berlin, Tz::America__St_Johns] {
+                for text in [display_in(at, zone), local(at, zone), argument(at)] {
+                    let read = parse(&text).and_then(|time| time.at(Tz::Asia__Tokyo, start, TimeDirection::Past));
+                    assert_eq!(read, Ok(at), "{text}");
+                }
+            }
+        }
+    }
+}

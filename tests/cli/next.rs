@@ -4,6 +4,7 @@ use std::fmt::Write;
 use std::path::Path;
 use std::time::Duration;
 
+use chrono::{TimeDelta, Utc};
 use nix::sys::resource::{UsageWho, getrusage};
 use nix::sys::time::TimeValLike;
 
@@ -146,6 +147,15 @@ fn a_splayed_job_shows_its_scheduled_time_and_start_time() {
     assert_eq!(objects[0]["local"], "Wed 2026-12-02 02:15:00 +00:00");
     assert!(objects[1].get("starts_at").is_none(), "{objects:?}");
     assert!(!next_for(jobs, &["b", "-n", "1"]).stdout.contains("STARTS"));
+}
+
+#[test]
+fn the_table_includes_a_run_that_is_waiting_for_its_splay() {
+    let due = (Utc::now() - TimeDelta::seconds(5)).format("%Y-%m-%d %H:%M:%S");
+    let jobs = format!("[jobs.a]\nat = \"{due}\"\nsplay = \"10m\"\nshell = \"true\"\n");
+    let output = next_for(&jobs, &[]).stdout;
+    assert!(output.contains(&due.to_string()) && output.contains("  in "), "{output}");
+    assert_eq!(times(&next_for(&jobs, &["--json"])), [""; 0]);
 }
 
 #[test]

@@ -8,6 +8,7 @@ mod dead_hosts;
 mod forecast;
 mod health;
 mod libpq;
+mod listings;
 mod names;
 mod outcomes;
 mod roles;

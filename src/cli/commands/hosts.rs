@@ -20,7 +20,7 @@ use crate::store::{DrainRequest, Drained, Extensions};
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 const COLUMNS: [Column<'static>; 6] = [
-    ("HOST", Overflow::Wrap),
+    ("HOST", Overflow::Keep),
     ("STATE", Overflow::Keep),
     ("SEEN", Overflow::Keep),
     ("RUNNING", Overflow::Keep),

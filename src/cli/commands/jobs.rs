@@ -1,35 +1,45 @@
-//! `cronlatch jobs`: lists the jobs with their state, last trigger and next scheduled time.
+//! `cronlatch jobs`: lists the jobs with their state, last trigger and next start, or shows the details of one.
 
 use std::path::Path;
 
 use chrono::{DateTime, Utc};
 use clap::Args;
 
-use crate::cli::lookup::unregistered_job;
+use super::runs::history_table;
+use crate::cli::lookup::{is_known_job, listed_jobs, matching_jobs, select_jobs, unregistered_job};
+use crate::cli::output::time_with_age;
 use crate::cli::table::{Column, Overflow, table, width};
-use crate::cli::{Database, Failure, print, print_json, print_notice, timestamp};
-use crate::job::JobName;
-use crate::operator::history::{Entry, range_state};
-use crate::operator::job_listing::{ListedJob, current_names, read_jobs};
-use crate::operator::time_zones::load_shared_rules;
+use crate::cli::wrap::wrap_line;
+use crate::cli::{Database, Failure, escape, print, print_json, print_notice, timestamp};
+use crate::job::{JobName, JobSelector};
+use crate::operator::history::line::Line;
+use crate::operator::history::{Entry, entries, newest, range_state};
+use crate::operator::job_definition::describe_definition;
+use crate::operator::job_listing::{ListedJob, current_names};
+use crate::store::{PausedJob, RunFilter};
 
 const COLUMNS: [Column<'static>; 5] = [
-    ("JOB", Overflow::Wrap),
+    ("JOB", Overflow::Keep),
     ("STATE", Overflow::Keep),
     ("LAST TRIGGER", Overflow::Keep),
     ("NEXT", Overflow::Keep),
     ("SCHEDULE", Overflow::Wrap),
 ];
 
+const NOT_CONFIGURED: &str = "not configured on this host";
+
+const RECENT_RUNS: u32 = 5;
+
 #[derive(Args, Debug)]
 #[command(after_help = "Examples:
-  cronlatch jobs                # The jobs of all hosts
-  cronlatch jobs backup --json  # One job, with its definition")]
+  cronlatch jobs             # The jobs of all hosts
+  cronlatch jobs 'report-*'  # The jobs that match a pattern
+  cronlatch jobs backup      # One job, with its definition and recent runs")]
 pub(super) struct Jobs {
-    /// Show only this job
+    /// Show the details of this job, or list the jobs that match a pattern such as "report-*"
     #[arg(value_parser = |name: &str| JobName::new(name))]
     job: Option<JobName>,
-    /// Print a JSON array instead of a table
+    /// Print a JSON array instead of text
     #[arg(long)]
     json: bool,
 }
@@ -37,18 +47,15 @@ pub(super) struct Jobs {
 impl Jobs {
     pub(super) fn run(&self, path: &Path) -> Result<(), Failure> {
         let db = Database::open(path)?;
-        let local = &db.config().jobs;
-        let names = db.query_checked(async |store| match &self.job {
-            None => current_names(store, local).await,
-            Some(job) if db.config().job(job).is_some() || store.job(job).await?.is_some() => Ok(vec![job.clone()]),
-            Some(_) => Ok(Vec::new()),
-        })?;
-        if let (Some(job), []) = (&self.job, names.as_slice()) {
-            return Err(unregistered_job(&db, job, path));
-        }
-        db.query(load_shared_rules)?;
-        let now = Utc::now();
-        let jobs = db.query(async |store| read_jobs(store, &names, local, now).await)?;
+        let selector = self.job.as_ref().map(|job| select_jobs(&db, job)).transpose()?;
+        let all = || db.query_checked(async |store| current_names(store, &db.config().jobs).await);
+        let names = match &selector {
+            None => all()?,
+            Some(JobSelector::Name(job)) if is_known_job(&db, job)? => vec![job.clone()],
+            Some(JobSelector::Name(job)) => return Err(unregistered_job(&db, job, path)),
+            Some(pattern) => matching_jobs(pattern, all()?)?,
+        };
+        let (jobs, now) = (listed_jobs(&db, &names)?, Utc::now());
         if !db.config().problems.is_empty() && jobs.iter().any(|job| job.definition.is_none()) {
             print_notice(
                 "some definitions are missing; run `cronlatch check` to see the problems in this host's files",
@@ -57,26 +64,57 @@ impl Jobs {
         if self.json {
             return print_json(&jobs.iter().map(|job| job.to_json(now)).collect::<Vec<_>>());
         }
-        if jobs.is_empty() {
-            return print("No jobs found.\n");
+        match (&selector, jobs.as_slice()) {
+            (_, []) => print("No jobs found.\n"),
+            (Some(JobSelector::Name(_)), [job]) => {
+                print(&format!("{}\n{}", details(job, now), recent_runs(&db, &job.name)?))
+            }
+            _ => print(&table(&COLUMNS, &jobs.iter().map(|job| cells(job, now)).collect::<Vec<_>>(), width())),
         }
-        print(&table(&COLUMNS, &jobs.iter().map(|job| cells(job, now)).collect::<Vec<_>>(), width()))
     }
 }
 
 fn cells(job: &ListedJob, now: DateTime<Utc>) -> Vec<String> {
-    let last_trigger = job.latest.trigger.as_ref().map(|line| {
-        let (state, at) = match &line.entry {
-            Entry::Run(run) => (run.state.as_str(), run.finished_at.unwrap_or(run.scheduled_at)),
-            Entry::Range(range) => (range_state(range), range.to),
-        };
-        format!("{state} ({})", timestamp::relative(at.min(now), now))
-    });
     vec![
         job.name.to_string(),
         job.state().to_owned(),
-        last_trigger.unwrap_or_default(),
-        job.next_at(now).map(timestamp::display).unwrap_or_default(),
-        job.definition.as_ref().map_or_else(|| "not configured on this host".to_owned(), |job| job.describe_schedule()),
+        last_trigger(job, now).unwrap_or_default(),
+        job.next_start(now).map(timestamp::display).unwrap_or_default(),
+        job.definition.as_ref().map_or_else(|| NOT_CONFIGURED.to_owned(), |job| job.describe_schedule()),
     ]
+}
+
+fn last_trigger(job: &ListedJob, now: DateTime<Utc>) -> Option<String> {
+    let (state, at) = match &job.latest.trigger.as_ref()?.entry {
+        Entry::Run(run) => (run.state.as_str(), run.finished_at.unwrap_or(run.scheduled_at)),
+        Entry::Range(range) => (range_state(range), range.to),
+    };
+    Some(format!("{state} ({})", timestamp::relative(at.min(now), now)))
+}
+
+fn details(job: &ListedJob, now: DateTime<Utc>) -> String {
+    let state = [
+        ("job", Some(job.name.to_string())),
+        ("state", Some(job.state().to_owned())),
+        ("paused", job.pause.as_ref().map(describe_pause)),
+        ("last trigger", last_trigger(job, now)),
+        ("next", job.next_start(now).map(|at| time_with_age(at, now))),
+    ];
+    let definition = job.definition.as_deref().map(describe_definition);
+    let definition = definition.unwrap_or_else(|| vec![("definition", NOT_CONFIGURED.to_owned())]);
+    let lines = state.into_iter().filter_map(|(label, value)| Some((label, value?))).chain(definition);
+    lines.map(|(label, value)| wrap_line(&(Some(label), escape::line(&value)), width())).collect()
+}
+
+fn describe_pause(pause: &PausedJob) -> String {
+    let by = pause.by.as_ref().map(|by| format!(" by {by}")).unwrap_or_default();
+    let until = pause.until.map(|until| format!(" until {}", timestamp::display(until))).unwrap_or_default();
+    let reason = pause.reason.as_ref().map(|reason| format!(": {reason}")).unwrap_or_default();
+    format!("since {}{until}{by}{reason}", timestamp::display(pause.from))
+}
+
+fn recent_runs(db: &Database, job: &JobName) -> Result<String, Failure> {
+    let filter = RunFilter { job: Some(job.clone()), ..newest(RECENT_RUNS) };
+    let lines = db.query(async |store| Line::read(store, entries(store, &filter, &[]).await?).await)?;
+    Ok(if lines.is_empty() { "No runs yet.\n".to_owned() } else { format!("Recent runs:\n{}", history_table(&lines)) })
 }

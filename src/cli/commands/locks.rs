@@ -23,9 +23,9 @@ use crate::store::queues::{Limits, Waiter, Waiting};
 use crate::store::{Extensions, Forced, ForcedRelease, ForcedReleaseMode, SharedStore, StoreError};
 
 const COLUMNS: [Column<'static>; 7] = [
-    ("LOCK", Overflow::Wrap),
+    ("LOCK", Overflow::Keep),
     ("JOB OR COMMAND", Overflow::Wrap),
-    ("HOST", Overflow::Wrap),
+    ("HOST", Overflow::Keep),
     ("TOKEN", Overflow::Keep),
     ("HELD", Overflow::Keep),
     ("LEFT", Overflow::Keep),
@@ -33,10 +33,10 @@ const COLUMNS: [Column<'static>; 7] = [
 ];
 
 const QUEUE_COLUMNS: [Column<'static>; 5] = [
-    ("WAITING FOR", Overflow::Wrap),
+    ("WAITING FOR", Overflow::Keep),
     ("POSITION", Overflow::Keep),
     ("JOB OR COMMAND", Overflow::Wrap),
-    ("HOST", Overflow::Wrap),
+    ("HOST", Overflow::Keep),
     ("SINCE", Overflow::Keep),
 ];
 

@@ -35,9 +35,10 @@ mod why;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
+use chrono_tz::Tz;
 use clap::{Parser, Subcommand};
 
-use crate::cli::{Failure, escape};
+use crate::cli::{Failure, escape, timestamp};
 
 const EXAMPLES: &str = "\
 Examples:
@@ -67,6 +68,9 @@ pub(super) struct Arguments {
     /// Configuration file [env: CRONLATCH_CONFIG] [default: /etc/cronlatch/cronlatch.toml]
     #[arg(long, global = true, value_name = "FILE")]
     config: Option<PathBuf>,
+    /// Print times in UTC instead of the `[daemon]` time zone
+    #[arg(long, global = true)]
+    utc: bool,
     #[command(subcommand)]
     command: Command,
 }
@@ -99,7 +103,7 @@ enum Command {
     Env(env::Env),
     /// Show hosts, running and waiting jobs, and problems
     Status(status::Status),
-    /// List the jobs with their state, last trigger and next time
+    /// List the jobs, or show the definition and recent runs of one
     Jobs(jobs::Jobs),
     /// Show the run history, newest first
     Runs(runs::Runs),
@@ -139,8 +143,12 @@ enum Command {
 }
 
 impl Arguments {
-    /// Runs the selected command.
-    pub(super) fn run(self) -> Result<ExitCode, Failure> {
+    /// Runs the selected command. `is_json` is its `--json` flag, if it has one.
+    pub(super) fn run(self, is_json: bool) -> Result<ExitCode, Failure> {
+        // The first choice stands. Other commands choose the configured zone when they read the settings.
+        if self.utc || is_json || matches!(self.command, Command::Daemon | Command::Demo(_)) {
+            timestamp::set_display_zone(Tz::UTC);
+        }
         let path = crate::config::locate(self.config);
         escape::record_invocation(&path);
         let result = match self.command {
@@ -148,7 +156,7 @@ impl Arguments {
             Command::Daemon => daemon::run(&path),
             Command::Check(check) => check.run(&path),
             Command::CheckHandover(check) => check.run(&path),
-            Command::Next(next) => next.run(&path),
+            Command::Next(next) => next.run(&path, self.utc),
             Command::Forecast(forecast) => return forecast.run(&path),
             Command::Status(status) => return status.run(&path),
             Command::Hosts(hosts) => hosts.run(&path),

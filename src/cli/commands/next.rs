@@ -1,7 +1,7 @@
 //! `cronlatch next`: shows the upcoming run times of jobs or of a cron expression.
 
 use std::cmp::Reverse;
-use std::collections::BinaryHeap;
+use std::collections::{BinaryHeap, HashMap};
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -47,9 +47,6 @@ pub(super) struct Next {
     /// a date (2026-12-02, meaning midnight) or a duration from now (24h) [default: now]
     #[arg(long, value_name = "TIME", value_parser = parse)]
     from: Option<TimeInput>,
-    /// Show times in UTC
-    #[arg(long)]
-    utc: bool,
     /// Print a JSON array instead of a table
     #[arg(long)]
     json: bool,
@@ -67,7 +64,8 @@ struct RunTime {
     at: DateTime<Utc>,
     /// Later than `at` if the job has a splay.
     starts_at: DateTime<Utc>,
-    zone: Tz,
+    /// `None` with `--utc`.
+    zone: Option<Tz>,
 }
 
 enum Selection {
@@ -77,7 +75,7 @@ enum Selection {
 }
 
 impl Next {
-    pub(super) fn run(&self, path: &Path) -> Result<(), Failure> {
+    pub(super) fn run(&self, path: &Path, utc: bool) -> Result<(), Failure> {
         let selection = if self.expr.is_empty() {
             self.select_jobs(path)?
         } else {
@@ -85,12 +83,12 @@ impl Next {
         };
         let now = Utc::now();
         let times = match selection {
-            Selection::Schedules(schedules) => self.next_times(&schedules, now)?,
+            Selection::Schedules(schedules) => self.next_times(&schedules, now, utc)?,
             Selection::Unscheduled(explanation) if !self.json => return print(&explanation),
             Selection::Unscheduled(_) => Vec::new(),
         };
         if self.json {
-            return print_json(&times.iter().map(|time| self.to_json(time)).collect::<Vec<_>>());
+            return print_json(&times.iter().map(RunTime::to_json).collect::<Vec<_>>());
         }
         if times.is_empty() { print("No runs are scheduled.\n") } else { print(&self.table(times, now)) }
     }
@@ -132,20 +130,32 @@ impl Next {
         }
     }
 
-    /// Merges the next `count` run times of all schedules in order.
-    fn next_times(&self, schedules: &[NamedSchedule], now: DateTime<Utc>) -> Result<Vec<RunTime>, Failure> {
+    /// Merges the next `count` run times of all schedules. The table goes by start time, so it includes a run that is
+    /// still waiting for its splay. JSON goes by scheduled time.
+    fn next_times(&self, schedules: &[NamedSchedule], now: DateTime<Utc>, utc: bool) -> Result<Vec<RunTime>, Failure> {
+        let delay = |named: &NamedSchedule| if self.json { Duration::ZERO } else { named.start_delay };
+        let after = |index: usize, time| {
+            let named = &schedules[index];
+            named.schedule.next_after(time).map(|at| Reverse((at + delay(named), index, at)))
+        };
+        let zone = |named: &NamedSchedule| self.timezone.unwrap_or(named.schedule.zone());
+        // Resolving a time can be slow, and most jobs share a zone.
+        let mut from_by_zone = HashMap::new();
         let mut next = BinaryHeap::new();
         for (index, named) in schedules.iter().enumerate() {
-            let zone = self.timezone.unwrap_or(named.schedule.zone());
-            let from = resolve_time("--from", self.from.as_ref(), zone, now, TimeDirection::Future)?.unwrap_or(now);
-            next.extend(named.schedule.next_after(from).map(|at| Reverse((at, index))));
+            let from = match from_by_zone.get(&zone(named)) {
+                Some(from) => *from,
+                None => resolve_time("--from", self.from.as_ref(), zone(named), now, TimeDirection::Future)?,
+            };
+            from_by_zone.insert(zone(named), from);
+            next.extend(after(index, from.unwrap_or(now - delay(named))));
         }
         let mut times = Vec::new();
         for _ in 0..self.count {
-            let Some(Reverse((at, index))) = next.pop() else { break };
+            let Some(Reverse((_, index, at))) = next.pop() else { break };
+            next.extend(after(index, at));
             let named = &schedules[index];
-            next.extend(named.schedule.next_after(at).map(|at| Reverse((at, index))));
-            let zone = if self.utc { Tz::UTC } else { self.timezone.unwrap_or(named.schedule.zone()) };
+            let zone = (!utc).then(|| zone(named));
             times.push(RunTime { name: named.name.clone(), at, starts_at: at + named.start_delay, zone });
         }
         Ok(times)
@@ -154,31 +164,32 @@ impl Next {
     fn table(&self, times: Vec<RunTime>, now: DateTime<Utc>) -> String {
         let at = common_zone(&times).map_or_else(|| "AT".to_owned(), |zone| format!("AT ({zone})"));
         let is_splayed = times.iter().any(|time| time.starts_at > time.at);
-        let job: Option<Column<'_>> = self.expr.is_empty().then_some(("JOB", Overflow::Wrap));
+        let job: Option<Column<'_>> = self.expr.is_empty().then_some(("JOB", Overflow::Keep));
         let starts: Option<Column<'_>> = is_splayed.then_some(("STARTS", Overflow::Keep));
         let rest = [(at.as_str(), Overflow::Keep)].into_iter().chain(starts).chain([("DUE", Overflow::Keep)]);
         let columns: Vec<_> = job.into_iter().chain(rest).collect();
         let cells = |time: RunTime| {
             let name = time.name.clone().filter(|_| self.expr.is_empty());
-            let starts = is_splayed.then(|| self.format_time(time.starts_at, time.zone));
-            let shown = [self.format_time(time.at, time.zone)].into_iter().chain(starts);
-            name.into_iter().chain(shown).chain([timestamp::relative(time.at, now)]).collect()
+            let starts = is_splayed.then(|| time.format(time.starts_at));
+            let shown = [time.format(time.at)].into_iter().chain(starts);
+            name.into_iter().chain(shown).chain([timestamp::relative(time.starts_at, now)]).collect()
         };
         table(&columns, &times.into_iter().map(cells).collect::<Vec<_>>(), width())
     }
+}
 
+impl RunTime {
     /// Includes `starts_at` only if a splay delays the start.
-    fn to_json(&self, time: &RunTime) -> serde_json::Value {
-        let local = self.format_time(time.at, time.zone);
-        let mut object = json!({ "job": time.name, "at": timestamp::json(time.at), "local": local });
-        if time.starts_at > time.at {
-            object["starts_at"] = timestamp::json(time.starts_at).into();
+    fn to_json(&self) -> serde_json::Value {
+        let mut object = json!({ "job": self.name, "at": timestamp::json(self.at), "local": self.format(self.at) });
+        if self.starts_at > self.at {
+            object["starts_at"] = timestamp::json(self.starts_at).into();
         }
         object
     }
 
-    fn format_time(&self, at: DateTime<Utc>, zone: Tz) -> String {
-        if self.utc { timestamp::display(at) } else { timestamp::local(at, zone) }
+    fn format(&self, at: DateTime<Utc>) -> String {
+        self.zone.map_or_else(|| timestamp::utc(at), |zone| timestamp::local(at, zone))
     }
 }
 
@@ -191,5 +202,5 @@ impl NamedSchedule {
 /// Returns the time zone if all run times share one.
 fn common_zone(times: &[RunTime]) -> Option<Tz> {
     let zone = times.first()?.zone;
-    times.iter().all(|time| time.zone == zone).then_some(zone)
+    times.iter().all(|time| time.zone == zone).then(|| zone.unwrap_or(Tz::UTC))
 }

@@ -7,14 +7,14 @@ use clap::{Args, Subcommand};
 use serde_json::json;
 
 use crate::cli::args::resolve_time;
-use crate::cli::lookup::{find_run, single_run, unknown_job};
+use crate::cli::lookup::{find_run, is_known_job, matching_jobs, select_jobs, single_run, unknown_job};
 use crate::cli::output::{output_tail, time_with_age};
 use crate::cli::table::{Column, Overflow, table, width};
 use crate::cli::{Database, Failure, print, print_json, print_notice, timestamp};
 use crate::clock::human;
 use crate::fleet::HostName;
-use crate::job::JobName;
 use crate::job::instant::{TimeDirection, TimeInput, parse};
+use crate::job::{JobName, JobSelector};
 use crate::operator::did_you_mean;
 use crate::operator::history::json::{DetailsJson, EntryJson};
 use crate::operator::history::line::Line;
@@ -30,13 +30,14 @@ use crate::trigger::RerunOf;
 #[command(args_conflicts_with_subcommands = true, disable_help_subcommand = true)]
 #[command(after_help = "Examples:
   cronlatch runs backup -n 5                      # The last five runs of a job
+  cronlatch runs 'report-*' --since monday        # This week's runs of several jobs
   cronlatch runs --state failed,lost --since 24h  # Failures in the last day
   cronlatch runs --host web-1 --until 08:00       # What a host ran up to a time
   cronlatch runs show a390bfce                    # The details of one run")]
 pub(super) struct Runs {
     #[command(subcommand)]
     command: Option<RunsCommand>,
-    /// Show only the runs of this job
+    /// Show only the runs of this job, or of the jobs that match a pattern such as "report-*"
     job: Option<String>,
     /// Filter by state (comma-separated): waiting, claimed, running, succeeded, failed, cancelled, lost, skipped,
     /// missed, paused or blackout
@@ -45,7 +46,7 @@ pub(super) struct Runs {
     /// Show runs since a time, a date or a duration ago, such as 24h
     #[arg(long, value_name = "TIME", value_parser = parse)]
     since: Option<TimeInput>,
-    /// Show runs scheduled at or before a time, a date or a duration ago
+    /// Show runs scheduled at or before a time, the end of a day or a duration ago
     #[arg(long, value_name = "TIME", value_parser = parse)]
     until: Option<TimeInput>,
     /// Show only the runs of this host
@@ -69,11 +70,11 @@ enum RunsCommand {
 }
 
 const COLUMNS: [Column<'static>; 8] = [
-    ("JOB", Overflow::Wrap),
+    ("JOB", Overflow::Keep),
     ("SCHEDULED", Overflow::Keep),
-    ("AGO", Overflow::Keep),
+    ("AGO", Overflow::Omit),
     ("STATE", Overflow::Keep),
-    ("HOST", Overflow::Wrap),
+    ("HOST", Overflow::Keep),
     ("TOOK", Overflow::Keep),
     ("REASON", Overflow::Wrap),
     ("ID", Overflow::Omit),
@@ -87,8 +88,9 @@ impl Runs {
         let job = self.job.as_deref().map(JobName::new).transpose();
         let job = job.map_err(|error| Failure::usage(error.to_string()))?;
         let db = Database::open(path)?;
-        let entries = self.read(&db, job.as_ref())?;
-        if let (Some(job), true) = (&job, entries.is_empty()) {
+        let selector = job.map(|job| select_jobs(&db, &job)).transpose()?;
+        let entries = self.read(&db, selector.as_ref())?;
+        if let (Some(JobSelector::Name(job)), true) = (&selector, entries.is_empty()) {
             require_known(&db, job, path)?;
         }
         if let (Some(host), true) = (&self.host, entries.is_empty()) {
@@ -101,9 +103,7 @@ impl Runs {
         if entries.is_empty() {
             return print("No runs found.\n");
         }
-        let now = Utc::now();
-        let cells: Vec<_> = entries.iter().map(|entry| entry_cells(entry, now)).collect();
-        print(&table(&COLUMNS, &cells, width()))?;
+        print(&history_table(&entries))?;
         match entries.iter().rev().find_map(|line| line.entry.id()) {
             // The ID column may have been omitted on a terminal.
             Some(id) if width().is_some() && entries.len() >= usize::try_from(self.limit).unwrap_or(usize::MAX) => {
@@ -113,10 +113,11 @@ impl Runs {
         }
     }
 
-    fn read(&self, db: &Database, job: Option<&JobName>) -> Result<Vec<Entry>, Failure> {
+    fn read(&self, db: &Database, selector: Option<&JobSelector>) -> Result<Vec<Entry>, Failure> {
         let now = Utc::now();
         let since = resolve_time("--since", self.since.as_ref(), db.timezone(), now, TimeDirection::Past)?;
-        let until = resolve_time("--until", self.until.as_ref(), db.timezone(), now, TimeDirection::Past)?;
+        let until = self.until.as_ref().map(|until| until.last(db.timezone(), now, TimeDirection::Past)).transpose();
+        let until = until.map_err(|error| Failure::usage(format!("invalid `--until` value {error}")))?;
         if let Some((since, until)) = since.zip(until).filter(|(since, until)| since > until) {
             let (since, until) = (timestamp::display(since), timestamp::display(until));
             return Err(Failure::usage(format!(
@@ -130,16 +131,32 @@ impl Runs {
             }
             None => None,
         };
-        let (job, host) = (job.cloned(), self.host.clone());
+        let (host, states, cursor) = (self.host.clone(), self.state.clone(), before.as_ref().map(Position::of_run));
+        let page = PageFilter { job: None, host, states, since, until, cursor, limit: self.limit };
+        let job = match selector {
+            Some(pattern @ JobSelector::Pattern(_)) => {
+                let jobs = matching_jobs(pattern, all_jobs(db)?)?;
+                let jobs: Vec<_> = jobs.iter().map(Some).collect();
+                return Ok(db.query(async |store| page.read_jobs(store, &jobs).await)?.entries);
+            }
+            Some(JobSelector::Name(job)) => Some(job.clone()),
+            None => None,
+        };
         // Only the order by scheduled time has indexes for these filters. Scripts rely on the order of other listings.
-        if host.is_some() || until.is_some() {
-            let (states, cursor) = (self.state.clone(), before.as_ref().map(Position::of_run));
-            let filter = PageFilter { job, host, states, since, until, cursor, limit: self.limit };
-            return Ok(db.query_checked(async |store| filter.read(store).await)?.entries);
+        if page.host.is_some() || until.is_some() {
+            let page = PageFilter { job, ..page };
+            return Ok(db.query_checked(async |store| page.read(store).await)?.entries);
         }
         let filter = RunFilter { job, since, before: before.map(|row| row.run), ..newest(self.limit) };
         db.query_checked(async |store| entries(store, &filter, &self.state).await)
     }
+}
+
+/// Returns the jobs that can have a history. A name may be repeated.
+fn all_jobs(db: &Database) -> Result<Vec<JobName>, Failure> {
+    let mut names = db.query(async |store| store.job_names().await)?;
+    names.extend(db.config().jobs.iter().map(|job| job.name.clone()));
+    Ok(names)
 }
 
 /// Points out a possible typo. It is not an error, because the history outlives a host's registration.
@@ -152,15 +169,20 @@ fn note_unknown_host(db: &Database, host: &HostName) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Fails if the job is in neither the configuration nor the history. Passes if a configuration file has problems,
+/// Fails if the job is in neither the configuration nor the database. Passes if a configuration file has problems,
 /// because that file may define the job.
 fn require_known(db: &Database, job: &JobName, path: &Path) -> Result<(), Failure> {
     let loaded = db.config();
-    if !loaded.problems.is_empty() || loaded.jobs.iter().any(|known| known.name == *job) {
+    if !loaded.problems.is_empty() || is_known_job(db, job)? {
         return Ok(());
     }
     let ran = db.query(async |store| newest_run(store, job).await)?.is_some();
     if ran { Ok(()) } else { Err(unknown_job(db, job.as_str(), path)) }
+}
+
+pub(super) fn history_table(lines: &[Line]) -> String {
+    let now = Utc::now();
+    table(&COLUMNS, &lines.iter().map(|line| entry_cells(line, now)).collect::<Vec<_>>(), width())
 }
 
 fn entry_cells(line: &Line, now: DateTime<Utc>) -> Vec<String> {

@@ -105,32 +105,40 @@ impl FromStr for Position {
 impl PageFilter {
     /// Reads the page. Cancel safe.
     pub(crate) async fn read(&self, store: &SharedStore) -> Result<Page, StoreError> {
+        self.read_jobs(store, &[self.job.as_ref()]).await
+    }
+
+    /// Reads the page for `jobs` instead of [`Self::job`]. `None` stands for all jobs. Cancel safe.
+    pub(crate) async fn read_jobs(&self, store: &SharedStore, jobs: &[Option<&JobName>]) -> Result<Page, StoreError> {
         let pages = Extensions::of(store).pages()?;
         let storable = |at: DateTime<Utc>| at.clamp(DateTime::UNIX_EPOCH, END_OF_TIME);
         let (cursor, until) = (self.cursor.unwrap_or(Position::TOP), self.until.map_or(END_OF_TIME, storable));
         let top = cursor.min(Position { at: until, ..Position::TOP });
         // The extra line shows whether another page follows.
         let mut query = PageQuery {
-            job: self.job.as_ref(),
+            job: None,
             host: self.host.as_ref(),
             since: self.since.map_or(DateTime::UNIX_EPOCH, storable),
             limit: self.limit.saturating_add(1),
         };
-        let before = (top.at, Uuid::from_u128(top.key_bound(Source::Run)));
-        let runs = pages.run_page(query, &self.run_states(), before).await?;
-        let mut lines = Vec::from_iter(runs.into_iter().map(|run| (Position::of_run(&run), Entry::Run(Box::new(run)))));
-        narrow(&mut lines, &mut query);
-
-        let kinds = self.range_kinds();
-        if !kinds.is_empty() {
-            let before = (cursor.at, i64::try_from(cursor.key_bound(Source::Range)).unwrap_or(i64::MAX));
-            for (id, range) in pages.range_page(query, &kinds, until, before).await? {
-                lines.push((Position { at: range.to, source: Source::Range, key: id.into() }, Entry::Range(range)));
+        let runs_before = (top.at, Uuid::from_u128(top.key_bound(Source::Run)));
+        let ranges_before = (cursor.at, i64::try_from(cursor.key_bound(Source::Range)).unwrap_or(i64::MAX));
+        let (states, kinds, mut lines) = (self.run_states(), self.range_kinds(), Vec::new());
+        for job in jobs {
+            query.job = *job;
+            for run in pages.run_page(query, &states, runs_before).await? {
+                lines.push((Position::of_run(&run), Entry::Run(Box::new(run))));
             }
             narrow(&mut lines, &mut query);
+            if !kinds.is_empty() {
+                for (id, range) in pages.range_page(query, &kinds, until, ranges_before).await? {
+                    lines.push((Position { at: range.to, source: Source::Range, key: id.into() }, Entry::Range(range)));
+                }
+                narrow(&mut lines, &mut query);
+            }
         }
         if self.selects(StateFilter::Run(RunState::Skipped)) && query.since <= top.at {
-            let blocked = read_blocked(store, query, top).await?;
+            let blocked = read_blocked(store, jobs, query, top).await?;
             lines.extend(blocked.into_iter().map(|line| (Position::of_blocked(&line), Entry::Range(line))));
             narrow(&mut lines, &mut query);
         }
@@ -161,15 +169,21 @@ impl PageFilter {
 }
 
 /// Sorts the lines. If they fill the page, the remaining sources need not be searched for older ones.
-fn narrow(lines: &mut [(Position, Entry)], query: &mut PageQuery<'_>) {
+fn narrow(lines: &mut Vec<(Position, Entry)>, query: &mut PageQuery<'_>) {
     lines.sort_by_key(|(position, _)| std::cmp::Reverse(*position));
+    lines.truncate(query.limit as usize);
     if let Some((last, _)) = lines.get(query.limit as usize - 1) {
         query.since = last.at;
     }
 }
 
 /// Returns the blocked triggers below `top`.
-async fn read_blocked(store: &SharedStore, query: PageQuery<'_>, top: Position) -> Result<Vec<MissedRow>, StoreError> {
+async fn read_blocked(
+    store: &SharedStore,
+    jobs: &[Option<&JobName>],
+    query: PageQuery<'_>,
+    top: Position,
+) -> Result<Vec<MissedRow>, StoreError> {
     // Only a job that runs on every host has triggers that belong to one host.
     let outlines = match query.host {
         Some(host) => Extensions::of(store).health().host_jobs().await?.0.into_iter().find(|jobs| jobs.host == *host),
@@ -179,7 +193,8 @@ async fn read_blocked(store: &SharedStore, query: PageQuery<'_>, top: Position) 
         outlines.as_ref().and_then(|host| host.jobs.get(job)).is_some_and(|job| job.placement.run_on == RunOn::Every)
     };
     let accepts_job = |name: &str| {
-        query.job.is_none_or(|job| job.as_str() == name) && (query.host.is_none() || runs_on_every_host(name))
+        jobs.iter().any(|job| job.is_none_or(|job| job.as_str() == name))
+            && (query.host.is_none() || runs_on_every_host(name))
     };
     let accepts_line = |line: &MissedRow| {
         Position::of_blocked(line) < top && query.host.is_none_or(|host| host.as_str() == line.target.as_str())
