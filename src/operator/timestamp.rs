@@ -1,9 +1,10 @@
 //! Formats timestamps for messages and JSON.
 
-use std::sync::OnceLock;
+use std::sync::{LazyLock, OnceLock};
 
 use chrono::{DateTime, SecondsFormat, Utc};
 use chrono_tz::Tz;
+use regex::{Captures, Regex};
 
 use crate::clock::human;
 use crate::job::tzdata;
@@ -32,6 +33,13 @@ pub(crate) fn display_in(at: DateTime<Utc>, zone: Tz) -> String {
         Tz::UTC => utc(at),
         zone => tzdata::local_time(at, zone).format("%Y-%m-%d %H:%M:%S%:z").to_string(),
     }
+}
+
+/// Converts the UTC times in a message from a lower layer, which cannot call [`display`].
+pub(crate) fn display_within(text: &str) -> String {
+    static TIME: LazyLock<Regex> =
+        LazyLock::new(|| Regex::new("[0-9]{4}-[0-9]{2}-[0-9]{2} [0-9:]{8}Z").expect("a valid pattern"));
+    TIME.replace_all(text, |time: &Captures<'_>| time[0].parse().map_or_else(|_| time[0].to_owned(), display)).into()
 }
 
 /// Formats a time for a suggested command: exact, without spaces, and in the zone of [`display`].

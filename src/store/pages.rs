@@ -45,6 +45,9 @@ pub trait HistoryPages: Send + Sync {
         until: DateTime<Utc>,
         before: (DateTime<Utc>, i64),
     ) -> Result<Vec<(u64, MissedRow)>, StoreError>;
+
+    /// Returns every job that a daemon has ever registered, including those that have been removed.
+    async fn recorded_jobs(&self) -> Result<Vec<JobName>, StoreError>;
 }
 
 #[async_trait]
@@ -76,6 +79,10 @@ impl<B: Backend> HistoryPages for B {
         let query = self.read("list missed triggers", sql).unprepared().bind(kinds).bind(page.job).bind(page.host);
         let query = query.bind(page.since).bind(before.0).bind(before.1).bind(page.limit).bind(until);
         query.map(|row| Ok((column(row, "id")?, rows::missed_row(row)?))).await
+    }
+
+    async fn recorded_jobs(&self) -> Result<Vec<JobName>, StoreError> {
+        self.read("list recorded jobs", Sql::Same("SELECT name AS job FROM jobs")).map(|row| column(row, "job")).await
     }
 }
 

@@ -129,6 +129,7 @@ fn errors_name_the_field_and_pages_on_other_sites_cannot_act() {
         ("runs?limit=1&limit=2", 422, "`limit`"),
         ("runs?cursor=x", 422, "`cursor`"),
         ("runs?since=2026-12-01T00:00:00+01:00", 422, "%2B"),
+        ("runs?since=2026-12-01%2000:00:00+01", 422, "%2B"),
         ("runs?since=1h&until=2h", 422, "`until`"),
         ("hosts?host=web-1", 422, "`host`"),
     ] {
@@ -152,6 +153,10 @@ fn errors_name_the_field_and_pages_on_other_sites_cannot_act() {
         let detail = post(door, path, body).problem(status);
         assert!(detail.contains(expected), "{path}: {detail}");
     }
+    let months = "`M` in \"5M\" means months; for minutes, use `m`.";
+    assert_eq!(get(door, "runs?since=5M")["warnings"], json!([months]));
+    assert_eq!(get(door, "runs?since=5m").get("warnings"), None);
+    assert_eq!(call(door, "GET", "contention?since=5M", &[], None).header("cronlatch-warning"), Some(months));
     for header in [("origin", "http://other.example"), ("sec-fetch-site", "cross-site"), ("host", "other.example")] {
         call(door, "POST", "jobs/long/trigger", &[header], None).problem(403);
         assert_eq!(expect(200, &call(door, "GET", "jobs/long", &[header], None))["command"], Value::Null);
@@ -302,6 +307,7 @@ fn pages_neither_skip_nor_repeat_lines(stage: &Fixture) {
         ("&host=c", 0),
         ("&until=2100-01-01T00:01:00Z", 5),
         ("&since=2100-01-01T00:03:00Z", 3),
+        ("&since=2100-01-01&until=2100-01-01", 14),
     ] {
         let all = read_pages(stage, &format!("limit=100{query}"), || panic!("{query} fits on one page"));
         assert_eq!(all.len(), count, "{query}: {all:#?}");

@@ -84,7 +84,7 @@ impl<'a> Listings<'a> {
     }
 
     fn patterns_page_through_the_matching_jobs(&self) {
-        let jobs = ["report-a", "splayed", "report-b", "report-a", "report-?", "report-b"];
+        let jobs = ["report-a", "splayed", "report-removed", "report-a", "report-?", "report-b"];
         let ids = jobs.iter().zip(1..).map(|(job, day)| self.run(job, &format!("2025-12-0{day}T00:00:00.000Z")));
         let ids: Vec<_> = ids.collect();
         let page = |more: &[&str]| self.field(&[&["runs", "report-*", "--since", "2025-12-01"], more].concat(), "id");
@@ -161,4 +161,18 @@ fn time_arguments_take_negative_durations_and_warn_about_months() {
         }
     }
     assert!(run_cli(&listings.config, &["why", "report-a", "5M", "ago"]).stderr.contains("means months"));
+}
+
+#[test]
+fn check_and_forecast_print_local_times() {
+    let fleet = Fleet::new();
+    let database = Database::sqlite_in(fleet.folder());
+    let listings = Listings::new(&fleet, &database);
+    let job = |name: &str| format!("[jobs.{name}]\nschedule = \"0 12 * * *\"\nlock = \"db\"\nshell = \"true\"\n");
+    fleet.configure("a", &(std::fs::read_to_string(&listings.config).unwrap() + &job("x") + &job("y")));
+    for command in ["check", "forecast"] {
+        let (local, utc) = (listings.text(&[command]), listings.text(&[command, "--utc"]));
+        assert!(local.contains(" 12:00:00+0") && !local.contains(":00Z"), "{local}");
+        assert!(utc.contains(":00:00Z") && !utc.contains(":00+0"), "{utc}");
+    }
 }

@@ -5,10 +5,12 @@ use std::path::Path;
 use clap::Args;
 use serde_json::json;
 
+use crate::cli::database::display_in_configured_zone;
 use crate::cli::{Failure, print};
 use crate::clock::{counted, human};
 use crate::config::{self, Loaded, Problem, ScheduleSummary, Settings};
 use crate::job::OnLeaseLost;
+use crate::operator::timestamp;
 
 #[derive(Args, Debug)]
 #[command(after_help = "Examples:
@@ -31,7 +33,8 @@ impl Check {
             print_rows(problems.chain(warnings).chain(descriptions))?;
         } else {
             let problems = loaded.problems.iter().map(|problem| format!("{problem}\n"));
-            let warnings = loaded.warnings.iter().map(|warning| format!("warning: {warning}\n"));
+            display_in_configured_zone(&loaded);
+            let warnings = loaded.warnings.iter().map(|warning| format!("warning: {}\n", with_local_times(warning)));
             // Descriptions of valid jobs would bury the problems.
             let descriptions = loaded.words.iter().filter(|_| loaded.problems.is_empty());
             let descriptions = descriptions.map(|description| format!("{}: {}\n", description.job, description.words));
@@ -83,6 +86,13 @@ fn outage_tolerance(loaded: &Loaded, settings: &Settings) -> String {
     let limit = weakest.filter(|_| timing != settings.lock).map(|job| format!(" (limited by {})", job.name));
     let outage = human(timing.survived_outage());
     format!("Running jobs survive a database outage of up to {outage}{}.", limit.unwrap_or_default())
+}
+
+/// The value from the user's file stays as it was written.
+fn with_local_times(problem: &Problem) -> Problem {
+    let mut problem = problem.clone();
+    problem.wrong = timestamp::display_within(&problem.wrong);
+    problem
 }
 
 fn problem_json(problem: &Problem, severity: &str) -> serde_json::Value {

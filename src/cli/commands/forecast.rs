@@ -12,13 +12,13 @@ use clap::Args;
 use crate::cli::args::parse_duration;
 use crate::cli::database::require_settings;
 use crate::cli::failure::invalid_config;
-use crate::cli::{Database, Failure, print, print_json, print_notice};
+use crate::cli::{Database, Failure, print, print_json, print_notice, timestamp};
 use crate::clock::{counted, human};
 use crate::config::{self, DatabaseUrl, Loaded};
 use crate::contention::forecast::{self, ExpectedRun, Pace, Question};
 use crate::job::{Job, JobName};
 use crate::operator::did_you_mean;
-use crate::operator::forecast::wording::{day_and_time, describe_clashes, describe_gaps, describe_run, describe_shift};
+use crate::operator::forecast::wording::{describe_clashes, describe_gaps, describe_run, describe_shift};
 use crate::operator::forecast::{DEFAULT_PERIOD, empty_situation, read_situation, to_json};
 
 #[derive(Args, Debug)]
@@ -59,7 +59,7 @@ impl Forecast {
         if self.json {
             print_json(&to_json(&forecast, zone))?;
         } else {
-            let listing = if self.check { String::new() } else { listing(&forecast.runs, zone) };
+            let listing = if self.check { String::new() } else { listing(&forecast.runs) };
             print(&(listing + &summary(&forecast, zone)))?;
         }
         Ok(if self.check && forecast.loses_runs() { ExitCode::FAILURE } else { ExitCode::SUCCESS })
@@ -96,21 +96,24 @@ impl Forecast {
 }
 
 /// Lines are not wrapped, so that a run and its blocker stay on one.
-fn listing(runs: &[ExpectedRun], zone: Tz) -> String {
+fn listing(runs: &[ExpectedRun]) -> String {
     let names: Vec<_> = runs.iter().map(|run| run.subject.to_string()).collect();
     let Some(width) = names.iter().map(|name| name.chars().count().max(3)).max() else { return String::new() };
-    let mut text = format!("{:19}  {:width$}  EXPECTED\n", "DUE", "JOB");
+    let (zone, time_width) = (timestamp::display_zone(), timestamp::display(Utc::now()).len());
+    let mut text = format!("{:time_width$}  {:width$}  EXPECTED\n", "DUE", "JOB");
     for (run, name) in runs.iter().zip(names) {
-        writeln!(text, "{}  {name:width$}  {}", day_and_time(run.due_at, zone), describe_run(run, zone)).ok();
+        writeln!(text, "{}  {name:width$}  {}", timestamp::display(run.due_at), describe_run(run, zone)).ok();
     }
     text + "\n"
 }
 
-fn summary(forecast: &forecast::Forecast, zone: Tz) -> String {
+/// Suggestions are about schedules, so they stay in `configured_zone` even with `--utc`.
+fn summary(forecast: &forecast::Forecast, configured_zone: Tz) -> String {
+    let zone = timestamp::display_zone();
     let (runs, waits, skips) = forecast.counts();
     let mut text = format!(
-        "Until {} ({zone}), with {} durations: {}, {}, {}.\n",
-        day_and_time(forecast.until, zone),
+        "Until {}, with {} durations: {}, {}, {}.\n",
+        timestamp::display(forecast.until),
         forecast.pace.as_str(),
         counted(runs, "run"),
         counted(waits, "wait"),
@@ -119,7 +122,7 @@ fn summary(forecast: &forecast::Forecast, zone: Tz) -> String {
     let sections = [
         ("Clashes", describe_clashes(&forecast.runs, zone)),
         ("Further clashes if runs are slow", describe_clashes(&forecast.slow_clashes, zone)),
-        ("Suggestions", forecast.shifts.iter().map(|shift| describe_shift(shift, zone)).collect()),
+        ("Suggestions", forecast.shifts.iter().map(|shift| describe_shift(shift, configured_zone)).collect()),
         ("Notes", describe_gaps(forecast, zone)),
     ];
     for (title, lines) in sections.iter().filter(|(_, lines)| !lines.is_empty()) {

@@ -23,7 +23,7 @@ use crate::operator::history::{Entry, StateFilter, entries, parse_state_filter};
 use crate::operator::history::{find, newest, newest_run, range_state};
 use crate::operator::run_details::{RunContext, blocked_by, describe_holder, memory, parameters};
 use crate::operator::run_details::{run_duration, state_reason, state_reason_with_attempt};
-use crate::store::{RunFilter, RunRow, StartedBy};
+use crate::store::{Extensions, RunFilter, RunRow, StartedBy};
 use crate::trigger::RerunOf;
 
 #[derive(Args, Debug)]
@@ -154,7 +154,7 @@ impl Runs {
 
 /// Returns the jobs that can have a history. A name may be repeated.
 fn all_jobs(db: &Database) -> Result<Vec<JobName>, Failure> {
-    let mut names = db.query(async |store| store.job_names().await)?;
+    let mut names = db.query(async |store| Extensions::of(store).pages()?.recorded_jobs().await)?;
     names.extend(db.config().jobs.iter().map(|job| job.name.clone()));
     Ok(names)
 }

@@ -11,6 +11,7 @@ use crate::contention::forecast::{ExpectedBlocker, ExpectedRun, Forecast, Outcom
 use crate::contention::times;
 use crate::job::schedule::join_list;
 use crate::job::tzdata::local_time;
+use crate::operator::timestamp::display_in;
 use crate::trigger::SkipReason;
 
 impl fmt::Display for Subject {
@@ -29,22 +30,13 @@ impl Pace {
     }
 }
 
-/// `Mon 28 Dec 02:00:00`.
-pub(crate) fn day_and_time(at: DateTime<Utc>, zone: Tz) -> String {
-    local_time(at, zone).format("%a %d %b %H:%M:%S").to_string()
-}
-
 /// Leaves out the day if it is that of `near`.
 fn time_near(at: DateTime<Utc>, near: DateTime<Utc>, zone: Tz) -> String {
-    let local = local_time(at, zone);
-    if local.date_naive() == local_time(near, zone).date_naive() {
-        local.format("%H:%M:%S").to_string()
-    } else {
-        day_and_time(at, zone)
-    }
+    let (time, day) = (display_in(at, zone), format!("{} ", local_time(near, zone).date_naive()));
+    time.strip_prefix(&day).unwrap_or(&time).to_owned()
 }
 
-/// Says what becomes of a run, such as `skipped: lock db is held by backup until 02:40:00`.
+/// Says what becomes of a run, such as `skipped: lock db is held by backup until 02:40:00Z`.
 pub(crate) fn describe_run(run: &ExpectedRun, zone: Tz) -> String {
     let time = |at| time_near(at, run.due_at, zone);
     let cause = run.blocker.as_ref().filter(|_| run.is_clash()).map(|blocker| describe_blocker(run, blocker, zone));
@@ -99,7 +91,7 @@ pub(crate) fn describe_clashes(runs: &[ExpectedRun], zone: Tz) -> Vec<String> {
         clashes.entry((run.subject.name.as_str(), run.lock.as_str(), blocker)).or_default().push(run);
     }
     let describe = |((job, lock, blocker), runs): ((&str, &str, Option<&str>), Vec<&ExpectedRun>)| {
-        let first = day_and_time(runs[0].due_at, zone);
+        let first = display_in(runs[0].due_at, zone);
         let when = if runs.len() == 1 { "on" } else { "first on" };
         let (skips, waits): (Vec<_>, Vec<_>) = runs.into_iter().partition(|run| run.is_skipped());
         let skipped = (!skips.is_empty()).then(|| format!("is skipped {}", times(skips.len())));
@@ -131,7 +123,7 @@ pub(crate) fn describe_gaps(forecast: &Forecast, zone: Tz) -> Vec<String> {
     let unknown = forecast.durations.iter().filter(|(_, durations)| durations.samples == 0);
     let unknown = unknown.map(|(job, durations)| format!("{job} ({} assumed)", human(durations.typical)));
     let paused = forecast.paused.iter().map(|(job, until)| match until {
-        Some(until) => format!("{job} (until {})", day_and_time(*until, zone)),
+        Some(until) => format!("{job} (until {})", display_in(*until, zone)),
         None => job.to_string(),
     });
     let groups: [(&str, Vec<String>); 3] = [

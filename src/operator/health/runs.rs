@@ -89,7 +89,7 @@ fn outcome_problem(run: &RunRow, definitions: &Definitions<'_>, now: DateTime<Ut
 
 fn missed(line: &Line) -> Problem {
     let (job, target, at) = (line.job(), line.target().as_str(), line.counts_for());
-    let (name, argument_time, at) = (subject(job, target), timestamp::json(at), timestamp::display(at));
+    let (name, argument_time, at) = (subject(job, target), timestamp::argument(at), timestamp::display(at));
     let why = match &line.entry {
         Entry::Run(run) => describe_miss(run).unwrap_or_default(),
         Entry::Range(range) => {

@@ -122,7 +122,7 @@ fn repair_command(cause: &Cause<'_>, at: DateTime<Utc>) -> Option<String> {
 /// Returns the command that runs a job for a scheduled time that has no run ID.
 pub(crate) fn rerun_command(job: &str, at: DateTime<Utc>, target: &str) -> String {
     let host = if target.is_empty() { String::new() } else { format!(" --host {}", shell_word(target)) };
-    let (at, name) = (timestamp::json(at), shell_word(job));
+    let (at, name) = (timestamp::argument(at), shell_word(job));
     if job.starts_with('-') {
         format!("cronlatch rerun --scheduled-at {at}{host} -- {name}")
     } else {

@@ -15,6 +15,7 @@ use chrono_tz::Tz;
 use clap::Args;
 
 use crate::cli::args::resolve_time;
+use crate::cli::database::display_in_configured_zone;
 use crate::cli::lookup::require_lock;
 use crate::cli::table::width;
 use crate::cli::{Database, Failure, print, print_notice, timestamp};
@@ -156,9 +157,12 @@ fn log_activity(since: Option<DateTime<Utc>>, events: logs::LogEvents, source: &
     Activity { tally: events.tally, window, source, db: None, other_locks: events.other_locks }
 }
 
-/// Returns the `[daemon]` time zone, or UTC, because logs can be read without a configuration.
+/// Returns the `[daemon]` time zone, or UTC, because logs can be read without a configuration. Times are printed
+/// in it too.
 fn configured_zone(path: &Path) -> Tz {
-    config::load(path).settings.map_or(Tz::UTC, |settings| settings.daemon.timezone)
+    let loaded = config::load(path);
+    display_in_configured_zone(&loaded);
+    loaded.settings.map_or(Tz::UTC, |settings| settings.daemon.timezone)
 }
 
 fn a_day_ago() -> DateTime<Utc> {

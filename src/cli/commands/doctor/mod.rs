@@ -19,6 +19,7 @@ use std::sync::Arc;
 use clap::Args;
 
 use self::finding::{Finding, Status, sentence};
+use crate::cli::database::display_in_configured_zone;
 use crate::cli::database::{IfMissing, open_store};
 use crate::cli::table::{Column, Overflow, table, width};
 use crate::cli::{Failure, print, print_json};
@@ -52,6 +53,7 @@ pub(super) struct Doctor {
 impl Doctor {
     pub(super) fn run(&self, path: &Path) -> Result<(), Failure> {
         let loaded = config::check(path);
+        display_in_configured_zone(&loaded);
         let findings = run_checks(path, &loaded);
         if self.json {
             print_json(&findings.iter().map(Finding::to_json).collect::<Vec<_>>())?;

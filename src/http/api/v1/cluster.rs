@@ -5,7 +5,7 @@ use std::sync::Arc;
 use axum::Extension;
 use axum::extract::State;
 use axum::http::Uri;
-use axum::response::Response;
+use axum::response::{IntoResponse, Response};
 use chrono::{SubsecRound, TimeDelta};
 
 use super::caller::Caller;
@@ -109,7 +109,9 @@ pub async fn show_contention(
         if let (Some(lock), true) = (&lock, reports.is_empty()) {
             lookup::require_lock(&state, lock).await?;
         }
-        caller.json(&contention::to_json(&reports, window))
+        // The body is an array, which has no place for a warning.
+        let warning = input.time_warnings(&["since"]).pop().map(|text| [("cronlatch-warning", text)]);
+        Ok((warning, caller.json(&contention::to_json(&reports, window))?).into_response())
     };
     api.workers.reports.run(work).await
 }

@@ -11,7 +11,7 @@ use crate::fleet::HostName;
 use crate::http::api::state::ApiState;
 use crate::http::body;
 use crate::http::problem::Problem;
-use crate::job::instant::{self, TimeDirection};
+use crate::job::instant::{self, TimeDirection, TimeInput};
 use crate::operator::{did_you_mean, parse_reason};
 
 /// The query parameters or the body fields of a request. A null field counts as absent.
@@ -96,12 +96,18 @@ impl Input {
         api: &ApiState,
         direction: TimeDirection,
     ) -> Result<Option<DateTime<Utc>>, Problem> {
-        self.text(name, |text| {
-            let has_decoded_plus =
-                text.starts_with(|c: char| c.is_ascii_digit()) && text.contains('T') && text.contains(' ');
-            let hint = if has_decoded_plus { "; in a URL, write + as %2B" } else { "" };
-            instant::parse(text).map_err(|error| error + hint)?.at(api.timezone, api.clock.now(), direction)
-        })
+        self.text(name, |text| parse_time(text)?.at(api.timezone, api.clock.now(), direction))
+    }
+
+    /// Reads a past time as an inclusive upper bound, so a day includes its end.
+    pub(super) fn last_time(&self, name: &str, api: &ApiState) -> Result<Option<DateTime<Utc>>, Problem> {
+        self.text(name, |text| parse_time(text)?.last(api.timezone, api.clock.now(), TimeDirection::Past))
+    }
+
+    /// Returns a warning for each of these times that has the unit `M`.
+    pub(super) fn time_warnings(&self, names: &[&str]) -> Vec<String> {
+        let texts = names.iter().filter_map(|name| self.fields.get(*name)?.as_str());
+        texts.filter_map(|text| instant::parse(text).ok()?.months_warning()).map(|text| sentence(&text)).collect()
     }
 
     pub(super) fn reason(&self) -> Result<Option<String>, Problem> {
@@ -118,6 +124,14 @@ impl Input {
         let fields: BTreeMap<_, _> = self.fields.iter().filter(|(_, value)| !is_default(value)).collect();
         serde_json::json!(fields).to_string()
     }
+}
+
+fn parse_time(text: &str) -> Result<TimeInput, String> {
+    let with_plus = text.rsplit_once(' ').map(|(time, offset)| format!("{time}+{offset}"));
+    instant::parse(text).map_err(|error| match with_plus {
+        Some(text) if instant::parse(&text).is_ok() => error + "; in a URL, write + as %2B",
+        _ => error,
+    })
 }
 
 /// Turns a message of the operator layer into a sentence.

@@ -40,6 +40,10 @@ struct RunPage {
     runs: Vec<EntryJson>,
     /// Pass this as `cursor`, with the same filters, to get the next page. Null on the last page.
     next_cursor: Option<String>,
+    /// Remarks about parameters that may not mean what was intended. Absent if there are none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false)]
+    warnings: Vec<String>,
 }
 
 /// List the history, latest scheduled time first.
@@ -49,7 +53,7 @@ struct RunPage {
         ("state" = Option<String>, Query, description = "Run states, `paused` or `blackout`, separated by commas."),
         ("host" = Option<String>, Query, description = "Only this host."),
         ("since" = Option<String>, Query, description = "The earliest scheduled time, or a duration ago such as `24h`."),
-        ("until" = Option<String>, Query, description = "The latest scheduled time, or a duration ago."),
+        ("until" = Option<String>, Query, description = "The latest scheduled time or day, or a duration ago."),
         ("limit" = Option<u32>, Query, minimum = 1, maximum = 1000, description = "The page size. The default is 20."),
         ("cursor" = Option<String>, Query, description = "The `next_cursor` of the previous page."),
     ),
@@ -62,24 +66,23 @@ pub async fn list_runs(
     Extension(caller): Extension<Caller>,
     uri: Uri,
 ) -> Result<Response, Problem> {
-    let filter = page_filter(&api, &uri)?;
+    let input = Input::query(&uri, &["job", "state", "host", "since", "until", "limit", "cursor"])?;
+    let (filter, warnings) = (page_filter(&api, &input)?, input.time_warnings(&["since", "until"]));
     let page = filter.read(&api.store).await?;
     if let (Some(job), true) = (&filter.job, page.entries.is_empty()) {
         lookup::require_job(&api, job).await?;
     }
     let runs = Line::read(&api.store, page.entries).await?.iter().map(EntryJson::from).collect();
-    caller.json(&RunPage { runs, next_cursor: page.next.map(|position| position.to_string()) })
+    caller.json(&RunPage { runs, next_cursor: page.next.map(|position| position.to_string()), warnings })
 }
 
-fn page_filter(api: &ApiState, uri: &Uri) -> Result<PageFilter, Problem> {
-    let input = Input::query(uri, &["job", "state", "host", "since", "until", "limit", "cursor"])?;
+fn page_filter(api: &ApiState, input: &Input) -> Result<PageFilter, Problem> {
     let states = input.text("state", |text| text.split(',').map(parse_state_filter).collect::<Result<Vec<_>, _>>())?;
     let limit = input.text("limit", |text| {
         let limit = text.parse().ok().filter(|limit| (1..=MAX_LIMIT).contains(limit));
         limit.ok_or_else(|| format!("expected a whole number from 1 to {MAX_LIMIT}"))
     })?;
-    let (since, until) =
-        (input.time("since", api, TimeDirection::Past)?, input.time("until", api, TimeDirection::Past)?);
+    let (since, until) = (input.time("since", api, TimeDirection::Past)?, input.last_time("until", api)?);
     if since.zip(until).is_some_and(|(since, until)| since > until) {
         return Err(input.invalid("until", "it is before `since`; swap or change them"));
     }

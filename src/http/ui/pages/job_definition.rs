@@ -10,7 +10,8 @@ use crate::http::ui::data::jobs::JobSummary;
 use crate::http::ui::data::snapshot::Snapshot;
 use crate::http::ui::html::components::job_link;
 use crate::http::ui::viewer::Viewer;
-use crate::job::{Command, Job, OnCrash, Overlap, Retries};
+use crate::job::{Command, Job, OnCrash};
+use crate::operator::job_definition::{describe_lock, describe_overlap, describe_retries};
 
 /// Shows the job as this host has it configured. Dependencies include those that only other hosts have.
 pub fn definition(viewer: &Viewer, summary: &JobSummary<'_>, plan: &JobSet, snapshot: Option<&Snapshot>) -> Markup {
@@ -53,9 +54,8 @@ fn schedule(job: &Job) -> Markup {
 }
 
 fn execution(viewer: &Viewer, job: &Job) -> Markup {
-    let slots = job.lock_slots();
     html! {
-        (fact("Lock", html! { (job.resource) @if slots > 1 { " (" (slots) " slots)" } @for remark in job.lock_remarks() { ", " (remark) } }))
+        (fact("Lock", html! { (describe_lock(job)) }))
         (fact("Overlap", html! { (describe_overlap(job.overlap)) }))
         (fact("Retries", html! { (describe_retries(job.retries)) }))
         @if let OnCrash::Rerun { max } = job.on_crash {
@@ -64,24 +64,6 @@ fn execution(viewer: &Viewer, job: &Job) -> Markup {
         @if let Some(timeout) = job.timeout { (fact("Timeout", html! { (human(timeout)) })) }
         (fact("Runs on", html! { (job.placement) }))
         @if viewer.sees_output { (fact("Command", html! { code.verbatim { (command(job)) } })) }
-    }
-}
-
-fn describe_overlap(overlap: Overlap) -> String {
-    match overlap {
-        Overlap::Skip => "skip if the lock is held".to_owned(),
-        Overlap::Wait(limit) => format!("wait up to {} for the lock", human(limit)),
-        Overlap::Replace(limit) => format!("replace the current run, waiting up to {}", human(limit)),
-    }
-}
-
-fn describe_retries(Retries { most, delay, longest_delay }: Retries) -> String {
-    let first = human(delay.min(longest_delay));
-    match most {
-        0 => "none".to_owned(),
-        1 => format!("1, after {first}"),
-        _ if delay >= longest_delay => format!("up to {most}, each after {first}"),
-        _ => format!("up to {most}, first after {first}; the delay doubles up to {}", human(longest_delay)),
     }
 }
 

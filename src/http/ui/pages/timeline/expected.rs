@@ -8,7 +8,8 @@ use crate::clock::counted;
 use crate::contention::forecast::ExpectedRun;
 use crate::http::ui::data::timeline::model::TimelineModel;
 use crate::http::ui::html::components::job_link;
-use crate::operator::forecast::wording::{day_and_time, describe_clashes, describe_gaps, describe_run};
+use crate::job::tzdata::local_time;
+use crate::operator::forecast::wording::{describe_clashes, describe_gaps, describe_run};
 
 const MAX_CLASHES: usize = 10;
 
@@ -49,7 +50,7 @@ fn table(model: &TimelineModel, runs: &[ExpectedRun]) -> Markup {
             tbody {
                 @for run in &listed {
                     tr {
-                        td.at { time datetime=(run.due_at.to_rfc3339()) { (day_and_time(run.due_at, zone)) } }
+                        td.at { time datetime=(run.due_at.to_rfc3339()) { (local_time(run.due_at, zone).format("%a %d %b %H:%M:%S")) } }
                         td {
                             @if run.subject.is_command { (run.subject.name) } @else { (job_link(&run.subject.name)) }
                             @if let Some(host) = &run.subject.host { " on " (host) }
