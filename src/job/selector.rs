@@ -14,7 +14,7 @@ pub(crate) enum JobSelector {
 }
 
 impl JobSelector {
-    /// Job names contain no wildcards, so a text is never both a name and a pattern.
+    /// A job name can contain wildcards too. The caller decides whether such a job takes precedence.
     pub(crate) fn parse(text: &str) -> Result<Self, InvalidJobName> {
         if text.contains(['*', '?']) {
             return Ok(Self::Pattern(text.to_owned()));

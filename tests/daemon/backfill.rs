@@ -135,6 +135,9 @@ fn each_host_makes_up_for_its_own_days() {
     assert_eq!(cli(&["pause", "a"]).code, 0);
     let paused = cli(&["rerun", "a", "--since", "2026-01-03", "--until", "2026-01-04", "--host", "web-2"]);
     assert!(paused.code != 0 && paused.stderr.contains("--even-if-paused"), "{paused:?}");
+    let manual = cli(&["trigger", "twice", "--wait", "--json"]).objects().remove(0);
+    let as_listed = format!("{}Z", &manual["scheduled_at"].as_str().unwrap()[..19]);
+    assert_eq!(cli(&["rerun", "twice", "--scheduled-at", &as_listed, "--wait"]).code, 0);
     let ambiguous = cli(&["rerun", "twice", "--scheduled-at", "2026-01-05"]);
     assert!(ambiguous.code == 64 && ambiguous.stderr.contains("has 2 scheduled times on that day"), "{ambiguous:?}");
 }

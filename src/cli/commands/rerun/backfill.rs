@@ -3,7 +3,7 @@
 use std::ops::Range;
 use std::path::Path;
 
-use chrono::{DateTime, TimeDelta, Utc};
+use chrono::{DateTime, Utc};
 use chrono_tz::Tz;
 use clap::Args;
 
@@ -42,17 +42,11 @@ pub(super) struct Period {
 
 impl Period {
     fn resolve(&self, since: &TimeInput, zone: Tz, now: DateTime<Utc>) -> Result<Range<DateTime<Utc>>, Failure> {
-        let at = |flag: &str, time: &TimeInput| {
-            time.at(zone, now, TimeDirection::Past).map_err(|error| Failure::usage(format!("{flag}: {error}")))
+        let span = |flag: &str, time: &TimeInput| {
+            time.span_toward(zone, now, TimeDirection::Past).map_err(|error| Failure::usage(format!("{flag}: {error}")))
         };
-        let end = match &self.until {
-            None => now,
-            Some(until) => match until.day(zone, now, TimeDirection::Past) {
-                Some(day) => day.end,
-                None => at("--until", until)? + TimeDelta::milliseconds(1),
-            },
-        };
-        Ok(at("--since", since)?..end)
+        let until = self.until.as_ref().map(|until| span("--until", until)).transpose()?;
+        Ok(span("--since", since)?.start..until.map_or(now, |until| until.end))
     }
 }
 

@@ -5,7 +5,7 @@ mod progress;
 
 use std::path::Path;
 
-use chrono::Utc;
+use chrono::{TimeDelta, Utc};
 use chrono_tz::Tz;
 use clap::{ArgGroup, Args};
 
@@ -75,16 +75,29 @@ impl Rerun {
 
     fn of_time(&self, db: &Database, time: &TimeInput, path: &Path) -> Result<Repetition, Failure> {
         let (job, zone) = self.job_and_zone(db)?;
-        let at = time.at(zone, Utc::now(), TimeDirection::Past);
-        let mut at = at.map_err(|error| Failure::usage(format!("--scheduled-at: {error}")))?;
+        let span = time.span_toward(zone, Utc::now(), TimeDirection::Past);
+        let span = span.map_err(|error| Failure::usage(format!("--scheduled-at: {error}")))?;
         if db.query_checked(async |store| store.job(&job).await)?.is_none() {
             return Err(unregistered_job(db, &job, path));
         }
-        if let Some(day) = time.day(zone, Utc::now(), TimeDirection::Past) {
-            at = db.query(async |store| only_time_of_day(store, &job, &day).await)??;
-        }
+        let at = match time.day(zone, Utc::now(), TimeDirection::Past) {
+            Some(day) => db.query(async |store| only_time_of_day(store, &job, &day).await)??,
+            None => span.start,
+        };
         let host = self.host.as_ref().map(HostName::as_str);
-        Ok(db.query(async |store| Repetition::of_time(store, &job, at, host).await)??)
+        let refusal = match db.query(async |store| Repetition::of_time(store, &job, at, host).await)? {
+            Ok(repetition) => return Ok(repetition),
+            Err(refusal) => refusal,
+        };
+        // Listings print whole seconds, but the time of a manual run has a fraction.
+        let mut runs = db.query(async |store| store.attempts(&job, &(at..at + TimeDelta::seconds(1))).await)?;
+        runs.retain(|it| span.contains(&it.row.scheduled_at) && host.is_none_or(|host| it.row.target.as_str() == host));
+        match runs.last() {
+            Some(last) if last.row.scheduled_at != at && runs.iter().all(|it| it.row.origin == last.row.origin) => {
+                Ok(db.query(async |store| Repetition::of_run(store, &last.row).await)??)
+            }
+            _ => Err(refusal.into()),
+        }
     }
 
     /// Reads the argument as a job name, and returns it with the zone of its schedule.

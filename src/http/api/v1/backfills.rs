@@ -5,7 +5,6 @@ use std::sync::Arc;
 use axum::Extension;
 use axum::extract::{Request, State};
 use axum::response::Response;
-use chrono::TimeDelta;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -94,15 +93,11 @@ pub async fn backfill_job(
     let (zone, now) = (definition.as_ref().map_or(api.timezone, |job| job.schedule.zone()), row.now);
     let since = input.text("since", |text| instant::parse(text)?.at(zone, now, TimeDirection::Past))?;
     let since = since.ok_or_else(|| input.invalid("since", "it is required; send the first time or day to include"))?;
-    let until = input.text("until", |text| {
-        let time = instant::parse(text)?;
-        let at = time.at(zone, now, TimeDirection::Past)? + TimeDelta::milliseconds(1);
-        Ok::<_, String>(time.day(zone, now, TimeDirection::Past).map_or(at, |day| day.end))
-    })?;
+    let until = input.text("until", |text| instant::parse(text)?.span_toward(zone, now, TimeDirection::Past))?;
     let is_dry_run = input.flag("dry_run")?;
     let backfill = Backfill {
         job: job.clone(),
-        period: since..until.unwrap_or(now),
+        period: since..until.map_or(now, |until| until.end),
         host: input.host()?,
         includes_unrecorded: input.flag("include_unrecorded")?,
         includes_succeeded: input.flag("include_succeeded")?,
@@ -118,7 +113,8 @@ pub async fn backfill_job(
         let local = definition.as_deref().map(|job| LocalJob { job, file: &file });
         backfill.queue(&api.store, &row, local, &mut plan).await?.map_err(conflict)?;
     }
-    let warnings = plan.warnings.iter().map(|warning| warning.replace("`--include-", "`include_")).collect();
+    let mut warnings = input.time_warnings(&["since", "until"]);
+    warnings.extend(plan.warnings.iter().map(|warning| warning.replace("`--include-", "`include_")));
     caller.json(&Backfilled { job: job.to_string(), times: plan.json(), warnings })
 }
 
