@@ -379,11 +379,12 @@ fn a_frequent_upstream_job_does_not_hide_the_runs_of_its_downstream_job() {
          iif(n % 2, 'failed', 'succeeded'), at, 'l', 1, at FROM times",
     );
     let findings = why(&config, "load", "2026-01-01");
-    let (last, earlier) = findings.split_last().unwrap();
-    assert_eq!(last.0, "ran", "{findings:?}");
+    let [earlier @ .., last, summary] = findings.as_slice() else { panic!("{findings:?}") };
+    assert_eq!((last.0.as_str(), summary.0.as_str()), ("ran", "summary"), "{findings:?}");
     assert!(
-        earlier.len() == 49 && earlier.iter().all(|(_, sentence)| sentence.contains("often failed")),
+        earlier.len() == 50 && earlier.iter().all(|(_, sentence)| sentence.contains("often failed")),
         "{earlier:?}"
     );
-    assert!(run_cli(&config, &["why", "load", "2026-01-01"]).stdout.contains("Only 50 triggers are shown"));
+    let text = run_cli(&config, &["why", "load", "2026-01-01"]).stdout;
+    assert!(text.contains("\n100 triggers blocked by an upstream job from 2026-01-01 12:00:01Z to "), "{text}");
 }

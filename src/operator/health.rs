@@ -190,6 +190,15 @@ pub(crate) fn problems(status: &ClusterStatus, inputs: &HealthInputs, now: DateT
     with(cluster::problems(status, inputs.full_disk.as_deref(), now), of_jobs)
 }
 
+/// Returns the severity of the cluster and a headline for it.
+pub(crate) fn verdict<'a>(findings: impl ExactSizeIterator<Item = &'a Finding>) -> (Severity, String) {
+    let count = findings.len();
+    match findings.map(|finding| finding.severity).max() {
+        Some(worst) => (worst, format!("{} found", counted(count, "problem"))),
+        None => (Severity::Ok, "No problems".to_owned()),
+    }
+}
+
 /// Merges two lists of problems, most severe first.
 pub(crate) fn with(mut problems: Vec<Problem>, more: Vec<Problem>) -> Vec<Problem> {
     problems.extend(more);

@@ -14,6 +14,7 @@ pub mod cancel;
 pub(crate) mod cleanups;
 mod compat;
 pub(crate) mod contention;
+pub(crate) mod downtime;
 pub(crate) mod drift;
 pub(crate) mod forecast;
 pub mod health;

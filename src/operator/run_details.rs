@@ -1,14 +1,18 @@
 //! Describes a single run: the reason for its state, what blocked it and who requested it.
 
+use std::sync::Arc;
+
 use chrono::{DateTime, TimeDelta, Utc};
 
-use super::history::run_by_id;
+use super::downtime::Uptime;
+use super::history::line::Line;
+use super::history::{Entry, failed_upstream, run_by_id};
 use super::timestamp::elapsed;
 use super::why::{describe_missed_reason, describe_reason};
 use crate::clock::human;
-use crate::job::JobName;
+use crate::job::{Job, JobName};
 use crate::store::{CommandHolder, HeldBy, RunRow, SharedStore, StartedBy, StoreError};
-use crate::trigger::{MissedReason, RunId, RunState, SkipReason, TerminationSignal};
+use crate::trigger::{MissedReason, RangeKind, RunId, RunState, SkipReason, TerminationSignal, TriggerKind};
 
 /// Information about a run that is not in its own row.
 #[derive(Clone, Debug)]
@@ -36,6 +40,46 @@ impl RunContext {
         let held = attempts.into_iter().find(|attempt| attempt.row.run == row.run).and_then(|attempt| attempt.held);
         Ok(Self { blocker, started_by: store.started_by(&row.origin).await?, held })
     }
+}
+
+/// Adds to the reasons of missed and caught-up triggers that no daemon was running, where that is so. The result is
+/// only for people, because its reasons are no longer those on record. `jobs` are the local definitions. Cancel safe.
+pub(crate) async fn name_downtimes(
+    store: &SharedStore,
+    jobs: &[Arc<Job>],
+    mut lines: Vec<Line>,
+) -> Result<Vec<Line>, StoreError> {
+    let uptime = Uptime::read(store).await?;
+    for line in &mut lines {
+        match &mut line.entry {
+            Entry::Run(row) => name_downtime(&uptime, jobs, row),
+            Entry::Range(range) if range.kind == RangeKind::Missed && failed_upstream(range).is_none() => {
+                let downtimes = uptime.downtimes(definition(jobs, &range.job), range.target.as_str());
+                if let Some(downtime) = downtimes.at(range.to).or_else(|| downtimes.at(range.from)) {
+                    range.reason = format!("no daemon {downtime}; {}", range.reason);
+                }
+            }
+            Entry::Range(_) => {}
+        }
+    }
+    Ok(lines)
+}
+
+/// Like [`name_downtimes`], for one run.
+pub(crate) fn name_downtime(uptime: &Uptime, jobs: &[Arc<Job>], row: &mut RunRow) {
+    let cause = match (row.state, row.kind) {
+        (RunState::Missed, _) => "no daemon",
+        (_, TriggerKind::CatchUp) => "late because no daemon",
+        _ => return,
+    };
+    if let Some(downtime) = uptime.downtimes(definition(jobs, &row.job), row.target.as_str()).at(row.scheduled_at) {
+        let recorded = row.reason.clone().or_else(|| abnormal_exit(row)).map(|reason| format!("; {reason}"));
+        row.reason = Some(format!("{cause} {downtime}{}", recorded.unwrap_or_default()));
+    }
+}
+
+fn definition<'a>(jobs: &'a [Arc<Job>], name: &str) -> Option<&'a Job> {
+    jobs.iter().map(AsRef::as_ref).find(|job| job.name.as_str() == name)
 }
 
 /// Describes the holder of a lock: a run, a command, another owner or a forced release.

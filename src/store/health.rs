@@ -4,6 +4,7 @@ use async_trait::async_trait;
 use chrono::{DateTime, Utc};
 
 use super::backend::{Backend, Dialect, Sql};
+use super::daemons::{self, DaemonRecords};
 use super::outcomes::{is_continued, is_decisive, is_original, is_unexcused};
 use super::rows::{self, ATTEMPT_COLUMNS, RUN_COLUMNS};
 use super::{Attempt, MissedRow, StoreError};
@@ -34,6 +35,11 @@ pub trait HealthRecords: Send + Sync {
     /// Deletes a host's dead daemons, ends its drain and marks its jobs as forgotten. Its runs and watermarks stay, so
     /// it catches up if it returns. Returns `false` and changes nothing if the host has a live daemon. Idempotent.
     async fn forget_host(&self, host: &HostName) -> Result<bool, StoreError>;
+
+    /// Returns when current and former daemons ran.
+    async fn daemon_records(&self) -> Result<DaemonRecords, StoreError> {
+        Ok(DaemonRecords::default())
+    }
 
     /// Returns a phrase that names the database's disk, if this host can see that it is full.
     fn full_disk(&self) -> Option<String> {
@@ -66,6 +72,10 @@ impl<B: Backend> HealthRecords for B {
 
     async fn forget_host(&self, host: &HostName) -> Result<bool, StoreError> {
         self.write("forget a host", FORGET_HOST).bind(host).has_row().await
+    }
+
+    async fn daemon_records(&self) -> Result<DaemonRecords, StoreError> {
+        daemons::read(self).await
     }
 
     fn full_disk(&self) -> Option<String> {

@@ -52,6 +52,7 @@ mod compat;
 mod connect;
 mod contention;
 mod copy;
+pub(crate) mod daemons;
 mod drains;
 mod error;
 mod extensions;

@@ -60,7 +60,12 @@ fn assert_same_rows(source: &Restored<'_>, copy: &Restored<'_>) {
     assert_eq!(tables, shared(copy, POSTGRES_ONLY), "a table is neither copied nor deliberately left out");
     // The copy starts the grant log, which is empty on SQLite.
     for table in tables.iter().filter(|table| *table != "grant_log") {
-        assert_eq!(comparable(copy.rows(table)), comparable(source.rows(table)), "{table}");
+        let [mut copied, mut original] = [copy, source].map(|restored| restored.rows(table));
+        // The row that starts these records has the time of the migration, which ran separately for the two.
+        for row in copied.iter_mut().chain(&mut original).filter(|row| table == "former_daemons" && row["name"] == "") {
+            *row = json!({ "name": "" });
+        }
+        assert_eq!(comparable(copied), comparable(original), "{table}");
     }
 }
 

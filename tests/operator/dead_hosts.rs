@@ -47,7 +47,11 @@ fn check_dead_host_reports(database: &Database, fleet: &mut Fleet) {
         fleet[host].kill9();
     }
     eventually("all count as dead", WAIT_TIMEOUT, || of_kind("dead_host") == ["a", "b"]);
-    assert!(run_cli(&config, &["status"]).stdout.starts_with("No daemon is running.\n"));
+    let status = run_cli(&config, &["status"]).stdout;
+    assert!(
+        status.starts_with("CRITICAL: ") && status.contains(" on 0 hosts)\n\nCRITICAL: No daemon is running"),
+        "{status}"
+    );
 }
 
 #[test]

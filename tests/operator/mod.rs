@@ -15,6 +15,7 @@ mod secrets;
 mod shared_database;
 mod time_formats;
 mod unclaimed;
+mod why;
 
 use std::path::Path;
 

@@ -59,7 +59,10 @@ fn all_commands_accept_the_same_time_and_id_formats() {
     database.wait_for_run("fails", "ends", |run| run.state == "failed");
     database.wait_for_run("works", "ends", |run| run.state == "succeeded");
     let tomorrow = run_cli(&fleet.config_path("a"), &["why", "works", "tomorrow"]).stdout;
-    assert!(tomorrow.starts_with("works, 50 triggers from ") && tomorrow.contains("\nNot due yet.\n"), "{tomorrow}");
+    assert!(
+        tomorrow.starts_with("works, 86400 triggers from ") && tomorrow.contains(": 86400 not due yet.\n"),
+        "{tomorrow}"
+    );
     let config = fleet.config_path("a");
     let day = Utc::now().date_naive();
     let later_day = day.checked_add_days(Days::new(2)).unwrap().to_string();

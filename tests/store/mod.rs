@@ -109,6 +109,7 @@ mod waiting_policy;
 
 mod disagreeing;
 mod fleet;
+mod former_daemons;
 mod registering;
 mod schema;
 mod upgrading;

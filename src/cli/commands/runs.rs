@@ -22,7 +22,7 @@ use crate::operator::history::page::{PageFilter, Position};
 use crate::operator::history::{Entry, StateFilter, entries, parse_state_filter};
 use crate::operator::history::{find, newest, newest_run, range_state};
 use crate::operator::run_details::{RunContext, blocked_by, describe_holder, memory, parameters};
-use crate::operator::run_details::{run_duration, state_reason, state_reason_with_attempt};
+use crate::operator::run_details::{name_downtimes, run_duration, state_reason, state_reason_with_attempt};
 use crate::store::{RunFilter, RunRow, StartedBy};
 use crate::trigger::RerunOf;
 
@@ -101,6 +101,7 @@ impl Runs {
         if entries.is_empty() {
             return print("No runs found.\n");
         }
+        let entries = db.query(async |store| name_downtimes(store, &db.config().jobs, entries).await)?;
         let now = Utc::now();
         let cells: Vec<_> = entries.iter().map(|entry| entry_cells(entry, now)).collect();
         print(&table(&COLUMNS, &cells, width()))?;

@@ -2,9 +2,10 @@
 
 use chrono::{DateTime, Utc};
 
-use super::{Finding, attempts, unclaimed};
+use super::{Finding, attempts, daemons, unclaimed};
 use crate::fleet::HostRow;
 use crate::job::{Job, JobName, RunOn};
+use crate::operator::downtime::Uptime;
 use crate::operator::timestamp;
 use crate::store::{Attempt, HostDrain, Outage, RangeAt, SharedStore, Silence, StoreError, StoredJobState};
 use crate::trigger::{RangeKind, RunState, TriggerKind};
@@ -74,11 +75,13 @@ impl Evidence {
 
     /// Explains the trigger. Returns at least one finding.
     pub fn findings(&self, job: Option<&Job>) -> Vec<Finding> {
-        self.findings_with_upstream(job, Vec::new())
+        self.explain(job, Vec::new(), &Uptime::default())
     }
 
-    /// Like [`Self::findings`], with the findings about upstream jobs that keep the job from running.
-    pub(crate) fn findings_with_upstream(&self, job: Option<&Job>, upstream: Vec<Finding>) -> Vec<Finding> {
+    /// Like [`Self::findings`], with the findings about upstream jobs that keep the job from running, and with the
+    /// times at which daemons ran.
+    pub(crate) fn explain(&self, job: Option<&Job>, upstream: Vec<Finding>, uptime: &Uptime) -> Vec<Finding> {
+        let is_blocked = !upstream.is_empty();
         let mut findings: Vec<_> = self.attempts.iter().map(|attempt| attempts::finding(self, attempt, job)).collect();
         // A trigger can have both a run and a range: it may have run on one host and been missed on another, and
         // catch-up records a range for the triggers before a late run.
@@ -89,11 +92,17 @@ impl Evidence {
         }
         // Host availability is only relevant if the trigger was due to run.
         let was_due = findings.iter().any(|finding| ["missed", "open", "unknown", "ran"].contains(&finding.kind));
+        let is_open = findings.iter().any(|finding| ["waiting", "running"].contains(&finding.kind));
         if was_due && self.was_late_or_missed() {
             findings.extend(self.outages.iter().map(outage_finding));
-            findings.extend(unclaimed::no_daemon_finding(self));
+            findings.extend(daemons::unknown_finding(self, uptime));
         }
-        let drains_matter = was_due || findings.iter().any(|finding| ["waiting", "running"].contains(&finding.kind));
+        let is_scheduled = self.attempts.iter().all(|attempt| attempt.row.kind != TriggerKind::Manual);
+        let lacks_host = is_scheduled && !daemons::unaccounted_hosts(self, job).is_empty();
+        if is_blocked || (was_due || is_open) && (self.was_late_or_missed() || lacks_host) {
+            findings.extend(daemons::downtime_findings(self, job, uptime));
+        }
+        let drains_matter = was_due || is_open;
         if drains_matter && self.at <= self.now {
             findings.extend(drain_findings(self, job));
         }

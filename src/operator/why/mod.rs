@@ -4,19 +4,24 @@
 //! and JSON fields. The explanation is only as complete as those records: the history may have been pruned.
 
 mod attempts;
+mod daemons;
 mod evidence;
+mod outcome;
+mod period;
 mod queue;
 mod unclaimed;
 mod upstream;
 
-use chrono::{DateTime, Utc};
+use chrono::{DateTime, SubsecRound, Utc};
 use chrono_tz::Tz;
 use serde_json::{Map, Value, json};
 
 use super::timestamp;
-use crate::job::JobName;
+use crate::job::{JobName, tzdata};
 pub use attempts::describe_reason;
 pub use evidence::{Evidence, JobContext};
+pub(crate) use outcome::Outcome;
+pub(crate) use period::{Exception, Period, Streak, Subject};
 pub(crate) use queue::queue_finding;
 pub use unclaimed::describe_missed_reason;
 pub(crate) use upstream::{ChainEvidence, blocked_finding, rerun_command};
@@ -65,10 +70,11 @@ impl Finding {
     }
 }
 
-/// Formats a time in `zone`, followed by UTC unless the zone is UTC.
+/// Formats a time in `zone`, followed by the time as listings show it if that is in another zone.
 pub fn local(at: DateTime<Utc>, zone: Tz) -> String {
-    let utc = timestamp::display(at);
-    if zone == Tz::UTC { utc } else { format!("{}, {utc}", timestamp::local(at, zone)) }
+    let listed = timestamp::display(at);
+    let is_same = listed.starts_with(&tzdata::local_time(at, zone).naive_local().trunc_subsecs(0).to_string());
+    if is_same { listed } else { format!("{}, {listed}", timestamp::local(at, zone)) }
 }
 
 #[doc(hidden)]

@@ -7,7 +7,7 @@ use crate::fleet::{HostPattern, Label};
 use crate::job::Job;
 use crate::job::schedule::Schedule;
 use crate::operator::timestamp;
-use crate::store::RangeAt;
+use crate::store::{PauseDetails, RangeAt, StoredJobState};
 use crate::trigger::{MissedReason, RangeKind};
 
 /// Returns the user and reason of a pause, as a phrase to follow "paused".
@@ -181,20 +181,24 @@ fn previous_time(schedule: &Schedule, at: DateTime<Utc>) -> Option<DateTime<Utc>
 /// the pause ends.
 fn pause_finding(evidence: &Evidence) -> Option<Finding> {
     let standing = evidence.standing.as_ref()?;
-    let pause = standing.pause.as_ref()?;
-    let is_inside =
-        pause.from.is_some_and(|from| from <= evidence.at) && pause.until.is_none_or(|until| until > evidence.at);
+    let pause = pause_at(standing, evidence.at)?;
     let until = pause.until.map(|until| format!(" until {}", timestamp::display(until))).unwrap_or_default();
     let since = pause.from.map(|from| format!(" from {}", timestamp::display(from))).unwrap_or_default();
     let details = pause_details(pause.by.as_deref(), pause.reason.as_deref());
     let is = if standing.is_paused { "is" } else { "was" };
-    is_inside.then(|| {
+    Some(
         Finding::new("paused", format!("The job {is} paused{since}{until}{details}."))
             .with("paused_by", pause.by.clone())
             .with("paused_reason", pause.reason.clone())
             .with("from", pause.from.map(timestamp::json))
-            .with("to", pause.until.map(timestamp::json))
-    })
+            .with("to", pause.until.map(timestamp::json)),
+    )
+}
+
+/// Returns the job's current or latest pause if it contains `at`.
+pub(super) fn pause_at(standing: &StoredJobState, at: DateTime<Utc>) -> Option<&PauseDetails> {
+    let pause = standing.pause.as_ref()?;
+    (pause.from.is_some_and(|from| from <= at) && pause.until.is_none_or(|until| until > at)).then_some(pause)
 }
 
 /// Returns a finding if no known host meets the job's placement requirements.
@@ -203,22 +207,4 @@ fn no_eligible_host_finding(evidence: &Evidence, job: Option<&Job>) -> Option<Fi
     let placement = &job?.placement;
     let none = !evidence.hosts.iter().any(|host| placement.admits(&host.name, &host.labels));
     none.then(|| Finding::new("no_host", format!("No known host is eligible to run it.{requirements}")))
-}
-
-/// Every daemon on record started after the trigger. A daemon that shuts down removes its record, so this does not
-/// show that none was running.
-pub(super) fn no_daemon_finding(evidence: &Evidence) -> Option<Finding> {
-    let first = evidence.hosts.iter().min_by_key(|host| host.started_at)?;
-    let later = first.started_at > evidence.at;
-    later.then(|| {
-        let since = timestamp::display(first.started_at);
-        let sentence = format!(
-            "It is unknown whether a daemon was running at that time: stopped daemons leave no record, and the oldest \
-             one on record (on {}) started later, at {since}.",
-            first.name
-        );
-        Finding::new("no_daemon", sentence)
-            .with("host", first.name.as_str())
-            .with("from", timestamp::json(first.started_at))
-    })
 }

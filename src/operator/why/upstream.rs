@@ -70,6 +70,20 @@ impl<'a> ChainEvidence<'a> {
             .map(|causes| blocked_finding(causes, at))
             .collect()
     }
+
+    /// Returns each target on which the job was due at `at` but is blocked, with the upstream job that failed.
+    pub(super) fn blockers(&self, at: DateTime<Utc>) -> Vec<(&str, &str)> {
+        let job = self.job.as_str();
+        let has_failed =
+            |cause: &&Cause<'_>| cause.outcome.failed_at().is_some_and(|at| self.graph.applied_at(job, at));
+        let of_targets = self.graph.causes(&self.records, job, at).into_iter().filter(|causes| was_due(causes));
+        of_targets.filter_map(|causes| causes.iter().find(has_failed).map(|cause| (cause.target, cause.job))).collect()
+    }
+}
+
+/// If an upstream job was not due at a time, neither was the job, and no rerun can start it.
+fn was_due(causes: &[Cause<'_>]) -> bool {
+    !causes.iter().any(|cause| matches!(cause.outcome, Outcome::Absent))
 }
 
 /// States the rule for a time about which the upstream jobs have no record.
@@ -84,8 +98,7 @@ pub(crate) fn blocked_finding(causes: &[Cause<'_>], at: DateTime<Utc>) -> Findin
     let is_pending = |cause: &Cause<'_>| matches!(cause.outcome, Outcome::Active(_) | Outcome::Requested);
     let outcome = if causes.iter().all(is_pending) { "Has not run yet" } else { "Did not run" };
     let phrases: Vec<_> = causes.iter().map(describe_cause).collect();
-    // If an upstream job was not due at this time, no rerun can start the job.
-    let was_due = !causes.iter().any(|cause| matches!(cause.outcome, Outcome::Absent));
+    let was_due = was_due(causes);
     let repair: Vec<_> = causes.iter().filter(|_| was_due).filter_map(|cause| repair_command(cause, at)).collect();
     Finding::new("not_an_instant", format!("{outcome} because {}.", phrases.join(" and ")))
         .with("upstream", causes.iter().map(|cause| cause.job).collect::<Vec<_>>())

@@ -10,7 +10,7 @@ use crate::store::rows::column;
 use crate::store::{Checkup, DatabaseFacts, PostgresFacts, SchemaFacts, StoreError};
 
 /// The privileges that the daemon and the CLI need on each table and view. `config/postgresql-roles.sql` grants them.
-pub(super) const PRIVILEGES: [(&str, &str); 39] = [
+pub(super) const PRIVILEGES: [(&str, &str); 40] = [
     ("cleanups", "SELECT INSERT UPDATE DELETE"),
     ("cronlatch_hold_ends_v1", "SELECT"),
     ("cronlatch_owed_cleanups_v1", "SELECT"),
@@ -20,6 +20,7 @@ pub(super) const PRIVILEGES: [(&str, &str); 39] = [
     ("database_identity", "SELECT"),
     ("distributed_locks", "SELECT INSERT UPDATE DELETE"),
     ("forced_releases", "SELECT INSERT DELETE"),
+    ("former_daemons", "SELECT DELETE"),
     ("grant_log", "SELECT"),
     ("holds", "SELECT INSERT UPDATE DELETE"),
     ("host_drains", "SELECT INSERT UPDATE DELETE"),

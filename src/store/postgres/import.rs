@@ -15,6 +15,7 @@ const OPERATION: &str = "copy into PostgreSQL";
 const CLEAR: &str = "
 SET LOCAL statement_timeout = 0;
 DELETE FROM database_identity;
+DELETE FROM former_daemons WHERE name = '';
 DELETE FROM grant_log;
 DELETE FROM distributed_locks WHERE resource LIKE 'doctor@%'";
 

@@ -4,7 +4,7 @@
 use super::{PostgresStore, Statement, sql};
 use crate::job::JobName;
 use crate::store::rows::{column, malformed, millis};
-use crate::store::{Pruned, Retention, StoreError};
+use crate::store::{Pruned, Retention, StoreError, daemons};
 use crate::trigger::MissedReason;
 
 /// The number of jobs checked in one step. Must match the limit in `PRUNE_JOBS`.
@@ -31,6 +31,7 @@ impl PostgresStore {
             runs += self.prune_runs(query).await?;
             next = Some(JobName::new(job).map_err(malformed)?);
         }
+        daemons::prune(self, keep).await?;
         Ok(Pruned { runs, next: next.filter(|_| jobs.len() == JOBS_PER_STEP) })
     }
 

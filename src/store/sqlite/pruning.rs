@@ -9,7 +9,7 @@ use super::encoding::{failures, json};
 use super::{SqliteStore, Statement, sql};
 use crate::job::JobName;
 use crate::store::rows::{self, Row, column, malformed, millis};
-use crate::store::{Pruned, Retention, StoreError};
+use crate::store::{Pruned, Retention, StoreError, daemons};
 
 /// The number of jobs checked in one step. Must match the limit in `PRUNE_JOBS`.
 const JOBS_PER_STEP: usize = 50;
@@ -32,6 +32,7 @@ impl SqliteStore {
             runs += self.prune_runs(candidates).await?;
             next = Some(JobName::new(job).map_err(malformed)?);
         }
+        daemons::prune(self, keep).await?;
         Ok(Pruned { runs, next: next.filter(|_| jobs.len() == JOBS_PER_STEP) })
     }
 

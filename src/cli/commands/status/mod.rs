@@ -1,6 +1,7 @@
 //! `cronlatch status`: shows the hosts, the active runs and any problems.
 
 mod check;
+mod differences;
 mod text;
 mod watch;
 
@@ -17,7 +18,7 @@ use crate::config::Loaded;
 use crate::operator::ClusterStatus;
 use crate::operator::health::LocalFiles;
 use crate::operator::status::json;
-use crate::operator::status::report::{Report, Viewpoint, host_names, state_since};
+use crate::operator::status::report::{Report, Viewpoint, state_since};
 use crate::operator::time_zones::load_shared_rules;
 use crate::store::{SharedStore, StoreError};
 

@@ -1,20 +1,20 @@
-//! The text output of `status`: one table per kind of item.
+//! The text output of `status`: a verdict, the problems, and one table per kind of item.
 
 use chrono::{DateTime, Utc};
 
-use super::{Report, host_names, state_since};
+use super::{Report, differences, state_since};
 use crate::cli::table::{Column, Overflow, table, width};
 use crate::cli::timestamp;
-use crate::clock::human;
-use crate::fleet::{HostName, HostRow};
+use crate::clock::{counted, human};
+use crate::fleet::HostRow;
 use crate::operator::describe_clock_offset;
 use crate::operator::drift::Drift;
-use crate::operator::health::{Kind, Problem};
+use crate::operator::health::{Kind, Problem, verdict};
 use crate::operator::overdue::subject;
 use crate::operator::restored::{REMEDY, behind, describe_repair_wait};
 use crate::operator::run_details::state_reason_with_attempt;
 use crate::operator::time_zones::TzdataReport;
-use crate::store::{Disagreement, HostDrain, OpenStart, PausedJob, RunRow, Silence, StartedBy, TokenCounter};
+use crate::store::{HostDrain, OpenStart, PausedJob, RunRow, Silence, StartedBy, TokenCounter};
 use crate::trigger::RunId;
 
 const HOSTS: [Column<'static>; 7] = [
@@ -48,9 +48,6 @@ const PAUSED: [Column<'static>; 5] = [
 const DRAINED: [Column<'static>; 4] =
     [("DRAINED", Overflow::Wrap), ("SINCE", Overflow::Keep), ("BY", Overflow::Wrap), ("REASON", Overflow::Wrap)];
 
-const DISAGREEMENTS: [Column<'static>; 3] =
-    [("JOB", Overflow::Wrap), ("VERSION", Overflow::Keep), ("HOSTS", Overflow::Wrap)];
-
 const OVERDUE: [Column<'static>; 4] = [
     ("OVERDUE", Overflow::Wrap),
     ("LAST SUCCESS", Overflow::Wrap),
@@ -74,32 +71,39 @@ pub(super) fn render(report: &Report, now: DateTime<Utc>) -> String {
     let runs = status.open.iter().map(|run| run_cells(run, now)).chain(requests);
     let parts = [
         restore_warning(&status.counter, now),
-        if status.roll.live.is_empty() && !is_disk_full { "No daemon is running.\n".to_owned() } else { String::new() },
-        optional_table(&HOSTS, live.chain(dead)).unwrap_or_default(),
+        verdict_line(report),
         problem_section(problems),
+        differences::section(&status.disagreements),
+        section(&HOSTS, live.chain(dead)),
         "\n".to_owned(),
         optional_table(&RUNS, runs).unwrap_or_else(|| "No runs are active or waiting.\n".to_owned()),
         section(&OVERDUE, status.overdue().map(|overdue| overdue_cells(overdue, now))),
         section(&PAUSED, status.paused.iter().map(|paused| paused_cells(paused, now))),
         section(&DRAINED, status.drains.iter().map(|drain| drain_cells(drain, now))),
         time_zone_section(tzdata),
-        section(&DISAGREEMENTS, status.disagreements.iter().flat_map(disagreement_cells)),
         drift.as_ref().and_then(Drift::warning).map(|warning| format!("\n{warning}\n")).unwrap_or_default(),
     ];
     parts.concat()
 }
 
-/// Leaves out the problems that the first lines of the output state.
+fn verdict_line(Report { status, inputs, problems, .. }: &Report) -> String {
+    let (severity, headline) = verdict(problems.iter().map(|problem| &problem.finding));
+    let (jobs, hosts) = (counted(inputs.names.len(), "job"), counted(status.roll.live.len(), "host"));
+    let paused = (!status.paused.is_empty()).then(|| format!(", {} paused", status.paused.len()));
+    format!("{}: {headline} ({jobs} on {hosts}{})\n", severity.label(), paused.unwrap_or_default())
+}
+
+/// Leaves out the problems that other parts of the output state.
 fn problem_section(problems: &[Problem]) -> String {
-    let is_below =
-        |problem: &&Problem| !matches!(problem.kind, Kind::NoDaemon | Kind::DatabaseBehind | Kind::StartsHeld);
-    let findings: Vec<_> = problems.iter().filter(is_below).map(|problem| &problem.finding).collect();
+    let is_listed =
+        |problem: &&Problem| !matches!(problem.kind, Kind::DatabaseBehind | Kind::StartsHeld | Kind::Disagreement);
+    let findings: Vec<_> = problems.iter().filter(is_listed).map(|problem| &problem.finding).collect();
     let listed = findings.iter().take(MAX_PROBLEMS);
     let lines: String = listed.map(|finding| format!("{}: {}\n", finding.severity.label(), finding.text)).collect();
     match findings.len() {
         0 => lines,
         1..=MAX_PROBLEMS => format!("\n{lines}"),
-        all => format!("\n{lines}Run `cronlatch status --check` to list all {all} problems.\n"),
+        _ => format!("\n{lines}Run `cronlatch status --check` to list all {} problems.\n", problems.len()),
     }
 }
 
@@ -156,15 +160,6 @@ fn paused_cells(paused: &PausedJob, now: DateTime<Utc>) -> Vec<String> {
         paused.by.clone().unwrap_or_default(),
         paused.reason.clone().unwrap_or_default(),
     ]
-}
-
-fn disagreement_cells(disagreement: &Disagreement) -> Vec<Vec<String>> {
-    let row = |version: &str, hosts: &[HostName]| {
-        vec![disagreement.job.clone(), version.to_owned(), host_names(hosts).join(", ")]
-    };
-    let versions = disagreement.versions.iter().map(|(digest, hosts)| row(digest, hosts));
-    let missing = (!disagreement.missing_on.is_empty()).then(|| row("none", &disagreement.missing_on));
-    versions.chain(missing).collect()
 }
 
 /// Formats a manual trigger that no host has claimed as a row of the runs table.

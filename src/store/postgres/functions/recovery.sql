@@ -179,3 +179,20 @@ BEGIN
     c.lock := g;
     RETURN c;
 END $$;
+
+-- Trigger function on hosts that keeps each deleted row, whichever version deletes it. SECURITY DEFINER lets a daemon
+-- with a restricted role stop before its privileges have been updated.
+CREATE OR REPLACE FUNCTION cronlatch_keep_daemon_v1() RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER AS $$
+BEGIN
+    -- Any role could attach this function to a table of its own.
+    IF TG_RELID <> 'hosts'::regclass THEN
+        RAISE EXCEPTION 'only rows of hosts are kept';
+    END IF;
+    INSERT INTO former_daemons (removed_at, instance, name, labels, stale_after_ms, started_at, seen_at)
+    VALUES (cronlatch_now_v1(), OLD.instance, OLD.name, OLD.labels, OLD.stale_after_ms, OLD.started_at, OLD.seen_at)
+    ON CONFLICT DO NOTHING;
+    RETURN NULL;
+END $$;
+DO $$ BEGIN
+    EXECUTE format('ALTER FUNCTION cronlatch_keep_daemon_v1 SET search_path = %I, pg_temp', current_schema());
+END $$;
