@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::daemon::jobs::short;
+use crate::support::cli::run_cli;
 use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::schedule::{EVERY_SECOND, Schedule};
@@ -46,6 +47,9 @@ fn each_trigger_runs_once_and_disagreeing_hosts_are_reported() {
     assert_eq!(found.len(), 1, "{found:#?}");
     assert_eq!((&found[0]["job"], &found[0]["missing_on"][0]), (&"edited".into(), &"c".into()), "{found:#?}");
     assert_eq!(objects.iter().filter(|object| object["kind"] == "host").count(), 3);
+    let text = run_cli(&fleet.config_path("a"), &["status"]).stdout;
+    assert!(text.starts_with("WARNING: "), "{text}");
+    assert!(text.contains("\n  b differs from a in edited\n  c lacks these jobs of a: edited\n"), "{text}");
 
     fleet.drain(WAIT_TIMEOUT);
     let entries = fleet.ledger().read();

@@ -22,7 +22,7 @@ fn check_a_stop_of_eight_days(database: &Database, fleet: &mut Fleet) {
     let now = Utc::now().trunc_subsecs(0);
     // The latest trigger was half a day ago, so none is due during the test.
     let latest = (now - TimeDelta::hours(12)).format("%S %M %H * * *").to_string();
-    let schedule = Schedule::new(fleet, database).job("daily", &latest, "true", &[]);
+    let schedule = Schedule::new(fleet, database).job("daily", &latest, "true", &["catch_up_max_age = \"1d\""]);
     fleet.start(&["a"], |host| schedule.on(host));
     fleet.wait_until_up();
     let config = fleet.config_path("a");
