@@ -15,7 +15,7 @@ INSERT INTO former_daemons
 SELECT c.now, '00000000-0000-0000-0000-000000000000', '', '[]', 0, c.now, c.now FROM cronlatch_now_v1() AS c (now);
 
 -- Trigger function on hosts that keeps each deleted row, whichever version deletes it. SECURITY DEFINER lets a daemon
--- with a restricted role stop before its privileges have been updated.
+-- with a restricted role stop without the privilege to insert into former_daemons.
 CREATE OR REPLACE FUNCTION cronlatch_keep_daemon_v1() RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER AS $$
 BEGIN
     -- Any role could attach this function to a table of its own.
@@ -32,3 +32,17 @@ DO $$ BEGIN
 END $$;
 
 CREATE TRIGGER hosts_keep_daemon AFTER DELETE ON hosts FOR EACH ROW EXECUTE FUNCTION cronlatch_keep_daemon_v1();
+
+-- Restricted roles keep working without a new run of postgresql-roles.sql.
+DO $$
+DECLARE
+    granted record;
+BEGIN
+    FOR granted IN
+        SELECT a.privilege_type, CASE WHEN a.grantee = 0 THEN 'PUBLIC' ELSE a.grantee::regrole::text END AS grantee
+        FROM pg_class c, aclexplode(coalesce(c.relacl, acldefault('r', c.relowner))) AS a
+        WHERE c.oid = 'hosts'::regclass AND a.privilege_type IN ('SELECT', 'DELETE')
+    LOOP
+        EXECUTE format('GRANT %s ON former_daemons TO %s', granted.privilege_type, granted.grantee);
+    END LOOP;
+END $$;

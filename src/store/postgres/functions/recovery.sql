@@ -181,7 +181,7 @@ BEGIN
 END $$;
 
 -- Trigger function on hosts that keeps each deleted row, whichever version deletes it. SECURITY DEFINER lets a daemon
--- with a restricted role stop before its privileges have been updated.
+-- with a restricted role stop without the privilege to insert into former_daemons.
 CREATE OR REPLACE FUNCTION cronlatch_keep_daemon_v1() RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER AS $$
 BEGIN
     -- Any role could attach this function to a table of its own.
