@@ -110,6 +110,7 @@ mod waiting_policy;
 
 mod disagreeing;
 mod fleet;
+mod former_daemons;
 mod registering;
 mod schema;
 mod upgrading;

@@ -16,6 +16,7 @@ use crate::operator::history::line::Line;
 use crate::operator::history::{Entry, entries, newest, range_state};
 use crate::operator::job_definition::describe_definition;
 use crate::operator::job_listing::{ListedJob, current_names};
+use crate::operator::run_details::name_downtimes;
 use crate::store::{PausedJob, RunFilter};
 
 const COLUMNS: [Column<'static>; 5] = [
@@ -116,5 +117,6 @@ fn describe_pause(pause: &PausedJob) -> String {
 fn recent_runs(db: &Database, job: &JobName) -> Result<String, Failure> {
     let filter = RunFilter { job: Some(job.clone()), ..newest(RECENT_RUNS) };
     let lines = db.query(async |store| Line::read(store, entries(store, &filter, &[]).await?).await)?;
+    let lines = db.query(async |store| name_downtimes(store, &db.config().jobs, lines).await)?;
     Ok(if lines.is_empty() { "No runs yet.\n".to_owned() } else { format!("Recent runs:\n{}", history_table(&lines)) })
 }

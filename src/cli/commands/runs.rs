@@ -22,7 +22,8 @@ use crate::operator::history::page::{PageFilter, Position};
 use crate::operator::history::{Entry, StateFilter, entries, parse_state_filter};
 use crate::operator::history::{find, newest, newest_run, range_state};
 use crate::operator::run_details::{RunContext, blocked_by, describe_holder, memory, parameters};
-use crate::operator::run_details::{run_duration, state_reason, state_reason_with_attempt};
+use crate::operator::run_details::{name_downtime, name_downtimes, run_duration, state_reason, state_reason_with_attempt};
+use crate::operator::why::Uptime;
 use crate::store::{Extensions, RunFilter, RunRow, StartedBy};
 use crate::trigger::RerunOf;
 
@@ -103,6 +104,7 @@ impl Runs {
         if entries.is_empty() {
             return print("No runs found.\n");
         }
+        let entries = db.query(async |store| name_downtimes(store, &db.config().jobs, entries).await)?;
         print(&history_table(&entries))?;
         match entries.iter().rev().find_map(|line| line.entry.id()) {
             // The ID column may have been omitted on a terminal.
@@ -227,11 +229,12 @@ struct Show {
 impl Show {
     fn run(&self, path: &Path) -> Result<(), Failure> {
         let db = Database::open(path)?;
-        let row = find_run(&db, &self.run)?;
+        let mut row = find_run(&db, &self.run)?;
         let context = db.query(async |store| RunContext::read(store, &row).await)?;
         if self.json {
             return print_json(&[json!(DetailsJson::new(&row, &context))]);
         }
+        name_downtime(&db.query(Uptime::read)?, &db.config().jobs, &mut row);
         let RunContext { blocker, started_by, held } = context;
         let held = held.as_ref().filter(|_| row.blocked_by.is_none()).map(describe_holder);
         print(&run_details(&row, blocker.as_ref(), held, started_by.as_ref(), Utc::now()))

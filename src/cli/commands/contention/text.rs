@@ -15,7 +15,7 @@ use crate::contention::{
 
 /// The table of locks without contention.
 const UNCONTENDED: [Column<'static>; 6] = [
-    ("LOCK", Overflow::Wrap),
+    ("LOCK", Overflow::Keep),
     ("ACQUIRED", Overflow::Keep),
     ("MEDIAN", Overflow::Keep),
     ("P99", Overflow::Keep),
