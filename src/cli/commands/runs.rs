@@ -16,14 +16,16 @@ use crate::fleet::HostName;
 use crate::job::instant::{TimeDirection, TimeInput, parse};
 use crate::job::{JobName, JobSelector};
 use crate::operator::did_you_mean;
+use crate::operator::downtime::Uptime;
 use crate::operator::history::json::{DetailsJson, EntryJson};
 use crate::operator::history::line::Line;
 use crate::operator::history::page::{PageFilter, Position};
 use crate::operator::history::{Entry, StateFilter, entries, parse_state_filter};
 use crate::operator::history::{find, newest, newest_run, range_state};
 use crate::operator::run_details::{RunContext, blocked_by, describe_holder, memory, parameters};
-use crate::operator::run_details::{name_downtime, name_downtimes, run_duration, state_reason, state_reason_with_attempt};
-use crate::operator::why::Uptime;
+use crate::operator::run_details::{
+    name_downtime, name_downtimes, run_duration, state_reason, state_reason_with_attempt,
+};
 use crate::store::{Extensions, RunFilter, RunRow, StartedBy};
 use crate::trigger::RerunOf;
 
