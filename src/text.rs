@@ -2,8 +2,10 @@
 //!
 //! A byte order mark is removed, UTF-16 is converted, and line endings become `\n`. Bytes that are not valid UTF-8 are
 //! replaced and their positions recorded, so that each format can ignore them in comments and reject them elsewhere.
-//! Every read has a size limit. [`spelling`] suggests corrections for the names that users write.
+//! Every read has a size limit. [`spelling`] suggests corrections for the names that users write, and
+//! [`escape`] makes their text safe to display.
 
+pub(crate) mod escape;
 pub(crate) mod spelling;
 
 use std::fs::{File, Metadata, OpenOptions};

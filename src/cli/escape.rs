@@ -11,6 +11,9 @@ use std::sync::OnceLock;
 
 use clap::error::{ContextKind, ContextValue};
 
+use crate::text::escape::{self, needs_escaping};
+pub(super) use crate::text::escape::{json, lines};
+
 /// What the process was started with. Unset until the arguments have been parsed.
 static INVOCATION: OnceLock<Invocation> = OnceLock::new();
 
@@ -31,7 +34,7 @@ impl Invocation {
         let components = config.iter().map(|component| component.to_string_lossy().into_owned());
         Self {
             has_line_break: repeated.any(|argument| argument.as_encoded_bytes().contains(&b'\n')),
-            config_components: components.filter(|component| component.contains(is_control)).collect(),
+            config_components: components.filter(|component| component.contains(needs_escaping)).collect(),
         }
     }
 }
@@ -41,38 +44,28 @@ pub(super) fn record_invocation(config: &Path) {
     INVOCATION.get_or_init(|| Invocation::new(&std::env::args_os().collect::<Vec<_>>(), config));
 }
 
-/// Matches the C0 and C1 controls except tab, the Unicode line separators, and the bidirectional controls.
-pub(super) fn is_control(c: char) -> bool {
-    (c.is_control() && c != '\t')
-        || matches!(c, '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
-}
-
 /// Escapes a message for standard error. If an argument contains a line break, all line breaks are escaped, because the
 /// message may repeat any part of that argument.
 pub(super) fn diagnostic(text: &str) -> String {
-    if INVOCATION.get().is_some_and(|invocation| invocation.has_line_break) { line(text) } else { lines(text) }
+    if INVOCATION.get().is_some_and(|invocation| invocation.has_line_break) { line(text) } else { lines(text).into() }
 }
 
-/// Escapes text for standard output, which may contain colors and cursor movements of its own. It is left alone unless
-/// the configuration file's path needs escaping: that is the only unvalidated argument that results repeat.
+/// Escapes text for standard output, which may contain colors and cursor movements of its own. The ASCII controls are
+/// left alone unless the configuration file's path needs escaping: that is the only unvalidated argument that results
+/// repeat. JSON and TOML must already be escaped in their own syntax.
 pub(super) fn result(text: &str) -> Cow<'_, str> {
     let Some(invocation) = INVOCATION.get().filter(|invocation| !invocation.config_components.is_empty()) else {
-        return text.into();
+        return escape::non_ascii(text);
     };
     let replace = |text: String, component: &String| text.replace(component, &line(component));
-    lines(&invocation.config_components.iter().fold(text.to_owned(), replace)).into()
-}
-
-/// Escapes the controls that JSON permits inside strings. The values stay the same.
-pub(super) fn json(text: &str) -> String {
-    replace_controls(text, |c| if c == '\n' { c.to_string() } else { format!("\\u{:04x}", u32::from(c)) })
+    lines(&invocation.config_components.iter().fold(text.to_owned(), replace)).into_owned().into()
 }
 
 /// Escapes the arguments in a usage error. Returns the text to print instead of the error if a value parser's message
 /// needs escaping too, because clap cannot replace that message.
 pub(super) fn usage_error(error: &mut clap::Error) -> Option<String> {
     let escaped = error.context().filter_map(|(kind, value)| match value {
-        ContextValue::String(text) if text.contains(is_control) => Some((kind, ContextValue::String(line(text)))),
+        ContextValue::String(text) if text.contains(needs_escaping) => Some((kind, ContextValue::String(line(text)))),
         _ => None,
     });
     for (kind, value) in escaped.collect::<Vec<_>>() {
@@ -80,27 +73,14 @@ pub(super) fn usage_error(error: &mut clap::Error) -> Option<String> {
         // These tips repeat the argument between color codes.
         error.insert(ContextKind::Suggested, ContextValue::None);
     }
-    let cause = error.source().map(ToString::to_string).filter(|cause| cause.contains(is_control))?;
+    let cause = error.source().map(ToString::to_string).filter(|cause| cause.contains(needs_escaping))?;
     let colored = error.render().ansi().to_string().replacen(&format!(": {cause}"), &format!(": {}", line(&cause)), 1);
     Some(clap::builder::StyledStr::from(colored).to_string())
 }
 
 /// Escapes every control, including line breaks.
 pub(super) fn line(text: &str) -> String {
-    replace_controls(text, |c| c.escape_default().to_string())
-}
-
-/// Escapes every control except line breaks.
-pub(super) fn lines(text: &str) -> String {
-    text.split('\n').map(line).collect::<Vec<_>>().join("\n")
-}
-
-fn replace_controls(text: &str, escape: impl Fn(char) -> String) -> String {
-    let mut escaped = String::with_capacity(text.len());
-    for c in text.chars() {
-        if is_control(c) { escaped.push_str(&escape(c)) } else { escaped.push(c) }
-    }
-    escaped
+    escape::line(text).into()
 }
 
 #[cfg(test)]
@@ -108,21 +88,6 @@ mod tests {
     use clap::Parser;
 
     use super::*;
-
-    #[test]
-    fn escapes_controls_and_keeps_ordinary_text() {
-        assert_eq!(line("a\x1b[2J\r\n\u{9b}\u{202e}\u{2066}\x7f"), r"a\u{1b}[2J\r\n\u{9b}\u{202e}\u{2066}\u{7f}");
-        let ordinary = "größe\t日本語 👩\u{200d}💻 שלום \"C:\\dir\"\n  next line\n";
-        assert_eq!(lines(ordinary), ordinary);
-    }
-
-    #[test]
-    fn escaped_json_has_the_same_value() {
-        let value = serde_json::json!({ "file": "a\\\u{9b}\u{202e}\n\x1b\x7f" });
-        let escaped = json(&serde_json::to_string_pretty(&value).unwrap());
-        assert!(escaped.is_ascii() && escaped.lines().count() == 3, "{escaped}");
-        assert_eq!(serde_json::from_str::<serde_json::Value>(&escaped).unwrap(), value);
-    }
 
     #[test]
     fn a_script_passed_to_lock_does_not_affect_messages() {

@@ -34,8 +34,7 @@ impl ExposedDirectory {
     }
 
     fn printable_path(&self) -> String {
-        let escape = |c: char| if c.is_control() { c.escape_default().to_string() } else { c.to_string() };
-        self.path.to_string_lossy().chars().map(escape).collect()
+        crate::text::escape::line(&self.path.to_string_lossy()).into()
     }
 }
 

@@ -4,6 +4,8 @@ use std::collections::HashSet;
 use std::fmt::{self, Write};
 use std::path::PathBuf;
 
+use crate::text::escape;
+
 /// The number of problems after which only the first one of each further file is reported. Code that can find very many
 /// stops when it has more than this.
 pub(super) const MAX_PROBLEMS: usize = 10_000;
@@ -111,12 +113,7 @@ struct EscapeControls<W>(W);
 
 impl<W: Write> Write for EscapeControls<W> {
     fn write_str(&mut self, text: &str) -> fmt::Result {
-        if !text.contains(char::is_control) {
-            return self.0.write_str(text);
-        }
-        text.chars().try_for_each(|c| {
-            if c.is_control() { write!(self.0, "{}", c.escape_default()) } else { self.0.write_char(c) }
-        })
+        self.0.write_str(&escape::line(text))
     }
 }
 

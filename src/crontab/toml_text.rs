@@ -2,6 +2,8 @@
 //!
 //! `toml_writer` is not used because it leaves the control characters U+0080 to U+009F unescaped.
 
+use crate::text::escape::needs_escaping;
+
 pub(super) fn array(items: &[&str]) -> String {
     format!("[{}]", items.iter().map(|item| string(item)).collect::<Vec<_>>().join(", "))
 }
@@ -13,7 +15,7 @@ pub(super) fn inline_table(pairs: &[(&str, &str)]) -> String {
 
 /// Formats each line of `text` as a comment. Control characters are replaced because TOML forbids them in comments.
 pub(super) fn comment(text: &str) -> String {
-    let sanitize = |c: char| if c.is_control() && c != '\t' { '\u{fffd}' } else { c };
+    let sanitize = |c: char| if needs_escaping(c) { '\u{fffd}' } else { c };
     text.lines().map(|line| format!("# {}\n", line.chars().map(sanitize).collect::<String>())).collect()
 }
 
@@ -24,7 +26,7 @@ pub(super) fn key(name: &str) -> String {
 
 /// Quotes `text`, as a literal string if that is possible and avoids escapes.
 pub(super) fn string(text: &str) -> String {
-    if text.contains(['"', '\\']) && !text.contains(|c: char| c == '\'' || c.is_control()) {
+    if text.contains(['"', '\\']) && !text.contains(|c: char| matches!(c, '\'' | '\t') || needs_escaping(c)) {
         return format!("'{text}'");
     }
     let mut quoted = String::from("\"");
@@ -34,7 +36,8 @@ pub(super) fn string(text: &str) -> String {
             '\n' => quoted.push_str("\\n"),
             '\t' => quoted.push_str("\\t"),
             '\r' => quoted.push_str("\\r"),
-            c if c.is_control() => quoted.push_str(&format!("\\u{:04X}", c as u32)),
+            c if needs_escaping(c) && c.len_utf16() > 1 => quoted.push_str(&format!("\\U{:08X}", c as u32)),
+            c if needs_escaping(c) => quoted.push_str(&format!("\\u{:04X}", c as u32)),
             c => quoted.push(c),
         }
     }
@@ -54,6 +57,7 @@ mod tests {
         assert_eq!(string("say \"a\\b\""), "'say \"a\\b\"'");
         assert_eq!(string("it's \"a\""), "\"it's \\\"a\\\"\"");
         assert_eq!(string("\"a\\b\"\n"), "\"\\\"a\\\\b\\\"\\n\"", "a literal string cannot contain a newline");
+        assert_eq!(string("\"\u{202e}\u{e0041}"), r#""\"\u202E\U000E0041""#);
         assert_eq!(string("a\n\t\u{7}\u{7f}"), "\"a\\n\\t\\u0007\\u007F\"");
     }
 

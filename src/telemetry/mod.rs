@@ -19,13 +19,15 @@ use std::sync::{Arc, OnceLock};
 pub use compat::*;
 use journal::{JournalLayer, JournalSocket, SOCKET};
 use queue::{Queue, QueueWriter};
-use stream::StreamSink;
+use stream::{JsonSink, StreamSink};
 use tracing::field::Field;
 use tracing_subscriber::EnvFilter;
 use tracing_subscriber::fmt::format::{Writer, debug_fn};
 use tracing_subscriber::fmt::time::ChronoUtc;
 use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::SubscriberInitExt;
+
+use crate::text::escape;
 
 /// The `tracing` target of job output, which has its own byte limit in the queue.
 pub const OUTPUT_TARGET: &str = "cronlatch::events::run::output";
@@ -110,7 +112,12 @@ pub fn start(format: LogFormat, level: &str) -> Result<Log, LogError> {
     let terminal = io::stderr().is_terminal();
     let journal = open_journal(format)?;
     let to_journal = journal.is_some();
-    let queue = journal.map_or_else(|| Queue::start(StreamSink::new(io::stderr())), Queue::start);
+    let is_text = format == LogFormat::Text || (format == LogFormat::Auto && (terminal || stderr_is_journal()));
+    let queue = match journal {
+        Some(journal) => Queue::start(journal),
+        None if is_text => Queue::start(StreamSink::new(io::stderr())),
+        None => Queue::start(JsonSink(StreamSink::new(io::stderr()))),
+    };
     let queue = queue.map_err(LogError::Thread)?;
     let installed = if to_journal {
         tracing_subscriber::registry().with(filter).with(JournalLayer(queue.clone())).try_init().is_ok()
@@ -119,7 +126,7 @@ pub fn start(format: LogFormat, level: &str) -> Result<Log, LogError> {
         let writer = QueueWriter(queue.clone());
         let builder = tracing_subscriber::fmt().with_target(false).with_timer(timer).with_writer(writer);
         let builder = builder.with_env_filter(filter);
-        if format == LogFormat::Text || (format == LogFormat::Auto && (terminal || stderr_is_journal())) {
+        if is_text {
             builder.with_ansi(colours_enabled(terminal)).fmt_fields(debug_fn(format_text_field)).try_init().is_ok()
         } else {
             builder.json().flatten_event(true).with_current_span(false).with_span_list(false).try_init().is_ok()
@@ -159,14 +166,14 @@ pub fn colours_enabled(is_terminal: bool) -> bool {
 
 fn format_text_field(writer: &mut Writer<'_>, field: &Field, value: &dyn fmt::Debug) -> fmt::Result {
     match field.name() {
-        "message" => write!(writer, "{value:?}"),
+        "message" => writer.write_str(&escape::line(&format!("{value:?}"))),
         // Omit this daemon's identity and the fields that the message already contains.
         "host" | "instance" | "line" | "cut" | "attempt" | "scheduled_at" => Ok(()),
         name => {
             let text = format!("{value:?}");
             let plain = text.trim_matches('"');
             let simple = !plain.contains(|c: char| c.is_whitespace() || matches!(c, '"' | '\\' | '='));
-            write!(writer, " {name}={}", if simple { plain } else { &text })
+            write!(writer, " {name}={}", escape::line(if simple { plain } else { &text }))
         }
     }
 }
@@ -197,15 +204,27 @@ mod tests {
         assert!(filter("info=loud").is_err());
     }
 
-    #[test]
-    fn text_format_omits_fields_that_repeat_the_message() {
+    fn text_log(log: impl FnOnce()) -> String {
         let (reader, writer) = io::pipe().unwrap();
         let subscriber =
             tracing_subscriber::fmt().fmt_fields(debug_fn(format_text_field)).with_writer(Mutex::new(writer)).finish();
-        tracing::subscriber::with_default(subscriber, || {
+        tracing::subscriber::with_default(subscriber, log);
+        io::read_to_string(reader).unwrap()
+    }
+
+    #[test]
+    fn text_format_escapes_messages_and_fields() {
+        let owner = "a\u{202e}\u{2028}\n\x1bb";
+        let logged = text_log(|| tracing::info!(owner = %owner, reason = owner, "{owner} 👩\u{200d}💻"));
+        assert_eq!(logged.matches(r"a\u{202e}\u{2028}\n\u{1b}b").count(), 3, "{logged}");
+        assert!(logged.contains("👩\u{200d}💻"), "{logged}");
+    }
+
+    #[test]
+    fn text_format_omits_fields_that_repeat_the_message() {
+        let logged = text_log(|| {
             tracing::info!(job = "a", stream = "stderr", line = "out of paper", cut = false, "a: out of paper");
         });
-        let logged = io::read_to_string(reader).unwrap();
         assert!(logged.contains("a: out of paper job=a stream=stderr"), "{logged}");
         assert!(!logged.contains("line=") && !logged.contains("cut="), "{logged}");
     }

@@ -3,6 +3,7 @@
 use std::io::{self, Write};
 
 use super::queue::Sink;
+use crate::text::escape;
 
 #[derive(Debug)]
 pub(super) struct StreamSink<W> {
@@ -30,6 +31,15 @@ impl<W: Write + Send + 'static> Sink for StreamSink<W> {
     }
 }
 
+/// Escapes the characters that JSON permits in strings but that would affect a terminal.
+pub(super) struct JsonSink<S>(pub(super) S);
+
+impl<S: Sink> Sink for JsonSink<S> {
+    fn write_line(&mut self, line: &[u8]) -> io::Result<()> {
+        self.0.write_line(escape::json(&String::from_utf8_lossy(line)).as_bytes())
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -54,6 +64,13 @@ mod tests {
         fn flush(&mut self) -> io::Result<()> {
             Ok(())
         }
+    }
+
+    #[test]
+    fn json_lines_are_escaped() {
+        let mut sink = JsonSink(StreamSink::new(Vec::new()));
+        sink.write_line("\"ä\u{2028}\"\n".as_bytes()).unwrap();
+        assert_eq!(sink.0.writer, "\"ä\\u2028\"\n".as_bytes());
     }
 
     #[test]

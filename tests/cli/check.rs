@@ -6,6 +6,16 @@ use crate::cli::run_cli;
 use crate::support::fleet::Fleet;
 
 #[test]
+fn check_escapes_direction_controls_and_keeps_its_json_valid() {
+    let fleet = Fleet::new();
+    let job = "[jobs.\"a\u{202e}b\"]\nschedule = \"@daily\"\nshell = \"true\"\nuser = \"root\"\n";
+    fleet.configure("a", &format!("[database]\nurl = \"sqlite:///tmp/never-made.db\"\n{job}"));
+    let config = fleet.config_path("a");
+    assert!(run_cli(&config, &["check"]).stdout.starts_with("a\\u{202e}b: "));
+    assert_eq!(run_cli(&config, &["check", "--json"]).objects()[0]["job"], "a\u{202e}b");
+}
+
+#[test]
 fn check_json_gives_the_location_of_each_problem_and_warning() {
     let fleet = Fleet::new();
     let head = "[database]\nurl = \"sqlite:///tmp/never-made.db\"\n[jobs.a]\nschedule = \"@daily\"\n";

@@ -19,7 +19,7 @@ const LAYERS: [(&str, u32); 23] = [
     // A private module.
     ("text", 0),
     ("clock", 0),
-    ("telemetry", 0),
+    ("telemetry", 1),
     ("metrics", 0),
     // A private module.
     ("env_file", 1),

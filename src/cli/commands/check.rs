@@ -1,11 +1,13 @@
 //! `cronlatch check`: validates the configuration and describes each job.
 
-use std::path::Path;
+use std::ffi::OsStr;
+use std::os::unix::ffi::OsStrExt;
+use std::path::{Path, PathBuf};
 
 use clap::Args;
 use serde_json::json;
 
-use crate::cli::{Failure, print};
+use crate::cli::{Failure, escape, print};
 use crate::clock::{counted, human};
 use crate::config::{self, Loaded, Problem, ScheduleSummary, Settings};
 use crate::job::OnLeaseLost;
@@ -19,11 +21,17 @@ pub(super) struct Check {
     /// Print errors, warnings and job schedule descriptions as a JSON array
     #[arg(long)]
     json: bool,
+    /// Report only the problems for which a daemon running as this user refuses a reload. For ExecReload in systemd
+    #[arg(long)]
+    reload: bool,
 }
 
 impl Check {
     pub(super) fn run(&self, path: &Path) -> Result<(), Failure> {
-        let loaded = config::check(path);
+        let daemons_path = self.reload.then(main_process_config).flatten();
+        let path = daemons_path.as_deref().unwrap_or(path);
+        // A full check reads the secret files, but systemd may hide the unit's credentials from `ExecReload`.
+        let loaded = if self.reload { config::load_to_run(path) } else { config::check(path) };
         if self.json {
             let problems = loaded.problems.iter().map(|problem| problem_json(problem, "error"));
             let warnings = loaded.warnings.iter().map(|warning| problem_json(warning, "warning"));
@@ -42,10 +50,22 @@ impl Check {
             return Err(Failure::config(format!("found {problems} in the configuration")));
         }
         match &loaded.settings {
-            Some(settings) if !self.json => print(&summary(path, &loaded, settings)),
+            Some(settings) if !self.json && !self.reload => print(&summary(path, &loaded, settings)),
             _ => Ok(()),
         }
     }
+}
+
+/// Returns the `--config` of the systemd unit's main process, which a drop-in may have added to `ExecStart`.
+fn main_process_config() -> Option<PathBuf> {
+    let pid: u32 = std::env::var("MAINPID").ok()?.parse().ok()?;
+    let command_line = std::fs::read(format!("/proc/{pid}/cmdline")).ok()?;
+    let mut arguments = command_line.split(|byte| *byte == 0);
+    let value = match arguments.find_map(|argument| argument.strip_prefix(b"--config"))? {
+        [b'=', value @ ..] => value,
+        _ => arguments.next()?,
+    };
+    Some(OsStr::from_bytes(value).into())
 }
 
 /// Prints a JSON array in pieces, because the rows of 100,000 jobs would take more memory than the jobs.
@@ -54,7 +74,7 @@ fn print_rows(rows: impl Iterator<Item = serde_json::Value>) -> Result<(), Failu
     let (mut text, mut separator) = ("[".to_owned(), "");
     for row in rows {
         text.push_str(separator);
-        text.push_str(&format!("\n{row:#}").replace('\n', "\n  "));
+        text.push_str(&escape::json(&format!("\n{row:#}")).replace('\n', "\n  "));
         separator = ",";
         if text.len() >= PIECE_BYTES {
             print(&std::mem::take(&mut text))?;

@@ -11,7 +11,7 @@ use clap::Args;
 
 use crate::cli::output::print_stderr;
 use crate::cli::table::{Column, Overflow, table, width_of};
-use crate::cli::{Failure, print};
+use crate::cli::{Failure, escape, print};
 use crate::crontab::{self, Conversion, MAX_BYTES, Source, Span};
 use crate::job::instant::{TimeDirection, TimeInput, parse};
 use crate::job::schedule::parse_zone;
@@ -68,7 +68,7 @@ impl Import {
         let sources = self.files.iter().map(|name| self.read_source(name, &mut remaining)).collect::<Result<_, _>>()?;
         let conversion = convert(sources, zone, self.span(zone)?)?;
         if self.json {
-            print_pieces(json_array(conversion.json_objects()))?;
+            print_pieces(json_array(conversion.json_objects()).map(|piece| escape::json(&piece).into()))?;
         } else {
             print_pieces(conversion.toml())?;
             print_stderr(&conversion.report(|rows| table(&RUN_TIME_COLUMNS, rows, width_of(&io::stderr()))));

@@ -6,6 +6,8 @@ use chrono::{DateTime, SecondsFormat, Utc};
 use tracing::Level;
 use tracing::field::{Field, Visit};
 
+use crate::text::escape;
+
 /// The prefix of all field names, except those that the journal defines.
 const PREFIX: &str = "CRONLATCH_";
 
@@ -47,7 +49,7 @@ impl Entry {
 
     fn put_field(&mut self, field: &Field, value: &str) {
         match field.name() {
-            "message" => self.put("MESSAGE", value),
+            "message" => self.put("MESSAGE", &escape::lines(value)),
             name => self.put(&journal_name(name), value),
         }
     }
@@ -137,6 +139,12 @@ mod tests {
         let entry = encoded(|| tracing::error!(reason = "first\nPRIORITY=0\n"));
         let value = [b"CRONLATCH_REASON\n".as_slice(), &17_u64.to_le_bytes(), b"first\nPRIORITY=0\n\n"].concat();
         assert_eq!(entry, [format!("PRIORITY=3\n{HEAD}").as_bytes(), &value].concat());
+    }
+
+    #[test]
+    fn the_message_is_escaped_and_fields_keep_their_value() {
+        let entry = String::from_utf8(encoded(|| tracing::info!(owner = "a\u{202e}", "by a\u{202e}"))).unwrap();
+        assert!(entry.contains("MESSAGE=by a\\u{202e}\n") && entry.contains("OWNER=a\u{202e}\n"), "{entry}");
     }
 
     #[test]
