@@ -64,7 +64,8 @@ fn the_service_starts_reloads_and_waits_for_jobs_when_stopping() {
     host.wait_for(&["CRONLATCH_EVENT=daemon.reloaded", "CRONLATCH_JOBS=2"]);
     let slow = &host.wait_for(&["CRONLATCH_JOB=slow", "CRONLATCH_EVENT=run.started"])[0];
     host.write("/etc/cronlatch/cronlatch.toml", "[jobs");
-    host.must("systemctl reload cronlatch");
+    assert_ne!(host.run(["systemctl", "reload", "cronlatch"]).code, 0);
+    host.must("systemctl kill --kill-who=main -s HUP cronlatch");
     assert_eq!(field(&host.wait_for(&["CRONLATCH_EVENT=daemon.reload_refused"])[0], "PRIORITY"), "3");
     assert_eq!(host.property(UNIT, "ActiveState"), "active");
 
@@ -79,6 +80,34 @@ fn the_service_starts_reloads_and_waits_for_jobs_when_stopping() {
     );
     assert_eq!(host.journal(&["CRONLATCH_EVENT=daemon.stopped"]).len(), 1);
     assert_eq!((host.property(UNIT, "Result"), host.property(UNIT, "NRestarts")), ("success".into(), "0".into()));
+}
+
+#[test]
+#[ignore = "needs root with containers"]
+fn a_reload_fails_only_if_the_daemon_would_refuse_it() {
+    let host = Host::boot("one", "[jobs");
+    host.write("/etc/cronlatch/db-password", "hunter2\n");
+    for (unit, invalid_user) in [(UNIT, ""), (UNPRIVILEGED, "user = \"nobody\"")] {
+        // The database is unreachable, the password is a credential, and the missing program causes a warning.
+        let password = format!("/run/credentials/{unit}/db-password");
+        let database = format!("[database]\nurl = \"postgres://u@%2Fnone/d\"\npassword_file = {password:?}\n");
+        let config = |user: &str| format!("{database}[jobs.a]\nschedule = []\ncommand = [\"/none\"]\n{user}\n");
+        host.write("/etc/other.toml", &config("user = \"@daemon\""));
+        host.drop_in(unit, &format!("ExecStart=\nExecStart={} daemon --config /etc/other.toml", host::PROGRAM));
+        host.must(&format!("systemctl start {unit}"));
+        host.must(&format!("systemctl reload {unit}"));
+        host.wait_for(&[&format!("_SYSTEMD_UNIT={unit}"), "CRONLATCH_EVENT=daemon.reloaded"]);
+        let in_namespace = format!("nsenter -m -t {} cat {password}", host.property(unit, "MainPID"));
+        assert_eq!(host.must(&in_namespace), "hunter2\n", "the daemon keeps its credential");
+
+        host.write("/etc/other.toml", &config(invalid_user));
+        assert_ne!(host.run(["systemctl", "reload", unit]).code, 0, "{unit}");
+        assert_eq!(host.property(unit, "ActiveState"), "active");
+        host.must(&format!("systemctl stop {unit}"));
+    }
+    eventually("the problems are in the journal", WAIT_TIMEOUT, || {
+        host.must("journalctl -o cat").matches("/etc/other.toml:").count() == 2
+    });
 }
 
 #[test]
