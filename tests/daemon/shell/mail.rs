@@ -1,8 +1,10 @@
-//! `config/notify-by-mail` with Debian's Exim, whose `sendmail` exits first and delivers in a background process.
+//! `config/notify-by-mail` with Python's mail parser, and with Debian's Exim, whose `sendmail` exits first and delivers
+//! in a background process.
 
 use std::fs;
 use std::os::unix::fs::chown;
 use std::path::Path;
+use std::process::Command;
 
 use nix::unistd::{Uid, User};
 
@@ -63,4 +65,36 @@ fn every_notification_is_delivered_when_it_is_logged_as_sent() {
     let mailbox = read("mailbox");
     let delivered = jobs.iter().filter(|job| mailbox.contains(&format!("Subject: [cronlatch] {job} failed")));
     assert_eq!((delivered.count(), mailbox.matches("disk full").count()), (MAILS, MAILS), "{}", read("mainlog"));
+}
+
+/// Stands in for `sendmail`: checks the message's syntax, and prints its subject and body.
+const PARSER: &str = r#"exec python3 -c '
+import email, email.header, email.policy, sys
+raw = sys.stdin.buffer.read()
+message = email.message_from_bytes(raw, policy=email.policy.strict)
+assert raw.isascii() and all(len(line) <= 78 and not line.endswith(b" ") for line in raw.split(b"\n")), raw
+assert message["MIME-Version"] == "1.0" and message["Date"].datetime and message["To"] == "ops@localhost", raw
+assert not any(header.defects for header in message.values()), raw
+for word in email.message_from_bytes(raw)["Subject"].split():
+    str(email.header.make_header(email.header.decode_header(word)))  # Fails if the word splits a character.
+sys.stdout.buffer.write((message["Subject"] + "\n" + message.get_content()).encode())
+'"#;
+
+#[test]
+fn the_message_is_valid_for_any_job_name_and_output() {
+    let folder = tempfile::tempdir().unwrap();
+    let sendmail = folder.path().join("sendmail");
+    write_script(&sendmail, PARSER);
+    let tail = format!("größe = 5 \n.\n\ttab\r\n{} \n{}\n=41 end", "x".repeat(72), "日本語 long ".repeat(200));
+    for job in ["backup", "größe prüfen", "=?utf-8?Q?x?=", &"x".repeat(190), &"a🕒".repeat(95)] {
+        let output = Command::new(Path::new(env!("CARGO_MANIFEST_DIR")).join("config/notify-by-mail"))
+            .arg("ops@localhost")
+            .env("SENDMAIL", &sendmail)
+            .envs([("CRONLATCH_JOB", job), ("CRONLATCH_OUTPUT_TAIL", &tail)])
+            .output()
+            .unwrap();
+        assert!(output.status.success(), "{job}: {}", String::from_utf8_lossy(&output.stderr));
+        let expected = format!("[cronlatch] {job} failed\n\nEnd of the output:\n{tail}\n");
+        assert_eq!(String::from_utf8(output.stdout).unwrap(), expected);
+    }
 }
