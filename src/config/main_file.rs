@@ -131,12 +131,7 @@ fn read_drain(value: &Value<'_>) -> Result<Drain, InvalidValue> {
     if value.string().is_ok_and(|text| text == "infinite") {
         return Ok(Drain::Infinite);
     }
-    let add_hint = |InvalidValue(mut problems): InvalidValue| {
-        let remedies = problems.iter_mut().filter_map(|problem| problem.remedy.as_mut());
-        remedies.for_each(|remedy| remedy.push_str(" To wait without a limit, use `drain = \"infinite\"`."));
-        InvalidValue(problems)
-    };
-    value.duration(Duration::ZERO).map(Drain::Within).map_err(add_hint)
+    value.duration(Duration::ZERO).map(Drain::Within)
 }
 
 fn read_lock(section: &mut Section<'_>) -> (Option<LeaseTiming>, RawTiming) {

@@ -2,6 +2,7 @@
 
 use super::document::{InvalidValue, Section, Value};
 use super::duration::MINUTE;
+use super::size;
 use crate::job::output_storage::OutputStorage;
 
 /// Less would hardly exceed the tail in the run's row.
@@ -13,21 +14,14 @@ const MAX_PER_RUN: u64 = 64 << 20;
 pub fn read(section: &mut Section<'_>) -> OutputStorage {
     let defaults = OutputStorage::default();
     let store = section.field("store", Value::boolean).value_or(defaults.store);
-    let max_per_run = section.field("max_per_run", read_max_per_run).value();
+    let max_per_run = section.field("max_per_run", |value| value.size(MIN_SIZE..=MAX_PER_RUN)).value();
     let max_total = section.field("max_total", |value| read_max_total(value, max_per_run)).value_or(defaults.max_total);
     let keep = section.field("keep", |value| value.duration(MINUTE)).value_or(defaults.keep);
     OutputStorage { store, max_per_run: max_per_run.unwrap_or(defaults.max_per_run.min(max_total)), max_total, keep }
 }
 
-fn read_max_per_run(value: &Value<'_>) -> Result<u64, InvalidValue> {
-    match value.size(MIN_SIZE)? {
-        size @ ..=MAX_PER_RUN => Ok(size),
-        _ => Err(value.reject("The size must be at most 64M.", "To keep more, send the job's `output` to a file.")),
-    }
-}
-
 fn read_max_total(value: &Value<'_>, max_per_run: Option<u64>) -> Result<u64, InvalidValue> {
-    let size = value.size(MIN_SIZE)?;
+    let size = value.size(MIN_SIZE..=size::MAX)?;
     if max_per_run.is_some_and(|max_per_run| size < max_per_run) {
         return Err(value.reject("The size is less than `max_per_run`.", "Raise `max_total` or lower `max_per_run`."));
     }

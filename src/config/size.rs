@@ -1,4 +1,11 @@
-//! Parses sizes such as `"64K"`, `"512Mi"` and `"2GiB"`.
+//! Parses sizes such as `"64K"`, `"512Mi"` and `"2GiB"`, and suggests a valid one in place of other text.
+
+use std::ops::RangeInclusive;
+
+use super::duration::REMOVE_LIMIT;
+
+/// Some system calls take limits and file offsets as signed integers.
+pub const MAX: u64 = i64::MAX.unsigned_abs();
 
 #[derive(Debug, PartialEq, thiserror::Error)]
 pub enum InvalidSize {
@@ -13,18 +20,18 @@ pub enum InvalidSize {
     LowercaseUnit,
     #[error("A lowercase b means bits. The unit for bytes is {0}iB.")]
     Bits(char),
-    #[error("A size cannot have a fractional part or a separator. For 1.5G, write 1536M.")]
+    #[error("A size cannot have a fractional part or a separator.")]
     Fraction,
     #[error("The size must be at least {}.", format_size(*.0))]
     TooSmall(u64),
-    #[error("The size is too large.")]
-    TooLarge,
+    #[error("The size must be at most {}.", format_size(*.0))]
+    TooLarge(u64),
 }
 
 const UNITS: [(char, u64); 4] = [('K', 1 << 10), ('M', 1 << 20), ('G', 1 << 30), ('T', 1 << 40)];
 
 /// Returns the size in bytes. Units are powers of 1024, with or without `i` or `iB`.
-pub fn parse(text: &str, min: u64) -> Result<u64, InvalidSize> {
+pub fn parse(text: &str, bounds: &RangeInclusive<u64>) -> Result<u64, InvalidSize> {
     let text = text.trim();
     let (number, unit) = text.split_at(text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len()));
     if number.is_empty() {
@@ -35,9 +42,35 @@ pub fn parse(text: &str, min: u64) -> Result<u64, InvalidSize> {
     }
     let factor = factor(unit.trim_start())?;
     let bytes = number.parse::<u64>().ok().and_then(|number| number.checked_mul(factor));
-    // Some system calls take limits and file offsets as signed integers.
-    let bytes = bytes.filter(|bytes| i64::try_from(*bytes).is_ok()).ok_or(InvalidSize::TooLarge)?;
-    if bytes < min { Err(InvalidSize::TooSmall(min)) } else { Ok(bytes) }
+    let bytes = bytes.filter(|bytes| bytes <= bounds.end()).ok_or(InvalidSize::TooLarge(*bounds.end()))?;
+    if bytes < *bounds.start() { Err(InvalidSize::TooSmall(*bounds.start())) } else { Ok(bytes) }
+}
+
+/// Returns what to write in place of `text`, which is not valid for `key`. Every suggested value is within bounds.
+pub fn remedy(key: &str, text: &str, bounds: &RangeInclusive<u64>) -> String {
+    let setting = |bytes| format!("`{key} = \"{}\"`", format_size(bytes));
+    let means_unlimited = ["0", "-1", "false", "infinity", "max", "none", "unlimited"].contains(&text);
+    match intended(text) {
+        _ if means_unlimited && key.starts_with("memory") => REMOVE_LIMIT.to_owned(),
+        Some(bytes) if bounds.contains(&bytes) && bytes > 1 << 10 => format!("Use {}.", setting(bytes)),
+        Some(bytes) if bytes > *bounds.end() && key == "max_per_run" => {
+            "To keep more, send the job's `output` to a file.".to_owned()
+        }
+        _ => format!("Use a value such as {}.", setting((512 << 20).min(*bounds.end()))),
+    }
+}
+
+/// Reads a number with any spelling of a unit, or with none for bytes, and rounds it up to whole kibibytes.
+fn intended(text: &str) -> Option<u64> {
+    let text = text.trim().replace('_', "").to_ascii_uppercase();
+    let (number, unit) = text.split_at(text.find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(text.len()));
+    let factor = match unit.trim_start().trim_end_matches('B') {
+        "" => 1,
+        unit => factor(unit).ok()?,
+    };
+    let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
+    let scaled = format!("{whole}{fraction}").parse::<u64>().ok()?.checked_mul(factor)?;
+    scaled.div_ceil(10_u64.checked_pow(fraction.len().try_into().ok()?)?).checked_next_multiple_of(1 << 10)
 }
 
 fn factor(unit: &str) -> Result<u64, InvalidSize> {
@@ -63,6 +96,10 @@ fn format_size(bytes: u64) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn parse(text: &str, min: u64) -> Result<u64, InvalidSize> {
+        super::parse(text, &(min..=MAX))
+    }
 
     #[test]
     fn sizes_are_powers_of_1024() {
@@ -92,7 +129,7 @@ mod tests {
     fn enforces_bounds() {
         assert_eq!(parse("1K", 1 << 20), Err(InvalidSize::TooSmall(1 << 20)));
         for text in ["8388608T", "99999999999999999999K", "20000000T"] {
-            assert_eq!(parse(text, 0), Err(InvalidSize::TooLarge), "{text}");
+            assert_eq!(parse(text, 0), Err(InvalidSize::TooLarge(MAX)), "{text}");
         }
         assert!(parse("8388607T", 0).is_ok());
     }

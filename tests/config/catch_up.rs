@@ -22,7 +22,7 @@ fn invalid_catch_up_keys_are_reported_with_location_and_fix() {
             vec![
                 "7:1: jobs.a.catch_up_max_runs = 1001: The value is out of range. Use an integer from 1 to 1000."
                     .to_owned(),
-                r#"8:1: jobs.a.catch_up_spacing = "25h": The duration must be at most 1 day. Use a value such as `catch_up_spacing = "30s"`."#
+                r#"8:1: jobs.a.catch_up_spacing = "25h": The duration must be at most 1d. Use at most `catch_up_spacing = "1d"`."#
                     .to_owned(),
             ],
         ),

@@ -1,6 +1,7 @@
 //! Configuration loading: error messages, the effect of an invalid job file, and the samples in `config/`.
 
 mod account;
+mod advice;
 mod after;
 mod catch_up;
 mod contention;
@@ -38,27 +39,24 @@ fn invalid_job_keys_are_reported_with_location_and_fix() {
     let cases = [
         (r#"overlap = "always""#, r#"jobs.a.overlap = "always": Unknown value. Use "skip", "wait" or "replace"."#),
         ("overlap = 1", r#"jobs.a.overlap = 1: Expected a string, found an integer. Use "skip", "wait" or "replace"."#),
-        ("timeout = 30", r#"jobs.a.timeout = 30: The duration has no unit. For seconds, use "30s"."#),
+        ("timeout = 30", r#"jobs.a.timeout = 30: The duration has no unit. For seconds, use `timeout = "30s"`."#),
         (
             r#"timeout = "30""#,
-            r#"jobs.a.timeout = "30": Invalid duration: time unit needed, for example 30sec or 30ms. Use a value such as `timeout = "30s"`."#,
+            r#"jobs.a.timeout = "30": The duration has no unit. For seconds, use `timeout = "30s"`."#,
         ),
         (
             r#"timeout = "5M""#,
-            r#"jobs.a.timeout = "5M": The unit "M" (months) is not supported. The unit for minutes is "m". Use a value such as `timeout = "30s"`."#,
+            r#"jobs.a.timeout = "5M": The unit "M" is ambiguous. For minutes, use `timeout = "5m"`. For months of 30 days, use `timeout = "150d"`."#,
         ),
         (
             r#"timeout = "0s""#,
-            r#"jobs.a.timeout = "0s": The duration must be at least 1s. Use a value such as `timeout = "30s"`."#,
+            r#"jobs.a.timeout = "0s": The duration must be at least 1s. For no limit, remove the key, and do not set it in [defaults]."#,
         ),
         (
             "timeout = []",
             r#"jobs.a.timeout = []: Expected a duration, found a list. Use a value such as `timeout = "30s"`."#,
         ),
-        (
-            r#"ttl = "8d""#,
-            r#"jobs.a.ttl = "8d": A TTL can be at most 7d, but this one is 8d. Use a value such as `ttl = "3m"`."#,
-        ),
+        (r#"ttl = "8d""#, r#"jobs.a.ttl = "8d": The duration must be at most 7d. Use at most `ttl = "7d"`."#),
         (
             "parameters = 1",
             "jobs.a.parameters = 1: Expected a table, found an integer. Use `parameters = { NAME = \"...\" }`.",
@@ -149,7 +147,7 @@ command = [""]
              1000.",
             "cronlatch.toml:6:18: daemon.labels[1] = 3: Expected a string, found an integer. Put the value in quotes.",
             r#"cronlatch.toml:6:21: daemon.labels[2] = "": A label must have 1 to 64 characters, but this one has 0. Use a different value."#,
-            r#"cronlatch.toml:7:1: daemon.drain = "never": Invalid duration: expected number at 0. Use a value such as `drain = "30s"`. To wait without a limit, use `drain = "infinite"`."#,
+            r#"cronlatch.toml:7:1: daemon.drain = "never": Invalid duration: expected number at 0. To wait without a limit, use `drain = "infinite"`."#,
             r#"cronlatch.toml:8:1: daemon.max_running: Unknown key. Did you mean `max_running_jobs`?"#,
             r#"cronlatch.toml:10:1: log.level = "loud": Unknown value. Use "error", "warn", "info", "debug" or "trace"."#,
             "cronlatch.toml:12:1: http.listen = \"0.0.0.0:8470\": Other machines could connect to this address \
@@ -160,7 +158,7 @@ command = [""]
             r#"cronlatch.toml:17:1: jobs."b c".command = "/bin/true --verbose": Expected a list of strings, found a string. Use `command = ["PROGRAM", "ARGUMENT"]`, or `shell = "..."` for a /bin/sh command line."#,
             "cronlatch.toml:19:1: jobs.c.when_unreachable = \"run\": A job that runs on one host needs the database \
              to choose that host. Set `run_on = \"every\"`, or remove `when_unreachable`.",
-            r#"cronlatch.toml:20:1: jobs.c.every = 300: The duration has no unit. For seconds, use "300s"."#,
+            r#"cronlatch.toml:20:1: jobs.c.every = 300: The duration has no unit. For seconds, use `every = "5m"`."#,
             r#"cronlatch.toml:21:1: jobs.c.command = [""]: The program name is missing. Use `command = ["/PATH/TO/PROGRAM", "ARGUMENT"]`."#,
             "jobs.d/y.toml:2:1: jobs.d: Expected a table, found an integer. Use a [jobs.d] header with the keys \
              below it.",

@@ -131,8 +131,8 @@ fn invalid_notification_keys_are_reported_with_location_and_fix() {
         ),
         (
             "alert_if_no_success = \"0s\"",
-            "jobs.a.alert_if_no_success = \"0s\": The duration must be at least 1s. Use a value such as \
-             `alert_if_no_success = \"30s\"`.",
+            "jobs.a.alert_if_no_success = \"0s\": The duration must be at least 1s. For no alert, use \
+             `alert_if_no_success = \"never\"`.",
         ),
         (
             "failures_before_notice = 0\non_failure = \"tell\"",

@@ -87,7 +87,7 @@ fn invalid_process_keys_are_reported_with_location_and_fix() {
         ("nice = 20", "6:1: jobs.a.nice = 20: The value is out of range. Use an integer from -20 to 19."),
         (
             r#"limits = { memory = "512MB" }"#,
-            r#"6:12: jobs.a.limits.memory = "512MB": The unit MB is ambiguous because it can mean powers of 1000. The units M and MiB are powers of 1024. Use a value such as `memory = "512M"`."#,
+            r#"6:12: jobs.a.limits.memory = "512MB": The unit MB is ambiguous because it can mean powers of 1000. The units M and MiB are powers of 1024. Use `memory = "512M"`."#,
         ),
         (
             "limits = { memory = 512 }",
@@ -99,7 +99,7 @@ fn invalid_process_keys_are_reported_with_location_and_fix() {
         ),
         (
             r#"limits = { cpu_time = "1500ms" }"#,
-            r#"6:12: jobs.a.limits.cpu_time = "1500ms": Fractional seconds are not supported. Use whole seconds."#,
+            r#"6:12: jobs.a.limits.cpu_time = "1500ms": Fractional seconds are not supported. Use whole seconds, as in `cpu_time = "2s"`."#,
         ),
         (
             "limits = { open_files = 3 }",

@@ -15,10 +15,10 @@ const INVALID_KEYS: [(&str, &[&str]); 39] = [
     (
         r#"every = "1500ms""#,
         &[
-            r#"5:1: jobs.a.every = "1500ms": The interval must be a whole number of seconds, at least 1. Use a value such as "90s"."#,
+            r#"5:1: jobs.a.every = "1500ms": Fractional seconds are not supported. Use whole seconds, as in `every = "2s"`."#,
         ],
     ),
-    ("every = 300", &[r#"5:1: jobs.a.every = 300: The duration has no unit. For seconds, use "300s"."#]),
+    ("every = 300", &[r#"5:1: jobs.a.every = 300: The duration has no unit. For seconds, use `every = "5m"`."#]),
     (
         r#"every = "*/5 * * * *""#,
         &[
@@ -33,9 +33,14 @@ const INVALID_KEYS: [(&str, &[&str]); 39] = [
     ),
     (
         "every = \"1m\"\noffset = \"200ms\"",
-        &[r#"6:1: jobs.a.offset = "200ms": The offset must be a whole number of seconds. Use a value such as "30s"."#],
+        &[
+            r#"6:1: jobs.a.offset = "200ms": Fractional seconds are not supported. Use whole seconds, as in `offset = "1s"`."#,
+        ],
     ),
-    ("every = \"1m\"\noffset = 3", &[r#"6:1: jobs.a.offset = 3: The duration has no unit. For seconds, use "3s"."#]),
+    (
+        "every = \"1m\"\noffset = 3",
+        &[r#"6:1: jobs.a.offset = 3: The duration has no unit. For seconds, use `offset = "3s"`."#],
+    ),
     (
         r#"offset = "3s""#,
         &[r#"5:1: jobs.a.offset = "3s": This key has no effect without `every`. Set `every`, or remove `offset`."#],
@@ -63,7 +68,9 @@ const INVALID_KEYS: [(&str, &[&str]); 39] = [
     ),
     (
         r#"schedule = ["@daily", "0 0 30 2 *", 3]"#,
-        &["5:37: jobs.a.schedule[2] = 3: Expected a string, found an integer. Put the value in quotes."],
+        &[
+            "5:37: jobs.a.schedule[2] = 3: Expected a string, found an integer. See docs/configuration.md for the values of this key.",
+        ],
     ),
     (
         "timezone = \"Europe/Berlin\"\nschedule = [\"@daily\", \"0 0 30 2 *\", \"0 0 3 1 1 * 2020\", \"60 * * * *\"]",
@@ -121,11 +128,13 @@ const INVALID_KEYS: [(&str, &[&str]); 39] = [
     ),
     (
         "schedule = \"@daily\"\nsplay = \"500ms\"",
-        &[r#"6:1: jobs.a.splay = "500ms": Fractional seconds are not supported. Use whole seconds."#],
+        &[
+            r#"6:1: jobs.a.splay = "500ms": Fractional seconds are not supported. Use whole seconds, as in `splay = "1s"`."#,
+        ],
     ),
     (
         "schedule = \"@daily\"\nsplay = 5",
-        &[r#"6:1: jobs.a.splay = 5: The duration has no unit. For seconds, use "5s"."#],
+        &[r#"6:1: jobs.a.splay = 5: The duration has no unit. For seconds, use `splay = "5s"`."#],
     ),
     (
         "schedule = []\nsplay = \"5s\"\nactive_from = \"2027-01-01\"\nactive_until = \"2028-01-01\"\nblackouts = []\ndst_gap = \"run\"",
@@ -202,7 +211,7 @@ const INVALID_KEYS: [(&str, &[&str]); 39] = [
         "schedule = \"@daily\"\ntimezone = \"Europe/Berlin\"\nblackouts = [\n{ schedule = \"@often\", lasts = \"1h\" },\n{ schedule = \"@daily\", lasts = \"9000h\" },\n{ from = \"2027-12-25\", until = \"2027-12-24\" },\n{ from = \"2027-03-28T02:30\", until = \"2027-10-31T02:30\" }]",
         &[
             r#"8:3: jobs.a.blackouts[0].schedule = "@often": Cannot use "@often". The supported shorthands are @hourly, @daily, @midnight, @weekly, @monthly, @yearly and @annually."#,
-            r#"9:24: jobs.a.blackouts[1].lasts = "9000h": A blackout must last a whole number of seconds, from 1 second to 366 days. Use a value such as "2h"."#,
+            r#"9:24: jobs.a.blackouts[1].lasts = "9000h": The duration must be at most 366d. Use at most `lasts = "366d"`."#,
             r#"10:24: jobs.a.blackouts[2].until = "2027-12-24": This must be later than `from`. Swap or correct the two values."#,
             r#"11:3: jobs.a.blackouts[3].from = "2027-03-28T02:30": This time does not exist in Europe/Berlin because of a clock change. Include a UTC offset, as in `2027-03-28T03:00:00+02:00`."#,
             r#"11:30: jobs.a.blackouts[3].until = "2027-10-31T02:30": This time occurs twice in Europe/Berlin because of a clock change. Use `2027-10-31T02:30:00+02:00` or `2027-10-31T02:30:00+01:00`."#,

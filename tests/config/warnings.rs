@@ -64,7 +64,7 @@ fn schedule_warnings_include_location_and_fix() {
         (
             "every = \"1h\"\ncatch_up = \"all\"\ncatch_up_max_age = \"10m\"",
             &[
-                r#"7:1: jobs.a.catch_up_max_age = "10m": This is shorter than the interval between triggers (1h), so at most one missed trigger is caught up. Increase it, or set `catch_up = "latest"`."#,
+                r#"7:1: jobs.a.catch_up_max_age = "10m": This is shorter than the interval between triggers (1h), so at most one missed trigger is caught up. Increase it to at least "1h"."#,
             ],
         ),
         ("every = \"1h\"\ncatch_up_max_age = \"10m\"\nsplay = \"1h\"", &[]),

@@ -33,7 +33,7 @@ fn a_linger_time_over_a_day_is_refused() {
         .fleet
         .configure("web-1", &stage.schedule.clone().job("job", NEVER, "true", &["linger = \"25h\""]).on("web-1"));
     let answer = stage.ask(&["run", "job"]);
-    assert!(answer.code != 0 && answer.stderr.contains("The duration must be at most 24h."), "{answer:?}");
+    assert!(answer.code != 0 && answer.stderr.contains("The duration must be at most 1d."), "{answer:?}");
 }
 
 #[test]

@@ -370,3 +370,20 @@ fn each_expression_has_its_own_warnings() {
     assert_eq!(indexes, [0, 0, 2, 2]);
     assert!(Schedule::at(instant(FROM), Tz::UTC).warnings(instant(FROM)).is_empty());
 }
+
+#[test]
+fn six_fields_that_restrict_both_days_warn_about_spring() {
+    for days in ["13 * FRI", "1,15 JAN 1-5", "1-31 * MON", "13 * MON-SUN", "L-2 * FRI#2"] {
+        let schedule = utc(&format!("0 0 9 {days}"));
+        let [warning] = &warning_texts(&schedule)[..] else { panic!("{days}") };
+        assert!(warning.contains("Spring, which also uses six fields, requires both"), "{warning}");
+        let expressions = warning.split('"').skip(1).step_by(2);
+        let kept = Schedule::parse_with(expressions, &ParseOptions::in_zone(Tz::UTC)).unwrap();
+        let times = |schedule: &Schedule| -> Vec<_> {
+            std::iter::successors(Some(instant(FROM)), |at| schedule.next_after(*at)).take(100).collect()
+        };
+        assert_eq!((times(&kept), warning_texts(&kept)), (times(&schedule), Vec::new()), "{warning}");
+    }
+    assert!(warning_texts(&utc("0 0 9 1-7 * MON"))[0].ends_with("`MON#1` as the day of week."));
+    check(&[("0 9 13 * FRI", &[]), ("0 0 9 13 * ?", &[]), ("0 0 9 * * FRI", &[]), ("0 0 9 13 * FRI *", &[])]);
+}

@@ -6,7 +6,7 @@ use super::Section;
 use crate::config::job_keys::output::RawOutputKeep;
 use crate::config::job_keys::process::RawLimits;
 use crate::config::raw_job::RawJob;
-use crate::text::spelling::{closest_match, overlap};
+use crate::text::spelling::{are_opposites, most_similar, overlap};
 
 #[derive(Debug)]
 pub struct Keys {
@@ -106,7 +106,8 @@ pub static ALL: LazyLock<Vec<(&str, &Keys)>> = LazyLock::new(|| {
 });
 
 /// Names that other schedulers use, for which the most similar key is not the intended one.
-const SYNONYMS: [(&str, &str); 11] = [
+const SYNONYMS: [(&str, &str); 12] = [
+    ("active", "enabled"),
     ("retry", "retries"),
     ("retry_count", "retries"),
     ("cmd", "command"),
@@ -120,17 +121,27 @@ const SYNONYMS: [(&str, &str); 11] = [
     ("webhooks", "notify"),
 ];
 
+/// Names that other schedulers use for the opposite of `enabled`.
+const DISABLING: [&str; 7] = ["disable", "inactive", "pause", "paused", "skip", "suspend", "suspended"];
+
+const BOOLEAN_KEYS: [&str; 7] = ["enabled", "inherit", "pooler", "splay_by_host", "store", "store_output", "watch"];
+
 impl Keys {
     /// Returns the keys that `read` asks for, in that order. For use in a static, because the list is never freed.
     fn read_by<T>(read: fn(&mut Section<'_>) -> T, context: &'static str) -> Self {
         Self { context, known: Section::keys_read_by(read).leak() }
     }
 
-    /// Returns a message and a remedy for an unknown key.
-    pub fn explain_unknown(&self, key: &str) -> (String, String) {
+    /// Returns a message and a remedy for an unknown key. `switch` is its value, if that is a boolean.
+    pub fn explain_unknown(&self, key: &str, switch: Option<bool>) -> (String, String) {
         const UNKNOWN: &str = "Unknown key.";
         if let Some(near) = self.nearest(key) {
-            return (UNKNOWN.to_owned(), format!("Did you mean `{near}`?"));
+            let remedy = match switch.filter(|_| BOOLEAN_KEYS.contains(&near)) {
+                _ if !DISABLING.contains(&key) && !are_opposites(key, near) => format!("Did you mean `{near}`?"),
+                Some(switch) => format!("Use `{near} = {}`.", !switch),
+                None => format!("The similar key `{near}` has the opposite meaning; see docs/configuration.md."),
+            };
+            return (UNKNOWN.to_owned(), remedy);
         }
         if std::ptr::eq(self, &raw const LOCK) && !ALL.iter().any(|(_, keys)| keys.known.contains(&key)) {
             let remedy =
@@ -145,14 +156,21 @@ impl Keys {
     }
 
     /// Returns the key that was probably intended: a synonym, a similar one, or else one that contains or is contained
-    /// in `key` (`catch_up_max_age` for `max_age`).
+    /// in `key` (`catch_up_max_age` for `max_age`). It may have the opposite meaning.
     pub fn nearest(&self, key: &str) -> Option<&'static str> {
         if let Some((_, known)) = SYNONYMS.iter().find(|(name, known)| *name == key && self.known.contains(known)) {
             return Some(known);
         }
+        if DISABLING.contains(&key) && self.known.contains(&"enabled") {
+            return Some("enabled");
+        }
         const MIN_SUBSTRING: usize = 5;
         let known = || self.known.iter().copied();
-        closest_match(key, known()).or_else(|| known().find(|known| overlap(key, known, MIN_SUBSTRING)))
+        // `store_output` fits `dont_store_output` better than `output` does.
+        let longest_part = || known().rev().filter(|known| key.contains(known)).max_by_key(|known| known.len());
+        most_similar(key, known())
+            .or_else(|| longest_part().filter(|part| part.len() >= MIN_SUBSTRING))
+            .or_else(|| known().find(|known| overlap(key, known, MIN_SUBSTRING)))
     }
 }
 
@@ -179,7 +197,7 @@ mod tests {
 
     #[test]
     fn names_the_table_that_a_misplaced_key_belongs_in() {
-        let (_, remedy) = LOCK.explain_unknown("timeout");
+        let (_, remedy) = LOCK.explain_unknown("timeout", None);
         assert_eq!(remedy, "It belongs in a job.");
     }
 }

@@ -196,7 +196,7 @@ impl<'a> Section<'a> {
                 break;
             }
             if !self.keys.known.contains(&key.get_ref().as_ref()) {
-                let (message, remedy) = self.keys.explain_unknown(key.get_ref());
+                let (message, remedy) = self.keys.explain_unknown(key.get_ref(), value.get_ref().as_bool());
                 // The value of an unknown key could be a secret.
                 let location = self.location.key(key.get_ref(), key.span().start, value.span()).secret();
                 self.problems.push(location.problem(message, remedy));

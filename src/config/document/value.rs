@@ -10,9 +10,16 @@ use toml::de::DeValue;
 
 use super::budget::MAX_ENTRIES;
 use super::{Keys, Located, Location, Section, describe_lookalike, find_expansion};
+use crate::config::duration::{Bounds, InvalidDuration};
 use crate::config::problem::{MAX_PROBLEMS, Problem};
-use crate::config::{duration, size};
+use crate::config::size;
 use crate::job::{Moment, Pattern};
+
+/// The keys for which `"true"` is as meaningful as any other text.
+const TEXT_KEYS: [&str; 7] = ["command", "default", "env", "headers", "on_failure", "on_recovery", "values"];
+/// The keys whose strings have a syntax that no number or date fits.
+const STRUCTURED_KEYS: [&str; 7] = ["direct_url", "output", "ping_url", "public_url", "schedule", "timezone", "url"];
+const NOT_TEXT: &str = "See docs/configuration.md for the values of this key.";
 
 /// The problems that make a value invalid. Never empty.
 #[derive(Debug)]
@@ -71,6 +78,9 @@ impl<'a> Value<'a> {
         match self.inner {
             DeValue::String(text) => Ok(text.to_string()),
             DeValue::Array(_) | DeValue::Table(_) => Err(self.wrong_type("a string", "Use one quoted string.")),
+            // In quotes, `lock = false` would name a lock, and `timezone = 1` would still be invalid.
+            DeValue::Boolean(_) if !TEXT_KEYS.contains(&self.key) => Err(self.wrong_type("a string", NOT_TEXT)),
+            _ if STRUCTURED_KEYS.contains(&self.key) => Err(self.wrong_type("a string", NOT_TEXT)),
             _ => Err(self.wrong_type("a string", "Put the value in quotes.")),
         }
     }
@@ -136,35 +146,38 @@ impl<'a> Value<'a> {
         all(elements.iter().map(|element| element.integer(bounds.clone())))
     }
 
-    pub fn size(&self, min: u64) -> Result<u64, InvalidValue> {
-        let remedy = || format!("Use a value such as `{} = \"512M\"`.", self.key);
+    pub fn size(&self, bounds: RangeInclusive<u64>) -> Result<u64, InvalidValue> {
+        let remedy = || size::remedy(self.key, &self.scalar_text(), &bounds);
         match self.inner {
-            DeValue::String(text) => size::parse(text, min).map_err(|error| self.reject(error.to_string(), remedy())),
+            DeValue::String(text) => {
+                size::parse(text, &bounds).map_err(|error| self.reject(error.to_string(), remedy()))
+            }
             DeValue::Integer(_) | DeValue::Float(_) => Err(self.reject("The size has no unit.", remedy())),
             _ => Err(self.wrong_type("a size", remedy())),
         }
     }
 
     pub fn duration(&self, min: Duration) -> Result<Duration, InvalidValue> {
-        let remedy = || format!("Use a value such as `{} = \"30s\"`.", self.key);
-        match self.inner {
-            DeValue::String(text) => {
-                duration::parse(text, min).map_err(|error| self.reject(error.to_string(), remedy()))
-            }
-            DeValue::Integer(_) | DeValue::Float(_) => {
-                let number = self.location.source_text().unwrap_or_default();
-                Err(self.reject("The duration has no unit.", format!("For seconds, use \"{number}s\".")))
-            }
-            _ => Err(self.wrong_type("a duration", remedy())),
-        }
+        self.duration_within(Bounds::at_least(min))
     }
 
     pub fn whole_seconds(&self, min: Duration) -> Result<Duration, InvalidValue> {
-        let duration = self.duration(min)?;
-        if duration.subsec_nanos() > 0 {
-            return Err(self.reject("Fractional seconds are not supported.", "Use whole seconds."));
-        }
-        Ok(duration)
+        self.duration_within(Bounds::at_least(min).whole_seconds())
+    }
+
+    pub fn duration_within(&self, bounds: Bounds) -> Result<Duration, InvalidValue> {
+        let remedy = || bounds.remedy(self.key, &self.scalar_text());
+        let parsed = match self.inner {
+            DeValue::String(text) => bounds.parse(text),
+            DeValue::Integer(_) | DeValue::Float(_) => Err(InvalidDuration::NoUnit),
+            _ => return Err(self.wrong_type("a duration", remedy())),
+        };
+        parsed.map_err(|error| self.reject(error.to_string(), remedy()))
+    }
+
+    /// Returns the content of a string, or any other value as written.
+    pub fn scalar_text(&self) -> String {
+        self.string().unwrap_or_else(|_| self.location.source_text().unwrap_or_default())
     }
 
     /// Looks up a string in a fixed set of keywords.
@@ -182,9 +195,13 @@ impl<'a> Value<'a> {
     }
 
     pub fn absolute_path(&self) -> Result<PathBuf, InvalidValue> {
+        let remedy = || format!("Use `{} = \"/...\"`.", self.key);
+        if !self.is_string() {
+            return Err(self.wrong_type("a string", remedy()));
+        }
         let path = PathBuf::from(self.c_string()?);
         if !path.is_absolute() {
-            return Err(self.reject("The path must be absolute.", format!("Use `{} = \"/...\"`.", self.key)));
+            return Err(self.reject("The path must be absolute.", remedy()));
         }
         Ok(path)
     }

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use chrono::{DateTime, Utc};
 
-use crate::config::document::{Field, InvalidValue, Value, key, key_group};
-use crate::config::duration::DAY;
+use crate::config::document::{Field, key, key_group};
+use crate::config::duration::{Bounds, DAY};
 use crate::config::problem::Problem;
 use crate::config::schedule_keys::{SCHEDULE_KEYS, ScheduleCache, periods};
 use crate::job::CatchUp;
@@ -19,6 +19,8 @@ const DEFAULT_MAX_RUNS: u32 = 10;
 const MAX_RUNS: u32 = 1_000;
 /// A shorter `catch_up_max_age` is certainly a mistake.
 const MIN_AGE: Duration = Duration::from_secs(1);
+/// Runs that are further apart would not be catching up.
+const SPACING: Bounds = Bounds::between(Duration::ZERO, DAY);
 
 const POLICIES: [(&str, Policy); 3] = [("latest", Policy::Latest), ("none", Policy::None), ("all", Policy::All)];
 
@@ -27,7 +29,7 @@ key_group! {
         pub policy: Field<Policy> = key("catch_up", |value| value.keyword(&POLICIES)),
         pub max_age: Field<Duration> = key("catch_up_max_age", |value| value.duration(MIN_AGE)),
         pub max_runs: Field<u32> = key("catch_up_max_runs", |value| value.integer(1..=MAX_RUNS)),
-        pub spacing: Field<Duration> = key("catch_up_spacing", read_spacing),
+        pub spacing: Field<Duration> = key("catch_up_spacing", |value| value.duration_within(SPACING)),
     }
 }
 
@@ -65,16 +67,6 @@ impl RawCatchUp {
         }
         found.into_iter().flatten().collect()
     }
-}
-
-fn read_spacing(value: &Value<'_>) -> Result<Duration, InvalidValue> {
-    let spacing = value.duration(Duration::ZERO)?;
-    let remedy = "Use a value such as `catch_up_spacing = \"30s\"`.";
-    // Runs that are further apart would not be catching up.
-    if spacing > DAY {
-        return Err(value.reject("The duration must be at most 1 day.", remedy));
-    }
-    Ok(spacing)
 }
 
 /// Returns the default for `catch_up_max_age`.

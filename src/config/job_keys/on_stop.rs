@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use super::notifications::{NotifyCommand, read_notify_command};
-use crate::clock::human;
 use crate::config::document::{Field, key, key_group};
+use crate::config::duration;
 use crate::config::problem::Problem;
 use crate::job::JobName;
 use crate::lock::LeaseTiming;
@@ -33,7 +33,7 @@ impl RawOnStop {
         let (Some(command), timeout) = (command, self.timeout.value_or(DEFAULT_TIMEOUT)) else { return Ok(timing) };
         timing.with_stop_timeout(timeout).map_err(|needed| {
             let [heartbeat, grace, timeout, ttl, needed] =
-                [timing.heartbeat(), timing.kill_grace(), timeout, timing.ttl().get(), needed].map(human);
+                [timing.heartbeat(), timing.kill_grace(), timeout, timing.ttl().get(), needed].map(duration::format);
             let message = format!(
                 "The TTL of job {job} leaves no time for `on_stop`: 3 * heartbeat ({heartbeat}) + kill_grace ({grace}) \
                  + on_stop_timeout ({timeout}) + ttl / 12 exceeds ttl ({ttl})."

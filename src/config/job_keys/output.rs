@@ -5,6 +5,7 @@ use std::time::Duration;
 use crate::config::document::{Field, InvalidValue, OUTPUT_KEEP, Value, key, key_group};
 use crate::config::duration::SECOND;
 use crate::config::problem::Problem;
+use crate::config::size;
 use crate::job::{OutputFile, OutputRetention, OutputTo};
 
 const PLACEHOLDERS: [&str; 5] = ["job", "host", "run", "date", "time"];
@@ -31,7 +32,7 @@ pub enum Destination {
 
 key_group! {
     pub struct RawOutputKeep {
-        size: Field<u64> = key("size", |value| value.size(MIN_SIZE)),
+        size: Field<u64> = key("size", |value| value.size(MIN_SIZE..=size::MAX)),
         files: Field<u32> = key("files", |value| value.integer(0..=MAX_FILES)),
         age: Field<Duration> = key("age", |value| value.duration(SECOND)),
     }

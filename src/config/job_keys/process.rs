@@ -10,7 +10,8 @@ use super::pass_env::read_pass_env;
 use crate::config::document::{
     Field, InvalidValue, LIMITS, Located, Location, STDIN, Value, key, key_group, secret_key,
 };
-use crate::config::duration::SECOND;
+use crate::config::duration::{Bounds, SECOND};
+use crate::config::size;
 use crate::job::{GroupLimits, Job, Limits, ProcessSetup, Stdin, Umask};
 
 /// No program can be loaded into a smaller address space.
@@ -49,11 +50,11 @@ pub enum User {
 
 key_group! {
     pub struct RawLimits {
-        memory: Field<u64> = key("memory", |value| value.size(MIN_MEMORY)),
+        memory: Field<u64> = key("memory", |value| value.size(MIN_MEMORY..=size::MAX)),
         cpu_time: Field<Duration> = key("cpu_time", |value| value.whole_seconds(SECOND)),
         open_files: Field<u32> = key("open_files", |value| value.integer(MIN_OPEN_FILES..=u32::MAX)),
         processes: Field<u32> = key("processes", |value| value.integer(1..=u32::MAX)),
-        memory_max: Field<u64> = key("memory_max", |value| value.size(MIN_MEMORY)),
+        memory_max: Field<u64> = key("memory_max", |value| value.size(MIN_MEMORY..=size::MAX)),
         cpu_quota: Field<u64> = key("cpu_quota", read_cpu_quota),
         tasks: Field<u32> = key("tasks", |value| value.integer(1..=MAX_TASKS)),
     }
@@ -110,12 +111,7 @@ fn read_cpu_quota(value: &Value<'_>) -> Result<u64, InvalidValue> {
 }
 
 pub fn read_linger(value: &Value<'_>) -> Result<Duration, InvalidValue> {
-    let linger = value.duration(Duration::ZERO)?;
-    if linger > Job::MAX_LINGER {
-        let remedy = "Start long-running processes with `systemd-run`.";
-        return Err(value.reject("The duration must be at most 24h.", remedy));
-    }
-    Ok(linger)
+    value.duration_within(Bounds::between(Duration::ZERO, Job::MAX_LINGER))
 }
 
 fn read_user(value: &Value<'_>) -> Result<User, InvalidValue> {

@@ -2,15 +2,16 @@
 
 use std::time::Duration;
 
-use crate::config::document::{Field, Located, Location, key, key_group};
+use crate::config::document::{Field, InvalidValue, Located, Location, Value, key, key_group};
+use crate::config::duration::{self, Bounds};
 use crate::config::problem::Problem;
-use crate::lock::{InvalidTiming, LeaseTiming};
+use crate::lock::{InvalidTiming, LeaseTiming, Ttl};
 
 key_group! {
     pub struct RawTiming {
-        ttl: Field<Duration> = key("ttl", |value| value.duration(Duration::ZERO)),
-        heartbeat: Field<Duration> = key("heartbeat", |value| value.duration(Duration::ZERO)),
-        kill_grace: Field<Duration> = key("kill_grace", |value| value.duration(Duration::ZERO)),
+        ttl: Field<Duration> = key("ttl", read),
+        heartbeat: Field<Duration> = key("heartbeat", read),
+        kill_grace: Field<Duration> = key("kill_grace", read),
     }
 }
 
@@ -18,6 +19,29 @@ key_group! {
 const DEFAULT_TTL: Duration = Duration::from_secs(180);
 const DEFAULT_HEARTBEAT: Duration = Duration::from_secs(30);
 const DEFAULT_KILL_GRACE: Duration = Duration::from_secs(15);
+
+/// Parses one of the three keys. If the value that the remedy suggests conflicts with the defaults of the other two,
+/// the remedy says so.
+fn read(value: &Value<'_>) -> Result<Duration, InvalidValue> {
+    let bounds = Bounds::between(Duration::ZERO, Ttl::MAX);
+    value.duration_within(bounds).map_err(|mut invalid| {
+        let Some(intended) = duration::intended(value.key, &value.scalar_text()) else { return invalid };
+        let or_default = |key, default| if key == value.key { intended.min(Ttl::MAX) } else { default };
+        let (ttl, heartbeat) = (or_default("ttl", DEFAULT_TTL), or_default("heartbeat", DEFAULT_HEARTBEAT));
+        let Err(error) = LeaseTiming::new(ttl, heartbeat, or_default("kill_grace", DEFAULT_KILL_GRACE)) else {
+            return invalid;
+        };
+        for remedy in invalid.0.iter_mut().filter_map(|problem| problem.remedy.as_mut()) {
+            *remedy = match error {
+                InvalidTiming::NoRoom { .. } => {
+                    format!("{remedy} The other keys must fit it. With their defaults: {error}")
+                }
+                InvalidTiming::Ttl(_) | InvalidTiming::HeartbeatTooShort(_) => bounds.remedy(value.key, ""),
+            };
+        }
+        invalid
+    })
+}
 
 impl RawTiming {
     /// Returns whether all three keys are absent.

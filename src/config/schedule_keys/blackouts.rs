@@ -5,6 +5,7 @@ use std::time::Duration;
 use super::raw::read_moment;
 use super::validation::{Validated, both, locate_error};
 use crate::config::document::{BLACKOUT, Field, InvalidValue, Located, Section, Value};
+use crate::config::duration::{Bounds, DAY, SECOND};
 use crate::job::Moment;
 use crate::job::schedule::{Blackout, InvalidBlackout, LocalBounds, ParseOptions, Usage};
 
@@ -62,7 +63,8 @@ fn read(section: &mut Section<'_>) -> Option<RawBlackout> {
     let from = section.field("from", read_moment);
     let until = section.field("until", read_moment);
     let schedule = section.field("schedule", Value::string);
-    let lasts = section.field("lasts", |value| value.whole_seconds(Duration::from_secs(1)));
+    let lasts =
+        section.field("lasts", |value| value.duration_within(Bounds::between(SECOND, 366 * DAY).whole_seconds()));
     let is_present = [!from.is_absent(), !until.is_absent(), !schedule.is_absent(), !lasts.is_absent()];
     let message = match is_present {
         [true, true, false, false] | [false, false, true, true] => None,

@@ -23,7 +23,7 @@ key_group! {
     pub struct RawSchedule {
         /// Whichever of `schedule`, `every`, `at` and `after` is set.
         pub trigger: Field<TriggerKey> = read_trigger,
-        pub offset: Field<Duration> = key("offset", |value| value.duration(Duration::ZERO)),
+        pub offset: Field<Duration> = key("offset", |value| value.whole_seconds(Duration::ZERO)),
         pub timezone: Field<Tz> = key("timezone", read_zone),
         pub dst_gap: Field<GapRule> = key("dst_gap", |value| value.keyword(&GAPS)),
         pub dst_fold: Field<FoldRule> = key("dst_fold", |value| value.keyword(&FOLDS)),
@@ -71,7 +71,7 @@ pub fn read_zone(value: &Value<'_>) -> Result<Tz, InvalidValue> {
 /// Parses `schedule`, `every`, `at` and `after`, which are mutually exclusive.
 fn read_trigger(section: &mut Section<'_>) -> Field<TriggerKey> {
     let schedule = section.field("schedule", |value| value.one_or_more(Value::string).map(TriggerKey::Expressions));
-    let every = section.field("every", |value| value.duration(SECOND).map(TriggerKey::Every));
+    let every = section.field("every", |value| value.whole_seconds(SECOND).map(TriggerKey::Every));
     // Messages list the keys in the order in which they are first read, and `offset` belongs next to `every`.
     section.field("offset", |_| Ok(()));
     let at = section.field("at", |value| read_moment(value).map(TriggerKey::At));

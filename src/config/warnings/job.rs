@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use crate::clock::human;
 use crate::config::document::Location;
+use crate::config::duration;
 use crate::config::problem::Problem;
 use crate::config::raw_job::RawJob;
 use crate::job::{Job, JobName, OnLeaseLost, OutputTo, Overlap, RunOn};
@@ -48,7 +48,7 @@ fn short_replace_wait(job: &Job, keys: &RawJob) -> Option<Problem> {
     matches!(job.overlap, Overlap::Replace(_)).then(|| {
         let message = format!(
             "The wait can end before the replaced run has stopped, which can take up to {keys_named} ({}).",
-            human(grace)
+            duration::format(grace)
         );
         wait_for.location.problem(message, format!("Make `wait_for` longer than {keys_named}.")).cross_key()
     })
@@ -88,7 +88,7 @@ impl LockUsers {
             return None;
         };
         (*other != ttl).then(|| {
-            let (own, other) = (human(ttl.get()), human(other.get()));
+            let (own, other) = (duration::format(ttl.get()), duration::format(other.get()));
             let message = format!(
                 "Job {first} ({}) uses the same lock with a `ttl` of {other}, but this job uses {own}.",
                 other_location.relative_to(location)

@@ -4,9 +4,8 @@ use std::time::Duration;
 
 use chrono::{DateTime, Utc};
 
-use crate::clock::human;
 use crate::config::document::{Located, Location};
-use crate::config::duration::{DAY, HOUR};
+use crate::config::duration::{self, DAY, HOUR};
 use crate::config::problem::Problem;
 use crate::config::raw_job::RawJob;
 use crate::config::schedule_keys::{RawSchedule, TriggerKey, periods};
@@ -82,7 +81,7 @@ fn uneven_interval(trigger: &Located<TriggerKey>) -> Option<Problem> {
     (period >= HOUR && !is_even).then(|| {
         let message = format!(
             "An interval of {} does not divide a day evenly, so the job runs at different times each day.",
-            human(period)
+            duration::format(period)
         );
         trigger.location.problem(message, "Use a divisor of 24h, or use `schedule`.")
     })
@@ -93,7 +92,7 @@ fn long_splay(keys: &RawSchedule, period: Duration) -> Option<Problem> {
     let message = format!(
         "This is longer than the shortest interval between triggers ({}), so a run may not start until the next one \
          is due.",
-        human(period)
+        duration::format(period)
     );
     Some(splay.location.problem(message, "Decrease it.").cross_key())
 }
@@ -103,9 +102,12 @@ fn short_catch_up_age(job: &Job, keys: &RawJob, period: Duration) -> Option<Prob
     matches!(job.catch_up, CatchUp::All { .. }).then(|| {
         let message = format!(
             "This is shorter than the interval between triggers ({}), so at most one missed trigger is caught up.",
-            human(period)
+            duration::format(period)
         );
-        max_age.location.problem(message, "Increase it, or set `catch_up = \"latest\"`.").cross_key()
+        max_age
+            .location
+            .problem(message, format!("Increase it to at least \"{}\".", duration::format(period)))
+            .cross_key()
     })
 }
 
@@ -113,8 +115,10 @@ fn short_catch_up_age(job: &Job, keys: &RawJob, period: Duration) -> Option<Prob
 fn short_alert(keys: &RawJob, period: Duration) -> Option<Problem> {
     let alert = keys.notices.alert_if_no_success.located()?;
     alert.value.is_some_and(|alert| alert <= period).then(|| {
-        let message =
-            format!("Triggers can be {} apart, so this alert fires even if every run succeeds.", human(period));
+        let message = format!(
+            "Triggers can be {} apart, so this alert fires even if every run succeeds.",
+            duration::format(period)
+        );
         alert.location.problem(message, "Make it longer than that interval plus the longest run time.").cross_key()
     })
 }

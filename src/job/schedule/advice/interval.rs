@@ -32,10 +32,11 @@ pub(crate) fn interval_setting(length: &str) -> Option<String> {
 }
 
 fn parse(length: &str) -> Option<Duration> {
-    let has_months = length.split(|c: char| !c.is_ascii_alphabetic()).any(|unit| unit == "M");
+    let mut units = length.split(|c: char| !c.is_ascii_alphabetic());
+    let is_variable = units.any(|unit| matches!(unit, "M" | "y" | "Y" | "yr" | "yrs"));
     let length = length.trim().to_ascii_lowercase();
     // Months and years vary in length, so a fixed interval would drift.
-    let is_fixed = !has_months && !length.contains("month") && !length.contains("year");
+    let is_fixed = !is_variable && !length.contains("month") && !length.contains("year");
     let has_unit = length.ends_with(|c: char| c.is_ascii_alphabetic());
     // The number is omitted in `every hour`.
     let count = if length.starts_with(|c: char| c.is_ascii_digit()) { "" } else { "1" };

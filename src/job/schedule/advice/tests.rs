@@ -116,8 +116,36 @@ fn other_errors_keep_their_message() {
         "daily\u{1b}",
         "@reboot",
         "@every 3M",
+        "@every 1y",
         "0 30 9 * MON *",
     ] {
         assert_eq!(explain(text), Schedule::parse(text, Tz::UTC).unwrap_err().to_string());
     }
+}
+
+#[test]
+fn the_rewrite_of_an_item_is_valid_in_its_place() {
+    let values = ["", "0", "2", "7", "12", "23", "59", "60", "sun", "FRI", "jan", "DEC", "2030"];
+    let ranges = values.iter().flat_map(|first| values.map(|last| format!("{first}-{last}")));
+    let bases: Vec<String> = ranges.chain(values.map(str::to_owned)).collect();
+    let items =
+        bases.iter().flat_map(|base| ["", "/2", "/0", "/x", "/70", "/2/2", "#6"].map(|end| format!("{base}{end}")));
+    let mut rewritten = 0;
+    for (item, index) in items.flat_map(|item| (0..7).map(move |index| (item.clone(), index))) {
+        let parse = |item: &str| {
+            let mut fields = ["*"; 7];
+            fields[index] = item;
+            Schedule::parse(&fields.join(" "), Tz::UTC)
+        };
+        let Err(InvalidSchedule::Field { problem, .. }) = parse(&item) else { continue };
+        let rewrite = match problem {
+            FieldProblem::Backwards { rewrite } | FieldProblem::StepAfterName { rewrite } => rewrite,
+            FieldProblem::BareStep { step } => format!("*{step}"),
+            FieldProblem::Nth { weekday } => format!("{weekday}#1,{weekday}L"),
+            _ => continue,
+        };
+        assert_eq!(parse(&rewrite).err(), None, "{item} in field {index}");
+        rewritten += 1;
+    }
+    assert!(rewritten > 100, "{rewritten}");
 }

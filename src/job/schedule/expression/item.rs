@@ -38,10 +38,10 @@ pub fn parse_item(field: Field, item: &str, job: Option<&JobName>) -> Result<Ite
 
 /// Parses `*`, `*/n`, `a`, `a/n`, `a-b` or `a-b/n`.
 fn parse_step_range(field: Field, item: &str) -> Result<StepRange, FieldProblem> {
-    if item.starts_with('/') {
+    let (range, step) = split_step(item)?;
+    if range.is_empty() {
         return Err(FieldProblem::BareStep { step: item.to_owned() });
     }
-    let (range, step) = split_step(item)?;
     if range == "*" {
         return Ok(StepRange { first: field.least(), last: field.greatest(), step: step.unwrap_or(1) });
     }

@@ -5,10 +5,33 @@ use crate::job::schedule::expression::{Field, Fields, RelativeDay, Tokens};
 
 const FEBRUARY: u16 = 2;
 
-/// Warns about fields such as `1-7 * MON` and `L * FRI`. The author probably means the first Monday or the last Friday,
-/// but cron combines the day fields with OR.
+/// Warns if the author probably expects both day fields to match, but cron combines them with OR. That is likely with
+/// six fields, which is Spring's format, and for fields that look like the first Monday or the last Friday.
 pub(super) fn either_day_field(fields: &Fields, tokens: &Tokens<'_>) -> Option<String> {
-    if !fields.ors_day_fields() || fields.weekday.is_any() || !fields.weekday.relative.is_empty() {
+    if !fields.ors_day_fields() {
+        return None;
+    }
+    let [minute, hour, day, month, weekday] = tokens.crontab;
+    let problem = format!("The job runs when either day of month `{day}` or day of week `{weekday}` matches");
+    let remedy = relative_day_remedy(fields);
+    let (Some(second), None) = (tokens.second, tokens.year) else { return Some(format!("{problem}. {}.", remedy?)) };
+    if fields.day.is_any() && fields.weekday.is_any() {
+        return None;
+    }
+    let remedy = remedy.unwrap_or_else(|| {
+        let [by_day, by_weekday] = [[day, month, "*"], ["*", month, weekday]]
+            .map(|date| format!("{second} {minute} {hour} {}", date.join(" ")));
+        format!(
+            "To require both, use `{by_day}` and test the day of week in the command. To keep the current days, use \
+             `schedule = [\"{by_day}\", \"{by_weekday}\"]`"
+        )
+    });
+    Some(format!("{problem}, but Spring, which also uses six fields, requires both. {remedy}."))
+}
+
+/// Rewrites fields such as `1-7 * MON` and `L * FRI` with a relative day.
+fn relative_day_remedy(fields: &Fields) -> Option<String> {
+    if fields.weekday.is_any() || !fields.weekday.relative.is_empty() {
         return None;
     }
     let weekdays = fields.weekday.to_vec();
@@ -32,8 +55,7 @@ pub(super) fn either_day_field(fields: &Fields, tokens: &Tokens<'_>) -> Option<S
         }
         _ => return None,
     };
-    let [_, _, day, _, weekday] = tokens.crontab;
-    Some(format!("The job runs when either day of month `{day}` or day of week `{weekday}` matches. {remedy}."))
+    Some(remedy)
 }
 
 pub(super) fn matches_end_of_february(fields: &Fields) -> bool {
