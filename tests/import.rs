@@ -113,7 +113,7 @@ fn a_system_crontab_is_detected_by_path_and_its_jobs_pass_check() {
     let jobs = jobs(&output.stdout);
     let names: Vec<&str> = jobs.keys().map(String::as_str).collect();
     let expected = [
-        "artisan",
+        "artisan-schedule-run",
         "certbot",
         "checkarray",
         "cron",
@@ -377,11 +377,56 @@ fn invalid_arguments_and_files_give_the_expected_exit_codes() {
 }
 
 #[test]
-fn flock_gets_a_warning_because_it_does_not_work_across_hosts() {
-    let text = "0 1 * * * flock -n /run/a.lock a\n0 2 * * * cd /&&/usr/bin/flock b.lock b\n0 3 * * * count-flocks\n";
-    let report = Folder::with("tab", text).import(&["tab", "--user", "root"]).stderr;
-    let warning = report.lines().find(|line| line.starts_with("tab:1: `flock` excludes processes on one host only"));
-    assert!(warning.is_some_and(|line| line.ends_with("(Also on line 2.)")), "{report}");
+fn flock_becomes_a_lock_only_if_every_entry_with_its_file_is_converted() {
+    let text = "@daily flock -n /run/a.lock a\n@daily flock -w 60 /var/run/a.lock -c 'b; true'\n\
+                @daily flock /run/c.lock c\n@daily flock -n /run/d.lock d\n@daily count-flocks\n";
+    let folder = Folder::with("tab", text);
+    folder.write("other", "@daily flock -s /run/c.lock e\n@reboot flock /run/d.lock f\n");
+    let output = folder.import(&["tab", "other", "--user", "root"]);
+    for expected in [
+        "shell = \"a\"\nlock = \"/run/a.lock\"\nuser",
+        "shell = \"b; true\"\nlock = \"/run/a.lock\"\noverlap = \"wait\"\nwait_for = \"60s\"\n",
+        "shell = \"flock /run/c.lock c\"\nuser",
+        "shell = \"flock -n /run/d.lock d\"\nuser",
+    ] {
+        assert!(output.stdout.contains(expected), "{expected} is missing in:\n{}", output.stdout);
+    }
+    for expected in ["tab:1: `flock` was replaced", "may still lock its file", "(Also on line 4.)", "shared file lock"]
+    {
+        assert!(output.stderr.contains(expected), "{expected} is missing in:\n{}", output.stderr);
+    }
+    assert_eq!(folder.check(&output.stdout).code, 0);
+}
+
+#[test]
+fn labels_name_the_jobs_and_cron_options_are_removed() {
+    let text = "#Ansible: Rotate keys\n@daily root -n /opt/x\n#Ansible: None\n@daily root tidy '\u{202e}'\n\
+                #Ansible: disabled\n#@daily root old\n@daily root new\n";
+    let folder = Folder::with("tab", text);
+    let output = folder.import(&["--system", "tab"]);
+    let jobs = jobs(&output.stdout);
+    assert_eq!(jobs.keys().collect::<Vec<_>>(), ["new", "rotate-keys", "tidy"]);
+    assert_eq!(jobs["rotate-keys"]["shell"].as_str(), Some("/opt/x"));
+    assert!(
+        output.stderr.contains("tab:2: The option `-n`") && !output.stderr.contains("column contains"),
+        "{output:?}"
+    );
+    assert!(!output.stdout.contains('\u{202e}') && jobs["tidy"]["shell"].as_str() == Some("tidy '\u{202e}'"));
+    assert_eq!(folder.import(&["--system", "tab", "--json"]).objects().len(), 3);
+}
+
+#[test]
+fn a_file_in_another_format_is_named_as_such() {
+    for (text, part) in [
+        ("# /etc/a.timer\n[Unit]\nDescription=a\n[Timer]\nOnCalendar=Mon 06:30\n", "`schedule`, use `30 6 * * MON`."),
+        ("\u{feff}[Service]\r\nExecStart=/bin/a\r\n", "This is a systemd unit"),
+        ("---\napiVersion: batch/v1\nkind: CronJob\n", "This is a Kubernetes manifest"),
+        ("[jobs.a]\nshell = \"true\"\n", "It needs no import"),
+    ] {
+        let output = Folder::with("file", text).import(&["file"]);
+        assert!(output.code == 78 && output.stderr.contains(part), "{output:?}");
+        assert!(output.stderr.ends_with("cannot parse 1 crontab line\n"), "{output:?}");
+    }
 }
 
 #[test]

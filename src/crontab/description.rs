@@ -6,7 +6,13 @@ use super::variable;
 
 /// The comment lines collected for the next entry.
 #[derive(Debug, Default)]
-pub(super) struct Description(String);
+pub(super) struct Description {
+    text: String,
+    label: Option<String>,
+}
+
+/// What configuration management tools write before the name of an entry.
+const LABEL_PREFIXES: [&str; 4] = ["Ansible:", "Puppet Name:", "Chef Name:", "SALT_CRON_IDENTIFIER:"];
 
 impl Description {
     /// Adds a comment, given without its `#`. Separator lines are ignored. An empty comment, boilerplate or a
@@ -17,20 +23,29 @@ impl Description {
         if is_separator || (!text.is_empty() && !text.contains(char::is_alphanumeric)) {
             return;
         }
-        if text.is_empty() || is_commented_out(text, format) || is_boilerplate(text) {
+        if let Some(label) = LABEL_PREFIXES.iter().find_map(|prefix| text.strip_prefix(prefix)).map(str::trim) {
+            // Ansible writes `None` for a task without a name.
+            self.label = (label != "None" && !label.contains(char::REPLACEMENT_CHARACTER)).then(|| label.to_owned());
+            self.text = self.label.clone().unwrap_or_default();
+        } else if text.is_empty() || is_commented_out(text, format) || is_boilerplate(text) {
             self.clear();
         } else {
-            self.0.extend([if self.0.is_empty() { "" } else { " " }, text]);
+            self.text.extend([if self.text.is_empty() { "" } else { " " }, text]);
         }
     }
 
     pub(super) fn clear(&mut self) {
-        self.0.clear();
+        *self = Self::default();
+    }
+
+    pub(super) fn take_label(&mut self) -> Option<String> {
+        self.label.take()
     }
 
     /// A comment in an unknown encoding gives no description, because its text would be garbled.
     pub(super) fn take(&mut self) -> Option<String> {
-        Some(std::mem::take(&mut self.0)).filter(|text| !text.is_empty() && !text.contains(char::REPLACEMENT_CHARACTER))
+        Some(std::mem::take(&mut self.text))
+            .filter(|text| !text.is_empty() && !text.contains(char::REPLACEMENT_CHARACTER))
     }
 }
 

@@ -1,13 +1,15 @@
 //! Splits an entry into its time fields or `@` shorthand, its user and its command.
 
-use super::extra_fields;
 use super::source::Format;
 use super::times::{TimeSpec, When};
+use super::{extra_fields, foreign};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct RawEntry<'a> {
     pub when: When,
     pub user: Option<&'a str>,
+    /// The options for cron before the command, such as `-n`.
+    pub options: &'a str,
     /// The rest of the line, with percent signs not yet interpreted.
     pub command: &'a str,
     /// Whether the line starts with `-`, which disables logging in some crons.
@@ -29,6 +31,9 @@ pub(super) fn parse(line: &str, format: Format, is_supercronic: bool) -> Result<
     let (words, _) = split_words(line);
     if is_anacron_entry(&words) {
         return Err(ANACRON_ERROR.to_owned());
+    }
+    if let Some(error) = foreign::check_line(words[0], line) {
+        return Err(error.to_owned());
     }
     let mut sixth_field_remedy = None;
     let (when, rest) = if line.starts_with('@') {
@@ -57,14 +62,30 @@ pub(super) fn parse(line: &str, format: Format, is_supercronic: bool) -> Result<
             (Some(user), command)
         }
     };
+    let (options, command) = split_options(command);
     match (command, user) {
         ("", None) => Err("The command is missing. Add it after the time fields, or remove the line.".to_owned()),
         ("", Some(_)) => Err(format!("The command is missing. Add it after the user. {NO_USER_COLUMN}")),
         _ if command.starts_with('*') => {
             Err("The command starts with `*`. Check the number of time fields.".to_owned())
         }
-        _ => Ok(RawEntry { when, user, command, is_quiet, sixth_field_remedy }),
+        _ => Ok(RawEntry { when, user, options, command, is_quiet, sixth_field_remedy }),
     }
+}
+
+/// Splits off the options that precede a command: cronie's `-n`, and `-q` and `-s` of the BSD crons.
+pub(super) fn split_options(text: &str) -> (&str, &str) {
+    let is_option = |word: &str| {
+        word.strip_prefix('-').is_some_and(|flags| !flags.is_empty() && flags.chars().all(|flag| "nqs".contains(flag)))
+    };
+    let mut command = text;
+    while let ([word], rest) = split_words(command)
+        && is_option(word)
+        && !rest.is_empty()
+    {
+        command = rest;
+    }
+    (text[..text.len() - command.len()].trim_end(), command)
 }
 
 /// Returns whether the line is a valid entry with seven time fields, which cron would reject.
@@ -156,6 +177,19 @@ mod tests {
     }
 
     #[test]
+    fn options_are_not_part_of_the_command() {
+        for (line, format, options, command) in [
+            ("0 1 * * * -n tidy -n", Format::User, "-n", "tidy -n"),
+            ("@daily root\t-n  -q\ttidy", Format::System, "-n  -q", "tidy"),
+            ("0 1 * * * -ns tidy", Format::User, "-ns", "tidy"),
+            ("0 1 * * * -x tidy", Format::User, "", "-x tidy"),
+        ] {
+            let entry = parse(line, format, false).unwrap();
+            assert_eq!((entry.options, entry.command), (options, command));
+        }
+    }
+
+    #[test]
     fn explains_invalid_entries() {
         for (line, format, part) in [
             ("* * * *", Format::User, "4 of 5 time fields"),
@@ -176,7 +210,12 @@ mod tests {
             ("0 * * * * * 1969 x", Format::User, "Invalid year \"1969\""),
             ("* * * * * * *", Format::User, "command is missing"),
             ("0 0 * * FOO x", Format::User, "day of week \"FOO\""),
-            ("every day", Format::User, "2 of 5 time fields"),
+            ("every day", Format::User, "not an entry, a variable or a comment"),
+            ("/usr/bin/x --continued a b c d", Format::User, "keep it on one line"),
+            ("export PATH=/opt/bin", Format::User, "Remove `export`"),
+            ("export A=1 B=2 C=3 D=4 E=5", Format::System, "Remove `export`"),
+            (". /etc/profile", Format::User, "not a shell script"),
+            ("A=\"open", Format::User, "unbalanced quotes"),
         ] {
             let error = parse(line, format, false).unwrap_err();
             assert!(error.contains(part), "{line}: {error}");

@@ -6,10 +6,12 @@ use std::path::Path;
 use chrono_tz::Tz;
 
 use super::document;
+use super::flock::{KeptFiles, Unwrapped};
 use super::job_names::JobNames;
 use super::lints;
 use super::note::{Note, NoteKind};
 use super::parser::Entry;
+use super::source::Source;
 use super::times::{TimeSpec, When};
 use super::toml_text::{array, comment, inline_table, key, string};
 use super::variable::Variables;
@@ -23,7 +25,7 @@ const DEFAULT_SHELL: &str = "/bin/sh";
 const MAX_VARIABLES: usize = 100_000;
 
 /// The most TOML values that a job has besides its variables.
-const MAX_FIXED_VALUES: usize = 12;
+const MAX_FIXED_VALUES: usize = 15;
 
 #[derive(Debug)]
 pub(super) struct GeneratedJob {
@@ -40,16 +42,26 @@ pub(super) struct GeneratedJob {
 pub(super) struct Seen {
     names: JobNames,
     valid_schedules: HashSet<(String, Tz)>,
+    lock_files: KeptFiles,
 }
 
-/// Converts an entry of `file` to a job, or returns a note that explains why it is skipped.
+impl Seen {
+    pub(super) fn new(sources: &[Source]) -> Self {
+        Self { lock_files: KeptFiles::of(sources), ..Self::default() }
+    }
+}
+
+/// Converts an entry of `file` to a job, or returns a note that explains why it is skipped. May add to the entry's notes.
 pub(super) fn job(
     file: &str,
-    entry: &Entry,
+    entry: &mut Entry,
     variables: &Variables,
     default_zone: Tz,
     seen: &mut Seen,
 ) -> Result<GeneratedJob, Note> {
+    let shell = variables.get("SHELL").filter(|shell| !shell.is_empty()).unwrap_or(DEFAULT_SHELL);
+    let (lock, note) = seen.lock_files.convert(entry, shell);
+    entry.notes.extend(note);
     let zone = entry.zone.unwrap_or(default_zone);
     let skipped = |problem: &str, remedy: &str| Note::new(entry.line, NoteKind::Skipped, problem, remedy);
     let When::Times(spec) = &entry.when else {
@@ -65,10 +77,10 @@ pub(super) fn job(
         Schedule::parse(&spec.normalized, zone).map_err(|error| skipped(&error.to_string(), ""))?;
         seen.valid_schedules.insert(schedule);
     }
-    let name = seen.names.assign(&entry.parts.command);
+    let name = seen.names.assign(entry.label.as_deref(), &entry.parts.command);
     let origin = comment(&format!("{file}:{}: {}", entry.line, lints::truncate(&entry.original)));
     let env = environment(entry, variables, spec);
-    let toml = [origin, job_table(&name, entry, variables, &env, spec, zone)].concat();
+    let toml = [origin, job_table(&name, entry, lock.as_ref(), variables, &env, spec, zone)].concat();
     let values = MAX_FIXED_VALUES + env.len();
     if env.len() > MAX_VARIABLES || !document::fits_in_file(toml.len(), values) {
         let problem = "The job is too large for a configuration file.";
@@ -80,6 +92,7 @@ pub(super) fn job(
 fn job_table(
     name: &str,
     entry: &Entry,
+    lock: Option<&Unwrapped>,
     variables: &Variables,
     env: &[(&str, &str)],
     spec: &TimeSpec,
@@ -90,7 +103,8 @@ fn job_table(
     let mut toml = format!("[jobs.{}]\n", key(name));
     toml += &optional("description", entry.description.as_deref());
     toml += &format!("schedule = {}\ntimezone = {}\n", string(&spec.normalized), string(zone.name()));
-    toml += &command_setting(variable("SHELL"), &entry.parts.command);
+    toml += &command_setting(variable("SHELL"), lock.map_or(&entry.parts.command, |lock| &lock.command));
+    toml.extend(lock.map(Unwrapped::settings));
     if let Some(intended) = &entry.intended_command {
         toml += &comment(&format!("If the percent signs are part of the command, use: shell = {}", string(intended)));
     }
@@ -102,7 +116,8 @@ fn job_table(
     toml += &optional("directory", variable("HOME").filter(|home| Path::new(home).is_absolute()));
     if let Some(address) = variable("MAILTO").filter(|address| !address.is_empty()) {
         let mail = array(&["mail", "-s", &format!("{name} failed"), address]);
-        toml += &comment(&format!("Cron mailed all output. To mail failures, add: on_failure = {mail}"));
+        let mailed = if entry.mails_only_failures { "the output of failed runs" } else { "all output" };
+        toml += &comment(&format!("Cron mailed {mailed}. To mail failures, add: on_failure = {mail}"));
     }
     toml
 }

@@ -8,10 +8,16 @@ use super::percent::CommandParts;
 use super::source::{Format, Source};
 use super::times::{TimeSpec, When};
 use super::variable::Variable;
-use super::{extra_fields, shell_words, toml_text, user_column};
+use super::{extra_fields, program, shell_words, toml_text, user_column};
 use crate::job::schedule::quartz_weekday_warning;
 
 const MAIL_VARIABLES: [&str; 4] = ["MAILTO", "MAILFROM", "CONTENT_TYPE", "CONTENT_TRANSFER_ENCODING"];
+
+/// Programs that maintain the host on which they run.
+const HOST_LOCAL_PROGRAMS: &str = "acme.sh aide apt apt-get certbot certbot-auto checkarray chef-client debian-sa1 \
+    dehydrated dnf e2scrub_all e2scrub_all_cron freshclam fstrim journalctl letsencrypt logrotate mandb ntpdate puppet \
+    reboot rkhunter sa1 sa2 service sessionclean shutdown smartctl systemctl systemd-tmpfiles tmpreaper tmpwatch \
+    unattended-upgrade updatedb yum zpool";
 
 /// Returns whether a variable belongs in the job's `env`. Variables that only configure cron are omitted unless
 /// `command` mentions them.
@@ -67,7 +73,7 @@ fn check_mail_variable(name: &str, value: &str) -> (NoteKind, String, &'static s
         ("MAILTO", "") => {
             let problem = "With `MAILTO=\"\"`, cron discarded job output. \
                            cronlatch logs the output and stores its last part with the run.";
-            (NoteKind::Differs, problem.to_owned(), "To discard a command's output, append `>/dev/null` to it.")
+            (NoteKind::Differs, problem.to_owned(), "To discard it, set `output = \"discard\"`.")
         }
         ("MAILTO", address) => {
             let problem =
@@ -88,6 +94,7 @@ pub(super) fn check_entry(line: usize, entry: &RawEntry<'_>, parts: &CommandPart
         let problem = "A `-` before the minute disables logging in some crons, and Debian's cron rejects it.";
         note(NoteKind::Differs, problem, "It was ignored because cronlatch logs every run.");
     }
+    check_options(entry, &mut note);
     if let When::Times(spec) = &entry.when {
         check_times(spec, &mut note);
     }
@@ -113,6 +120,25 @@ pub(super) fn check_entry(line: usize, entry: &RawEntry<'_>, parts: &CommandPart
     }
     check_command(parts, entry.command, &mut note);
     notes
+}
+
+fn check_options(entry: &RawEntry<'_>, note: &mut impl FnMut(NoteKind, &str, &str)) {
+    for (flag, effect, remedy) in [
+        ('n', "makes cronie mail the output only if the command fails", "To be told of failures, set `on_failure`."),
+        ('q', "disables logging in the BSD crons", "cronlatch logs every run."),
+        ('s', "prevents overlapping runs in OpenBSD's cron", "cronlatch does that by default."),
+    ] {
+        if entry.options.contains(flag) {
+            note(
+                NoteKind::Differs,
+                &format!("The option `-{flag}` {effect}. It was removed from the command."),
+                remedy,
+            );
+        }
+    }
+    if entry.user.is_none() && entry.command.starts_with('-') {
+        note(NoteKind::Suspicious, "The command starts with an option, so the shell rejects it.", "Add the program.");
+    }
 }
 
 fn check_times(spec: &TimeSpec, note: &mut impl FnMut(NoteKind, &str, &str)) {
@@ -173,14 +199,34 @@ fn check_command(parts: &CommandParts, original: &str, note: &mut impl FnMut(Not
         let problem = "This command does nothing on a host with anacron, because anacron does the work there.";
         note(NoteKind::Suspicious, problem, "Keep this line in cron, or disable anacron.");
     }
-    if command.split([' ', '\t', ';', '&', '|', '(']).any(|word| word == "flock" || word.ends_with("/flock")) {
-        let problem = "`flock` excludes processes on one host only, but this job can now run on any host.";
-        note(NoteKind::Differs, problem, "Set the same `lock` on every job that uses this lock file.");
+    let is_host_local = |name: &&str| HOST_LOCAL_PROGRAMS.split(' ').any(|known| known == *name);
+    let programs = program::find_all(command);
+    if let Some(name) = programs.iter().map(|it| program::base_name(&it.path)).find(is_host_local) {
+        let problem =
+            &format!("`{name}` works on its own host, but cronlatch runs the job on only one host each time.");
+        note(NoteKind::Differs, problem, "Set `run_on = \"every\"`, or name the host that needs it in `hosts`.");
+    }
+    if discards_output(command) {
+        let problem = "Output that is sent to /dev/null is missing from the log, `cronlatch logs` and alerts.";
+        note(NoteKind::Suspicious, problem, "If the redirection only prevented cron's mail, remove it.");
     }
     if command.contains("run-parts") {
         let problem = "The command runs a directory of programs, but cronlatch runs it on only one host each time.";
         note(NoteKind::Differs, problem, "Set `run_on = \"every\"` to run it on every host.");
     }
+}
+
+/// Ignores the redirections of tests such as `command -v tidy >/dev/null && tidy`.
+fn discards_output(command: &str) -> bool {
+    let redirects = |part: &str| {
+        part.match_indices("/dev/null").any(|(at, _)| part[..at].trim_end_matches([' ', '\t', '&']).ends_with('>'))
+    };
+    let is_test = |part: &str| {
+        let first = part.split_whitespace().find(|word| !matches!(*word, "if" | "!" | "{" | "("));
+        first.is_some_and(|first| ["[", "cd", "command", "pgrep", "pidof", "test", "type", "which"].contains(&first))
+    };
+    let parts = command.split("&&").flat_map(|part| part.split([';', '|']));
+    parts.filter(|part| !is_test(part)).any(redirects)
 }
 
 /// Returns whether a `%` appears to have ended the command by accident: inside quotes or `$(`, or after the `+` of a
@@ -227,6 +273,14 @@ mod tests {
             ("@hourly /opt/daemon &", "a background process"),
             ("@daily cd / && run-parts /etc/cron.daily", "on only one host each time"),
             ("@daily test -x /usr/sbin/anacron || run-parts /etc/cron.daily", "anacron does the work there"),
+            ("@daily -n tidy", "`-n` makes cronie mail"),
+            ("@daily root -n /usr/bin/x", "starts with \"root\""),
+            ("@daily -x tidy", "starts with an option"),
+            ("@daily nice /usr/sbin/logrotate /etc/logrotate.conf", "`logrotate` works on its own host"),
+            ("@daily prepare && sh -c 'sleep 9; certbot -q renew'", "`certbot` works on its own host"),
+            ("@daily tidy > /dev/null 2>&1", "sent to /dev/null"),
+            ("@daily cd /x && (a; b) &>/dev/null", "sent to /dev/null"),
+            ("@daily tidy 2>>/dev/null | logger", "sent to /dev/null"),
             ("5/15 * * * * x", "imported as \"5-59/15 * * * *\""),
             ("@Daily x", "Debian's cron rejects \"@Daily\""),
             ("0 22-2 * * * x", "imported as \"0 22-23,0-2 * * *\""),
@@ -246,6 +300,8 @@ mod tests {
             "0 5 * * * mail joe%Hello",
             r"0 4 * * * date +\%F",
             "@daily a && b",
+            "@daily command -v a >/dev/null && a </dev/null",
+            "@daily echo certbot",
             "0 5 * * * a & wait",
         ] {
             assert_eq!(lint(line, Format::User), "", "{line}");
@@ -277,7 +333,7 @@ mod tests {
     fn explains_special_variables() {
         for (name, value, part) in [
             ("MAILTO", "joe", "not mailed to joe"),
-            ("MAILTO", "", ">/dev/null"),
+            ("MAILTO", "", "output = \"discard\""),
             ("MAILFROM", "joe", "sends no mail"),
             ("TZ", "Asia/Tokyo", "not when they run"),
             ("RANDOM_DELAY", "45", "up to 45 minutes"),

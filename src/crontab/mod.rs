@@ -19,6 +19,8 @@ mod document;
 mod entry;
 mod extra_fields;
 mod field;
+mod flock;
+mod foreign;
 mod generate;
 mod job_names;
 mod json;
@@ -97,7 +99,7 @@ impl ImportedFile {
 /// # Errors
 /// Returns a message if the generated TOML is not a valid configuration, which is a bug.
 pub(crate) fn convert(sources: Vec<Source>, zone: Tz, span: Span) -> Result<Conversion, String> {
-    let mut seen = Seen::default();
+    let mut seen = Seen::new(&sources);
     let mut files: Vec<_> = sources.into_iter().map(|source| import_file(source, zone, &mut seen)).collect();
     let (mut comparator, mut comparisons) = (Comparator::new(zone, span), Vec::new());
     let parts = document::validate(&files, |job, schedule| comparisons.push(comparator.compare(job, schedule)))?;
@@ -110,8 +112,8 @@ pub(crate) fn convert(sources: Vec<Source>, zone: Tz, span: Span) -> Result<Conv
 
 fn import_file(source: Source, zone: Tz, seen: &mut Seen) -> ImportedFile {
     let (mut entries, not_compared) = (Vec::new(), Rc::new(Comparison::default()));
-    let notes = parser::parse(&source, |entry, variables| {
-        let (job, notes) = match generate::job(&source.name, &entry, variables, zone, seen) {
+    let notes = parser::parse(&source, |mut entry, variables| {
+        let (job, notes) = match generate::job(&source.name, &mut entry, variables, zone, seen) {
             Ok(job) => (Some(job), entry.notes),
             Err(reason) => (None, vec![reason]),
         };

@@ -6,12 +6,12 @@ use chrono_tz::Tz;
 
 use super::description::Description;
 use super::entry::{self, RawEntry};
-use super::lints;
 use super::note::{Note, NoteKind};
 use super::percent::{self, CommandParts};
 use super::source::{Line, Source};
 use super::times::When;
 use super::variable::{Variable, Variables};
+use super::{foreign, lints};
 use crate::job::schedule::parse_zone;
 
 /// The longest command or variable line that Debian cron accepts, in bytes.
@@ -23,6 +23,10 @@ pub(super) struct Entry {
     pub line: usize,
     pub original: String,
     pub description: Option<String>,
+    /// The name that a configuration management tool gave the entry.
+    pub label: Option<String>,
+    /// Whether the command has cronie's `-n` option.
+    pub mails_only_failures: bool,
     pub when: When,
     pub user: Option<String>,
     pub parts: CommandParts,
@@ -36,6 +40,9 @@ pub(super) struct Entry {
 /// Passes each entry to `visit` with the variables in effect. Returns the notes about invalid lines, variables and the
 /// file as a whole.
 pub(super) fn parse(source: &Source, mut visit: impl FnMut(Entry, &Variables)) -> Vec<Note> {
+    if let Some(note) = foreign::check_file(source) {
+        return vec![note];
+    }
     let has_seconds =
         |(_, line): (usize, Line<'_>)| matches!(line, Line::Entry(text) if entry::has_seconds(text, source.format));
     let mut parser = Parser {
@@ -113,7 +120,9 @@ impl<'a> Parser<'a> {
         Entry {
             line: number,
             original: text.to_owned(),
+            label: self.description.take_label(),
             description: self.description.take(),
+            mails_only_failures: entry.options.contains('n'),
             when: entry.when,
             user: entry.user.map(str::to_owned).or_else(|| self.source.owner.clone()),
             intended_command: lints::is_truncated(&parts).then(|| entry.command.replace("\\%", "%")),

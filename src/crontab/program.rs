@@ -61,9 +61,27 @@ const KEYWORDS: [&str; 13] =
 /// Bounds the recursion. Real commands are not nested this deeply.
 const MAX_DEPTH: u32 = 8;
 
-/// Returns the path or name of the main program, or `None` if `line` contains no command.
-pub(super) fn find(line: &str) -> Option<String> {
+/// A program that a command line runs.
+#[derive(Debug, Default)]
+pub(super) struct Program {
+    pub path: String,
+    pub arguments: Vec<String>,
+}
+
+impl Program {
+    fn new(words: &[String]) -> Option<Self> {
+        words.split_first().map(|(path, arguments)| Self { path: path.clone(), arguments: arguments.to_vec() })
+    }
+}
+
+/// Returns the main program, or `None` if `line` contains no command.
+pub(super) fn find(line: &str) -> Option<Program> {
     find_in_line(line, MAX_DEPTH)
+}
+
+/// Returns the main program of each command in `line`.
+pub(super) fn find_all(line: &str) -> Vec<Program> {
+    shell_words::split(line).commands.iter().filter_map(|words| find_in_command(words, MAX_DEPTH)).collect()
 }
 
 /// Returns whether `name` is a wrapper, shell or interpreter, whose arguments name another program.
@@ -80,7 +98,7 @@ pub(super) fn is_shell_word(name: &str) -> bool {
     KEYWORDS.contains(&name) || SETUP_COMMANDS.contains(&name)
 }
 
-fn find_in_line(line: &str, depth: u32) -> Option<String> {
+fn find_in_line(line: &str, depth: u32) -> Option<Program> {
     let commands = shell_words::split(line).commands;
     let commands: Vec<&[String]> = commands.iter().map(|words| skip_prefix(words)).filter(|c| !c.is_empty()).collect();
     let main = commands.iter().find(|words| !is_setup(words)).or(commands.first())?;
@@ -105,25 +123,25 @@ fn is_setup(words: &[String]) -> bool {
     is_lookup || sleeps || SETUP_COMMANDS.contains(&words[0].as_str())
 }
 
-fn find_in_command(words: &[String], depth: u32) -> Option<String> {
+fn find_in_command(words: &[String], depth: u32) -> Option<Program> {
     let words = skip_prefix(words);
     let (first, rest) = words.split_first()?;
     let name = base_name(first);
     if depth == 0 {
-        return Some(first.clone());
+        return Program::new(words);
     }
     let inner = match name {
-        "run-parts" => rest.iter().rfind(|word| !word.starts_with('-')).map(|directory| directory_name(directory)),
+        "run-parts" => rest.iter().rfind(|word| !word.starts_with('-')).map(|directory| directory_program(directory)),
         "java" => jar_argument(rest),
         name if Command::SHELLS.contains(&name) => unwrap_shell(rest, depth),
         _ => unwrap_wrapper(name, rest, depth)
             .or_else(|| unwrap_launcher(name, rest, depth))
             .or_else(|| unwrap_interpreter(name, rest)),
     };
-    inner.or_else(|| Some(first.clone()))
+    inner.or_else(|| Program::new(words))
 }
 
-fn unwrap_wrapper(name: &str, rest: &[String], depth: u32) -> Option<String> {
+fn unwrap_wrapper(name: &str, rest: &[String], depth: u32) -> Option<Program> {
     let wrapper = WRAPPERS.iter().find(|wrapper| wrapper.names.contains(&name))?;
     if let (true, Some(line)) = (SHELL_LINE_WRAPPERS.contains(&name), shell_line_argument(rest)) {
         return find_in_line(line, depth - 1);
@@ -153,7 +171,7 @@ fn shell_line_argument(words: &[String]) -> Option<&str> {
     words.get(at + 1).filter(|line| line.contains(' ') || at + 2 == words.len()).map(String::as_str)
 }
 
-fn unwrap_launcher(name: &str, rest: &[String], depth: u32) -> Option<String> {
+fn unwrap_launcher(name: &str, rest: &[String], depth: u32) -> Option<Program> {
     let (_, subcommand) = LAUNCHERS.iter().find(|(launcher, _)| *launcher == name)?;
     (rest.first()? == subcommand).then(|| find_in_command(&rest[1..], depth - 1)).flatten()
 }
@@ -165,18 +183,17 @@ fn interpreter(name: &str) -> Option<(&'static str, &'static [&'static str])> {
 }
 
 /// Returns the script or Python module that an interpreter runs.
-fn unwrap_interpreter(name: &str, rest: &[String]) -> Option<String> {
+fn unwrap_interpreter(name: &str, rest: &[String]) -> Option<Program> {
     let (unversioned, with_value) = interpreter(name)?;
-    let module = || rest.iter().position(|word| word == "-m").and_then(|at| rest.get(at + 1));
     if unversioned.starts_with("py")
-        && let Some(module) = module()
+        && let Some(at) = rest.iter().position(|word| word == "-m")
     {
-        return Some(module.clone());
+        return Program::new(&rest[at + 1..]);
     }
     script_argument(rest, with_value)
 }
 
-fn unwrap_shell(rest: &[String], depth: u32) -> Option<String> {
+fn unwrap_shell(rest: &[String], depth: u32) -> Option<Program> {
     match shell_line_argument(rest) {
         Some(line) => find_in_line(line, depth - 1),
         None => script_argument(rest, &["-o"]),
@@ -184,13 +201,13 @@ fn unwrap_shell(rest: &[String], depth: u32) -> Option<String> {
 }
 
 /// Returns the first operand, or `None` if the code is given inline, as with `perl -e`.
-fn script_argument(words: &[String], with_value: &[&str]) -> Option<String> {
+fn script_argument(words: &[String], with_value: &[&str]) -> Option<Program> {
     let mut words = words.iter();
     while let Some(word) = words.next() {
         if with_value.contains(&word.as_str()) {
             words.next();
         } else if !word.starts_with('-') {
-            return Some(word.clone());
+            return Some(Program { path: word.clone(), arguments: words.cloned().collect() });
         } else if !word.starts_with("--") && word.ends_with(['c', 'e']) {
             return None;
         }
@@ -198,14 +215,14 @@ fn script_argument(words: &[String], with_value: &[&str]) -> Option<String> {
     None
 }
 
-fn jar_argument(words: &[String]) -> Option<String> {
+fn jar_argument(words: &[String]) -> Option<Program> {
     let at = words.iter().position(|word| word == "-jar")?;
-    words.get(at + 1).cloned()
+    Program::new(&words[at + 1..])
 }
 
 /// Turns `/etc/cron.daily` into `cron-daily`, so that its suffix is not mistaken for a file extension.
-fn directory_name(directory: &str) -> String {
-    base_name(directory.trim_end_matches('/')).replace('.', "-")
+fn directory_program(directory: &str) -> Program {
+    Program { path: base_name(directory.trim_end_matches('/')).replace('.', "-"), arguments: Vec::new() }
 }
 
 pub(super) fn base_name(path: &str) -> &str {
@@ -214,7 +231,9 @@ pub(super) fn base_name(path: &str) -> &str {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
+    fn find(line: &str) -> Option<String> {
+        super::find(line).map(|program| program.path)
+    }
 
     #[test]
     fn skips_setup_commands_wrappers_and_interpreters() {

@@ -3,7 +3,7 @@
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
-use super::entry::is_valid_user;
+use super::entry::{is_valid_user, split_options};
 use super::program;
 use crate::job::Job;
 
@@ -75,7 +75,7 @@ pub(super) fn is_common_user(word: &str) -> bool {
 /// and is followed by one. `path` is the crontab's `PATH`.
 pub(super) fn user_in_command<'a>(command: &'a str, path: Option<&str>) -> Option<&'a str> {
     let (first, rest) = command.split_once([' ', '\t'])?;
-    let rest = rest.trim_start();
+    let rest = if is_common_user(first) { split_options(rest.trim_start()).1 } else { rest.trim_start() };
     if !is_valid_user(first) || rest.is_empty() || rest.starts_with(NOT_A_COMMAND) {
         return None;
     }
