@@ -135,7 +135,7 @@ mod tests {
             ("\"$SCRIPT\" x", "script"),
             ("/srv/\u{fc}bung.py", "\u{fc}bung"),
             ("python3 /srv/shop/manage.py clear_carts", "manage-clear_carts"),
-            ("cd /srv && ./manage.py --settings prod clear_carts --all", "manage-clear_carts-all"),
+            ("cd /srv && ./manage.py --settings=prod clear_carts --all", "manage-clear_carts-all"),
             ("php artisan schedule:run >>/dev/null", "artisan-schedule-run"),
             ("bundle exec rake RAILS_ENV=production db:trim", "rake-db-trim"),
             ("npm run digest", "npm-digest"),

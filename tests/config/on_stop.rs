@@ -10,7 +10,7 @@ fn the_time_limit_of_on_stop_is_part_of_the_lease() {
     assert_eq!(outage("on_stop = []\n[defaults]\non_stop = 'true'"), outage(""));
     let problems = problems_of(&job("on_stop = 'true'\non_stop_timeout = '61s'"));
     assert!(
-        matches!(&problems[..], [only] if only.contains(":7:1:") && only.contains("Raise `ttl` to 3m 02s")),
+        matches!(&problems[..], [only] if only.contains(":7:1:") && only.contains("Raise `ttl` to 3m 2s")),
         "{problems:?}"
     );
 }

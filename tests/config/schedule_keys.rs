@@ -7,7 +7,7 @@ use cronlatch::job::start_delay;
 use crate::config::fixtures::{HEAD, load_valid, problems_of, scheduled_times, secs, unscheduled_job};
 
 /// Invalid job keys, which start on line 5, and the expected messages.
-const INVALID_KEYS: [(&str, &[&str]); 39] = [
+const INVALID_KEYS: [(&str, &[&str]); 40] = [
     (
         r#"every = "0s""#,
         &[r#"5:1: jobs.a.every = "0s": The duration must be at least 1s. Use a value such as `every = "30s"`."#],
@@ -117,6 +117,12 @@ const INVALID_KEYS: [(&str, &[&str]); 39] = [
             r#"6:1: jobs.a.at = "2026-10-25T02:30": This time occurs twice in Europe/Berlin because of a clock change. Use `2026-10-25T02:30:00+02:00` or `2026-10-25T02:30:00+01:00`."#,
         ],
     ),
+    (
+        "schedule = \"@daily\"\nblackouts = [{ schedule = \"@daily\", lasts = \"9000h\" }]",
+        &[
+            r#"6:37: jobs.a.blackouts[0].lasts = "9000h": The duration must be at most 366d. Use at most `lasts = "366d"`."#,
+        ],
+    ),
     (r#"dst_gap = "jump""#, &[r#"5:1: jobs.a.dst_gap = "jump": Unknown value. Use "run" or "skip"."#]),
     (r#"dst_fold = "last""#, &[r#"5:1: jobs.a.dst_fold = "last": Unknown value. Use "first", "second" or "both"."#]),
     (
@@ -208,10 +214,9 @@ const INVALID_KEYS: [(&str, &[&str]); 39] = [
         ],
     ),
     (
-        "schedule = \"@daily\"\ntimezone = \"Europe/Berlin\"\nblackouts = [\n{ schedule = \"@often\", lasts = \"1h\" },\n{ schedule = \"@daily\", lasts = \"9000h\" },\n{ from = \"2027-12-25\", until = \"2027-12-24\" },\n{ from = \"2027-03-28T02:30\", until = \"2027-10-31T02:30\" }]",
+        "schedule = \"@daily\"\ntimezone = \"Europe/Berlin\"\nblackouts = [\n{ schedule = \"@often\", lasts = \"1h\" },\n{ schedule = \"@daily\", lasts = \"2h\" },\n{ from = \"2027-12-25\", until = \"2027-12-24\" },\n{ from = \"2027-03-28T02:30\", until = \"2027-10-31T02:30\" }]",
         &[
             r#"8:3: jobs.a.blackouts[0].schedule = "@often": Cannot use "@often". The supported shorthands are @hourly, @daily, @midnight, @weekly, @monthly, @yearly and @annually."#,
-            r#"9:24: jobs.a.blackouts[1].lasts = "9000h": The duration must be at most 366d. Use at most `lasts = "366d"`."#,
             r#"10:24: jobs.a.blackouts[2].until = "2027-12-24": This must be later than `from`. Swap or correct the two values."#,
             r#"11:3: jobs.a.blackouts[3].from = "2027-03-28T02:30": This time does not exist in Europe/Berlin because of a clock change. Include a UTC offset, as in `2027-03-28T03:00:00+02:00`."#,
             r#"11:30: jobs.a.blackouts[3].until = "2027-10-31T02:30": This time occurs twice in Europe/Berlin because of a clock change. Use `2027-10-31T02:30:00+02:00` or `2027-10-31T02:30:00+01:00`."#,

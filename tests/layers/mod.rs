@@ -18,11 +18,11 @@ const LAYERS: [(&str, u32); 23] = [
     ("certificates", 0),
     // A private module.
     ("text", 0),
-    ("clock", 0),
+    ("clock", 1),
     ("telemetry", 1),
-    ("metrics", 0),
+    ("metrics", 1),
     // A private module.
-    ("env_file", 1),
+    ("env_file", 2),
     ("fleet", 10),
     ("lock", 11),
     ("job", 12),

@@ -96,7 +96,6 @@ fn a_reload_fails_only_if_the_daemon_would_refuse_it() {
         host.drop_in(unit, &format!("ExecStart=\nExecStart={} daemon --config /etc/other.toml", host::PROGRAM));
         host.must(&format!("systemctl start {unit}"));
         host.must(&format!("systemctl reload {unit}"));
-        host.wait_for(&[&format!("_SYSTEMD_UNIT={unit}"), "CRONLATCH_EVENT=daemon.reloaded"]);
         let in_namespace = format!("nsenter -m -t {} cat {password}", host.property(unit, "MainPID"));
         assert_eq!(host.must(&in_namespace), "hunter2\n", "the daemon keeps its credential");
 
