@@ -89,10 +89,16 @@ pub enum InvalidTiming {
     },
 }
 
-/// Returns the shortest valid TTL, rounded up to whole seconds.
+/// Returns the shortest valid TTL, rounded up to the smallest unit that [`human`] prints for it.
 fn min_ttl(heartbeat: Duration, kill_grace: Duration) -> Duration {
     let min = (heartbeat * 3 + kill_grace) * 12 / 11;
-    Duration::from_secs(min.as_secs() + u64::from(min.subsec_nanos() > 0))
+    let seconds = min.as_secs() + u64::from(min.subsec_nanos() > 0);
+    let unit = match seconds {
+        ..3_600 => 1,
+        3_600..86_400 => 60,
+        _ => 3_600,
+    };
+    Duration::from_secs(seconds.next_multiple_of(unit))
 }
 
 impl LeaseTiming {
@@ -173,6 +179,14 @@ mod tests {
 
     const fn secs(n: u64) -> Duration {
         Duration::from_secs(n)
+    }
+
+    #[test]
+    fn the_suggested_ttl_is_valid_as_printed() {
+        for heartbeat in [1, 100, 3_600, 30_001].map(secs) {
+            let printed = humantime::parse_duration(&human(min_ttl(heartbeat, secs(15)))).unwrap();
+            assert!(LeaseTiming::new(printed, heartbeat, secs(15)).is_ok(), "{heartbeat:?}");
+        }
     }
 
     #[test]

@@ -2,6 +2,8 @@
 
 use std::borrow::Cow;
 
+use crate::text::escape::{self, needs_escaping};
+
 /// Replaces invalid UTF-8, drops the carriage return of CRLF, and escapes characters that could move the cursor, forge
 /// a log line or change the text direction.
 pub(super) fn escape_line(line: &[u8]) -> Cow<'_, str> {
@@ -11,15 +13,7 @@ pub(super) fn escape_line(line: &[u8]) -> Cow<'_, str> {
     if line.iter().all(|byte| matches!(byte, b' '..=b'~' | b'\t')) || !text.contains(needs_escaping) {
         return text;
     }
-    let mut escaped = String::with_capacity(text.len() + 16);
-    for c in text.chars() {
-        if needs_escaping(c) {
-            escaped.extend(c.escape_default());
-        } else {
-            escaped.push(c);
-        }
-    }
-    escaped.into()
+    escape::line(&text).into_owned().into()
 }
 
 /// Formats one line of output.
@@ -68,12 +62,6 @@ fn after_colour_sequence(text: &str) -> Option<&str> {
     let arguments = text.strip_prefix("\x1b(B").unwrap_or(text).strip_prefix("\x1b[")?;
     let rest = arguments.trim_start_matches(|c| matches!(c, '0'..='9' | ';' | ':')).strip_prefix('m')?;
     Some(rest.strip_prefix("\x1b[K").unwrap_or(rest))
-}
-
-/// Matches control characters except tab, the separators at which some viewers break lines, and direction overrides.
-pub(super) fn needs_escaping(c: char) -> bool {
-    (c.is_control() && c != '\t')
-        || matches!(c, '\u{2028}' | '\u{2029}' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
 }
 
 #[cfg(test)]

@@ -5,7 +5,7 @@
 
 use anstyle_parse::{Params, Parser, Perform};
 
-use super::escape::needs_escaping;
+use crate::text::escape::needs_escaping;
 
 /// One of the 16 basic colours. Other colours are reduced to these, so that each can be made readable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
