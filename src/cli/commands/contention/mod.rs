@@ -18,7 +18,7 @@ use crate::cli::args::resolve_time;
 use crate::cli::database::display_in_configured_zone;
 use crate::cli::lookup::require_lock;
 use crate::cli::table::width;
-use crate::cli::{Database, Failure, print, print_notice, timestamp};
+use crate::cli::{Database, Failure, escape, print, print_notice, timestamp};
 use crate::config;
 use crate::contention::{LockSummary, Tally, Window};
 use crate::job::instant::{TimeDirection, TimeInput, parse};
@@ -137,8 +137,21 @@ impl Contention {
     }
 }
 
+/// Escapes JSON while it is streamed. The serializer writes whole characters.
+struct EscapedJson<W>(W);
+
+impl<W: Write> Write for EscapedJson<W> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.0.write_all(escape::json(&String::from_utf8_lossy(bytes)).as_bytes()).map(|()| bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.0.flush()
+    }
+}
+
 fn print_json(reports: &[LockSummary], window: Window) -> Result<(), Failure> {
-    let mut out = BufWriter::new(io::stdout().lock());
+    let mut out = EscapedJson(BufWriter::new(io::stdout().lock()));
     let written =
         serde_json::to_writer_pretty(&mut out, &contention::to_json(reports, window)).map_err(io::Error::from);
     match written.and_then(|()| writeln!(out)).and_then(|()| out.flush()) {
