@@ -15,6 +15,7 @@ mod boot;
 mod compat;
 mod database;
 mod human;
+mod months;
 mod timer;
 mod watchdog;
 
@@ -24,5 +25,6 @@ pub use boot::BootInstant;
 pub use compat::*;
 pub use database::{ClockSnapshot, DatabaseClock, Expected, Sample, Trust};
 pub use human::{counted, human};
+pub(crate) use months::months_warning;
 pub use timer::Timer;
 pub use watchdog::LoopWatchdog;

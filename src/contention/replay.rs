@@ -7,6 +7,7 @@
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BinaryHeap, HashMap, VecDeque};
+use std::ops::Range;
 use std::time::Duration;
 
 use chrono::{DateTime, TimeDelta, Utc};
@@ -32,13 +33,30 @@ pub(super) struct Actor {
     pub upstreams: usize,
     /// No downstream run is created for it before this time.
     pub paused_until: Option<Time>,
+    /// Nor in these periods.
+    pub planned_pauses: Vec<Range<Time>>,
 }
 
 impl Actor {
     /// An actor that has lock 0 to itself and is not part of a chain.
     pub(super) fn plain(policy: WaitPolicy) -> Self {
         let (duration, downstream) = (Duration::ZERO, Vec::new());
-        Self { lock: 0, limit: 1, policy, duration, succeeds: true, downstream, upstreams: 0, paused_until: None }
+        let (paused_until, planned_pauses) = (None, Vec::new());
+        Self {
+            lock: 0,
+            limit: 1,
+            policy,
+            duration,
+            succeeds: true,
+            downstream,
+            upstreams: 0,
+            paused_until,
+            planned_pauses,
+        }
+    }
+
+    pub(super) fn is_paused_at(&self, at: Time) -> bool {
+        self.paused_until.is_some_and(|until| at < until) || self.planned_pauses.iter().any(|pause| pause.contains(&at))
     }
 }
 
@@ -386,7 +404,7 @@ impl State<'_> {
 
     fn queue_downstream(&mut self, upstream: Request, is_backlog: bool, now: Time) {
         for actor in self.count_success(upstream.actor, upstream.scheduled_at) {
-            if self.actors[actor].paused_until.is_none_or(|until| until <= now) {
+            if !self.actors[actor].is_paused_at(now) {
                 let entry = Entry::Downstream { is_backlog };
                 let request = Request { actor, entry, arrival: now, duration: None, ..upstream };
                 self.replay.runs.push(Run::new(request, self.actors));

@@ -9,6 +9,7 @@ mod chains;
 mod cluster;
 mod inputs;
 mod notifications;
+mod pauses;
 mod placement;
 mod runs;
 mod starvation;
@@ -138,6 +139,7 @@ kinds! {
     InvalidConfig = "invalid_config", Warning;
     OutdatedTzdata = "outdated_tzdata", Warning;
     UpstreamFailed = "upstream_failed", Warning;
+    PauseWithoutJob = "pause_without_job", Warning;
 }
 
 /// A finding and its kind.
@@ -186,6 +188,7 @@ pub(crate) fn problems(status: &ClusterStatus, inputs: &HealthInputs, now: DateT
         let job = owed.cleanup.job.as_str();
         of_jobs.push(Problem::new(kind, format!("on_stop of {job} {state}"), describe_cleanup(owed)).of_job(job));
     }
+    of_jobs.extend(pauses::problems(inputs));
     of_jobs.extend(notifications::problems(&inputs.undelivered, now));
     with(cluster::problems(status, inputs.full_disk.as_deref(), now), of_jobs)
 }

@@ -1,11 +1,18 @@
-//! Messages about pausing and resuming a job. Each ends with a newline or is empty.
+//! Pausing and resuming jobs. This file has the messages, each of which ends with a newline or is empty.
+
+mod actions;
+mod period;
 
 use std::time::Duration;
 
-use chrono::{DateTime, Utc};
+use chrono::{DateTime, TimeDelta, Utc};
 
+pub(crate) use self::actions::{Outcome, end_window, pause_all, pause_job, resume_job};
+pub(crate) use self::period::{InvalidTime, PauseTimes};
 use super::timestamp;
-use crate::job::JobName;
+use crate::job::{Job, JobName};
+use crate::store::PausedJob;
+use crate::store::pause_windows::PauseWindow;
 use crate::trigger::RunId;
 
 /// Describes a pause. If `until` is `None`, the message ends with "until" and the `resume_hint`.
@@ -29,6 +36,48 @@ pub fn resumed(job: &JobName, from: DateTime<Utc>) -> String {
         "Resumed job {job}, which had been paused since {}. Runs due during the pause are not made up.\n",
         timestamp::display(from)
     )
+}
+
+/// Returns the pauses that have not started and will apply to a job.
+pub(crate) fn planned_for<'a>(windows: &'a [PauseWindow], job: &'a str) -> impl Iterator<Item = &'a PauseWindow> {
+    windows.iter().filter(move |window| !window.has_started && window.job.as_deref().is_none_or(|own| own == job))
+}
+
+/// Returns the job's first scheduled time after `after` that falls neither in its `current` pause nor in a planned one.
+pub(crate) fn next_outside_pauses(
+    job: &Job,
+    current: Option<&PausedJob>,
+    windows: &[PauseWindow],
+    after: DateTime<Utc>,
+) -> Option<DateTime<Utc>> {
+    // A trigger at the very end of a pause runs.
+    let first_from = |end: DateTime<Utc>| job.schedule.next_after(after.max(end - TimeDelta::milliseconds(1)));
+    let mut next = first_from(current.map_or(Some(after), |pause| pause.until)?)?;
+    // The windows are ordered by start, so one pass is enough.
+    for window in planned_for(windows, job.name.as_str()) {
+        if window.contains(next) {
+            next = first_from(window.until?)?;
+        }
+    }
+    Some(next)
+}
+
+/// Describes a maintenance window or a planned pause in one sentence.
+pub(crate) fn describe_window(window: &PauseWindow) -> String {
+    let subject = match (&window.job, window.has_started) {
+        (None, true) => "A maintenance window is in effect since".to_owned(),
+        (None, false) => "A maintenance window will pause all jobs from".to_owned(),
+        (Some(job), true) => format!("Job {job} is paused from"),
+        (Some(job), false) => format!("Job {job} will be paused from"),
+    };
+    format!("{subject} {} {}.\n", timestamp::display(window.from), terms(window))
+}
+
+/// Returns the end, user and reason of a pause, as a phrase.
+pub(crate) fn terms(window: &PauseWindow) -> String {
+    let end = window.until.map_or_else(|| "further notice".to_owned(), timestamp::display);
+    let origin = Vec::from_iter([&window.by, &window.reason].into_iter().flatten().map(String::as_str));
+    if origin.is_empty() { format!("until {end}") } else { format!("until {end} ({})", origin.join(": ")) }
 }
 
 /// Reports how many runs continue during the pause.

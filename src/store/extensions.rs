@@ -24,6 +24,7 @@ use super::manual::Submissions;
 use super::outbox::Outbox;
 use super::output::{OutputWrite, StoredOutput};
 use super::pages::HistoryPages;
+use super::pause_windows::PauseWindows;
 use super::queues::{CommandTurn, HeldInTurn, Limits, LockQueues, Place, Waiter};
 use super::runs::chains::Chains;
 use super::runs::policies::Policies;
@@ -77,6 +78,11 @@ impl<'a> Extensions<'a> {
         self.0.stored_output().is_some()
     }
 
+    /// Without submissions, a request cannot have an idempotency key.
+    pub(crate) fn has_submissions(self) -> bool {
+        self.0.submissions().is_some()
+    }
+
     /// Without shared rules, the caller must keep the rules that its jobs were read with.
     pub(crate) fn shares_time_zones(self) -> bool {
         self.0.time_zones().is_some()
@@ -100,6 +106,10 @@ impl<'a> Extensions<'a> {
 
     pub(crate) fn cleanups(self) -> &'a dyn Cleanups {
         self.0.cleanups().unwrap_or(&NoTables)
+    }
+
+    pub(crate) fn pause_windows(self) -> &'a dyn PauseWindows {
+        self.0.pause_windows().unwrap_or(&NoTables)
     }
 
     pub(crate) fn chains(self) -> &'a dyn Chains {

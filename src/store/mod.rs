@@ -70,6 +70,7 @@ pub(crate) mod outbox;
 mod outcomes;
 pub(crate) mod output;
 mod pages;
+pub(crate) mod pause_windows;
 mod pool;
 mod postgres;
 pub(crate) mod queues;

@@ -191,6 +191,12 @@ pub trait Runs: Send + Sync {
         None
     }
 
+    /// Maintenance windows and planned pauses. Without them, a job can only be paused at once.
+    #[doc(hidden)]
+    fn pause_windows(&self) -> Option<&dyn super::pause_windows::PauseWindows> {
+        None
+    }
+
     /// The dependencies between jobs. Without them, the history does not show blocked downstream jobs.
     #[doc(hidden)]
     fn chains(&self) -> Option<&dyn chains::Chains> {

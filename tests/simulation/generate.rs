@@ -50,6 +50,8 @@ struct Generator<'a> {
     random: Rng,
     /// For the keys of `sharing`, which therefore do not change the rest of a seed's scenario.
     sharing: Rng,
+    /// Likewise for the pause windows.
+    windows: Rng,
     themes: Vec<Theme>,
     start: Time,
     hosts: Vec<&'static str>,
@@ -70,8 +72,16 @@ pub fn scenario(seed: u64, directory: &Path) -> Scenario {
     }
     let start = parse_time(random.choice(STARTS).unwrap());
     let hosts = ["a", "b", "c"][..random.choice([1, 2, 2, 2, 3]).unwrap()].to_vec();
-    let mut generator =
-        Generator { random, sharing: Rng::with_seed(!seed), themes, start, hosts, files: Files::default(), directory };
+    let mut generator = Generator {
+        random,
+        sharing: Rng::with_seed(!seed),
+        windows: Rng::with_seed(seed),
+        themes,
+        start,
+        hosts,
+        files: Files::default(),
+        directory,
+    };
     let hosts = generator.hosts.clone().into_iter().map(|host| (host.to_owned(), generator.host(host))).collect();
     loop {
         generator.files();
@@ -307,11 +317,22 @@ impl Generator<'_> {
                 None => {}
             }
             let sequel = self.sequel(&action).map(|(delay, action)| Step { at: at + delay, action });
+            steps.extend(self.window(theme, &action).map(|action| Step { at, action }));
             steps.push(Step { at, action });
             self.files = sequel.as_ref().and_then(|step| self.files.edited(&step.action)).unwrap_or(self.files.clone());
             steps.extend(sequel);
         }
         steps
+    }
+
+    /// Returns a pause window that is made just before the action, so that the two often overlap.
+    fn window(&mut self, theme: Theme, action: &Action) -> Option<Action> {
+        let random = &mut self.windows;
+        let chance = if theme == Pauses || matches!(action, Action::Pause { .. }) { 50 } else { 4 };
+        let job = random.choice(self.files.jobs.keys()).filter(|_| random.u8(..3) == 0).cloned();
+        let (delay, lasts) = (random.choice([0, 5, 20])? * SECOND, random.choice([20, 40, 90])? * SECOND);
+        let cut_after = random.choice([None, None, Some(-2 * SECOND), Some(12 * SECOND)])?;
+        (random.u8(..100) < chance).then_some(Action::Window { job, delay, lasts, cut_after })
     }
 
     /// Returns what an operator may well do next, and how much later.

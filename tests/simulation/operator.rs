@@ -1,15 +1,17 @@
 //! An operator: issues commands through the code that the CLI and the web UI share, and reads the results.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use chrono::{DateTime, TimeDelta, Utc};
+use parking_lot::Mutex;
 use tokio::task::unconstrained;
 
 use super::cluster::Cluster;
 use super::runtime::{Time, now, sleep_until};
 use super::scenario::{Action, SECOND};
-use super::trace::{Inspection, Prediction, Range, Request, Row, State};
+use super::trace::{Inspection, Period, Prediction, Range, Request, Row, State};
 use crate::contention::forecast::{ExpectedRun, Outcome, Pace, Question, Stop, forecast};
 use crate::daemon::JobSet;
 use crate::fleet::HostName;
@@ -18,9 +20,10 @@ use crate::lock::Resource;
 use crate::operator::forecast::read_situation;
 use crate::operator::health::{self, HealthInputs};
 use crate::operator::manual_run::{Repetition, RunRequest};
-use crate::operator::{ClusterStatus, cancel, held_locks, history};
+use crate::operator::pause::Outcome::Done;
+use crate::operator::{ClusterStatus, cancel, held_locks, history, pause};
 use crate::store::{
-    Attempt, Cancel, DrainRequest, Extensions, ForcedReleaseMode, MissedRow, PauseRequest, Paused, SharedStore,
+    Attempt, Cancel, DrainRequest, Extensions, ForcedReleaseMode, MissedRow, PauseRequest, SharedStore,
 };
 use crate::trigger::{ManualDetails, RunState};
 
@@ -29,6 +32,9 @@ const USER: &str = "operator";
 pub struct Operator {
     cluster: Arc<Cluster>,
     store: SharedStore,
+    /// The jobs that have their own pause, in effect or planned, and "" if there is a maintenance window.
+    pausing: Mutex<BTreeSet<String>>,
+    resumes: Mutex<Vec<(String, Time)>>,
 }
 
 fn date(time: Time) -> DateTime<Utc> {
@@ -41,7 +47,7 @@ fn name(job: &str) -> JobName {
 
 impl Operator {
     pub fn new(cluster: Arc<Cluster>, store: SharedStore) -> Self {
-        Self { cluster, store }
+        Self { cluster, store, pausing: Mutex::default(), resumes: Mutex::default() }
     }
 
     pub async fn act(&self, action: &Action) {
@@ -58,6 +64,9 @@ impl Operator {
             Action::RerunLatest { job } => self.rerun_latest(&name(job)).await,
             Action::Cancel { job } => self.cancel(&name(job)).await,
             Action::Pause { job, lasts, ends_by_itself } => self.pause(job, *lasts, *ends_by_itself).await,
+            Action::Window { job, delay, lasts, cut_after } => {
+                self.window(job.as_deref(), *delay, *lasts, *cut_after).await
+            }
             Action::Drain { host, lasts } if !self.cluster.is_in(host, State::Drained) => {
                 let request = DrainRequest { host: HostName::new(host).unwrap(), by: USER.to_owned(), reason: None };
                 self.store.drain(&request).await.unwrap();
@@ -137,19 +146,58 @@ impl Operator {
     }
 
     async fn pause(&self, job: &str, lasts: Time, ends_by_itself: bool) {
-        if self.cluster.is_in(job, State::Paused) {
+        if !self.pausing.lock().insert(job.to_owned()) {
             return;
         }
         let until = ends_by_itself.then(|| date(now() + lasts));
         let request = PauseRequest { by: USER.to_owned(), reason: None, until };
-        if let Paused::Paused { .. } = self.store.pause(&name(job), &request).await.unwrap() {
+        if let Done(_) = pause::pause_job(&self.store, &name(job), None, &request, "").await.unwrap() {
             let index = self.cluster.period(job, State::Paused, lasts).await;
             match until {
                 // It has ended on time, even if the hosts were suspended.
                 Some(until) => self.cluster.trace.lock().periods[index].to = until.timestamp_millis(),
-                None => drop(self.store.resume(&name(job)).await.unwrap()),
+                None => self.resume(job).await,
             }
         }
+        self.pausing.lock().remove(job);
+    }
+
+    async fn resume(&self, job: &str) {
+        pause::resume_job(&self.store, &name(job)).await.unwrap();
+        self.resumes.lock().push((job.to_owned(), now()));
+    }
+
+    async fn window(&self, job: Option<&str>, delay: Time, lasts: Time, cut_after: Option<Time>) {
+        if !self.pausing.lock().insert(job.unwrap_or_default().to_owned()) {
+            return;
+        }
+        // People plan pauses for round times, at which triggers are due.
+        let from = if delay == 0 { now() } else { (now() + delay) / (10 * SECOND) * (10 * SECOND) + 10 * SECOND };
+        let request = PauseRequest { by: USER.to_owned(), reason: None, until: Some(date(from + lasts)) };
+        let start = (delay > 0).then(|| date(from));
+        let is_stored = match job {
+            Some(job) => {
+                matches!(pause::pause_job(&self.store, &name(job), start, &request, "").await.unwrap(), Done(_))
+            }
+            None => matches!(pause::pause_all(&self.store, start, &request).await.unwrap(), Done(_)),
+        };
+        sleep_until(from + cut_after.unwrap_or(lasts).min(lasts)).await;
+        match job {
+            _ if now() < from => Extensions::of(&self.store).pause_windows().withdraw(job).await.unwrap(),
+            _ if now() >= from + lasts => {}
+            Some(job) => self.resume(job).await,
+            None => pause::end_window(&self.store).await.unwrap(),
+        }
+        let is_paused = |name: &&String| is_stored && from <= now() && job.is_none_or(|job| job == *name);
+        for job in self.cluster.scenario.files.jobs.keys().filter(is_paused) {
+            let resumed = self.resumes.lock().iter().find(|(name, at)| name == job && *at >= from).map(|(_, at)| *at);
+            let to = resumed.unwrap_or(now()).min(from + lasts);
+            let period = Period { of: job.clone(), state: State::Paused, from, to };
+            let mut trace = self.cluster.trace.lock();
+            trace.planned_pauses.extend(start.map(|_| period.clone()));
+            trace.periods.push(period);
+        }
+        self.pausing.lock().remove(job.unwrap_or_default());
     }
 
     async fn release(&self, job: &JobName) {

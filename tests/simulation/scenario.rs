@@ -87,6 +87,14 @@ pub enum Action {
         lasts: Time,
         ends_by_itself: bool,
     },
+    /// `cronlatch pause --from`, or without a job `cronlatch pause --all`. The pause starts at the first round
+    /// time after `delay`, or at once. `cronlatch resume` ends it `cut_after` its start, or withdraws it if that is negative.
+    Window {
+        job: Option<String>,
+        delay: Time,
+        lasts: Time,
+        cut_after: Option<Time>,
+    },
     Drain {
         host: String,
         lasts: Time,

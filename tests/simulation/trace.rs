@@ -34,6 +34,8 @@ pub struct Trace {
     pub unattended: Vec<String>,
     pub proofs: Vec<Proof>,
     pub panics: Vec<String>,
+    /// Those of the periods that were planned with `pause --from`.
+    pub planned_pauses: Vec<Period>,
     /// When the last fault, pause and drain had ended.
     pub healed: Time,
 }

@@ -25,6 +25,7 @@ mod next;
 mod notify;
 mod pause;
 mod rerun;
+mod resume;
 mod run;
 mod runs;
 mod selftest;
@@ -121,7 +122,7 @@ enum Command {
     /// Pause a job. Runs in progress continue
     Pause(pause::Pause),
     /// Resume a job. Runs due during the pause are not made up
-    Resume(pause::Resume),
+    Resume(resume::Resume),
     /// List the hosts, or drain one so that it starts no new runs
     Hosts(hosts::Hosts),
     /// Test a webhook, or discard undelivered notifications

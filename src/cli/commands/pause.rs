@@ -1,153 +1,195 @@
-//! `cronlatch pause` and `cronlatch resume`.
+//! `cronlatch pause`, and the selection of jobs that it shares with `cronlatch resume`.
 
+use std::collections::BTreeSet;
 use std::path::Path;
-use std::time::Duration;
 
-use chrono::{DateTime, TimeDelta, Utc};
+use chrono::{DateTime, Utc};
 use clap::Args;
 
-use crate::cli::args::resolve_time;
 use crate::cli::lookup::unregistered_job;
 use crate::cli::process::requester;
-use crate::cli::{Database, Failure, print, timestamp};
-use crate::job::JobName;
-use crate::job::instant::{TimeDirection, TimeInput, checked_add, parse};
+use crate::cli::{Database, Failure, print, print_notice, timestamp};
+use crate::job::{JobName, JobSelector, instant};
+use crate::operator::health::HealthInputs;
 use crate::operator::job_lookup::JobLookup;
-use crate::operator::{parse_reason, pause};
-use crate::store::{Extensions, PauseRequest, Paused, Resumed};
+use crate::operator::parse_reason;
+use crate::operator::pause::{self, InvalidTime, Outcome, PauseTimes};
+use crate::store::{Extensions, PauseRequest};
 
 #[derive(Args, Debug)]
 #[command(after_help = "Examples:
   cronlatch pause backup --reason \"disk is full\"  # Until `cronlatch resume backup`
-  cronlatch pause backup report --for 2h          # Two jobs, for two hours
-  cronlatch pause --all --until \"tomorrow 08:00\"  # All jobs, until a given time")]
+  cronlatch pause backup \"report-*\" --for 2h      # Several jobs, for two hours
+  cronlatch pause --all --from 22:00 --for 2h     # Plan a maintenance window")]
+#[group(id = "jobs", required = true, multiple = false, args = ["selectors", "all"])]
 pub(super) struct Pause {
-    #[command(flatten)]
-    jobs: Jobs,
+    /// Job names, or patterns such as "report-*"
+    #[arg(value_name = "JOB", value_parser = JobSelector::parse)]
+    selectors: Vec<JobSelector>,
+    /// Pause all jobs in a maintenance window, including those that are loaded during it. Their own pauses stay in place
+    #[arg(long)]
+    all: bool,
     /// Reason for the pause, shown in `status` and the web UI
     #[arg(long, value_name = "TEXT", value_parser = parse_reason)]
     reason: Option<String>,
+    /// Start the pause at this time. A pause in effect is not changed [default: now]
+    #[arg(long, value_name = "TIME", value_parser = check_time)]
+    from: Option<String>,
     /// Resume automatically at this time, such as 2026-12-02T08:00:00Z, 08:00 or "tomorrow 08:00". Without an offset,
     /// the `[daemon]` time zone applies [default: stay paused until resumed]
-    #[arg(long, value_name = "TIME", value_parser = parse, conflicts_with = "for_")]
-    until: Option<TimeInput>,
-    /// Resume automatically after this duration, such as 2h
-    #[arg(long = "for", id = "for_", value_name = "DURATION", value_parser = pause::parse_duration)]
-    duration: Option<Duration>,
+    #[arg(long, value_name = "TIME", value_parser = check_time, conflicts_with = "for_")]
+    until: Option<String>,
+    /// Resume automatically this long after the start, such as 2h
+    #[arg(long = "for", id = "for_", value_name = "DURATION", value_parser = check_duration)]
+    duration: Option<String>,
 }
 
-#[derive(Args, Debug)]
-#[command(after_help = "Examples:
-  cronlatch resume backup
-  cronlatch resume --all")]
-pub(super) struct Resume {
-    #[command(flatten)]
-    jobs: Jobs,
+fn check_time(text: &str) -> Result<String, String> {
+    instant::parse(text).map(|_| text.to_owned())
 }
 
-#[derive(Args, Debug)]
-#[group(required = true, multiple = false)]
-struct Jobs {
-    /// One or more job names
-    #[arg(value_name = "JOB", value_parser = |name: &str| JobName::new(name))]
-    names: Vec<JobName>,
-    /// Apply to every job that any host has loaded
-    #[arg(long)]
-    all: bool,
+fn check_duration(text: &str) -> Result<String, String> {
+    pause::parse_duration(text).map(|_| text.to_owned())
+}
+
+/// The resolved arguments.
+struct Plan {
+    from: Option<DateTime<Utc>>,
+    request: PauseRequest,
+    now: DateTime<Utc>,
 }
 
 impl Pause {
     pub(super) fn run(&self, path: &Path) -> Result<(), Failure> {
         let db = Database::open(path)?;
-        let jobs = match self.jobs.all {
-            true => db.query_checked(async |store| store.job_names().await)?,
-            false => self.jobs.validated(&db, path)?,
-        };
-        if jobs.is_empty() {
-            return print("No host has loaded any jobs.\n");
+        let jobs = select_jobs(&db, &self.selectors, &[], path)?;
+        let plan = self.plan(&db)?;
+        if self.all {
+            return plan.pause_all(&db);
         }
-        jobs.iter().try_for_each(|job| self.pause(&db, job))
+        jobs.iter().try_for_each(|job| plan.pause(&db, job))?;
+        if plan.from.is_some() {
+            print_notice("`cronlatch resume --planned JOB` withdraws a planned pause");
+        }
+        let health = db.query(HealthInputs::read)?;
+        jobs.iter().filter_map(|job| health.pause_without_job(job.as_str())).for_each(|text| warn(&text));
+        Ok(())
     }
 
+    fn plan(&self, db: &Database) -> Result<Plan, Failure> {
+        let now = db.query_checked(async |store| Extensions::of(store).pause_windows().now().await)?;
+        let times =
+            PauseTimes { from: self.from.as_deref(), until: self.until.as_deref(), duration: self.duration.as_deref() };
+        times.warnings().iter().for_each(|text| warn(text));
+        let (from, until) = times
+            .resolve(db.timezone(), now)
+            .map_err(|InvalidTime { field, error }| Failure::usage(format!("invalid `--{field}` value: {error}")))?;
+        Ok(Plan { from, request: PauseRequest { by: requester(), reason: self.reason.clone(), until }, now })
+    }
+}
+
+fn warn(text: &str) {
+    print_notice(&format!("warning: {text}"));
+}
+
+impl Plan {
     fn pause(&self, db: &Database, job: &JobName) -> Result<(), Failure> {
-        let Some(row) = db.query(async |store| store.job(job).await)? else { return Err(never_loaded(job)) };
-        let until = self.end_time(db, row.now)?;
-        let request = PauseRequest { by: requester(), reason: self.reason.clone(), until };
-        match db.query(async |store| store.pause(job, &request).await)? {
-            Paused::Paused { from, closed } => {
-                let manual_end = format!("you run `cronlatch resume {job}`");
-                let owed =
-                    db.query(async |store| Extensions::of(store).policies().closed_by_pause(job, row.now).await)?;
-                let lines = [
-                    pause::paused(job, from, until, row.now, &manual_end),
-                    pause::continuing(job, row.under_way),
-                    pause::recorded_as_missed(closed),
-                    pause::owed_runs(&owed),
-                ];
-                print(&lines.concat())
-            }
-            Paused::Over => {
-                let now = timestamp::display(row.now);
-                Err(Failure::usage(format!(
-                    "cannot pause job {job}: the end of the pause is in the past (the database time is {now})"
-                )))
-            }
-            Paused::Unknown => Err(never_loaded(job)),
+        let hint = format!("you run `cronlatch resume {job}`");
+        match db.query(async |store| pause::pause_job(store, job, self.from, &self.request, &hint).await)? {
+            Outcome::Done(text) => print(&(text + &self.owed_runs(db, job)?)),
+            Outcome::Over => Err(self.over(&format!("job {job}"))),
+            Outcome::Unknown => Err(never_loaded(job)),
         }
     }
 
-    fn end_time(&self, db: &Database, now: DateTime<Utc>) -> Result<Option<DateTime<Utc>>, Failure> {
-        if let Some(duration) = self.duration {
-            let end = TimeDelta::from_std(duration).ok().and_then(|duration| checked_add(now, duration));
-            return end.map(Some).ok_or_else(|| Failure::usage("--for: the duration is too long"));
+    fn pause_all(&self, db: &Database) -> Result<(), Failure> {
+        let outcome = db.query(async |store| pause::pause_all(store, self.from, &self.request).await)?;
+        let Outcome::Done((window, closed)) = outcome else { return Err(self.over("the jobs")) };
+        if !window.has_started {
+            print(&pause::describe_window(&window))?;
+            print_notice("`cronlatch resume --planned --window` withdraws the planned windows");
+            return Ok(());
         }
-        resolve_time("--until", self.until.as_ref(), db.timezone(), now, TimeDirection::Future)
-    }
-}
-
-impl Resume {
-    pub(super) fn run(&self, path: &Path) -> Result<(), Failure> {
-        let db = Database::open(path)?;
-        let jobs = match self.jobs.all {
-            true => paused_jobs(&db)?,
-            false => self.jobs.validated(&db, path)?,
-        };
+        let jobs = db.query(async |store| store.job_names().await)?;
         if jobs.is_empty() {
-            return print("No jobs are paused.\n");
+            print("No host has loaded any jobs. Those that are loaded during the window will be paused.\n")?;
         }
-        jobs.iter().try_for_each(|job| resume(&db, job))
+        let windows = db.query(async |store| Extensions::of(store).pause_windows().windows().await)?;
+        for job in &jobs {
+            let running = db.query(async |store| store.job(job).await)?.map_or(0, |row| row.under_way);
+            let own = windows.iter().filter(|it| it.has_started && it.job.as_deref() == Some(job.as_str()));
+            let lines = [
+                pause::paused(job, window.from, window.until, self.now, "you run `cronlatch resume --window`"),
+                own.map(|own| format!("It also keeps its own pause {}.\n", pause::terms(own))).collect(),
+                pause::continuing(job, running),
+                pause::recorded_as_missed(closed.get(job.as_str()).copied().unwrap_or_default()),
+                self.owed_runs(db, job)?,
+            ];
+            print(&lines.concat())?;
+        }
+        if window.until.is_some() {
+            print_notice("`cronlatch resume --window` ends the window early and keeps the jobs' own pauses");
+        }
+        Ok(())
+    }
+
+    fn owed_runs(&self, db: &Database, job: &JobName) -> Result<String, Failure> {
+        let owed = db.query(async |store| Extensions::of(store).policies().closed_by_pause(job, self.now).await)?;
+        Ok(pause::owed_runs(&owed))
+    }
+
+    fn over(&self, subject: &str) -> Failure {
+        let now = timestamp::display(self.now);
+        Failure::usage(format!(
+            "cannot pause {subject}: the end of the pause is in the past (the database time is {now})"
+        ))
     }
 }
 
-fn resume(db: &Database, job: &JobName) -> Result<(), Failure> {
-    match db.query(async |store| store.resume(job).await)? {
-        Resumed::Resumed { from, closed } => {
-            print(&pause::resumed(job, from))?;
-            print(&pause::recorded_as_missed(closed))
-        }
-        Resumed::NotPaused => print(&format!("Job {job} is not paused.\n")),
-        Resumed::Unknown => Err(never_loaded(job)),
-    }
-}
-
-fn paused_jobs(db: &Database) -> Result<Vec<JobName>, Failure> {
-    let paused = db.query_checked(async |store| store.paused_jobs().await)?;
-    Ok(paused.into_iter().filter_map(|paused| JobName::new(paused.job).ok()).collect())
-}
-
-impl Jobs {
-    /// Returns the named jobs after checking all of them, so that a typo cannot leave the work half done.
-    fn validated(&self, db: &Database, path: &Path) -> Result<Vec<JobName>, Failure> {
-        for name in &self.names {
-            let local = db.config().job(name);
-            if db.query_checked(async |store| JobLookup { store, name, local }.registered().await)?.is_none() {
+/// Returns the selected jobs after checking every selector, so that a typo cannot leave the work half done. A pattern
+/// matches the current jobs and those in `others`.
+pub(super) fn select_jobs(
+    db: &Database,
+    selectors: &[JobSelector],
+    others: &[JobName],
+    path: &Path,
+) -> Result<Vec<JobName>, Failure> {
+    let is_registered = |name: &JobName| {
+        let local = db.config().job(name);
+        db.query_checked(async |store| JobLookup { store, name, local }.registered().await).map(|row| row.is_some())
+    };
+    let mut selected = Vec::new();
+    for selector in selectors {
+        if let JobSelector::Name(name) = selector {
+            if !is_registered(name)? {
                 return Err(unregistered_job(db, name, path));
             }
+            selected.push(name.clone());
+            continue;
         }
-        Ok(self.names.clone())
+        let matches = |name: &&JobName| selector.matches(name.as_str());
+        let registered = db.query_checked(async |store| store.job_names().await)?;
+        let mut found = BTreeSet::from_iter(registered.iter().chain(others).filter(matches));
+        // A reload may be in progress. One wait is enough, because a daemon registers its jobs together.
+        let local = db.config().jobs.iter().map(|job| &job.name).filter(matches);
+        for name in Vec::from_iter(local.filter(|name| !found.contains(name))) {
+            if !is_registered(name)? {
+                warn(&format!("{selector} also matches job {name}, but no daemon has loaded that yet"));
+                break;
+            }
+            found.insert(name);
+        }
+        if found.is_empty() {
+            let pattern = selector.to_string();
+            return Err(Failure::usage(format!("no job matches {pattern:?}; `cronlatch jobs` lists the jobs")));
+        }
+        selected.extend(found.into_iter().cloned());
     }
+    let mut seen = BTreeSet::new();
+    selected.retain(|name| seen.insert(name.clone()));
+    Ok(selected)
 }
 
-fn never_loaded(job: &JobName) -> Failure {
+pub(super) fn never_loaded(job: &JobName) -> Failure {
     Failure::usage(format!("no job {:?}: no daemon has ever loaded it", job.as_str()))
 }

@@ -76,6 +76,7 @@ impl<'a> Plan<'a> {
                     limit: job.lock_limit(),
                     upstreams: job.after.len(),
                     paused_until: situation.paused_until(job),
+                    planned_pauses: situation.planned_pauses.get(job.name.as_str()).cloned().unwrap_or_default(),
                     ..Actor::plain(WaitPolicy::of(job))
                 };
                 let actor = plan.add(subject, Some((job, situation.durations_of(job))), actor);
@@ -116,7 +117,8 @@ impl<'a> Plan<'a> {
         let resumed = self.actors[actor].paused_until.map(|end| end - Duration::from_nanos(1));
         let from = resumed.map_or(self.now, |at| at.max(self.now)).min(until);
         let times = successors(job.schedule.next_after(from - delay), |at| job.schedule.next_after(*at));
-        let requests = times.take_while(|at| *at + delay <= until).map(|scheduled_at| Request {
+        let times = times.take_while(|at| *at + delay <= until);
+        let requests = times.filter(|at| !self.actors[actor].is_paused_at(*at + delay)).map(|scheduled_at| Request {
             actor,
             entry: Entry::Scheduled,
             scheduled_at,

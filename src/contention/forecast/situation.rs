@@ -1,6 +1,7 @@
 //! The state of the cluster from which a forecast starts.
 
 use std::collections::{BTreeSet, HashMap};
+use std::ops::Range;
 use std::time::Duration;
 
 use chrono::{DateTime, Utc};
@@ -99,6 +100,8 @@ pub(crate) struct Situation {
     pub hosts: Vec<ForecastHost>,
     /// The paused jobs, each with the end of its pause if it has one.
     pub pauses: HashMap<String, Option<DateTime<Utc>>>,
+    /// The pauses of each job that have not started.
+    pub planned_pauses: HashMap<String, Vec<Range<DateTime<Utc>>>>,
     pub durations: HashMap<String, Durations>,
     /// Waiting runs are in the order of their queues.
     pub open: Vec<OpenWork>,

@@ -41,6 +41,8 @@ impl Recovery<'_> {
         loop {
             let stuck = async {
                 ctx.wakeups.stuck_runs.notified().await;
+                // The poll reports a planned pause that has started in the same way. This is cancel safe.
+                db.health.on_error(db.extensions().pause_windows().apply_due().await);
                 tokio::time::sleep(ctx.options.heartbeat.mul_f64(fastrand::f64() / 4.0)).await;
             };
             tokio::select! {

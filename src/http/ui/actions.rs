@@ -1,38 +1,30 @@
 //! Performs the actions that forms submit, with the same operations as the command line. The next page shows the
 //! result.
 
+mod run_request;
+
 use std::str::FromStr;
 use std::sync::Arc;
-use std::time::Duration;
 
 use axum::Extension;
 use axum::extract::{Path, Request, State};
 use axum::response::Response;
-use chrono::{DateTime, Utc};
-use tokio::time::{Instant, sleep};
 use uuid::Uuid;
 
 use super::fields::Fields;
 use super::flash::{Flash, RejectedForm};
 use super::html::layout::redirect;
-use super::paths::{local_path, run_path};
+use super::paths::local_path;
 use super::state::UiState;
 use super::viewer::Viewer;
-use crate::fleet::HostName;
 use crate::http::problem::Problem;
 use crate::job::JobName;
-use crate::job::instant::{self, TimeDirection};
 use crate::lock::Resource;
 use crate::operator::history::run_by_id;
-use crate::operator::manual_run::{LocalJob, Repetition, RunRequest, SubmittedTrigger};
-use crate::operator::{Refusal, cancel, held_locks, parse_reason, pause, timestamp};
-use crate::store::{Cancel, Forced, ForcedReleaseMode, PauseRequest, Paused, Resumed, RunRow, StoreError};
-use crate::trigger::{ManualDetails, RunId};
-
-/// How long to wait for a host to claim a manual trigger. Hosts poll once per second.
-const CLAIM_WAIT: Duration = Duration::from_millis(2_500);
-
-const CLAIM_POLL_INTERVAL: Duration = Duration::from_millis(200);
+use crate::operator::pause::{self, Outcome, PauseTimes};
+use crate::operator::{Refusal, cancel, held_locks, parse_reason, timestamp};
+use crate::store::{Cancel, Extensions, Forced, ForcedReleaseMode, PauseRequest, RunRow, StoreError};
+use crate::trigger::RunId;
 
 /// The message for an action that failed or whose outcome is unknown.
 struct ActionError(String);
@@ -91,6 +83,8 @@ pub async fn perform_action(
         "take-back" => submission.cancel_request().await,
         "pause" => submission.pause().await,
         "resume" => submission.resume().await,
+        "end-window" => submission.end_window().await,
+        "withdraw" => submission.withdraw().await,
         "release" => submission.release().await,
         _ => return Err(Problem::unknown_path()),
     };
@@ -98,7 +92,7 @@ pub async fn perform_action(
     let (flash, redirect_to) = match result {
         Ok(result) => (Flash { text: result.text, rejected: None }, result.redirect_to),
         Err(ActionError(text)) => {
-            let fields = fields.clone().without(&["form", "back"]);
+            let fields = fields.clone().without(&["form", "back", "once"]);
             (Flash { text, rejected: Some(RejectedForm { action, fields }) }, None)
         }
     };
@@ -117,7 +111,7 @@ impl Submission<'_> {
     /// Parses a required field.
     fn required<T>(&self, field: &str, parse: impl FnOnce(&str) -> Result<T, String>) -> Result<T, Refusal> {
         let input = self.fields.get(field).ok_or_else(|| Refusal::invalid(format!("the {field} field is required")))?;
-        parse(input).map_err(|error| Refusal::invalid(format!("the {field} field is invalid: {error}")))
+        parse(input).map_err(|error| invalid_field(field, &error))
     }
 
     fn optional<T>(&self, field: &str, parse: impl FnOnce(&str) -> Result<T, String>) -> Result<Option<T>, Refusal> {
@@ -134,65 +128,6 @@ impl Submission<'_> {
 
     fn reason(&self) -> Result<Option<String>, Refusal> {
         self.optional("reason", parse_reason)
-    }
-
-    async fn trigger(&self) -> Result<Success, ActionError> {
-        let name = self.job()?;
-        let host = |name: &str| HostName::new(name).map_err(|error| error.to_string());
-        let parameters = self.fields.with_prefix("param.").filter(|(_, value)| !value.is_empty());
-        let parameters = parameters.map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
-        self.request_run(name, self.optional("host", host)?, ManualDetails { parameters, rerun_of: None }).await
-    }
-
-    async fn rerun(&self) -> Result<Success, ActionError> {
-        let row = self.run_row(RunId::from_uuid(self.id("run")?)).await?;
-        let repetition = Repetition::of_run(&self.ui.store, &row).await??;
-        let warnings = repetition.warnings(&self.ui.store).await?;
-        let success = self.request_run(repetition.job, repetition.host, repetition.particulars).await?;
-        Ok(Success { text: [vec![success.text], warnings].concat().join(" "), ..success })
-    }
-
-    async fn request_run(
-        &self,
-        name: JobName,
-        host: Option<HostName>,
-        particulars: ManualDetails,
-    ) -> Result<Success, ActionError> {
-        let store = &self.ui.store;
-        let start = RunRequest {
-            job: name.clone(),
-            host,
-            by: self.by.clone(),
-            reason: self.reason()?,
-            even_if_paused: self.fields.get("even_if_paused").is_some(),
-            at: None,
-            particulars,
-        };
-        let row = store.job(&name).await?.ok_or_else(|| unknown_job(&name))?;
-        let (plan, file) = (self.ui.data.plan(), format!("the configuration of {}", self.ui.host));
-        let in_file = plan.find(&name).map(|job| LocalJob { job, file: &file });
-        let requests = start.submit(store, &row, in_file).await??;
-        let redirect_to = match requests.as_slice() {
-            [one] => self.wait_for_claim(&name, *one).await.map(run_path),
-            _ => None,
-        };
-        let status =
-            if redirect_to.is_some() { "A host has claimed it." } else { "The first available host will run it." };
-        let sentences = [vec![format!("Requested a run of {name}. {status}")], start.uninherited(plan.jobs())];
-        Ok(Success { text: sentences.concat().join(" "), redirect_to })
-    }
-
-    /// Waits briefly for a host to claim the trigger and returns the resulting run.
-    async fn wait_for_claim(&self, job: &JobName, request: SubmittedTrigger) -> Option<RunId> {
-        let until = Instant::now() + CLAIM_WAIT;
-        while Instant::now() < until {
-            // Errors can be ignored, because the run appears in the history later anyway.
-            if let Ok(Some(run)) = self.ui.store.run_of_start(job, request.at, request.request).await {
-                return Some(run);
-            }
-            sleep(CLAIM_POLL_INTERVAL).await;
-        }
-        None
     }
 
     async fn cancel(&self) -> Result<Success, ActionError> {
@@ -224,37 +159,38 @@ impl Submission<'_> {
 
     async fn pause(&self) -> Result<Success, ActionError> {
         let (name, store) = (self.job()?, &self.ui.store);
-        let row = store.job(&name).await?.ok_or_else(|| unknown_job(&name))?;
-        let until = self.until(row.now)?;
+        let now = store.job(&name).await?.ok_or_else(|| unknown_job(&name))?.now;
+        let times = PauseTimes { from: self.fields.get("from"), until: self.fields.get("until"), duration: None };
+        let (from, until) = times.resolve(self.ui.timezone, now).map_err(|it| invalid_field(it.field, &it.error))?;
         let request = PauseRequest { by: self.by.clone(), reason: self.reason()?, until };
-        match store.pause(&name, &request).await? {
-            Paused::Paused { from, closed } => {
-                let paused = pause::paused(&name, from, until, row.now, "it is resumed");
-                Ok([paused, pause::continuing(&name, row.under_way), pause::recorded_as_missed(closed)].concat().into())
-            }
-            Paused::Over => {
-                let now = timestamp::utc(row.now);
+        match pause::pause_job(store, &name, from, &request, "it is resumed").await? {
+            Outcome::Done(text) => Ok((text + &times.warnings().join(" ")).into()),
+            Outcome::Over => {
+                let now = timestamp::utc(now);
                 Err(Refusal::invalid(format!("the pause would end in the past; the database time is {now}")).into())
             }
-            Paused::Unknown => Err(unknown_job(&name).into()),
+            Outcome::Unknown => Err(unknown_job(&name).into()),
         }
-    }
-
-    /// Parses the optional end of a pause, in the same formats as the command line.
-    fn until(&self, now: DateTime<Utc>) -> Result<Option<DateTime<Utc>>, Refusal> {
-        let parse = |text: &str| instant::parse(text)?.at(self.ui.timezone, now, TimeDirection::Future);
-        self.optional("until", parse)
     }
 
     async fn resume(&self) -> Result<Success, ActionError> {
         let name = self.job()?;
-        match self.ui.store.resume(&name).await? {
-            Resumed::Resumed { from, closed } => {
-                Ok([pause::resumed(&name, from), pause::recorded_as_missed(closed)].concat().into())
-            }
-            Resumed::NotPaused => Ok(format!("Job {name} is not paused.").into()),
-            Resumed::Unknown => Err(unknown_job(&name).into()),
-        }
+        Ok(pause::resume_job(&self.ui.store, &name).await?.ok_or_else(|| unknown_job(&name))?.into())
+    }
+
+    async fn end_window(&self) -> Result<Success, ActionError> {
+        pause::end_window(&self.ui.store).await?;
+        Ok("The maintenance window has ended. Jobs keep their own pauses.".to_owned().into())
+    }
+
+    /// Withdraws a job's planned pauses or, without a job, the planned maintenance windows.
+    async fn withdraw(&self) -> Result<Success, ActionError> {
+        let job = self.fields.get("job").map(|_| self.job()).transpose()?;
+        Extensions::of(&self.ui.store).pause_windows().withdraw(job.as_ref().map(JobName::as_str)).await?;
+        Ok(match job {
+            Some(job) => format!("Job {job} has no planned pause of its own now.").into(),
+            None => "No maintenance window is planned now.".to_owned().into(),
+        })
     }
 
     async fn release(&self) -> Result<Success, ActionError> {
@@ -275,6 +211,10 @@ impl Submission<'_> {
             }
         }
     }
+}
+
+fn invalid_field(field: &str, error: &str) -> Refusal {
+    Refusal::invalid(format!("the {field} field is invalid: {error}"))
 }
 
 fn unknown_job(job: &JobName) -> Refusal {

@@ -94,6 +94,10 @@ impl Topic {
         for paused in situation.paused.iter().filter(|paused| is_covered(&paused.job, None)) {
             (&paused.job, paused.from, paused.until, &paused.reason).hash(&mut hasher);
         }
+        let windows = snapshot.jobs.pause_windows.iter();
+        windows
+            .filter(|it| it.job.as_deref().is_none_or(|job| is_covered(job, None)))
+            .for_each(|it| it.hash(&mut hasher));
         for finding in snapshot.problems.iter().map(|problem| &problem.finding) {
             if is_covered(finding.job.as_deref().unwrap_or_default(), finding.run) {
                 finding.short.hash(&mut hasher);

@@ -33,9 +33,14 @@ fn percent_encode(text: &str) -> String {
 
 /// Appends the fields that have a value to `path` as a query string.
 pub fn with_query(path: &str, fields: &[(&str, Option<&str>)]) -> String {
+    add_query(link(path), fields)
+}
+
+/// Like [`with_query`], for a URL that another function here has returned.
+pub fn add_query(url: String, fields: &[(&str, Option<&str>)]) -> String {
     let pairs = fields.iter().filter_map(|(name, value)| Some(format!("{name}={}", percent_encode((*value)?))));
     let pairs: Vec<_> = pairs.collect();
-    if pairs.is_empty() { link(path) } else { format!("{}?{}", link(path), pairs.join("&")) }
+    if pairs.is_empty() { url } else { format!("{url}?{}", pairs.join("&")) }
 }
 
 /// Returns the URL for `input` if it is a path of the UI, or the overview's otherwise. This prevents open redirects.

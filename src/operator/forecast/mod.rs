@@ -14,6 +14,7 @@ use crate::contention::forecast::{Durations, ForecastHost, HolderKind, OpenWork,
 use crate::fleet::HostName;
 use crate::job::{Job, JobName};
 use crate::lock::HTTP_USER;
+use crate::operator::pause::planned_for;
 use crate::store::queues::Waiting;
 use crate::store::{Extensions, LockRow, OpenStart, RunRow, SharedStore, StoreError};
 use crate::trigger::{Cause, RunId, RunState, Target, TriggerKind, WaitPolicy};
@@ -45,9 +46,17 @@ pub(crate) async fn read_situation(
         situation.hosts = live.into_iter().map(|it| ForecastHost { name: it.name, labels: Some(it.labels) }).collect();
     }
     situation.pauses = store.paused_jobs().await?.into_iter().map(|pause| (pause.job, pause.until)).collect();
+    let windows = Extensions::of(store).pause_windows().windows().await?;
+    for job in jobs.iter().map(|job| job.name.as_str()) {
+        let periods = planned_for(&windows, job).map(|it| it.from..it.until.unwrap_or(DateTime::<Utc>::MAX_UTC));
+        situation.planned_pauses.insert(job.to_owned(), periods.collect());
+    }
     read_history(store, jobs, &mut situation).await?;
     situation.open = open_work(store, jobs, now).await?;
-    let is_paused = |it: &OpenStart| situation.pauses.get(&it.job).is_some_and(|end| end.is_none_or(|end| end > it.at));
+    let is_paused = |it: &OpenStart| {
+        situation.pauses.get(&it.job).is_some_and(|end| end.is_none_or(|end| end > it.at))
+            || planned_for(&windows, &it.job).any(|pause| pause.contains(it.at))
+    };
     let requests: Vec<_> = store.open_starts().await?.into_iter().filter(|it| !is_paused(it)).map(requested).collect();
     situation.open.extend(requests);
     Ok(situation)

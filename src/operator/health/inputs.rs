@@ -13,6 +13,7 @@ use crate::operator::history::line::Line;
 use crate::operator::time_zones::host_versions;
 use crate::store::cleanups::OwedCleanup;
 use crate::store::outbox::Undelivered;
+use crate::store::pause_windows::PauseWindow;
 use crate::store::{Attempt, Extensions, HostTzdata, MissedRow, RunRow, SharedStore, StoreError};
 use crate::trigger::RunState;
 use crate::trigger::outcome::{Verdict, latest_outcome};
@@ -45,6 +46,8 @@ pub(crate) struct HealthInputs {
     pub blocked: Vec<MissedRow>,
     pub undelivered: Vec<Undelivered>,
     pub cleanups: Vec<OwedCleanup>,
+    /// The jobs' own pauses and the maintenance windows, in effect or planned.
+    pub pause_windows: Vec<PauseWindow>,
     /// A phrase that names the database's disk, if it is full.
     pub full_disk: Option<String>,
 }
@@ -86,6 +89,7 @@ impl HealthInputs {
             blocked,
             undelivered,
             cleanups: extensions.cleanups().owed().await?,
+            pause_windows: extensions.pause_windows().windows().await?,
             full_disk: records.full_disk(),
             ..Self::default()
         };

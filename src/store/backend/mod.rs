@@ -58,6 +58,11 @@ pub(super) trait Backend: Sized + Send + Sync {
     /// Implements [`StoredOutput::write_output`](super::output::StoredOutput::write_output).
     fn store_output(&self, writes: &[OutputWrite]) -> impl Future<Output = Result<(), StoreError>> + Send;
 
+    /// Applies a job's earliest due [window](super::pause_windows), and returns the number of runs that it closed.
+    fn apply_pause_window(&self, _job: &str) -> impl Future<Output = Result<u64, StoreError>> + Send {
+        async { Ok(0) }
+    }
+
     /// Implements [`HealthRecords::full_disk`](super::health::HealthRecords::full_disk).
     fn describe_full_disk(&self) -> Option<String> {
         None

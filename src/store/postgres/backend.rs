@@ -4,7 +4,8 @@ use sqlx::AssertSqlSafe;
 use sqlx::postgres::PgRow;
 use tokio_stream::StreamExt;
 
-use super::{PostgresStore, Statement};
+use super::jobs::closed;
+use super::{PostgresStore, Statement, sql};
 use crate::store::backend::{self, Access, Backend, Decoder, Dialect, List, Parameter};
 use crate::store::output::OutputWrite;
 use crate::store::{Fleet, HostHeartbeat, StoreError};
@@ -52,6 +53,10 @@ impl Backend for PostgresStore {
 
     async fn store_output(&self, writes: &[OutputWrite]) -> Result<(), StoreError> {
         self.send_output(writes).await
+    }
+
+    async fn apply_pause_window(&self, job: &str) -> Result<u64, StoreError> {
+        closed(&self.fetch_one("apply a pause", self.query(sql::APPLY_PAUSE_WINDOW).bind(job)).await?)
     }
 
     async fn close_listener(&self) {

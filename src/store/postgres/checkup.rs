@@ -10,9 +10,10 @@ use crate::store::rows::column;
 use crate::store::{Checkup, DatabaseFacts, PostgresFacts, SchemaFacts, StoreError};
 
 /// The privileges that the daemon and the CLI need on each table and view. `config/postgresql-roles.sql` grants them.
-pub(super) const PRIVILEGES: [(&str, &str); 39] = [
+pub(super) const PRIVILEGES: [(&str, &str); 41] = [
     ("cleanups", "SELECT INSERT UPDATE DELETE"),
     ("cronlatch_hold_ends_v1", "SELECT"),
+    ("cronlatch_job_pauses_v1", "SELECT"),
     ("cronlatch_owed_cleanups_v1", "SELECT"),
     ("cronlatch_queue_v1", "SELECT"),
     ("cronlatch_schema", "SELECT"),
@@ -37,6 +38,7 @@ pub(super) const PRIVILEGES: [(&str, &str); 39] = [
     ("notices", "SELECT INSERT UPDATE DELETE"),
     ("notifications", "SELECT INSERT UPDATE DELETE"),
     ("outages", "SELECT INSERT DELETE"),
+    ("pause_windows", "SELECT INSERT UPDATE DELETE"),
     ("pauses", "SELECT INSERT UPDATE DELETE"),
     ("requests", "SELECT INSERT UPDATE DELETE"),
     ("restores", "SELECT INSERT"),

@@ -126,6 +126,6 @@ impl Jobs for PostgresStore {
 }
 
 /// Reads the number of waiting runs that were closed.
-fn closed(row: &PgRow) -> Result<u64, StoreError> {
+pub(super) fn closed(row: &PgRow) -> Result<u64, StoreError> {
     u64::try_from(column::<i64>(row, "closed")?).map_err(|error| rows::invalid("closed", error))
 }

@@ -36,6 +36,10 @@ impl Runs for PostgresStore {
         Some(self)
     }
 
+    fn pause_windows(&self) -> Option<&dyn crate::store::pause_windows::PauseWindows> {
+        Some(self)
+    }
+
     fn chains(&self) -> Option<&dyn crate::store::runs::chains::Chains> {
         Some(self)
     }

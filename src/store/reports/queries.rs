@@ -141,7 +141,7 @@ const JOB_STATUS: Sql = Sql::Composed(|dialect| {
     format!(
         "SELECT coalesce(j.paused AND (j.paused_until IS NULL OR j.paused_until > c.now), false) AS paused,
        j.paused_by, j.paused_reason, j.paused_at, j.paused_until, j.pruned_through, p.target, p.caught_up_through, c.now
-FROM {clock} JOIN jobs j ON j.name = $1 LEFT JOIN job_progress p ON p.job = j.name
+FROM {clock} JOIN cronlatch_job_pauses_v1 j ON j.name = $1 LEFT JOIN job_progress p ON p.job = j.name
 ORDER BY p.target"
     )
 });

@@ -88,5 +88,7 @@ const EXCUSES: Sql = Sql::Same(
 )
 SELECT * FROM schedules WHERE schedule LIKE '%blackout%' OR schedule LIKE '%active%'
 UNION ALL
-SELECT c.*, u.paused_from, u.paused_until, NULL FROM chain c JOIN pauses u ON u.job = c.member",
+SELECT c.*, u.paused_from, u.paused_until, NULL FROM chain c JOIN pauses u ON u.job = c.member
+UNION ALL
+SELECT c.*, w.starts_at, w.ends_at, NULL FROM chain c JOIN pause_windows w ON w.job = c.member AND NOT w.is_applied",
 );

@@ -36,6 +36,10 @@ impl Backend for SqliteStore {
         self.write_chunks(writes).await
     }
 
+    async fn apply_pause_window(&self, job: &str) -> Result<u64, StoreError> {
+        self.write_pause_window(job).await
+    }
+
     fn describe_full_disk(&self) -> Option<String> {
         super::disk::describe_if_full(self.work.options().get_filename())
     }

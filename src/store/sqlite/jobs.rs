@@ -65,7 +65,7 @@ impl Jobs for SqliteStore {
                 .bind(pausing.until.map(timestamp))
                 .bind(timestamp(from));
             transaction.all(query).await?;
-            Paused::Paused { from, closed: transaction.close_waiting(job, now).await? }
+            Paused::Paused { from, closed: transaction.close_waiting(job.as_str(), now).await? }
         } else {
             Paused::Unknown
         };
@@ -81,7 +81,7 @@ impl Jobs for SqliteStore {
         } else if column(&row, "paused")? {
             transaction.all(sqlx::query(sql::RESUME).bind(job.as_str()).bind(timestamp(now))).await?;
             let from = column::<Option<DateTime<Utc>>>(&row, "paused_at")?.unwrap_or(now);
-            Resumed::Resumed { from, closed: transaction.close_waiting(job, now).await? }
+            Resumed::Resumed { from, closed: transaction.close_waiting(job.as_str(), now).await? }
         } else {
             Resumed::NotPaused
         };
@@ -133,10 +133,24 @@ impl Jobs for SqliteStore {
     }
 }
 
+impl SqliteStore {
+    pub(super) async fn write_pause_window(&self, job: &str) -> Result<u64, StoreError> {
+        let mut transaction = self.begin("apply a pause").await?;
+        let (now, mut closed) = (transaction.now().await?, 0);
+        if let Some(row) = transaction.all(sqlx::query(sql::APPLY_PAUSE_WINDOW).bind(job)).await?.pop() {
+            transaction.all(sqlx::query(sql::MARK_WINDOW_APPLIED).bind(job)).await?;
+            if column::<Option<DateTime<Utc>>>(&row, "paused_until")?.is_none_or(|until| until >= now) {
+                closed = transaction.close_waiting(job, now).await?;
+            }
+        }
+        transaction.commit_and_return(closed).await
+    }
+}
+
 impl Transaction {
     /// Closes the waiting runs of a paused job and returns their number.
-    async fn close_waiting(&mut self, job: &JobName, now: DateTime<Utc>) -> Result<u64, StoreError> {
-        let rows = self.all(sqlx::query(sql::CLOSE_WAITING).bind(job.as_str()).bind(timestamp(now))).await?;
+    async fn close_waiting(&mut self, job: &str, now: DateTime<Utc>) -> Result<u64, StoreError> {
+        let rows = self.all(sqlx::query(sql::CLOSE_WAITING).bind(job).bind(timestamp(now))).await?;
         Ok(u64::try_from(rows.len()).unwrap_or(u64::MAX))
     }
 

@@ -52,7 +52,7 @@ impl Requests for SqliteStore {
         let mut pending = rows::pending_requests(&self.fetch_all("check for requests", query).await?)?;
         if for_stuck {
             let stuck = self.find_stuck_runs("check for stuck runs").await?;
-            pending.runs_are_stuck = stuck.lost || stuck.overdue || stuck.has_cleanups;
+            pending.runs_are_stuck |= stuck.lost || stuck.overdue || stuck.has_cleanups;
         }
         Ok(pending)
     }

@@ -174,13 +174,20 @@ fn pauses(model: &Model<'_>) {
         }
         let due = if row.kind == "after" || row.attempt > 1 { row.created } else { row.at };
         let claimed = row.claimed.unwrap_or(execution.start);
+        let planned = || model.trace.planned_pauses.iter().filter(|pause| pause.of == row.job);
+        // A planned pause never comes too late.
+        if planned().any(|it| it.from <= due && due + execution.definition.splay() < it.to) && row.attempt == 1 {
+            model.report("due_in_planned_pause", format!("{} fell due during a planned pause", execution.name()));
+        }
         for pause in model.periods(&row.job, State::Paused).filter(|pause| pause.from + SECOND < claimed) {
             let waited_since = if row.kind == "catch_up" { row.created } else { due };
             // A host that has claimed a run early cannot requeue it while it is cut off.
             let is_held_by_host = row.created < row.at && !model.is_calm(pause.from, pause.from);
+            // It takes a daemon to close the waiting runs when a planned pause starts.
+            let is_unattended = planned().any(|it| it.from == pause.from) && !model.is_calm(pause.from, pause.to);
             if pause.from < due && due + execution.definition.splay() < pause.to && row.attempt == 1 {
                 model.report("due_in_pause", format!("{} fell due during a pause", execution.name()));
-            } else if claimed < pause.to || waited_since < pause.from && !is_held_by_host {
+            } else if claimed < pause.to || waited_since < pause.from && !is_held_by_host && !is_unattended {
                 model.report("waited_in_pause", format!("{} waited during a pause", execution.name()));
             }
         }

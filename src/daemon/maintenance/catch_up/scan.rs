@@ -102,6 +102,8 @@ impl CatchUp<'_> {
 
     async fn scan_batch<'j>(&self, jobs: &[&'j Arc<Job>], kind: ScanKind) -> Result<Vec<&'j Arc<Job>>, StoreError> {
         let query = |job: &&Arc<Job>| ProgressQuery { job: job.name.clone(), target: self.ctx.host.target(job) };
+        // A planned pause may have passed while no daemon was running.
+        self.db.extensions().pause_windows().apply_due().await?;
         let progress = self.db.store.progress(&jobs.iter().map(query).collect::<Vec<_>>()).await?;
         // After lost commits, triggers that ran would be recorded as missed.
         if !self.db.restore.confirm_intact(None).await? {

@@ -65,6 +65,22 @@ impl Caller {
         Ok(([(CONTENT_TYPE, "application/json"), (CACHE_CONTROL, "no-store")], bytes).into_response())
     }
 
+    /// Like [`Self::json`], with a `Cronlatch-Warning` header for each warning. An object also lists them in `warnings`.
+    pub fn json_with_warnings(self, body: &impl Serialize, warnings: &[String]) -> Result<Response, Problem> {
+        if warnings.is_empty() {
+            return self.json(body);
+        }
+        let mut body = serde_json::to_value(body).map_err(|_| Problem::internal())?;
+        if let Some(fields) = body.as_object_mut() {
+            fields.insert("warnings".to_owned(), warnings.into());
+        }
+        let mut response = self.json(&body)?;
+        for value in warnings.iter().filter_map(|warning| warning.parse().ok()) {
+            response.headers_mut().append("cronlatch-warning", value);
+        }
+        Ok(response)
+    }
+
     /// Returns the name for the history: `anna@web-1` for a local user, or `http@10.0.0.7` for a client on TCP.
     pub async fn name(self, host: &HostName) -> String {
         let uid = match self.peer {

@@ -109,7 +109,7 @@ pub async fn show_contention(
         if let (Some(lock), true) = (&lock, reports.is_empty()) {
             lookup::require_lock(&state, lock).await?;
         }
-        caller.json(&contention::to_json(&reports, window))
+        caller.json_with_warnings(&contention::to_json(&reports, window), &input.warnings())
     };
     api.workers.reports.run(work).await
 }
@@ -154,8 +154,8 @@ pub async fn show_forecast(
         let jobs: Vec<_> = jobs.iter().map(AsRef::as_ref).collect();
         let situation = read_situation(&state.store, &jobs, &state.host, state.clock.now().trunc_subsecs(3)).await?;
         let forecast = forecast(&jobs, &situation, Question { period, jobs: &names, pace, with_advice: true })
-            .map_err(|error| Problem::unprocessable(format!("The query parameter `for` is refused: {error}.")))?;
-        caller.json(&to_json(&forecast, state.timezone))
+            .map_err(|error| input.invalid("for", &error.to_string()))?;
+        caller.json_with_warnings(&to_json(&forecast, state.timezone), &input.warnings())
     };
     api.workers.reports.run(work).await
 }

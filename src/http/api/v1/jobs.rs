@@ -6,7 +6,6 @@ use axum::Extension;
 use axum::extract::{Request, State};
 use axum::http::Uri;
 use axum::response::Response;
-use chrono::TimeDelta;
 use serde::Deserialize;
 use utoipa::ToSchema;
 
@@ -16,10 +15,10 @@ use super::lookup::{self, Segment};
 use crate::http::api::state::ApiState;
 use crate::http::problem::Problem;
 use crate::job::JobName;
-use crate::job::instant::{TimeDirection, checked_add};
 use crate::operator::job_listing::{JobJson, current_names, read_jobs};
-use crate::operator::{pause, timestamp};
-use crate::store::{PauseRequest, Paused, Resumed};
+use crate::operator::pause::{self, Outcome, PauseTimes};
+use crate::operator::timestamp;
+use crate::store::PauseRequest;
 
 /// List the jobs of all hosts, sorted by name.
 #[utoipa::path(get, path = "/api/v1/jobs", tag = "jobs", responses(
@@ -56,7 +55,7 @@ pub async fn show_job(
     Input::query(&uri, &[])?;
     let name = lookup::job_name(name)?;
     lookup::require_job(&api, &name).await?;
-    job_response(&api, caller, name).await
+    job_response(&api, caller, name, &[]).await
 }
 
 /// Why a job is paused, and for how long. By default it stays paused until it is resumed.
@@ -66,6 +65,8 @@ pub async fn show_job(
 struct PauseBody {
     /// One line of text for the history.
     reason: Option<String>,
+    /// When the pause starts. By default, or if that has passed, it starts now.
+    from: Option<String>,
     /// When to resume, such as `2026-12-02T08:00:00Z` or `tomorrow 08:00`.
     until: Option<String>,
     /// How long to pause, such as `2h`. It cannot be combined with `until`.
@@ -75,11 +76,12 @@ struct PauseBody {
 
 /// Pause a job.
 ///
-/// Runs in progress continue. Pausing a paused job replaces the reason and the end of the pause.
+/// Runs in progress continue. Pausing a paused job replaces the reason and the end of its own pause. A pause
+/// with `from` is planned, and does not change the one in effect.
 #[utoipa::path(post, path = "/api/v1/jobs/{name}/pause", tag = "jobs", request_body = Option<PauseBody>,
     params(("name" = String, Path, description = "The job name, percent-encoded.")),
     responses(
-    (status = 200, description = "The job, which is now paused.", body = JobJson),
+    (status = 200, description = "The job, which is now paused unless the pause is planned.", body = JobJson),
     (status = 404, description = "The job does not exist."),
 ))]
 pub async fn pause_job(
@@ -88,25 +90,21 @@ pub async fn pause_job(
     name: Segment,
     request: Request,
 ) -> Result<Response, Problem> {
-    let input = Input::body(request, &["reason", "until", "for"]).await?;
+    let input = Input::body(request, &["reason", "from", "until", "for"]).await?;
     let name = lookup::job_name(name)?;
     let now = lookup::registered_job(&api, &name).await?.now;
-    let after = input.text("for", |text| {
-        let duration = TimeDelta::from_std(pause::parse_duration(text)?).ok();
-        duration.and_then(|duration| checked_add(now, duration)).ok_or_else(|| "the duration is too long".to_owned())
-    })?;
-    let until = input.time("until", &api, TimeDirection::Future)?;
-    if after.is_some() && until.is_some() {
-        return Err(input.invalid("for", "it cannot be combined with `until`; send only one of them"));
-    }
-    let pause = PauseRequest { reason: input.reason()?, until: until.or(after), by: caller.name(&api.host).await };
-    match api.store.pause(&name, &pause).await? {
-        Paused::Paused { .. } => job_response(&api, caller, name).await,
-        Paused::Over => {
+    let text = |field| input.text(field, str::parse::<String>);
+    let (from, until, duration) = (text("from")?, text("until")?, text("for")?);
+    let times = PauseTimes { from: from.as_deref(), until: until.as_deref(), duration: duration.as_deref() };
+    let (from, until) = times.resolve(api.timezone, now).map_err(|it| input.invalid(it.field, &it.error))?;
+    let request = PauseRequest { reason: input.reason()?, until, by: caller.name(&api.host).await };
+    match pause::pause_job(&api.store, &name, from, &request, "it is resumed").await? {
+        Outcome::Done(_) => job_response(&api, caller, name, &input.warnings()).await,
+        Outcome::Over => {
             let error = format!("the pause would end in the past; the database time is {}", timestamp::utc(now));
-            Err(input.invalid(if after.is_some() { "for" } else { "until" }, &error))
+            Err(input.invalid(if duration.is_some() { "for" } else { "until" }, &error))
         }
-        Paused::Unknown => Err(lookup::unknown_job(&api, &name).await),
+        Outcome::Unknown => Err(lookup::unknown_job(&api, &name).await),
     }
 }
 
@@ -117,7 +115,8 @@ struct ResumeBody {}
 
 /// Resume a job.
 ///
-/// Runs that were due during the pause are not made up. Also succeeds if the job is not paused.
+/// Runs that were due during the pause are not made up. The job also leaves the maintenance window, but planned pauses
+/// stay. Also succeeds if the job is not paused.
 #[utoipa::path(post, path = "/api/v1/jobs/{name}/resume", tag = "jobs", request_body = Option<ResumeBody>,
     params(("name" = String, Path, description = "The job name, percent-encoded.")),
     responses(
@@ -132,15 +131,15 @@ pub async fn resume_job(
 ) -> Result<Response, Problem> {
     Input::body(request, &[]).await?;
     let name = lookup::job_name(name)?;
-    match api.store.resume(&name).await? {
-        Resumed::Resumed { .. } | Resumed::NotPaused => job_response(&api, caller, name).await,
-        Resumed::Unknown => Err(lookup::unknown_job(&api, &name).await),
+    match pause::resume_job(&api.store, &name).await? {
+        Some(_) => job_response(&api, caller, name, &[]).await,
+        None => Err(lookup::unknown_job(&api, &name).await),
     }
 }
 
-async fn job_response(api: &ApiState, caller: Caller, name: JobName) -> Result<Response, Problem> {
+async fn job_response(api: &ApiState, caller: Caller, name: JobName, warnings: &[String]) -> Result<Response, Problem> {
     let local = api.metrics.local_job(&name);
     let job =
         read_jobs(&api.store, &[name], local.as_slice(), api.clock.now()).await?.pop().ok_or_else(Problem::internal)?;
-    caller.json(&job.to_json(api.clock.now()))
+    caller.json_with_warnings(&job.to_json(api.clock.now()), warnings)
 }

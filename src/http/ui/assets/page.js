@@ -42,6 +42,8 @@ if (address.searchParams.has("said")) {
 const bones = part => {
   const copy = part.cloneNode(true);
   copy.querySelectorAll("time, [data-output]").forEach(moving => moving.replaceChildren());
+  // A form gets a new idempotency key each time that it is rendered.
+  copy.querySelectorAll("input[name=once]").forEach(key => key.remove());
   return copy.outerHTML;
 };
 

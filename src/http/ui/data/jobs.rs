@@ -1,8 +1,10 @@
 //! Combines the snapshot with the local configuration into a filtered, paginated list of jobs. Does no I/O.
 
+use std::cmp::Reverse;
 use std::collections::HashMap;
 use std::sync::Arc;
 
+use chrono::{DateTime, Utc};
 use chrono_tz::Tz;
 
 use super::snapshot::Snapshot;
@@ -11,6 +13,8 @@ use crate::http::ui::fields::Fields;
 use crate::job::{Job, JobName};
 use crate::operator::did_you_mean;
 use crate::operator::health::Problem;
+use crate::operator::pause::next_outside_pauses;
+use crate::store::pause_windows::PauseWindow;
 use crate::store::{PausedJob, RunRow};
 use crate::trigger::RunState;
 
@@ -80,6 +84,8 @@ pub struct JobSummary<'a> {
     /// The unfinished runs.
     pub open: Vec<&'a RunRow>,
     pub paused: Option<&'a PausedJob>,
+    /// The pause windows of all jobs.
+    pub windows: &'a [PauseWindow],
     /// Most severe first.
     pub problems: Vec<&'a Problem>,
 }
@@ -108,6 +114,13 @@ impl JobSummary<'_> {
         self.job.map_or(default, |job| job.schedule.zone())
     }
 
+    /// Returns the next scheduled times that fall in no pause.
+    pub fn upcoming_times(&self, now: DateTime<Utc>) -> impl Iterator<Item = DateTime<Utc>> {
+        let next =
+            move |after| next_outside_pauses(self.job.filter(|job| job.enabled)?, self.paused, self.windows, after);
+        std::iter::successors(next(now), move |at| next(*at))
+    }
+
     pub fn last_outcome(&self) -> Option<&RunRow> {
         self.outcomes.iter().copied().max_by_key(|run| run.finished_at.unwrap_or(run.scheduled_at))
     }
@@ -122,6 +135,7 @@ pub struct JobIndex<'a> {
     outcomes: HashMap<&'a str, Vec<&'a RunRow>>,
     open: HashMap<&'a str, Vec<&'a RunRow>>,
     paused: HashMap<&'a str, &'a PausedJob>,
+    windows: &'a [PauseWindow],
     problems: HashMap<&'a str, Vec<&'a Problem>>,
 }
 
@@ -148,12 +162,18 @@ impl<'a> JobIndex<'a> {
             outcomes: group_by_job(outcomes),
             open: group_by_job(open),
             paused: paused.map(|paused| (paused.job.as_str(), paused)).collect(),
+            windows: snapshot.map_or(&[], |snapshot| &snapshot.jobs.pause_windows),
             problems,
         }
     }
 
     pub fn len(&self) -> usize {
         self.names.len()
+    }
+
+    /// A long list has a filter form, and starts with the jobs that have problems.
+    pub fn is_long(&self) -> bool {
+        self.len() > 10
     }
 
     pub fn contains(&self, name: &JobName) -> bool {
@@ -173,6 +193,7 @@ impl<'a> JobIndex<'a> {
             outcomes: self.outcomes.get(name.as_str()).cloned().unwrap_or_default(),
             open: self.open.get(name.as_str()).cloned().unwrap_or_default(),
             paused: self.paused.get(name.as_str()).copied(),
+            windows: self.windows,
             problems: self.problems.get(name.as_str()).cloned().unwrap_or_default(),
         }
     }
@@ -181,18 +202,15 @@ impl<'a> JobIndex<'a> {
     pub fn page(&self, filter: &JobFilter) -> (Vec<JobSummary<'a>>, usize) {
         let needle = filter.name.to_lowercase();
         let has_name = |name: &&&'a JobName| needle.is_empty() || name.as_str().to_lowercase().contains(&needle);
-        let named = self.names.iter().filter(has_name).copied();
-        let skipped = (filter.page - 1).saturating_mul(JOBS_PER_PAGE);
-        let Some((status, _)) = filter.status else {
-            let named: Vec<_> = named.collect();
-            let page = named.iter().skip(skipped).take(JOBS_PER_PAGE).map(|name| self.summary(name));
-            return (page.collect(), named.len());
-        };
-        let mut found: Vec<_> = named.map(|name| self.summary(name)).filter(|job| job.status() == status).collect();
-        let total = found.len();
-        found.drain(..skipped.min(total));
-        found.truncate(JOBS_PER_PAGE);
-        (found, total)
+        let has_status =
+            |name: &&'a JobName| filter.status.is_none_or(|(status, _)| self.summary(name).status() == status);
+        let mut found: Vec<_> = self.names.iter().filter(has_name).copied().filter(has_status).collect();
+        if self.is_long() {
+            let worst = |name: &JobName| Some(self.problems.get(name.as_str())?.first()?.finding.severity);
+            found.sort_by_cached_key(|name| Reverse(worst(name)));
+        }
+        let page = found.iter().skip((filter.page - 1).saturating_mul(JOBS_PER_PAGE)).take(JOBS_PER_PAGE);
+        (page.map(|name| self.summary(name)).collect(), found.len())
     }
 }
 

@@ -1,12 +1,16 @@
 //! Queries for the run list and for the details of one run.
 
-use chrono::TimeDelta;
+use chrono::{DateTime, TimeDelta, Utc};
+use chrono_tz::Tz;
 
 use crate::daemon::JobSet;
+use crate::fleet::HostName;
 use crate::http::ui::fields::Fields;
 use crate::job::JobName;
+use crate::job::instant::{self, TimeDirection};
 use crate::operator::history::line::Line;
-use crate::operator::history::{Found, find, newest};
+use crate::operator::history::page::{PageFilter, Position};
+use crate::operator::history::{Found, find, newest, run_by_id};
 use crate::operator::history::{StateFilter, entries, parse_state_filter};
 use crate::operator::redaction::Visibility;
 use crate::operator::run_details::RunContext;
@@ -16,13 +20,37 @@ use crate::trigger::RunId;
 
 pub const RUNS_PER_PAGE: u32 = 50;
 
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct RunListQuery {
     pub job: Option<JobName>,
     pub state: Option<String>,
     /// Selects the page of runs that are older than this one.
     pub before: Option<RunId>,
-    pub limit: u32,
+    pub scope: RunScope,
+}
+
+/// The host and the period of scheduled times.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub struct RunScope {
+    host: Option<HostName>,
+    since: Option<DateTime<Utc>>,
+    until: Option<DateTime<Utc>>,
+}
+
+impl RunScope {
+    /// Reads the fields `host`, `since` and `until`. An error is a message for the user.
+    pub fn parse(fields: &Fields, zone: Tz, now: DateTime<Utc>) -> Result<Self, String> {
+        let time = |field, label| {
+            let time = fields.get(field).map(|text| instant::parse(text)?.at(zone, now, TimeDirection::Past));
+            time.transpose().map_err(|error| format!("Invalid {label} time: {error}"))
+        };
+        let (since, until) = (time("since", "From")?, time("until", "To")?);
+        if since.zip(until).is_some_and(|(since, until)| since > until) {
+            return Err("The From time must be before the To time.".to_owned());
+        }
+        let host = fields.get("host").map(HostName::new).transpose().map_err(|error| error.to_string())?;
+        Ok(Self { host, since, until })
+    }
 }
 
 impl RunListQuery {
@@ -31,14 +59,25 @@ impl RunListQuery {
             job: fields.get("job").and_then(|name| JobName::new(name).ok()),
             state: fields.get("state").filter(|name| parse_state_filter(name).is_ok()).map(str::to_owned),
             before: fields.parsed("before").map(RunId::from_uuid),
-            limit: RUNS_PER_PAGE,
+            scope: RunScope::default(),
         }
     }
 
     pub async fn load(&self, store: &SharedStore) -> Result<Vec<Line>, StoreError> {
         let states: Vec<StateFilter> = self.state.iter().filter_map(|name| parse_state_filter(name).ok()).collect();
-        let filter = RunFilter { job: self.job.clone(), before: self.before, ..newest(self.limit) };
-        Line::name_blockers(store, Line::read(store, entries(store, &filter, &states).await?).await?).await
+        let found = if self.scope == RunScope::default() {
+            let filter = RunFilter { job: self.job.clone(), before: self.before, ..newest(RUNS_PER_PAGE) };
+            entries(store, &filter, &states).await?
+        } else {
+            let RunScope { host, since, until } = self.scope.clone();
+            let cursor = match self.before {
+                Some(run) => run_by_id(store, run).await?.as_ref().map(Position::of_run),
+                None => None,
+            };
+            let filter = PageFilter { job: self.job.clone(), host, states, since, until, cursor, limit: RUNS_PER_PAGE };
+            filter.read(store).await?.entries
+        };
+        Line::name_blockers(store, Line::read(store, found).await?).await
     }
 }
 

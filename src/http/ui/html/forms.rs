@@ -2,13 +2,18 @@
 //!
 //! Forms for irreversible actions are collapsed. Opening one explains the effect and asks for a reason.
 
+use chrono::{DateTime, Utc};
 use maud::{Markup, html};
+use uuid::Uuid;
 
 use crate::http::ui::fields::Fields;
 use crate::http::ui::paths::link;
 use crate::http::ui::viewer::Viewer;
 use crate::job::{Accepts, Job, Parameter};
+use crate::operator::timestamp;
+use crate::store::pause_windows::PauseWindow;
 use crate::store::{Holder, OpenStart, RunRow};
+use crate::trigger::RunId;
 
 /// Matches the limit in `operator::parse_reason`.
 const MAX_REASON_CHARS: u32 = 500;
@@ -46,6 +51,11 @@ fn collapsible_form(
     }
 }
 
+/// Makes the form request one run, however often it is submitted.
+fn once_input() -> Markup {
+    html! { input type="hidden" name="once" value=(Uuid::now_v7()); }
+}
+
 fn reason_input(is_required: bool, submitted: Option<&Fields>) -> Markup {
     let submitted = submitted.and_then(|submitted| submitted.get("reason"));
     html! {
@@ -60,6 +70,7 @@ pub fn trigger(viewer: &Viewer, name: &str, job: Option<&Job>, is_paused: bool, 
     let parameters = job.map(|job| job.parameters.as_slice()).unwrap_or_default();
     let content = |submitted: Option<&Fields>| {
         html! {
+            (once_input())
             @for parameter in parameters { (parameter_input(parameter, submitted)) }
             label {
                 span { "Host" small { " leave empty for any eligible host" } }
@@ -100,6 +111,11 @@ pub fn pause(viewer: &Viewer, job: &str, back: &str) -> Markup {
         html! {
             p.soft { "Runs in progress continue. Runs due during the pause are skipped." }
             label {
+                span { "From" small { " leave empty to pause now" } }
+                input type="text" name="from" value=[submitted.and_then(|submitted| submitted.get("from"))]
+                    placeholder="22:00" autocomplete="off";
+            }
+            label {
                 span { "Until" small { " leave empty to pause until resumed" } }
                 input type="text" name="until" value=[submitted.and_then(|submitted| submitted.get("until"))]
                     list="times" placeholder="8h, tomorrow 08:00" autocomplete="off";
@@ -116,6 +132,12 @@ pub fn resume(viewer: &Viewer, job: &str, back: &str) -> Markup {
     form(viewer, ("resume", ("job", job)), back, html! { button { "Resume" } })
 }
 
+/// Ends the maintenance window, or withdraws the planned pauses of the same job or of all jobs.
+pub fn end_window(viewer: &Viewer, window: &PauseWindow, back: &str) -> Markup {
+    let (action, label) = if window.has_started { ("end-window", "End window") } else { ("withdraw", "Withdraw") };
+    form(viewer, (action, ("job", window.job.as_deref().unwrap_or_default())), back, html! { button { (label) } })
+}
+
 pub fn cancel(viewer: &Viewer, run: &RunRow, back: &str) -> Markup {
     let content = |submitted: Option<&Fields>| {
         html! {
@@ -127,18 +149,32 @@ pub fn cancel(viewer: &Viewer, run: &RunRow, back: &str) -> Markup {
     collapsible_form(viewer, "Cancel", ("cancel", ("run", &run.run.to_string())), back, content)
 }
 
-pub fn rerun(viewer: &Viewer, run: &RunRow, back: &str) -> Markup {
+pub fn rerun(viewer: &Viewer, run: RunId, back: &str) -> Markup {
+    collapsible_form(viewer, "Rerun", ("rerun", ("run", &run.to_string())), back, rerun_inputs)
+}
+
+/// Reruns a missed trigger that has no run. `host` is empty unless the job runs on every host.
+pub fn rerun_time(viewer: &Viewer, (job, host): (&str, &str), at: DateTime<Utc>, back: &str) -> Markup {
     let content = |submitted: Option<&Fields>| {
         html! {
-            p.soft {
-                "The job runs again with the same scheduled time and parameters. If it succeeds, the downstream jobs "
-                "that it blocked run for that time."
-            }
-            (reason_input(false, submitted))
-            button.main { "Rerun" }
+            input type="hidden" name="at" value=(timestamp::json(at));
+            input type="hidden" name="host" value=(host);
+            (rerun_inputs(submitted))
         }
     };
-    collapsible_form(viewer, "Rerun", ("rerun", ("run", &run.run.to_string())), back, content)
+    collapsible_form(viewer, "Rerun", ("rerun", ("job", job)), back, content)
+}
+
+fn rerun_inputs(submitted: Option<&Fields>) -> Markup {
+    html! {
+        (once_input())
+        p.soft {
+            "The job runs again with the same scheduled time and parameters. If it succeeds, the downstream jobs "
+            "that it blocked run for that time."
+        }
+        (reason_input(false, submitted))
+        button.main { "Rerun" }
+    }
 }
 
 pub fn cancel_request(viewer: &Viewer, open: &OpenStart, back: &str) -> Markup {

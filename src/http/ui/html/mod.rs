@@ -5,6 +5,7 @@ pub mod duration_chart;
 pub mod forms;
 pub mod layout;
 pub mod output;
+pub mod problems;
 pub mod prose;
 pub mod run_table;
 pub mod triggers;

@@ -21,21 +21,22 @@ use crate::http::ui::data::runs::{RUNS_PER_PAGE, RunListQuery};
 use crate::http::ui::data::snapshot::SnapshotState;
 use crate::http::ui::fields::Fields;
 use crate::http::ui::html::components::{
-    absolute_time, outage_banner, pause_details, relative_and_absolute_time, state_link,
+    absolute_time, outage_banner, pause_details, pause_window, relative_and_absolute_time, state_link,
 };
 use crate::http::ui::html::duration_chart::{duration_chart, duration_of};
 use crate::http::ui::html::forms;
-use crate::http::ui::html::layout::{NavSection, Page, severity_name};
-use crate::http::ui::html::prose::prose;
+use crate::http::ui::html::layout::{NavSection, Page};
+use crate::http::ui::html::problems::ProblemList;
 use crate::http::ui::html::run_table::JobColumn;
 use crate::http::ui::html::triggers::{last_trigger, next_trigger};
 use crate::http::ui::live::Topic;
-use crate::http::ui::paths::job_path;
+use crate::http::ui::paths::{add_query, job_path};
 use crate::http::ui::state::UiState;
 use crate::http::ui::viewer::Viewer;
 use crate::job::JobName;
 use crate::operator::history::Entry;
 use crate::operator::history::line::Line;
+use crate::operator::pause::planned_for;
 use crate::store::RunRow;
 use crate::trigger::RunState;
 
@@ -58,11 +59,15 @@ pub async fn job_page(
     let query = RunListQuery { job: Some(name.clone()), ..RunListQuery::from_fields(&Fields::from_query(&uri)) };
     let path = job_path(name.as_str());
     let found = load_runs(&ui, &latest, &query).await;
-    if snapshot.is_some() && !index.contains(&name) && found.as_ref().is_some_and(|found| found.is_empty()) {
+    let summary = index.summary(&name);
+    let is_known = index.contains(&name) || !summary.problems.is_empty();
+    if snapshot.is_some() && !is_known && found.as_ref().is_some_and(|found| found.is_empty()) {
         return Err(Problem::not_found(index.not_found(&name)));
     }
-    let summary = index.summary(&name);
     let zone = summary.zone(ui.timezone);
+    let problems = snapshot.map(|snapshot| ProblemList { viewer: &viewer, snapshot, zone, back: &path });
+    let page_url =
+        |before: Option<&str>| add_query(path.clone(), &[("state", query.state.as_deref()), ("before", before)]);
     // If the database did not answer, further queries would only delay the page.
     let (recent, timed) = if found.is_some() {
         let recent = RecentRuns::load(&ui, &latest, std::slice::from_ref(&name)).await;
@@ -75,7 +80,7 @@ pub async fn job_page(
         .columns {
             section #job .part.side data-part aria-label="Job details" {
                 @if let Some(description) = summary.job.and_then(|job| job.description.as_ref()) { p { (description) } }
-                (job_status(&summary, &recent, zone, now))
+                (job_status(&summary, &recent, problems, zone, now))
                 .acts {
                     @if summary.job.is_none_or(|job| job.enabled) {
                         (forms::trigger(&viewer, name.as_str(), summary.job.map(AsRef::as_ref), summary.paused.is_some(), &path))
@@ -99,7 +104,7 @@ pub async fn job_page(
                         (state_select(query.state.as_deref()))
                         button { "Filter" }
                     }
-                    #runs data-part { (run_list(found.as_deref(), &query, JobColumn::Hidden, zone, now)) }
+                    #runs data-part { (run_list(found.as_deref(), &query, page_url, JobColumn::Hidden, zone, now)) }
                 }
             }
         }
@@ -111,7 +116,7 @@ async fn timed_runs(ui: &UiState, latest: &SnapshotState, job: &JobName) -> Opti
     let mut runs = Vec::new();
     for state in [None, Some(RunState::Succeeded), Some(RunState::Failed)] {
         let name = state.map(|state| state.as_str().to_owned());
-        let query = RunListQuery { job: Some(job.clone()), state: name, before: None, limit: RUNS_PER_PAGE };
+        let query = RunListQuery { job: Some(job.clone()), state: name, ..RunListQuery::default() };
         let found = load_runs(ui, latest, &query).await?;
         runs.extend(found.iter().filter_map(Line::run).filter(|run| duration_of(run).is_some()).cloned());
         if state.is_none() && (runs.len() >= MIN_DURATIONS || found.len() < RUNS_PER_PAGE as usize) {
@@ -124,21 +129,27 @@ async fn timed_runs(ui: &UiState, latest: &SnapshotState, job: &JobName) -> Opti
 }
 
 /// Shows the job's problems, whether it is paused, and its current, last and next runs.
-fn job_status(summary: &JobSummary<'_>, recent: &RecentRuns, zone: Tz, now: DateTime<Utc>) -> Markup {
+fn job_status(
+    summary: &JobSummary<'_>,
+    recent: &RecentRuns,
+    problems: Option<ProblemList<'_>>,
+    zone: Tz,
+    now: DateTime<Utc>,
+) -> Markup {
     let time = |at: DateTime<Utc>| relative_and_absolute_time(at.min(now), zone, now);
     let last = recent.last_trigger(summary.name).and_then(Entry::id);
-    let upcoming = upcoming_times(summary, now);
+    let planned = Vec::from_iter(planned_for(summary.windows, summary.name.as_str()));
+    let upcoming = Vec::from_iter(summary.upcoming_times(now).take(UPCOMING_RUNS));
     html! {
         @if let Some(paused) = summary.paused {
             p #pause { span.state data-state="paused" { "paused" } " " (pause_details(paused, zone, now)) }
         }
-        @if !summary.problems.is_empty() {
-            ul.findings aria-label="Problems" {
-                @for finding in summary.problems.iter().map(|problem| &problem.finding) {
-                    li data-severity=(severity_name(finding.severity)) {
-                        p { strong { (finding.short) } " " span.soft { (prose(&finding.text, finding.run, zone)) } }
-                    }
-                }
+        @if let Some(list) = problems {
+            @if !planned.is_empty() {
+                ul.plain { @for window in &planned { (pause_window(list.viewer, window, zone, list.back)) } }
+            }
+            @if !summary.problems.is_empty() {
+                ul.findings aria-label="Problems" { @for problem in &summary.problems { (list.item(problem)) } }
             }
         }
         dl.facts {
@@ -164,14 +175,4 @@ fn job_status(summary: &JobSummary<'_>, recent: &RecentRuns, zone: Tz, now: Date
             }
         }
     }
-}
-
-/// Returns the next times at which the job will run, which excludes those in its pause.
-fn upcoming_times(summary: &JobSummary<'_>, now: DateTime<Utc>) -> Vec<DateTime<Utc>> {
-    let Some(job) = summary.job.filter(|job| job.enabled) else { return Vec::new() };
-    // The end of a pause is not part of it.
-    let before_end = |until: DateTime<Utc>| (until - chrono::TimeDelta::milliseconds(1)).max(now);
-    let after = summary.paused.map_or(Some(now), |paused| paused.until.map(before_end));
-    let first = after.and_then(|after| job.schedule.next_after(after));
-    std::iter::successors(first, |at| job.schedule.next_after(*at)).take(UPCOMING_RUNS).collect()
 }

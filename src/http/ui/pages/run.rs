@@ -120,7 +120,7 @@ fn action(
                 }
             }
         } @else if is_enabled {
-            (forms::rerun(viewer, row, &path))
+            (forms::rerun(viewer, row.run, &path))
             @if is_paused && viewer.can_write() { p.soft { "Job " (job_link(&row.job)) " is paused. Resume it before a rerun." } }
         }
     }

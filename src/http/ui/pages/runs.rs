@@ -4,54 +4,81 @@ use std::sync::Arc;
 
 use axum::Extension;
 use axum::extract::State;
-use axum::http::Uri;
-use axum::response::Response;
+use axum::http::{StatusCode, Uri};
+use axum::response::{IntoResponse, Response};
 use chrono::{DateTime, Utc};
 use chrono_tz::Tz;
 use maud::{Markup, html};
 
 use crate::http::ui::data::jobs::JobIndex;
 use crate::http::ui::data::recent::load_runs;
-use crate::http::ui::data::runs::{RUNS_PER_PAGE, RunListQuery};
+use crate::http::ui::data::runs::{RUNS_PER_PAGE, RunListQuery, RunScope};
+use crate::http::ui::data::snapshot::Snapshot;
 use crate::http::ui::fields::Fields;
-use crate::http::ui::html::components::outage_banner;
+use crate::http::ui::html::components::{months_notes, outage_banner};
 use crate::http::ui::html::layout::{NavSection, Page};
 use crate::http::ui::html::run_table::{JobColumn, run_table};
 use crate::http::ui::live::Topic;
-use crate::http::ui::paths::{job_path, link, with_query};
+use crate::http::ui::paths::{link, with_query};
 use crate::http::ui::state::UiState;
 use crate::http::ui::viewer::Viewer;
 use crate::job::JobName;
 use crate::operator::history::line::Line;
-use crate::trigger::{RangeKind, RunId, RunState};
+use crate::trigger::{RangeKind, RunState};
 
 const PATH: &str = "/runs";
 
 pub async fn runs_page(State(ui): State<Arc<UiState>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Response {
-    let query = RunListQuery::from_fields(&Fields::from_query(&uri));
+    let fields = Fields::from_query(&uri);
     let latest = ui.data.poller.fresh_for(&viewer).await;
     let (now, snapshot) = (ui.clock.now(), latest.snapshot.as_deref());
+    let (page, query) = (Page::new(&ui, &viewer, NavSection::Runs, "Runs"), RunListQuery::from_fields(&fields));
+    let form = filter_form(&fields, &query, snapshot);
+    let query = match RunScope::parse(&fields, ui.timezone, now) {
+        Ok(scope) => RunListQuery { scope, ..query },
+        Err(message) => {
+            let content = html! { p.note.refused role="alert" { (message) } (form) };
+            return (StatusCode::UNPROCESSABLE_ENTITY, page.render(content)).into_response();
+        }
+    };
     let found = load_runs(&ui, &latest, &query).await;
     let plan = ui.data.plan();
     let index = JobIndex::new(&plan, snapshot);
     let is_empty = found.as_ref().is_some_and(|found| found.is_empty());
     let unknown = query.job.as_ref().filter(|job| is_empty && !index.contains(job));
-    Page::new(&ui, &viewer, NavSection::Runs, "Runs").live(Topic::All.stream_url(snapshot)).render(html! {
+    let page_url = |before: Option<&str>| {
+        let filters = ["job", "state", "host", "since", "until"].map(|name| (name, fields.get(name)));
+        with_query(PATH, &[&filters[..], &[("before", before)]].concat())
+    };
+    page.live(Topic::All.stream_url(snapshot)).render(html! {
         (outage_banner(&latest, now))
         section.part aria-label="Runs" {
-            form.filter method="get" action=(link(PATH)) role="search" {
-                label { "Job" input type="text" name="job" value=[query.job.as_ref().map(JobName::as_str)]; }
-                (state_select(query.state.as_deref()))
-                button { "Filter" }
-            }
+            (form)
             #runs data-part {
                 @match unknown {
                     Some(job) => p.soft { (index.not_found(job)) },
-                    None => (run_list(found.as_deref(), &query, JobColumn::Shown, ui.timezone, now)),
+                    None => (run_list(found.as_deref(), &query, page_url, JobColumn::Shown, ui.timezone, now)),
                 }
             }
         }
     })
+}
+
+fn filter_form(fields: &Fields, query: &RunListQuery, snapshot: Option<&Snapshot>) -> Markup {
+    let hosts = snapshot.into_iter().flat_map(|snapshot| &snapshot.jobs.host_jobs);
+    html! {
+        (months_notes([fields.get("since"), fields.get("until")].into_iter().flatten()))
+        form.filter method="get" action=(link(PATH)) role="search" {
+            label { "Job" input type="text" name="job" value=[query.job.as_ref().map(JobName::as_str)]; }
+            (state_select(query.state.as_deref()))
+            label { "Host" input type="text" name="host" value=[fields.get("host")] list="host-names"; }
+            datalist #host-names { @for host in hosts { option value=(host.host) {} } }
+            label { "From" input type="text" name="since" value=[fields.get("since")] list="periods" placeholder="24h"; }
+            datalist #periods { @for time in ["1h", "24h", "7d", "today", "yesterday"] { option value=(time) {} } }
+            label { "To" input type="text" name="until" value=[fields.get("until")] placeholder="now"; }
+            button { "Filter" }
+        }
+    }
 }
 
 pub fn state_select(selected_state: Option<&str>) -> Markup {
@@ -68,10 +95,11 @@ pub fn state_select(selected_state: Option<&str>) -> Markup {
     }
 }
 
-/// Renders the runs as a table with pagination links.
+/// Renders the runs as a table with pagination links. `page_url` is given the value for `before`.
 pub fn run_list(
     found: Option<&Vec<Line>>,
     query: &RunListQuery,
+    page_url: impl Fn(Option<&str>) -> String,
     job_column: JobColumn,
     zone: Tz,
     now: DateTime<Utc>,
@@ -82,19 +110,9 @@ pub fn run_list(
         @if found.is_empty() { p.soft { "No runs found." } } @else { (run_table(found, job_column, zone, now)) }
         @if query.before.is_some() || last.is_some() {
             nav.pages aria-label="Run list pages" {
-                @if query.before.is_some() { a href=(page_url(query, job_column, None)) { "Newest" } }
-                @if let Some(last) = last { a rel="next" href=(page_url(query, job_column, Some(last))) { "Older" } }
+                @if query.before.is_some() { a href=(page_url(None)) { "Newest" } }
+                @if let Some(last) = last { a rel="next" href=(page_url(Some(&last.to_string()))) { "Older" } }
             }
         }
     }
-}
-
-/// A list without a job column is on that job's page.
-fn page_url(query: &RunListQuery, job_column: JobColumn, before: Option<RunId>) -> String {
-    let (job, before) = (query.job.as_ref().map(JobName::as_str), before.map(|run| run.to_string()));
-    let fields = [("job", job), ("state", query.state.as_deref()), ("before", before.as_deref())];
-    let Some(job) = job.filter(|_| job_column == JobColumn::Hidden) else { return with_query(PATH, &fields) };
-    // The state is a known name and the run is a UUID, so neither needs encoding.
-    let pairs: Vec<_> = fields[1..].iter().filter_map(|(name, value)| Some(format!("{name}={}", (*value)?))).collect();
-    if pairs.is_empty() { job_path(job) } else { format!("{}?{}", job_path(job), pairs.join("&")) }
 }

@@ -92,6 +92,8 @@ BEGIN
               AND NOT EXISTS (SELECT FROM runs WHERE job = p_jobs[n] AND (target IN (p_targets[n], '') OR p_targets[n] = '')
                               AND state IN ('waiting', 'claimed', 'running') OFFSET 0)
               AND NOT EXISTS (SELECT FROM pauses WHERE job = p_jobs[n] AND paused_until > p_scheduled_at[n] OFFSET 0)
+              AND NOT EXISTS (SELECT FROM pause_windows WHERE job = p_jobs[n] AND NOT is_applied
+                              AND starts_at <= t + interval '1 second' OFFSET 0)
               AND NOT EXISTS (SELECT FROM jobs WHERE name = p_jobs[n]
                               AND (paused AND (paused_until IS NULL OR paused_until > t)
                                    OR pruned_through >= p_scheduled_at[n]) OFFSET 0)

@@ -17,7 +17,8 @@ BEGIN
     RETURN p;
 END $$;
 
--- Whether a pause stops a run that has been due since p_due: the job is paused, or has been since then.
+-- Whether a pause stops a run that has been due since p_due: the job is paused, or has been since then. A window
+-- counts from its start, even if it has not been applied yet.
 CREATE OR REPLACE FUNCTION cronlatch_is_paused_v1(p_job text, p_origin text, p_trigger text, p_due timestamptz)
 RETURNS boolean LANGUAGE plpgsql
 SET enable_seqscan = off SET jit = off AS $$
@@ -26,7 +27,9 @@ DECLARE
 BEGIN
     RETURN p_trigger <> 'retry'
        AND (EXISTS (SELECT FROM jobs WHERE name = p_job AND paused AND (paused_until IS NULL OR paused_until > t))
-            OR EXISTS (SELECT FROM pauses WHERE job = p_job AND paused_until > p_due AND paused_until <= t))
+            OR EXISTS (SELECT FROM pauses WHERE job = p_job AND paused_until > p_due AND paused_until <= t)
+            OR EXISTS (SELECT FROM pause_windows WHERE job = p_job AND NOT is_applied AND starts_at <= greatest(t, p_due)
+                       AND (ends_at IS NULL OR ends_at > p_due)))
        AND NOT cronlatch_overrides_pause_v1(p_origin);
 END $$;
 

@@ -22,11 +22,13 @@ pub const PAUSE: &str = "SELECT outcome, paused_from, closed FROM cronlatch_paus
 
 pub const RESUME: &str = "SELECT outcome, paused_from, closed FROM cronlatch_resume_v1($1)";
 
+pub const APPLY_PAUSE_WINDOW: &str = "SELECT cronlatch_apply_pause_window_v1($1) AS closed";
+
 macro_rules! pause_columns {
     () => {
         "SELECT j.name AS job, cronlatch_now_v1() AS now, j.paused_at, j.paused_until, j.paused_by, j.paused_reason, \
                 j.paused AND (j.paused_until IS NULL OR j.paused_until > cronlatch_now_v1()) AS paused \
-         FROM jobs j "
+         FROM cronlatch_job_pauses_v1 j "
     };
 }
 

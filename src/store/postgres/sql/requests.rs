@@ -52,7 +52,8 @@ pub const LISTENER_SESSION: &str = concat!(
 pub const REQUEST_CANCEL: &str = "SELECT outcome, state FROM cronlatch_request_cancel_v1($1, $2, $3, $4, $5)";
 
 /// The poll: open cancellations, manual triggers and drains, whether any run is waiting and, if `$2`, whether any run
-/// needs recovery. `what` is the kind of row. Columns that do not apply are null.
+/// needs recovery, which also applies the pauses that are due. `what` is the kind of row.
+/// Columns that do not apply are null.
 pub const PENDING_REQUESTS: &str = concat!(
     "
 SELECT 'cancel' AS what, c.id, c.run, c.replaced_by, c.forced, c.made_by, c.reason, NULL::text AS job, NULL::text AS host,
@@ -78,7 +79,8 @@ SELECT 'waiting', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NU
 WHERE (SELECT count(*) FROM runs r WHERE r.state = 'waiting') > 0
 UNION ALL
 SELECT 'stuck', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL
-WHERE $2 AND (cronlatch_are_stuck_v1() OR EXISTS (SELECT FROM cronlatch_owed_cleanups_v1))"
+WHERE $2 AND (cronlatch_are_stuck_v1() OR EXISTS (SELECT FROM cronlatch_owed_cleanups_v1))
+   OR (SELECT min(starts_at) FROM pause_windows WHERE NOT is_applied) <= cronlatch_now_v1()"
 );
 
 /// The open cancellation requests for one daemon's runs.

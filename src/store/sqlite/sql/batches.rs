@@ -77,6 +77,8 @@ pub const CLAIM_BATCH: &str = concat!(
   AND NOT EXISTS (SELECT 1 FROM runs INDEXED BY runs_open_by_job WHERE job = i.value ->> 8
                   AND (target IN (i.value ->> 10, '') OR i.value ->> 10 = '') AND state IN ('waiting', 'claimed', 'running'))
   AND NOT EXISTS (SELECT 1 FROM pauses WHERE job = i.value ->> 8 AND paused_until > i.value ->> 9)
+  AND NOT EXISTS (SELECT 1 FROM pause_windows WHERE job = i.value ->> 8 AND NOT is_applied
+                  AND starts_at <= max(c.now, i.value ->> 9))
   AND NOT EXISTS (SELECT 1 FROM jobs WHERE name = i.value ->> 8
                   AND (paused AND (paused_until IS NULL OR paused_until > c.now) OR pruned_through >= i.value ->> 9))
   AND NOT EXISTS (SELECT 1 FROM job_progress WHERE job = i.value ->> 8 AND target = i.value ->> 10

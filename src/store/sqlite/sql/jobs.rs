@@ -128,6 +128,18 @@ UPDATE jobs SET paused = true, paused_by = $2, paused_reason = $3, paused_until 
 pub const RESUME: &str =
     "UPDATE jobs SET paused = false, paused_at = coalesce(paused_at, $2), paused_until = $2 WHERE name = $1";
 
+/// See `cronlatch_apply_pause_window_v1` in `postgres/functions`. Returns no row if no window is due.
+pub const APPLY_PAUSE_WINDOW: &str = "
+UPDATE jobs
+SET paused = v.paused, paused_at = v.paused_at, paused_until = v.paused_until, paused_by = v.paused_by,
+    paused_reason = v.paused_reason, windows_applied = windows_applied + 1
+FROM cronlatch_job_pauses_v1 v WHERE jobs.name = $1 AND v.name = $1 AND v.due_at IS NOT NULL
+RETURNING paused_until";
+
+pub const MARK_WINDOW_APPLIED: &str = "
+UPDATE pause_windows SET is_applied = true
+WHERE job = $1 AND starts_at = (SELECT due_at FROM cronlatch_job_pauses_v1 WHERE name = $1)";
+
 /// See `cronlatch_close_waiting_v1` in `postgres/functions`. Returns a row for each run that it closes. The last
 /// statement closes only the requests whose runs the second has inserted, each with a new UUIDv7.
 pub const CLOSE_WAITING: &str = "
@@ -157,7 +169,7 @@ macro_rules! pause_columns {
     () => {
         "SELECT j.name AS job, c.now, j.paused_at, j.paused_until, j.paused_by, j.paused_reason, \
                 j.paused AND (j.paused_until IS NULL OR j.paused_until > c.now) AS paused \
-         FROM jobs j CROSS JOIN cronlatch_now_v1 c "
+         FROM cronlatch_job_pauses_v1 j CROSS JOIN cronlatch_now_v1 c "
     };
 }
 

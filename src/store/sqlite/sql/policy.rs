@@ -25,7 +25,9 @@ macro_rules! is_paused {
     AND (EXISTS (SELECT 1 FROM jobs d WHERE d.name = ", $job, " AND d.paused
                  AND (d.paused_until IS NULL OR d.paused_until > c.now))
          OR EXISTS (SELECT 1 FROM pauses u WHERE u.job = ", $job, " AND u.paused_until > ", $due, "
-                    AND u.paused_until <= c.now))
+                    AND u.paused_until <= c.now)
+         OR EXISTS (SELECT 1 FROM pause_windows u WHERE u.job = ", $job, " AND NOT u.is_applied
+                    AND u.starts_at <= max(c.now, ", $due, ") AND (u.ends_at IS NULL OR u.ends_at > ", $due, ")))
     AND NOT EXISTS (SELECT 1 FROM requests e WHERE e.id = ", $origin, " AND e.kind = 'start' AND e.even_if_paused))")
     };
 }

@@ -30,8 +30,8 @@ pub const REQUEST_CANCEL: &str = "
 INSERT INTO requests (id, kind, job, run, made_by, made_at, reason) VALUES ($1, 'cancel', $2, $3, $4, $5, $6)
 ON CONFLICT DO NOTHING";
 
-/// The poll: open cancellations, manual triggers and drains, and whether any run is waiting. `what` is the kind of row.
-/// Columns that do not apply are null.
+/// The poll: open cancellations, manual triggers and drains, whether any run is waiting, and whether a pause is due to
+/// be applied, which is a task of recovery. `what` is the kind of row. Columns that do not apply are null.
 pub const PENDING_REQUESTS: &str = concat!(
     "
 SELECT 'cancel' AS what, c.id, c.run, c.replaced_by, c.forced, c.made_by, c.reason, NULL AS job, NULL AS host,
@@ -54,7 +54,10 @@ FROM (",
     ") d
 UNION ALL
 SELECT 'waiting', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL
-WHERE EXISTS (SELECT 1 FROM runs r WHERE r.state IN ('waiting', 'claimed', 'running') AND r.state = 'waiting')"
+WHERE EXISTS (SELECT 1 FROM runs r WHERE r.state IN ('waiting', 'claimed', 'running') AND r.state = 'waiting')
+UNION ALL
+SELECT 'stuck', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL
+WHERE EXISTS (SELECT 1 FROM pause_windows WHERE NOT is_applied AND starts_at <= (SELECT now FROM cronlatch_now_v1))"
 );
 
 /// The open cancellation requests for one daemon's runs.

@@ -4,7 +4,9 @@ use maud::{Markup, html};
 
 use super::view::Overview;
 use crate::fleet::{HostRow, Label};
-use crate::http::ui::html::components::{elapsed_time, folded_list, job_link, pause_details, relative_time};
+use crate::http::ui::html::components::{
+    elapsed_time, folded_list, job_link, pause_details, pause_window, relative_time,
+};
 use crate::http::ui::html::forms;
 use crate::http::ui::paths::{link, run_path, with_query};
 use crate::operator::describe_clock_offset;
@@ -66,9 +68,13 @@ fn clock_offset(ms: Option<i64>) -> String {
     }
 }
 
-/// The section is present but empty if no job is paused, so that live updates can fill it.
+/// The section is present but empty if no pause is in effect or planned, so that live updates can fill it.
 pub fn paused_section(view: &Overview<'_>) -> Markup {
     let paused = &view.snapshot.situation.paused;
+    let windows = view.snapshot.jobs.pause_windows.iter().filter(|it| it.job.is_none() || !it.has_started);
+    let window = |window| pause_window(view.viewer, window, view.ui.timezone, &link("/"));
+    let windows = Vec::from_iter(windows.take(MAX_PAUSED_JOBS).map(window));
+    let is_shown = !paused.is_empty() || !windows.is_empty();
     let item = |paused: &PausedJob| {
         html! {
             li data-paused=(paused.job) {
@@ -78,9 +84,10 @@ pub fn paused_section(view: &Overview<'_>) -> Markup {
         }
     };
     html! {
-        section #paused data-part class=[(!paused.is_empty()).then_some("part")] aria-label=[(!paused.is_empty()).then_some("Paused jobs")] {
-            @if !paused.is_empty() {
+        section #paused data-part class=[is_shown.then_some("part")] aria-label=[is_shown.then_some("Paused jobs")] {
+            @if is_shown {
                 h2 { "Paused" }
+                (folded_list("more-windows", &windows))
                 (folded_list("more-paused", &Vec::from_iter(paused.iter().take(MAX_PAUSED_JOBS).map(item))))
                 @if paused.len() > MAX_PAUSED_JOBS {
                     p { a href={ (with_query("/", &[("state", Some("paused"))])) "#jobs" } { "All " (paused.len()) " paused jobs" } }

@@ -20,9 +20,6 @@ use crate::operator::run_details::{explain_state, run_duration};
 use crate::store::RunRow;
 use crate::trigger::RunState;
 
-/// The filter form is shown only if there are more jobs than this.
-const FILTER_THRESHOLD: usize = 10;
-
 pub async fn jobs_section(
     ui: &UiState,
     index: &JobIndex<'_>,
@@ -37,7 +34,7 @@ pub async fn jobs_section(
     html! {
         section #jobs .part aria-labelledby="jobs-title" {
             h2 #jobs-title { "Jobs" }
-            @if index.len() > FILTER_THRESHOLD || filter.is_active() { (filter_form(filter)) }
+            @if index.is_long() || filter.is_active() { (filter_form(filter)) }
             #job-list data-part {
                 @if page.is_empty() { p.soft { "No jobs found." } } @else {
                     table.rows .jobs {

@@ -40,10 +40,10 @@ pub async fn overview_page(State(ui): State<Arc<UiState>>, Extension(viewer): Ex
         });
     };
     let view = Overview { ui: &ui, viewer: &viewer, snapshot, now };
-    let findings = view.findings();
-    let (severity, title) = match findings.first() {
+    let problems = view.problems();
+    let (severity, title) = match problems.first() {
         _ if latest.outage.is_some() => (Severity::Critical, "Database unreachable".to_owned()),
-        Some(worst) => (worst.severity, format!("{} found", counted(findings.len(), "problem"))),
+        Some(worst) => (worst.finding.severity, format!("{} found", counted(problems.len(), "problem"))),
         None => (Severity::Ok, "No problems".to_owned()),
     };
     Page::new(&ui, &viewer, NavSection::Overview, &title)
@@ -52,7 +52,7 @@ pub async fn overview_page(State(ui): State<Arc<UiState>>, Extension(viewer): Ex
         .render(html! {
             (outage_banner(&latest, now))
             p #summary .summary data-part { (view.summary(index.len())) }
-            (problems_section(&findings, fields.get("problems") == Some("all"), ui.timezone))
+            (problems_section(&view, &problems, fields.get("problems") == Some("all")))
             nav.jump aria-label="Sections" {
                 a href="#running" { "Running" } a href="#waiting" { "Waiting" } a href="#hosts" { "Hosts" } a href="#locks" { "Held locks" }
             }

@@ -1,17 +1,15 @@
 //! The state that all sections of the overview share, and the summary and problem list derived from it.
 
 use chrono::{DateTime, Utc};
-use chrono_tz::Tz;
 use maud::{Markup, html};
 
 use crate::clock::counted;
 use crate::http::ui::data::snapshot::Snapshot;
-use crate::http::ui::html::layout::severity_name;
-use crate::http::ui::html::prose::prose;
-use crate::http::ui::paths::{job_path, run_path, with_query};
+use crate::http::ui::html::problems::ProblemList;
+use crate::http::ui::paths::{link, with_query};
 use crate::http::ui::state::UiState;
 use crate::http::ui::viewer::Viewer;
-use crate::operator::health::{self, Finding, LocalFiles};
+use crate::operator::health::{self, LocalFiles, Problem};
 use crate::trigger::RunState;
 
 /// The other problems are folded away.
@@ -32,10 +30,10 @@ pub struct Overview<'a> {
 
 impl Overview<'_> {
     /// Returns the problems of the cluster and of this host's files, most severe first.
-    pub fn findings(&self) -> Vec<Finding> {
+    pub fn problems(&self) -> Vec<Problem> {
         let (plan, files) = (self.ui.data.plan(), LocalFiles::Loaded { is_valid: self.ui.data.config_is_valid.get() });
         let local = health::local_problems(files, plan.jobs().map(|job| &**job), &self.snapshot.jobs, self.now);
-        health::with(self.snapshot.problems.clone(), local).into_iter().map(|problem| problem.finding).collect()
+        health::with(self.snapshot.problems.clone(), local)
     }
 
     pub fn summary(&self, jobs: usize) -> Markup {
@@ -53,34 +51,23 @@ impl Overview<'_> {
     }
 }
 
-pub fn problems_section(findings: &[Finding], shows_all: bool, zone: Tz) -> Markup {
-    let listed = if shows_all { findings } else { &findings[..findings.len().min(MAX_PROBLEMS)] };
+pub fn problems_section(view: &Overview<'_>, problems: &[Problem], shows_all: bool) -> Markup {
+    let list = ProblemList { viewer: view.viewer, snapshot: view.snapshot, zone: view.ui.timezone, back: &link("/") };
+    let listed = if shows_all { problems } else { &problems[..problems.len().min(MAX_PROBLEMS)] };
     let (shown, folded) = listed.split_at(listed.len().min(SHOWN_PROBLEMS));
-    let is_short = folded.is_empty() && shown.iter().all(|it| it.short.len() + it.text.len() <= SHORT_TEXT);
+    let is_short =
+        folded.is_empty() && shown.iter().all(|it| it.finding.short.len() + it.finding.text.len() <= SHORT_TEXT);
     html! {
-        section #wrong data-part class=[is_short.then_some("short")] aria-label=[(!findings.is_empty()).then_some("Problems")] {
-            @if !findings.is_empty() {
-                ul.findings { @for finding in shown { (item(finding, zone)) } }
+        section #wrong data-part class=[is_short.then_some("short")] aria-label=[(!problems.is_empty()).then_some("Problems")] {
+            @if !problems.is_empty() {
+                ul.findings { @for problem in shown { (list.item(problem)) } }
                 details #more-problems .fold open[shows_all] {
-                    summary { @if folded.is_empty() { "Full text" } @else { "All " (findings.len()) " problems" } }
-                    @if !folded.is_empty() { ul.findings { @for finding in folded { (item(finding, zone)) } } }
-                    @if listed.len() < findings.len() {
-                        p { a href=(with_query("/", &[("problems", Some("all"))])) { "Show the other " (findings.len() - listed.len()) } }
+                    summary { @if folded.is_empty() { "Full text" } @else { "All " (problems.len()) " problems" } }
+                    @if !folded.is_empty() { ul.findings { @for problem in folded { (list.item(problem)) } } }
+                    @if listed.len() < problems.len() {
+                        p { a href=(with_query("/", &[("problems", Some("all"))])) { "Show the other " (problems.len() - listed.len()) } }
                     }
                 }
-            }
-        }
-    }
-}
-
-fn item(finding: &Finding, zone: Tz) -> Markup {
-    let path = finding.run.map(run_path).or_else(|| finding.job.as_deref().map(job_path));
-    html! {
-        li data-severity=(severity_name(finding.severity)) {
-            p {
-                strong { @if let Some(path) = path { a href=(path) { (finding.short) } } @else { (finding.short) } }
-                " "
-                span.soft { (prose(&finding.text, finding.run, zone)) }
             }
         }
     }

@@ -22,7 +22,7 @@ use crate::http::ui::data::jobs::with_suggestion;
 use crate::http::ui::data::timeline::model::TimelineModel;
 use crate::http::ui::data::timeline::query::{TIMELINE_PATH, TimelineParams};
 use crate::http::ui::fields::Fields;
-use crate::http::ui::html::components::{outage_banner, zoned};
+use crate::http::ui::html::components::{months_notes, outage_banner, zoned};
 use crate::http::ui::html::layout::{NavSection, Page};
 use crate::http::ui::live::Topic;
 use crate::http::ui::paths::link;
@@ -179,6 +179,7 @@ fn filter_form(params: &TimelineParams, plan: &JobSet, zone: Tz) -> Markup {
     locks.sort_unstable_by_key(|lock| (lock.starts_with(JobName::LOCK_PREFIX), *lock));
     locks.dedup();
     html! {
+        (months_notes([&*params.since, &params.until, &params.ahead]))
         form #timeline-filter .filter method="get" action=(link(TIMELINE_PATH)) role="search" {
             @for (name, label, value, example, list) in fields {
                 label { (label) input type="text" name=(name) value=(value) placeholder=(example) list=(list); }

@@ -1,0 +1,102 @@
+//! Pauses and resumes, as the CLI, the API and the web UI do it. Every action is safe to repeat.
+//!
+//! Each action first applies the [windows](crate::store::pause_windows) that are due, because no daemon may have yet.
+
+use std::collections::BTreeMap;
+
+use chrono::{DateTime, Utc};
+
+use super::{continuing, describe_window, paused, planned_for, recorded_as_missed, resumed, terms};
+use crate::job::JobName;
+use crate::store::pause_windows::PauseWindow;
+use crate::store::{Extensions, PauseRequest, Paused, Resumed, SharedStore, StoreError};
+
+/// The result of a request to pause.
+#[derive(Debug)]
+pub(crate) enum Outcome<T> {
+    Done(T),
+    /// The requested end is not in the future.
+    Over,
+    /// No host has ever registered the job.
+    Unknown,
+}
+
+/// Gives a job its own pause, or plans one that starts at `from`. Returns the message, in which `resume_hint` follows
+/// "until" if the pause has no end.
+pub(crate) async fn pause_job(
+    store: &SharedStore,
+    job: &JobName,
+    from: Option<DateTime<Utc>>,
+    request: &PauseRequest,
+    resume_hint: &str,
+) -> Result<Outcome<String>, StoreError> {
+    let windows = Extensions::of(store).pause_windows();
+    windows.apply_due().await?;
+    let Some(row) = store.job(job).await? else { return Ok(Outcome::Unknown) };
+    if let Some(from) = from {
+        windows.plan(Some(job), from, request).await?;
+        return Ok(Outcome::Done(describe_window(&planned(Some(job), from, request))));
+    }
+    let (from, closed) = match store.pause(job, request).await? {
+        Paused::Paused { from, closed } => (from, closed),
+        Paused::Over => return Ok(Outcome::Over),
+        Paused::Unknown => return Ok(Outcome::Unknown),
+    };
+    windows.apply_due().await?;
+    let mut text = paused(job, from, request.until, row.now, resume_hint);
+    let outlasts = |window: &&PauseWindow| request.until.is_some_and(|until| window.contains(until));
+    for window in windows.holding(job).await?.iter().filter(outlasts) {
+        text += &format!("A maintenance window keeps it paused {}.\n", terms(window));
+    }
+    Ok(Outcome::Done(text + &continuing(job, row.under_way) + &recorded_as_missed(closed)))
+}
+
+/// Plans a maintenance window, or starts one in place of the one in effect. Returns the window, and how many waiting
+/// runs of each job it closed.
+pub(crate) async fn pause_all(
+    store: &SharedStore,
+    from: Option<DateTime<Utc>>,
+    request: &PauseRequest,
+) -> Result<Outcome<(PauseWindow, BTreeMap<String, u64>)>, StoreError> {
+    let windows = Extensions::of(store).pause_windows();
+    let now = windows.now().await?;
+    if request.until.is_some_and(|until| until <= now) {
+        return Ok(Outcome::Over);
+    }
+    let window = PauseWindow { has_started: from.is_none(), ..planned(None, from.unwrap_or(now), request) };
+    windows.plan(None, window.from, request).await?;
+    if window.has_started {
+        windows.end_shared(Some(now)).await?;
+    }
+    Ok(Outcome::Done((window, windows.apply_due().await?)))
+}
+
+fn planned(job: Option<&JobName>, from: DateTime<Utc>, request: &PauseRequest) -> PauseWindow {
+    let PauseRequest { by, reason, until } = request.clone();
+    PauseWindow { job: job.map(JobName::to_string), from, until, by: Some(by), reason, has_started: false }
+}
+
+/// Ends the maintenance window in effect. The jobs' own pauses stay.
+pub(crate) async fn end_window(store: &SharedStore) -> Result<(), StoreError> {
+    let windows = Extensions::of(store).pause_windows();
+    windows.end_shared(None).await?;
+    windows.apply_due().await.map(drop)
+}
+
+/// Ends a job's own pause and releases it from the maintenance window. Planned pauses stay. Returns the message, or
+/// `None` if no host has ever registered the job.
+pub(crate) async fn resume_job(store: &SharedStore, job: &JobName) -> Result<Option<String>, StoreError> {
+    let windows = Extensions::of(store).pause_windows();
+    windows.apply_due().await?;
+    let was_in_window = !windows.holding(job).await?.is_empty();
+    let mut text = match store.resume(job).await? {
+        Resumed::Resumed { from, closed } => resumed(job, from) + &recorded_as_missed(closed),
+        Resumed::NotPaused => format!("Job {job} is not paused.\n"),
+        Resumed::Unknown => return Ok(None),
+    };
+    if was_in_window {
+        text += "It runs again now, although the maintenance window continues for the other jobs.\n";
+    }
+    text.extend(planned_for(&windows.windows().await?, job.as_str()).map(describe_window));
+    Ok(Some(text))
+}

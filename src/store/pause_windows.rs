@@ -1,0 +1,165 @@
+//! Maintenance windows and planned pauses.
+//!
+//! A job's row holds one pause, which is all that catch-up and older daemons read. The table `pause_windows` holds its
+//! parts: the job's own pause, and its copy of each *shared* window, which pauses all jobs. *Applying* a window that has
+//! started or changed gives the row the end and reason of the part that ends last. Any daemon or command may do that, at
+//! any later time, with the same result. Until then, claims and the view `cronlatch_job_pauses_v1` allow for the window.
+//!
+//! Database triggers keep the parts in step with [`Jobs::pause`](super::Jobs::pause) and
+//! [`Jobs::resume`](super::Jobs::resume), and copy the shared windows to new jobs.
+//!
+//! The types are `pub` only because [`Runs::pause_windows`](super::Runs::pause_windows) mentions them. They are not
+//! exported.
+
+use std::collections::BTreeMap;
+
+use async_trait::async_trait;
+use chrono::{DateTime, Utc};
+
+use super::backend::{Backend, Sql};
+use super::rows::{Row, column};
+use super::{PauseRequest, StoreError};
+use crate::job::JobName;
+
+/// A job's own pause or a shared window.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct PauseWindow {
+    /// `None` for a shared window.
+    pub job: Option<String>,
+    pub from: DateTime<Utc>,
+    pub until: Option<DateTime<Utc>>,
+    pub by: Option<String>,
+    pub reason: Option<String>,
+    pub has_started: bool,
+}
+
+impl PauseWindow {
+    pub(crate) fn contains(&self, at: DateTime<Utc>) -> bool {
+        self.from <= at && self.until.is_none_or(|until| at < until)
+    }
+}
+
+/// A `job` of `None` stands for the shared windows. Every method is safe to repeat.
+#[async_trait]
+pub trait PauseWindows: Send + Sync {
+    /// Returns the database's time.
+    async fn now(&self) -> Result<DateTime<Utc>, StoreError>;
+
+    /// Returns the windows that have not ended, ordered by start.
+    async fn windows(&self) -> Result<Vec<PauseWindow>, StoreError>;
+
+    /// Returns the shared windows in effect from which the job has not been resumed.
+    async fn holding(&self, job: &JobName) -> Result<Vec<PauseWindow>, StoreError>;
+
+    /// Stores a window, in place of one with the same start. Also prunes the windows that have ended.
+    async fn plan(&self, job: Option<&JobName>, from: DateTime<Utc>, pause: &PauseRequest) -> Result<(), StoreError>;
+
+    /// Ends the shared windows in effect, except one that starts at `keep`.
+    async fn end_shared(&self, keep: Option<DateTime<Utc>>) -> Result<(), StoreError>;
+
+    /// Deletes the windows that have not started.
+    async fn withdraw(&self, job: Option<&str>) -> Result<(), StoreError>;
+
+    /// Applies the windows that have started or changed. Returns how many waiting runs that closed, for each job.
+    async fn apply_due(&self) -> Result<BTreeMap<String, u64>, StoreError>;
+}
+
+#[async_trait]
+impl<B: Backend> PauseWindows for B {
+    async fn now(&self) -> Result<DateTime<Utc>, StoreError> {
+        self.read("read the time", Sql::Same("SELECT cronlatch_now_v1() AS now")).one(|row| row.time("now")).await
+    }
+
+    async fn windows(&self) -> Result<Vec<PauseWindow>, StoreError> {
+        self.read("list pauses", WINDOWS).map(window).await
+    }
+
+    async fn holding(&self, job: &JobName) -> Result<Vec<PauseWindow>, StoreError> {
+        self.read("list a job's maintenance windows", HOLDING).bind(job).map(window).await
+    }
+
+    async fn plan(&self, job: Option<&JobName>, from: DateTime<Utc>, pause: &PauseRequest) -> Result<(), StoreError> {
+        self.write("prune pauses", PRUNE).execute().await?;
+        let query = self.write("plan a pause", PLAN).bind(job.map_or("", JobName::as_str)).bind(from);
+        let is_stored = query.bind(pause.until).bind(&pause.by).bind(pause.reason.as_ref()).has_row().await?;
+        is_stored.then_some(()).ok_or_else(|| StoreError::Unusable("this store cannot plan a pause".to_owned()))
+    }
+
+    async fn end_shared(&self, keep: Option<DateTime<Utc>>) -> Result<(), StoreError> {
+        self.write("end a maintenance window", END_SHARED).bind(keep).execute().await
+    }
+
+    async fn withdraw(&self, job: Option<&str>) -> Result<(), StoreError> {
+        self.write("withdraw a planned pause", WITHDRAW).bind(job).execute().await
+    }
+
+    async fn apply_due(&self) -> Result<BTreeMap<String, u64>, StoreError> {
+        let mut closed = BTreeMap::new();
+        for job in self.read("list due pauses", DUE).map(|row| column::<String>(row, "job")).await? {
+            let runs = self.apply_pause_window(&job).await?;
+            *closed.entry(job).or_default() += runs;
+        }
+        Ok(closed)
+    }
+}
+
+fn window(row: &impl Row) -> Result<PauseWindow, StoreError> {
+    let job: String = column(row, "job")?;
+    Ok(PauseWindow {
+        job: (!row.boolean("is_shared")?).then_some(job),
+        from: column(row, "starts_at")?,
+        until: column(row, "ends_at")?,
+        by: column(row, "made_by")?,
+        reason: column::<Option<String>>(row, "reason")?.filter(|reason| !reason.is_empty()),
+        has_started: row.boolean("has_started")?,
+    })
+}
+
+macro_rules! open_windows {
+    ($condition:literal) => {
+        Sql::Same(concat!(
+            "SELECT job, is_shared, starts_at, ends_at, made_by, reason, starts_at <= cronlatch_now_v1() AS has_started
+FROM pause_windows WHERE (ends_at IS NULL OR ends_at > cronlatch_now_v1()) AND ",
+            $condition,
+            " ORDER BY starts_at, job"
+        ))
+    };
+}
+
+const WINDOWS: Sql = open_windows!("(job = '' OR NOT is_shared)");
+
+const HOLDING: Sql = open_windows!("job = $1 AND is_shared AND starts_at <= cronlatch_now_v1()");
+
+/// The ended copy of a window that continues shows that its job was resumed.
+const PRUNE: Sql = Sql::Same(
+    "DELETE FROM pause_windows
+WHERE is_applied AND ends_at <= cronlatch_now_v1() AND NOT EXISTS (
+    SELECT 1 FROM pause_windows o
+    WHERE o.job = '' AND o.starts_at = pause_windows.starts_at AND (o.ends_at IS NULL OR o.ends_at > cronlatch_now_v1()))",
+);
+
+const PLAN: Sql = Sql::Same(
+    "INSERT INTO pause_windows (job, is_shared, starts_at, ends_at, made_by, reason, is_applied)
+SELECT job, $1 = '', $2, $3, $4, $5, job = ''
+FROM (SELECT $1 AS job UNION SELECT job FROM job_progress WHERE $1 = '' AND digest <> '') AS paused WHERE true ORDER BY job
+ON CONFLICT (job, is_shared, starts_at) DO UPDATE
+SET ends_at = excluded.ends_at, made_by = excluded.made_by, reason = excluded.reason, is_applied = excluded.is_applied
+RETURNING job",
+);
+
+const END_SHARED: Sql = Sql::Same(
+    "UPDATE pause_windows SET ends_at = cronlatch_now_v1(), is_applied = (job = '')
+WHERE is_shared AND starts_at <= cronlatch_now_v1() AND (ends_at IS NULL OR ends_at > cronlatch_now_v1())
+  AND (starts_at <> $1 OR $1 IS NULL)",
+);
+
+const WITHDRAW: Sql = Sql::Same(
+    "DELETE FROM pause_windows
+WHERE starts_at > cronlatch_now_v1() AND (job = $1 AND NOT is_shared OR $1 IS NULL AND is_shared)",
+);
+
+/// A job is listed once for each step that it needs.
+const DUE: Sql = Sql::Same(
+    "SELECT DISTINCT starts_at, job FROM pause_windows WHERE NOT is_applied AND starts_at <= cronlatch_now_v1()
+ORDER BY starts_at, job",
+);
