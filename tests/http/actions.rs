@@ -8,8 +8,14 @@ use crate::support::cli::run_cli;
 use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::schedule::NEVER;
+use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
-on_both!(a_job_is_paused_and_resumed, a_forced_release_requires_and_records_a_reason);
+on_both!(
+    a_job_is_paused_and_resumed,
+    a_pause_is_planned_and_withdrawn,
+    a_form_requests_one_run,
+    a_forced_release_requires_and_records_a_reason
+);
 
 fn a_job_is_paused_and_resumed(stage: &Fixture) {
     let mut browser = Browser::new(&stage.door);
@@ -28,6 +34,39 @@ fn a_job_is_paused_and_resumed(stage: &Fixture) {
     assert!(by.ends_with("@web-1") && !by.starts_with("http"), "{by}");
     browser.act("/jobs/idle", "resume", &[]).has("Resumed job idle").lacks("data-state=\"paused\"");
     browser.read("/").lacks("data-paused=");
+}
+
+fn a_pause_is_planned_and_withdrawn(stage: &Fixture) {
+    let mut browser = Browser::new(&stage.door);
+    browser.act("/jobs/idle", "pause", &[("from", "1h"), ("until", "5M")]).has("will be paused").has("means months");
+    eventually("the plan is shown", WAIT_TIMEOUT, || browser.read("/").text.contains("Job idle will be paused"));
+    browser.act("/", "withdraw", &[]).has("Job idle has no planned pause").lacks("data-paused=");
+    assert!(stage.database.rows("pause_windows").is_empty());
+}
+
+fn a_form_requests_one_run(stage: &Fixture) {
+    let mut browser = Browser::new(&stage.door);
+    let submit = |action: &str, hidden: &[(String, String)], reason: &str| {
+        let mut browser = Browser::new(&stage.door);
+        let fields = hidden.iter().map(|(name, value)| (name.as_str(), value.as_str())).chain([("reason", reason)]);
+        let sent = browser.send(&format!("/actions/{action}"), &Vec::from_iter(fields));
+        browser.read(sent.reply.header("location").unwrap())
+    };
+    let double_click = |action: &str, hidden: &[(String, String)]| {
+        std::thread::scope(|scope| {
+            (0..2).for_each(|_| drop(scope.spawn(|| _ = submit(action, hidden, "").has("Requested a run of idle"))));
+        });
+    };
+    let form = browser.read("/jobs/idle").form("trigger");
+    double_click("trigger", &form);
+    submit("trigger", &form, "another").has("this form has already requested a run");
+    assert_eq!(stage.database.rows("requests").len(), 1);
+    let path = format!("/runs/{}", stage.database.wait_for_run("idle", "ends", |run| run.state == "succeeded").id);
+    eventually("a rerun is offered", WAIT_TIMEOUT, || browser.read(&path).text.contains("/actions/rerun"));
+    double_click("rerun", &browser.read(&path).form("rerun"));
+    assert_eq!(stage.database.rows("requests").len(), 2);
+    browser.act("/jobs/idle", "trigger", &[]);
+    assert_eq!(stage.database.rows("requests").len(), 3);
 }
 
 fn a_forced_release_requires_and_records_a_reason(stage: &Fixture) {

@@ -140,12 +140,13 @@ fn a_rerun_is_not_advised_while_it_is_in_progress() {
     let mut browser = Browser::new(&stage.door);
     browser.act("/jobs/a", "trigger", &[]);
     let run = format!("/runs/{}", stage.database.wait_for_run("a", "fails", |run| run.state == "failed").id);
-    eventually("a rerun is advised", WAIT_TIMEOUT, || browser.read("/jobs/a").text.contains("cronlatch rerun"));
+    eventually("a rerun is advised", WAIT_TIMEOUT, || browser.read("/jobs/a").text.contains("/actions/rerun"));
     for path in ["/", "/jobs/a"] {
         let page = browser.read(path);
-        page.has("<code>cronlatch rerun</code>").has(&format!("(run <a href=\"{run}\">")).lacks("`");
+        page.has(&format!("<a href=\"{run}#output\">Output</a>")).has(&format!("(run <a href=\"{run}\">"));
+        page.lacks("cronlatch rerun").lacks("cronlatch logs").lacks("`");
     }
-    browser.act(&run, "rerun", &[]);
+    browser.act("/", "rerun", &[]);
     for path in ["/", "/jobs/a", run.as_str()] {
         eventually(format!("{path} shows the rerun"), WAIT_TIMEOUT, || {
             browser.read(path).text.contains("A rerun is in progress")
@@ -270,4 +271,40 @@ fn the_timeline_and_messages_use_the_configured_time_zone() {
     page.has("value=\"2020-01-01T09:00:00+09:00\"").has("2020-01-01 09:00:00 +09:00 to 10:00:00 +09:00");
     let page = browser.act("/jobs/idle", "pause", &[("until", "2090-06-01T12:00:00Z")]);
     page.has("until 2090-06-01 21:00:00 +09:00 (");
+}
+
+#[test]
+fn problems_come_first_in_a_long_list_and_a_missed_time_can_be_rerun() {
+    let stage = sqlite_with(|all| (0..12).fold(all, |all, n| all.job(&format!("j{n:02}"), NEVER, "true", &[])));
+    insert_run(&stage.database, 1, "j07", "failed", Some(1));
+    let at = "'2020-01-01T00:00:00.000Z'";
+    stage.database.query(&format!(
+        "INSERT INTO trigger_ranges (job, target, kind, reason, range_from, range_to, count, recorded_at) \
+         VALUES ('j11', '', 'missed', 'too_old', {at}, {at}, 1, {at})"
+    ));
+    let mut browser = Browser::new(&stage.door);
+    eventually("both problems are shown", WAIT_TIMEOUT, || browser.read("/").text.contains("j11 was missed"));
+    let page = browser.read("/");
+    let rows = page.text.split("<tr data-job=\"j").skip(1).map(|row| &row[..2]);
+    assert_eq!(Vec::from_iter(rows.take(4)), ["07", "11", "00", "01"]);
+    page.lacks("cronlatch rerun");
+    browser.act("/jobs/j11", "rerun", &[]).has("Requested a run of j11");
+    assert_eq!(stage.database.rows("requests")[0]["rerun_at"], "2020-01-01T00:00:00.000Z");
+}
+
+#[test]
+fn runs_are_filtered_by_host_and_period() {
+    let stage = sqlite_with(|schedule| schedule.job("a", NEVER, "true", &[]));
+    (1..=60).for_each(|number| insert_run(&stage.database, number, "a", "succeeded", Some(1)));
+    stage.database.query("UPDATE runs SET host = iif(scheduled_at < '2020-01-01T00:56', 'old', 'new')");
+    let mut browser = Browser::new(&stage.door);
+    let mut count = |query: &str| browser.read(&format!("/runs?{query}")).text.matches("<tr data-run").count();
+    assert_eq!(count("host=new"), 5);
+    assert_eq!(count("host=old&since=2020-01-01T00:50:00Z"), 6);
+    assert_eq!(count("since=2020-01-01T00:10:00Z&until=2020-01-01T00:12:00Z"), 3);
+    assert_eq!(count("since=1h"), 0);
+    let older = between(&browser.read("/runs?host=old").text, "rel=\"next\" href=\"/runs?", "\"").replace("&amp;", "&");
+    assert_eq!(browser.read(&format!("/runs?{older}")).text.matches("<tr data-run").count(), 5);
+    browser.read("/runs?since=soon").has("Invalid From time");
+    browser.read("/runs?since=5M").has("means months");
 }

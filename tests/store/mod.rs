@@ -87,6 +87,7 @@ mod manual_triggers;
 mod notification_leases;
 mod outbox;
 mod outcomes;
+mod pause_windows;
 mod pausing;
 mod pruning;
 mod pruning_targets;

@@ -80,7 +80,6 @@ impl Pause {
         let now = db.query_checked(async |store| Extensions::of(store).pause_windows().now().await)?;
         let times =
             PauseTimes { from: self.from.as_deref(), until: self.until.as_deref(), duration: self.duration.as_deref() };
-        times.warnings().iter().for_each(|text| warn(text));
         let (from, until) = times
             .resolve(db.timezone(), now)
             .map_err(|InvalidTime { field, error }| Failure::usage(format!("invalid `--{field}` value: {error}")))?;

@@ -11,6 +11,7 @@ use chrono::{SubsecRound, TimeDelta};
 use super::caller::Caller;
 use super::input::Input;
 use super::lookup;
+use crate::clock::months_warning;
 use crate::contention::forecast::{Pace, Question, forecast};
 use crate::http::api::state::ApiState;
 use crate::http::problem::Problem;
@@ -109,7 +110,7 @@ pub async fn show_contention(
         if let (Some(lock), true) = (&lock, reports.is_empty()) {
             lookup::require_lock(&state, lock).await?;
         }
-        caller.json_with_warnings(&contention::to_json(&reports, window), &input.warnings())
+        caller.json(&contention::to_json(&reports, window))
     };
     api.workers.reports.run(work).await
 }
@@ -136,6 +137,7 @@ pub async fn show_forecast(
     let period = input
         .text("for", |text| humantime::parse_duration(text).map_err(|_| "expected a duration such as 24h"))?
         .unwrap_or(DEFAULT_PERIOD);
+    let warning = input.text("for", str::parse::<String>)?.and_then(|text| months_warning(&text));
     let jobs = api.metrics.local_jobs();
     let names = input.text("job", |text| {
         let most = if jobs.iter().any(|job| job.name.as_str() == text) { 1 } else { usize::MAX };
@@ -154,8 +156,11 @@ pub async fn show_forecast(
         let jobs: Vec<_> = jobs.iter().map(AsRef::as_ref).collect();
         let situation = read_situation(&state.store, &jobs, &state.host, state.clock.now().trunc_subsecs(3)).await?;
         let forecast = forecast(&jobs, &situation, Question { period, jobs: &names, pace, with_advice: true })
-            .map_err(|error| input.invalid("for", &error.to_string()))?;
-        caller.json_with_warnings(&to_json(&forecast, state.timezone), &input.warnings())
+            .map_err(|error| {
+                let warning = warning.as_ref().map(|warning| format!(" {warning}")).unwrap_or_default();
+                Problem::unprocessable(format!("The query parameter `for` is refused: {error}.{warning}"))
+            })?;
+        caller.json_with_warnings(&to_json(&forecast, state.timezone), warning.as_slice())
     };
     api.workers.reports.run(work).await
 }

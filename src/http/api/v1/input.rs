@@ -7,7 +7,6 @@ use axum::http::Uri;
 use chrono::{DateTime, Utc};
 use serde_json::{Map, Value};
 
-use crate::clock::months_warning;
 use crate::fleet::HostName;
 use crate::http::api::state::ApiState;
 use crate::http::body;
@@ -66,8 +65,7 @@ impl Input {
     }
 
     pub(super) fn invalid(&self, name: &str, error: &str) -> Problem {
-        let problem = sentence(&format!("The {} `{name}` is invalid: {error}", self.noun));
-        Problem::unprocessable([vec![problem], self.warnings()].concat().join(" "))
+        Problem::unprocessable(sentence(&format!("The {} `{name}` is invalid: {error}", self.noun)))
     }
 
     pub(super) fn text<T, E: ToString>(
@@ -104,12 +102,6 @@ impl Input {
             let hint = if has_decoded_plus { "; in a URL, write + as %2B" } else { "" };
             instant::parse(text).map_err(|error| error + hint)?.at(api.timezone, api.clock.now(), direction)
         })
-    }
-
-    /// Returns a warning for each time or duration that has the unit `M`.
-    pub(super) fn warnings(&self) -> Vec<String> {
-        let times = ["at", "from", "since", "until", "for"].into_iter();
-        times.filter_map(|name| months_warning(self.fields.get(name)?.as_str()?)).collect()
     }
 
     pub(super) fn reason(&self) -> Result<Option<String>, Problem> {

@@ -62,20 +62,17 @@ pub async fn list_runs(
     Extension(caller): Extension<Caller>,
     uri: Uri,
 ) -> Result<Response, Problem> {
-    let input = Input::query(&uri, &["job", "state", "host", "since", "until", "limit", "cursor"])?;
-    let filter = page_filter(&api, &input)?;
+    let filter = page_filter(&api, &uri)?;
     let page = filter.read(&api.store).await?;
     if let (Some(job), true) = (&filter.job, page.entries.is_empty()) {
         lookup::require_job(&api, job).await?;
     }
     let runs = Line::read(&api.store, page.entries).await?.iter().map(EntryJson::from).collect();
-    caller.json_with_warnings(
-        &RunPage { runs, next_cursor: page.next.map(|position| position.to_string()) },
-        &input.warnings(),
-    )
+    caller.json(&RunPage { runs, next_cursor: page.next.map(|position| position.to_string()) })
 }
 
-fn page_filter(api: &ApiState, input: &Input) -> Result<PageFilter, Problem> {
+fn page_filter(api: &ApiState, uri: &Uri) -> Result<PageFilter, Problem> {
+    let input = Input::query(uri, &["job", "state", "host", "since", "until", "limit", "cursor"])?;
     let states = input.text("state", |text| text.split(',').map(parse_state_filter).collect::<Result<Vec<_>, _>>())?;
     let limit = input.text("limit", |text| {
         let limit = text.parse().ok().filter(|limit| (1..=MAX_LIMIT).contains(limit));

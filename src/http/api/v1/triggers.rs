@@ -151,7 +151,7 @@ async fn plan_trigger(api: &ApiState, caller: Caller, job: JobName, input: &Inpu
         RefusalKind::Senseless if request.host.is_some() && can_run => input.invalid("host", &refusal.text),
         _ => conflict(refusal),
     })?;
-    Ok(Plan { warnings: [input.warnings(), request.uninherited(&api.metrics.local_jobs())].concat(), request, targets })
+    Ok(Plan { warnings: request.uninherited(&api.metrics.local_jobs()), request, targets })
 }
 
 /// Rerun a finished run with the same scheduled time and parameters.
