@@ -17,7 +17,7 @@ use crate::job::tzdata;
 use crate::operator::pause::describe_window;
 use crate::operator::run_details::describe_holder;
 use crate::operator::run_details::explain_state;
-use crate::operator::timestamp::{json, utc};
+use crate::operator::timestamp::json;
 use crate::operator::why::queue_finding;
 use crate::store::HeldBy;
 use crate::store::pause_windows::PauseWindow;
@@ -25,17 +25,17 @@ use crate::store::{PausedJob, RunRow};
 use crate::trigger::{RunId, RunState, SkipReason};
 
 /// Shows a time relative to `now`, with the absolute time as a tooltip. The script keeps it current.
-pub fn relative_time(at: DateTime<Utc>, now: DateTime<Utc>) -> Markup {
+pub fn relative_time(at: DateTime<Utc>, zone: Tz, now: DateTime<Utc>) -> Markup {
     let distance = coarse_duration((at - now).abs().to_std().unwrap_or_default());
     html! {
-        time datetime=(json(at)) title=(utc(at)) data-far {
+        time datetime=(json(at)) title=(zoned(at, zone)) data-far {
             @if at > now { "in " (distance) } @else { (distance) " ago" }
         }
     }
 }
 
 pub fn relative_and_absolute_time(at: DateTime<Utc>, zone: Tz, now: DateTime<Utc>) -> Markup {
-    html! { (relative_time(at, now)) " " small.soft.below { (absolute_time(at, zone)) } }
+    html! { (relative_time(at, zone, now)) " " small.soft.below { (absolute_time(at, zone)) } }
 }
 
 pub fn absolute_time(at: DateTime<Utc>, zone: Tz) -> Markup {
@@ -48,9 +48,9 @@ pub fn zoned(at: DateTime<Utc>, zone: Tz) -> String {
 }
 
 /// Shows the time elapsed since `from`. The script keeps it current.
-pub fn elapsed_time(from: DateTime<Utc>, now: DateTime<Utc>) -> Markup {
+pub fn elapsed_time(from: DateTime<Utc>, zone: Tz, now: DateTime<Utc>) -> Markup {
     let elapsed = coarse_duration((now - from).to_std().unwrap_or_default());
-    html! { time datetime=(json(from)) title={ "since " (utc(from)) } data-since { (elapsed) } }
+    html! { time datetime=(json(from)) title={ "since " (zoned(from, zone)) } data-since { (elapsed) } }
 }
 
 /// Formats a duration coarsely, so that the text rarely changes. Must match the formatting in `page.js`.
@@ -113,7 +113,7 @@ pub fn state_link(run: &RunRow) -> Markup {
 
 pub fn pause_details(paused: &PausedJob, zone: Tz, now: DateTime<Utc>) -> Markup {
     html! {
-        (relative_time(paused.from.min(now), now))
+        (relative_time(paused.from.min(now), zone, now))
         @if let Some(by) = &paused.by { " by " (by) }
         @if let Some(reason) = &paused.reason { ": " (reason) }
         @if let Some(until) = paused.until { "; resumes at " (absolute_time(until, zone)) }
@@ -136,14 +136,14 @@ pub fn months_notes<'a>(entered: impl IntoIterator<Item = &'a str>) -> Markup {
 }
 
 /// Reports a database outage and the age of the data shown.
-pub fn outage_banner(latest: &SnapshotState, now: DateTime<Utc>) -> Markup {
+pub fn outage_banner(latest: &SnapshotState, zone: Tz, now: DateTime<Utc>) -> Markup {
     html! {
         #away data-part {
             @if let Some(outage) = &latest.outage {
                 p.note.refused {
-                    "The database has been unreachable for " (elapsed_time(outage.since, now)) ". "
+                    "The database has been unreachable for " (elapsed_time(outage.since, zone, now)) ". "
                     @match &latest.snapshot {
-                        Some(snapshot) => { "This page shows data from " (relative_time(snapshot.at.min(now), now)) "." },
+                        Some(snapshot) => { "This page shows data from " (relative_time(snapshot.at.min(now), zone, now)) "." },
                         None => "This page shows only this host's configuration.",
                     }
                     " Last error: " (outage.error)

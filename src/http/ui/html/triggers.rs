@@ -41,7 +41,7 @@ pub fn next_trigger(summary: &JobSummary<'_>, zone: Tz, now: DateTime<Utc>) -> M
             (None, None) => span.soft title="This job is not configured on this host." { "not on this host" },
             (Some(job), None) => {
                 @match summary.upcoming_times(now).next() {
-                    Some(next) => (relative_time(next, now)),
+                    Some(next) => (relative_time(next, zone, now)),
                     None if job.schedule.next_after(now).is_some() => span.soft { "pause planned" },
                     None if !job.after.is_empty() => span.soft { "after upstream" },
                     None if job.schedule.is_manual() => span.soft { "on request" },

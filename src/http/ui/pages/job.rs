@@ -76,7 +76,7 @@ pub async fn job_page(
         (RecentRuns::default(), None)
     };
     Ok(Page::new(&ui, &viewer, NavSection::Other, name.as_str()).zone(zone).live(Topic::Job(name.clone()).stream_url(snapshot)).render(html! {
-        (outage_banner(&latest, now))
+        (outage_banner(&latest, ui.timezone, now))
         .columns {
             section #job .part.side data-part aria-label="Job details" {
                 @if let Some(description) = summary.job.and_then(|job| job.description.as_ref()) { p { (description) } }

@@ -49,7 +49,7 @@ pub async fn run_page(
     let lookup = ui.data.runs.get_or_load(&latest, id.clone(), query).await;
     let Some(lookup) = lookup else {
         return Ok(Page::new(&ui, &viewer, NavSection::Runs, "Database unreachable").render(html! {
-            (outage_banner(&latest, now))
+            (outage_banner(&latest, ui.timezone, now))
             p { "Cannot load this run from the database. Reload the page later." }
         }));
     };
@@ -77,7 +77,7 @@ pub async fn run_page(
     let page =
         Page::new(&ui, &viewer, NavSection::Runs, &title).live(Topic::Run(row.run).stream_url(snapshot) + stored);
     Ok(page.zone(zone).severity(severity(row.state)).render(html! {
-        (outage_banner(&latest, now))
+        (outage_banner(&latest, ui.timezone, now))
         #run .columns data-part {
             div {
                 @if row.state != RunState::Waiting { (output(row, shown.as_ref())) }

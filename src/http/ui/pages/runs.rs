@@ -51,7 +51,7 @@ pub async fn runs_page(State(ui): State<Arc<UiState>>, Extension(viewer): Extens
         with_query(PATH, &[&filters[..], &[("before", before)]].concat())
     };
     page.live(Topic::All.stream_url(snapshot)).render(html! {
-        (outage_banner(&latest, now))
+        (outage_banner(&latest, ui.timezone, now))
         section.part aria-label="Runs" {
             (form)
             #runs data-part {

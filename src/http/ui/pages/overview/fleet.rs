@@ -29,7 +29,7 @@ pub fn hosts_section(view: &Overview<'_>) -> Markup {
                 @for host in &roster.gone {
                     li data-host=(host.name) {
                         span.state data-state="dead" { "dead" } " " strong { (host.name) }
-                        p.soft { "Stopped responding; last seen " (relative_time(host.seen_at.min(view.now), view.now)) }
+                        p.soft { "Stopped responding; last seen " (relative_time(host.seen_at.min(view.now), view.ui.timezone, view.now)) }
                     }
                 }
             }
@@ -51,7 +51,7 @@ fn live_host(view: &Overview<'_>, host: &HostRow) -> Markup {
             span.state data-state=(state) { (status) } " " strong { (host.name) }
             @if !labels.is_empty() { " " span.soft { (labels.join(", ")) } }
             p.soft {
-                "Up " (elapsed_time(host.started_at.min(view.now), view.now))
+                "Up " (elapsed_time(host.started_at.min(view.now), view.ui.timezone, view.now))
                 ", clock " span class=[(!is_in_sync).then_some("odd")] { (clock_offset(host.clock_offset_ms)) }
                 ", version " (host.version)
             }
@@ -124,10 +124,10 @@ fn lock_item(view: &Overview<'_>, held: &HeldLock) -> Markup {
                 }
                 @if let Some(place) = held.location() { " on " (place) }
                 @if holder.owner.forced_by().is_some() {
-                    "; acquired " (relative_time(holder.acquired_at.min(view.now), view.now))
-                    ", free " (relative_time(holder.expires_at, view.now)) " at the latest"
+                    "; acquired " (relative_time(holder.acquired_at.min(view.now), view.ui.timezone, view.now))
+                    ", free " (relative_time(holder.expires_at, view.ui.timezone, view.now)) " at the latest"
                 } @else {
-                    " for " (elapsed_time(holder.acquired_at.min(view.now), view.now))
+                    " for " (elapsed_time(holder.acquired_at.min(view.now), view.ui.timezone, view.now))
                 }
             }
             @if holder.owner.forced_by().is_none() { (forms::release(view.viewer, holder, &link("/"))) }

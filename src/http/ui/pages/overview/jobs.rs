@@ -83,7 +83,7 @@ fn row(
     zone: Tz,
     now: DateTime<Utc>,
 ) -> Markup {
-    let time = |at: DateTime<Utc>| html! { small.soft { (relative_time(at.min(now), now)) } };
+    let time = |at: DateTime<Utc>| html! { small.soft { (relative_time(at.min(now), zone, now)) } };
     let last = recent.last_trigger(summary.name);
     // A trigger that did not run must not hide the result before it.
     let has_not_run =
@@ -112,7 +112,7 @@ fn row(
                     " " span.state data-state=(state) title=(with_local_times(&problem.finding.text, zone)) { (problem.kind.as_str().replace('_', " ")) }
                 }
             }
-            td.next { (next_trigger(summary, summary.zone(zone), now)) }
+            td.next { (next_trigger(summary, zone, now)) }
             td.recent { (run_strip(strip.map(Vec::as_slice).unwrap_or_default(), zone)) }
         }
     }

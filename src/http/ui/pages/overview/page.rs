@@ -35,7 +35,7 @@ pub async fn overview_page(State(ui): State<Arc<UiState>>, Extension(viewer): Ex
     let Some(snapshot) = snapshot else {
         let title = "Waiting for the database";
         return Page::new(&ui, &viewer, NavSection::Overview, title).live(Topic::All.stream_url(None)).render(html! {
-            (outage_banner(&latest, now))
+            (outage_banner(&latest, ui.timezone, now))
             (jobs)
         });
     };
@@ -50,7 +50,7 @@ pub async fn overview_page(State(ui): State<Arc<UiState>>, Extension(viewer): Ex
         .live(Topic::All.stream_url(Some(snapshot)))
         .severity(Some(severity))
         .render(html! {
-            (outage_banner(&latest, now))
+            (outage_banner(&latest, ui.timezone, now))
             p #summary .summary data-part { (view.summary(index.len())) }
             (problems_section(&view, &problems, fields.get("problems") == Some("all")))
             nav.jump aria-label="Sections" {

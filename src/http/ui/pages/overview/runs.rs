@@ -38,7 +38,7 @@ fn running_item(view: &Overview<'_>, run: &RunRow) -> Markup {
                 (job_link(&run.job))
                 span.soft {
                     @if let Some(host) = &run.host { "on " (host) " " }
-                    "for " (elapsed_time(run.started_at.or(run.claimed_at).unwrap_or(run.scheduled_at), view.now))
+                    "for " (elapsed_time(run.started_at.or(run.claimed_at).unwrap_or(run.scheduled_at), view.ui.timezone, view.now))
                 }
             }
             @if view.viewer.sees_output {
@@ -81,7 +81,7 @@ fn waiting_item(view: &Overview<'_>, run: &RunRow) -> Markup {
                 (job_link(&run.job))
                 span.soft {
                     (run_reason(run, view.snapshot.blockers.get(&run.run), view.now))
-                    @if let Some(until) = run.wait_until { ", times out " (relative_time(until, view.now)) }
+                    @if let Some(until) = run.wait_until { ", times out " (relative_time(until, view.ui.timezone, view.now)) }
                 }
             }
             @if let Some(place) = queue_place(view.snapshot, run) { p.soft { (place) } }
@@ -111,12 +111,12 @@ fn blocked_item(view: &Overview<'_>, count: usize, run: &RunRow) -> Markup {
                     @if count > 1 {
                         (count) " times in "
                         @match view.snapshot.blocked_since() {
-                            Some(oldest) => (elapsed_time(oldest, view.now)),
+                            Some(oldest) => (elapsed_time(oldest, view.ui.timezone, view.now)),
                             None => "the last day",
                         }
                         ", most recently "
                     }
-                    (relative_time(run.scheduled_at, view.now)) ": " (run_reason(run, view.snapshot.blockers.get(&run.run), view.now))
+                    (relative_time(run.scheduled_at, view.ui.timezone, view.now)) ": " (run_reason(run, view.snapshot.blockers.get(&run.run), view.now))
                 }
             }
         }
@@ -132,7 +132,7 @@ fn request_item(view: &Overview<'_>, open: &OpenStart) -> Markup {
                 span.state data-state="waiting" { @if is_planned { "scheduled" } @else { "requested" } }
                 (job_link(&open.job))
                 span.soft {
-                    (relative_time(open.at, view.now))
+                    (relative_time(open.at, view.ui.timezone, view.now))
                     " by " (by.describe())
                     @if let Some(host) = &open.host { ", on " (host) }
                 }

@@ -63,7 +63,7 @@ pub async fn timeline_page(State(ui): State<Arc<UiState>>, Extension(viewer): Ex
         )
         .await;
     page.render(html! {
-        (outage_banner(&latest, now))
+        (outage_banner(&latest, ui.timezone, now))
         (filter_form(&params, &plan, ui.timezone))
         @match model.as_deref() {
             Some(model) => (content(model, &plan)),
