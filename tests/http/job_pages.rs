@@ -123,10 +123,10 @@ fn a_job_page_shows_the_definition_and_the_durations() {
     let mut browser = Browser::new(&stage.door);
     let page = browser.read("/jobs/a?state=skipped");
     page.has(">15 2 29 FEB *</code>").has("<dd>Asia/Tokyo</dd>").has("db (3 slots)").has("wait up to 2m");
-    page.has("up to 3, first after 5s").has("2020-01-01 09:54:00 +09:00").lacks(" style=");
+    page.has("up to 3, first after 5s").has("2020-01-01 00:54:00 UTC").lacks(" style=");
     page.has("<dt>Downstream</dt><dd><ul><li><a class=\"job\" href=\"/jobs/b\">");
     page.has("2 runs: median 15s, longest 20s; 1 did not succeed");
-    let bar = |state: &str| between(&page.text, &format!("+09:00: {state} after"), "</a>");
+    let bar = |state: &str| between(&page.text, &format!("UTC: {state} after"), "</a>");
     assert!(bar("succeeded").contains("height=\"50\"") && !bar("succeeded").contains('×'), "{}", page.text);
     assert!(bar("failed").contains("height=\"100\"") && bar("failed").contains('×'), "{}", page.text);
     let page = browser.read("/jobs/b");

@@ -5,7 +5,6 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use chrono::{DateTime, Utc};
-use chrono_tz::Tz;
 
 use super::snapshot::Snapshot;
 use crate::daemon::JobSet;
@@ -107,11 +106,6 @@ impl JobSummary<'_> {
         }
         let has_succeeded = self.outcomes.iter().any(|run| run.state == RunState::Succeeded);
         if has_succeeded { JobStatus::Succeeded } else { JobStatus::Other }
-    }
-
-    /// Returns the time zone in which the job's times are shown.
-    pub fn zone(&self, default: Tz) -> Tz {
-        self.job.map_or(default, |job| job.schedule.zone())
     }
 
     /// Returns the next scheduled times that fall in no pause.

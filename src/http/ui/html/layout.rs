@@ -6,7 +6,6 @@ use axum::http::header::{
     X_FRAME_OPTIONS,
 };
 use axum::response::{IntoResponse, Response};
-use chrono_tz::Tz;
 use maud::{DOCTYPE, Markup, html};
 
 use super::prose::with_local_times;
@@ -57,17 +56,11 @@ pub struct Page<'a> {
     title: &'a str,
     live: Option<String>,
     severity: Option<Severity>,
-    zone: Tz,
 }
 
 impl<'a> Page<'a> {
     pub fn new(ui: &'a UiState, viewer: &'a Viewer, section: NavSection, title: &'a str) -> Self {
-        Self { ui, viewer, section, title, live: None, severity: None, zone: ui.timezone }
-    }
-
-    /// Sets the zone for the times in the message about an action, if the page does not use the daemon's.
-    pub fn zone(self, zone: Tz) -> Self {
-        Self { zone, ..self }
+        Self { ui, viewer, section, title, live: None, severity: None }
     }
 
     /// Enables live updates from the event stream at `url`. Every element that can change needs an `id` and the
@@ -88,7 +81,7 @@ impl<'a> Page<'a> {
             (self.header())
             main #content tabindex="-1" data-live=[&self.live] data-now=(self.ui.clock.now().timestamp_millis()) {
                 @if let Some(flash) = &self.viewer.flash {
-                    p #note class=(if flash.rejected.is_some() { "note refused" } else { "note" }) role="status" { (with_local_times(flash.text.trim_end(), self.zone)) }
+                    p #note class=(if flash.rejected.is_some() { "note refused" } else { "note" }) role="status" { (with_local_times(flash.text.trim_end(), self.ui.timezone)) }
                 }
                 h1 #title data-part data-severity=[self.severity.map(severity_name)] { (self.title) }
                 (content)

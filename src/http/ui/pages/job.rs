@@ -64,7 +64,7 @@ pub async fn job_page(
     if snapshot.is_some() && !is_known && found.as_ref().is_some_and(|found| found.is_empty()) {
         return Err(Problem::not_found(index.not_found(&name)));
     }
-    let zone = summary.zone(ui.timezone);
+    let zone = ui.timezone;
     let problems = snapshot.map(|snapshot| ProblemList { viewer: &viewer, snapshot, zone, back: &path });
     let page_url =
         |before: Option<&str>| add_query(path.clone(), &[("state", query.state.as_deref()), ("before", before)]);
@@ -75,7 +75,7 @@ pub async fn job_page(
     } else {
         (RecentRuns::default(), None)
     };
-    Ok(Page::new(&ui, &viewer, NavSection::Other, name.as_str()).zone(zone).live(Topic::Job(name.clone()).stream_url(snapshot)).render(html! {
+    Ok(Page::new(&ui, &viewer, NavSection::Other, name.as_str()).live(Topic::Job(name.clone()).stream_url(snapshot)).render(html! {
         (outage_banner(&latest, ui.timezone, now))
         .columns {
             section #job .part.side data-part aria-label="Job details" {

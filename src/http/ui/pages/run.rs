@@ -70,13 +70,13 @@ pub async fn run_page(
     let name = JobName::new(row.job.as_str()).ok();
     let job = name.as_ref().and_then(|name| plan.find(name));
     let is_enabled = job.is_none_or(|job| job.enabled);
-    let zone = job.map_or(ui.timezone, |job| job.schedule.zone());
+    let zone = ui.timezone;
     let shown =
         if viewer.sees_output { Some(ShownOutput::load(&ui, row, latest.outage.is_none()).await) } else { None };
     let stored = if shown.as_ref().is_some_and(|shown| shown.may_grow) { "&stored=1" } else { "" };
     let page =
         Page::new(&ui, &viewer, NavSection::Runs, &title).live(Topic::Run(row.run).stream_url(snapshot) + stored);
-    Ok(page.zone(zone).severity(severity(row.state)).render(html! {
+    Ok(page.severity(severity(row.state)).render(html! {
         (outage_banner(&latest, ui.timezone, now))
         #run .columns data-part {
             div {
