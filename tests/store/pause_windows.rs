@@ -198,8 +198,8 @@ async fn patterns_select_jobs_and_a_pause_without_a_job_is_reported(db: &TestDb)
     stage.load(&["renamed", "report-b"]).await;
     let warning = |job: &str| format!("Job {job} is paused, but no host defines it");
     assert!(stage.run("pause backup").contains(&warning("backup")));
-    let status = stage.run("status --json");
+    let status = stage.try_run("status --check --json").stdout;
     assert!(status.contains(&warning("report-a")) && !status.contains(&warning("report-b")), "{status}");
     stage.run("resume report-? backup");
-    assert!(!stage.run("status --json").contains("pause_without_job") && stage.paused().await.is_empty());
+    assert!(!stage.run("status").contains("no host defines") && stage.paused().await.is_empty());
 }
