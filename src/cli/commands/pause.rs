@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use chrono::{DateTime, Utc};
-use clap::Args;
+use clap::{ArgGroup, Args};
 
 use crate::cli::lookup::unregistered_job;
 use crate::cli::process::requester;
@@ -21,7 +21,7 @@ use crate::store::{Extensions, PauseRequest};
   cronlatch pause backup --reason \"disk is full\"  # Until `cronlatch resume backup`
   cronlatch pause backup \"report-*\" --for 2h      # Several jobs, for two hours
   cronlatch pause --all --from 22:00 --for 2h     # Plan a maintenance window")]
-#[group(id = "jobs", required = true, multiple = false, args = ["selectors", "all"])]
+#[command(group = ArgGroup::new("jobs").required(true).args(["selectors", "all"]))]
 pub(super) struct Pause {
     /// Job names, or patterns such as "report-*"
     #[arg(value_name = "JOB", value_parser = JobSelector::parse)]

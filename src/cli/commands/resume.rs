@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use clap::Args;
+use clap::{ArgGroup, Args};
 
 use super::pause::{never_loaded, select_jobs};
 use crate::cli::{Database, Failure, print, print_notice};
@@ -16,7 +16,7 @@ use crate::store::{Extensions, Resumed};
   cronlatch resume backup \"report-*\"
   cronlatch resume --window            # End the maintenance window early
   cronlatch resume --planned --window  # Withdraw the planned maintenance windows")]
-#[group(id = "jobs", required = true, multiple = false, args = ["selectors", "all", "window"])]
+#[command(group = ArgGroup::new("jobs").required(true).args(["selectors", "all", "window"]))]
 pub(super) struct Resume {
     /// Job names, or patterns such as "report-*". These jobs also leave the maintenance window
     #[arg(value_name = "JOB", value_parser = JobSelector::parse)]
