@@ -6,21 +6,15 @@ use chrono::{DateTime, Utc};
 use chrono_tz::Tz;
 use maud::{Markup, html};
 
-use super::forms;
-use super::prose::{prose, with_local_times};
-use crate::clock::months_warning;
 use crate::contention::format_holder;
 use crate::http::ui::data::snapshot::{Snapshot, SnapshotState};
 use crate::http::ui::paths::{job_path, run_path};
-use crate::http::ui::viewer::Viewer;
 use crate::job::tzdata;
-use crate::operator::pause::describe_window;
 use crate::operator::run_details::describe_holder;
 use crate::operator::run_details::explain_state;
 use crate::operator::timestamp::json;
 use crate::operator::why::queue_finding;
 use crate::store::HeldBy;
-use crate::store::pause_windows::PauseWindow;
 use crate::store::{PausedJob, RunRow};
 use crate::trigger::{RunId, RunState, SkipReason};
 
@@ -118,21 +112,6 @@ pub fn pause_details(paused: &PausedJob, zone: Tz, now: DateTime<Utc>) -> Markup
         @if let Some(reason) = &paused.reason { ": " (reason) }
         @if let Some(until) = paused.until { "; resumes at " (absolute_time(until, zone)) }
     }
-}
-
-/// Shows a maintenance window or a planned pause, with the form that ends it.
-pub fn pause_window(viewer: &Viewer, window: &PauseWindow, zone: Tz, back: &str) -> Markup {
-    html! {
-        li data-window {
-            p { (with_local_times(describe_window(window).trim_end(), zone)) }
-            (forms::end_window(viewer, window, back))
-        }
-    }
-}
-
-/// Points out the unit `M` in the times and durations that were entered.
-pub fn months_notes<'a>(entered: impl IntoIterator<Item = &'a str>) -> Markup {
-    html! { @for warning in entered.into_iter().filter_map(months_warning) { p.note { (prose(&warning, None, Tz::UTC)) } } }
 }
 
 /// Reports a database outage and the age of the data shown.

@@ -19,6 +19,8 @@ pub struct ProblemList<'a> {
     pub zone: Tz,
     /// The page that an action returns to.
     pub back: &'a str,
+    /// Whether Rerun is a link to the page that has the form, which keeps a long list small.
+    pub links_to_forms: bool,
 }
 
 impl ProblemList<'_> {
@@ -39,12 +41,16 @@ impl ProblemList<'_> {
         html! {
             li data-severity=(severity_name(finding.severity)) {
                 p {
-                    strong { @if let Some(path) = path { a href=(path) { (finding.short) } } @else { (finding.short) } }
+                    strong { @if let Some(path) = &path { a href=(path) { (finding.short) } } @else { (finding.short) } }
                     " "
                     span.soft { (prose(&text, finding.run, self.zone)) }
                 }
                 @if let Some(run) = output { a href={ (run_path(run)) "#output" } { "Output" } }
-                @if let Some(form) = rerun { (form) }
+                @match (rerun, self.links_to_forms) {
+                    (Some(form), false) => (form),
+                    (Some(_), true) if self.viewer.can_write() => a href=[path] { "Rerun" },
+                    _ => {},
+                }
             }
         }
     }

@@ -21,11 +21,12 @@ use crate::http::ui::data::runs::{RUNS_PER_PAGE, RunListQuery};
 use crate::http::ui::data::snapshot::SnapshotState;
 use crate::http::ui::fields::Fields;
 use crate::http::ui::html::components::{
-    absolute_time, outage_banner, pause_details, pause_window, relative_and_absolute_time, state_link,
+    absolute_time, outage_banner, pause_details, relative_and_absolute_time, state_link,
 };
 use crate::http::ui::html::duration_chart::{duration_chart, duration_of};
 use crate::http::ui::html::forms;
 use crate::http::ui::html::layout::{NavSection, Page};
+use crate::http::ui::html::notes::pause_window;
 use crate::http::ui::html::problems::ProblemList;
 use crate::http::ui::html::run_table::JobColumn;
 use crate::http::ui::html::triggers::{last_trigger, next_trigger};
@@ -65,7 +66,8 @@ pub async fn job_page(
         return Err(Problem::not_found(index.not_found(&name)));
     }
     let zone = ui.timezone;
-    let problems = snapshot.map(|snapshot| ProblemList { viewer: &viewer, snapshot, zone, back: &path });
+    let problems =
+        snapshot.map(|snapshot| ProblemList { viewer: &viewer, snapshot, zone, back: &path, links_to_forms: false });
     let page_url =
         |before: Option<&str>| add_query(path.clone(), &[("state", query.state.as_deref()), ("before", before)]);
     // If the database did not answer, further queries would only delay the page.

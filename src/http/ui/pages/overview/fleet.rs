@@ -4,10 +4,9 @@ use maud::{Markup, html};
 
 use super::view::Overview;
 use crate::fleet::{HostRow, Label};
-use crate::http::ui::html::components::{
-    elapsed_time, folded_list, job_link, pause_details, pause_window, relative_time,
-};
+use crate::http::ui::html::components::{elapsed_time, folded_list, job_link, pause_details, relative_time};
 use crate::http::ui::html::forms;
+use crate::http::ui::html::notes::pause_window;
 use crate::http::ui::paths::{link, run_path, with_query};
 use crate::operator::describe_clock_offset;
 use crate::operator::held_locks::HeldLock;

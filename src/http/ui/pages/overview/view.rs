@@ -52,7 +52,14 @@ impl Overview<'_> {
 }
 
 pub fn problems_section(view: &Overview<'_>, problems: &[Problem], shows_all: bool) -> Markup {
-    let list = ProblemList { viewer: view.viewer, snapshot: view.snapshot, zone: view.ui.timezone, back: &link("/") };
+    let list = ProblemList {
+        viewer: view.viewer,
+        snapshot: view.snapshot,
+        zone: view.ui.timezone,
+        back: &link("/"),
+        links_to_forms: false,
+    };
+    let folded_list = ProblemList { links_to_forms: true, ..list };
     let listed = if shows_all { problems } else { &problems[..problems.len().min(MAX_PROBLEMS)] };
     let (shown, folded) = listed.split_at(listed.len().min(SHOWN_PROBLEMS));
     let is_short =
@@ -63,7 +70,7 @@ pub fn problems_section(view: &Overview<'_>, problems: &[Problem], shows_all: bo
                 ul.findings { @for problem in shown { (list.item(problem)) } }
                 details #more-problems .fold open[shows_all] {
                     summary { @if folded.is_empty() { "Full text" } @else { "All " (problems.len()) " problems" } }
-                    @if !folded.is_empty() { ul.findings { @for problem in folded { (list.item(problem)) } } }
+                    @if !folded.is_empty() { ul.findings { @for problem in folded { (folded_list.item(problem)) } } }
                     @if listed.len() < problems.len() {
                         p { a href=(with_query("/", &[("problems", Some("all"))])) { "Show the other " (problems.len() - listed.len()) } }
                     }

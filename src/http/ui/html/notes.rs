@@ -1,0 +1,26 @@
+//! Messages that pages share with the command line.
+
+use chrono_tz::Tz;
+use maud::{Markup, html};
+
+use super::forms;
+use super::prose::{prose, with_local_times};
+use crate::clock::months_warning;
+use crate::http::ui::viewer::Viewer;
+use crate::operator::pause::describe_window;
+use crate::store::pause_windows::PauseWindow;
+
+/// Shows a maintenance window or a planned pause, with the form that ends it.
+pub fn pause_window(viewer: &Viewer, window: &PauseWindow, zone: Tz, back: &str) -> Markup {
+    html! {
+        li data-window {
+            p { (with_local_times(describe_window(window).trim_end(), zone)) }
+            (forms::end_window(viewer, window, back))
+        }
+    }
+}
+
+/// Points out the unit `M` in the times and durations that were entered.
+pub fn months_notes<'a>(entered: impl IntoIterator<Item = &'a str>) -> Markup {
+    html! { @for warning in entered.into_iter().filter_map(months_warning) { p.note { (prose(&warning, None, Tz::UTC)) } } }
+}
