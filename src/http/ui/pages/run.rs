@@ -49,7 +49,7 @@ pub async fn run_page(
     let lookup = ui.data.runs.get_or_load(&latest, id.clone(), query).await;
     let Some(lookup) = lookup else {
         return Ok(Page::new(&ui, &viewer, NavSection::Runs, "Database unreachable").render(html! {
-            (outage_banner(&latest, now))
+            (outage_banner(&latest, ui.timezone, now))
             p { "Cannot load this run from the database. Reload the page later." }
         }));
     };
@@ -70,14 +70,14 @@ pub async fn run_page(
     let name = JobName::new(row.job.as_str()).ok();
     let job = name.as_ref().and_then(|name| plan.find(name));
     let is_enabled = job.is_none_or(|job| job.enabled);
-    let zone = job.map_or(ui.timezone, |job| job.schedule.zone());
+    let zone = ui.timezone;
     let shown =
         if viewer.sees_output { Some(ShownOutput::load(&ui, row, latest.outage.is_none()).await) } else { None };
     let stored = if shown.as_ref().is_some_and(|shown| shown.may_grow) { "&stored=1" } else { "" };
     let page =
         Page::new(&ui, &viewer, NavSection::Runs, &title).live(Topic::Run(row.run).stream_url(snapshot) + stored);
-    Ok(page.zone(zone).severity(severity(row.state)).render(html! {
-        (outage_banner(&latest, now))
+    Ok(page.severity(severity(row.state)).render(html! {
+        (outage_banner(&latest, ui.timezone, now))
         #run .columns data-part {
             div {
                 @if row.state != RunState::Waiting { (output(row, shown.as_ref())) }
@@ -120,7 +120,7 @@ fn action(
                 }
             }
         } @else if is_enabled {
-            (forms::rerun(viewer, row, &path))
+            (forms::rerun(viewer, row.run, &path))
             @if is_paused && viewer.can_write() { p.soft { "Job " (job_link(&row.job)) " is paused. Resume it before a rerun." } }
         }
     }

@@ -6,6 +6,7 @@ use super::view::Overview;
 use crate::fleet::{HostRow, Label};
 use crate::http::ui::html::components::{elapsed_time, folded_list, job_link, pause_details, relative_time};
 use crate::http::ui::html::forms;
+use crate::http::ui::html::notes::pause_window;
 use crate::http::ui::paths::{link, run_path, with_query};
 use crate::operator::describe_clock_offset;
 use crate::operator::held_locks::HeldLock;
@@ -27,7 +28,7 @@ pub fn hosts_section(view: &Overview<'_>) -> Markup {
                 @for host in &roster.gone {
                     li data-host=(host.name) {
                         span.state data-state="dead" { "dead" } " " strong { (host.name) }
-                        p.soft { "Stopped responding; last seen " (relative_time(host.seen_at.min(view.now), view.now)) }
+                        p.soft { "Stopped responding; last seen " (relative_time(host.seen_at.min(view.now), view.ui.timezone, view.now)) }
                     }
                 }
             }
@@ -49,7 +50,7 @@ fn live_host(view: &Overview<'_>, host: &HostRow) -> Markup {
             span.state data-state=(state) { (status) } " " strong { (host.name) }
             @if !labels.is_empty() { " " span.soft { (labels.join(", ")) } }
             p.soft {
-                "Up " (elapsed_time(host.started_at.min(view.now), view.now))
+                "Up " (elapsed_time(host.started_at.min(view.now), view.ui.timezone, view.now))
                 ", clock " span class=[(!is_in_sync).then_some("odd")] { (clock_offset(host.clock_offset_ms)) }
                 ", version " (host.version)
             }
@@ -66,9 +67,13 @@ fn clock_offset(ms: Option<i64>) -> String {
     }
 }
 
-/// The section is present but empty if no job is paused, so that live updates can fill it.
+/// The section is present but empty if no pause is in effect or planned, so that live updates can fill it.
 pub fn paused_section(view: &Overview<'_>) -> Markup {
     let paused = &view.snapshot.situation.paused;
+    let windows = view.snapshot.jobs.pause_windows.iter().filter(|it| it.job.is_none() || !it.has_started);
+    let window = |window| pause_window(view.viewer, window, view.ui.timezone, &link("/"));
+    let windows = Vec::from_iter(windows.take(MAX_PAUSED_JOBS).map(window));
+    let is_shown = !paused.is_empty() || !windows.is_empty();
     let item = |paused: &PausedJob| {
         html! {
             li data-paused=(paused.job) {
@@ -78,9 +83,10 @@ pub fn paused_section(view: &Overview<'_>) -> Markup {
         }
     };
     html! {
-        section #paused data-part class=[(!paused.is_empty()).then_some("part")] aria-label=[(!paused.is_empty()).then_some("Paused jobs")] {
-            @if !paused.is_empty() {
+        section #paused data-part class=[is_shown.then_some("part")] aria-label=[is_shown.then_some("Paused jobs")] {
+            @if is_shown {
                 h2 { "Paused" }
+                (folded_list("more-windows", &windows))
                 (folded_list("more-paused", &Vec::from_iter(paused.iter().take(MAX_PAUSED_JOBS).map(item))))
                 @if paused.len() > MAX_PAUSED_JOBS {
                     p { a href={ (with_query("/", &[("state", Some("paused"))])) "#jobs" } { "All " (paused.len()) " paused jobs" } }
@@ -117,10 +123,10 @@ fn lock_item(view: &Overview<'_>, held: &HeldLock) -> Markup {
                 }
                 @if let Some(place) = held.location() { " on " (place) }
                 @if holder.owner.forced_by().is_some() {
-                    "; acquired " (relative_time(holder.acquired_at.min(view.now), view.now))
-                    ", free " (relative_time(holder.expires_at, view.now)) " at the latest"
+                    "; acquired " (relative_time(holder.acquired_at.min(view.now), view.ui.timezone, view.now))
+                    ", free " (relative_time(holder.expires_at, view.ui.timezone, view.now)) " at the latest"
                 } @else {
-                    " for " (elapsed_time(holder.acquired_at.min(view.now), view.now))
+                    " for " (elapsed_time(holder.acquired_at.min(view.now), view.ui.timezone, view.now))
                 }
             }
             @if holder.owner.forced_by().is_none() { (forms::release(view.viewer, holder, &link("/"))) }

@@ -20,9 +20,6 @@ use crate::operator::run_details::{explain_state, run_duration};
 use crate::store::RunRow;
 use crate::trigger::RunState;
 
-/// The filter form is shown only if there are more jobs than this.
-const FILTER_THRESHOLD: usize = 10;
-
 pub async fn jobs_section(
     ui: &UiState,
     index: &JobIndex<'_>,
@@ -37,7 +34,7 @@ pub async fn jobs_section(
     html! {
         section #jobs .part aria-labelledby="jobs-title" {
             h2 #jobs-title { "Jobs" }
-            @if index.len() > FILTER_THRESHOLD || filter.is_active() { (filter_form(filter)) }
+            @if index.is_long() || filter.is_active() { (filter_form(filter)) }
             #job-list data-part {
                 @if page.is_empty() { p.soft { "No jobs found." } } @else {
                     table.rows .jobs {
@@ -86,7 +83,7 @@ fn row(
     zone: Tz,
     now: DateTime<Utc>,
 ) -> Markup {
-    let time = |at: DateTime<Utc>| html! { small.soft { (relative_time(at.min(now), now)) } };
+    let time = |at: DateTime<Utc>| html! { small.soft { (relative_time(at.min(now), zone, now)) } };
     let last = recent.last_trigger(summary.name);
     // A trigger that did not run must not hide the result before it.
     let has_not_run =
@@ -115,7 +112,7 @@ fn row(
                     " " span.state data-state=(state) title=(with_local_times(&problem.finding.text, zone)) { (problem.kind.as_str().replace('_', " ")) }
                 }
             }
-            td.next { (next_trigger(summary, summary.zone(zone), now)) }
+            td.next { (next_trigger(summary, zone, now)) }
             td.recent { (run_strip(strip.map(Vec::as_slice).unwrap_or_default(), zone)) }
         }
     }
