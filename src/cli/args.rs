@@ -7,7 +7,8 @@ use chrono_tz::Tz;
 use clap::{Arg, ArgMatches, Command};
 
 use super::{Failure, print_notice};
-use crate::job::instant::{self, TimeDirection, TimeInput};
+use crate::clock::months_warning;
+use crate::job::instant::{TimeDirection, TimeInput};
 
 pub(super) fn parse_duration(text: &str) -> Result<Duration, String> {
     humantime::parse_duration(text).map_err(|_| "expected a duration such as `60s` or `2m 30s`".to_owned())
@@ -51,12 +52,14 @@ pub(super) fn selected_command<'a>(command: &'a Command, matches: &'a ArgMatches
     inner.map_or((command, matches), |(command, matches)| selected_command(command, matches))
 }
 
-/// Prints a warning for each `TIME` that has the unit `M`.
+/// Prints a warning for each `TIME` or `DURATION` that has the unit `M`.
 pub(super) fn warn_about_months(command: &Command, matches: &ArgMatches) {
-    for argument in command.get_arguments().filter(|argument| takes_time(argument)) {
+    let takes_duration =
+        |argument: &Arg| argument.get_value_names().is_some_and(|names| names.iter().any(|name| name == "DURATION"));
+    for argument in command.get_arguments().filter(|argument| takes_time(argument) || takes_duration(argument)) {
         let words = matches.get_raw(argument.get_id().as_str()).into_iter().flatten();
         let text = words.map(|word| word.to_string_lossy()).collect::<Vec<_>>().join(" ");
-        if let Some(warning) = instant::parse(&text).ok().and_then(|time| time.months_warning()) {
+        if let Some(warning) = months_warning(&text) {
             print_notice(&format!("warning: {warning}"));
         }
     }

@@ -137,8 +137,7 @@ impl TimeInput {
 
     /// Returns a warning if the input has the unit `M`, which is easily mistaken for minutes.
     pub(crate) fn months_warning(&self) -> Option<String> {
-        let has_months = matches!(self.form, Form::Relative(_) | Form::Duration(_)) && self.text.contains('M');
-        has_months.then(|| format!("`M` in {:?} means months; for minutes, use `m`", self.text))
+        crate::clock::months_warning(&self.text)
     }
 
     /// Returns the time, and the zone in which to read it.

@@ -14,9 +14,11 @@ use super::history::json::{EntryJson, RunJson};
 use super::history::latest::{Latest, read_latest};
 use super::history::line::Line;
 use super::history::open_runs;
+use super::pause::{next_outside_pauses, planned_for};
 use super::{millis, timestamp};
 use crate::job::{Accepts, Job, JobName, Parameter};
-use crate::store::{PausedJob, SharedStore, StoreError};
+use crate::store::pause_windows::PauseWindow;
+use crate::store::{Extensions, PausedJob, SharedStore, StoreError};
 use crate::trigger::RunState;
 
 #[derive(Debug)]
@@ -24,6 +26,7 @@ pub(crate) struct ListedJob {
     pub name: JobName,
     pub definition: Option<Arc<Job>>,
     pub pause: Option<PausedJob>,
+    pub planned_pauses: Vec<PauseWindow>,
     /// The number of claimed and running runs.
     pub running: usize,
     pub waiting: usize,
@@ -49,6 +52,7 @@ pub(crate) async fn read_jobs(
 ) -> Result<Vec<ListedJob>, StoreError> {
     let only = names.first().filter(|_| names.len() == 1);
     let (paused, open) = (store.paused_jobs().await?, open_runs(store, only).await?);
+    let windows = Extensions::of(store).pause_windows().windows().await?;
     let mut latest = read_latest(store, names, now).await?;
     let definitions: BTreeMap<_, _> = local.iter().map(|job| (&job.name, job)).collect();
     let mut paused: HashMap<_, _> = paused.into_iter().map(|pause| (pause.job.clone(), pause)).collect();
@@ -60,6 +64,7 @@ pub(crate) async fn read_jobs(
         name: name.clone(),
         definition: definitions.get(name).map(|job| Arc::clone(job)),
         pause: paused.remove(name.as_str()),
+        planned_pauses: planned_for(&windows, name.as_str()).cloned().collect(),
         running: counts.get(&(name.as_str(), false)).copied().unwrap_or_default(),
         waiting: counts.get(&(name.as_str(), true)).copied().unwrap_or_default(),
         latest: latest.remove(name.as_str()).unwrap_or_default(),
@@ -78,15 +83,10 @@ impl ListedJob {
         }
     }
 
-    /// Returns the next scheduled time that does not fall in the current pause.
+    /// Returns the next scheduled time that falls in no pause.
     pub(crate) fn next_at(&self, now: DateTime<Utc>) -> Option<DateTime<Utc>> {
         let job = self.definition.as_ref().filter(|job| job.enabled)?;
-        let after = match &self.pause {
-            // A trigger at the very end of a pause runs.
-            Some(pause) => now.max(pause.until? - chrono::TimeDelta::milliseconds(1)),
-            None => now,
-        };
-        job.schedule.next_after(after)
+        next_outside_pauses(job, self.pause.as_ref(), &self.planned_pauses, now)
     }
 
     /// Returns when the job next starts, which `splay` delays. The scheduled time of that run may have passed.
@@ -107,6 +107,7 @@ impl ListedJob {
             paused_until: pause.and_then(|pause| pause.until).map(timestamp::json),
             paused_by: pause.and_then(|pause| pause.by.clone()),
             paused_reason: pause.and_then(|pause| pause.reason.clone()),
+            planned_pauses: self.planned_pauses.iter().map(PlannedPauseJson::from).collect(),
             last_run: self.latest.run.as_ref().and_then(Line::run).map(RunJson::from),
             last_trigger: self.latest.trigger.as_ref().map(EntryJson::from),
             configured: job.is_some(),
@@ -144,6 +145,8 @@ pub(crate) struct JobJson {
     paused_until: Option<String>,
     paused_by: Option<String>,
     paused_reason: Option<String>,
+    /// The pauses and maintenance windows that have not started, earliest first.
+    planned_pauses: Vec<PlannedPauseJson>,
     /// The last run for the latest scheduled time, without its output. A withdrawn request does not count.
     last_run: Option<RunJson>,
     /// The latest trigger that has ended: a run without its output, missed triggers or one that an upstream job blocks.
@@ -170,6 +173,25 @@ pub(crate) struct JobJson {
     /// The program and its arguments.
     command: Option<Vec<String>>,
     parameters: Option<Vec<ParameterJson>>,
+}
+
+/// A pause that has not started.
+#[derive(Debug, Serialize, ToSchema)]
+#[schema(as = PlannedPause)]
+struct PlannedPauseJson {
+    from: String,
+    until: Option<String>,
+    by: Option<String>,
+    reason: Option<String>,
+    /// Whether it is a maintenance window.
+    all_jobs: bool,
+}
+
+impl From<&PauseWindow> for PlannedPauseJson {
+    fn from(window: &PauseWindow) -> Self {
+        let PauseWindow { job, from, until, by, reason, .. } = window.clone();
+        Self { from: timestamp::json(from), until: until.map(timestamp::json), by, reason, all_jobs: job.is_none() }
+    }
 }
 
 /// A value that a manual trigger can pass to a job.

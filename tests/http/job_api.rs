@@ -130,6 +130,13 @@ fn a_script_triggers_follows_reruns_and_cancels_runs() {
     let table = run_cli(&config, &["jobs"]).stdout;
     assert!(table.lines().any(|line| line.starts_with("long ") && line.contains("paused")), "{table}");
     assert_eq!(expect(200, &call(door, "POST", "jobs/long/resume", &[], None))["paused"], false);
+    let planned = expect(200, &post(door, "jobs/long/pause", json!({"from": "2090-01-01T00:00:00Z", "for": "5M"})));
+    assert_eq!(
+        (&planned["paused"], &planned["planned_pauses"][0]["from"]),
+        (&json!(false), &json!("2090-01-01T00:00:00Z"))
+    );
+    assert!(planned["warnings"][0].as_str().unwrap().contains("months"), "{planned}");
+    assert!(run_cli(&config, &["status"]).stdout.contains("Job long will be paused from"));
     assert_eq!(get(door, "jobs").as_array().unwrap().len(), 5);
     assert_eq!((&get(door, "hosts")[0]["host"], &get(door, "status")[0]["kind"]), (&json!("web-1"), &json!("host")));
     assert_eq!(get(door, "contention?lock=job:long&since=1h")[0]["grants"], 1);

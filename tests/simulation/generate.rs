@@ -374,6 +374,9 @@ impl Generator<'_> {
                 Action::Link { host: self.percent(40).then_some(host), fault, lasts }
             }
             (Placement, ..4) | (FullHosts, 1) => Action::Drain { host, lasts },
+            (Reruns, ..3) => {
+                Action::Backfill { job, since: self.pick([60, 300]) * SECOND, is_cancelled: self.percent(30) }
+            }
             (Reruns, ..7) => Action::RerunTimes { job, skip: self.pick([0, 1, 1]), count: self.pick([1, 1, 3]) },
             (Reruns, _) => Action::RerunLatest { job },
             (Pauses, _) | (Overdue, ..9) | (FullHosts, ..5) => {

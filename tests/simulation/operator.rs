@@ -17,13 +17,14 @@ use crate::daemon::JobSet;
 use crate::fleet::HostName;
 use crate::job::JobName;
 use crate::lock::Resource;
+use crate::operator::backfill::Backfill;
 use crate::operator::forecast::read_situation;
 use crate::operator::health::{self, HealthInputs};
 use crate::operator::manual_run::{Repetition, RunRequest};
 use crate::operator::pause::Outcome::Done;
 use crate::operator::{ClusterStatus, cancel, held_locks, history, pause};
 use crate::store::{
-    Attempt, Cancel, DrainRequest, Extensions, ForcedReleaseMode, MissedRow, PauseRequest, SharedStore,
+    Attempt, Cancel, DrainRequest, Extensions, ForcedReleaseMode, MissedRow, PauseRequest, RunRow, SharedStore,
 };
 use crate::trigger::{ManualDetails, RunState};
 
@@ -61,6 +62,7 @@ impl Operator {
                 sleep_until(now() + delay).await;
             }
             Action::RerunTimes { job, skip, count } => self.rerun_times(job, *skip, *count).await,
+            Action::Backfill { job, since, is_cancelled } => self.backfill(&name(job), *since, *is_cancelled).await,
             Action::RerunLatest { job } => self.rerun_latest(&name(job)).await,
             Action::Cancel { job } => self.cancel(&name(job)).await,
             Action::Pause { job, lasts, ends_by_itself } => self.pause(job, *lasts, *ends_by_itself).await,
@@ -93,6 +95,7 @@ impl Operator {
             even_if_paused: request.even_if_paused,
             repeats: request.particulars.rerun_of.map(|of| of.scheduled_at.timestamp_millis()),
             is_of_latest,
+            is_backfill: false,
         }));
     }
 
@@ -119,6 +122,64 @@ impl Operator {
         for _ in 0..2 {
             sleep_until(now() + 3 * SECOND).await;
             self.inspect().await;
+        }
+    }
+
+    async fn backfill(&self, job: &JobName, since: Time, is_cancelled: bool) {
+        for _ in 0..2 {
+            unconstrained(self.queue_backfill(job, since)).await;
+            sleep_until(now() + 3 * SECOND).await;
+        }
+        if is_cancelled {
+            let request = Cancel { by: USER.to_owned(), reason: None };
+            let open = unconstrained(history::open_runs(&self.store, Some(job))).await.unwrap();
+            let backfills = Extensions::of(&self.store).backfills().unwrap();
+            unconstrained(backfills.cancel_backfill(job, &request)).await.unwrap();
+            let mut trace = self.cluster.trace.lock();
+            let is_queued = |run: &&RunRow| {
+                let is_of_backfill = trace.requests.iter().any(|it| it.is_backfill && it.id == run.origin.as_str());
+                is_of_backfill && run.state == RunState::Waiting && run.attempt == 1
+            };
+            let cancelled = Vec::from_iter(open.iter().filter(is_queued).map(|run| run.run.to_string()));
+            trace.cancelled.extend(cancelled);
+        }
+    }
+
+    async fn queue_backfill(&self, job: &JobName, since: Time) {
+        let Some(row) = self.store.job(job).await.unwrap() else { return };
+        let backfill = Backfill {
+            job: job.clone(),
+            period: date(now() - since)..date(now()),
+            host: None,
+            includes_unrecorded: false,
+            includes_succeeded: false,
+            even_if_paused: false,
+            by: "backfill".to_owned(),
+            reason: None,
+        };
+        let mut plan = backfill.plan(&self.store, &row).await.unwrap().unwrap();
+        if backfill.queue(&self.store, &row, None, &mut plan).await.unwrap().is_err() {
+            return;
+        }
+        for run in history::open_runs(&self.store, Some(job)).await.unwrap() {
+            let started_by = self.store.started_by(&run.origin).await.unwrap().filter(|it| it.by == backfill.by);
+            let requests = &mut self.cluster.trace.lock().requests;
+            if let Some(of) = started_by.and_then(|it| it.particulars.rerun_of)
+                && !requests.iter().any(|it| it.id == run.origin.as_str())
+            {
+                requests.push(Request {
+                    id: run.origin.as_str().to_owned(),
+                    job: run.job,
+                    made: now(),
+                    at: run.scheduled_at.timestamp_millis(),
+                    host: Some(run.target.as_str().to_owned()).filter(|host| !host.is_empty()),
+                    day: None,
+                    even_if_paused: false,
+                    repeats: Some(of.scheduled_at.timestamp_millis()),
+                    is_of_latest: false,
+                    is_backfill: true,
+                });
+            }
         }
     }
 

@@ -74,6 +74,12 @@ pub enum Action {
         skip: usize,
         count: usize,
     },
+    /// `cronlatch rerun JOB --since`, twice in a row, and perhaps `cancel --backfill` a moment later.
+    Backfill {
+        job: String,
+        since: Time,
+        is_cancelled: bool,
+    },
     /// `cronlatch rerun JOB`.
     RerunLatest {
         job: String,

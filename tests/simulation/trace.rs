@@ -125,6 +125,7 @@ pub struct Request {
     pub repeats: Option<Time>,
     /// Whether the product chose that time, for `rerun JOB`.
     pub is_of_latest: bool,
+    pub is_backfill: bool,
 }
 
 /// A run in the history.

@@ -166,6 +166,13 @@ pub(super) fn select_jobs(
             selected.push(name.clone());
             continue;
         }
+        // A job whose name contains a wildcard selects only itself.
+        if let Ok(name) = JobName::new(selector.to_string())
+            && is_registered(&name)?
+        {
+            selected.push(name);
+            continue;
+        }
         let matches = |name: &&JobName| selector.matches(name.as_str());
         let registered = db.query_checked(async |store| store.job_names().await)?;
         let mut found = BTreeSet::from_iter(registered.iter().chain(others).filter(matches));

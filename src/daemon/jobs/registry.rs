@@ -13,6 +13,8 @@ use super::definition_history::{DefinitionHistory, Definitions, DefinitionsSnaps
 use super::job_set::JobSet;
 use crate::daemon::context::Context;
 use crate::job::{Job, JobName, OnCrash};
+use crate::operator::pause::planned_for;
+use crate::store::pause_windows::PauseWindow;
 use crate::store::{PausedJob, WaitingRun};
 use crate::trigger::{ManualDetails, Origin, TriggerKind};
 
@@ -25,6 +27,7 @@ pub(crate) struct JobRegistry {
     definitions: Mutex<Definitions>,
     /// The pauses as of the last heartbeat, for offline runs.
     pauses: Mutex<Vec<PausedJob>>,
+    pause_windows: Mutex<Vec<PauseWindow>>,
 }
 
 impl JobRegistry {
@@ -35,6 +38,7 @@ impl JobRegistry {
             registered: Mutex::new(jobs),
             definitions: Mutex::new(Definitions::new(DateTime::UNIX_EPOCH)),
             pauses: Mutex::default(),
+            pause_windows: Mutex::default(),
         }
     }
 
@@ -98,10 +102,15 @@ impl JobRegistry {
         *self.pauses.lock() = pauses;
     }
 
-    /// Whether a pause that was known at the last heartbeat still applies at `at`.
+    pub(crate) fn set_pause_windows(&self, windows: Vec<PauseWindow>) {
+        *self.pause_windows.lock() = windows;
+    }
+
+    /// Whether a pause that was in effect or planned at the last heartbeat applies at `at`.
     pub(crate) fn was_paused(&self, job: &JobName, at: DateTime<Utc>) -> bool {
         let applies = |pause: &PausedJob| pause.job == job.as_str() && pause.until.is_none_or(|until| until > at);
         self.pauses.lock().iter().any(applies)
+            || planned_for(&self.pause_windows.lock(), job.as_str()).any(|it| it.contains(at))
     }
 
     /// Returns the current definition for a trigger of `job`, or `None` if this host must no longer run the trigger: the

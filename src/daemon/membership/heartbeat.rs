@@ -127,6 +127,7 @@ impl Heartbeat {
         self.register_if_forgotten(&fleet.live).await?;
         db.record_outages().await?;
         if self.jobs.current().jobs().any(|job| job.may_run_offline() && ctx.host.may_run(job)) {
+            self.jobs.set_pause_windows(db.extensions().pause_windows().windows().await?);
             self.jobs.set_pauses(db.store.paused_jobs().await?);
         }
         membership.set_live(&fleet.live);

@@ -53,6 +53,7 @@ impl Report {
         problems.retain(|problem| problem.finding.job.as_deref().is_none_or(is_selected));
         inputs.names.retain(|job| is_selected(job.as_str()));
         status.open.retain(|run| is_selected(&run.job));
+        inputs.pause_windows.retain(|window| window.job.as_deref().is_none_or(is_selected));
         status.paused.retain(|paused| is_selected(&paused.job));
         Ok(Self { status, inputs, problems, tzdata, drift: None })
     }

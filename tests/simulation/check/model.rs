@@ -213,6 +213,7 @@ impl<'a> Model<'a> {
         let is_repaired = self.trace.requests.iter().any(|request| request.repeats == Some(self.time(row)));
         row.attempt == 1
             && !is_repaired
+            && !self.trace.requests.iter().any(|request| request.is_backfill && request.made <= to)
             && !self.hosts().any(was_requeued)
             && match row.kind {
                 "after" => !self.jobs().any(|job| self.ever(job, row.at, to, |job| job.text("catch_up") == "all")),

@@ -7,8 +7,16 @@ use crate::simulation::runtime::Time;
 use crate::simulation::scenario::SECOND;
 use crate::simulation::trace::{Row, State, clock};
 
-pub const CHECKS: &[Check] =
-    &[owed_runs_wait, owed_runs_are_ordered, one_perishable_waits, queues, backlog, promptness, no_starvation];
+pub const CHECKS: &[Check] = &[
+    owed_runs_wait,
+    owed_runs_are_ordered,
+    one_perishable_waits,
+    queues,
+    backlog,
+    backfills,
+    promptness,
+    no_starvation,
+];
 
 fn owed_runs_wait(model: &Model<'_>) {
     for row in model.rows().filter(|row| matches!(row.state, "skipped" | "missed") && model.is_owed(row)) {
@@ -108,6 +116,27 @@ fn backlog(model: &Model<'_>) {
             && has_room
         {
             model.report("backlog_skips", format!("{} was skipped for {}", row.name(), holder.name()));
+        }
+    }
+}
+
+/// A backfill repeats no success, and no trigger is skipped because one of its runs holds the lock.
+fn backfills(model: &Model<'_>) {
+    let backfill_of = |row: &Row| model.request(row).filter(|request| request.is_backfill);
+    for row in model.rows() {
+        let holder = row.blocked_by.as_ref().and_then(|id| model.trace.rows.get(id));
+        let was_skipped = row.kind == "schedule" && row.state == "skipped" && row.reason == "lock_held";
+        if let Some(holder) = holder.filter(|holder| was_skipped && backfill_of(holder).is_some()) {
+            model.report("backfill_skips", format!("{} was skipped for {}", row.name(), holder.name()));
+        }
+        let Some(request) = backfill_of(row) else { continue };
+        let is_same_trigger =
+            |it: &&Row| it.job == row.job && it.target == row.target && model.time(it) == model.time(row);
+        // A success can be recorded late, with an earlier end, for a run that was declared lost.
+        let had_succeeded =
+            |it: &&Row| it.state == "succeeded" && it.ended() < request.made && model.is_calm(it.at, request.made);
+        if let Some(success) = model.rows().filter(is_same_trigger).find(had_succeeded) {
+            model.report("backfill_repeats", format!("{} repeats {}", row.name(), success.name()));
         }
     }
 }

@@ -11,9 +11,11 @@ use crate::operator::describe_clock_offset;
 use crate::operator::drift::Drift;
 use crate::operator::health::{Kind, Problem, verdict};
 use crate::operator::overdue::subject;
+use crate::operator::pause::describe_window;
 use crate::operator::restored::{REMEDY, behind, describe_repair_wait};
 use crate::operator::run_details::state_reason_with_attempt;
 use crate::operator::time_zones::TzdataReport;
+use crate::store::pause_windows::PauseWindow;
 use crate::store::{HostDrain, OpenStart, PausedJob, RunRow, Silence, StartedBy, TokenCounter};
 use crate::trigger::RunId;
 
@@ -79,6 +81,7 @@ pub(super) fn render(report: &Report, now: DateTime<Utc>) -> String {
         optional_table(&RUNS, runs).unwrap_or_else(|| "No runs are active or waiting.\n".to_owned()),
         section(&OVERDUE, status.overdue().map(|overdue| overdue_cells(overdue, now))),
         section(&PAUSED, status.paused.iter().map(|paused| paused_cells(paused, now))),
+        window_section(&report.inputs.pause_windows),
         section(&DRAINED, status.drains.iter().map(|drain| drain_cells(drain, now))),
         time_zone_section(tzdata),
         drift.as_ref().and_then(Drift::warning).map(|warning| format!("\n{warning}\n")).unwrap_or_default(),
@@ -150,6 +153,12 @@ fn run_cells(run: &RunRow, now: DateTime<Utc>) -> Vec<String> {
         run.run.short(),
         state_reason_with_attempt(run, now),
     ]
+}
+
+/// Lists the maintenance windows and the planned pauses.
+fn window_section(windows: &[PauseWindow]) -> String {
+    let lines: String = windows.iter().filter(|it| it.job.is_none() || !it.has_started).map(describe_window).collect();
+    if lines.is_empty() { lines } else { format!("\n{lines}") }
 }
 
 fn paused_cells(paused: &PausedJob, now: DateTime<Utc>) -> Vec<String> {

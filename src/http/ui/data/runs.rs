@@ -8,6 +8,7 @@ use crate::fleet::HostName;
 use crate::http::ui::fields::Fields;
 use crate::job::JobName;
 use crate::job::instant::{self, TimeDirection};
+use crate::operator::downtime::Uptime;
 use crate::operator::history::line::Line;
 use crate::operator::history::page::{PageFilter, Position};
 use crate::operator::history::{Found, find, newest, run_by_id};
@@ -40,11 +41,19 @@ pub struct RunScope {
 impl RunScope {
     /// Reads the fields `host`, `since` and `until`. An error is a message for the user.
     pub fn parse(fields: &Fields, zone: Tz, now: DateTime<Utc>) -> Result<Self, String> {
-        let time = |field, label| {
-            let time = fields.get(field).map(|text| instant::parse(text)?.at(zone, now, TimeDirection::Past));
+        let time = |field,
+                    label,
+                    resolve: fn(
+            &instant::TimeInput,
+            Tz,
+            DateTime<Utc>,
+            TimeDirection,
+        ) -> Result<DateTime<Utc>, String>| {
+            let time = fields.get(field).map(|text| resolve(&instant::parse(text)?, zone, now, TimeDirection::Past));
             time.transpose().map_err(|error| format!("Invalid {label} time: {error}"))
         };
-        let (since, until) = (time("since", "From")?, time("until", "To")?);
+        let (since, until) =
+            (time("since", "From", instant::TimeInput::at)?, time("until", "To", instant::TimeInput::last)?);
         if since.zip(until).is_some_and(|(since, until)| since > until) {
             return Err("The From time must be before the To time.".to_owned());
         }
@@ -122,7 +131,7 @@ pub async fn look_up_run(
         attempts = all.iter().map(|other| Line { blocker: other.held.clone(), ..other.row.clone().into() }).collect();
         let standing = JobContext::gather(store, &name).await?;
         let evidence = Evidence::gather(store, &name, at, all, standing).await?;
-        findings = evidence.findings(plan.find(&name).map(AsRef::as_ref));
+        findings = evidence.explain(plan.find(&name).map(AsRef::as_ref), Vec::new(), &Uptime::read(store).await?);
     }
     Ok(RunLookup::One(Box::new(RunDetails { row, context, attempts, findings })))
 }

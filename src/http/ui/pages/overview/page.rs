@@ -14,7 +14,6 @@ use super::fleet::{hosts_section, locks_section, paused_section};
 use super::jobs::jobs_section;
 use super::runs::{running_section, waiting_section};
 use super::view::{Overview, problems_section};
-use crate::clock::counted;
 use crate::http::ui::data::jobs::{JobFilter, JobIndex};
 use crate::http::ui::fields::Fields;
 use crate::http::ui::html::components::outage_banner;
@@ -22,7 +21,7 @@ use crate::http::ui::html::layout::{NavSection, Page};
 use crate::http::ui::live::Topic;
 use crate::http::ui::state::UiState;
 use crate::http::ui::viewer::Viewer;
-use crate::operator::health::Severity;
+use crate::operator::health::{Severity, verdict};
 
 pub async fn overview_page(State(ui): State<Arc<UiState>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Response {
     let latest = ui.data.poller.fresh_for(&viewer).await;
@@ -41,10 +40,9 @@ pub async fn overview_page(State(ui): State<Arc<UiState>>, Extension(viewer): Ex
     };
     let view = Overview { ui: &ui, viewer: &viewer, snapshot, now };
     let problems = view.problems();
-    let (severity, title) = match problems.first() {
-        _ if latest.outage.is_some() => (Severity::Critical, "Database unreachable".to_owned()),
-        Some(worst) => (worst.finding.severity, format!("{} found", counted(problems.len(), "problem"))),
-        None => (Severity::Ok, "No problems".to_owned()),
+    let (severity, title) = match latest.outage {
+        Some(_) => (Severity::Critical, "Database unreachable".to_owned()),
+        None => verdict(problems.iter().map(|problem| &problem.finding)),
     };
     Page::new(&ui, &viewer, NavSection::Overview, &title)
         .live(Topic::All.stream_url(Some(snapshot)))
