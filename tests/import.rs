@@ -199,12 +199,12 @@ joe:3: The command starts with "root", which looks like a user name. If the file
 joe:6: This entry duplicates line 5, so cron runs the command twice. Remove one of the two jobs.
 
 Run times from 2027-03-10 01:00 +01:00 to 2027-04-10 02:00 +02:00 (Europe/Berlin):
-JOB      LINE  OLD RUNS  NEW RUNS  CRON TIMES                                              CRONLATCH TIMES
-backup   1     23        23        Wed 03-10 02:15, Thu 03-11 02:15, Fri 03-12 02:15, ...  same
-twice    2     8         7         Sun 03-14 02:00, Sun 03-14 02:30, Sun 03-21 02:00, ...  Sun 03-14 02:00, Sun 03-14 02:30, Sun 03-21 02:00, ...
-root     3     8928      8928      Wed 03-10 01:05, Wed 03-10 01:10, Wed 03-10 01:15, ...  same
-tokyo    5     1         1         Thu 04-01 16:00 (Asia/Tokyo)                            Thu 04-01 09:00 (Asia/Tokyo)
-tokyo-2  6     1         1         Thu 04-01 16:00 (Asia/Tokyo)                            Thu 04-01 09:00 (Asia/Tokyo)
+JOB      LINE  OLD RUNS  NEW RUNS  CRON TIMES                                                 CRONLATCH TIMES
+backup   1     23        23        Wed Mar 10 02:15, Thu Mar 11 02:15, Fri Mar 12 02:15, ...  same
+twice    2     8         7         Sun Mar 14 02:00, Sun Mar 14 02:30, Sun Mar 21 02:00, ...  Sun Mar 14 02:00, Sun Mar 14 02:30, Sun Mar 21 02:00, ...
+root     3     8928      8928      Wed Mar 10 01:05, Wed Mar 10 01:10, Wed Mar 10 01:15, ...  same
+tokyo    5     1         1         Thu Apr 01 16:00 (Asia/Tokyo)                              Thu Apr 01 09:00 (Asia/Tokyo)
+tokyo-2  6     1         1         Thu Apr 01 16:00 (Asia/Tokyo)                              Thu Apr 01 09:00 (Asia/Tokyo)
 
 Run times that differ:
 joe:2: job twice: When the clocks go forward, cron runs the job once for each skipped time. cronlatch runs it only once.
@@ -374,6 +374,15 @@ fn invalid_arguments_and_files_give_the_expected_exit_codes() {
     let mut full = folder.command(&["import", "joe", "--timezone", "UTC"]);
     let output: CommandOutput = full.stdout(File::create("/dev/full").unwrap()).output().unwrap().into();
     assert_eq!(output.code, 74, "{output:?}");
+}
+
+#[test]
+fn flock_is_kept_if_another_line_may_spell_its_file_differently() {
+    let text = "@daily flock -n /home/u/a.lock a\n@daily flock -n $HOME/a.lock b\n\
+                @daily flock -n /tmp/c.lock c\n@daily cd /tmp && flock c.lock d\n";
+    let output = Folder::with("tab", text).import(&["tab", "--user", "root"]);
+    assert!(output.stdout.contains("shell = \"flock -n /home/u/a.lock a\""), "{}", output.stdout);
+    assert!(!output.stdout.contains("\nlock = "), "{}", output.stdout);
 }
 
 #[test]

@@ -59,7 +59,7 @@ DECLARE
 BEGIN
     RETURN (
         SELECT max(coalesce(o.backfill_until, t + interval '1 hour')) FROM runs o
-        WHERE o.state IN ('waiting', 'claimed', 'running') AND o.owed
+        WHERE o.state IN ('waiting', 'claimed', 'running')
           AND (o.job = p_job AND o.target = p_target OR o.resource = p_lock OR starts_with(o.resource, p_lock || '#slot'))
           AND (o.backfill_until > t
                OR EXISTS (SELECT FROM requests q WHERE q.id = cronlatch_request_of_v1(o.origin) AND q.is_backfill OFFSET 0)

@@ -79,15 +79,27 @@ impl Bounds {
     /// Returns what to write in place of `text`, which is not valid for `key`. Every suggested value is within bounds.
     pub fn remedy(self, key: &str, text: &str) -> String {
         let intended = intended(key, text);
+        let is_zero = intended.is_some_and(|it| it.is_zero() && !self.min.is_zero());
+        if let Some(remedy) = self.shortest(key).filter(|_| is_zero) {
+            return remedy;
+        }
         let means_unlimited = UNLIMITED.contains(&text.trim().to_ascii_lowercase().as_str())
             || number(text).is_some_and(|number| number < 0.0)
-            || intended.is_some_and(|it| (it.is_zero() && !self.min.is_zero()) || it > self.max);
+            || is_zero
+            || intended.is_some_and(|it| it > self.max);
         if let Some(remedy) = unlimited(key).filter(|_| means_unlimited) {
             return remedy;
         }
         let setting = |duration| format!("`{key} = \"{}\"`", format(duration));
         let example = || format!("Use a value such as `{key} = \"{}\"`.", example(key));
-        let Some(intended) = intended else { return example() };
+        let Some(intended) = intended else {
+            let is_calendar_span = key == "every" && text.trim().parse::<Span>().is_ok_and(|span| span.is_positive());
+            return match is_calendar_span {
+                true => "Months and years differ in length. Replace `every` with a `schedule`, such as \"@monthly\"."
+                    .to_owned(),
+                false => example(),
+            };
+        };
         let months = text.trim().strip_suffix('M').and_then(|count| (30 * DAY).checked_mul(count.trim().parse().ok()?));
         let or_months = months.filter(|months| self.check(*months).is_ok());
         let or_months = or_months.map(|months| format!(" For months of 30 days, use {}.", setting(months)));
@@ -103,6 +115,17 @@ impl Bounds {
             Err(InvalidDuration::TooLong(max)) if max < MAX => format!("Use at most {}.", setting(max)),
             Err(_) => example(),
         }
+    }
+
+    /// Gives both readings of zero, for the keys where it can mean "not at all" as well as "no limit".
+    fn shortest(self, key: &str) -> Option<String> {
+        let advice = match key {
+            "wait_for" => "To skip a run instead of waiting, remove the key and use `overlap = \"skip\"`.".to_owned(),
+            "catch_up_max_age" => "To catch up nothing, remove the key and use `catch_up = \"none\"`.".to_owned(),
+            "keep" | "start_deadline" => format!("For the shortest time, use `{key} = \"{}\"`.", format(self.min)),
+            _ => return None,
+        };
+        Some(format!("{advice} {}", unlimited(key)?))
     }
 }
 
@@ -189,6 +212,16 @@ mod tests {
         assert_eq!(Bounds::at_least(SECOND).parse("0s"), Err(InvalidDuration::TooShort(SECOND)));
         assert_eq!(ANY.parse("101 years"), Err(InvalidDuration::TooLong(MAX)));
         assert_eq!(ANY.whole_seconds().parse("1500ms"), Err(InvalidDuration::Fraction));
+    }
+
+    #[test]
+    fn zero_is_first_read_as_not_at_all_where_that_is_possible() {
+        let remedy = |key, text| Bounds::at_least(SECOND).remedy(key, text);
+        assert!(remedy("wait_for", "0s").starts_with("To skip a run"));
+        assert!(remedy("catch_up_max_age", "0").starts_with("To catch up nothing"));
+        assert!(remedy("start_deadline", "0").starts_with("For the shortest time, use `start_deadline = \"1s\"`"));
+        assert_eq!(remedy("timeout", "0"), REMOVE_LIMIT);
+        assert!(remedy("every", "P1M").contains("`schedule`"));
     }
 
     #[test]

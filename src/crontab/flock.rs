@@ -20,6 +20,8 @@ const LONGEST_WAIT_SECONDS: u64 = 7 * 24 * 60 * 60;
 /// Leaves room for the host name that `run_on = "every"` adds to a lock.
 const MAX_PATH_BYTES: usize = 120;
 
+/// Without `flock`, the shell would run these itself instead of the programs of the same names.
+const SHELL_BUILTINS: [&str; 6] = ["echo", "kill", "printf", "pwd", "test", "time"];
 const NOT_SIMPLE: &str = "the line is more than one `flock FILE COMMAND`";
 
 /// A command without its `flock` wrapper.
@@ -31,7 +33,8 @@ pub(super) struct Unwrapped {
     wait_seconds: u64,
 }
 
-/// The lock files that a line which keeps its `flock` may use.
+/// The names of the lock files that a line which keeps its `flock` may use. They have no directory, because such a line
+/// can have a variable in its place, or change to it first.
 #[derive(Debug, Default)]
 pub(super) struct KeptFiles(HashSet<String>);
 
@@ -57,7 +60,7 @@ impl KeptFiles {
     }
 
     fn add_paths(&mut self, text: &str) {
-        self.0.extend(text.split(|c| !is_path_char(c)).filter_map(lock_name));
+        self.0.extend(text.split(|c| !is_path_char(c)).map(|path| base_name(path).to_owned()));
     }
 
     /// Returns the entry's command without `flock`, if possible, and a note if it uses `flock` at all.
@@ -66,7 +69,11 @@ impl KeptFiles {
             return (None, None);
         }
         let unwrapped = unwrap_entry(entry, shell).and_then(|unwrapped| {
-            if self.0.contains(&unwrapped.lock) { Err("another line may still lock its file") } else { Ok(unwrapped) }
+            if self.0.contains(base_name(&unwrapped.lock)) {
+                Err("another line may still lock its file")
+            } else {
+                Ok(unwrapped)
+            }
         });
         let (problem, remedy) = match &unwrapped {
             Ok(Unwrapped { lock, wait_seconds, .. }) => {
@@ -141,6 +148,7 @@ fn unwrap(line: &str, shell: &str) -> Result<Unwrapped, &'static str> {
             let is_literal = script.len() > 2 && unquote(script).len() < script.len() && prefix.is_empty();
             if is_literal { unquote(script).to_owned() } else { format!("{prefix}{shell} -c {script}") }
         }
+        program if SHELL_BUILTINS.contains(&program) => return Err("the shell has its own command of that name"),
         program if program.starts_with(|c: char| c.is_alphanumeric() || "/.~$\"'".contains(c)) => prefix + rest,
         _ => return Err(NOT_SIMPLE),
     };
@@ -232,6 +240,7 @@ mod tests {
             ("flock -u /a sync", "options"),
             ("flock --new /a sync", "options"),
             ("flock -w $WAIT /a sync", "options"),
+            ("flock -n /a time -v sync", "own command"),
             ("flock -n a.lock sync", "absolute"),
             ("flock -n /tmp/$USER sync", "absolute"),
             ("flock -n /a sync || alert", "more than"),

@@ -120,7 +120,7 @@ fn format_note(file: &str, text: &str, lines: &[usize]) -> String {
 fn table_cells(&JobRow { file, line, job, comparison }: &JobRow<'_>, show_file: bool, zone: Tz) -> Vec<String> {
     let location = if show_file { format!("{file}:{line}") } else { line.to_string() };
     let zone_suffix = if job.zone == zone { String::new() } else { format!(" ({})", job.zone) };
-    let format = if job.spec.intended.seconds() == [0] { "%a %m-%d %H:%M" } else { "%a %m-%d %H:%M:%S" };
+    let format = if job.spec.intended.seconds() == [0] { "%a %b %d %H:%M" } else { "%a %b %d %H:%M:%S" };
     let times = |starts: &Starts| match starts.count {
         0 => "none".to_owned(),
         _ => format_starts(starts, job.zone, format) + &zone_suffix,

@@ -1,9 +1,11 @@
 //! The definition of a job.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use chrono::{DateTime, TimeDelta, Utc};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
 use super::schedule::{Schedule, join_list};
@@ -116,6 +118,13 @@ impl Job {
     /// Returns the lock that a run on `host` takes.
     pub fn resource_on(&self, host: &HostName) -> Resource {
         if self.has_host_lock() { self.resource.on_host(host) } else { self.resource.clone() }
+    }
+
+    /// Returns the scheduled time whose start `splay` delays into `span`. Listings print such start times.
+    pub(crate) fn trigger_starting_in(&self, span: &Range<DateTime<Utc>>) -> Option<DateTime<Utc>> {
+        let delay = TimeDelta::from_std(self.start_delay).ok().filter(|delay| !delay.is_zero())?;
+        let at = self.schedule.next_after(span.start - delay - TimeDelta::milliseconds(1))?;
+        span.contains(&(at + delay)).then_some(at)
     }
 
     /// Returns how many times a run is repeated after its host crashes.

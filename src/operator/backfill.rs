@@ -8,19 +8,22 @@ mod survey;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use chrono::{DateTime, Utc};
+use chrono::{DateTime, TimeDelta, Utc};
 use serde::Serialize;
 use utoipa::ToSchema;
 use uuid::Uuid;
 
+use self::survey::{BATCH, is_pruned_record};
 pub(crate) use self::survey::{DueTime, Standing, survey};
-use super::history::chain::{Graph, Records};
+use super::history::chain::{Graph, Outcome, Records};
 use super::manual_run::{LocalJob, RunRequest};
+use super::pause::planned_for;
+use super::why::rerun_with;
 use super::{Refusal, timestamp};
 use crate::clock::counted;
 use crate::fleet::HostName;
 use crate::job::JobName;
-use crate::store::{Extensions, JobRow, SharedStore, StoreError};
+use crate::store::{Cancel, Extensions, JobRow, SharedStore, StoreError};
 use crate::trigger::{ManualDetails, RerunOf, Target};
 
 /// The most runs that one backfill queues. Every daemon reads all waiting runs once a second.
@@ -95,8 +98,14 @@ impl Backfill {
             Ok(times) => times,
             Err(refusal) => return Ok(Err(refusal)),
         };
-        let mut plan = Plan { warnings: self.left_out(&times), times };
+        let mut plan = Plan { warnings: self.left_out(&graph, &times), times };
         plan.warnings.extend(self.unstarted_downstream(store, &graph, &plan).await?);
+        let windows = Extensions::of(store).pause_windows().windows().await?;
+        let is_exposed = !self.even_if_paused && plan.selected().next().is_some();
+        plan.warnings.extend(planned_for(&windows, job.as_str()).next().filter(|_| is_exposed).map(|pause| {
+            let from = timestamp::display(pause.from);
+            format!("A pause is planned from {from}. It will close the runs that are still waiting then.")
+        }));
         Ok(Ok(plan))
     }
 
@@ -115,9 +124,9 @@ impl Backfill {
         let selected: Vec<_> = times.iter().filter(|(_, is_selected)| *is_selected).collect();
         let Some((excess, _)) = selected.get(MAX_RUNS) else { return Ok(times) };
         Err(Refusal::invalid(format!(
-            "job {job} would run {} times, and a backfill is limited to {MAX_RUNS}; end the period before {}",
+            "job {job} would run {} times, and a backfill is limited to {MAX_RUNS}; begin with the period until {}",
             selected.len(),
-            timestamp::display(excess.at)
+            timestamp::argument(excess.at - TimeDelta::seconds(1))
         )))
     }
 
@@ -132,18 +141,20 @@ impl Backfill {
     }
 
     /// Returns a sentence for each reason why times are not selected.
-    fn left_out(&self, times: &[(DueTime, bool)]) -> Vec<String> {
+    fn left_out(&self, graph: &Graph, times: &[(DueTime, bool)]) -> Vec<String> {
         let mut counts: BTreeMap<Standing, usize> = BTreeMap::new();
         times
             .iter()
             .filter(|(_, is_selected)| !is_selected)
             .for_each(|(time, _)| *counts.entry(time.standing).or_default() += 1);
+        let upstream = Vec::from_iter(graph.ancestors([self.job.as_str()])).join(", ");
+        let blocked = format!("blocked by an upstream job ({upstream}). Rerun that job for the period instead");
         let sentence = |(standing, count)| {
             let why = match standing {
                 Standing::Succeeded => "already succeeded. To repeat them, use `--include-succeeded`",
                 Standing::Open => "already queued or running",
-                Standing::Blocked => "blocked by an upstream job. Rerun that job for the period instead",
-                Standing::Undecided => "no daemon has decided yet whether to catch up. Try again in a moment",
+                Standing::Blocked => &blocked,
+                Standing::Undecided => "no daemon has decided yet whether to catch up. Try again later",
                 Standing::Unrecorded => {
                     "no record, because the job did not exist or had another schedule. To run them, use \
                      `--include-unrecorded`"
@@ -159,24 +170,40 @@ impl Backfill {
         counts.into_iter().filter_map(sentence).collect()
     }
 
-    /// Returns a sentence for each downstream job that some of the successes will not start. Cancel safe.
+    /// Returns a sentence for each downstream job that the backfill will not start for some times: those that it runs,
+    /// and those for which only the downstream job lacks a success. Cancel safe.
     async fn unstarted_downstream(
         &self,
         store: &SharedStore,
         graph: &Graph,
         plan: &Plan,
     ) -> Result<Vec<String>, StoreError> {
-        let (mut records, mut warnings) = (Records::default(), Vec::new());
+        let relevant =
+            plan.times.iter().filter(|(time, is_selected)| *is_selected || time.standing == Standing::Succeeded);
+        let (relevant, mut records, mut warnings) = (Vec::from_iter(relevant), Records::default(), Vec::new());
         for job in graph.descendants([self.job.as_str()]) {
-            let times = BTreeSet::from_iter(plan.selected().map(|time| (job, time.at)));
-            records.load_runs(store, &Vec::from_iter(times)).await?;
-            let has_run = |time: &&DueTime| records.outcome(job, time.at, time.target.as_str()).run().is_some();
-            let count = plan.selected().filter(|time| has_run(time) || graph.is_pruned(job, time.at)).count();
-            if count > 0 {
+            let (mut times, mut options) = (Vec::new(), BTreeSet::new());
+            for batch in relevant.chunks(BATCH) {
+                let triggers = BTreeSet::from_iter(batch.iter().map(|(time, _)| (job, time.at)));
+                records.load_runs(store, &Vec::from_iter(triggers)).await?;
+                for (time, is_selected) in batch {
+                    match records.outcome(job, time.at, time.target.as_str()) {
+                        Outcome::Ended(run) if !is_pruned_record(run) => {}
+                        Outcome::Succeeded(_) if *is_selected => options.extend([" --include-succeeded"]),
+                        Outcome::Ended(_) | Outcome::Absent if *is_selected && graph.is_pruned(job, time.at) => {
+                            options.extend([" --include-succeeded", " --include-unrecorded"]);
+                        }
+                        _ => continue,
+                    }
+                    times.push(time.at);
+                }
+            }
+            if let (Some(first), Some(last)) = (times.first(), times.last()) {
                 warnings.push(format!(
                     "Downstream job {job} will not be started for {}, because it has a run already or its history is \
-                     pruned. Rerun it for the period afterwards.",
-                    counted(count, "time")
+                     pruned. To run it afterwards, use `{}`.",
+                    counted(times.len(), "time"),
+                    rerun_with(job, &(period_options(*first, *last) + &String::from_iter(options)))
                 ));
             }
         }
@@ -253,6 +280,18 @@ impl Backfill {
             }
         }))
     }
+}
+
+/// Cancels what has not started of a job's backfills, downstream runs included. Returns the number of runs.
+pub(crate) async fn cancel(store: &SharedStore, job: &JobName, cancel: &Cancel) -> Result<usize, StoreError> {
+    let graph = Graph::read(store).await?;
+    let downstream = Vec::from_iter(graph.descendants([job.as_str()]));
+    Extensions::of(store).backfills()?.cancel_backfill(job, &downstream, cancel).await
+}
+
+/// Returns the options of `rerun` that select the times from `first` to `last`.
+pub(crate) fn period_options(first: DateTime<Utc>, last: DateTime<Utc>) -> String {
+    format!("--since {} --until {}", timestamp::argument(first), timestamp::argument(last))
 }
 
 /// Returns the job's scheduled time on a day. A trigger at the start of the day is chosen even if there are others,

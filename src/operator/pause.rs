@@ -9,7 +9,9 @@ use chrono::{DateTime, TimeDelta, Utc};
 
 pub(crate) use self::actions::{Outcome, end_window, pause_all, pause_job, resume_job};
 pub(crate) use self::period::{InvalidTime, PauseTimes};
+use super::backfill::period_options;
 use super::timestamp;
+use super::why::rerun_with;
 use crate::job::{Job, JobName};
 use crate::store::PausedJob;
 use crate::store::pause_windows::PauseWindow;
@@ -113,6 +115,13 @@ pub(crate) fn owed_runs(runs: &[(RunId, DateTime<Utc>)]) -> String {
     }
     let command = |(run, at): &(RunId, _)| format!("  cronlatch rerun {run}  # {}\n", timestamp::display(*at));
     format!("To make up for the owed runs after the pause:\n{}", runs.iter().map(command).collect::<String>())
+}
+
+/// Gives one command for the period of several owed runs, such as those of a backfill.
+pub(crate) fn owed_period(job: &JobName, runs: &[(RunId, DateTime<Utc>)]) -> String {
+    let [(_, first), .., (_, last)] = runs else { return String::new() };
+    let command = rerun_with(job.as_str(), &period_options(*first, *last));
+    format!("To make up for all times in the period of the owed runs that have no success:\n  {command}\n")
 }
 
 /// Parses the length of a pause.

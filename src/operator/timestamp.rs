@@ -37,9 +37,14 @@ pub(crate) fn display_in(at: DateTime<Utc>, zone: Tz) -> String {
 
 /// Converts the UTC times in a message from a lower layer, which cannot call [`display`].
 pub(crate) fn display_within(text: &str) -> String {
+    convert_within(text, display)
+}
+
+/// Formats anew each time in `text` that [`utc`] has formatted.
+pub(crate) fn convert_within(text: &str, format: impl Fn(DateTime<Utc>) -> String) -> String {
     static TIME: LazyLock<Regex> =
         LazyLock::new(|| Regex::new("[0-9]{4}-[0-9]{2}-[0-9]{2} [0-9:]{8}Z").expect("a valid pattern"));
-    TIME.replace_all(text, |time: &Captures<'_>| time[0].parse().map_or_else(|_| time[0].to_owned(), display)).into()
+    TIME.replace_all(text, |time: &Captures<'_>| time[0].parse().map_or_else(|_| time[0].to_owned(), &format)).into()
 }
 
 /// Formats a time for a suggested command: exact, without spaces, and in the zone of [`display`].

@@ -16,7 +16,7 @@ use std::collections::BTreeMap;
 use async_trait::async_trait;
 use chrono::{DateTime, Utc};
 
-use super::backend::{Backend, Sql};
+use super::backend::{Backend, Query, Sql};
 use super::rows::{Row, column};
 use super::{PauseRequest, StoreError};
 use crate::job::JobName;
@@ -80,17 +80,20 @@ impl<B: Backend> PauseWindows for B {
 
     async fn plan(&self, job: Option<&JobName>, from: DateTime<Utc>, pause: &PauseRequest) -> Result<(), StoreError> {
         self.write("prune pauses", PRUNE).execute().await?;
-        let query = self.write("plan a pause", PLAN).bind(job.map_or("", JobName::as_str)).bind(from);
-        let is_stored = query.bind(pause.until).bind(&pause.by).bind(pause.reason.as_ref()).has_row().await?;
+        let query = || {
+            let query = self.write("plan a pause", PLAN).bind(job.map_or("", JobName::as_str)).bind(from);
+            query.bind(pause.until).bind(&pause.by).bind(pause.reason.as_ref())
+        };
+        let is_stored = around_registrations(self, query).await?;
         is_stored.then_some(()).ok_or_else(|| StoreError::Unusable("this store cannot plan a pause".to_owned()))
     }
 
     async fn end_shared(&self, keep: Option<DateTime<Utc>>) -> Result<(), StoreError> {
-        self.write("end a maintenance window", END_SHARED).bind(keep).execute().await
+        around_registrations(self, || self.write("end a maintenance window", END_SHARED).bind(keep)).await.map(drop)
     }
 
     async fn withdraw(&self, job: Option<&str>) -> Result<(), StoreError> {
-        self.write("withdraw a planned pause", WITHDRAW).bind(job).execute().await
+        around_registrations(self, || self.write("withdraw a planned pause", WITHDRAW).bind(job)).await.map(drop)
     }
 
     async fn apply_due(&self) -> Result<BTreeMap<String, u64>, StoreError> {
@@ -101,6 +104,19 @@ impl<B: Backend> PauseWindows for B {
         }
         Ok(closed)
     }
+}
+
+/// Sends a change of the windows twice, and returns whether it has a row. On PostgreSQL, a registration that runs beside
+/// the first neither sees the change nor is seen by it. The second follows once those have ended.
+async fn around_registrations<'a, B: Backend>(
+    backend: &'a B,
+    change: impl Fn() -> Query<'a, B>,
+) -> Result<bool, StoreError> {
+    const WAIT: Sql =
+        Sql::Separate { postgres: "SELECT 1 FROM pg_advisory_xact_lock(1668246384, 0)", sqlite: "SELECT 1" };
+    change().execute().await?;
+    backend.read("wait for registrations", WAIT).execute().await?;
+    change().has_row().await
 }
 
 fn window(row: &impl Row) -> Result<PauseWindow, StoreError> {

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use chrono::{SecondsFormat, Utc};
+use chrono::{SecondsFormat, SubsecRound, TimeDelta, Utc};
 
 use crate::daemon::commands::cronlatch;
 use crate::support::database::Database;
@@ -65,7 +65,12 @@ fn missed_days_are_made_up_once(fleet: &mut Fleet, database: &Database) {
     assert!(repeated.stdout.contains("Would queue 5 runs of a"), "{repeated:?}");
     assert!(repeated.stderr.contains("Downstream job b will not be started for 5 times"), "{repeated:?}");
 
-    database.execute("UPDATE jobs SET pruned_through = '2026-01-01T00:00:00.000Z'");
+    // What pruning leaves of a time that failed in one backfill and succeeded in the next.
+    database.execute(
+        "DELETE FROM trigger_ranges; DELETE FROM runs WHERE state = 'succeeded'; \
+         UPDATE jobs SET pruned_through = '2026-02-01T00:00:00.000Z'",
+    );
+    assert_eq!(states("a"), ["unknown false"; 5]);
     let pruned =
         cronlatch(&config, &["rerun", "a", "--since", "2025-12-31", "--until", "2026-01-01", "--include-unrecorded"]);
     assert!(
@@ -97,7 +102,10 @@ fn on_time_triggers_wait_for_a_backfill_and_the_rest_can_be_cancelled() {
     let cli = |arguments: &[&str]| cronlatch(&config, arguments);
     let until = |time| cli(&["rerun", "a", "--since", "2026-01-01", "--until", time, "--include-unrecorded"]);
     let too_many = until("2026-01-01 01:00");
-    assert!(too_many.code == 64 && too_many.stderr.contains("limited to 1000"), "{too_many:?}");
+    assert!(
+        too_many.code == 64 && too_many.stderr.contains("1000; begin with the period until 2026-01-01T00:16:39Z"),
+        "{too_many:?}"
+    );
     let several = cli(&["rerun", "a", "--since", "2026-01-01", "--dry-run"]);
     assert!(several.code == 64 && several.stderr.contains("choose a shorter one"), "{several:?}");
     assert!(until("2026-01-01 00:16:39").stdout.starts_with("Queued 1000 runs"));
@@ -107,12 +115,56 @@ fn on_time_triggers_wait_for_a_backfill_and_the_rest_can_be_cancelled() {
         || !database.query("SELECT id::text FROM runs WHERE trigger = 'manual' AND state = 'running'").is_empty();
     eventually("two triggers wait", WAIT_TIMEOUT, || is_running() && has_reason("backfill") >= 2);
     let held_up = database.query("SELECT id::text FROM runs WHERE reason = 'backfill'");
+    assert!(
+        cli(&["status"]).stdout.contains("2026-01-01 00:00:01Z"),
+        "a queued run is listed with the time that it repeats"
+    );
     let cancelled = cli(&["cancel", "a", "--backfill"]);
-    assert!(cancelled.stdout.starts_with("Cancelled 999 queued runs of job a.\n1 run is in progress"), "{cancelled:?}");
+    assert!(
+        cancelled.stdout.starts_with("Cancelled 999 queued runs of the backfill of job a.\n1 run is in progress"),
+        "{cancelled:?}"
+    );
     assert_ne!(cli(&["cancel", "a", "--backfill"]).code, 0);
     fs::write(fleet.folder().join("go"), "").unwrap();
     let succeeded = || database.query("SELECT id::text FROM runs WHERE state = 'succeeded'");
     eventually("the triggers have run", WAIT_TIMEOUT, || held_up.iter().all(|run| succeeded().contains(run)));
+}
+
+fn a_pause_can_be_made_up_for_at_once(fleet: &mut Fleet, database: &Database) {
+    let schedule =
+        Schedule::new(fleet, database).job("a", EVERY_SECOND, "true", &[]).bare("b", "true", &["after = \"a\""]);
+    fleet.start(&["web-1"], |host| schedule.on(host));
+    fleet.wait_until_up();
+    let config = fleet.config_path("web-1");
+    let cli = |arguments: &[&str]| cronlatch(&config, arguments);
+    let on_time = database.wait_for_run("b", "succeeds", |run| run.state == "succeeded").scheduled_at.to_rfc3339();
+    assert!(!cli(&["why", "b", &on_time[..10]]).stdout.contains("manually"));
+    assert_eq!(cli(&["pause", "a", "b"]).code, 0);
+    let first = Utc::now().trunc_subsecs(0) + TimeDelta::seconds(1);
+    let [first, second] = [first, first + TimeDelta::seconds(1)].map(|at| at.to_rfc3339());
+    let rerun = |job, option| cli(&["rerun", job, "--since", &first, "--until", &second, "--even-if-paused", option]);
+    eventually("two triggers are paused", WAIT_TIMEOUT, || {
+        rerun("a", "--dry-run").stdout.contains("Would queue 2 runs")
+    });
+
+    assert_eq!(cli(&["rerun", "a", "--scheduled-at", &first, "--even-if-paused", "--wait"]).code, 0);
+    let rest = rerun("a", "--wait");
+    assert!(rest.code == 1 && rest.stdout.starts_with("Queued 1 run of a"), "{rest:?}");
+    let advice = rerun("a", "--wait").stderr;
+    assert!(advice.contains("job b will not be started for 2 times") && advice.contains("rerun b --since"), "{advice}");
+    assert_eq!(rerun("b", "--wait").code, 0);
+}
+
+#[test]
+fn a_pause_can_be_made_up_for_at_once_on_sqlite() {
+    let mut fleet = Fleet::new();
+    let database = Database::sqlite_in(fleet.folder());
+    a_pause_can_be_made_up_for_at_once(&mut fleet, &database);
+}
+
+#[test]
+fn a_pause_can_be_made_up_for_at_once_on_postgres() {
+    a_pause_can_be_made_up_for_at_once(&mut Fleet::new(), &Database::postgres());
 }
 
 #[test]
@@ -122,11 +174,18 @@ fn each_host_makes_up_for_its_own_days() {
     let line = "echo \"$CRONLATCH_SCHEDULED_AT\" >> ran-$CRONLATCH_HOST";
     let schedule = Schedule::new(&fleet, &database).job("a", "30 0 * * *", line, &[BERLIN, "run_on = \"every\""]);
     let schedule = schedule.job("twice", "30 0,12 * * *", "true", &[BERLIN]);
+    let schedule = schedule.job("left", "30 0 * * *", "true", &[BERLIN]).job("right", "30 0 * * *", "true", &[BERLIN]);
+    let schedule = schedule.bare("join", "true", &["after = [\"left\", \"right\"]"]);
     fleet.start(&["web-1", "web-2"], |host| schedule.on(host));
     fleet.wait_until_up();
     ["web-2", "gone"].into_iter().for_each(|host| miss_four_days(&database, "a", host));
     let config = fleet.config_path("web-1");
     let cli = |arguments: &[&str]| cronlatch(&config, arguments);
+
+    miss_four_days(&database, "left", "");
+    miss_four_days(&database, "right", "");
+    let half = cli(&["rerun", "left", "--since", "2026-01-05", "--until", "2026-01-05", "--wait"]);
+    assert!(half.code == 1 && half.stderr.contains("; join is blocked by right"), "{half:?}");
 
     let done = cli(&["rerun", "a", "--since", "2026-01-05", "--until", "2026-01-06", "--wait"]);
     assert!(done.code == 0 && done.stderr.contains("no host \"gone\""), "{done:?}");

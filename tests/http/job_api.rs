@@ -184,7 +184,7 @@ fn errors_name_the_field_and_pages_on_other_sites_cannot_act() {
         let detail = post(door, path, body).problem(status);
         assert!(detail.contains(expected), "{path}: {detail}");
     }
-    let months = "`M` in \"5M\" means months; for minutes, use `m`.";
+    let months = "In \"5M\", `M` means months. The unit for minutes is `m`.";
     assert_eq!(get(door, "runs?since=5M")["warnings"], json!([months]));
     assert_eq!(get(door, "runs?since=5m").get("warnings"), None);
     assert_eq!(call(door, "GET", "contention?since=5M", &[], None).header("cronlatch-warning"), Some(months));

@@ -156,7 +156,7 @@ fn time_arguments_take_negative_durations_and_warn_about_months() {
     for command in [&["runs", "--since"][..], &["contention", "--since"], &["next", "--from"]] {
         for (time, warns) in [("-5M", true), ("-5m", false)] {
             let output = run_cli(&listings.config, &[command, &[time]].concat());
-            let warned = output.stderr.contains("means months; for minutes, use `m`");
+            let warned = output.stderr.contains("means months. The unit for minutes is `m`");
             assert_eq!((output.code, warned), (0, warns), "{output:?}");
         }
     }

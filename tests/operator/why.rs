@@ -39,6 +39,8 @@ fn check_a_stop_of_eight_days(database: &Database, fleet: &mut Fleet) {
     let period = format!("daemon was running from {} to ", stopped.format("%Y-%m-%d %H:%M:%SZ"));
     let while_stopped = output(&config, &["why", "daily"]);
     assert!(while_stopped.ends_with(&format!("\nNo {period}now.\n")), "{while_stopped}");
+    let findings = run_cli(&config, &["why", "daily", "--json"]).objects();
+    assert_eq!(findings.last().unwrap()["kind"], "daemon_down");
 
     fleet.launch("a");
     let late = database.wait_for_run("daily", "is caught up", |run| run.state == "succeeded");
@@ -65,6 +67,20 @@ fn a_clean_stop_is_named_as_the_cause_on_postgres() {
 fn a_clean_stop_is_named_as_the_cause_on_sqlite() {
     let mut fleet = Fleet::new();
     check_a_stop_of_eight_days(&Database::sqlite_in(fleet.folder()), &mut fleet);
+}
+
+#[test]
+fn the_listed_start_of_a_job_with_splay_finds_its_trigger() {
+    let fleet = Fleet::new();
+    let database = Database::sqlite_in(fleet.folder());
+    fleet.configure("a", &Schedule::new(&fleet, &database).job("j", "0 3 1 1 *", "true", &["splay = \"50m\""]).on("a"));
+    let config = fleet.config_path("a");
+    output(&config, &["migrate"]);
+    let job = run_cli(&config, &["jobs", "--json"]).objects().remove(0);
+    let start = job["next_start_at"].as_str().unwrap();
+    assert!(!start.ends_with(":00:00Z"), "{job}");
+    let why = output(&config, &["why", "j", &format!("{}Z", &start[..19])]);
+    assert!(why.contains(":00:00") && !why.contains("not a scheduled time"), "{why}");
 }
 
 #[test]

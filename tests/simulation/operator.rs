@@ -26,7 +26,7 @@ use crate::operator::{ClusterStatus, cancel, held_locks, history, pause};
 use crate::store::{
     Attempt, Cancel, DrainRequest, Extensions, ForcedReleaseMode, MissedRow, PauseRequest, RunRow, SharedStore,
 };
-use crate::trigger::{ManualDetails, RunState};
+use crate::trigger::{ManualDetails, RunState, TriggerKind};
 
 const USER: &str = "operator";
 
@@ -134,11 +134,16 @@ impl Operator {
             let request = Cancel { by: USER.to_owned(), reason: None };
             let open = unconstrained(history::open_runs(&self.store, Some(job))).await.unwrap();
             let backfills = Extensions::of(&self.store).backfills().unwrap();
-            unconstrained(backfills.cancel_backfill(job, &request)).await.unwrap();
+            unconstrained(backfills.cancel_backfill(job, &[], &request)).await.unwrap();
             let mut trace = self.cluster.trace.lock();
             let is_queued = |run: &&RunRow| {
                 let is_of_backfill = trace.requests.iter().any(|it| it.is_backfill && it.id == run.origin.as_str());
-                is_of_backfill && run.state == RunState::Waiting && run.attempt == 1
+                let is_downstream = run.kind == TriggerKind::After
+                    && trace
+                        .requests
+                        .iter()
+                        .any(|it| it.is_backfill && it.repeats == Some(run.scheduled_at.timestamp_millis()));
+                (is_of_backfill || is_downstream) && run.state == RunState::Waiting && run.attempt == 1
             };
             let cancelled = Vec::from_iter(open.iter().filter(is_queued).map(|run| run.run.to_string()));
             trace.cancelled.extend(cancelled);

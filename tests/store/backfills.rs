@@ -17,6 +17,7 @@ on_both_databases!(
     a_job_that_shares_the_lock_is_not_skipped,
     an_on_time_downstream_run_outlasts_the_backfills_downstream_runs,
     cancelling_leaves_started_runs_and_held_up_triggers,
+    cancelling_reaches_the_downstream_runs_of_a_backfill_only,
     a_backfill_run_keeps_its_host_and_its_crash_reruns,
 );
 
@@ -102,11 +103,13 @@ async fn on_time_triggers_queue_behind_a_backfill_until_an_hour_after_it(db: &Te
     };
     backfill(&host, &[30, 20], false).await;
     let (first, _) = take_next(&host, "up", "job:up").await.unwrap();
+    let (retry, failed) = (next_attempt(&first), first);
+    host.store.retry(&failed, &failure(), retry.run, PAUSE).await.unwrap();
     for when_held in [WhenHeld::Skip, WhenHeld::Wait(MINUTE), WhenHeld::Replace(MINUTE)] {
         assert_eq!(claim_now(when_held).await, "waiting|backfill");
     }
     assert_eq!(db.count("requests", "kind = 'cancel'").await, 0);
-    succeed(&host, &first).await;
+    succeed(&host, &retry).await;
     let (second, age) = take_next(&host, "up", "job:up").await.unwrap();
     assert_eq!(age, 20);
     succeed(&host, &second).await;
@@ -151,11 +154,20 @@ async fn cancelling_leaves_started_runs_and_held_up_triggers(db: &TestDb) {
     let (first, _) = take_next(&host, "up", "job:up").await.unwrap();
     host.store.claim(&host.claim("up", noon())).await.unwrap();
     assert_eq!(backfills.backfill_left(&job("up")).await.unwrap(), 2);
-    assert_eq!(backfills.cancel_backfill(&job("up"), &cancel()).await.unwrap(), 2);
-    assert_eq!(backfills.cancel_backfill(&job("up"), &cancel()).await.unwrap(), 0);
+    assert_eq!(backfills.cancel_backfill(&job("up"), &[], &cancel()).await.unwrap(), 2);
+    assert_eq!(backfills.cancel_backfill(&job("up"), &[], &cancel()).await.unwrap(), 0);
     succeed(&host, &first).await;
     assert_eq!(run_all(&host, "up").await, [0]);
     assert_eq!(backfill(&host, &[30, 20, 10], false).await, [20, 10]);
+}
+
+async fn cancelling_reaches_the_downstream_runs_of_a_backfill_only(db: &TestDb) {
+    let host = host_with(db, &[UP, DOWN]).await;
+    backfill(&host, &[30, 20], false).await;
+    run_all(&host, "up").await;
+    succeed(&host, &host.run(&host.claim("up", ago(1))).await).await;
+    assert_eq!(host.store.backfills().unwrap().cancel_backfill(&job("up"), &["down"], &cancel()).await.unwrap(), 2);
+    assert_eq!(run_all(&host, "down").await, [1]);
 }
 
 async fn a_backfill_run_keeps_its_host_and_its_crash_reruns(db: &TestDb) {

@@ -14,7 +14,7 @@ use crate::job::JobName;
 use crate::operator::cancel::describe_outcome;
 use crate::operator::history::{Found, find, matches_id, newest_run, open_runs, run_by_id};
 use crate::operator::run_details::state_reason;
-use crate::operator::{cancel, parse_reason, pause};
+use crate::operator::{backfill, cancel, parse_reason, pause};
 use crate::store::{Cancel as Cancellation, CancelOutcome, Extensions, OpenStart, RunRow, SharedStore, StoreError};
 use crate::trigger::{RunId, RunState};
 
@@ -36,7 +36,7 @@ pub(super) struct Cancel {
     /// Wait until the run has ended
     #[arg(long)]
     wait: bool,
-    /// Cancel the runs of the job RUN that `rerun --since` has queued and that have not started
+    /// Cancel the runs of the job RUN that `rerun --since` has queued and that have not started, and those of its downstream jobs
     #[arg(long, conflicts_with = "wait")]
     backfill: bool,
 }
@@ -80,10 +80,10 @@ impl Cancel {
         let job = JobName::new(self.run.as_str()).map_err(|error| Failure::usage(error.to_string()))?;
         let row = db.query_checked(async |store| store.job(&job).await)?;
         let row = row.ok_or_else(|| unregistered_job(db, &job, path))?;
-        match db.query(async |store| Extensions::of(store).backfills()?.cancel_backfill(&job, cancellation).await)? {
+        match db.query(async |store| backfill::cancel(store, &job, cancellation).await)? {
             0 => Err(Failure::nothing_to_do(format!("nothing to cancel: job {job} has no queued backfill runs"))),
             count => print(&format!(
-                "Cancelled {} of job {job}.\n{}",
+                "Cancelled {} of the backfill of job {job}.\n{}",
                 counted(count, "queued run"),
                 pause::continuing(&job, row.under_way)
             )),

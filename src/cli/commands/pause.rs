@@ -16,6 +16,9 @@ use crate::operator::parse_reason;
 use crate::operator::pause::{self, InvalidTime, Outcome, PauseTimes};
 use crate::store::{Extensions, PauseRequest};
 
+/// For more owed runs than this, only the command for their period is printed.
+const MAX_LISTED_RUNS: usize = 20;
+
 #[derive(Args, Debug)]
 #[command(after_help = "Examples:
   cronlatch pause backup --reason \"disk is full\"  # Until `cronlatch resume backup`
@@ -102,12 +105,16 @@ impl Plan {
     }
 
     fn pause_all(&self, db: &Database) -> Result<(), Failure> {
+        let earlier = db.query(async |store| Extensions::of(store).pause_windows().windows().await)?;
         let outcome = db.query(async |store| pause::pause_all(store, self.from, &self.request).await)?;
         let Outcome::Done((window, closed)) = outcome else { return Err(self.over("the jobs")) };
         if !window.has_started {
             print(&pause::describe_window(&window))?;
             print_notice("`cronlatch resume --planned --window` withdraws the planned windows");
             return Ok(());
+        }
+        for replaced in earlier.iter().filter(|it| it.has_started && it.job.is_none()) {
+            print(&format!("This replaces the maintenance window that was in effect {}.\n", pause::terms(replaced)))?;
         }
         let jobs = db.query(async |store| store.job_names().await)?;
         if jobs.is_empty() {
@@ -134,7 +141,8 @@ impl Plan {
 
     fn owed_runs(&self, db: &Database, job: &JobName) -> Result<String, Failure> {
         let owed = db.query(async |store| Extensions::of(store).policies().closed_by_pause(job, self.now).await)?;
-        Ok(pause::owed_runs(&owed))
+        let listed = if owed.len() <= MAX_LISTED_RUNS { pause::owed_runs(&owed) } else { String::new() };
+        Ok(listed + &pause::owed_period(job, &owed))
     }
 
     fn over(&self, subject: &str) -> Failure {

@@ -104,8 +104,10 @@ impl Written {
                 let mut dates = (today.year() - 1..=today.year() + 1).filter_map(|year| date(year, month, day));
                 let date = match direction {
                     TimeDirection::Past => dates.rfind(|date| *date <= today),
+                    // A log line can be almost a year old, but a question about the future is about the next weeks.
+                    TimeDirection::Today => dates.rfind(|date| *date <= today + TimeDelta::days(31)),
                     // Not the next such date, or a time that has just passed would pause a job for a year.
-                    _ => dates.min_by_key(|date| (*date - today).abs()),
+                    TimeDirection::Future => dates.min_by_key(|date| (*date - today).abs()),
                 };
                 date.ok_or("there is no such date within a year from now; correct it or add the year")?
             }

@@ -9,13 +9,13 @@ use crate::job::JobName;
 use crate::job::schedule::Schedule;
 use crate::operator::Refusal;
 use crate::operator::history::chain::{Graph, Outcome, Records};
-use crate::store::{Extensions, RegisteredSchedule, SharedStore, StoreError};
-use crate::trigger::{MissedReason, RunId, RunState, Target};
+use crate::store::{Extensions, RegisteredSchedule, RunRow, SharedStore, StoreError};
+use crate::trigger::{MissedReason, RangeKind, RunId, RunState, Target};
 
 /// Enough for a month of a job that runs every minute.
 const MAX_TIMES: usize = 50_000;
 /// How many scheduled times one query reads.
-const BATCH: usize = 1_000;
+pub(super) const BATCH: usize = 1_000;
 
 /// What has become of a scheduled time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -78,7 +78,8 @@ pub(crate) async fn survey(
     }
 
     let targets = registered.iter().filter(|row| row.job == *job).map(|row| row.target.as_str()).collect();
-    let mut judge = Judge { job: job.as_str(), graph, targets, schedules: &schedules, pruned_through: None };
+    let paused = Extensions::of(store).backfills()?.paused_times(job).await?;
+    let mut judge = Judge { job: job.as_str(), graph, targets, paused, schedules: &schedules, pruned_through: None };
     let mut found = Vec::new();
     for batch in times.chunks(BATCH) {
         let within = batch[0]..batch[batch.len() - 1] + TimeDelta::milliseconds(1);
@@ -127,6 +128,7 @@ struct Judge<'a> {
     /// The targets that the job has now.
     targets: BTreeSet<&'a str>,
     schedules: &'a [(&'a RegisteredSchedule, Schedule)],
+    paused: Vec<(Target, Range<DateTime<Utc>>)>,
     pruned_through: Option<DateTime<Utc>>,
 }
 
@@ -142,7 +144,11 @@ impl Judge<'_> {
                 Outcome::Succeeded(_) if has_open_run(records, self.job, at, target) => Standing::Open,
                 Outcome::Succeeded(_) => Standing::Succeeded,
                 Outcome::Active(_) | Outcome::Requested => Standing::Open,
-                Outcome::Ended(run) if run.reason.as_deref() == Some("history_pruned") => Standing::Unknown,
+                Outcome::Ended(run) if is_pruned_record(run) => Standing::Unknown,
+                // Pruning keeps a success for as long as the trigger's own record, but not for a failed rerun.
+                Outcome::Ended(_) if self.is_pruned(at) && !records.has_own_record(self.job, at, target) => {
+                    Standing::Unknown
+                }
                 Outcome::Ended(run) => Standing::Unsuccessful(RunState::as_str(run.state)),
                 Outcome::Unrun(range) if range.reason == MissedReason::Restored.as_str() => Standing::Unknown,
                 Outcome::Unrun(range) => Standing::Unsuccessful(range.kind.as_str()),
@@ -153,20 +159,31 @@ impl Judge<'_> {
         targets.into_iter().map(due_time).collect()
     }
 
+    fn is_pruned(&self, at: DateTime<Utc>) -> bool {
+        self.pruned_through.is_some_and(|through| through >= at)
+    }
+
     fn without_record(&self, records: &Records, at: DateTime<Utc>, target: &str) -> Standing {
         let causes = self.graph.causes(records, self.job, at);
         let is_pending =
             |(row, _): &(&RegisteredSchedule, _)| row.target.as_str() == target && row.caught_up_through < at;
-        if self.pruned_through.is_some_and(|through| through >= at) {
+        if self.is_pruned(at) {
             Standing::Unknown
         } else if causes.iter().flatten().any(|cause| cause.target == target) {
             Standing::Blocked
-        } else if self.schedules.iter().any(is_pending) {
-            Standing::Undecided
-        } else {
+        } else if !self.schedules.iter().any(is_pending) {
             Standing::Unrecorded
+        } else if self.paused.iter().any(|(of, times)| of.as_str() == target && times.contains(&at)) {
+            Standing::Unsuccessful(RangeKind::Paused.as_str())
+        } else {
+            Standing::Undecided
         }
     }
+}
+
+/// Whether the run only records that pruning has made it unknown whether the job ran.
+pub(super) fn is_pruned_record(run: &RunRow) -> bool {
+    run.reason.as_deref() == Some("history_pruned")
 }
 
 fn has_open_run(records: &Records, job: &str, at: DateTime<Utc>, target: &str) -> bool {

@@ -291,6 +291,12 @@ impl Records {
         of_runs.chain(ranges.map(|it| it.range.target.as_str())).collect()
     }
 
+    /// Whether the trigger itself has a run or a range, as opposed to only reruns.
+    pub(crate) fn has_own_record(&self, job: &str, at: DateTime<Utc>, target: &str) -> bool {
+        self.runs(job, at).iter().any(|run| run.scheduled_at == at && run.target.as_str() == target)
+            || self.ranges.iter().any(|it| it.range.job == job && it.range.target.as_str() == target && it.contains(at))
+    }
+
     pub(crate) fn outcome(&self, job: &str, at: DateTime<Utc>, target: &str) -> Outcome<'_> {
         let runs = || self.runs(job, at).iter().rev().filter(|run| run.target.as_str() == target);
         let is_rerun = |request: &OpenStart| {

@@ -6,10 +6,11 @@ use chrono::{DateTime, TimeDelta, Utc};
 
 use crate::fleet::HostName;
 use crate::job::JobName;
+use crate::operator::backfill::{Standing, period_options, survey};
 use crate::operator::history::chain::{Graph, Outcome, Records};
 use crate::operator::history::latest::{Latest, read_latest};
 use crate::operator::history::line::Line;
-use crate::operator::why::{blocked_finding, rerun_command};
+use crate::operator::why::{blocked_finding, rerun_command, rerun_with};
 use crate::operator::{Refusal, timestamp};
 use crate::store::{RunRow, SharedStore, StoreError};
 use crate::trigger::{ManualDetails, RerunOf};
@@ -98,6 +99,18 @@ impl Repetition {
                 let pruned_through = store.job_standing(job).await?.and_then(|state| state.pruned_through);
                 if pruned_through.is_some_and(|through| through >= at) {
                     return Ok(without_run());
+                }
+                let due = survey(store, &graph, job, &(at..at + TimeDelta::milliseconds(1))).await?.unwrap_or_default();
+                match due.iter().find(|time| time.target.as_str() == chosen).map(|time| time.standing) {
+                    // The trigger fell in a pause that has no record yet.
+                    Some(Standing::Unsuccessful(_)) => return Ok(without_run()),
+                    Some(Standing::Unrecorded) => {
+                        let command = rerun_with(name, &format!("{} --include-unrecorded", period_options(at, at)));
+                        return refuse(&format!(
+                            "no trigger is recorded for this time; to run it anyway, use `{command}`"
+                        ));
+                    }
+                    _ => {}
                 }
                 let host = target.map(|host| format!(" on host {host}")).unwrap_or_default();
                 refuse(&format!(

@@ -65,10 +65,13 @@ pub(crate) async fn pause_all(
     }
     let window = PauseWindow { has_started: from.is_none(), ..planned(None, from.unwrap_or(now), request) };
     windows.plan(None, window.from, request).await?;
+    let closed = windows.apply_due().await?;
     if window.has_started {
+        // Only now, so that no job is unpaused in between, which an older daemon would see.
         windows.end_shared(Some(now)).await?;
+        windows.apply_due().await?;
     }
-    Ok(Outcome::Done((window, windows.apply_due().await?)))
+    Ok(Outcome::Done((window, closed)))
 }
 
 fn planned(job: Option<&JobName>, from: DateTime<Utc>, request: &PauseRequest) -> PauseWindow {

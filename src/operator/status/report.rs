@@ -1,5 +1,6 @@
 //! Combines the state of the cluster with its problems, for `cronlatch status` and the API.
 
+use std::collections::HashMap;
 use std::sync::Arc;
 
 use chrono::{DateTime, Utc};
@@ -11,7 +12,7 @@ use crate::operator::drift::Drift;
 use crate::operator::health::{self, HealthInputs, LocalFiles, Problem};
 use crate::operator::redaction::redact_health;
 use crate::operator::time_zones::TzdataReport;
-use crate::store::{RunRow, SharedStore, StoreError};
+use crate::store::{Extensions, RunRow, SharedStore, StoreError};
 
 /// What every form of `status` shows.
 pub(crate) struct Report {
@@ -19,6 +20,8 @@ pub(crate) struct Report {
     pub inputs: HealthInputs,
     pub problems: Vec<Problem>,
     pub tzdata: TzdataReport,
+    /// The scheduled time that each open rerun repeats, by its origin.
+    pub repeats: HashMap<String, DateTime<Utc>>,
     /// Set by a caller that can read the daemon's files.
     pub drift: Option<Drift>,
 }
@@ -55,7 +58,8 @@ impl Report {
         status.open.retain(|run| is_selected(&run.job));
         inputs.pause_windows.retain(|window| window.job.as_deref().is_none_or(is_selected));
         status.paused.retain(|paused| is_selected(&paused.job));
-        Ok(Self { status, inputs, problems, tzdata, drift: None })
+        let repeats = Extensions::of(store).chains().repeated_times(&Vec::from_iter(&status.open)).await?;
+        Ok(Self { status, inputs, problems, tzdata, repeats, drift: None })
     }
 }
 

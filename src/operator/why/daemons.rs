@@ -36,7 +36,8 @@ pub(super) fn unaccounted_hosts<'a>(evidence: &'a Evidence, job: Option<&Job>) -
     behind.filter(|target| !recorded.contains(target)).collect()
 }
 
-/// `host` and `from` describe the next daemon, as they do if the downtime is not on record.
+/// A `no_daemon` finding always describes the next daemon in `host` and `from`, so a downtime that continues has a kind
+/// of its own.
 pub(super) fn downtime_finding(downtime: &Downtime) -> Finding {
     let beginning = match &downtime.beginning {
         Beginning::Stop => String::new(),
@@ -45,12 +46,15 @@ pub(super) fn downtime_finding(downtime: &Downtime) -> Finding {
             " This period begins with the last heartbeat of the daemon on {host}, which crashed or lost the database."
         ),
     };
-    let end = downtime.end.as_ref().map(|end| timestamp::json(end.0));
-    Finding::new("no_daemon", format!("No daemon {downtime}.{beginning}"))
-        .with("host", downtime.end.as_ref().map(|end| end.1.as_str()))
-        .with("from", end.clone())
-        .with("down_from", timestamp::json(downtime.from))
-        .with("down_to", end)
+    let sentence = format!("No daemon {downtime}.{beginning}");
+    let finding = match &downtime.end {
+        Some((at, host)) => Finding::new("no_daemon", sentence)
+            .with("host", host.as_str())
+            .with("from", timestamp::json(*at))
+            .with("down_to", timestamp::json(*at)),
+        None => Finding::new("daemon_down", sentence),
+    };
+    finding.with("down_from", timestamp::json(downtime.from))
 }
 
 /// Returns a finding if the trigger is older than the records and than every registered daemon.

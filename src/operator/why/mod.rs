@@ -24,7 +24,7 @@ pub(crate) use outcome::Outcome;
 pub(crate) use period::{Exception, Period, Streak, Subject};
 pub(crate) use queue::queue_finding;
 pub use unclaimed::describe_missed_reason;
-pub(crate) use upstream::{ChainEvidence, blocked_finding, rerun_command};
+pub(crate) use upstream::{ChainEvidence, blocked_finding, rerun_command, rerun_with};
 
 /// One part of the explanation of a trigger.
 #[derive(Clone, Debug)]

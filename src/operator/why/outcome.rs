@@ -4,7 +4,7 @@ use chrono::{DateTime, TimeDelta, Utc};
 
 use crate::operator::run_details::abnormal_exit;
 use crate::store::{Attempt, MissedRow};
-use crate::trigger::{MissedReason, Origin, RangeKind, RunState, TriggerKind};
+use crate::trigger::{MissedReason, RangeKind, RunState, TriggerKind};
 
 /// How long after it is due a trigger may start and be on time. It allows for another host stepping in.
 pub(super) const ON_TIME_WITHIN: TimeDelta = TimeDelta::seconds(10);
@@ -104,7 +104,7 @@ impl Cause {
     pub(super) fn of_attempts(first: &Attempt, last: &Attempt, splay: Option<TimeDelta>) -> Self {
         let row = &last.row;
         let reason = row.reason.as_deref().and_then(|reason| reason.split("; ").next());
-        let is_manual = row.origin != Origin::schedule();
+        let is_manual = first.row.kind == TriggerKind::Manual;
         let is_off_schedule = !is_manual && !started_on_time(first, splay);
         let outcome = match row.state {
             RunState::Failed => Outcome::Failed,

@@ -116,10 +116,9 @@ pub(super) fn findings(evidence: &Evidence, job: Option<&Job>) -> Vec<Finding> {
         }
         Some(through) if through < evidence.at => {
             let through = timestamp::display(through);
-            Finding::new(
-                "open",
-                format!("No host has claimed it yet. The job's triggers have been processed through {through}."),
-            )
+            let state =
+                if pause_finding(evidence).is_some() { "It is not in the history" } else { "No host has claimed it" };
+            Finding::new("open", format!("{state} yet. The job's triggers have been processed through {through}."))
         }
         Some(_) if job.is_none() => Finding::new(
             "unknown",

@@ -135,11 +135,16 @@ fn repair_command(cause: &Cause<'_>, at: DateTime<Utc>) -> Option<String> {
 /// Returns the command that runs a job for a scheduled time that has no run ID.
 pub(crate) fn rerun_command(job: &str, at: DateTime<Utc>, target: &str) -> String {
     let host = if target.is_empty() { String::new() } else { format!(" --host {}", shell_word(target)) };
-    let (at, name) = (timestamp::argument(at), shell_word(job));
+    rerun_with(job, &format!("--scheduled-at {}{host}", timestamp::argument(at)))
+}
+
+/// Returns a `rerun` command for a job, whatever its name.
+pub(crate) fn rerun_with(job: &str, options: &str) -> String {
+    let name = shell_word(job);
     if job.starts_with('-') {
-        format!("cronlatch rerun --scheduled-at {at}{host} -- {name}")
+        format!("cronlatch rerun {options} -- {name}")
     } else {
-        format!("cronlatch rerun {name} --scheduled-at {at}{host}")
+        format!("cronlatch rerun {name} {options}")
     }
 }
 

@@ -1,7 +1,7 @@
 //! Backfills: reruns of many scheduled times of one job, which are queued at once.
 //!
 //! Each is an owed waiting run with a closed request, as if a host had claimed the rerun and found the lock held. The
-//! waiting policy therefore starts them one by one, oldest first, on daemons of any version. The runs belong to the
+//! waiting policy therefore starts them one by one, oldest first. The runs belong to the
 //! job's backlog, and a scheduled or downstream run that they hold up joins it instead of being skipped.
 //!
 //! The types are `pub` only because [`Runs::backfills`](super::Runs::backfills) mentions them. They are not exported.
@@ -32,6 +32,10 @@ pub struct RegisteredSchedule {
 pub trait Backfills: Send + Sync {
     async fn registered_schedules(&self, jobs: &[&str]) -> Result<Vec<RegisteredSchedule>, StoreError>;
 
+    /// Returns each target of a job with the scheduled times that have fallen due during one of its pauses. Those never
+    /// start by themselves, but get their record only minutes later.
+    async fn paused_times(&self, job: &JobName) -> Result<Vec<(Target, Range<DateTime<Utc>>)>, StoreError>;
+
     /// Returns up to `limit` times within `period` for which the schedule of one of `jobs` has made a run.
     async fn scheduled_runs(
         &self,
@@ -50,10 +54,11 @@ pub trait Backfills: Send + Sync {
         repeats_successes: bool,
     ) -> Result<Vec<(DateTime<Utc>, Target)>, StoreError>;
 
-    /// Cancels the backfill runs of a job that have not started, and returns their number.
-    async fn cancel_backfill(&self, job: &JobName, cancel: &Cancel) -> Result<usize, StoreError>;
+    /// Cancels the runs that have not started of a job's backfills, and those that any backfill has caused for the job
+    /// or its `downstream` jobs. Returns their number.
+    async fn cancel_backfill(&self, job: &JobName, downstream: &[&str], cancel: &Cancel) -> Result<usize, StoreError>;
 
-    /// Counts the runs that [`Self::cancel_backfill`] would cancel.
+    /// Counts the job's runs that [`Self::cancel_backfill`] would cancel.
     async fn backfill_left(&self, job: &JobName) -> Result<usize, StoreError>;
 }
 
@@ -61,6 +66,11 @@ pub trait Backfills: Send + Sync {
 impl<B: Backend> Backfills for B {
     async fn registered_schedules(&self, jobs: &[&str]) -> Result<Vec<RegisteredSchedule>, StoreError> {
         self.read("read schedules", SCHEDULES).bind(jobs).map(registered_schedule).await
+    }
+
+    async fn paused_times(&self, job: &JobName) -> Result<Vec<(Target, Range<DateTime<Utc>>)>, StoreError> {
+        let query = self.read("list recent pauses", PAUSED_TIMES).bind(job);
+        query.map(|row| Ok((column(row, "target")?, column(row, "paused_from")?..column(row, "paused_until")?))).await
     }
 
     async fn scheduled_runs(
@@ -92,12 +102,19 @@ impl<B: Backend> Backfills for B {
         query.map(|row| Ok((column(row, "rerun_at")?, column(row, "target")?))).await
     }
 
-    async fn cancel_backfill(&self, job: &JobName, cancel: &Cancel) -> Result<usize, StoreError> {
-        Ok(self.write("cancel a backfill", CANCEL).bind(job).bind(cancel.describe()).rows().await?.len())
+    async fn cancel_backfill(&self, job: &JobName, downstream: &[&str], cancel: &Cancel) -> Result<usize, StoreError> {
+        Ok(self
+            .write("cancel a backfill", CANCEL)
+            .bind(job)
+            .bind(downstream)
+            .bind(cancel.describe())
+            .rows()
+            .await?
+            .len())
     }
 
     async fn backfill_left(&self, job: &JobName) -> Result<usize, StoreError> {
-        Ok(self.read("count the rest of a backfill", LEFT).bind(job).rows().await?.len())
+        Ok(self.read("count the rest of a backfill", LEFT).bind(job).bind(Vec::<&str>::new()).rows().await?.len())
     }
 }
 
@@ -114,6 +131,20 @@ const SCHEDULES: Sql = Sql::Composed(|dialect| {
     format!(
         "SELECT job, target, schedule, caught_up_through FROM job_progress WHERE job {} AND digest <> ''",
         dialect.in_list("$1")
+    )
+});
+
+/// With `splay`, a time near the end of a pause is due only after it, and runs.
+const PAUSED_TIMES: Sql = Sql::Composed(|dialect| {
+    let end = format!("{}(coalesce(u.paused_until, c.now), c.now)", dialect.least());
+    let delay = "(-coalesce(p.start_delay_ms, (SELECT max(y.start_delay_ms) FROM job_policies y
+                                               WHERE y.job = p.job AND y.digest = p.digest), 0))";
+    format!(
+        "SELECT p.target, u.paused_from, {} AS paused_until
+         FROM {} CROSS JOIN job_progress p JOIN pauses u ON u.job = p.job
+         WHERE p.job = $1 AND p.digest <> '' AND {end} > p.caught_up_through",
+        dialect.plus_millis(&end, delay),
+        dialect.clock()
     )
 });
 
@@ -162,18 +193,22 @@ const QUEUE: Sql = Sql::Composed(|dialect| {
 }
 });
 
-/// Selects the backfill runs of job `$1` that have not started. A retry is part of a run in progress.
+/// Selects the backfill runs of job `$1` and its downstream jobs `$2` that have not started. A retry is part of a run in
+/// progress.
 fn not_started(dialect: Dialect) -> String {
     format!(
-        "job = $1 AND state IN ('waiting', 'claimed', 'running') AND state = 'waiting' AND attempt = 1
-         AND EXISTS (SELECT 1 FROM requests q WHERE q.id = {} AND q.is_backfill)",
-        dialect.pick("cronlatch_request_of_v1(runs.origin)", "runs.origin")
+        "(job = $1 OR job {downstream}) AND state IN ('waiting', 'claimed', 'running') AND state = 'waiting' AND attempt = 1
+         AND (job = $1 AND EXISTS (SELECT 1 FROM requests q WHERE q.id = {request} AND q.is_backfill)
+              OR trigger = 'after' AND backlog
+                 AND EXISTS (SELECT 1 FROM requests q WHERE q.rerun_at = runs.scheduled_at AND q.is_backfill))",
+        downstream = dialect.in_list("$2"),
+        request = dialect.pick("cronlatch_request_of_v1(runs.origin)", "runs.origin")
     )
 }
 
 const CANCEL: Sql = Sql::Composed(|dialect| {
     format!(
-        "UPDATE runs SET state = 'cancelled', reason = $2, finished_at = cronlatch_now_v1() WHERE {} RETURNING id",
+        "UPDATE runs SET state = 'cancelled', reason = $3, finished_at = cronlatch_now_v1() WHERE {} RETURNING id",
         not_started(dialect)
     )
 });

@@ -82,7 +82,10 @@ impl Rerun {
         }
         let at = match time.day(zone, Utc::now(), TimeDirection::Past) {
             Some(day) => db.query(async |store| only_time_of_day(store, &job, &day).await)??,
-            None => span.start,
+            None => {
+                let unscheduled = db.config().job(&job).filter(|job| !job.schedule.has_trigger_at(span.start));
+                unscheduled.and_then(|job| job.trigger_starting_in(&span)).unwrap_or(span.start)
+            }
         };
         let host = self.host.as_ref().map(HostName::as_str);
         let refusal = match db.query(async |store| Repetition::of_time(store, &job, at, host).await)? {

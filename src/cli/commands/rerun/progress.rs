@@ -25,10 +25,10 @@ impl Progress<'_> {
         let jobs = Vec::from_iter([self.job.as_str()].into_iter().chain(graph.descendants([self.job.as_str()])));
         let mut failed = 0;
         for (index, time) in times.iter().enumerate() {
-            let runs = self.until_ended(&jobs, time)?;
-            let results = Vec::from_iter(runs.iter().map(describe)).join("; ");
-            print_stderr(&format!("[{}/{}] {}: {results}\n", index + 1, times.len(), timestamp::display(time.at)));
-            failed += usize::from(runs.iter().any(|run| run.state != RunState::Succeeded));
+            let results = self.until_ended(&graph, &jobs, time)?;
+            let text = Vec::from_iter(results.iter().map(|(text, _)| text.as_str())).join("; ");
+            print_stderr(&format!("[{}/{}] {}: {text}\n", index + 1, times.len(), timestamp::display(time.at)));
+            failed += usize::from(results.iter().any(|(_, has_succeeded)| !has_succeeded));
         }
         match failed {
             0 => Ok(()),
@@ -37,11 +37,11 @@ impl Progress<'_> {
     }
 
     /// Waits out a database outage, because the runs do not depend on this command.
-    fn until_ended(&self, jobs: &[&str], time: &DueTime) -> Result<Vec<RunRow>, Failure> {
+    fn until_ended(&self, graph: &Graph, jobs: &[&str], time: &DueTime) -> Result<Vec<(String, bool)>, Failure> {
         let mut is_unreachable = false;
         loop {
-            match self.db.query(async |store| final_runs(store, jobs, time).await) {
-                Ok(Some(runs)) => return Ok(runs),
+            match self.db.query(async |store| results(store, graph, jobs, time).await) {
+                Ok(Some(results)) => return Ok(results),
                 Ok(None) => is_unreachable = false,
                 Err(failure) if !failure.is_unavailable() => return Err(failure),
                 Err(failure) if !std::mem::replace(&mut is_unreachable, true) => {
@@ -54,16 +54,31 @@ impl Progress<'_> {
     }
 }
 
-/// Returns the last run of each job that has one for the time, or `None` while any is open. A run ends in the
-/// transaction that queues its retry or its downstream runs.
-async fn final_runs(store: &SharedStore, jobs: &[&str], time: &DueTime) -> Result<Option<Vec<RunRow>>, StoreError> {
-    let records = Records::read_at(store, jobs, time.at).await?;
+/// Describes how each job ended for the time, with whether it succeeded, or returns `None` while any has an open run. A
+/// run ends in the transaction that queues its retry or its downstream runs.
+async fn results(
+    store: &SharedStore,
+    graph: &Graph,
+    jobs: &[&str],
+    time: &DueTime,
+) -> Result<Option<Vec<(String, bool)>>, StoreError> {
+    let mut related = graph.ancestors(jobs.iter().copied());
+    related.extend(jobs);
+    let records = Records::read_at(store, &Vec::from_iter(related), time.at).await?;
     let runs = |job: &str| records.runs(job, time.at).iter().filter(|run| run.target == time.target);
     let is_open = |job: &&str| {
         runs(job).any(|run| !run.state.is_final())
             || matches!(records.outcome(job, time.at, time.target.as_str()), Outcome::Requested)
     };
-    Ok((!jobs.iter().any(is_open)).then(|| jobs.iter().filter_map(|job| runs(job).next_back().cloned()).collect()))
+    let result = |job: &&str| match runs(job).next_back() {
+        Some(run) => Some((describe(run), run.state == RunState::Succeeded)),
+        None => {
+            let mut causes = graph.causes(&records, job, time.at).into_iter().flatten();
+            let cause = causes.find(|cause| cause.target == time.target.as_str())?;
+            Some((format!("{job} is blocked by {}", cause.job), false))
+        }
+    };
+    Ok((!jobs.iter().any(is_open)).then(|| jobs.iter().filter_map(result).collect()))
 }
 
 fn describe(run: &RunRow) -> String {

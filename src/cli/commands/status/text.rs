@@ -70,7 +70,8 @@ pub(super) fn render(report: &Report, now: DateTime<Utc>) -> String {
     let is_disk_full = problems.iter().any(|problem| problem.kind == Kind::DiskFull);
     let dead = status.roll.gone.iter().filter(|_| !is_disk_full).map(|host| dead_host_cells(host, tzdata, now));
     let requests = status.asked.iter().map(|request| request_cells(request, now));
-    let runs = status.open.iter().map(|run| run_cells(run, now)).chain(requests);
+    let runs =
+        status.open.iter().map(|run| run_cells(run, report.repeats.get(run.origin.as_str()), now)).chain(requests);
     let parts = [
         restore_warning(&status.counter, now),
         verdict_line(report),
@@ -143,10 +144,11 @@ fn dead_host_cells(host: &HostRow, tzdata: &TzdataReport, now: DateTime<Utc>) ->
     cells
 }
 
-fn run_cells(run: &RunRow, now: DateTime<Utc>) -> Vec<String> {
+/// A rerun is listed with the time that it `repeats`.
+fn run_cells(run: &RunRow, repeats: Option<&DateTime<Utc>>, now: DateTime<Utc>) -> Vec<String> {
     vec![
         run.job.clone(),
-        timestamp::display(run.scheduled_at),
+        timestamp::display(*repeats.unwrap_or(&run.scheduled_at)),
         run.state.to_string(),
         run.host.clone().unwrap_or_else(|| run.target.as_str().to_owned()),
         timestamp::ago(state_since(run).min(now), now),

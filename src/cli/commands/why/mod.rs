@@ -65,7 +65,7 @@ impl Why {
         db.config().jobs.iter().for_each(|job| graph.add_unregistered(job));
         let context = db.query(async |store| JobContext::gather(store, &name).await)?;
         let subject = Subject { name: &name, job: job.as_ref(), context, graph, uptime: db.query(Uptime::read)? };
-        let range = span()?.map(|range| under_earlier_rules(subject.job, range));
+        let range = span()?.map(|range| as_scheduled(subject.job, range));
         let (since, period) = db.query(async |store| match &range {
             Some(range) => Ok((range.start, subject.survey(store, range).await?)),
             None => subject.search(store).await,
@@ -180,10 +180,12 @@ impl Answer<'_> {
     }
 }
 
-/// If `range` is a single time without a trigger, and earlier time zone rules put that trigger at another time, returns
-/// that time instead.
-fn under_earlier_rules(job: Option<&Job>, range: Range<DateTime<Utc>>) -> Range<DateTime<Utc>> {
+/// If `range` is a single time without a trigger, returns the trigger that `splay` delays to it, or that earlier time
+/// zone rules put at another time.
+fn as_scheduled(job: Option<&Job>, range: Range<DateTime<Utc>>) -> Range<DateTime<Utc>> {
     let second = TimeDelta::seconds(1);
     let job = job.filter(|job| range.end - range.start == second && !job.schedule.has_trigger_at(range.start));
-    job.and_then(|job| job.schedule.trigger_under_earlier_rules(range.start)).map_or(range, |at| at..at + second)
+    let trigger =
+        |job: &Job| job.trigger_starting_in(&range).or_else(|| job.schedule.trigger_under_earlier_rules(range.start));
+    job.and_then(trigger).map_or(range, |at| at..at + second)
 }

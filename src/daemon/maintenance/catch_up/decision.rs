@@ -98,7 +98,10 @@ pub(super) fn decide(
     let edited_at = progress.edited_at.map_or(settled, |at| at.max(settled));
     let through = builder.limit_to_whole_periods(edited_at, through);
     let edited_at = edited_at.min(through);
-    let over = |pause: &Pause| Some((last_before(job, pause), pause.until.filter(|until| *until <= through)?));
+    let over = |pause: &Pause| {
+        let until = pause.until.filter(|until| *until <= through)?;
+        Some((last_before(job, pause.from), last_before(job, until)))
+    };
     let ended: Vec<_> = progress.pauses.iter().filter_map(over).collect();
     builder.account_for_edit(settled, edited_at, &ended);
     builder.account_for_blackouts(&job.schedule, edited_at, through);
@@ -141,7 +144,7 @@ impl PlanBuilder<'_> {
         // A paused job gets no late runs.
         let is_paused = self.progress.pauses.iter().any(|pause| continues_at(self.bounds.now)(&pause));
         self.paused_from = is_paused.then_some(pause.from);
-        self.limit_to_before_blackout(settled, before_blackout.min(last_before(self.job, pause)))
+        self.limit_to_before_blackout(settled, before_blackout.min(last_before(self.job, pause.from)))
     }
 
     /// Limits `through` to the last trigger before a blackout that has not ended. It has ended if no trigger follows.
@@ -300,10 +303,11 @@ impl PlanBuilder<'_> {
     }
 }
 
-/// Returns the time up to which triggers precede a pause. A planned pause often starts at a trigger, which is part of it.
-fn last_before(job: &Job, pause: &Pause) -> DateTime<Utc> {
-    let before = pause.from - TimeDelta::milliseconds(1);
-    if job.schedule.next_after(before) == Some(pause.from) { before } else { pause.from }
+/// Returns the time up to which triggers precede the start or end of a pause. Both often fall on a trigger: the one at
+/// the start is paused, and the one at the end runs.
+fn last_before(job: &Job, edge: DateTime<Utc>) -> DateTime<Utc> {
+    let before = edge - TimeDelta::milliseconds(1);
+    if job.schedule.next_after(before) == Some(edge) { before } else { edge }
 }
 
 /// Returns the time until the trigger after `at` is due.

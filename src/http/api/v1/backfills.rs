@@ -15,9 +15,9 @@ use super::triggers::conflict;
 use crate::http::api::state::ApiState;
 use crate::http::problem::Problem;
 use crate::job::instant::{self, TimeDirection};
-use crate::operator::backfill::{Backfill, BackfillTime};
+use crate::operator::backfill::{self, Backfill, BackfillTime};
 use crate::operator::manual_run::LocalJob;
-use crate::store::{Cancel, Extensions};
+use crate::store::Cancel;
 
 const FIELDS: [&str; 8] =
     ["since", "until", "host", "dry_run", "include_unrecorded", "include_succeeded", "reason", "even_if_paused"];
@@ -137,6 +137,6 @@ pub async fn cancel_backfill(
     let job = lookup::job_name(name)?;
     lookup::registered_job(&api, &job).await?;
     let cancel = Cancel { reason: input.reason()?, by: caller.name(&api.host).await };
-    let cancelled = Extensions::of(&api.store).backfills()?.cancel_backfill(&job, &cancel).await?;
+    let cancelled = backfill::cancel(&api.store, &job, &cancel).await?;
     caller.json(&BackfillCancelled { job: job.to_string(), cancelled })
 }

@@ -14,7 +14,7 @@ use crate::operator::history::page::{PageFilter, Position};
 use crate::operator::history::{Found, find, newest, run_by_id};
 use crate::operator::history::{StateFilter, entries, parse_state_filter};
 use crate::operator::redaction::Visibility;
-use crate::operator::run_details::RunContext;
+use crate::operator::run_details::{RunContext, name_downtimes};
 use crate::operator::why::{Evidence, Finding, JobContext};
 use crate::store::{RunFilter, RunRow, SharedStore, StoreError};
 use crate::trigger::RunId;
@@ -86,7 +86,8 @@ impl RunListQuery {
             let filter = PageFilter { job: self.job.clone(), host, states, since, until, cursor, limit: RUNS_PER_PAGE };
             filter.read(store).await?.entries
         };
-        Line::name_blockers(store, Line::read(store, found).await?).await
+        let lines = Line::name_blockers(store, Line::read(store, found).await?).await?;
+        name_downtimes(store, &[], lines).await
     }
 }
 

@@ -74,10 +74,10 @@ pub fn state_badge(state: RunState) -> Markup {
 }
 
 /// Explains a run's state, and names the holder that blocked it.
-pub fn run_reason(row: &RunRow, blocker: Option<&HeldBy>, now: DateTime<Utc>) -> Markup {
+pub fn run_reason(row: &RunRow, blocker: Option<&HeldBy>, zone: Tz, now: DateTime<Utc>) -> Markup {
     html! {
         @if let Some(why) = explain_state(row, now) {
-            (why)
+            (super::prose::with_local_times(&why, zone))
             @match (row.blocked_by, blocker) {
                 (Some(run), Some(HeldBy { job: Some(job), host, .. })) => {
                     " (" a href=(run_path(run)) title=(format!("Run {}", run.short())) { (format_holder(Some(job), host.as_deref())) } ")"

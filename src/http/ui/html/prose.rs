@@ -2,13 +2,13 @@
 
 use std::sync::LazyLock;
 
-use chrono::NaiveDateTime;
 use chrono_tz::Tz;
 use maud::{Markup, html};
-use regex::{Captures, Regex};
+use regex::Regex;
 
 use super::components::zoned;
 use crate::http::ui::paths::{link, run_path};
+use crate::operator::timestamp::convert_within;
 use crate::trigger::RunId;
 
 /// Renders text in backticks as code, links run IDs and shows times in `zone`. `run` is the run that the message is
@@ -34,13 +34,7 @@ pub fn prose(text: &str, run: Option<RunId>, zone: Tz) -> Markup {
 
 /// Converts the times that [`utc`](crate::operator::timestamp::utc) has formatted to `zone`.
 pub fn with_local_times(text: &str, zone: Tz) -> String {
-    static TIME: LazyLock<Regex> =
-        LazyLock::new(|| Regex::new(r"[0-9]{4}-[0-9]{2}-[0-9]{2} [0-9:]{8}Z").expect("a valid pattern"));
-    let convert = |found: &Captures<'_>| match NaiveDateTime::parse_from_str(&found[0], "%Y-%m-%d %H:%M:%SZ") {
-        Ok(at) => zoned(at.and_utc(), zone),
-        Err(_) => found[0].to_owned(),
-    };
-    TIME.replace_all(text, convert).into_owned()
+    convert_within(text, |at| zoned(at, zone))
 }
 
 #[cfg(test)]

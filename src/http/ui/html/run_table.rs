@@ -64,7 +64,7 @@ fn run_row(
             td.at { (relative_and_absolute_time(row.scheduled_at, zone, now)) }
             td.took { @if let Some(duration) = run_duration(row) { (duration) } }
             td.host { @if let Some(host) = &row.host { (host) } }
-            td.why { (run_reason(row, blocker, now)) @if let Some(remark) = remark { " " span.soft { (remark) } } }
+            td.why { (run_reason(row, blocker, zone, now)) @if let Some(remark) = remark { " " span.soft { (remark) } } }
         }
     }
 }

@@ -239,7 +239,7 @@ fn detail_list(
     let started_by = context.started_by.as_ref();
     let rerun_of = started_by.and_then(|started_by| started_by.particulars.rerun_of);
     let parameter_text = started_by.map(parameters).filter(|parameter_text| !parameter_text.is_empty());
-    let why = html! { (run_reason(row, context.held.as_ref(), now)) };
+    let why = html! { (run_reason(row, context.held.as_ref(), zone, now)) };
     let held = context.held.as_ref().filter(|_| row.blocked_by.is_none()).map(describe_holder);
     let fields = [
         ("Job", Some(job_link(&row.job))),

@@ -80,7 +80,7 @@ fn waiting_item(view: &Overview<'_>, run: &RunRow) -> Markup {
                 (state_link(run))
                 (job_link(&run.job))
                 span.soft {
-                    (run_reason(run, view.snapshot.blockers.get(&run.run), view.now))
+                    (run_reason(run, view.snapshot.blockers.get(&run.run), view.ui.timezone, view.now))
                     @if let Some(until) = run.wait_until { ", times out " (relative_time(until, view.ui.timezone, view.now)) }
                 }
             }
@@ -116,7 +116,7 @@ fn blocked_item(view: &Overview<'_>, count: usize, run: &RunRow) -> Markup {
                         }
                         ", most recently "
                     }
-                    (relative_time(run.scheduled_at, view.ui.timezone, view.now)) ": " (run_reason(run, view.snapshot.blockers.get(&run.run), view.now))
+                    (relative_time(run.scheduled_at, view.ui.timezone, view.now)) ": " (run_reason(run, view.snapshot.blockers.get(&run.run), view.ui.timezone, view.now))
                 }
             }
         }

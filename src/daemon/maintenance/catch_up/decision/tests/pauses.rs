@@ -27,6 +27,15 @@ fn a_trigger_at_the_start_of_a_pause_is_part_of_it() {
 }
 
 #[test]
+fn a_trigger_at_the_end_of_a_pause_is_caught_up() {
+    let pauses = vec![Pause { from: clock("01:45:00"), until: Some(clock("03:00:00")) }];
+    let progress = JobProgress { pauses, ..progress(clock("01:30:00"), &[]) };
+    let plan = decided(&job(HOURLY, DAY), &progress, clock("03:45:00")).expect("there are gaps");
+    assert_eq!(only_range(&plan), (RangeKind::Paused, clock("02:00:00"), clock("02:00:00"), 1, MissedReason::Paused));
+    assert_eq!(Vec::from_iter(plan.late.iter().map(|run| run.scheduled_at)), [clock("03:00:00")]);
+}
+
+#[test]
 fn each_of_two_pauses_is_a_row_of_its_own() {
     let job = job(HOURLY, DAY);
     let pause = |from, until| Pause { from: clock(from), until: Some(clock(until)) };
