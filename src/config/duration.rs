@@ -120,8 +120,10 @@ impl Bounds {
     /// Gives both readings of zero, for the keys where it can mean "not at all" as well as "no limit".
     fn shortest(self, key: &str) -> Option<String> {
         let advice = match key {
-            "wait_for" => "To skip a run instead of waiting, remove the key and use `overlap = \"skip\"`.".to_owned(),
-            "catch_up_max_age" => "To catch up nothing, remove the key and use `catch_up = \"none\"`.".to_owned(),
+            "wait_for" => {
+                "To skip a run instead of waiting, remove the key and change `overlap` to \"skip\".".to_owned()
+            }
+            "catch_up_max_age" => "To catch up nothing, remove the key and set `catch_up` to \"none\".".to_owned(),
             "keep" | "start_deadline" => format!("For the shortest time, use `{key} = \"{}\"`.", format(self.min)),
             _ => return None,
         };

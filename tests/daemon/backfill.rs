@@ -116,7 +116,7 @@ fn on_time_triggers_wait_for_a_backfill_and_the_rest_can_be_cancelled() {
     eventually("two triggers wait", WAIT_TIMEOUT, || is_running() && has_reason("backfill") >= 2);
     let held_up = database.query("SELECT id::text FROM runs WHERE reason = 'backfill'");
     assert!(
-        cli(&["status"]).stdout.contains("2026-01-01 00:00:01Z"),
+        cli(&["status"]).stdout.contains("2026-01-01 00:16:39Z"),
         "a queued run is listed with the time that it repeats"
     );
     let cancelled = cli(&["cancel", "a", "--backfill"]);

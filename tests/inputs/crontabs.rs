@@ -82,7 +82,7 @@ fn seven_fields_are_imported_with_equal_run_times() {
     let output = import(&sample("seconds.crontab"));
     assert!(output.stdout.contains("schedule = \"*/10 * * * * * *\"\n"), "{output:?}");
     assert!(output.stdout.contains("shell = \"/usr/local/bin/poll\"\n"), "{output:?}");
-    assert!(output.stderr.contains("267840    267840    Fri 01-01 00:00:10, "), "{output:?}");
+    assert!(output.stderr.contains("267840    267840    Fri Jan 01 00:00:10, "), "{output:?}");
     assert!(output.code == 0 && output.stderr.contains("All run times are the same"), "{output:?}");
 }
 

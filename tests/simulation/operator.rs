@@ -217,7 +217,7 @@ impl Operator {
         }
         let until = ends_by_itself.then(|| date(now() + lasts));
         let request = PauseRequest { by: USER.to_owned(), reason: None, until };
-        if let Done(_) = pause::pause_job(&self.store, &name(job), None, &request, "").await.unwrap() {
+        if let Done(_) = pause::pause_job(&self.store, &name(job), None, &request, date(now()), "").await.unwrap() {
             let index = self.cluster.period(job, State::Paused, lasts).await;
             match until {
                 // It has ended on time, even if the hosts were suspended.
@@ -243,7 +243,10 @@ impl Operator {
         let start = (delay > 0).then(|| date(from));
         let is_stored = match job {
             Some(job) => {
-                matches!(pause::pause_job(&self.store, &name(job), start, &request, "").await.unwrap(), Done(_))
+                matches!(
+                    pause::pause_job(&self.store, &name(job), start, &request, date(now()), "").await.unwrap(),
+                    Done(_)
+                )
             }
             None => matches!(pause::pause_all(&self.store, start, &request).await.unwrap(), Done(_)),
         };

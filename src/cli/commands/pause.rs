@@ -97,7 +97,7 @@ fn warn(text: &str) {
 impl Plan {
     fn pause(&self, db: &Database, job: &JobName) -> Result<(), Failure> {
         let hint = format!("you run `cronlatch resume {job}`");
-        match db.query(async |store| pause::pause_job(store, job, self.from, &self.request, &hint).await)? {
+        match db.query(async |store| pause::pause_job(store, job, self.from, &self.request, self.now, &hint).await)? {
             Outcome::Done(text) => print(&(text + &self.owed_runs(db, job)?)),
             Outcome::Over => Err(self.over(&format!("job {job}"))),
             Outcome::Unknown => Err(never_loaded(job)),

@@ -163,7 +163,7 @@ impl Submission<'_> {
         let times = PauseTimes { from: self.fields.get("from"), until: self.fields.get("until"), duration: None };
         let (from, until) = times.resolve(self.ui.timezone, now).map_err(|it| invalid_field(it.field, &it.error))?;
         let request = PauseRequest { by: self.by.clone(), reason: self.reason()?, until };
-        match pause::pause_job(store, &name, from, &request, "it is resumed").await? {
+        match pause::pause_job(store, &name, from, &request, now, "it is resumed").await? {
             Outcome::Done(text) => Ok((text + &times.warnings().join(" ")).into()),
             Outcome::Over => {
                 let now = timestamp::utc(now);

@@ -105,7 +105,7 @@ impl Written {
                 let date = match direction {
                     TimeDirection::Past => dates.rfind(|date| *date <= today),
                     // A log line can be almost a year old, but a question about the future is about the next weeks.
-                    TimeDirection::Today => dates.rfind(|date| *date <= today + TimeDelta::days(31)),
+                    TimeDirection::Today => dates.rfind(|date| *date <= today + TimeDelta::days(62)),
                     // Not the next such date, or a time that has just passed would pause a job for a year.
                     TimeDirection::Future => dates.min_by_key(|date| (*date - today).abs()),
                 };

@@ -22,12 +22,13 @@ pub(crate) enum Outcome<T> {
 }
 
 /// Gives a job its own pause, or plans one that starts at `from`. Returns the message, in which `resume_hint` follows
-/// "until" if the pause has no end.
+/// "until" if the pause has no end. `now` is the time from which the request's end was computed.
 pub(crate) async fn pause_job(
     store: &SharedStore,
     job: &JobName,
     from: Option<DateTime<Utc>>,
     request: &PauseRequest,
+    now: DateTime<Utc>,
     resume_hint: &str,
 ) -> Result<Outcome<String>, StoreError> {
     let windows = Extensions::of(store).pause_windows();
@@ -43,7 +44,7 @@ pub(crate) async fn pause_job(
         Paused::Unknown => return Ok(Outcome::Unknown),
     };
     windows.apply_due().await?;
-    let mut text = paused(job, from, request.until, row.now, resume_hint);
+    let mut text = paused(job, from, request.until, now, resume_hint);
     let outlasts = |window: &&PauseWindow| request.until.is_some_and(|until| window.contains(until));
     for window in windows.holding(job).await?.iter().filter(outlasts) {
         text += &format!("A maintenance window keeps it paused {}.\n", terms(window));

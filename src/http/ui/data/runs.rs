@@ -19,6 +19,9 @@ use crate::operator::why::{Evidence, Finding, JobContext};
 use crate::store::{RunFilter, RunRow, SharedStore, StoreError};
 use crate::trigger::RunId;
 
+/// Turns a typed time into the start or the end of a period.
+type Resolve = fn(&instant::TimeInput, Tz, DateTime<Utc>, TimeDirection) -> Result<DateTime<Utc>, String>;
+
 pub const RUNS_PER_PAGE: u32 = 50;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
@@ -41,14 +44,7 @@ pub struct RunScope {
 impl RunScope {
     /// Reads the fields `host`, `since` and `until`. An error is a message for the user.
     pub fn parse(fields: &Fields, zone: Tz, now: DateTime<Utc>) -> Result<Self, String> {
-        let time = |field,
-                    label,
-                    resolve: fn(
-            &instant::TimeInput,
-            Tz,
-            DateTime<Utc>,
-            TimeDirection,
-        ) -> Result<DateTime<Utc>, String>| {
+        let time = |field, label, resolve: Resolve| {
             let time = fields.get(field).map(|text| resolve(&instant::parse(text)?, zone, now, TimeDirection::Past));
             time.transpose().map_err(|error| format!("Invalid {label} time: {error}"))
         };

@@ -12,7 +12,7 @@ use crate::http::ui::paths::{job_path, run_path};
 use crate::job::tzdata;
 use crate::operator::run_details::describe_holder;
 use crate::operator::run_details::explain_state;
-use crate::operator::timestamp::json;
+use crate::operator::timestamp::{convert_within, json};
 use crate::operator::why::queue_finding;
 use crate::store::HeldBy;
 use crate::store::{PausedJob, RunRow};
@@ -77,7 +77,7 @@ pub fn state_badge(state: RunState) -> Markup {
 pub fn run_reason(row: &RunRow, blocker: Option<&HeldBy>, zone: Tz, now: DateTime<Utc>) -> Markup {
     html! {
         @if let Some(why) = explain_state(row, now) {
-            (super::prose::with_local_times(&why, zone))
+            (convert_within(&why, |at| zoned(at, zone)))
             @match (row.blocked_by, blocker) {
                 (Some(run), Some(HeldBy { job: Some(job), host, .. })) => {
                     " (" a href=(run_path(run)) title=(format!("Run {}", run.short())) { (format_holder(Some(job), host.as_deref())) } ")"
