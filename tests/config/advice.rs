@@ -48,7 +48,8 @@ fn follow_advice(keys: &[(&str, &str)], values: &str) {
             let Some(problem) = problems_with(&format!("{key} = {value}")).pop() else { continue };
             let mut fixes: Vec<_> = suggestion.captures_iter(&problem).map(|found| found[1].to_owned()).collect();
             fixes.extend(problem.contains("remove the key").then(String::new));
-            let needs_other_key = ["Raise `ttl`", "systemd-run", "to a file"].iter().any(|it| problem.contains(it));
+            let needs_other_key =
+                ["Raise `ttl`", "systemd-run", "to a file", "with a `schedule`"].iter().any(|it| problem.contains(it));
             assert!(needs_other_key || !fixes.is_empty(), "{problem}");
             for fix in fixes.iter().filter(|_| !needs_other_key) {
                 assert_eq!(problems_with(fix), Vec::<String>::new(), "{problem}");
