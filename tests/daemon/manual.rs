@@ -194,7 +194,10 @@ fn a_paused_job_runs_manually_only_with_even_if_paused() {
     assert_eq!(cli(&["trigger", "holder"]).code, 0);
     wait_for_beat(&fleet, "holder");
     let queued = cli(&["trigger", "job"]);
-    assert!(queued.code == 0 && queued.stderr.contains("is waiting (no_room)"), "{queued:?}");
+    // A full host claims the run and then requeues it. The command returns with whichever state it sees first.
+    let is_reported = ["was claimed by a", "is waiting (no_room)"].iter().any(|state| queued.stderr.contains(state));
+    assert!(queued.code == 0 && is_reported, "{queued:?}");
+    database.wait_for_run("job", "waits", |run| run.state == "waiting" && run.reason.as_deref() == Some("no_room"));
     assert_eq!(cli(&["pause", "job"]).code, 0);
     finish_first_runs(&fleet);
     let missed = database.wait_for_run("job", "is missed", |run| run.state == "missed");
