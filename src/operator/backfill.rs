@@ -151,16 +151,16 @@ impl Backfill {
         let blocked = format!("blocked by an upstream job ({upstream}). Rerun that job for the period instead");
         let sentence = |(standing, count)| {
             let why = match standing {
-                Standing::Succeeded => "already succeeded. To repeat them, use `--include-succeeded`",
+                Standing::Succeeded => "already succeeded. To repeat such times, use `--include-succeeded`",
                 Standing::Open => "already queued or running",
                 Standing::Blocked => &blocked,
                 Standing::Undecided => "no daemon has decided yet whether to catch up. Try again later",
                 Standing::Unrecorded => {
-                    "no record, because the job did not exist or had another schedule. To run them, use \
+                    "no record, because the job did not exist or had another schedule. To run such times, use \
                      `--include-unrecorded`"
                 }
                 Standing::Unknown => {
-                    "the history is pruned or lost, so they may have succeeded. To run them, use both \
+                    "the history is pruned or lost, so a success may be missing from it. To run such times, use both \
                      `--include-succeeded` and `--include-unrecorded`"
                 }
                 Standing::Unsuccessful(_) => return None,
