@@ -1,5 +1,5 @@
 -- Creates two least-privilege PostgreSQL roles for cronlatch. The tables keep their current owner, and only that role
--- can upgrade the schema with `cronlatch migrate`. See docs/security.md.
+-- can upgrade the schema with `cronlatch migrate`. See docs/database.md.
 --
 --   cronlatch_daemon   for daemons and all commands except `migrate`
 --   cronlatch_reader   for dashboards and read-only commands: status, runs, logs, locks, hosts, why, contention

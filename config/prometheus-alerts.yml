@@ -1,5 +1,5 @@
 # Example Prometheus alerting rules for cronlatch. Add this file to `rule_files` and adjust the thresholds.
-# See docs/monitoring.md for the metrics.
+# See docs/events.md for the metrics.
 #
 # CronlatchDown assumes that the scrape job is named "cronlatch". Severity `page` needs immediate attention; `ticket`
 # can wait for working hours. The `job_name` label is the name of a cronlatch job. It is empty for jobs that are not

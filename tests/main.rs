@@ -1,6 +1,6 @@
 //! The integration tests. They form one binary, so the support code is compiled and linked once.
 //!
-//! Run them with `tests/run`; `docs/testing.md` describes the suites.
+//! Run them with `tests/run`; `docs/internals/testing.md` describes the suites.
 #![allow(clippy::unwrap_used, reason = "a panic is how a test fails")]
 
 mod support;

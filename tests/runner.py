@@ -305,7 +305,7 @@ def run_lanes(target: str, binary: str, names: list[str], flags: list[str], repo
 
 
 def parse_arguments() -> argparse.Namespace:
-    parser = argparse.ArgumentParser(prog="tests/run", epilog="See docs/testing.md.", allow_abbrev=False)
+    parser = argparse.ArgumentParser(prog="tests/run", epilog="See docs/internals/testing.md.", allow_abbrev=False)
     parser.add_argument("filters", nargs="*", metavar="FILTER", help="run tests whose full name contains FILTER")
     parser.add_argument("--long", action="store_true", help="run the long forms and the PostgreSQL version matrix")
     parser.add_argument("--list", action="store_true", help="print the full names instead of running the tests")

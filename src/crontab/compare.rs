@@ -1,4 +1,6 @@
 //! Compares the run times of an entry in Debian cron or supercronic ("old") with those of its job in cronlatch ("new").
+//!
+//! Supercronic's times are those at which the local clock matches. Its handling of clock changes is not simulated.
 
 use std::collections::HashMap;
 use std::rc::Rc;

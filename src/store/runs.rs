@@ -50,8 +50,9 @@ pub trait Runs: Send + Sync {
     /// A result of `lost` queues the rerun, as recovery does. A run already marked as lost still accepts a late result.
     ///
     /// A success queues each downstream job whose upstream jobs have all succeeded for the same scheduled time and
-    /// target, unless one of them has already queued it. The downstream run waits by the rules in `docs/run-rules.md`.
-    /// The built-in stores prefer the downstream jobs that daemons have registered to those in `downstream`.
+    /// target, unless one of them has already queued it. The downstream run waits by the rules in
+    /// `docs/internals/run-rules.md`. The built-in stores prefer the downstream jobs that daemons have registered to
+    /// those in `downstream`.
     ///
     /// A manual rerun counts for the scheduled time that it repeats. If the history of that time is pruned, its downstream
     /// run is recorded as missed.
@@ -83,7 +84,7 @@ pub trait Runs: Send + Sync {
     ) -> Result<Retried, StoreError>;
 
     /// Requeues a claimed run that was never started, and releases its lock. It then waits for any eligible host, by the
-    /// rules in `docs/run-rules.md`. If cancellation was requested, the run is cancelled instead.
+    /// rules in `docs/internals/run-rules.md`. If cancellation was requested, the run is cancelled instead.
     ///
     /// Returns `false` if the caller no longer owns the run. Safe to repeat.
     async fn give_back(&self, key: &RunKey, reason: &str) -> Result<bool, StoreError>;

@@ -1,7 +1,7 @@
 //! The waiting policy: which runs are owed, and how long a run waits for a host and for its lock. Pure.
 //!
 //! A *perishable* run loses its value with time, so the job's settings limit its wait and only one such run of a job
-//! waits. An *owed* run is never skipped. `docs/run-rules.md` has the rules.
+//! waits. An *owed* run is never skipped. `docs/internals/run-rules.md` has the rules.
 //!
 //! The daemon applies [`WaitPolicy::wait`] to the runs that it creates. For those that the store creates or requeues, it
 //! registers the [`WaitPolicy`], which each backend applies in one place when a run begins to wait.

@@ -51,7 +51,7 @@ impl Release {
         assert!(
             differences.is_empty(),
             "{subject} changed since release {}. Restore the old name or format; do not edit the recorded files \
-             (see docs/compatibility.md).\n{}",
+             (see docs/internals/compatibility.md).\n{}",
             self.version,
             differences.join("\n")
         );

@@ -16,7 +16,7 @@ const EVENTS: [&str; 6] = ["failure", "overdue", "too_long", "recovery", "databa
 
 /// Returns the keys of a recipe, with the receiver in place of the service's host.
 fn recipe(service: &str, receiver: &Receiver) -> String {
-    let page = page("docs/webhooks.md");
+    let page = page("docs/alerts.md");
     let (_header, keys) = block(&page, &format!("### {service}\n"), "toml").split_once('\n').unwrap();
     let keys = Regex::new("https://[^/]+").unwrap().replace(keys, &receiver.url);
     keys.replace("INTEGRATION_KEY", &"k".repeat(32))

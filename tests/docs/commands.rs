@@ -61,7 +61,8 @@ fn the_event_reference_lists_every_event_with_its_levels() {
 
     let row = Regex::new(r"(?m)^\| `([a-z_]+\.[a-z_]+)` \| ([a-z, ]+) \|").expect("the pattern is valid");
     let mut documented = BTreeSet::new();
-    for found in row.captures_iter(&page("docs/log-events.md")) {
+    // The second page has the events that only programs using the library can log.
+    for found in row.captures_iter(&(page("docs/events.md") + &page("docs/internals/design.md"))) {
         documented.extend(found[2].split(", ").map(|level| format!("{} ({level})", &found[1])));
     }
     let missing: Vec<_> = actual.difference(&documented).collect();

@@ -16,6 +16,11 @@ fn pages_in(directory: &Path) -> Vec<PathBuf> {
     files.filter(|file| file.extension().is_some_and(|extension| extension == "md")).collect()
 }
 
+/// The user pages and those in `docs/internals`.
+fn manual() -> Vec<PathBuf> {
+    [pages_in(&root().join("docs")), pages_in(&root().join("docs/internals"))].concat()
+}
+
 /// The targets of a page's links and images.
 fn links(markdown: &str) -> Vec<String> {
     let target = |event| match event {
@@ -55,7 +60,7 @@ fn broken_links(page: &Path) -> Vec<String> {
 
 #[test]
 fn every_link_leads_to_a_file_and_heading() {
-    let pages = [pages_in(root()), pages_in(&root().join("docs"))].concat();
+    let pages = [pages_in(root()), manual()].concat();
     let describe = |page: &PathBuf| -> Vec<_> {
         broken_links(page).iter().map(|link| format!("{}: {link}", page.display())).collect()
     };
@@ -78,8 +83,15 @@ fn the_readme_is_short_and_links_to_every_page() {
     let readme = super::page("README.md");
     assert!(readme.lines().count() <= 200);
     let linked: BTreeSet<_> = links(&readme).iter().map(|link| root().join(link)).collect();
-    let unlinked: Vec<_> = pages_in(&root().join("docs")).into_iter().filter(|page| !linked.contains(page)).collect();
+    let unlinked: Vec<_> = manual().into_iter().filter(|page| !linked.contains(page)).collect();
     assert!(unlinked.is_empty(), "{unlinked:?}");
+}
+
+#[test]
+fn the_user_manual_stays_short() {
+    let pages = pages_in(&root().join("docs"));
+    let bytes: u64 = pages.iter().map(|page| fs::metadata(page).unwrap().len()).sum();
+    assert!(pages.len() <= 20 && bytes <= 175_000, "docs/ has {} pages with {bytes} bytes", pages.len());
 }
 
 #[test]
@@ -88,7 +100,7 @@ fn the_pages_that_examples_and_messages_name_exist() {
         let paths = fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path());
         paths.flat_map(|path| if path.is_dir() { files(&path) } else { vec![path] }).collect()
     }
-    let mention = Regex::new(r"\bdocs/[\w-]+\.md\b").unwrap();
+    let mention = Regex::new(r"\bdocs/[\w/-]+\.md\b").unwrap();
     let mut named = BTreeSet::new();
     for file in ["config", "systemd", "src"].iter().flat_map(|directory| files(&root().join(directory))) {
         named.extend(mention.find_iter(&fs::read_to_string(file).unwrap()).map(|page| page.as_str().to_owned()));

@@ -17,9 +17,10 @@ use crate::support::schedule::{NEVER, Schedule};
 
 const TWO_HOSTS: [&str; 2] = ["web-1", "web-2"];
 
+const JOBS: &str = "docs/jobs.md";
 const LOCKS: &str = "docs/locks.md";
-const MANUAL_CONTROL: &str = "docs/manual-control.md";
 const MONITORING: &str = "docs/monitoring.md";
+const TASKS: &str = "docs/tasks.md";
 
 /// Patterns for output that varies between test runs, and their replacements.
 const VARIABLE_OUTPUT: [(&str, &str); 9] = [
@@ -110,11 +111,11 @@ fn trigger_pause_force_release_and_drain_print_the_documented_output() {
         let schedule = schedule.job("report", NEVER, "echo 1204 rows", &[]).job("backup", NEVER, "exec sleep 600", &[]);
         schedule.job("rotate-logs", NEVER, "true", &["hosts = [\"web-1\"]"])
     });
-    cluster.assert_session(MANUAL_CONTROL, "## Trigger a job");
+    cluster.assert_session(TASKS, "## Trigger a job");
     cluster.run("cronlatch trigger backup");
-    cluster.assert_session(MANUAL_CONTROL, "## Pause a job");
+    cluster.assert_session(TASKS, "## Pause a job");
     cluster.assert_session(LOCKS, "## Force-release a lock");
-    cluster.assert_session(MANUAL_CONTROL, "## Drain a host");
+    cluster.assert_session(TASKS, "## Reboot a host");
 }
 
 #[test]
@@ -123,10 +124,10 @@ fn parameters_rerun_run_and_env_print_the_documented_output() {
     let secrets = r#"env = { API_TOKEN = "a", PGPASSWORD = "b" }"#;
     let shell = "echo report of $CRONLATCH_PARAM_DAY; test $CRONLATCH_PARAM_DAY != 2026-11-31";
     let cluster = Cluster::start(&TWO_HOSTS, |schedule| schedule.job("report", NEVER, shell, &[day, secrets]));
-    cluster.assert_session(MANUAL_CONTROL, "## Pass parameters or start later");
+    cluster.assert_session(JOBS, "## Parameters");
     cluster.run("cronlatch trigger report --param day=2026-11-31 --wait");
-    cluster.assert_session(MANUAL_CONTROL, "## Rerun a finished run");
-    cluster.assert_session(MANUAL_CONTROL, "## Run a job in the terminal");
+    cluster.assert_session(TASKS, "## Rerun a finished run");
+    cluster.assert_session(JOBS, "## Run a job in the terminal");
 }
 
 #[test]

@@ -167,7 +167,7 @@ fn alerts_dashboard_and_docs_match_the_exported_metrics() {
         let unknown: Vec<_> = named(file).difference(&exported.metrics).cloned().collect();
         assert!(unknown.is_empty(), "{file} uses unknown metrics: {unknown:?}");
     }
-    assert_eq!(named("docs/monitoring.md"), exported.metrics);
+    assert_eq!(named("docs/events.md"), exported.metrics);
 
     let dashboard = fs::read_to_string(root.join("config/grafana-dashboard.json")).unwrap();
     let dashboard: Value = serde_json::from_str(&dashboard).unwrap();

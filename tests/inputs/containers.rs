@@ -1,4 +1,4 @@
-//! Tests what `docs/containers.md` says, with cronlatch as PID 1 of a PID namespace.
+//! Tests what `docs/deployment.md` says, with cronlatch as PID 1 of a PID namespace.
 
 use std::fs::{self, Permissions};
 use std::os::unix::fs::{PermissionsExt, symlink};

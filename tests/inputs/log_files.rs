@@ -202,7 +202,8 @@ fn the_end_of_a_wait_counts_for_the_selected_lock_after_the_job_changed_its_lock
 
 #[test]
 fn every_documented_event_is_recognized() {
-    let rows = include_str!("../../docs/log-events.md").lines().filter_map(|line| line.strip_prefix("| `"));
+    let pages = concat!(include_str!("../../docs/events.md"), include_str!("../../docs/internals/design.md"));
+    let rows = pages.lines().filter_map(|line| line.strip_prefix("| `"));
     let events: Vec<_> = rows.filter_map(|row| row.split('`').next()).filter(|name| name.contains('.')).collect();
     assert!(events.len() > 50, "{events:?}");
     let logs = Logs::new();

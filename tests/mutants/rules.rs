@@ -1,5 +1,5 @@
-//! Removes each rule of `docs/run-rules.md`, `on_stop`, restarts and host choice from the simulator's binary, and
-//! requires that its tests in CI fail.
+//! Removes each rule of `docs/internals/run-rules.md`, `on_stop`, restarts and host choice from the simulator's binary,
+//! and requires that its tests in CI fail.
 #![allow(clippy::print_stdout, reason = "the test reports what detected each mutant")]
 
 use std::path::Path;

@@ -1,6 +1,6 @@
 //! Jobs whose work is done by a real PostgreSQL, Docker, Podman or sshd, and resource limits on a real cgroup v2.
 //!
-//! The jobs are the recipes of `docs/stopping-work.md`. Only the psql tests run without `--long`.
+//! The jobs are the recipes of `docs/tasks.md`. Only the psql tests run without `--long`.
 
 mod deployment;
 mod limits;

@@ -50,7 +50,7 @@ impl Recipe {
             Self::Psql => "psql",
             Self::PsqlWithConnectionCheck => "psql with a connection check",
         };
-        let page = page("docs/stopping-work.md");
+        let page = page("docs/tasks.md");
         let text = block(&page, &format!("### {heading}\n"), "toml");
         let text = text.replace("/srv/", &format!("{}/srv/", directory.display()));
         toml::from_str::<File>(&text).unwrap().jobs.remove("report").unwrap()

@@ -1,4 +1,4 @@
-"""Turns a release's rustdoc JSON into Rust code that uses every public item. See docs/compatibility.md.
+"""Turns a release's rustdoc JSON into Rust code that uses every public item. See docs/internals/compatibility.md.
 
 The compiler then decides whether the API is still compatible, so aliases and re-exports count.
 """

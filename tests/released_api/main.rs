@@ -1,6 +1,6 @@
 //! A program for each release that uses every public item of it, and so compiles only while the API is compatible.
 //!
-//! Compiling it is the check; it has no tests to run. See `docs/compatibility.md`.
+//! Compiling it is the check; it has no tests to run. See `docs/internals/compatibility.md`.
 
 /// Declares a module with the code that `generate.py` wrote for a release, and the items that this code expects.
 macro_rules! release {

@@ -2,7 +2,8 @@
 //!
 //! `generate` and `overlay` turn a seed into a `scenario`. `cluster` plays it on `host`s, whose processes follow a
 //! `script`, with an `operator`, in a deterministic `runtime`, and records a `trace`. `check` compares the trace with
-//! the rules. `search` runs many scenarios and shortens those that fail. See "The simulator" in `docs/testing.md`.
+//! the rules. `search` runs many scenarios and shortens those that fail. See "The simulator" in
+//! `docs/internals/testing.md`.
 //!
 //! It is a module of the unit tests, because it needs the stand-ins in the `test_support` modules of `store`, `shim`
 //! and `run`.

@@ -1,7 +1,7 @@
 //! Limits on CPU time that mean the same amount of work on every machine.
 //!
-//! A limit is given for the machine of `docs/benchmarks.md`. It is scaled by the time that a fixed reference input takes
-//! in the same run. Wall-clock time plays no part, so neither does the load.
+//! A limit is given for the machine of `docs/internals/benchmarks.md`. It is scaled by the time that a fixed reference
+//! input takes in the same run. Wall-clock time plays no part, so neither does the load.
 
 use std::collections::BTreeMap;
 use std::fmt::Display;

@@ -135,7 +135,7 @@ fn the_watchdog_kills_a_frozen_daemon_and_its_jobs_and_restarts_it() {
 /// Runs the recipes of the manual as they are written.
 fn check_journal_recipes(blocked: &Host, holder: &Host, holders_run: &str) {
     blocked.wait_for(&["CRONLATCH_EVENT=run.output"]);
-    let page = crate::docs::page("docs/contention.md");
+    let page = crate::docs::page("docs/locks.md");
     let recipes = page.split("```sh\n").nth(1).and_then(|rest| rest.split("```").next()).unwrap();
     let lines = recipes.lines().filter(|line| !line.starts_with('#'));
     let (variables, recipes): (Vec<_>, Vec<_>) = lines.partition(|line| line.starts_with("events="));

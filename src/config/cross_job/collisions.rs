@@ -1,6 +1,9 @@
 //! Warns if more jobs are due at the same time than their lock has slots, so that some can be skipped.
 //!
 //! Downstream jobs are left out: they have no predictable start, and wait for their lock whatever their `overlap` is.
+//!
+//! The search looks at least ten years ahead, but its work is limited. It can miss a rare collision among very frequent
+//! schedules, or among thousands of shared locks.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 

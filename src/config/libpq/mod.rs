@@ -1,9 +1,12 @@
-//! Reads a PostgreSQL URL and the `PG*` environment variables by libpq's rules. See `docs/connections.md`.
+//! Reads a PostgreSQL URL and the `PG*` environment variables by libpq's rules. See `docs/database.md`.
 //!
 //! `url` splits the URL, and `parameters` looks each value up in it and then in the environment. The other files turn
 //! the values into [`ConnectionSettings`]. Nothing here opens a file or a connection, so `check` and the store share it.
 //!
 //! No message quotes a value, because a mistyped URL can put the password in any of them.
+//!
+//! Unlike in libpq, a `%` that starts no escape stands for itself, `options` is added to `PGOPTIONS`, and both readings
+//! of a `+` in `password` are tried.
 
 mod parameters;
 mod servers;

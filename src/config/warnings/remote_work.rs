@@ -24,7 +24,7 @@ pub fn warning(job: &Job, keys: &RawJob) -> Option<Problem> {
         "If job {} is stopped, the work that `{program}` has started continues and can overlap with the next run.",
         job.name
     );
-    let remedy = format!("{remedy} docs/stopping-work.md has recipes. If the work may continue, set `on_stop = []`.");
+    let remedy = format!("{remedy} docs/tasks.md has recipes. If the work may continue, set `on_stop = []`.");
     Some(command.location.clone().secret().problem(message, remedy))
 }
 

@@ -1,4 +1,4 @@
-//! Compares a trace with `docs/run-rules.md` and `docs/guarantees.md`. It imports nothing from the product.
+//! Compares a trace with `docs/internals/run-rules.md` and `docs/guarantees.md`. It imports nothing from the product.
 //!
 //! While hosts disagree about a job, anything that one of its definitions allows is accepted, and only what all of them
 //! require is demanded. Rules that promise promptness are checked only where no fault explains a delay.

@@ -1,8 +1,15 @@
-//! TLS to PostgreSQL with libpq's rules for what is trusted. See `docs/tls.md`.
+//! TLS to PostgreSQL with libpq's rules for what is trusted. See `docs/database.md`.
 //!
 //! sqlx always adds a built-in set of roots to `sslrootcert`, and accepts neither a TLS configuration nor an open
 //! stream. Its TLS is therefore not compiled in. This module performs the handshake, and `relay` passes the stream to
 //! the driver through a Unix socket inside the process.
+//!
+//! Besides the differences from libpq that the manual lists:
+//!
+//! - An intermediate certificate in the root file is trusted without its root.
+//! - With `hostaddr` and no host name, `verify-full` checks the certificate against the address.
+//! - The file permissions of the client key are not checked.
+//! - `prefer` and `allow` do not try the other transport after a wrong password.
 
 mod files;
 
