@@ -1,8 +1,8 @@
-"""Compares the failover of cronlatch, etcdctl lock, consul lock and Nomad, and prints the results as Markdown.
+"""Compares the failover of cronlatch, cronstable, etcdctl lock, consul lock and Nomad, and prints Markdown tables.
 
-Requires root, Debian 12, PostgreSQL, curl, micromamba (for Consul and Nomad) and a release build, which is
-target/release/cronlatch or CRONLATCH_BINARY. Downloads, logs and ledgers are kept below target/failover. Exits with 1
-if any trial could not be measured. See docs/benchmarks.md for the method.
+Requires root, Debian 12, PostgreSQL, curl, micromamba (for Consul and Nomad), pip and /dev/fuse (for cronstable) and a
+release build, which is target/release/cronlatch or CRONLATCH_BINARY. Downloads, logs and ledgers are kept below
+target/failover. Exits with 1 if any trial could not be measured. See docs/benchmarks.md for the method.
 """
 
 import argparse
@@ -110,7 +110,7 @@ def main() -> int:
         sys.exit("benches/failover: creating namespaces requires root; run it with sudo")
     if "cronlatch" in products and not binary.is_file():
         sys.exit(f"benches/failover: {binary} is not a file; run `cargo build --release` or set CRONLATCH_BINARY")
-    packages = sorted({package for name in products if (package := PRODUCTS[name].package)})
+    packages = sorted({package for name in products for package in PRODUCTS[name].packages})
     if subprocess.run([str(HERE / "install"), str(PROGRAMS), *packages], stdout=sys.stderr).returncode != 0:
         return 1
 

@@ -114,6 +114,7 @@ class Host:
         self.directory = WORK / name
         self.directory.mkdir()
         self._commands: dict[str, tuple[str | Path, ...]] = {}
+        self._has_shared_mount = False
         # The shell is the host's init process and reaps orphans. In the new /sys, fs/cgroup is empty, so the products
         # cannot create control groups on the machine.
         init = f"hostname {name}; mount -t sysfs none /sys; echo; sleep inf & wait"
@@ -151,12 +152,32 @@ class Host:
         """Kills a process that `start` started, together with its direct children."""
         self.run("sh", "-c", f"p=$(cat {name}.pid); kill -s STOP $p; kill -s KILL $(cat /proc/$p/task/*/children) $p")
 
+    def mount_shared(self) -> Path:
+        """Mounts a directory that all hosts share, and returns the mount point.
+
+        It stands in for a hard NFS mount without needing NFS in the kernel: locks hold across hosts, and every access
+        blocks while the host is disconnected. Faults of the store do not affect it.
+        """
+        source, mount_point = WORK / "shared", self.directory / "shared"
+        source.mkdir(exist_ok=True)
+        mount_point.mkdir()
+        bindfs = ["env", f"LD_LIBRARY_PATH={ROOT}/programs/lib", "bindfs", "-f", "--multithreaded"]
+        uncached = "attr_timeout=0,entry_timeout=0,direct_io"
+        self.start("mount", *bindfs, "--enable-lock-forwarding", "-o", uncached, source, mount_point)
+        wait_for("the shared mount", lambda: f" {mount_point} " in self.run("cat", "/proc/mounts"))
+        self._has_shared_mount = True
+        return mount_point
+
     def connect(self) -> None:
         execute("ip", "link", "set", self.name, "master", "bridge0", "up")
+        if self._has_shared_mount:
+            self.signal("mount", "CONT")
 
     def disconnect(self) -> None:
         """Drops all of the host's traffic. Its link stays up, so it gets no immediate error."""
         execute("ip", "link", "set", self.name, "nomaster")
+        if self._has_shared_mount:
+            self.signal("mount", "STOP")
 
     def power_off(self) -> None:
         # Disconnecting first keeps the kernel from telling the other hosts that their connections have closed.

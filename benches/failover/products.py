@@ -5,7 +5,9 @@ Every product has one store host and three job hosts. The job is due every secon
 
 import json
 import pwd
+import re
 import shutil
+import sys
 import urllib.request
 from abc import ABC, abstractmethod
 from datetime import datetime
@@ -36,9 +38,16 @@ def epoch_seconds(timestamp: str) -> int:
     return int(datetime.fromisoformat(timestamp[:19] + "+00:00").timestamp())
 
 
+def add_latest_unrecorded(times: set[int], logged_at: int) -> None:
+    """Counts a log line that does not name its scheduled time for the latest time that has no record yet."""
+    while logged_at in times:
+        logged_at -= 1
+    times.add(logged_at)
+
+
 class Product(ABC):
-    # The argument for `install`, if the product must be downloaded.
-    package: str | None = None
+    # The arguments for `install`.
+    packages: tuple[str, ...] = ()
     # The name of the process that the `kill` and `stop` faults signal.
     daemon = "daemon"
     # The name of the process that ends with it, and that the `restart` fault starts again.
@@ -125,7 +134,7 @@ class Cronlatch(Product):
 
 
 class Etcd(Product):
-    package = "etcd"
+    packages: tuple[str, ...] = ("etcd",)
     has_scheduler = False
     daemon = "lock"
     service = "loop"
@@ -146,8 +155,86 @@ class Etcd(Product):
         return f"etcd {request(2379, '/version')['etcdserver']}"
 
 
+class Cronstable(Etcd):
+    """etcd elects the host that schedules. The lease against overlap and the history are files on a shared mount.
+
+    Reports, metrics, the web server and discovery are off unless they are configured. The only listener is on loopback.
+    """
+
+    packages = ("etcd", "cronstable")
+    has_scheduler = True
+    daemon = "daemon"
+    service = "daemon"
+    COMMAND = ("env", f"PYTHONPATH={ROOT}/programs/python", sys.executable, "-B", "-m", "cronstable")
+
+    def start_hosts(self) -> None:
+        for host in self.hosts:
+            # Leader and fail-closed skip a run instead of risking a second one. The logging section adds the time.
+            (host.directory / "cronstable.yaml").write_text(f"""
+                cluster:
+                  backend: etcd
+                  electLeader: true
+                  etcd:
+                    ttl: {LEASE_SECONDS}
+                    endpoints:
+                      - {self.URL}
+                state:
+                  path: {host.mount_shared()}
+                  topology: shared
+                  slotTtlSeconds: {LEASE_SECONDS}
+                  onStoreUnavailable: fail-closed
+                jobs:
+                  - name: job
+                    schedule: "* * * * * * *"
+                    clusterPolicy: Leader
+                    concurrencyPolicy: Forbid
+                    concurrencyScope: cluster
+                    command:
+                      - {SCRIPTS}/job
+                      - {WORK}
+                logging:
+                  version: 1
+                  disable_existing_loggers: false
+                  formatters:
+                    timed:
+                      format: "%(created)f %(message)s"
+                  handlers:
+                    stderr:
+                      class: logging.StreamHandler
+                      formatter: timed
+                  root:
+                    level: INFO
+                    handlers:
+                      - stderr
+            """)
+            host.start("daemon", *self.COMMAND, "--config=cronstable.yaml")
+        wait_for("three daemons", lambda: all("joined quorum" in self._log(host) for host in self.hosts))
+
+    @staticmethod
+    def _log(host: Host) -> str:
+        return (host.directory / "daemon.log").read_text()
+
+    def version(self) -> str:
+        return f"cronstable {self.store.run(*self.COMMAND, '--version').strip()}, {super().version()}"
+
+    def recorded_times(self) -> set[int]:
+        """The history has only the runs that started. The logs have those and the skipped ones, so they count."""
+        return {time for host in self.hosts for time in self.logged_times(self._log(host))}
+
+    @staticmethod
+    def logged_times(log: str) -> set[int]:
+        times: set[int] = set()
+        for seconds, message in re.findall(r"^(\d+)\.\d+ (.*)", log, re.MULTILINE):
+            time = int(seconds)
+            if behind := re.match(r"job job: the scheduler fell behind by (\d+)s", message):
+                times.update(range(time - int(behind[1]), time))
+            elif message.startswith(("Starting job job", "Job job: still running", "Job job skipped")):
+                add_latest_unrecorded(times, time)
+        return times
+
+
 class Consul(Product):
-    package = "consul"
+    packages = ("consul",)
     has_scheduler = False
     daemon = "lock"
     service = "loop"
@@ -186,7 +273,7 @@ class ConsulAgent(Consul):
 
 
 class Nomad(Product):
-    package = "nomad"
+    packages = ("nomad",)
     # Heartbeats are 1 to 2 s apart, so the server gives up on a host 14 to 15 s after the last one. The client stops
     # the job early enough for SIGKILL to come before that.
     HEARTBEAT = f'min_heartbeat_ttl = "1s"\nheartbeat_grace = "{LEASE_SECONDS - 2}s"'
@@ -262,11 +349,7 @@ class Nomad(Product):
         times = {int(job["ID"].rpartition("-")[2]) for job in history["jobs"] if job["ParentID"]}
         for line in (self.store.directory / "store.log").read_text().splitlines():
             if "skipping launch of periodic job" in line:
-                # The line does not name the scheduled time. It counts for the latest one that has no record yet.
-                time = epoch_seconds(line.split()[0])
-                while time in times:
-                    time -= 1
-                times.add(time)
+                add_latest_unrecorded(times, epoch_seconds(line.split()[0]))
         return times
 
 
@@ -279,6 +362,7 @@ class NomadWait(Nomad):
 
 PRODUCTS: dict[str, type[Product]] = {
     "cronlatch": Cronlatch,
+    "cronstable": Cronstable,
     "etcd": Etcd,
     "consul": Consul,
     "consul-agent": ConsulAgent,

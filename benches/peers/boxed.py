@@ -60,7 +60,7 @@ class Boxed:
             try:
                 if os.readlink(f"/proc/{process}/ns/pid") == namespace:
                     program = os.path.basename(os.readlink(f"/proc/{process}/exe"))
-                    {"bash": [], "postgres": database}.get(program, scheduler).append(int(process))
+                    {"bash": [], "postgres": database, "etcd": database}.get(program, scheduler).append(int(process))
             except OSError:  # gone, or none of ours
                 pass
         return scheduler, database

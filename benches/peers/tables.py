@@ -16,6 +16,8 @@ SCHEDULERS = {
     "cronlatch-sqlite": "cronlatch, SQLite",
     "cron": "Debian cron",
     "apscheduler": "APScheduler",
+    "cronstable": "cronstable",
+    "cronstable-etcd": "cronstable, etcd",
     "node-cron": "node-cron",
     "graphile-worker": "graphile-worker",
     "pg_cron": "pg_cron",
@@ -85,6 +87,7 @@ def versions(target):
         yield said.partition(" (Debian")[0].strip()
     for name, version in re.findall(r"([\w-]+)(?:==?|@)(\d\S*)", Path(__file__).with_name("install").read_text()):
         yield f"{name} {version}"
+    yield "cronstable " + re.search(r"cronstable==(\S+)", Path(__file__).with_name("cronstable.txt").read_text())[1]
 
 
 def main(target):
