@@ -165,6 +165,12 @@ pub trait Submissions: Send + Sync {
 
     /// Returns a request, or `None` if it does not exist or has been pruned.
     async fn stored_start(&self, request: Uuid) -> Result<Option<StoredStart>, StoreError>;
+
+    /// Waits until there may be a new request, on a store that has no [`Listener`](super::Listener). Older versions do not
+    /// announce theirs, so the caller must also poll. Cancel safe.
+    async fn requested(&self) {
+        std::future::pending().await
+    }
 }
 
 pub(super) fn stored_start(row: &impl Row) -> Result<StoredStart, StoreError> {

@@ -131,7 +131,8 @@ pub trait LockQueues: Send + Sync {
     async fn keep_places(&self, places: &[Place]) -> Result<(), StoreError>;
 
     /// Waits until a lock that has waiters may have been released. On PostgreSQL that needs a
-    /// [`Listener`](super::Listener) that is being polled, so callers also retry once a second. Cancel safe.
+    /// [`Listener`](super::Listener) that is being polled. A release can go unnoticed, so callers also retry once a
+    /// second. Cancel safe.
     async fn released(&self);
 
     /// Returns all queues, ordered by lock and place.

@@ -97,12 +97,9 @@ impl Route {
         }
     }
 
-    /// Leaves out the polls of a lock's queue between two results, which would take half of a simulation's time. The
-    /// daemons still poll each second.
-    pub(super) async fn until_release_is_possible(&self) {
-        if self.0.is_some() {
-            FINISHING.notified().await;
-        }
+    /// Wake-ups through the file system would arrive in real time, so a simulated store does not wait for them.
+    pub(super) fn is_simulated(&self) -> bool {
+        self.0.is_some()
     }
 
     pub(super) async fn complete<T>(&self, work: impl Future<Output = T>) -> T {
@@ -120,6 +117,12 @@ impl Route {
         let is_lost = self.fault() == Some(LinkFault::LostReplies) && fastrand::u8(..5) == 0;
         if is_lost { Err(error(io::ErrorKind::ConnectionReset)) } else { result }
     }
+}
+
+/// Leaves out the polls of a lock's queue between two results, which would take half of a simulation's time. The daemons
+/// still poll each second.
+pub(super) async fn until_release_is_possible() {
+    FINISHING.notified().await;
 }
 
 fn error(kind: io::ErrorKind) -> sqlx::Error {

@@ -125,3 +125,4 @@ mod postgres_migrating;
 mod postgres_planning;
 mod postgres_specific;
 mod sqlite_specific;
+mod sqlite_wakeups;

@@ -119,6 +119,7 @@ impl LockRequest {
         // A dead waiter must not turn away a command that does not wait.
         let reserved_until = BootInstant::now() + PRESENCE + RETRY_INTERVAL;
         loop {
+            let began = BootInstant::now();
             let attempt = await_interruptibly(self.try_once(queues, &clock), signals, &mut interrupted).await;
             let (Some((outcome, is_near_the_front)), None) = (attempt, interrupted) else {
                 return AcquireOutcome::Interrupted(interrupted.unwrap_or_default());
@@ -133,11 +134,14 @@ impl LockRequest {
                 AcquireOutcome::Reserved if !reserved_until.has_passed() => RESERVED_INTERVAL,
                 outcome => return outcome,
             };
+            // Releases are not reported by lock, so this keeps the attempts that they cause to a third of the time.
+            let rest = tokio::time::sleep(BootInstant::now().since(began) * 2);
+            let released = async { tokio::join!(releases.next(), rest) };
             tokio::select! {
                 biased;
                 number = termination(signals) => return AcquireOutcome::Interrupted(number),
                 () = tokio::time::sleep(pause) => {}
-                () = releases.next(), if is_near_the_front && self.turn.waits => {}
+                _ = released, if is_near_the_front && self.turn.waits => {}
             }
         }
     }
@@ -173,7 +177,7 @@ impl LockRequest {
     }
 }
 
-/// Learns of releases. On PostgreSQL that takes a second connection, so only the first few waiters use it.
+/// Learns of releases. That takes a second connection or an inotify instance, so only the first few waiters use it.
 struct Releases<'a> {
     store: &'a SharedStore,
     queues: &'a dyn LockQueues,

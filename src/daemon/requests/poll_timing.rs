@@ -1,6 +1,6 @@
-//! Decides when to poll for requests: on a PostgreSQL notification, otherwise each second, and rarely while idle.
+//! Decides when to poll for requests: when the store announces one, otherwise each second, and rarely while idle.
 //!
-//! Idle hosts rely on notifications, so a host that may have queued a run notifies the others.
+//! On PostgreSQL, idle hosts rely on notifications, so a host that may have queued a run notifies the others.
 
 use std::time::Duration;
 
@@ -85,6 +85,7 @@ impl<'a> RequestListener<'a> {
                         return self.disconnect(&error);
                     }
                 },
+                () = self.db.extensions().submissions().requested() => return tokio::time::sleep(self.stagger()).await,
                 () = self.db.store.stirred() => {
                     self.may_have_queued = true;
                     until = until.min(BootInstant::now() + INTERVAL);

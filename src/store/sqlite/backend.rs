@@ -1,14 +1,21 @@
 //! Implements [`Backend`]: binds and sends the queries that are written once for both databases.
 
+use std::time::Duration;
+
+use futures_util::{FutureExt, StreamExt};
 use serde_json::Value;
 use sqlx::AssertSqlSafe;
 use sqlx::sqlite::SqliteRow;
 
 use super::encoding::{json, timestamp};
 use super::{SqliteStore, Statement, decode};
-use crate::store::backend::{self, Access, Backend, Dialect, List, Parameter};
+use crate::store::backend::{self, Access, Backend, Decoder, Dialect, List, Parameter};
 use crate::store::output::OutputWrite;
 use crate::store::{Fleet, HostHeartbeat, LockUse, StoreError};
+
+/// Waking the caller for a row takes longer than reading it, so beyond this number it collects rows at intervals. The
+/// simulator's clock stands still during a statement, so it cannot.
+const FEW_ROWS: usize = if cfg!(test) { usize::MAX } else { 64 };
 
 impl Backend for SqliteStore {
     type Row = SqliteRow;
@@ -20,7 +27,38 @@ impl Backend for SqliteStore {
         }
         let mut transaction = self.begin(statement.operation).await?;
         let rows = transaction.all(query).await?;
-        transaction.commit_and_return(rows).await
+        transaction.commit().await?;
+        if statement.access == Access::WriteAndNotify {
+            self.new_request.send();
+        }
+        Ok(rows)
+    }
+
+    async fn stream<T: Send>(
+        &self,
+        statement: backend::Statement<'_>,
+        decode: Decoder<SqliteRow, T>,
+    ) -> Result<Vec<T>, StoreError> {
+        let query = bound(statement.sql.text(Dialect::Sqlite), statement.parameters);
+        let mut call = self.work.call(statement.operation).await?;
+        let decoded = call.run(|connection| async move {
+            let (mut rows, mut decoded) = (query.fetch(connection), Vec::new());
+            loop {
+                let next = if decoded.len() < FEW_ROWS { Some(rows.next().await) } else { rows.next().now_or_never() };
+                match next {
+                    Some(Some(row)) => decoded.push(decode(&row?)),
+                    Some(None) => return Ok(decoded),
+                    None => tokio::time::sleep(Duration::from_millis(1)).await,
+                }
+            }
+        });
+        match decoded.await {
+            Ok(decoded) => {
+                call.done();
+                decoded.into_iter().collect()
+            }
+            Err(error) => Err(call.failed(error)),
+        }
     }
 
     async fn stream_lock_uses(&self, statement: backend::Statement<'_>) -> Result<Vec<LockUse>, StoreError> {

@@ -38,7 +38,8 @@ impl Holds for SqliteStore {
         owner: &Owner,
         token: Option<FencingToken>,
     ) -> Result<Released, StoreError> {
-        if self.batched(&self.batches.releases, (resource.clone(), owner.clone(), token)).await?.is_some() {
+        if let Some((row, _)) = self.batched(&self.batches.releases, (resource.clone(), owner.clone(), token)).await? {
+            self.wake_waiters_of(&row)?;
             return Ok(Released::Released);
         }
         let mut transaction = self.begin("release a lock").await?;
@@ -47,6 +48,7 @@ impl Holds for SqliteStore {
         if let Some(freed) = transaction.optional(query(sql::RELEASE)).await? {
             let freed: FencingToken = column(&freed, "token")?;
             transaction.commit_with(sqlx::query(sql::CLOSE_HOLD_AND_COMMIT).bind(freed.get())).await?;
+            self.lock_release.send();
             return Ok(Released::Released);
         }
         let lookup = match token {
@@ -68,7 +70,7 @@ impl Holds for SqliteStore {
             let lock = transaction.optional(sqlx::query(sql::LOCK).bind(resource.as_str())).await?;
             rows::release_refusal(lock.as_ref().map(rows::lock_row).transpose()?)
         };
-        transaction.commit_and_return(outcome).await
+        transaction.commit_and_return(outcome).await.inspect(|_| self.lock_release.send())
     }
 
     async fn holdings(&self) -> Result<BTreeMap<FencingToken, CommandHolder>, StoreError> {

@@ -59,6 +59,7 @@ impl Locks for SqliteStore {
         let (transaction, freed) = self.begin_with(OPERATION, call, query).await?;
         transaction.committed();
         if !freed.is_empty() {
+            self.lock_release.send();
             return Ok(Released::Released);
         }
         // The holder is reported for information only, so it can be read in a separate transaction.
@@ -84,7 +85,10 @@ impl Forcing for SqliteStore {
     async fn force_release(&self, release: &ForcedRelease) -> Result<Forced, StoreError> {
         let mut transaction = self.begin("force-release a lock").await?;
         let outcome = transaction.force_release(release).await?;
-        transaction.commit_and_return(outcome).await
+        transaction.commit().await?;
+        self.new_request.send();
+        self.lock_release.send();
+        Ok(outcome)
     }
 }
 

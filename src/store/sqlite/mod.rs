@@ -37,6 +37,7 @@ mod runs;
 mod schema;
 mod sql;
 mod transaction;
+mod wakeups;
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -48,6 +49,7 @@ use sqlx::sqlite::{
 use sqlx::{ConnectOptions, Executor, Sqlite};
 
 use self::owner::Owner;
+use self::wakeups::{Topic, Wakeup};
 use super::batch::Queues;
 use super::pool::{Call, Connections};
 use super::{OpenOptions, StoreError};
@@ -57,12 +59,17 @@ use crate::fleet::ClusterName;
 /// would leave it as large as the database forever.
 const MAX_WAL_BYTES: u32 = 16 << 20;
 
+/// How many rows the driver's thread may read ahead. With few, it keeps stopping for the caller's thread.
+const ROW_BUFFER: usize = 4_096;
+
 #[derive(Debug)]
 pub(super) struct SqliteStore {
     work: Arc<Connections<SqliteConnection>>,
     heartbeat: Arc<Connections<SqliteConnection>>,
     gate: Arc<gate::Gate>,
     batches: Queues<SqliteRow>,
+    new_request: Wakeup,
+    lock_release: Wakeup,
     /// The database file, if it should be created when missing.
     file_to_create: Option<PathBuf>,
     /// The cluster that the database must belong to.
@@ -90,6 +97,7 @@ impl SqliteStore {
                 // `create_file` does this, with a stricter mode.
                 .create_if_missing(false)
                 .disable_statement_logging()
+                .row_buffer_size(ROW_BUFFER)
                 .journal_mode(SqliteJournalMode::Wal)
                 .synchronous(SqliteSynchronous::Full)
                 .pragma("journal_size_limit", MAX_WAL_BYTES.to_string())
@@ -103,6 +111,8 @@ impl SqliteStore {
             heartbeat: Connections::new(connect(options.heartbeat_timeout), 1, options.heartbeat_timeout),
             gate,
             batches: Queues::new(options.call_timeout),
+            new_request: Wakeup::new(path, Topic::Request),
+            lock_release: Wakeup::new(path, Topic::Release),
             file_to_create: options.create.then(|| path.to_owned()),
             cluster: options.cluster.clone(),
         }
@@ -120,6 +130,14 @@ impl SqliteStore {
         decode: Decoder<T>,
     ) -> Result<Vec<T>, StoreError> {
         self.fetch_all(operation, query).await?.iter().map(decode).collect()
+    }
+
+    /// Wakes the waiters for locks if the row of a release says that it has any.
+    fn wake_waiters_of(&self, row: &SqliteRow) -> Result<(), StoreError> {
+        if super::rows::column(row, "has_waiters")? {
+            self.lock_release.send();
+        }
+        Ok(())
     }
 
     /// Creates a missing database file with mode 0600, because it stores job output. SQLite gives its companion files

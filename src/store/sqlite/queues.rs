@@ -17,7 +17,7 @@ use crate::store::queues::{self, CommandTurn, HeldInTurn, Limits, LockQueues, NE
 use crate::store::rows::{self, Row, column};
 use crate::store::{Acquire, Acquired, CommandHolder, Holder, StoreError};
 
-/// SQLite has no notifications, so waiters poll.
+/// How often a waiter polls if it cannot be woken.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Whether a caller may have a slot now. A refusal comes with the oldest holder.
@@ -79,7 +79,7 @@ impl LockQueues for SqliteStore {
 
     async fn leave_queue(&self, lock: &Resource, waiter: Uuid) -> Result<(), StoreError> {
         let query = sqlx::query(sql::LEAVE_QUEUE).bind(lock.as_str()).bind(waiter.to_string());
-        self.write_one("leave a lock's queue", query).await.map(drop)
+        self.write_one("leave a lock's queue", query).await.map(|_| self.lock_release.send())
     }
 
     async fn keep_places(&self, places: &[Place]) -> Result<(), StoreError> {
@@ -90,8 +90,13 @@ impl LockQueues for SqliteStore {
 
     async fn released(&self) {
         #[cfg(test)]
-        self.work.link.until_release_is_possible().await;
-        tokio::time::sleep(POLL_INTERVAL).await;
+        if self.work.link.is_simulated() {
+            crate::store::test_support::until_release_is_possible().await;
+            return tokio::time::sleep(POLL_INTERVAL).await;
+        }
+        if self.lock_release.received().await.is_err() {
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
     }
 
     async fn waiters(&self) -> Result<Vec<Waiter>, StoreError> {

@@ -44,7 +44,7 @@ impl Requests for SqliteStore {
             }
             over => CancelOutcome::Over(over),
         };
-        transaction.commit_and_return(outcome).await
+        transaction.commit_and_return(outcome).await.inspect(|_| self.new_request.send())
     }
 
     async fn asked_for(&self, instance: InstanceId, for_stuck: bool) -> Result<PendingRequests, StoreError> {
@@ -86,7 +86,7 @@ impl Starts for SqliteStore {
     async fn request_start(&self, start: &ManualRequest) -> Result<DateTime<Utc>, StoreError> {
         let mut transaction = self.begin("request a run").await?;
         let at = transaction.one(insert_request(start)).await?.time("at")?;
-        transaction.commit_and_return(at).await
+        transaction.commit_and_return(at).await.inspect(|_| self.new_request.send())
     }
 
     async fn open_starts(&self) -> Result<Vec<OpenStart>, StoreError> {
@@ -161,12 +161,22 @@ impl Submissions for SqliteStore {
             let host = host.as_ref().map(HostName::as_str);
             transaction.all(sqlx::query(sql::COPY_START).bind(&id).bind(copy.to_string()).bind(host)).await?;
         }
-        transaction.commit_and_return(Some(at)).await
+        transaction.commit_and_return(Some(at)).await.inspect(|_| self.new_request.send())
     }
 
     async fn stored_start(&self, request: Uuid) -> Result<Option<StoredStart>, StoreError> {
         let query = sqlx::query(sql::STORED_START).bind(request.to_string());
         Ok(self.fetch_map("read a request", query, stored_start).await?.pop())
+    }
+
+    async fn requested(&self) {
+        #[cfg(test)]
+        if self.work.link.is_simulated() {
+            return std::future::pending().await;
+        }
+        if self.new_request.received().await.is_err() {
+            std::future::pending().await
+        }
     }
 }
 

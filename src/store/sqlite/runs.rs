@@ -102,6 +102,7 @@ impl Runs for SqliteStore {
         if is_plain_finish(result, followers)
             && let Some((row, _)) = self.batched(&self.batches.finishes, (key.clone(), result.clone())).await?
         {
+            self.wake_waiters_of(&row)?;
             let lock = match (column(&row, "is_gone")?, column(&row, "expired")?) {
                 (true, _) => LockAtEnd::Gone,
                 (false, true) => LockAtEnd::Expired,
@@ -135,6 +136,7 @@ impl Runs for SqliteStore {
             }
         };
         transaction.commit().await?;
+        self.lock_release.send();
         let recorded = match written {
             WriteOutcome::Recorded | WriteOutcome::Repeated => Recorded::Yes,
             WriteOutcome::AfterLoss => Recorded::AfterLoss,
@@ -168,13 +170,13 @@ impl Runs for SqliteStore {
         if matches!(outcome, Retried::Claimed { .. }) {
             transaction.give_back(&RunKey { run: next, ..key.clone() }, reason).await?;
         }
-        transaction.commit_and_return(outcome).await
+        transaction.commit_and_return(outcome).await.inspect(|_| self.lock_release.send())
     }
 
     async fn give_back(&self, key: &RunKey, reason: &str) -> Result<bool, StoreError> {
         let mut transaction = self.begin("requeue a run").await?;
         let requeued = transaction.give_back(key, reason).await?;
-        transaction.commit_and_return(requeued).await
+        transaction.commit_and_return(requeued).await.inspect(|_| self.lock_release.send())
     }
 
     async fn waiting(&self, host: &HostName) -> Result<Vec<WaitingRun>, StoreError> {

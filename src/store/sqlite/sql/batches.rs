@@ -105,6 +105,14 @@ ON CONFLICT (resource) DO UPDATE SET token = excluded.token, slots = excluded.sl
     return_grants_and_commit!()
 );
 
+/// Whether anybody waits for the lock of which `l` is a slot.
+macro_rules! has_waiters {
+    () => {
+        "EXISTS (SELECT 1 FROM lock_waiters
+               WHERE lock = coalesce((SELECT lock FROM lock_slots WHERE resource = l.resource), l.resource)) AS has_waiters"
+    };
+}
+
 /// Joins the requests `i` with their runs `r`, if those are active, queue no downstream job, and no other grant of
 /// their locks `l` has followed.
 macro_rules! finishing {
@@ -126,7 +134,8 @@ pub const FINISH_BATCH: &str = concat!(
     "
 BEGIN IMMEDIATE;
 SELECT i.value ->> 0 AS place, l.released_at IS NOT NULL AS is_gone,
-       l.expires_at <= (SELECT now FROM cronlatch_now_v1) AS expired",
+       l.expires_at <= (SELECT now FROM cronlatch_now_v1) AS expired, ",
+    has_waiters!(),
     finishing!(),
     ";
 UPDATE jobs
@@ -174,7 +183,8 @@ UPDATE holds SET ended_at = (SELECT now FROM cronlatch_now_v1), ending = 'releas
 WHERE id IN (SELECT h.id",
     releasing!(),
     " AND +h.ended_at IS NULL AND l.expires_at > (SELECT now FROM cronlatch_now_v1));
-SELECT i.value ->> 0 AS place",
+SELECT i.value ->> 0 AS place, ",
+    has_waiters!(),
     releasing!(),
     " AND h.ending = 'released';
 WITH f AS MATERIALIZED (SELECT l.id, h.ended_at",
