@@ -32,6 +32,8 @@ struct Requested {
     pending: BTreeSet<JobName>,
     /// Kept until the scan ends, so that an upgrade can hand them over.
     scanning: BTreeSet<JobName>,
+    /// The requested jobs that nothing but the start of this daemon has asked for.
+    for_startup: BTreeSet<JobName>,
 }
 
 impl CatchUpRequests {
@@ -40,8 +42,23 @@ impl CatchUpRequests {
     }
 
     pub(crate) fn request_all<'a>(&self, jobs: impl IntoIterator<Item = &'a JobName>) {
-        self.jobs.lock().pending.extend(jobs.into_iter().cloned());
+        let mut requested = self.jobs.lock();
+        for job in jobs {
+            requested.for_startup.remove(job);
+            requested.pending.insert(job.clone());
+        }
         self.added.notify_one();
+    }
+
+    /// Requests the scan of a daemon that has just started, which it may leave to daemons that start after it.
+    pub(crate) fn request_for_startup<'a>(&self, jobs: impl IntoIterator<Item = &'a JobName>) {
+        let Requested { pending, for_startup, .. } = &mut *self.jobs.lock();
+        for_startup.extend(jobs.into_iter().filter(|job| pending.insert((*job).clone())).cloned());
+        self.added.notify_one();
+    }
+
+    pub(crate) fn take_startup_requests(&self) -> BTreeSet<JobName> {
+        std::mem::take(&mut self.jobs.lock().for_startup)
     }
 
     /// Returns the jobs whose scan is pending or in progress.
@@ -68,5 +85,22 @@ impl CatchUpRequests {
     pub(crate) fn end_scan(&self, retry: &BTreeSet<JobName>) {
         self.jobs.lock().scanning.clear();
         self.request_all(retry);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_job_that_is_also_requested_for_another_reason_is_not_left_to_other_hosts() {
+        let [before, only, after] = ["before", "only", "after"].map(|name| JobName::new(name).unwrap());
+        let requests = CatchUpRequests::default();
+        requests.request(&before);
+        requests.request_for_startup([&before, &only, &after]);
+        assert_eq!(requests.begin_scan().await.len(), 3);
+        requests.request(&after);
+        assert_eq!(requests.take_startup_requests(), BTreeSet::from([only]));
+        assert!(requests.take_startup_requests().is_empty());
     }
 }

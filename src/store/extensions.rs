@@ -264,6 +264,11 @@ impl Holders for SharedStore {
         Ok(self.rows_of(runs).await?.into_iter().map(plain_attempt).collect())
     }
 
+    async fn held_among(&self, locks: &[&Resource]) -> Result<Vec<Resource>, StoreError> {
+        let held = self.locks().await?.into_iter().filter(|row| row.is_live()).map(|row| row.holder.resource);
+        Ok(held.filter(|lock| locks.contains(&lock)).collect())
+    }
+
     async fn holder_of(&self, _: &Resource, _: FencingToken) -> Result<Option<HeldBy>, StoreError> {
         Ok(None)
     }

@@ -29,6 +29,9 @@ pub trait Holders: Send + Sync {
     /// Returns those of `runs` that exist, each with the first holder that blocked it, in no particular order.
     async fn with_blockers(&self, runs: &[RunId]) -> Result<Vec<Attempt>, StoreError>;
 
+    /// Returns those of `locks` that are held, in no particular order.
+    async fn held_among(&self, locks: &[&Resource]) -> Result<Vec<Resource>, StoreError>;
+
     /// Returns the run or command that was granted a lock with this token. A run is found only until it is closed.
     async fn holder_of(&self, lock: &Resource, token: FencingToken) -> Result<Option<HeldBy>, StoreError>;
 
@@ -51,6 +54,11 @@ impl<B: Backend> Holders for B {
         }
         let ids = Parameter::List(List::Uuids(runs.iter().map(|run| *run.as_uuid()).collect()));
         self.read("name the holder of a lock", WITH_BLOCKERS).unprepared().bind(ids).map(rows::attempt).await
+    }
+
+    async fn held_among(&self, locks: &[&Resource]) -> Result<Vec<Resource>, StoreError> {
+        let names: Vec<&str> = locks.iter().map(|lock| lock.as_str()).collect();
+        self.read("check for held locks", HELD_AMONG).unprepared().bind(names).map(|row| column(row, "resource")).await
     }
 
     async fn holder_of(&self, lock: &Resource, token: FencingToken) -> Result<Option<HeldBy>, StoreError> {
@@ -109,6 +117,14 @@ const WITH_BLOCKERS: Sql = Sql::Composed(|dialect| {
 FROM runs r LEFT JOIN runs b ON b.id = r.blocked_by
 LEFT JOIN holds h ON r.blocked_by IS NULL AND h.resource = r.held_lock AND h.acquired_at = r.held_since
 WHERE r.id {}",
+        dialect.in_list("$1")
+    )
+});
+
+const HELD_AMONG: Sql = Sql::Composed(|dialect| {
+    format!(
+        "SELECT resource FROM distributed_locks
+WHERE resource {} AND released_at IS NULL AND expires_at > (SELECT cronlatch_now_v1())",
         dialect.in_list("$1")
     )
 });

@@ -11,6 +11,7 @@ on_both_databases!(
     a_blocking_command_is_reported_with_its_pid,
     a_forced_release_is_reported_with_its_requester_and_no_host,
     attempts_in_a_time_range_are_listed_in_order,
+    only_unexpired_locks_among_those_asked_for_are_held,
     lock_names_include_every_lock_that_was_held,
 );
 
@@ -36,6 +37,19 @@ async fn a_blocking_command_is_reported_with_its_pid(db: &TestDb) {
     let holds = host.store.lock_holds(noon() - TimeDelta::hours(1), None).await.unwrap();
     assert_eq!(holds[0].holding, Some(noted));
     assert_eq!((holds[0].acquired_at, Some(holds[0].acquired_at)), (noon(), held.since));
+}
+
+async fn only_unexpired_locks_among_those_asked_for_are_held(db: &TestDb) {
+    let store = Host::new(db, "web-1").store;
+    db.freeze_clock(noon()).await;
+    acquire(&store, "expired", "a").await;
+    db.freeze_clock(noon() + TTL).await;
+    for lock in ["held", "released", "other"] {
+        acquire(&store, lock, "a").await;
+    }
+    store.release(&resource("released"), &owner("a"), None).await.unwrap();
+    let asked = ["expired", "held", "released", "unknown"].map(resource);
+    assert_eq!(store.holders().unwrap().held_among(&asked.each_ref()).await.unwrap(), [resource("held")]);
 }
 
 async fn a_forced_release_is_reported_with_its_requester_and_no_host(db: &TestDb) {

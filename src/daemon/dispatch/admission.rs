@@ -9,21 +9,16 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::sync::{Mutex, watch};
+use tokio::sync::watch;
 use tokio::time::sleep;
 
-use crate::clock::BootInstant;
+use super::held_locks::{HeldLocks, LockLookup};
 use crate::daemon::context::Context;
 use crate::daemon::database::DatabaseHealth;
 use crate::daemon::scheduler::{DueTrigger, MAX_SLEEP};
 use crate::daemon::slots::{RunSlots, Slot};
 use crate::job::{Job, JobName, Overlap};
-use crate::lock::split_slot;
 use crate::run::SpawnBackoff;
-use crate::store::{Locks, WaitingRun};
-
-/// How long one reading of the held locks is reused.
-const SNAPSHOT_LIFETIME: Duration = Duration::from_millis(200);
 
 pub(crate) enum Admitted {
     WithSlot(Slot),
@@ -34,11 +29,9 @@ pub(crate) enum Admitted {
 pub(crate) struct Admission {
     ctx: Arc<Context>,
     health: DatabaseHealth,
-    locks: Arc<dyn Locks>,
     slots: Arc<RunSlots>,
     spawn_backoff: SpawnBackoff,
-    /// The locks that were held a moment ago. All triggers that find the host full at the same time share one query.
-    held_locks: Mutex<Option<(BootInstant, BTreeSet<String>)>>,
+    held_locks: Arc<HeldLocks>,
     /// The jobs that had a run waiting in the database at the last poll.
     waiting_jobs: watch::Sender<BTreeSet<JobName>>,
 }
@@ -47,23 +40,16 @@ impl Admission {
     pub(crate) fn new(
         ctx: Arc<Context>,
         health: DatabaseHealth,
-        locks: Arc<dyn Locks>,
+        locks: Arc<dyn LockLookup>,
         slots: Arc<RunSlots>,
         spawn_backoff: SpawnBackoff,
     ) -> Self {
-        Self {
-            ctx,
-            health,
-            locks,
-            slots,
-            spawn_backoff,
-            held_locks: Mutex::default(),
-            waiting_jobs: watch::Sender::default(),
-        }
+        let held_locks = HeldLocks::new(ctx.clone(), locks);
+        Self { ctx, health, slots, spawn_backoff, held_locks, waiting_jobs: watch::Sender::default() }
     }
 
-    pub(super) fn set_waiting_runs(&self, runs: &[WaitingRun]) {
-        self.waiting_jobs.send_replace(runs.iter().map(|run| run.trigger.job.clone()).collect());
+    pub(super) fn set_waiting_jobs(&self, jobs: BTreeSet<JobName>) {
+        self.waiting_jobs.send_replace(jobs);
     }
 
     /// Whether this host can start processes, as far as recent attempts show.
@@ -93,8 +79,13 @@ impl Admission {
             slot = &mut slot => return slot.map(Admitted::WithSlot),
             () = sleep(due.time_until_due(self.ctx.clock.now())) => {}
         }
-        if self.is_lock_held(&due.job).await {
-            return Some(Admitted::LockHeld);
+        // A slot that is granted meanwhile must not lie idle until the answer comes.
+        tokio::select! {
+            biased;
+            slot = &mut slot => return slot.map(Admitted::WithSlot),
+            is_held = self.is_lock_held(&due.job) => if is_held {
+                return Some(Admitted::LockHeld);
+            }
         }
         // A replacing trigger must also stop a run of its job that starts here during the wait.
         let replaces = matches!(due.job.overlap, Overlap::Replace(_));
@@ -129,21 +120,9 @@ impl Admission {
         self.slots.is_full() && self.is_lock_held(&due.job).await
     }
 
-    /// Whether any slot of the lock is held. If another is granted, the run is requeued. If the query fails, all callers that share it get `false`.
-    pub(super) async fn is_lock_held(&self, job: &Job) -> bool {
-        if !self.health.is_reachable() {
-            return false;
-        }
-        let called_at = BootInstant::now();
-        let mut snapshot = self.held_locks.lock().await;
-        if snapshot.as_ref().is_none_or(|(read_at, _)| called_at.since(*read_at) > SNAPSHOT_LIFETIME) {
-            let rows = self.health.on_error(self.locks.locks().await).unwrap_or_default();
-            let held = rows
-                .into_iter()
-                .filter(|row| row.is_live())
-                .map(|row| split_slot(row.holder.resource.as_str()).0.to_owned());
-            *snapshot = Some((BootInstant::now(), held.collect()));
-        }
-        snapshot.as_ref().is_some_and(|(_, held)| held.contains(job.resource_on(&self.ctx.host.name).as_str()))
+    /// Whether any slot of the lock is held; `false` if the query fails. If another slot is granted, the run is requeued.
+    /// Calls that are made before the first is awaited usually share a query.
+    pub(super) fn is_lock_held(&self, job: &Job) -> impl Future<Output = bool> + Send + use<> {
+        self.held_locks.ask(job)
     }
 }

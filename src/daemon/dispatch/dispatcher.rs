@@ -19,6 +19,7 @@ use crate::daemon::database::Database;
 use crate::daemon::membership::{Membership, Peer};
 use crate::daemon::scheduler::{DueTrigger, MAX_DISPATCH_DELAY};
 use crate::job::RunOn;
+use crate::store::Claimed;
 use crate::trigger::{claim_delay, is_standby};
 
 pub(crate) struct Dispatcher {
@@ -165,6 +166,9 @@ impl Dispatcher {
                 // The slot is released, so that the trigger blocks nothing while it waits.
                 ClaimOutcome::TooEarly(by) => early_by = by,
                 ClaimOutcome::Answered(answer) => {
+                    if let Claimed::AlreadyClaimed { host: Some(host), .. } = &answer {
+                        self.membership.note_claimant(host);
+                    }
                     if let Some((assignment, grant)) = self.claimer.handle_answer(&due, &pending.claim, answer).await
                         && self.executor.verify(&assignment, &grant, pending.token_floor).await
                     {

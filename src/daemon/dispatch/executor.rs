@@ -1,6 +1,7 @@
 //! Passes granted runs to the [`Runner`] and holds their slots until they end.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -56,6 +57,8 @@ pub(crate) struct RunExecutor {
     pub slots: Arc<RunSlots>,
     pub runner: Arc<Runner>,
     pub choice: Arc<HostChoice>,
+    /// The number of waiting runs at the last poll.
+    pub waiting_runs: Arc<AtomicUsize>,
 }
 
 #[async_trait]
@@ -165,8 +168,9 @@ impl RunExecutor {
         if assignment.job.has_on_stop() {
             self.ctx.wakeups.cleanups.notify_one();
         }
+        let may_unblock = !assignment.followers.is_empty() || self.waiting_runs.load(Ordering::Relaxed) > 0;
         // After a requeue, polling at once would only take the same run again.
-        if outcome == SupervisionOutcome::Ended {
+        if outcome == SupervisionOutcome::Ended && may_unblock {
             self.ctx.wakeups.waiting_runs.notify_one();
         }
         outcome

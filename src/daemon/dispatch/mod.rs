@@ -4,7 +4,7 @@
 //! and `waiting` takes runs that are queued in the database. They share the later stages: `admission` (a run slot),
 //! `claim` (the retry loop) and `executor` (supervision until the run ends). `standby` keeps the hosts of a large fleet
 //! from all claiming the same late triggers, and `inheritance` finds the parameters of downstream runs.
-//! `host_choice` decides which host claims first.
+//! `host_choice` decides which host claims first, and `held_locks` tells a full host which triggers need no slot.
 
 mod admission;
 mod blocked;
@@ -12,6 +12,7 @@ mod claim;
 mod claim_mutex;
 mod dispatcher;
 mod executor;
+mod held_locks;
 mod host_choice;
 mod inheritance;
 mod manual;

@@ -2,13 +2,14 @@
 //!
 //! Each poll also confirms the place in its lock's queue of every run that this host could start if it had the lock.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use chrono::{DateTime, TimeDelta, Utc};
+use futures_util::future::join_all;
 
 use super::admission::{Admission, Admitted};
 use super::blocked::BlockedRuns;
@@ -21,7 +22,7 @@ use crate::daemon::database::Database;
 use crate::daemon::jobs::{JobRegistry, ZoneRules, accepts_parameters};
 use crate::daemon::membership::Membership;
 use crate::daemon::slots::{RunSlots, Slot};
-use crate::job::{Job, Overlap};
+use crate::job::{Job, JobName, Overlap};
 use crate::lock::FencingToken;
 use crate::run::{Assignment, StopLevel};
 use crate::store::queues::{Place, Turn};
@@ -29,8 +30,11 @@ use crate::store::{BlockedOutcome, Cancel, Claim, Grant, StoreError, Taken, Wait
 use crate::trigger::{Origin, RunId};
 
 /// The polling interval while this host expects a change. Otherwise it polls when woken: by the request poller, each
-/// second while any run waits, and by each run that ends here, and by the release of a lock that it waits for.
+/// second while any run waits, and by a run that ends here meanwhile, and by the release of a lock that it waits for.
 const INTERVAL: Duration = Duration::from_secs(1);
+
+/// How long a poll relies on one reading of the held locks.
+const HELD_LIFETIME: Duration = Duration::from_millis(200);
 
 /// Allows for the error in this host's estimate of the database clock.
 const CLOCK_ERROR: TimeDelta = TimeDelta::seconds(1);
@@ -46,7 +50,7 @@ pub(crate) struct WaitingRuns {
     pub blocked: Arc<BlockedRuns>,
     pub executor: Arc<dyn Execute>,
     pub choice: Arc<HostChoice>,
-    /// Receives the number of waiting runs at each poll, for metrics.
+    /// Receives the number of waiting runs at each poll.
     pub waiting_runs: Arc<AtomicUsize>,
 }
 
@@ -64,6 +68,10 @@ struct PollState {
     seen_blocked: HashSet<RunId>,
     /// Since when this host has left each listed run to hosts that the job prefers.
     yielding: HashMap<RunId, BootInstant>,
+    /// The jobs of the listed runs.
+    listed: BTreeSet<JobName>,
+    /// Those of them whose lock was held, and when. Read only if the poll needs it.
+    held: Option<(BootInstant, HashSet<JobName>)>,
 }
 
 struct Attempt {
@@ -143,7 +151,8 @@ impl WaitingRuns {
         }
         let waiting = self.db.store.waiting(&self.ctx.host.name).await?;
         self.waiting_runs.store(waiting.len(), Ordering::Relaxed);
-        self.admission.set_waiting_runs(&waiting);
+        (state.listed, state.held) = (waiting.iter().map(|it| it.trigger.job.clone()).collect(), None);
+        self.admission.set_waiting_jobs(state.listed.clone());
         state.seen_blocked = waiting.iter().map(|it| it.run).filter(|run| state.seen_blocked.contains(run)).collect();
         state.yielding.retain(|run, _| waiting.iter().any(|it| it.run == *run));
         self.blocked.log_ended(&self.db, &self.ctx.host.name, &waiting).await?;
@@ -211,7 +220,7 @@ impl WaitingRuns {
             return false;
         }
         let now = BootInstant::now();
-        if job.lock_limit() == 1 && self.admission.is_lock_held(job).await {
+        if job.lock_limit() == 1 && self.is_lock_held(job, state).await {
             state.yielding.remove(&waiting.run);
             // The first attempt puts the run into the queue, and those of a replacing run cancel the holder.
             return state.seen_blocked.contains(&waiting.run)
@@ -221,6 +230,18 @@ impl WaitingRuns {
         let delay = self.choice.delay(job, &waiting.trigger, waiting.attempt).await;
         let since = *state.yielding.entry(waiting.run).or_insert(now);
         now.since(since) < delay && !self.choice.is_urgent(waiting.wait_until)
+    }
+
+    /// Asks for all listed jobs at once, because the poll considers their runs one after another.
+    async fn is_lock_held(&self, job: &Job, state: &mut PollState) -> bool {
+        if state.held.as_ref().is_none_or(|(read_at, _)| (*read_at + HELD_LIFETIME).has_passed()) {
+            let jobs = self.jobs.current();
+            let listed = Vec::from_iter(state.listed.iter().filter_map(|name| jobs.enabled(name)));
+            let answers = join_all(listed.iter().map(|job| self.admission.is_lock_held(job))).await;
+            let held = listed.iter().zip(answers).filter(|(_, is_held)| *is_held).map(|(job, _)| job.name.clone());
+            state.held = Some((BootInstant::now(), held.collect()));
+        }
+        state.held.as_ref().is_some_and(|(_, held)| held.contains(&job.name))
     }
 
     fn is_winding_down(&self) -> bool {
@@ -245,8 +266,7 @@ impl WaitingRuns {
         if slot.is_none() {
             let place = self.slots.enqueue();
             state.queued.get_or_insert_with(|| Box::pin(place));
-            if state.seen_blocked.contains(&waiting.run) && !is_exclusive(&job)
-                || !self.admission.is_lock_held(&job).await
+            if state.seen_blocked.contains(&waiting.run) && !is_exclusive(&job) || !self.is_lock_held(&job, state).await
             {
                 return None;
             }

@@ -84,12 +84,13 @@ impl Components {
 
         let (runs, mutexes, blocked) = (store.clone(), Arc::<ClaimMutexes>::default(), Arc::new(blocked));
         let (notifier, waiting_runs) = (&runner.notices, Arc::<AtomicUsize>::default());
-        let admission = Admission::new(ctx.clone(), db.health.clone(), store, slots.clone(), runner.exhaustion.clone());
+        let admission =
+            Admission::new(ctx.clone(), db.health.clone(), db.clone(), slots.clone(), runner.exhaustion.clone());
         let admission = Arc::new(admission);
         let resumed_at = Arc::<parking_lot::Mutex<_>>::default();
         let claimer = Arc::new(wire!(Claimer { ctx, db, runs, jobs, zones, mutexes, blocked, resumed_at }));
         let choice = Arc::new(HostChoice::new(ctx.clone(), db.clone(), membership.clone(), slots.clone()));
-        let executor = Arc::new(wire!(RunExecutor { ctx, db, jobs, slots, runner, choice }));
+        let executor = Arc::new(wire!(RunExecutor { ctx, db, jobs, slots, runner, choice, waiting_runs }));
         let cleanups = wire!(OwedCleanups { ctx, db, jobs, membership, runner });
         let manual = Arc::new(wire!(ManualTriggers {
             ctx,

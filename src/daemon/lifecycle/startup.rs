@@ -133,6 +133,6 @@ pub(super) fn begin_scheduling(
     let (due, schedule_from) = parts.scheduler.due_during_startup(registered_at);
     parts.dispatcher.dispatch(due);
     parts.jobs.start_history(schedule_from);
-    parts.ctx.wakeups.catch_up.request_all(jobs.enabled_names());
+    parts.ctx.wakeups.catch_up.request_for_startup(jobs.enabled_names());
     Start { schedule_from, heartbeat }
 }

@@ -106,6 +106,7 @@ async fn run_background_tasks(
     let predecessors = Predecessors { ctx, db, jobs, runner };
     tokio::join!(
         parts.heartbeat.run(&status.watchdogs.heartbeat),
+        parts.heartbeat.discover_peers(),
         recovery.run(),
         predecessors.run(),
         parts.cleanups.run(),

@@ -28,6 +28,8 @@ const MAX_DURATION: Duration = Duration::from_secs(10);
 /// How often to check whether reloaded jobs have been registered.
 const REGISTRATION_POLL: Duration = Duration::from_millis(50);
 
+const MIN_DISCOVERY_INTERVAL: Duration = Duration::from_secs(1);
+
 pub(crate) struct Heartbeat {
     ctx: Arc<Context>,
     db: Arc<Database>,
@@ -81,6 +83,17 @@ impl Heartbeat {
                 // Only a heartbeat ends that state.
                 () = self.db.health.until_writes_are_refused().then(|()| sleep(soon)) => false,
             };
+        }
+    }
+
+    /// Reads the live hosts between heartbeats, when a claim has met an unknown one. A daemon that does not know the others
+    /// ranks itself first for their triggers, so a fleet that starts together would claim each one many times. Cancel
+    /// safe.
+    pub(crate) async fn discover_peers(&self) {
+        loop {
+            self.membership.until_stranger_is_seen().await;
+            self.membership.refresh(&self.db).await;
+            sleep(MIN_DISCOVERY_INTERVAL).await;
         }
     }
 

@@ -5,8 +5,10 @@ use std::sync::Arc;
 
 use chrono::{DateTime, Utc};
 use parking_lot::Mutex;
+use tokio::sync::Notify;
 
 use crate::daemon::context::Context;
+use crate::daemon::database::Database;
 use crate::daemon::host::Host;
 use crate::fleet::{HostName, HostRow, InstanceId};
 use crate::job::Job;
@@ -19,12 +21,15 @@ pub(crate) struct Peer {
     pub host: Host,
     /// By the database clock.
     pub started_at: DateTime<Utc>,
+    /// The digest of its jobs. Empty until its first heartbeat.
+    pub schedule_digest: String,
 }
 
 #[derive(Debug)]
 pub(crate) struct Membership {
     ctx: Arc<Context>,
     view: Mutex<View>,
+    stranger_seen: Notify,
 }
 
 #[derive(Debug, Default)]
@@ -36,17 +41,41 @@ struct View {
 
 impl Membership {
     pub(crate) fn new(ctx: Arc<Context>) -> Self {
-        Self { ctx, view: Mutex::default() }
+        Self { ctx, view: Mutex::default(), stranger_seen: Notify::new() }
     }
 
     pub(crate) fn set_live(&self, hosts: &[HostRow]) {
         let peer = |row: &HostRow| {
             let host = Host { name: row.name.clone(), labels: row.labels.clone() };
-            Peer { instance: row.instance, host, started_at: row.started_at }
+            Peer {
+                instance: row.instance,
+                host,
+                started_at: row.started_at,
+                schedule_digest: row.schedule_digest.clone(),
+            }
         };
         let mut view = self.view.lock();
         view.all_have_this_version = hosts.iter().all(|row| row.version == env!("CARGO_PKG_VERSION"));
         view.live = hosts.iter().filter(|row| !row.draining).map(peer).collect();
+    }
+
+    /// Reads the live daemons. After an error, the list stays as it is. Cancel safe.
+    pub(crate) async fn refresh(&self, db: &Database) {
+        if let Some(hosts) = db.health.on_error(db.store.hosts().await) {
+            self.set_live(&hosts);
+        }
+    }
+
+    /// Notes that a host has claimed a trigger.
+    pub(crate) fn note_claimant(&self, host: &str) {
+        if self.view.lock().live.iter().all(|peer| peer.host.name.as_str() != host) {
+            self.stranger_seen.notify_one();
+        }
+    }
+
+    /// Waits until a host that is not in the list has claimed a trigger. Cancel safe.
+    pub(crate) async fn until_stranger_is_seen(&self) {
+        self.stranger_seen.notified().await;
     }
 
     /// Replaces the drained hosts, and returns this host's previous drain.
@@ -60,7 +89,12 @@ impl Membership {
         let Context { instance, host, clock, .. } = &*self.ctx;
         let mut live = self.view.lock().live.clone();
         if !live.iter().any(|peer| peer.instance == *instance) {
-            live.push(Peer { instance: *instance, host: host.clone(), started_at: clock.now() });
+            live.push(Peer {
+                instance: *instance,
+                host: host.clone(),
+                started_at: clock.now(),
+                schedule_digest: String::new(),
+            });
         }
         live
     }

@@ -14,6 +14,7 @@ use crate::daemon::database::Database;
 use crate::daemon::dispatch::HostChoice;
 use crate::daemon::dispatch::admission::Admitted;
 use crate::daemon::dispatch::executor::Execute;
+use crate::daemon::dispatch::held_locks::LockLookup;
 use crate::daemon::dispatch::{Admission, Claimer, Dispatcher};
 use crate::daemon::jobs::{JobRegistry, ZoneRules};
 use crate::daemon::membership::Membership;
@@ -22,7 +23,7 @@ use crate::daemon::slots::RunSlots;
 use crate::daemon::test_support::{at_ms, context, database, job_set, ms_of, sleep_until};
 use crate::fleet::HostName;
 use crate::job::{Job, JobName};
-use crate::lock::{FencingToken, Owner, PublicOwner, Resource};
+use crate::lock::{FencingToken, Resource};
 use crate::run::{Assignment, SpawnBackoff};
 use crate::store::*;
 use crate::trigger::{RunId, Trigger};
@@ -122,6 +123,8 @@ pub(super) struct Script {
     pub refuses_offline_runs: bool,
     pub claims: Vec<(i64, Claim)>,
     pub lookups: usize,
+    /// The locks that each query asked about.
+    pub lock_lookups: Vec<Vec<String>>,
     executed: Vec<String>,
 }
 
@@ -209,20 +212,11 @@ impl Runs for Fake {
     async fn history(&self, _: &RunFilter) -> Result<Vec<RunRow>, StoreError> { unreachable!() }
 }
 
-#[rustfmt::skip]
 #[async_trait]
-impl Locks for Fake {
-    async fn locks(&self) -> Result<Vec<LockRow>, StoreError> {
-        let (at, owner, token) = (at_ms(0), PublicOwner::of("other"), FencingToken::new(1));
-        let (held, remaining) = (Duration::ZERO, Duration::from_secs(60));
-        let holder = |resource| Holder { resource, owner, token, acquired_at: at, expires_at: at, held, remaining, run: None };
-        let row = |holder| LockRow { holder, renewed_at: at, released_at: None };
-        Ok(self.connect()?.held_lock.clone().map(holder).map(row).into_iter().collect())
+impl LockLookup for Fake {
+    async fn held_among(&self, locks: &[&Resource]) -> Vec<Resource> {
+        let Ok(mut script) = self.connect() else { return Vec::new() };
+        script.lock_lookups.push(locks.iter().map(ToString::to_string).collect());
+        script.held_lock.iter().filter(|held| locks.contains(held)).cloned().collect()
     }
-
-    async fn acquire(&self, _: &Acquire) -> Result<Acquired, StoreError> { unreachable!() }
-    async fn renew(&self, _: &[Renewal], _: Duration) -> Result<Vec<Renewed>, StoreError> { unreachable!() }
-    async fn release(&self, _: &Resource, _: &Owner, _: Option<FencingToken>) -> Result<Released, StoreError> { unreachable!() }
-    async fn lock(&self, _: &Resource) -> Result<Option<LockRow>, StoreError> { unreachable!() }
-    async fn between_writes(&self) -> BetweenWrites<'_> { unreachable!() }
 }

@@ -68,3 +68,16 @@ async fn a_drained_host_claims_nothing() {
     fixture.dispatch("job", 0);
     assert_eq!((fixture.finish().await, fixture.claim_times()), (vec![], vec![]));
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_trigger_lost_to_an_unknown_host_makes_the_daemon_read_the_live_hosts() {
+    for (winner, is_unknown) in [("b", false), ("c", true)] {
+        let fixture = ranked_second(job("job"));
+        let (run, state) = (crate::trigger::RunId::generate(), crate::trigger::RunState::Running);
+        fixture.script().answers.push_back(Ok(Claimed::AlreadyClaimed { run, host: Some(winner.to_owned()), state }));
+        fixture.dispatch("job", 1_000);
+        assert_eq!(fixture.finish().await, NOTHING);
+        let seen = tokio::time::timeout(Duration::from_secs(1), fixture.membership.until_stranger_is_seen());
+        assert_eq!(seen.await.is_ok(), is_unknown);
+    }
+}

@@ -46,6 +46,19 @@ async fn a_trigger_whose_lock_is_held_is_claimed_without_a_slot_once_it_is_due()
 }
 
 #[tokio::test(start_paused = true)]
+async fn triggers_that_find_the_host_full_share_one_query_for_their_own_locks() {
+    let fixture = Fixture::new(["a", "b", "c", "idle"].map(job));
+    let slot = fixture.slots.try_acquire();
+    fixture.dispatcher.dispatch(["a", "b", "c"].map(|name| fixture.trigger(name, 100)).into());
+    fixture.until(5_000).await;
+    drop(slot);
+    assert_eq!(fixture.finish().await.len(), 3);
+    let mut lookups = fixture.script().lock_lookups.clone();
+    lookups.iter_mut().for_each(|locks| locks.sort());
+    assert_eq!(lookups, [["job:a", "job:b", "job:c"]]);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_replacing_trigger_stops_waiting_when_a_run_of_its_job_starts() {
     let replacing = Job { overlap: Overlap::Replace(Duration::from_secs(60)), ..job("job") };
     let fixture = Fixture::new([replacing.clone()]);

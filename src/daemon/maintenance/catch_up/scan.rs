@@ -1,4 +1,4 @@
-//! Scans jobs for triggers without a run: on request, and all jobs about every ten minutes.
+//! Scans jobs for triggers without a run: on request, and this host's share of all jobs about every ten minutes.
 
 use std::collections::BTreeSet;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -8,6 +8,7 @@ use std::time::Duration;
 use tokio::task::spawn_blocking;
 
 use super::decision::{Bounds, ScanKind, decide};
+use super::sharing::Colleagues;
 use crate::clock::BootInstant;
 use crate::daemon::context::Context;
 use crate::daemon::database::Database;
@@ -57,24 +58,62 @@ impl CatchUp<'_> {
             self.scan(&all_jobs(), ScanKind::Startup(first_heartbeat.database_time - MAX_DISPATCH_DELAY)).await;
         }
         let mut full_scan_at = BootInstant::now() + full_scan_interval();
+        // The jobs whose first scan was left to other daemons, and when to check that those have survived.
+        let (mut delegated, mut check_at) = (BTreeSet::new(), BootInstant::NEVER);
         loop {
             let requested = tokio::select! {
                 biased;
                 () = full_scan_at.reached() => None,
                 jobs = ctx.wakeups.catch_up.begin_scan() => Some(jobs),
+                () = check_at.reached() => {
+                    self.take_over_from_the_dead(std::mem::take(&mut delegated)).await;
+                    check_at = BootInstant::NEVER;
+                    continue;
+                }
             };
             db.restore.until_may_claim().await;
             db.health.until_reachable().await;
             tokio::time::sleep(SETTLE_TIME).await;
             let _work = ctx.handover.begin_work().await;
-            if let Some(jobs) = requested {
+            if let Some(mut jobs) = requested {
+                let for_startup = ctx.wakeups.catch_up.take_startup_requests();
+                if !for_startup.is_empty() {
+                    // The last heartbeat does not show the daemons that have started since.
+                    self.membership.refresh(db).await;
+                    delegated = self.scanned_by_others(&for_startup, |others, job| others.scan_at_startup(job));
+                    jobs.retain(|job| !delegated.contains(job));
+                    // A daemon counts as dead after three heartbeats.
+                    check_at = BootInstant::now() + ctx.options.heartbeat * 3 + SETTLE_TIME;
+                }
                 ctx.wakeups.catch_up.end_scan(&self.scan(&jobs, ScanKind::Requested).await);
             } else {
+                let jobs = all_jobs();
+                let jobs = &jobs - &self.scanned_by_others(&jobs, |others, job| others.scan_periodically(job));
                 // Unfinished jobs are not requested, because a requested scan assumes that a trigger was abandoned.
-                let is_complete = self.scan(&all_jobs(), ScanKind::Periodic).await.is_empty();
+                let is_complete = self.scan(&jobs, ScanKind::Periodic).await.is_empty();
                 full_scan_at = BootInstant::now() + if is_complete { full_scan_interval() } else { FULL_SCAN_RETRY };
             }
         }
+    }
+
+    /// Requests the jobs whose first scan was left to daemons that have died or stopped, perhaps before they did it.
+    async fn take_over_from_the_dead(&self, delegated: BTreeSet<JobName>) {
+        if !delegated.is_empty() {
+            self.db.health.until_reachable().await;
+            self.membership.refresh(self.db).await;
+            let scanned = self.scanned_by_others(&delegated, |others, job| others.have_scanned_at_startup(job));
+            self.ctx.wakeups.catch_up.request_all(delegated.difference(&scanned));
+        }
+    }
+
+    fn scanned_by_others(
+        &self,
+        names: &BTreeSet<JobName>,
+        others_scan: impl Fn(&Colleagues<'_>, &Job) -> bool,
+    ) -> BTreeSet<JobName> {
+        let (jobs, peers) = (self.jobs.registered(), self.membership.eligible_peers());
+        let Some(others) = Colleagues::of(self.ctx.instance, &jobs.digest, &peers) else { return BTreeSet::new() };
+        names.iter().filter(|name| jobs.enabled(name).is_some_and(|job| others_scan(&others, job))).cloned().collect()
     }
 
     /// Returns the jobs that need another scan.
@@ -96,6 +135,9 @@ impl CatchUp<'_> {
             jobs.partition(|job| self.offline_runs.has_unrecorded_runs(&job.name));
         for batch in jobs.chunks(JOBS_PER_QUERY) {
             retry.extend(self.db.health.on_error(self.scan_batch(batch, kind).await).unwrap_or_else(|| batch.to_vec()));
+        }
+        if jobs.len() > JOBS_PER_QUERY {
+            crate::shim::trim_heap();
         }
         retry.into_iter().map(|job| job.name.clone()).collect()
     }
