@@ -8,11 +8,12 @@
 //! batch, which gives each its own error.
 
 use std::collections::VecDeque;
+use std::sync::Arc;
 use std::time::Duration;
 use std::{fmt, io};
 
 use parking_lot::Mutex;
-use tokio::sync::oneshot;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 
 use super::rows::{Row, column};
 use super::{Acquire, Claim, CommandHolder, DownstreamJob, RunKey, RunResult, StoreError};
@@ -23,6 +24,10 @@ use crate::trigger::RunState;
 /// Limits how long a batch holds its locks. On PostgreSQL, a claim can also be a subtransaction, and the server caches
 /// only 64 of those per session.
 const MAX_BATCH: usize = 50;
+
+/// How long a call waits for the batch in flight. One that takes longer is probably waiting for a row or the network, not
+/// working, and must not hold up the others.
+const PATIENCE: Duration = Duration::from_millis(20);
 
 /// A claim, and the number of slots of its lock.
 pub(super) type ClaimRequest = (Claim, u32);
@@ -69,6 +74,7 @@ pub(super) struct Queue<R, W> {
     pub operation: &'static str,
     timeout: Duration,
     waiting: Mutex<Waiting<R, W>>,
+    in_flight: Arc<Semaphore>,
 }
 
 struct Waiting<R, W> {
@@ -104,7 +110,18 @@ struct Receiver<W> {
 
 impl<R, W> Queue<R, W> {
     fn new(operation: &'static str, timeout: Duration) -> Self {
-        Self { operation, timeout, waiting: Mutex::new(Waiting { next_id: 0, members: VecDeque::new() }) }
+        Self {
+            operation,
+            timeout,
+            waiting: Mutex::new(Waiting { next_id: 0, members: VecDeque::new() }),
+            in_flight: Arc::new(Semaphore::new(1)),
+        }
+    }
+
+    /// Waits up to [`PATIENCE`] for the batch in flight. Every statement has a high fixed cost, so one large batch is
+    /// cheaper than several small ones in parallel. The caller keeps the permit until its own is answered. Cancel safe.
+    pub(super) async fn after_previous(&self) -> Option<OwnedSemaphorePermit> {
+        tokio::time::timeout(PATIENCE, self.in_flight.clone().acquire_owned()).await.ok()?.ok()
     }
 
     /// Queues a request until a leader has sent it or `turn` completes. `turn` must be cancel safe. If it fails first,

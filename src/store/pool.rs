@@ -78,7 +78,8 @@ pub(super) struct Call<C: Connection> {
     deadline: Instant,
     timeout: Duration,
     is_used: bool,
-    _permit: Option<OwnedSemaphorePermit>,
+    /// Released after the connection has returned to the pool.
+    permits: Vec<OwnedSemaphorePermit>,
 }
 
 impl<C: Connection> Connections<C> {
@@ -193,7 +194,16 @@ impl<C: Connection> Connections<C> {
             None => self.obtain(deadline).await.map_err(failed)?,
         };
         let connection = Some(connection);
-        Ok(Call { pool, connection, server, operation, deadline, timeout, is_used: false, _permit: permit })
+        Ok(Call {
+            pool,
+            connection,
+            server,
+            operation,
+            deadline,
+            timeout,
+            is_used: false,
+            permits: Vec::from_iter(permit),
+        })
     }
 
     /// Takes the most recently used connection if it is still open. If not, the older ones are discarded with it.
@@ -247,6 +257,12 @@ impl<C: Connection> Call<C> {
     pub(super) fn extend(&mut self, timeout: Duration) {
         self.deadline = Instant::now() + timeout;
         self.timeout = timeout;
+    }
+
+    /// Keeps a permit until the call ends.
+    pub(super) fn holding(mut self, permit: Option<OwnedSemaphorePermit>) -> Self {
+        self.permits.extend(permit);
+        self
     }
 
     pub(super) fn deadline(&self) -> Instant {

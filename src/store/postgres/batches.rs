@@ -30,7 +30,11 @@ impl PostgresStore {
     pub(super) async fn batched<R: Request>(&self, queue: &Queue<R, PgRow>, request: R) -> Result<Batched, StoreError> {
         let timeout = self.work.timeout();
         let until = Instant::now() + timeout * 2;
-        let reply = match queue.join(request, self.work.speculative_call(queue.operation)).await {
+        let turn = async {
+            let in_flight = queue.after_previous().await;
+            Ok(self.work.speculative_call(queue.operation).await?.holding(in_flight))
+        };
+        let reply = match queue.join(request, turn).await {
             Role::Follower(reply) => reply,
             // The general statement answers every case in one round trip.
             Role::Leader(call, batch) if batch.requests.len() == 1 => return Ok(Batched::Alone(call)),

@@ -49,6 +49,7 @@ pub(super) const MIGRATIONS: &[Migration] = &[
     Migration { version: 23, min_reader: 2, sql: include_str!("../../../migrations/sqlite/0023_pause_windows.sql") },
     Migration { version: 24, min_reader: 2, sql: include_str!("../../../migrations/sqlite/0024_daemon_uptime.sql") },
     Migration { version: 25, min_reader: 2, sql: include_str!("../../../migrations/sqlite/0025_backfills.sql") },
+    Migration { version: 26, min_reader: 2, sql: include_str!("../../../migrations/sqlite/0026_cheaper_calls.sql") },
 ];
 
 #[async_trait]

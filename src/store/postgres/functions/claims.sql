@@ -1,9 +1,12 @@
 -- Claiming a trigger: the transaction that decides which host runs it.
 
 -- Returns the 1-based positions of the given triggers that have no run yet. Each is a separate index lookup.
+-- Every host calls this for the triggers of all others, so it is PL/pgSQL, which keeps its plan between calls.
 CREATE OR REPLACE FUNCTION cronlatch_unclaimed_v1(p_jobs text[], p_scheduled_at timestamptz[], p_targets text[], p_origins text[])
-RETURNS TABLE (place bigint) LANGUAGE sql STABLE
-SET enable_seqscan = off SET jit = off AS $$
+RETURNS TABLE (place bigint) LANGUAGE plpgsql STABLE
+SET enable_seqscan = off SET jit = off SET plan_cache_mode = force_generic_plan AS $$
+BEGIN
+    RETURN QUERY
     SELECT i.place
     FROM unnest(p_jobs, p_scheduled_at, p_targets, p_origins)
          WITH ORDINALITY AS i (job, scheduled_at, target, origin, place)
@@ -14,8 +17,8 @@ SET enable_seqscan = off SET jit = off AS $$
         OFFSET 0
     ) AS r ON true
     WHERE r.is_there IS NULL
-    ORDER BY i.place
-$$;
+    ORDER BY i.place;
+END $$;
 
 -- cronlatch_claim_v5 for use in a batch. If another transaction holds the advisory lock of the job or its lock, or the
 -- row of the free lock, it writes nothing and returns 'busy', so that one claim cannot delay the others. It does not

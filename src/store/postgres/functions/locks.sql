@@ -202,8 +202,10 @@ DECLARE
 BEGIN
     g := cronlatch_acquire_v2(p_resource, p_owner, p_ttl_ms, p_expected_now, p_give_up_at);
     IF g.outcome = 'granted' THEN
-        UPDATE holds SET ended_at = g.prev_expires_at, ending = 'expired'
-        WHERE token = g.prev_token AND ended_at IS NULL;
+        IF g.prev_token IS NOT NULL THEN
+            UPDATE holds SET ended_at = g.prev_expires_at, ending = 'expired'
+            WHERE token = g.prev_token AND ended_at IS NULL;
+        END IF;
         INSERT INTO holds (resource, owner, secret_owner, token, acquired_at, host, made_by, command)
         VALUES (p_resource, p_public_owner, nullif(p_owner, p_public_owner), g.token, g.acquired_at, p_host, p_made_by,
                 p_command)
@@ -221,6 +223,14 @@ DECLARE
     released boolean := cronlatch_release_v1(p_resource, p_owner, p_token);
     own holds%ROWTYPE;
 BEGIN
+    -- The common case needs none of the joins below.
+    IF released THEN
+        SELECT token, released_at INTO own.token, own.ended_at FROM distributed_locks WHERE resource = p_resource;
+        UPDATE holds SET ended_at = own.ended_at, ending = 'released' WHERE token = own.token AND ended_at IS NULL;
+        IF FOUND THEN
+            RETURN true;
+        END IF;
+    END IF;
     IF p_token IS NULL THEN
         SELECT * INTO own FROM holds
         WHERE ended_at IS NULL AND resource = p_resource AND coalesce(secret_owner, owner) = p_owner

@@ -11,18 +11,19 @@
 CREATE OR REPLACE FUNCTION cronlatch_queue_outcome_v1() RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER
 SET enable_seqscan = off SET jit = off AS $$
 BEGIN
-    IF TG_RELID = 'trigger_ranges'::regclass THEN
+    -- This takes a fraction of the time that starting one of the statements below does.
+    IF NOT EXISTS (SELECT FROM subscriptions WHERE job = NEW.job) THEN
+        RETURN NULL;
+    ELSIF TG_RELID = 'trigger_ranges'::regclass THEN
         INSERT INTO notifications (job, target, event, payload, created_at, due_at)
         SELECT NEW.job, NEW.target, 'missed',
                json_build_object('at', NEW.range_to, 'from', NEW.range_from, 'count', NEW.count, 'reason', NEW.reason),
                c.now, c.now
-        FROM cronlatch_now_v1() AS c (now)
-        WHERE EXISTS (SELECT FROM subscriptions WHERE job = NEW.job);
+        FROM cronlatch_now_v1() AS c (now);
     ELSIF TG_RELID = 'silences'::regclass THEN
         INSERT INTO notifications (job, target, event, payload, created_at, due_at)
         SELECT NEW.job, NEW.target, 'succeeded', '{"ends_overdue":true}', c.now, c.now
-        FROM cronlatch_now_v1() AS c (now)
-        WHERE EXISTS (SELECT FROM subscriptions WHERE job = NEW.job);
+        FROM cronlatch_now_v1() AS c (now);
     ELSIF TG_RELID = 'runs'::regclass THEN
         INSERT INTO notifications (job, target, event, payload, host, created_at, due_at)
         SELECT NEW.job, NEW.target, NEW.state,
