@@ -122,19 +122,19 @@ pub(super) fn latest_runs(dialect: Dialect, is_covered: &str) -> String {
         "{of_progress} AND CASE WHEN {} THEN {is_outcome} END ORDER BY q.scheduled_at DESC, q.attempt DESC LIMIT 1",
         is_original(dialect, "q")
     );
-    let outcomes = format!("{of_latest} AND q.scheduled_at >= l.since AND {is_outcome}");
-    let displaced = format!(
-        "{of_latest} AND q.scheduled_at >= l.since
-          AND CASE q.state WHEN 'skipped' THEN true WHEN 'cancelled' THEN q.reason LIKE 'replaced%' END
-        ORDER BY q.scheduled_at DESC LIMIT $1"
-    );
+    let is_displaced = "CASE q.state WHEN 'skipped' THEN true WHEN 'cancelled' THEN q.reason LIKE 'replaced%' END";
+    let since = format!("{of_latest} AND q.scheduled_at >= l.since");
+    let displaced = format!("{since} AND {is_displaced} ORDER BY q.scheduled_at DESC LIMIT $1");
+    // Few jobs have displaced runs, and the search for the outcomes shows which.
+    let with_displaced = "(SELECT DISTINCT job, target, since FROM recent WHERE is_displaced) l";
     let late_misses = format!(
-        "SELECT m.id FROM (
-        SELECT id, job, target, scheduled_at, finished_at, reason FROM runs
+        "SELECT m.address FROM (
+        SELECT {} AS address, job, target, scheduled_at, finished_at, reason FROM runs
         WHERE state IN ('failed', 'cancelled', 'lost', 'skipped', 'missed') AND state = 'missed'
         ORDER BY created_at DESC LIMIT {RECENT_MISSES}
     ) m JOIN latest l ON l.job = m.job AND l.target = m.target
     WHERE m.scheduled_at < l.since AND m.finished_at > l.finished_at AND {}",
+        dialect.pick("ctid", "rowid"),
         is_unexcused("m")
     );
     match dialect {
@@ -142,29 +142,37 @@ pub(super) fn latest_runs(dialect: Dialect, is_covered: &str) -> String {
             "WITH clock AS MATERIALIZED (SELECT {until} AS until), latest AS MATERIALIZED (
     SELECT p.job, p.target, coalesce(l.scheduled_at, '-infinity') AS since, l.finished_at
     FROM job_progress p LEFT JOIN LATERAL (SELECT q.scheduled_at, q.finished_at {newest}) l ON true WHERE {is_covered}
+), recent AS MATERIALIZED (
+    SELECT l.job, l.target, l.since, s.* FROM latest l CROSS JOIN LATERAL (
+        SELECT q.ctid AS address, {is_outcome} AS is_outcome, {is_displaced} AS is_displaced {since} OFFSET 0) s
 ), wanted AS (
-    SELECT s.id FROM latest l CROSS JOIN LATERAL (SELECT q.id {outcomes} OFFSET 0) s
-    UNION ALL SELECT s.id FROM latest l CROSS JOIN LATERAL (SELECT q.id {displaced}) s
+    SELECT address FROM recent WHERE is_outcome
+    UNION ALL SELECT s.address FROM {with_displaced} CROSS JOIN LATERAL (SELECT q.ctid AS address {displaced}) s
     UNION ALL {late_misses}
 )
 SELECT {RUN_COLUMNS}, {ATTEMPT_COLUMNS}
-FROM wanted w CROSS JOIN LATERAL (SELECT * FROM runs WHERE id = w.id OFFSET 0) r
-LEFT JOIN LATERAL (SELECT * FROM runs WHERE id = r.blocked_by OFFSET 0) b ON true
+FROM wanted w CROSS JOIN LATERAL (SELECT * FROM runs WHERE ctid = w.address OFFSET 0) r
+LEFT JOIN LATERAL (SELECT * FROM runs WHERE r.blocked_by IS NOT NULL AND id = r.blocked_by OFFSET 0) b ON true
 LEFT JOIN LATERAL (
-    SELECT * FROM holds WHERE r.blocked_by IS NULL AND resource = r.held_lock AND acquired_at = r.held_since LIMIT 1
+    SELECT * FROM holds
+    WHERE r.blocked_by IS NULL AND r.held_lock IS NOT NULL AND resource = r.held_lock AND acquired_at = r.held_since LIMIT 1
 ) h ON true"
         ),
         Dialect::Sqlite => format!(
             "WITH clock AS MATERIALIZED (SELECT {until} AS until), latest AS MATERIALIZED (
     SELECT p.job, p.target, coalesce(l.scheduled_at, '') AS since, l.finished_at
     FROM job_progress p LEFT JOIN runs l ON l.rowid = (SELECT q.rowid {newest}) WHERE {is_covered}
+), recent AS MATERIALIZED (
+    SELECT l.job, l.target, l.since, q.rowid AS address, {is_outcome} AS is_outcome, {is_displaced} AS is_displaced
+    FROM latest l CROSS JOIN runs q
+    WHERE q.job = l.job AND q.target = l.target AND q.scheduled_at BETWEEN l.since AND (SELECT until FROM clock)
 ), wanted AS MATERIALIZED (
-    SELECT s.id FROM latest l CROSS JOIN runs s WHERE s.rowid IN (SELECT q.rowid {outcomes})
-    UNION ALL SELECT s.id FROM latest l CROSS JOIN runs s WHERE s.rowid IN (SELECT q.rowid {displaced})
+    SELECT address FROM recent WHERE is_outcome
+    UNION ALL SELECT s.rowid FROM {with_displaced} CROSS JOIN runs s WHERE s.rowid IN (SELECT q.rowid {displaced})
     UNION ALL {late_misses}
 )
 SELECT {RUN_COLUMNS}, {ATTEMPT_COLUMNS}
-FROM wanted w CROSS JOIN runs r ON r.id = w.id LEFT JOIN runs b ON b.id = r.blocked_by
+FROM wanted w CROSS JOIN runs r ON r.rowid = w.address LEFT JOIN runs b ON b.id = r.blocked_by
 LEFT JOIN holds h ON h.id = (
     SELECT id FROM holds WHERE r.blocked_by IS NULL AND resource = r.held_lock AND acquired_at = r.held_since)"
         ),

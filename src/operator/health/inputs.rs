@@ -7,6 +7,7 @@ use super::placement::jobs_of_stopped_hosts;
 use super::starvation::{STREAK, is_displaced};
 use crate::job::JobName;
 use crate::job::outline::HostJobs;
+use crate::operator::ClusterStatus;
 use crate::operator::history::Entry;
 use crate::operator::history::chain::Graph;
 use crate::operator::history::line::Line;
@@ -18,7 +19,7 @@ use crate::store::{Attempt, Extensions, HostTzdata, MissedRow, RunRow, SharedSto
 use crate::trigger::RunState;
 use crate::trigger::outcome::{Verdict, latest_outcome};
 
-/// What health needs besides [`ClusterStatus`](crate::operator::ClusterStatus). Reading it takes a few
+/// What health needs besides [`ClusterStatus`]. Reading it takes a few
 /// queries, which return a few rows for each job.
 ///
 /// Runs and ranges are left out for removed jobs, and for the per-host triggers of a host that has no daemon because it
@@ -55,6 +56,24 @@ pub(crate) struct HealthInputs {
 impl HealthInputs {
     /// Cancel safe.
     pub(crate) async fn read(store: &SharedStore) -> Result<Self, StoreError> {
+        let runs = Self::read_runs(store).await?;
+        Self::read_without_runs(store).await?.with_runs(store, runs).await
+    }
+
+    /// Also reads the status. The runs take as long as everything else together, so they get a connection of their own.
+    /// Cancel safe.
+    pub(crate) async fn read_with_status(store: &SharedStore) -> Result<(Self, ClusterStatus), StoreError> {
+        let others = async { Ok((ClusterStatus::read(store).await?, Self::read_without_runs(store).await?)) };
+        let (runs, (status, inputs)) = tokio::try_join!(Self::read_runs(store), others)?;
+        Ok((inputs.with_runs(store, runs).await?, status))
+    }
+
+    async fn read_runs(store: &SharedStore) -> Result<Vec<Attempt>, StoreError> {
+        Extensions::of(store).health().latest_runs(STREAK).await
+    }
+
+    /// Until [`Self::with_runs`], `missed` has the latest range of each job and target.
+    async fn read_without_runs(store: &SharedStore) -> Result<Self, StoreError> {
         let extensions = Extensions::of(store);
         let records = extensions.health();
         let (mut names, mut former) = (store.job_names().await?, store.former_jobs().await?);
@@ -63,13 +82,8 @@ impl HealthInputs {
         former.retain(|name| left_behind.binary_search_by(|(job, _)| job.cmp(name)).is_err());
         let is_current = |job: &str| former.binary_search_by(|name| name.as_str().cmp(job)).is_err();
         names.retain(|name| is_current(name.as_str()));
-
-        let runs = records.latest_runs(STREAK).await?.into_iter().filter(|run| is_current(&run.row.job));
-        let (mut displaced, outcomes): (Vec<_>, Vec<_>) = runs.partition(|run| is_displaced(&run.row));
-        displaced.sort_by_key(|run| std::cmp::Reverse(run.row.scheduled_at));
-        let mut lines = Line::read(store, Vec::from_iter(outcomes.into_iter().map(|run| run.row))).await?;
         let ranges = records.latest_missed_ranges().await?.into_iter().filter(|range| is_current(&range.job));
-        lines.extend(ranges.map(|range| Line::from(Entry::Range(range))));
+        let missed = ranges.map(|range| Line::from(Entry::Range(range))).collect();
         let tzdata = host_versions(store).await?.hosts;
         let graph = Graph::read(store).await?;
         let dependencies = graph.pairs().filter(|(job, _)| is_current(job)).collect();
@@ -77,24 +91,32 @@ impl HealthInputs {
         blocked.retain(|line| is_current(&line.job));
         blocked.sort_by(|a, b| a.job.cmp(&b.job));
         blocked.dedup_by(|a, b| a.job == b.job);
-        let undelivered = extensions.outbox().undelivered().await?;
-        let mut inputs = Self {
+        Ok(Self {
             read_at,
             names,
-            displaced,
+            missed,
             host_jobs,
             left_behind,
             tzdata,
             dependencies,
             blocked,
-            undelivered,
+            undelivered: extensions.outbox().undelivered().await?,
             cleanups: extensions.cleanups().owed().await?,
             pause_windows: extensions.pause_windows().windows().await?,
             full_disk: records.full_disk(),
             ..Self::default()
-        };
-        inputs.set_outcomes(&lines);
-        Ok(inputs)
+        })
+    }
+
+    async fn with_runs(mut self, store: &SharedStore, mut runs: Vec<Attempt>) -> Result<Self, StoreError> {
+        runs.retain(|run| self.has_job(&run.row.job));
+        let outcomes: Vec<_>;
+        (self.displaced, outcomes) = runs.into_iter().partition(|run| is_displaced(&run.row));
+        self.displaced.sort_by_key(|run| std::cmp::Reverse(run.row.scheduled_at));
+        let mut lines = Line::read(store, Vec::from_iter(outcomes.into_iter().map(|run| run.row))).await?;
+        lines.append(&mut self.missed);
+        self.set_outcomes(&lines);
+        Ok(self)
     }
 
     /// Chooses `outcomes` and `missed` from the latest runs and ranges of all jobs.

@@ -37,14 +37,14 @@ pub(crate) struct Viewpoint<'a> {
 }
 
 impl Report {
-    /// Reads what `status` lacks. Cancel safe.
+    /// Reads what `status` and `inputs` lack. Cancel safe.
     pub(crate) async fn read(
         store: &SharedStore,
         mut status: ClusterStatus,
+        mut inputs: HealthInputs,
         viewpoint: Viewpoint<'_>,
     ) -> Result<Self, StoreError> {
         let Viewpoint { local_jobs, files, selected_jobs, sees_commands } = viewpoint;
-        let mut inputs = HealthInputs::read(store).await?;
         if !sees_commands {
             redact_health(&mut inputs);
         }

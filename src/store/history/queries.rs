@@ -22,7 +22,7 @@ pub async fn rows_of(db: &impl Backend, runs: &[RunId]) -> Result<Vec<RunRow>, S
 
 pub async fn newest_of_each(db: &impl Backend, jobs: &[JobName], limit: u32) -> Result<Vec<RunRow>, StoreError> {
     let names: Vec<_> = jobs.iter().map(JobName::as_str).collect();
-    db.read("list the latest runs", NEWEST_OF_EACH).bind(names).bind(limit).map(rows::run_row).await
+    db.read("list the latest runs", NEWEST_OF_EACH).bind(names).bind(limit).stream(rows::run_row).await
 }
 
 pub async fn history(db: &impl Backend, filter: &RunFilter) -> Result<Vec<RunRow>, StoreError> {
@@ -58,7 +58,7 @@ const NEWEST_OF_EACH: Sql = Sql::Composed(|dialect| {
     let newest = "FROM runs n WHERE n.job = wanted.value ORDER BY n.scheduled_at DESC LIMIT $2";
     let runs = match dialect {
         Dialect::Postgres => format!("unnest($1) AS wanted (value) CROSS JOIN LATERAL (SELECT n.* {newest}) r"),
-        Dialect::Sqlite => format!("json_each($1) AS wanted JOIN runs r ON r.id IN (SELECT n.id {newest})"),
+        Dialect::Sqlite => format!("json_each($1) AS wanted CROSS JOIN runs r ON r.rowid IN (SELECT n.rowid {newest})"),
     };
     format!("SELECT {RUN_COLUMNS}, NULL AS output_tail FROM {runs} ORDER BY r.job, r.scheduled_at DESC, r.id DESC")
 });

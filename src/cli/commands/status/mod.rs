@@ -16,7 +16,7 @@ use super::daemon::detect_drift;
 use crate::cli::{Database, Failure, print, print_json};
 use crate::config::Loaded;
 use crate::operator::ClusterStatus;
-use crate::operator::health::LocalFiles;
+use crate::operator::health::{HealthInputs, LocalFiles};
 use crate::operator::status::json;
 use crate::operator::status::report::{Report, Viewpoint, state_since};
 use crate::operator::time_zones::load_shared_rules;
@@ -68,12 +68,12 @@ impl Status {
 /// Unless `jobs` is empty, leaves out the problems, runs and pauses of other jobs.
 async fn read_report(store: &SharedStore, path: &Path, loaded: &Loaded, jobs: &[String]) -> Result<Report, StoreError> {
     load_shared_rules(store).await?;
-    let status = ClusterStatus::read(store).await?;
+    let (inputs, status) = HealthInputs::read_with_status(store).await?;
     let files = LocalFiles::Read { problems: count_file_problems(loaded, &status) };
     // This reads the files again, because they can change during `--watch`.
     let drift = loaded.settings.as_ref().and_then(|settings| detect_drift(path, settings, &status.roll.live));
     let viewpoint = Viewpoint { local_jobs: &loaded.jobs, files, selected_jobs: jobs, sees_commands: true };
-    Ok(Report { drift, ..Report::read(store, status, viewpoint).await? })
+    Ok(Report { drift, ..Report::read(store, status, inputs, viewpoint).await? })
 }
 
 /// Only a daemon needs jobs, so files without any are no problem on a machine that just monitors the cluster.

@@ -19,6 +19,7 @@ use crate::job::JobName;
 use crate::job::instant::TimeDirection;
 use crate::lock::Resource;
 use crate::operator::forecast::{DEFAULT_PERIOD, read_situation, to_json};
+use crate::operator::health::HealthInputs;
 use crate::operator::host_listing::{HostJson, read_hosts};
 use crate::operator::lock_listing::{LockJson, LockListing};
 use crate::operator::status::json;
@@ -77,7 +78,7 @@ pub async fn show_status(
         let viewpoint =
             Viewpoint { local_jobs: &local_jobs, files, selected_jobs: &[], sees_commands: caller.sees_output };
         let status = ClusterStatus::read(&store).await?;
-        let report = Report::read(&store, status, viewpoint).await?;
+        let report = Report::read(&store, status, HealthInputs::read(&store).await?, viewpoint).await?;
         caller.json(&if is_check { json::problems(&report.problems) } else { json::render(&report) })
     };
     api.workers.listings.run(work).await
