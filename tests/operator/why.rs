@@ -158,5 +158,11 @@ fn a_day_is_summarized_and_its_exceptions_are_grouped_by_cause() {
     // The later failures started on time.
     let latest = output(&config, &["why", "tick"]);
     assert!(latest.contains(&format!("on time:\ntick at {day} 22:00:00Z")), "{latest}");
+    database.execute(
+        "UPDATE runs SET trigger = 'manual', state = 'skipped', reason = 'lock_held', claimed_at = NULL
+         WHERE scheduled_at GLOB '*T23:30:*'",
+    );
+    let latest = output(&config, &["why", "tick"]);
+    assert!(latest.contains(&format!("on time:\ntick at {day} 23:30:00Z")), "{latest}");
     assert_eq!(run_cli(&config, &["why", "tock"]).code, 64);
 }

@@ -105,7 +105,9 @@ impl Cause {
         let row = &last.row;
         let reason = row.reason.as_deref().and_then(|reason| reason.split("; ").next());
         let is_manual = first.row.kind == TriggerKind::Manual;
-        let is_off_schedule = !is_manual && !started_on_time(first, splay);
+        // A manual trigger cannot be late, but it can be left out.
+        let is_left_out = matches!(row.state, RunState::Skipped | RunState::Missed);
+        let is_off_schedule = if is_manual { is_left_out } else { !started_on_time(first, splay) };
         let outcome = match row.state {
             RunState::Failed => Outcome::Failed,
             RunState::Lost => Outcome::Lost,
