@@ -7,7 +7,7 @@ use chrono::{DateTime, TimeDelta, Utc};
 use chrono_tz::Tz;
 
 use super::failure::invalid_config;
-use super::process::current_thread_runtime;
+use super::process::{block_on, current_thread_runtime};
 use super::{Failure, internal_error, timestamp};
 use crate::config::{self, DatabaseUrl, Loaded, Settings};
 use crate::store::{self, Holder, Location, OpenOptions, PostgresOptions, SharedStore, StoreError};
@@ -58,7 +58,7 @@ impl Database {
         &self,
         query: impl AsyncFnOnce(&SharedStore) -> Result<T, StoreError>,
     ) -> Result<T, Failure> {
-        Ok(self.runtime.block_on(query(&self.store))?)
+        Ok(block_on(&self.runtime, query(&self.store))?)
     }
 
     /// Like [`Self::query`], for an operation that returns its own failures.
@@ -66,7 +66,7 @@ impl Database {
         &self,
         operation: impl AsyncFnOnce(&SharedStore) -> Result<T, Failure>,
     ) -> Result<T, Failure> {
-        self.runtime.block_on(operation(&self.store))
+        block_on(&self.runtime, operation(&self.store))
     }
 
     /// Drops the runtime without waiting for blocking calls that are still running.
@@ -76,7 +76,7 @@ impl Database {
 
     /// Sleeps while the runtime keeps driving background tasks.
     pub(super) fn sleep(&self, duration: Duration) {
-        self.runtime.block_on(async { tokio::time::sleep(duration).await });
+        block_on(&self.runtime, async { tokio::time::sleep(duration).await });
     }
 
     /// Checks that this binary supports the database's schema, then runs `query`.

@@ -1,5 +1,6 @@
 //! This process's user, executable and async runtimes.
 
+use std::pin::Pin;
 use std::time::Duration;
 
 use tokio::runtime::{Builder, Runtime};
@@ -29,6 +30,13 @@ pub(super) fn current_thread_runtime() -> std::io::Result<Runtime> {
     Builder::new_current_thread().enable_all().build()
 }
 
+/// Runs `future` to completion. Erasing its type keeps the compiler from copying the runtime's scheduler for each caller.
+pub(super) fn block_on<T>(runtime: &Runtime, future: impl Future<Output = T>) -> T {
+    let mut output = None;
+    runtime.block_on(Box::pin(async { output = Some(future.await) }) as Pin<Box<dyn Future<Output = ()>>>);
+    output.expect("the future has completed")
+}
+
 /// Runs `future` on a new runtime with `workers` threads, then shuts the runtime down.
 pub(super) fn block_on_workers<T>(
     workers: usize,
@@ -36,7 +44,7 @@ pub(super) fn block_on_workers<T>(
 ) -> Result<T, Failure> {
     let runtime = Builder::new_multi_thread().worker_threads(workers).enable_all().build();
     let runtime = runtime.map_err(internal_error("cannot start the async runtime"))?;
-    let result = runtime.block_on(future);
+    let result = block_on(&runtime, future);
     // Dropping the runtime would wait for blocking calls that may hang, such as a DNS lookup or SQLite I/O.
     runtime.shutdown_timeout(Duration::from_millis(200));
     result
