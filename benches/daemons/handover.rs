@@ -35,11 +35,8 @@ pub fn measure() {
             let mut gaps = gaps(&log);
             let what =
                 format!("lock handover between {waiters}, {}", if is_postgres { "PostgreSQL" } else { "SQLite" });
-            if is_postgres {
-                figure(&format!("{what}, median"), percentile(&mut gaps, 50), "ms", Bound::AtMost(50.0));
-            } else {
-                note(&format!("{what}, median"), format!("{:.0} ms", percentile(&mut gaps, 50)));
-            }
+            let bound = Bound::AtMost(if is_postgres { 50.0 } else { 25.0 });
+            figure(&format!("{what}, median"), percentile(&mut gaps, 50), "ms", bound);
             note(&format!("{what}, 99 %"), format!("{:.0} ms", percentile(&mut gaps, 99)));
         }
     }

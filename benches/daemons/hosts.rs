@@ -1,4 +1,4 @@
-//! Many hosts on one database.
+//! What it costs that many hosts are eligible for each trigger.
 
 use std::thread;
 use std::time::Duration;
@@ -6,15 +6,11 @@ use std::time::Duration;
 use crate::compare::{Bound, figure, note, percentile};
 use crate::support::fleet::Fleet;
 use crate::support::schedule::{EVERY_SECOND, Schedule};
-use crate::support::wait::{WAIT_TIMEOUT, eventually};
+use crate::support::wait::WAIT_TIMEOUT;
 use crate::{IS_SMOKE_TEST, server};
 
 const HOSTS: usize = if IS_SMOKE_TEST { 3 } else { 50 };
 const SECONDS: usize = if IS_SMOKE_TEST { 3 } else { 20 };
-
-/// The job periods to measure, in minutes, from longest to shortest.
-const PERIODS: &[usize] = if IS_SMOKE_TEST { &[1] } else { &[10, 5, 2, 1] };
-const JOBS: usize = if IS_SMOKE_TEST { 60 } else { 10_000 };
 
 fn start(fleet: &mut Fleet, schedule: &Schedule) {
     let names: Vec<String> = (0..HOSTS).map(|host| format!("host-{host}")).collect();
@@ -60,40 +56,4 @@ pub fn claims() {
     let errors = cluster.errors_in_log();
     figure(&format!("errors in the server's log, {HOSTS} hosts"), errors.len() as f64, "", Bound::AtMost(0.0));
     errors.iter().take(5).for_each(|error| eprintln!("{error}"));
-}
-
-/// Measures the trigger rate that one database sustains.
-pub fn scale() {
-    let cluster = server::start();
-    for &minutes in PERIODS {
-        let mut fleet = Fleet::new();
-        let database = server::database(&cluster);
-        let mut schedule = Schedule::new(&fleet, &database).timing(180_000, 30_000, 15_000);
-        for job in 0..JOBS {
-            let (second, minute) = (job % 60, job / 60 % minutes);
-            schedule =
-                schedule.job(&format!("job-{job}"), &format!("{second} {minute}/{minutes} * * * *"), "true", &[]);
-        }
-        start(&mut fleet, &schedule);
-        let ended = || server::number(&database, "SELECT count(*)::text FROM runs WHERE finished_at IS NOT NULL");
-        eventually("triggers are run", WAIT_TIMEOUT, || ended() > 5.0);
-        let clock_query = "SELECT extract(epoch FROM clock_timestamp())::text";
-        let (from, before) = (server::number(&database, clock_query), ended());
-        let (statements, log) = (server::statements(&database, "%"), server::log_bytes(&database));
-        thread::sleep(Duration::from_secs(if IS_SMOKE_TEST { 2 } else { 45 }));
-        let [runs, statements, log] =
-            [ended() - before, server::statements(&database, "%") - statements, server::log_bytes(&database) - log];
-        let to = server::number(&database, clock_query);
-        let late = format!(
-            "SELECT coalesce(percentile_disc(0.99) WITHIN GROUP (ORDER BY extract(epoch FROM coalesce(started_at, now()) - scheduled_at)), 0)::text \
-             FROM runs WHERE scheduled_at BETWEEN to_timestamp({from}) AND to_timestamp({})",
-            to - 1.0
-        );
-        let rate = runs / (to - from);
-        let what = format!("{HOSTS} hosts, {JOBS} jobs, {rate:.0} triggers a second");
-        figure(&format!("{what}: start lateness, 99 %"), server::number(&database, &late), "s", Bound::AtMost(1.0));
-        note(&format!("{what}: statements a trigger"), format!("{:.1}", statements / runs));
-        note(&format!("{what}: log a trigger"), format!("{:.1} KB", log / runs / 1e3));
-        server::explain(&database);
-    }
 }

@@ -1,10 +1,10 @@
-//! Benchmarks of whole daemons: start lateness, idle cost, lock handover, and the load that many hosts put on one
-//! database.
+//! Benchmarks of whole daemons: start lateness, idle cost, lock handover, manual triggers, and the load that many
+//! hosts put on one database.
 //!
 //! ```sh
-//! cargo bench --bench daemons [lateness | idle | handover | hosts | scale]...
+//! cargo bench --bench daemons [lateness | idle | handover | manual | hosts | scale]...
 //! ```
-//! Except for the handover, PostgreSQL runs without fsync, so that the results do not depend on the disk.
+//! Except for `handover` and `manual`, PostgreSQL runs without fsync, so that the results do not depend on the disk.
 #![allow(clippy::unwrap_used, clippy::print_stdout, clippy::print_stderr)]
 #![allow(clippy::disallowed_methods, reason = "what is measured is a while in which the bench does nothing")]
 
@@ -14,6 +14,8 @@ mod handover;
 mod hosts;
 mod idle;
 mod lateness;
+mod manual;
+mod scale;
 mod server;
 #[path = "../../tests/support/mod.rs"]
 mod support;
@@ -23,12 +25,13 @@ const IS_SMOKE_TEST: bool = cfg!(debug_assertions);
 
 fn main() {
     let chosen: Vec<String> = std::env::args().skip(1).filter(|argument| !argument.starts_with('-')).collect();
-    let parts: [(&str, fn()); 5] = [
+    let parts: [(&str, fn()); 6] = [
         ("lateness", lateness::measure),
         ("idle", idle::measure),
         ("handover", handover::measure),
+        ("manual", manual::measure),
         ("hosts", hosts::claims),
-        ("scale", hosts::scale),
+        ("scale", scale::measure),
     ];
     for (name, measure) in parts {
         if chosen.is_empty() || chosen.iter().any(|chosen| chosen == name) {

@@ -2,7 +2,7 @@
 
 Requires root, Debian 12, PostgreSQL, curl, micromamba (for Consul and Nomad), pip and /dev/fuse (for cronstable) and a
 release build, which is target/release/cronlatch or CRONLATCH_BINARY. Downloads, logs and ledgers are kept below
-target/failover. Exits with 1 if any trial could not be measured. See docs/benchmarks.md for the method.
+target/failover. Exits with 1 if any trial could not be measured. See docs/internals/benchmarks.md for the method.
 """
 
 import argparse
