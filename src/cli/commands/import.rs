@@ -35,7 +35,7 @@ skipped lines and compares cron's run times with cronlatch's over 31 days.
 
 Examples:
   crontab -l | cronlatch import - --user joe > joe.toml
-  cronlatch import /etc/crontab /etc/cron.d/* > system.toml
+  cronlatch import /etc/cron.d/shop > shop.toml
   cronlatch import joe.crontab --user joe --timezone Europe/Berlin > joe.toml")]
 pub(super) struct Import {
     /// Crontab files to convert, or `-` for standard input

@@ -101,9 +101,10 @@ fn check_limits(running: u64, descriptors: Option<u64>, processes: Option<u64>) 
 
 fn check_cgroup(unit: &Path) -> Finding {
     match is_cgroup_delegated(unit) {
-        None => {
-            Finding::ok("cgroup", "The systemd unit is not running. Jobs are stopped by scanning their process trees.")
-        }
+        None => Finding::ok(
+            "cgroup",
+            "No cgroup v2 of the unit was found. Jobs are stopped by scanning their process trees.",
+        ),
         Some(true) => {
             Finding::ok("cgroup", "The cgroup is delegated, so the kernel can kill all of a run's processes.")
         }
