@@ -216,7 +216,7 @@ fn a_reload_ends_the_backoff_and_uses_the_new_url() {
 
 /// The long form sends at least 1,000 notifications to a receiver that fails at random. In the short form it fails
 /// the first request for each, which bounds the retry delays.
-#[expect(clippy::print_stdout, reason = "`--nocapture` shows the figures for docs/internals/benchmarks.md")]
+#[expect(clippy::print_stdout, reason = "`--nocapture` shows the figures")]
 fn nothing_is_lost_with_kills_and_a_failing_receiver(fleet: &mut Fleet, database: &Database) {
     let (pairs, period, goal, kills, timeout) =
         if is_long() { (250, 20, 1_000, 20, 3_600) } else { (4, 2, 12, 2, 120) };

@@ -1,7 +1,7 @@
 //! The fast launcher: starts a program from a child that shares the shim's memory until `execve` (x86-64 only).
 //!
 //! A fork copies the page tables, makes both processes fault on the pages that they touch next, and leaves `execve` a
-//! copy to tear down. That delays jobs that are due at the same time; `docs/internals/benchmarks.md` has the figures.
+//! copy to tear down. That delays jobs that are due at the same time: their p99 lateness is about 1.5 times as high.
 //! `CLONE_VM` avoids it, as in `posix_spawn(3)`. Unlike there, the parent keeps running, because it has a deadline to
 //! enforce.
 //!
