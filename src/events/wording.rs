@@ -53,6 +53,7 @@ fn meaning(identifier: &str) -> Option<&'static str> {
         "no_host" => "no live host can run the job",
         "no_room" => "this host has reached `max_running_jobs`",
         "not_seen_out" => "the daemon or the job's shim was killed during an offline run",
+        "offline_run" => "an offline run on this host still holds the lock",
         "on_stop_failed" => "the `on_stop` of the previous attempt has to succeed first",
         "out_of_memory" => "the kernel killed it because it ran out of memory",
         "parameters" => "no live host has a definition of the job that accepts the parameters",

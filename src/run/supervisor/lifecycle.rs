@@ -8,8 +8,8 @@ use futures_util::FutureExt;
 
 use super::retry::{NextAttempt, RetryDecision};
 use super::{
-    AttemptOutcome, CancelListener, DRAINING, JobProcess, LEASE_TOO_SHORT, RunContext, RunSlot, Runner, StopLevel,
-    SupervisionOutcome, log_result, result_without_process,
+    AttemptOutcome, CancelListener, DRAINING, JobProcess, LEASE_TOO_SHORT, OFFLINE_RUN, RunContext, RunSlot, Runner,
+    StopLevel, SupervisionOutcome, log_result, result_without_process,
 };
 use crate::clock::BootInstant;
 use crate::events::{self, LockWait};
@@ -48,7 +48,10 @@ impl Runner {
         }
         let host_lock = match self.take_host_lock(assignment).await {
             Some(HostLockOutcome::Ours(guard)) => Some(guard),
-            Some(HostLockOutcome::Held | HostLockOutcome::RanBefore) => return self.skip(assignment, token).await,
+            // Once the holder is adopted, the database applies the waiting policy. Only it knows whether this run is owed.
+            Some(HostLockOutcome::Held | HostLockOutcome::RanBefore) => {
+                return self.requeue(assignment, token, OFFLINE_RUN).await;
+            }
             None => None,
         };
         let cancel = self.stops.register(assignment.run);
