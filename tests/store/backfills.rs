@@ -7,7 +7,7 @@ use cronlatch::trigger::{RerunOf, RunId, Target};
 
 use super::database::TestDb;
 use super::fixtures::*;
-use super::waiting_policy::{ago, host_with, request, rerun_request, states, succeed};
+use super::waiting_policy::{ago, claim_for_own_host, host_with, request, rerun_request, states, succeed};
 
 on_both_databases!(
     a_backfill_runs_oldest_first_through_a_chain,
@@ -15,6 +15,7 @@ on_both_databases!(
     concurrent_backfills_queue_each_time_once,
     on_time_triggers_queue_behind_a_backfill_until_an_hour_after_it,
     a_job_that_shares_the_lock_is_not_skipped,
+    a_trigger_is_not_skipped_after_run_on_changes,
     an_on_time_downstream_run_outlasts_the_backfills_downstream_runs,
     cancelling_leaves_started_runs_and_held_up_triggers,
     cancelling_reaches_the_downstream_runs_of_a_backfill_only,
@@ -133,6 +134,14 @@ async fn a_job_that_shares_the_lock_is_not_skipped(db: &TestDb) {
     host.run(&host.claim("unrelated", ago(1))).await;
     host.store.claim(&host.claim("unrelated", noon())).await.unwrap();
     assert_eq!(states(db, "unrelated").await[1], "skipped|lock_held");
+}
+
+async fn a_trigger_is_not_skipped_after_run_on_changes(db: &TestDb) {
+    let host = host_with(db, &[UP]).await;
+    backfill(&host, &[30], false).await;
+    take_next(&host, "up", "job:up").await.unwrap();
+    host.store.claim(&claim_for_own_host(&host, "up", ago(0))).await.unwrap();
+    assert_eq!(db.count("runs", "target <> '' AND state = 'waiting' AND reason = 'backfill'").await, 1);
 }
 
 async fn an_on_time_downstream_run_outlasts_the_backfills_downstream_runs(db: &TestDb) {

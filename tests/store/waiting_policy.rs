@@ -18,6 +18,7 @@ on_both_databases!(
     a_pause_is_compared_with_the_hosts_own_start_delay,
     a_backlog_runs_in_order_through_a_chain,
     on_time_triggers_queue_behind_a_backlog_up_to_its_limit,
+    a_trigger_queues_behind_the_active_backlog_run_after_run_on_changes,
     a_downstream_run_waits_for_its_lock_as_its_job_says,
     a_replacing_downstream_run_displaces_older_ones,
     a_crash_rerun_waits_behind_a_held_lock_for_seven_days,
@@ -156,6 +157,21 @@ async fn on_time_triggers_queue_behind_a_backlog_up_to_its_limit(db: &TestDb) {
     assert_eq!(run_waiting(&host, "up").await, [12, 11, 3, 2]);
     assert_eq!(run_waiting(&host, "down").await, [13, 12, 11, 3, 2]);
     host.run(&host.claim("up", noon())).await;
+}
+
+/// Builds the claim of a job with `run_on = "every"`.
+pub(super) fn claim_for_own_host(host: &Host, name: &str, at: DateTime<Utc>) -> Claim {
+    let mut claim = Claim { claimant: host.claimant(&format!("job:{name}@{}", host.name)), ..host.claim(name, at) };
+    claim.trigger.target = Target::of_host(&host.name);
+    claim
+}
+
+async fn a_trigger_queues_behind_the_active_backlog_run_after_run_on_changes(db: &TestDb) {
+    let host = host_with(db, &[CATCHES_UP]).await;
+    queue_backlog(&host, &[13, 12]).await;
+    host.take(host.store.waiting(&host.name).await.unwrap()[0].run, "job:up").await;
+    host.store.claim(&claim_for_own_host(&host, "up", ago(2))).await.unwrap();
+    assert_eq!(states(db, "up").await[2], "waiting|catch_up");
 }
 
 async fn a_downstream_run_waits_for_its_lock_as_its_job_says(db: &TestDb) {

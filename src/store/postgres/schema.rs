@@ -78,6 +78,11 @@ const MIGRATIONS: &[Migration] = &[
     Migration { version: 24, min_reader: 2, sql: include_str!("../../../migrations/postgres/0024_daemon_uptime.sql") },
     Migration { version: 25, min_reader: 2, sql: include_str!("../../../migrations/postgres/0025_backfills.sql") },
     Migration { version: 26, min_reader: 2, sql: include_str!("../../../migrations/postgres/0026_cheaper_calls.sql") },
+    Migration {
+        version: 27,
+        min_reader: 2,
+        sql: include_str!("../../../migrations/postgres/0027_backlog_targets.sql"),
+    },
 ];
 
 #[async_trait]

@@ -47,7 +47,8 @@ END $$;
 
 -- Returns the `backfill_until` of a trigger that a backfill holds up, or NULL if none does. In its way can be a run of
 -- the backfill, one downstream of it, or one that it has held up, of the same job or with the same lock. The hour and
--- the count keep a job that is slower than its schedule from collecting runs forever.
+-- the count keep a job that is slower than its schedule from collecting runs forever. After a change of `run_on`, an active
+-- run with the old target is in the way too.
 CREATE OR REPLACE FUNCTION cronlatch_behind_backfill_v1(p_job text, p_target text, p_lock text) RETURNS timestamptz
 LANGUAGE plpgsql
 SET enable_seqscan = off SET jit = off AS $$
@@ -57,7 +58,8 @@ BEGIN
     RETURN (
         SELECT max(coalesce(o.backfill_until, t + interval '1 hour')) FROM runs o
         WHERE o.state IN ('waiting', 'claimed', 'running')
-          AND (o.job = p_job AND o.target = p_target OR o.resource = p_lock OR starts_with(o.resource, p_lock || '#slot'))
+          AND (o.job = p_job AND (o.target = p_target OR o.state <> 'waiting' AND '' IN (o.target, p_target))
+               OR o.resource = p_lock OR starts_with(o.resource, p_lock || '#slot'))
           AND (o.backfill_until > t
                OR EXISTS (SELECT FROM requests q WHERE q.id = cronlatch_request_of_v1(o.origin) AND q.is_backfill OFFSET 0)
                OR o.backlog AND o.origin <> 'schedule'

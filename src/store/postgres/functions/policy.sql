@@ -98,13 +98,15 @@ BEGIN
     RETURN NOT EXISTS (SELECT FROM requests WHERE id = cronlatch_request_of_v1(p_origin) AND host <> p_host);
 END $$;
 
--- Whether a scheduled trigger queues behind the job's backlog: there is one, and it has room.
+-- Whether a scheduled trigger queues behind the job's backlog: there is one, and it has room. An active run from before a
+-- change of `run_on` counts, because it blocks the trigger.
 CREATE OR REPLACE FUNCTION cronlatch_joins_backlog_v1(p_job text, p_target text, p_max_backlog bigint) RETURNS boolean
 LANGUAGE plpgsql
 SET enable_seqscan = off SET jit = off AS $$
 BEGIN
     RETURN (SELECT count(*) > 0 AND count(*) FILTER (WHERE state = 'waiting') < p_max_backlog FROM runs
-            WHERE job = p_job AND target = p_target AND state IN ('waiting', 'claimed', 'running') AND backlog);
+            WHERE job = p_job AND state IN ('waiting', 'claimed', 'running') AND backlog
+              AND (target = p_target OR state <> 'waiting' AND '' IN (target, p_target)));
 END $$;
 
 -- Puts a waiting run that was refused its lock into the lock's queue, and records its first known holder. From then on,

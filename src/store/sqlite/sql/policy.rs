@@ -59,7 +59,8 @@ pub const BEHIND_BACKFILL: &str = "
 SELECT max(coalesce(o.backfill_until, strftime('%Y-%m-%dT%H:%M:%fZ', c.now, '1 hour'))) AS until
 FROM cronlatch_now_v1 c CROSS JOIN runs o INDEXED BY runs_open_by_job
 WHERE o.state IN ('waiting', 'claimed', 'running')
-  AND (o.job = $1 AND o.target = $2 OR o.resource = $3 OR instr(o.resource, $3 || '#slot') = 1)
+  AND (o.job = $1 AND (o.target = $2 OR o.state <> 'waiting' AND '' IN (o.target, $2))
+       OR o.resource = $3 OR instr(o.resource, $3 || '#slot') = 1)
   AND (o.backfill_until > c.now OR EXISTS (SELECT 1 FROM requests q WHERE q.id = o.origin AND q.is_backfill)
        OR o.backlog AND o.origin <> 'schedule'
           AND EXISTS (SELECT 1 FROM requests q WHERE q.rerun_at = o.scheduled_at AND q.is_backfill))

@@ -12,7 +12,8 @@ SELECT c.now, CASE WHEN q.id IS NULL OR q.done_at IS NOT NULL THEN j.pruned_thro
        p.caught_up_through, q.rerun_at IS NOT NULL AS is_rerun, ", owes_older!("$1", "$3", "$2", "$6"), " AS owes_older,
        $4 = 'schedule' AND (
            SELECT count(*) > 0 AND count(*) FILTER (WHERE o.state = 'waiting') < coalesce(", policy!("max_backlog", "$1"), ", 0)
-           FROM runs o WHERE o.job = $1 AND o.target = $3 AND o.state IN ('waiting', 'claimed', 'running') AND o.backlog
+           FROM runs o WHERE o.job = $1 AND o.state IN ('waiting', 'claimed', 'running') AND o.backlog
+             AND (o.target = $3 OR o.state <> 'waiting' AND '' IN (o.target, $3))
        ) AS joins_backlog,
        ", is_paused!("$1", "$4", "$5", plus_millis!(
            "$2", concat!("($4 = 'schedule') * coalesce(p.start_delay_ms, ", policy!("start_delay_ms", "$1"), ", 0)"))), " AS paused
