@@ -121,8 +121,12 @@ impl Admission {
     }
 
     /// Whether any slot of the lock is held; `false` if the query fails. If another slot is granted, the run is requeued.
+    async fn is_lock_held(&self, job: &Job) -> bool {
+        self.held_slots(job).await > 0
+    }
+
     /// Calls that are made before the first is awaited usually share a query.
-    pub(super) fn is_lock_held(&self, job: &Job) -> impl Future<Output = bool> + Send + use<> {
+    pub(super) fn held_slots(&self, job: &Job) -> impl Future<Output = usize> + Send + use<> {
         self.held_locks.ask(job)
     }
 }

@@ -36,8 +36,8 @@ impl LockLookup for Database {
     }
 }
 
-/// The slots of a job's lock, and the channel for whether any is held.
-type Question = (Vec<Resource>, oneshot::Sender<bool>);
+/// The slots of a job's lock, and the channel for how many are held.
+type Question = (Vec<Resource>, oneshot::Sender<usize>);
 
 pub(super) struct HeldLocks {
     ctx: Arc<Context>,
@@ -51,8 +51,8 @@ impl HeldLocks {
         Arc::new(Self { ctx, lookup, questions: Mutex::default() })
     }
 
-    /// Whether any slot of the job's lock is held. The question is queued at once, and the future may be dropped.
-    pub(super) fn ask(self: &Arc<Self>, job: &Job) -> impl Future<Output = bool> + Send + use<> {
+    /// Returns how many slots of the job's lock are held. The question is queued at once, and the future may be dropped.
+    pub(super) fn ask(self: &Arc<Self>, job: &Job) -> impl Future<Output = usize> + Send + use<> {
         let lock = job.resource_on(&self.ctx.host.name);
         let slots = (1..=job.lock_slots()).filter_map(|number| lock.slot(number)).collect();
         let (reply, answer) = oneshot::channel();
@@ -61,7 +61,7 @@ impl HeldLocks {
             self.ctx.tasks.spawn(self.clone().answer_all());
         }
         questions.get_or_insert_default().push((slots, reply));
-        async { answer.await.unwrap_or(false) }
+        async { answer.await.unwrap_or(0) }
     }
 
     async fn answer_all(self: Arc<Self>) {
@@ -69,7 +69,7 @@ impl HeldLocks {
             let locks = Vec::from_iter(questions.iter().flat_map(|(slots, _)| slots));
             let held: HashSet<_> = self.lookup.held_among(&locks).await.into_iter().collect();
             for (slots, reply) in questions {
-                reply.send(slots.iter().any(|slot| held.contains(slot))).ok();
+                reply.send(slots.iter().filter(|slot| held.contains(slot)).count()).ok();
             }
         }
     }

@@ -66,12 +66,12 @@ struct PollState {
     places: Vec<Place>,
     /// The listed runs for which the database has seen a held lock. Only an attempt tells it that.
     seen_blocked: HashSet<RunId>,
-    /// Since when this host has left each listed run to hosts that the job prefers.
-    yielding: HashMap<RunId, BootInstant>,
+    /// Since when this host has left each listed run to hosts that the job prefers, and how many lock slots were held.
+    yielding: HashMap<RunId, (BootInstant, usize)>,
     /// The jobs of the listed runs.
     listed: BTreeSet<JobName>,
-    /// Those of them whose lock was held, and when. Read only if the poll needs it.
-    held: Option<(BootInstant, HashSet<JobName>)>,
+    /// How many slots of their locks were held, and when. Read only if the poll needs it.
+    held: Option<(BootInstant, HashMap<JobName, usize>)>,
 }
 
 struct Attempt {
@@ -219,8 +219,8 @@ impl WaitingRuns {
         if !HostChoice::applies(job, waiting.attempt) {
             return false;
         }
-        let now = BootInstant::now();
-        if job.lock_limit() == 1 && self.is_lock_held(job, state).await {
+        let (now, held) = (BootInstant::now(), self.held_slots(job, state).await);
+        if job.lock_limit() == 1 && held > 0 {
             state.yielding.remove(&waiting.run);
             // The first attempt puts the run into the queue, and those of a replacing run cancel the holder.
             return state.seen_blocked.contains(&waiting.run)
@@ -228,20 +228,24 @@ impl WaitingRuns {
                 && !self.choice.is_urgent(waiting.wait_until);
         }
         let delay = self.choice.delay(job, &waiting.trigger, waiting.attempt).await;
-        let since = *state.yielding.entry(waiting.run).or_insert(now);
-        now.since(since) < delay && !self.choice.is_urgent(waiting.wait_until)
+        let (since, held_then) = state.yielding.entry(waiting.run).or_insert((now, held));
+        // Only an attempt shows whether a lock with slots is full, so the others may have had no chance until this release.
+        if held < *held_then {
+            (*since, *held_then) = (now, held);
+        }
+        now.since(*since) < delay && !self.choice.is_urgent(waiting.wait_until)
     }
 
     /// Asks for all listed jobs at once, because the poll considers their runs one after another.
-    async fn is_lock_held(&self, job: &Job, state: &mut PollState) -> bool {
+    async fn held_slots(&self, job: &Job, state: &mut PollState) -> usize {
         if state.held.as_ref().is_none_or(|(read_at, _)| (*read_at + HELD_LIFETIME).has_passed()) {
             let jobs = self.jobs.current();
             let listed = Vec::from_iter(state.listed.iter().filter_map(|name| jobs.enabled(name)));
-            let answers = join_all(listed.iter().map(|job| self.admission.is_lock_held(job))).await;
-            let held = listed.iter().zip(answers).filter(|(_, is_held)| *is_held).map(|(job, _)| job.name.clone());
+            let answers = join_all(listed.iter().map(|job| self.admission.held_slots(job))).await;
+            let held = listed.iter().zip(answers).map(|(job, count)| (job.name.clone(), count));
             state.held = Some((BootInstant::now(), held.collect()));
         }
-        state.held.as_ref().is_some_and(|(_, held)| held.contains(&job.name))
+        state.held.as_ref().and_then(|(_, held)| held.get(&job.name).copied()).unwrap_or(0)
     }
 
     fn is_winding_down(&self) -> bool {
@@ -266,7 +270,8 @@ impl WaitingRuns {
         if slot.is_none() {
             let place = self.slots.enqueue();
             state.queued.get_or_insert_with(|| Box::pin(place));
-            if state.seen_blocked.contains(&waiting.run) && !is_exclusive(&job) || !self.is_lock_held(&job, state).await
+            if state.seen_blocked.contains(&waiting.run) && !is_exclusive(&job)
+                || self.held_slots(&job, state).await == 0
             {
                 return None;
             }
