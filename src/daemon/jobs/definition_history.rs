@@ -13,12 +13,15 @@ use super::job_set::JobSet;
 use crate::job::schedule::Schedule;
 use crate::job::{Job, JobName};
 
+/// A pause or an outage can keep catch-up from reaching the time before several edits.
+const MAX_PREVIOUS: usize = 32;
+
 /// The history of one job. Times are by the database clock.
 #[derive(Clone, Debug)]
 pub(crate) struct DefinitionHistory {
     pub since: DateTime<Utc>,
-    /// `None` if the job was new or disabled, or this daemon never saw its previous definition.
-    pub previous: Option<PreviousDefinition>,
+    /// The definitions that this daemon has had since the job was last new or disabled, oldest first.
+    pub previous: Vec<PreviousDefinition>,
 }
 
 #[derive(Clone, Debug)]
@@ -29,11 +32,11 @@ pub(crate) struct PreviousDefinition {
 
 impl DefinitionHistory {
     pub(crate) fn since(since: DateTime<Utc>) -> Self {
-        Self { since, previous: None }
+        Self { since, previous: Vec::new() }
     }
 
     pub(crate) fn known_since(&self) -> DateTime<Utc> {
-        self.previous.as_ref().map_or(self.since, |previous| previous.since)
+        self.previous.first().map_or(self.since, |previous| previous.since)
     }
 
     /// Splits `(after, through]` into the periods whose definition is known, each with the schedule that applied.
@@ -43,8 +46,9 @@ impl DefinitionHistory {
         after: DateTime<Utc>,
         through: DateTime<Utc>,
     ) -> impl Iterator<Item = (&'a Schedule, DateTime<Utc>, DateTime<Utc>)> + use<'a> {
-        let previous = self.previous.iter();
-        let previous = previous.map(move |old| (&old.job.schedule, after.max(old.since), through.min(self.since)));
+        let ends = self.previous.iter().skip(1).map(|next| next.since).chain([self.since]);
+        let previous = self.previous.iter().zip(ends);
+        let previous = previous.map(move |(old, end)| (&old.job.schedule, after.max(old.since), through.min(end)));
         previous.chain([(current, after.max(self.since), through)]).filter(|(_, after, through)| after < through)
     }
 }
@@ -93,8 +97,12 @@ impl Definitions {
 
     pub(super) fn record_reload(&mut self, old: &JobSet, new: &JobSet, at: DateTime<Utc>) {
         for name in new.edited_since(old) {
-            let since = self.history(name).since;
-            let previous = old.enabled(name).map(|job| PreviousDefinition { job: job.clone(), since });
+            let DefinitionHistory { since, mut previous } = self.history(name);
+            match old.enabled(name) {
+                Some(job) => previous.push(PreviousDefinition { job: job.clone(), since }),
+                None => previous.clear(),
+            }
+            previous.drain(..previous.len().saturating_sub(MAX_PREVIOUS));
             self.edited.insert(name.clone(), DefinitionHistory { since: at, previous });
         }
         self.edited.retain(|name, _| new.find(name).is_some());

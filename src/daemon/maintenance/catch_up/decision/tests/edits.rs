@@ -15,7 +15,10 @@ fn triggers_before_an_edit_are_missed_and_never_run_late() {
 fn edit_of(former: Option<Job>, from: &str, at: &str) -> DefinitionHistory {
     DefinitionHistory {
         since: clock(at),
-        previous: former.map(|job| PreviousDefinition { job: std::sync::Arc::new(job), since: clock(from) }),
+        previous: former
+            .map(|job| PreviousDefinition { job: std::sync::Arc::new(job), since: clock(from) })
+            .into_iter()
+            .collect(),
     }
 }
 
