@@ -22,6 +22,9 @@ const INSPECTION_INTERVAL: Time = 17 * SECOND;
 /// How long owed work and records may take after the last fault. A full catch-up scan comes at least every 13 minutes.
 const SETTLE_LIMIT: Time = 25 * 60 * SECOND;
 
+/// How long one run of a backlog may take with all its retries, and another that gets the lock in between.
+const BACKLOG_STEP: Time = 10 * 60 * SECOND;
+
 pub struct Cluster {
     pub scenario: Scenario,
     pub trace: Arc<Mutex<Trace>>,
@@ -123,12 +126,17 @@ impl Cluster {
         self.steps.wait().await;
         sleep_until(now() + 15 * SECOND).await;
         self.trace.lock().healed = now();
-        let limit = now() + SETTLE_LIMIT;
+        let (mut limit, mut fewest_open) = (now() + SETTLE_LIMIT, usize::MAX);
         loop {
             sleep_until(now() + 35 * SECOND).await;
             operator.inspect().await;
             operator.read_history().await;
-            if now() > limit || check::progress(&self.scenario, &self.trace.lock(), now()).is_empty() {
+            let open = check::progress(&self.scenario, &self.trace.lock(), now());
+            // A backlog gets more time for as long as it shrinks.
+            if open.len() < fewest_open && open.iter().all(|violation| violation.rule == "stuck") {
+                (limit, fewest_open) = (limit.max(now() + BACKLOG_STEP), open.len());
+            }
+            if now() > limit || open.is_empty() {
                 return;
             }
             operator.clear_impossible_cleanups().await;

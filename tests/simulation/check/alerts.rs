@@ -55,6 +55,9 @@ fn failures(model: &Model<'_>) {
             let is_delivered = last.ended < model.now - 30 * SECOND
                 && !model.was("", State::ReceiverDown, model.now - 400 * SECOND, model.now);
             let is_open = alerts.iter().rfind(|(time, event, _)| *time <= began + GRACE && *event != "overdue");
+            // In an outage, the success before this series may be recorded after its failures. An older success sends no
+            // recovery, so the alert for the previous series stands for both.
+            let may_be_merged = !model.is_calm(began, began + GRACE);
             let is_reported = is_open.is_some_and(|(_, event, _)| *event == "failure")
                 || alerts.iter().any(|(time, event, alert)| {
                     let is_of_series = alert["id"].as_str().is_none_or(|id| {
@@ -63,7 +66,7 @@ fn failures(model: &Model<'_>) {
                                 && (row.ended() <= since || series[series.len() - 1].verdict != Verdict::Success)
                         })
                     });
-                    *event == "failure" && *time >= began && is_of_series
+                    *event == "failure" && *time >= began && (is_of_series || may_be_merged && *time >= last.ended)
                 });
             if is_delivered && !is_reported {
                 model.report("no_failure_alert", format!("no alert for {job}@{} {target}", clock(last.time)));
