@@ -231,3 +231,24 @@ fn copy_error(operation: &'static str, error: &StoreError) -> StoreError {
     };
     StoreError::Unavailable { operation, source: Box::new(io::Error::other(cause).into()) }
 }
+
+#[cfg(test)]
+mod tests {
+    use tokio::time::Instant;
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_call_waits_for_the_batch_in_flight_but_not_for_a_stalled_one() {
+        let (queue, began) = (Queue::<(), ()>::new("test", Duration::from_secs(5)), Instant::now());
+        let first = queue.after_previous().await.unwrap();
+        let answer = async {
+            tokio::time::sleep(PATIENCE / 4).await;
+            drop(first);
+        };
+        let (stalled, ()) = tokio::join!(queue.after_previous(), answer);
+        assert_eq!((stalled.is_some(), began.elapsed()), (true, PATIENCE / 4));
+        assert!(queue.after_previous().await.is_none());
+        assert_eq!(began.elapsed(), PATIENCE / 4 + PATIENCE);
+    }
+}

@@ -25,7 +25,7 @@ mod trace;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Instant;
 use std::{env, fs};
 
@@ -47,6 +47,10 @@ fn seeds_or(in_ci: Range<u64>, when_long: Range<u64>) -> Range<u64> {
     };
     let number = |text: &str| text.parse().unwrap_or_else(|_| panic!("{SEEDS_VARIABLE} must be SEED or FIRST..END"));
     seeds.split_once("..").map_or_else(|| number(&seeds)..number(&seeds) + 1, |(first, end)| number(first)..number(end))
+}
+
+fn scenario_directory() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/simulation/scenarios")
 }
 
 fn read_scenario(path: &Path) -> Scenario {
@@ -99,14 +103,22 @@ fn random_scenarios_follow_the_rules() {
 /// Each file is a case that the seeds of CI do not reach: a fault that the search found, or a rule that needs one.
 #[test]
 fn saved_scenarios_follow_the_rules() {
-    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/simulation/scenarios");
     let (template, files) =
-        (Template::new(), Vec::from_iter(fs::read_dir(directory).unwrap().map(|it| it.unwrap().path())));
+        (Template::new(), Vec::from_iter(fs::read_dir(scenario_directory()).unwrap().map(|it| it.unwrap().path())));
     let reports = in_parallel(&files, |file| template.play(&read_scenario(file)));
     let failed = files.iter().zip(reports).filter(|(_, report)| !report.violations.is_empty());
     let failed: String =
         failed.map(|(file, it)| format!("{}: {}", file.display(), describe(&it.violations).trim_start())).collect();
     assert!(!files.is_empty() && failed.is_empty(), "\n{failed}");
+}
+
+/// The checker sets no time limit for a catch-up run, so it would also accept one after the three have returned.
+#[test]
+fn a_survivor_catches_up_if_the_three_scanners_die() {
+    let scenario = read_scenario(&scenario_directory().join("scanners_die_before_their_first_scan.json"));
+    let timeline = Template::new().play(&scenario).timeline;
+    let position = |event: &str| timeline.find(event).unwrap_or_else(|| panic!("no {event:?} in:\n{timeline}"));
+    assert!(position("process j@03-01T10:05:00#1") < position("c Loaded(0) until the end"), "{timeline}");
 }
 
 #[test]
