@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-use super::{Runner, StopLevel, SupervisionOutcome};
+use super::{Runner, StopLevel, SupervisionOutcome, result_without_process};
 use crate::clock::{Backoff, BootInstant};
 use crate::events::{self, Evicted, RunLabel};
 use crate::lock::FencingToken;
 use crate::run::Assignment;
 use crate::store::{DownstreamJob, Finished, Grant, LockAtEnd, Recorded, RunResult, StoreError};
-use crate::trigger::{RunId, RunState};
+use crate::trigger::{RunId, RunState, SkipReason};
 
 const WRITE_BACKOFF: Backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(2));
 
@@ -46,6 +46,15 @@ impl Runner {
         events::run_given_back(label, reason);
         self.write_with_retries(label, || self.store.give_back(&key, reason)).await;
         SupervisionOutcome::GivenBack
+    }
+
+    /// Skips a granted run because its host lock is held by a run that the database does not know to be active.
+    pub(super) async fn skip(&self, assignment: &Assignment, token: FencingToken) -> SupervisionOutcome {
+        let (key, reason) = (assignment.key(token), SkipReason::LockHeld);
+        events::run_skipped(assignment.label(None), reason);
+        let result = result_without_process(RunState::Skipped, reason.as_str().to_owned(), self.clock.now());
+        self.write_with_retries(assignment.label(Some(token)), || self.store.finish(&key, &result, &[])).await;
+        SupervisionOutcome::Ended
     }
 
     /// Records the result, releases the lock and queues the downstream jobs, all in one transaction.

@@ -66,7 +66,9 @@ fn failures(model: &Model<'_>) {
                                 && (row.ended() <= since || series[series.len() - 1].verdict != Verdict::Success)
                         })
                     });
-                    *event == "failure" && *time >= began && (is_of_series || may_be_merged && *time >= last.ended)
+                    let row = alert["id"].as_str().and_then(|id| model.trace.rows.get(id));
+                    let is_merged = may_be_merged && *time >= last.ended && row.is_some_and(|row| row.ended() < began);
+                    *event == "failure" && *time >= began && (is_of_series || is_merged)
                 });
             if is_delivered && !is_reported {
                 model.report("no_failure_alert", format!("no alert for {job}@{} {target}", clock(last.time)));
