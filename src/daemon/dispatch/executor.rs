@@ -18,7 +18,7 @@ use crate::daemon::jobs::JobRegistry;
 use crate::daemon::scheduler::DueTrigger;
 use crate::daemon::slots::{RunSlots, Slot};
 use crate::events::{self, LockWait, RunLabel, Takeover};
-use crate::lock::FencingToken;
+use crate::lock::{FencingToken, Resource};
 use crate::run::{Assignment, DetachedRun, NO_FREE_SLOT, OfflineStart, RunSlot, Runner, StopLevel, SupervisionOutcome};
 use crate::store::{Claim, Grant};
 use crate::trigger::Trigger;
@@ -48,6 +48,9 @@ pub(crate) trait Execute: Send + Sync {
     async fn run_offline(&self, due: &DueTrigger, claim: &Claim, admitted: Admitted) -> bool;
 
     fn has_run_offline(&self, trigger: &Trigger) -> bool;
+
+    /// Whether an offline run under this lock has yet to be recorded.
+    fn awaits_adoption(&self, lock: &Resource) -> bool;
 }
 
 pub(crate) struct RunExecutor {
@@ -142,6 +145,10 @@ impl Execute for RunExecutor {
 
     fn has_run_offline(&self, trigger: &Trigger) -> bool {
         self.runner.alone.has_run(trigger)
+    }
+
+    fn awaits_adoption(&self, lock: &Resource) -> bool {
+        self.runner.alone.awaits_adoption(lock)
     }
 }
 

@@ -266,6 +266,10 @@ impl WaitingRuns {
                 && (waiting.trigger.origin == Origin::schedule() || accepts_parameters(job, &waiting.particulars))
         };
         let job = self.jobs.current().enabled(&waiting.trigger.job).filter(may_run).cloned()?;
+        // A grant could not be used, and would keep the offline run from getting its lock.
+        if self.executor.awaits_adoption(&job.resource_on(&self.ctx.host.name)) {
+            return None;
+        }
         let slot = state.spare.take().or_else(|| self.slots.try_acquire());
         if slot.is_none() {
             let place = self.slots.enqueue();

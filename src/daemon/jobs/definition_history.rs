@@ -20,7 +20,7 @@ const MAX_PREVIOUS: usize = 32;
 #[derive(Clone, Debug)]
 pub(crate) struct DefinitionHistory {
     pub since: DateTime<Utc>,
-    /// The definitions that this daemon has had since the job was last new or disabled, oldest first.
+    /// Up to [`MAX_PREVIOUS`] definitions since the job was last new or disabled, oldest first. An upgrade forgets them.
     pub previous: Vec<PreviousDefinition>,
 }
 

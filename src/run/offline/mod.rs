@@ -31,7 +31,7 @@ use super::Assignment;
 use crate::events;
 use crate::job::JobName;
 use crate::lease::Lease;
-use crate::lock::FencingToken;
+use crate::lock::{FencingToken, Resource};
 use crate::store::{Claim, RunResult, WhenHeld};
 use crate::trigger::{RunId, SkipReason, Trigger};
 pub use host_lock::{HostLockGuard, HostLockOutcome, HostLocks};
@@ -110,6 +110,12 @@ impl OfflineRuns {
     pub fn has_unrecorded_runs(&self, job: &JobName) -> bool {
         let has_no_row = |entry: &Entry| matches!(entry.adoption, Adoption::Pending);
         self.entries.lock().values().any(|entry| has_no_row(entry) && entry.start.claim.trigger.job == *job)
+    }
+
+    /// Returns whether a run under `lock` has no row in the database yet, which therefore shows the lock as free.
+    pub(crate) fn awaits_adoption(&self, lock: &Resource) -> bool {
+        let has_no_row = |entry: &Entry| matches!(entry.adoption, Adoption::Pending);
+        self.entries.lock().values().any(|entry| has_no_row(entry) && entry.start.claim.claimant.resource == *lock)
     }
 
     /// Returns whether `trigger` has an offline run whose result is not recorded yet.

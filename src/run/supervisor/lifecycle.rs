@@ -13,13 +13,14 @@ use super::{
 };
 use crate::clock::BootInstant;
 use crate::events::{self, LockWait};
+use crate::job::Overlap;
 use crate::lease::Deadline;
 use crate::lock::FencingToken;
 use crate::run::output::finish_writing;
 use crate::run::{Assignment, HostLockOutcome};
 use crate::shim::OnStopFailure;
 use crate::store::{Grant, Recorded, RunResult};
-use crate::trigger::RunState;
+use crate::trigger::{RunState, TriggerKind};
 
 impl Runner {
     /// Runs a granted job, including its retries. Returns when the result is recorded or cannot be recorded.
@@ -46,12 +47,14 @@ impl Runner {
         if *self.stop.borrow() != StopLevel::No {
             return self.requeue(assignment, token, DRAINING).await;
         }
+        let is_on_time = assignment.kind == TriggerKind::Schedule && wait.is_none();
         let host_lock = match self.take_host_lock(assignment).await {
             Some(HostLockOutcome::Ours(guard)) => Some(guard),
-            // Once the holder is adopted, the database applies the waiting policy. Only it knows whether this run is owed.
-            Some(HostLockOutcome::Held | HostLockOutcome::RanBefore) => {
-                return self.requeue(assignment, token, OFFLINE_RUN).await;
+            // Any other run may be owed. Once the holder is adopted, the database applies the waiting policy to it.
+            Some(_) if is_on_time && assignment.job.overlap == Overlap::Skip => {
+                return self.skip(assignment, token).await;
             }
+            Some(_) => return self.requeue(assignment, token, OFFLINE_RUN).await,
             None => None,
         };
         let cancel = self.stops.register(assignment.run);

@@ -174,6 +174,10 @@ impl Execute for Fake {
     fn has_run_offline(&self, _: &Trigger) -> bool {
         false
     }
+
+    fn awaits_adoption(&self, _: &Resource) -> bool {
+        false
+    }
 }
 
 #[rustfmt::skip]
