@@ -22,6 +22,7 @@ struct Sample {
     /// The total for the hosts that are never restarted.
     memory_kib: u64,
     descriptors: usize,
+    /// The stored runs of the frequent jobs.
     runs: usize,
 }
 
@@ -40,6 +41,12 @@ fn resource_usage_does_not_grow_over_45_minutes() {
             &["overlap = \"wait\""],
         )
     });
+    // A run is pruned only after catch-up has passed it, which it does every 32 runs. The history of the jobs above would
+    // therefore shrink only once.
+    let keys = ["overlap = \"wait\"", "start_deadline = \"1m\""];
+    let schedule = (0..3).fold(schedule, |schedule, job| {
+        schedule.job(&format!("often-{job}"), &format!("{job}/3 * * * * *"), &line, &keys)
+    });
     let history = "[history]\nkeep = \"5m\"\nkeep_runs = 3\n";
     fleet.start(&HOSTS, |host| format!("{}\n{history}", schedule.on(host)));
     fleet.wait_until_up();
@@ -49,7 +56,7 @@ fn resource_usage_does_not_grow_over_45_minutes() {
         inject_fault(&mut fleet, &database, minute);
         eventually("the minute is over", Duration::from_secs(70), || Instant::now() > until);
         let both = ["a", "b"].map(|host| resource_usage(fleet[host].pid()));
-        let runs = database.query("SELECT count(*)::text FROM runs")[0].parse().unwrap();
+        let runs = database.query("SELECT count(*)::text FROM runs WHERE job LIKE 'often-%'")[0].parse().unwrap();
         samples.push(Sample {
             memory_kib: both.iter().map(|sample| sample.memory_kib).sum(),
             descriptors: both.iter().map(|sample| sample.descriptors).sum(),
