@@ -33,7 +33,7 @@ pub(super) struct Actor {
     pub upstreams: usize,
     /// No downstream run is created for it before this time.
     pub paused_until: Option<Time>,
-    /// Nor in these periods.
+    /// Nor in these periods, whose start also ends its waiting runs.
     pub planned_pauses: Vec<Range<Time>>,
 }
 
@@ -312,6 +312,8 @@ impl State<'_> {
         if !is_owed || job.owed.len() == 1 {
             self.join_queue(id);
         }
+        let pause_starts = self.actors[request.actor].planned_pauses.iter().map(|pause| pause.start);
+        let deadline = pause_starts.filter(|start| *start > request.arrival).fold(deadline, Time::min);
         if deadline < Time::MAX_UTC {
             self.events.push(Reverse((deadline, Event::Deadline, id)));
         }
@@ -351,7 +353,9 @@ impl State<'_> {
         if fate != Fate::Waiting {
             return;
         }
-        let fate = if is_owed || !has_wait_for && matches!(request.entry, Entry::Downstream { .. }) {
+        let fate = if self.actors[request.actor].planned_pauses.iter().any(|pause| pause.start == now) {
+            Fate::Missed { at: now, reason: MissedReason::Paused }
+        } else if is_owed || !has_wait_for && matches!(request.entry, Entry::Downstream { .. }) {
             Fate::Missed { at: now, reason: MissedReason::StartDeadline }
         } else {
             Fate::Skipped { at: now, reason: SkipReason::WaitTimedOut }

@@ -16,7 +16,7 @@ use chrono::{DateTime, Utc};
 
 use super::replay::{Entry, Fate, Replay, Run, TooManyRuns};
 use crate::job::{Job, JobName};
-use crate::trigger::{RunState, SkipReason};
+use crate::trigger::{MissedReason, RunState, SkipReason};
 use plan::{Plan, related_jobs};
 pub(crate) use shift::Shift;
 pub(crate) use situation::{Durations, ForecastHost, HolderKind, OpenWork, Pace, Progress, Situation};
@@ -140,9 +140,10 @@ impl Forecast {
 }
 
 impl ExpectedRun {
-    /// Whether the run will not start. A run that `overlap = "replace"` drops for a newer one does not count.
+    /// Whether the run will not start. A run that a pause ends, or `overlap = "replace"` drops, does not count.
     pub(crate) fn is_skipped(&self) -> bool {
-        matches!(self.outcome, Outcome::Dropped { reason, .. } if reason != SkipReason::Superseded.as_str())
+        let excused = [SkipReason::Superseded.as_str(), MissedReason::Paused.as_str()];
+        matches!(self.outcome, Outcome::Dropped { reason, .. } if !excused.contains(&reason))
     }
 
     pub(crate) fn waited(&self) -> Duration {

@@ -142,6 +142,15 @@ fn a_chain_follows_successes_only() {
 }
 
 #[test]
+fn a_planned_pause_ends_a_wait() {
+    let mut case = case(1, &[BACKUP, ("j", "schedule = '30 2 * * *'; lock = 'db'; overlap = 'wait'", 5)]);
+    case.situation.planned_pauses.insert("j".to_owned(), vec![at("02:35")..at("03:00")]);
+    let forecast = case.day();
+    assert_eq!(lines(&forecast.runs)[1], "j paused 02:35 by backup");
+    assert!(!forecast.loses_runs());
+}
+
+#[test]
 fn pauses_and_missing_hosts_remove_runs_and_are_named() {
     let mut case =
         case(1, &[BACKUP, REPORT, ("j", "schedule = '0 2,4 * * *'", 0), ("k", "every = '1h'; hosts = 'x'", 1)]);

@@ -12,7 +12,7 @@ use crate::contention::times;
 use crate::job::schedule::join_list;
 use crate::job::tzdata::local_time;
 use crate::operator::timestamp::display_in;
-use crate::trigger::SkipReason;
+use crate::trigger::{MissedReason, SkipReason};
 
 impl fmt::Display for Subject {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -62,6 +62,9 @@ pub(crate) fn describe_run(run: &ExpectedRun, zone: Tz) -> String {
         }
         Outcome::Dropped { reason, .. } if reason == SkipReason::AlreadyWaiting.as_str() => {
             "skipped, because its previous run is still waiting".to_owned()
+        }
+        Outcome::Dropped { reason, .. } if reason == MissedReason::Paused.as_str() => {
+            format!("waits {}, until a pause ends its wait", human(run.waited()))
         }
         Outcome::Dropped { state, .. } if run.waited().is_zero() => state.to_string(),
         Outcome::Dropped { state, .. } => format!("{state} after waiting {}", human(run.waited())),
