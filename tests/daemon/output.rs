@@ -21,7 +21,8 @@ const GROWTH: u64 = 8 * 1024;
 #[test]
 fn a_flood_of_output_is_bounded_and_counted_and_does_not_affect_other_jobs() {
     let mut fleet = Fleet::new();
-    let database = Database::sqlite_in(fleet.folder());
+    // SQLite's page caches would add to the daemon's memory, by more the longer the flood lasts.
+    let database = Database::postgres();
     let schedule = Schedule::new(&fleet, &database)
         .timing(12_000, 500, 300)
         .log_all()
