@@ -97,6 +97,11 @@ impl WaitPolicy {
         }
     }
 
+    /// Whether a trigger that finds its lock held is skipped in every case. Behind a backlog, it would be owed.
+    pub(crate) fn always_skips(self) -> bool {
+        self.overlap == Overlap::Skip && self.max_backlog == 0
+    }
+
     /// Whether the newest perishable run displaces older ones, instead of being skipped.
     pub(crate) fn replaces(self) -> bool {
         matches!(self.overlap, Overlap::Replace(_))

@@ -191,3 +191,41 @@ fn jobs_run_offline_behind_a_stalled_sqlite_writer() {
     fleet.drain(WAIT_TIMEOUT);
     assert_recorded(&fleet, &database);
 }
+
+/// The test holds the host locks, as a run that has outlived its lease does.
+#[test]
+fn a_held_host_lock_skips_only_a_trigger_that_cannot_be_owed() {
+    let mut fleet = Fleet::new();
+    let database = Database::sqlite_in(fleet.folder());
+    let config = |fleet: &Fleet, catch_up: &str| {
+        let schedule = Schedule::new(fleet, &database).slow_heartbeat().job("plain", EVERY_SECOND, "true", &OFFLINE);
+        let keys = [OFFLINE[0], OFFLINE[1], "start_deadline = \"10m\"", &format!("catch_up = \"{catch_up}\"")];
+        schedule.job("backlog", EVERY_SECOND, "true", &keys).on("a")
+    };
+    fleet.configure("a", &config(&fleet, "all"));
+    fleet.launch("a");
+    for job in ["plain", "backlog"] {
+        database.wait_for_run(job, "ends", |run| run.state == "succeeded");
+    }
+    let files = fs::read_dir(fleet.config_path("a").with_file_name("state-a/host-locks")).unwrap();
+    let locks = Vec::from_iter(files.map(|file| fs::File::open(file.unwrap().path()).unwrap()));
+    locks.iter().for_each(|lock| flock(lock, FlockOperation::LockExclusive).unwrap());
+
+    // Only a run that was granted its lock has a token.
+    let is_skipped_by_host = |run: &Run| run.state == "skipped" && run.token.is_some();
+    database.wait_for_run("plain", "is skipped", is_skipped_by_host);
+    let is_requeued = |event: &serde_json::Value| event["job"] == "backlog" && event["reason"] == "offline_run";
+    let requeued = fleet["a"].wait_for_event("run.given_back", is_requeued);
+
+    // A run that was already waiting may be owed under any settings.
+    fleet.configure("a", &config(&fleet, "latest"));
+    fleet["a"].signal(Signal::HUP);
+    fleet["a"].wait_for_event("daemon.reloaded", |_| true);
+    let is_again = |event: &serde_json::Value| event["run"] == requeued["run"] && is_requeued(event);
+    for _ in 0..2 {
+        fleet["a"].wait_for_event_after(fleet["a"].log().mark(), "run.given_back", is_again);
+    }
+    drop(locks);
+    let run = database.wait_for_run("backlog", "ends", |run| requeued["run"] == run.id && run.is_final());
+    assert_eq!(run.state, "succeeded", "{run:#?}");
+}

@@ -19,6 +19,7 @@ use crate::daemon::database::Database;
 use crate::daemon::membership::{Membership, Peer};
 use crate::daemon::scheduler::{DueTrigger, MAX_DISPATCH_DELAY};
 use crate::job::RunOn;
+use crate::run::GrantedTo;
 use crate::store::Claimed;
 use crate::trigger::{claim_delay, is_standby};
 
@@ -172,7 +173,7 @@ impl Dispatcher {
                     if let Some((assignment, grant)) = self.claimer.handle_answer(&due, &pending.claim, answer).await
                         && self.executor.verify(&assignment, &grant, pending.token_floor).await
                     {
-                        self.executor.run(assignment, grant, admitted, None).await;
+                        self.executor.run(assignment, grant, admitted, GrantedTo::Claim).await;
                     }
                     return;
                 }

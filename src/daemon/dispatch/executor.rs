@@ -19,7 +19,9 @@ use crate::daemon::scheduler::DueTrigger;
 use crate::daemon::slots::{RunSlots, Slot};
 use crate::events::{self, LockWait, RunLabel, Takeover};
 use crate::lock::{FencingToken, Resource};
-use crate::run::{Assignment, DetachedRun, NO_FREE_SLOT, OfflineStart, RunSlot, Runner, StopLevel, SupervisionOutcome};
+use crate::run::{
+    Assignment, DetachedRun, GrantedTo, NO_FREE_SLOT, OfflineStart, RunSlot, Runner, StopLevel, SupervisionOutcome,
+};
 use crate::store::{Claim, Grant};
 use crate::trigger::Trigger;
 
@@ -40,9 +42,9 @@ pub(crate) trait Execute: Send + Sync {
     /// Whether the grant comes from a database that has lost no commits. Requeues the run if not.
     async fn verify(&self, assignment: &Assignment, grant: &Grant, token_floor: FencingToken) -> bool;
 
-    /// Runs a job to its end. Requeues it if there is no slot or a reload has changed the job. `queued_at` is when the
-    /// run joined the queue of its lock, if it did.
-    async fn run(&self, assignment: Assignment, grant: Grant, admitted: Admitted, queued_at: Option<DateTime<Utc>>);
+    /// Runs a job to its end. Requeues it if there is no slot or a reload has changed the job. A waiter brings the
+    /// time at which it joined the queue of its lock.
+    async fn run(&self, assignment: Assignment, grant: Grant, admitted: Admitted, granted_to: GrantedTo<DateTime<Utc>>);
 
     /// Runs a trigger under this host's file lock alone. Returns false if only the database can decide about the trigger.
     async fn run_offline(&self, due: &DueTrigger, claim: &Claim, admitted: Admitted) -> bool;
@@ -79,7 +81,7 @@ impl Execute for RunExecutor {
         mut assignment: Assignment,
         grant: Grant,
         admitted: Admitted,
-        queued_at: Option<DateTime<Utc>>,
+        granted_to: GrantedTo<DateTime<Utc>>,
     ) {
         let slot = match admitted {
             Admitted::WithSlot(slot) => Some(slot),
@@ -94,12 +96,16 @@ impl Execute for RunExecutor {
             return self.ctx.wakeups.waiting_runs.notify_one();
         }
         self.log_granted(&assignment, &grant).await;
-        let mut wait = None;
-        if let Some(queued_at) = queued_at {
-            let blocked = self.db.with_blockers(&[assignment.run]).await.pop();
-            let holder = holder_name(blocked.and_then(|run| run.held).as_ref());
-            wait = Some(LockWait { waited: (grant.acquired_at - queued_at).to_std().unwrap_or_default(), holder });
-        }
+        let granted_to = match granted_to {
+            GrantedTo::Claim => GrantedTo::Claim,
+            GrantedTo::Waiter(None) => GrantedTo::Waiter(None),
+            GrantedTo::Waiter(Some(queued_at)) => {
+                let blocked = self.db.with_blockers(&[assignment.run]).await.pop();
+                let holder = holder_name(blocked.and_then(|run| run.held).as_ref());
+                let waited = (grant.acquired_at - queued_at).to_std().unwrap_or_default();
+                GrantedTo::Waiter(Some(LockWait { waited, holder }))
+            }
+        };
         match inherit(&self.db.store, &self.jobs.current(), &mut assignment).await {
             Ok(()) => {}
             Err(NotInherited::Refused(reason)) => return self.runner.refuse(&assignment, &grant, reason).await,
@@ -109,8 +115,8 @@ impl Execute for RunExecutor {
             }
         }
         let assignment = Arc::new(assignment);
-        let run =
-            self.hold_slot(&assignment, slot, |slot| self.runner.supervise_in(Some(slot), &assignment, &grant, wait));
+        let run = self
+            .hold_slot(&assignment, slot, |slot| self.runner.supervise_in(Some(slot), &assignment, &grant, granted_to));
         tokio::join!(run, self.choice.record(assignment.run, &assignment.trigger));
     }
 

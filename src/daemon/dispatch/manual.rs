@@ -24,7 +24,7 @@ use crate::daemon::membership::Membership;
 use crate::daemon::scheduler::DueTrigger;
 use crate::events::{self, RunLabel};
 use crate::job::{Job, JobName};
-use crate::run::{NotificationEvent, Notifier};
+use crate::run::{GrantedTo, NotificationEvent, Notifier};
 use crate::store::{Claim, Claimed, MissedStart, OpenStart};
 use crate::trigger::{Cause, MissedReason, OWED_WAIT, RequestOutcome, RunId, RunState, TriggerKind, WaitPolicy};
 
@@ -180,7 +180,7 @@ impl ManualTriggers {
         };
         if self.executor.verify(&assignment, &grant, pending.token_floor).await {
             assignment.particulars = request.particulars;
-            tokio::join!(self.executor.run(assignment, grant, admitted, None), close);
+            tokio::join!(self.executor.run(assignment, grant, admitted, GrantedTo::Claim), close);
         }
     }
 

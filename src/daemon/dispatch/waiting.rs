@@ -24,7 +24,7 @@ use crate::daemon::membership::Membership;
 use crate::daemon::slots::{RunSlots, Slot};
 use crate::job::{Job, JobName, Overlap};
 use crate::lock::FencingToken;
-use crate::run::{Assignment, StopLevel};
+use crate::run::{Assignment, GrantedTo, StopLevel};
 use crate::store::queues::{Place, Turn};
 use crate::store::{BlockedOutcome, Cancel, Claim, Grant, StoreError, Taken, WaitingRun};
 use crate::trigger::{Origin, RunId};
@@ -338,7 +338,8 @@ impl WaitingRuns {
         let executor = self.executor.clone();
         self.ctx.tasks.spawn(async move {
             if executor.verify(&assignment, &grant, token_floor).await {
-                executor.run(assignment, grant, slot.map_or(Admitted::LockHeld, Admitted::WithSlot), queued_at).await;
+                let admitted = slot.map_or(Admitted::LockHeld, Admitted::WithSlot);
+                executor.run(assignment, grant, admitted, GrantedTo::Waiter(queued_at)).await;
             }
         });
     }

@@ -8,19 +8,18 @@ use futures_util::FutureExt;
 
 use super::retry::{NextAttempt, RetryDecision};
 use super::{
-    AttemptOutcome, CancelListener, DRAINING, JobProcess, LEASE_TOO_SHORT, OFFLINE_RUN, RunContext, RunSlot, Runner,
-    StopLevel, SupervisionOutcome, log_result, result_without_process,
+    AttemptOutcome, CancelListener, DRAINING, GrantedTo, JobProcess, LEASE_TOO_SHORT, OFFLINE_RUN, RunContext, RunSlot,
+    Runner, StopLevel, SupervisionOutcome, log_result, result_without_process,
 };
 use crate::clock::BootInstant;
 use crate::events::{self, LockWait};
-use crate::job::Overlap;
 use crate::lease::Deadline;
 use crate::lock::FencingToken;
 use crate::run::output::finish_writing;
 use crate::run::{Assignment, HostLockOutcome};
 use crate::shim::OnStopFailure;
 use crate::store::{Grant, Recorded, RunResult};
-use crate::trigger::{RunState, TriggerKind};
+use crate::trigger::{RunState, TriggerKind, WaitPolicy};
 
 impl Runner {
     /// Runs a granted job, including its retries. Returns when the result is recorded or cannot be recorded.
@@ -29,16 +28,16 @@ impl Runner {
     /// Dropping the future kills the job and leaves the lock to expire, so the run is recorded as lost. Stop a run
     /// through [`Runner::stop`] or [`Runner::stops`] instead.
     pub async fn supervise(&self, assignment: &Arc<Assignment>, grant: &Grant) -> SupervisionOutcome {
-        self.supervise_in(None, assignment, grant, None).await
+        self.supervise_in(None, assignment, grant, GrantedTo::Claim).await
     }
 
-    /// Like [`Self::supervise`], for a run that occupies `slot` and may have waited for its lock.
+    /// Like [`Self::supervise`], for a run that occupies `slot` and may have been waiting.
     pub(crate) async fn supervise_in(
         &self,
         slot: Option<Arc<dyn RunSlot>>,
         assignment: &Arc<Assignment>,
         grant: &Grant,
-        wait: Option<LockWait>,
+        granted_to: GrantedTo<LockWait>,
     ) -> SupervisionOutcome {
         let token = grant.token;
         if Deadline::of(grant.valid_until, &assignment.job.timing).term_at.has_passed() {
@@ -47,11 +46,11 @@ impl Runner {
         if *self.stop.borrow() != StopLevel::No {
             return self.requeue(assignment, token, DRAINING).await;
         }
-        let is_on_time = assignment.kind == TriggerKind::Schedule && wait.is_none();
+        let is_on_time = assignment.kind == TriggerKind::Schedule && matches!(granted_to, GrantedTo::Claim);
         let host_lock = match self.take_host_lock(assignment).await {
             Some(HostLockOutcome::Ours(guard)) => Some(guard),
             // Any other run may be owed. Once the holder is adopted, the database applies the waiting policy to it.
-            Some(_) if is_on_time && assignment.job.overlap == Overlap::Skip => {
+            Some(_) if is_on_time && WaitPolicy::of(&assignment.job).always_skips() => {
                 return self.skip(assignment, token).await;
             }
             Some(_) => return self.requeue(assignment, token, OFFLINE_RUN).await,
@@ -60,6 +59,7 @@ impl Runner {
         let cancel = self.stops.register(assignment.run);
         let held_since = BootInstant::now();
         let lease = assignment.start_renewing(&self.keeper, token, grant.valid_until).await;
+        let wait = granted_to.into_wait();
         let context =
             RunContext { lease, token, held_since, start_ping_sent: false, writer: None, host_lock, slot, wait };
         self.run_attempts(assignment.clone(), context, cancel, None).await

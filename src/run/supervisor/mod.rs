@@ -103,6 +103,20 @@ pub enum SupervisionOutcome {
     LetGo,
 }
 
+/// How a run came to its grant. `W` describes its wait in the lock's queue.
+pub(crate) enum GrantedTo<W> {
+    /// The claim of its trigger.
+    Claim,
+    /// A waiting run. One that waited for a host or behind a backlog may never have joined the queue.
+    Waiter(Option<W>),
+}
+
+impl<W> GrantedTo<W> {
+    fn into_wait(self) -> Option<W> {
+        if let Self::Waiter(wait) = self { wait } else { None }
+    }
+}
+
 /// A run's share of its host's `max_running_jobs`, through which the daemon also learns what the run is doing.
 #[async_trait]
 pub(crate) trait RunSlot: Send + Sync {

@@ -24,7 +24,7 @@ use crate::daemon::test_support::{at_ms, context, database, job_set, ms_of, slee
 use crate::fleet::HostName;
 use crate::job::{Job, JobName};
 use crate::lock::{FencingToken, Resource};
-use crate::run::{Assignment, SpawnBackoff};
+use crate::run::{Assignment, GrantedTo, SpawnBackoff};
 use crate::store::*;
 use crate::trigger::{RunId, Trigger};
 
@@ -158,7 +158,7 @@ impl Execute for Fake {
         assignment: Assignment,
         _: Grant,
         admitted: Admitted,
-        _: Option<chrono::DateTime<chrono::Utc>>,
+        _: GrantedTo<chrono::DateTime<chrono::Utc>>,
     ) {
         self.execute("run", &assignment.trigger, admitted).await;
     }
