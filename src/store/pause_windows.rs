@@ -11,7 +11,7 @@
 //! The types are `pub` only because [`Runs::pause_windows`](super::Runs::pause_windows) mentions them. They are not
 //! exported.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 
 use async_trait::async_trait;
 use chrono::{DateTime, Utc};
@@ -51,6 +51,9 @@ pub trait PauseWindows: Send + Sync {
     /// Returns the shared windows in effect from which the job has not been resumed.
     async fn holding(&self, job: &JobName) -> Result<Vec<PauseWindow>, StoreError>;
 
+    /// Returns the origins of the runs and requests that no pause stops, because of `--even-if-paused`.
+    async fn overrides(&self) -> Result<HashSet<String>, StoreError>;
+
     /// Stores a window, in place of one with the same start. Also prunes the windows that have ended.
     async fn plan(&self, job: Option<&JobName>, from: DateTime<Utc>, pause: &PauseRequest) -> Result<(), StoreError>;
 
@@ -76,6 +79,12 @@ impl<B: Backend> PauseWindows for B {
 
     async fn holding(&self, job: &JobName) -> Result<Vec<PauseWindow>, StoreError> {
         self.read("list a job's maintenance windows", HOLDING).bind(job).map(window).await
+    }
+
+    async fn overrides(&self) -> Result<HashSet<String>, StoreError> {
+        const SQL: Sql =
+            Sql::Same("SELECT CAST(id AS text) AS origin FROM requests WHERE kind = 'start' AND even_if_paused");
+        Ok(self.read("list overrides of pauses", SQL).map(|row| column(row, "origin")).await?.into_iter().collect())
     }
 
     async fn plan(&self, job: Option<&JobName>, from: DateTime<Utc>, pause: &PauseRequest) -> Result<(), StoreError> {

@@ -56,6 +56,13 @@ fn check_forecast(fleet: Fleet, database: Database) {
     assert_eq!(run_cli(&config, &["pause", "backup"]).code, 0);
     let paused = run_cli(&config, &["forecast", "--check"]);
     assert!(paused.code == 0 && paused.stdout.contains("Paused: backup."), "{paused:?}");
+
+    for flags in [&["--at", "10m"][..], &["--at", "20m", "--even-if-paused"]] {
+        assert_eq!(run_cli(&config, &[&["trigger", "backup"], flags].concat()).code, 0);
+    }
+    let runs_within =
+        |period| of_kind(&run_cli(&config, &["forecast", "--json", "--for", period, "backup"]).objects(), "run").len();
+    assert_eq!(["15m", "25m"].map(runs_within), [0, 1]);
 }
 
 #[test]

@@ -8,7 +8,7 @@ use std::time::Duration;
 use chrono::{DateTime, Utc};
 
 use super::{Activity, Usage, is_skip};
-use crate::contention::replay::{self as engine, Actor, Entry, Replay, Run};
+use crate::contention::replay::{self as engine, Actor, Entry, Exposure, Replay, Run};
 use crate::contention::sharing::Sharing;
 use crate::contention::tally::elapsed;
 use crate::contention::{BlockedTrigger, WaitOutcome};
@@ -161,7 +161,14 @@ pub(super) fn replay<'a>(requests: &[Request<'a>], slots: usize) -> BTreeMap<&'a
             actors.push(Actor { limit, ..Actor::plain(WaitPolicy::PATIENT) });
         }
         let (entry, duration) = (Entry::Scheduled, Some(it.duration));
-        engine::Request { actor, entry, scheduled_at: it.arrival, arrival: it.arrival, duration }
+        engine::Request {
+            actor,
+            entry,
+            scheduled_at: it.arrival,
+            arrival: it.arrival,
+            duration,
+            exposure: Exposure::Exempt,
+        }
     };
     let played: Vec<_> = requests.iter().map(request).collect();
     let Ok(Replay { runs, grants }) = engine::play(&actors, &played, &[], usize::MAX) else { return BTreeMap::new() };

@@ -9,7 +9,7 @@ use petgraph::unionfind::UnionFind;
 
 use super::situation::{Durations, HolderKind, OpenWork, Pace, Progress, Situation};
 use super::{MAX_RUNS, Subject};
-use crate::contention::replay::{self, Actor, Entry, Replay, Request, Run, TooManyRuns};
+use crate::contention::replay::{self, Actor, Entry, Exposure, Replay, Request, Run, TooManyRuns};
 use crate::job::{Job, Overlap, RunOn};
 use crate::lock::{MAX_SLOTS, split_slot};
 use crate::trigger::WaitPolicy;
@@ -124,6 +124,7 @@ impl<'a> Plan<'a> {
             scheduled_at,
             arrival: scheduled_at + delay,
             duration: None,
+            exposure: Exposure::AfterArrival,
         });
         self.requests.extend(requests.take(MAX_RUNS + 1 - self.requests.len()));
         if self.requests.len() > MAX_RUNS { Err(TooManyRuns) } else { Ok(()) }
@@ -149,7 +150,8 @@ impl<'a> Plan<'a> {
         [host.clone(), None].into_iter().find_map(|host| self.actor_numbers.get(&(job.to_owned(), host)).copied())
     }
 
-    fn open_request(&mut self, OpenWork { name, host, scheduled_at, progress }: &OpenWork) -> Option<Request> {
+    fn open_request(&mut self, work: &OpenWork) -> Option<Request> {
+        let OpenWork { name, host, scheduled_at, progress, ignores_pauses } = work;
         let (mut actor, mut duration) = (self.actor_of(name, host), None);
         let (entry, arrival) = match *progress {
             Progress::Requested { at, cause } => (Entry::Manual(cause), at.max(self.now)),
@@ -172,7 +174,12 @@ impl<'a> Plan<'a> {
                 (Entry::Holding { lock, limit, slot, is_backlog }, since.min(self.now))
             }
         };
-        Some(Request { actor: actor?, entry, scheduled_at: *scheduled_at, arrival, duration })
+        let exposure = match entry {
+            _ if *ignores_pauses => Exposure::Exempt,
+            Entry::Waiting { .. } => Exposure::After(self.now),
+            _ => Exposure::AfterArrival,
+        };
+        Some(Request { actor: actor?, entry, scheduled_at: *scheduled_at, arrival, duration, exposure })
     }
 
     pub(super) fn is_exclusive(&self, run: &Run) -> bool {

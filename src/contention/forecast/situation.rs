@@ -61,6 +61,8 @@ pub(crate) struct OpenWork {
     /// The time that the run counts for.
     pub scheduled_at: DateTime<Utc>,
     pub progress: Progress,
+    /// Whether it is a retry, or was requested with `--even-if-paused`.
+    pub ignores_pauses: bool,
 }
 
 #[derive(Clone, Debug)]

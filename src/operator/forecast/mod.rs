@@ -52,12 +52,18 @@ pub(crate) async fn read_situation(
         situation.planned_pauses.insert(job.to_owned(), periods.collect());
     }
     read_history(store, jobs, &mut situation).await?;
-    situation.open = open_work(store, jobs, now).await?;
+    let has_pauses = !windows.is_empty() || !situation.pauses.is_empty();
+    let overrides = if has_pauses { Extensions::of(store).pause_windows().overrides().await? } else { HashSet::new() };
+    situation.open = open_work(store, jobs, &overrides, now).await?;
     let is_paused = |it: &OpenStart| {
         situation.pauses.get(&it.job).is_some_and(|end| end.is_none_or(|end| end > it.at))
             || planned_for(&windows, &it.job).any(|pause| pause.contains(it.at))
     };
-    let requests: Vec<_> = store.open_starts().await?.into_iter().filter(|it| !is_paused(it)).map(requested).collect();
+    let requests = store.open_starts().await?.into_iter().filter_map(|start| {
+        let ignores_pauses = overrides.contains(&start.request.to_string());
+        (ignores_pauses || !is_paused(&start)).then(|| requested(start, ignores_pauses))
+    });
+    let requests = Vec::from_iter(requests);
     situation.open.extend(requests);
     Ok(situation)
 }
@@ -84,14 +90,19 @@ fn host_of(target: &Target) -> Option<String> {
     Some(target.as_str().to_owned()).filter(|host| !host.is_empty())
 }
 
-fn requested(OpenStart { job, host, at, particulars, .. }: OpenStart) -> OpenWork {
+fn requested(OpenStart { job, host, at, particulars, .. }: OpenStart, ignores_pauses: bool) -> OpenWork {
     let scheduled_at = particulars.rerun_of.map_or(at, |of| of.scheduled_at);
     let progress = Progress::Requested { at, cause: Cause::of_request(&particulars) };
-    OpenWork { name: job, host: host.map(|host| host.to_string()), scheduled_at, progress }
+    OpenWork { name: job, host: host.map(|host| host.to_string()), scheduled_at, progress, ignores_pauses }
 }
 
 /// Returns the holders of locks, and then the waiting runs.
-async fn open_work(store: &SharedStore, jobs: &[&Job], now: DateTime<Utc>) -> Result<Vec<OpenWork>, StoreError> {
+async fn open_work(
+    store: &SharedStore,
+    jobs: &[&Job],
+    overrides: &HashSet<String>,
+    now: DateTime<Utc>,
+) -> Result<Vec<OpenWork>, StoreError> {
     let extensions = Extensions::of(store);
     let runs = open_runs(store, None).await?;
     let locks = HeldLock::read(store, store.locks().await?.into_iter().filter(LockRow::is_live).collect()).await?;
@@ -110,6 +121,7 @@ async fn open_work(store: &SharedStore, jobs: &[&Job], now: DateTime<Utc>) -> Re
         host: host_of(&run.target),
         scheduled_at: repeated.get(run.origin.as_str()).copied().unwrap_or(run.scheduled_at),
         progress,
+        ignores_pauses: run.kind == TriggerKind::Retry || overrides.contains(run.origin.as_str()),
     };
 
     let by_id: HashMap<RunId, &RunRow> = runs.iter().map(|run| (run.run, run)).collect();
@@ -139,6 +151,7 @@ async fn open_work(store: &SharedStore, jobs: &[&Job], now: DateTime<Utc>) -> Re
             host,
             scheduled_at: held.acquired_at,
             progress: holding(held.acquired_at, HolderKind::Command),
+            ignores_pauses: false,
         }
     });
 

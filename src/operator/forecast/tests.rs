@@ -61,6 +61,7 @@ impl Case {
             host: None,
             scheduled_at: at(scheduled_at),
             progress,
+            ignores_pauses: false,
         });
     }
 }
@@ -147,7 +148,38 @@ fn a_planned_pause_ends_a_wait() {
     case.situation.planned_pauses.insert("j".to_owned(), vec![at("02:35")..at("03:00")]);
     let forecast = case.day();
     assert_eq!(lines(&forecast.runs)[1], "j paused 02:35 by backup");
+    let summary = wording::describe_clashes(&forecast.runs, chrono_tz::UTC);
+    assert!(summary[0].starts_with("j waits into a pause and does not run once because of backup"), "{summary:?}");
     assert!(!forecast.loses_runs());
+}
+
+#[test]
+fn a_planned_pause_starts_none_of_the_waiters_that_it_ends() {
+    let waits =
+        |minute, mode| format!("schedule = '{minute} 2 * * *'; lock = 'db'; overlap = 'wait'; lock_mode = '{mode}'");
+    let mut case = case(2, &[BACKUP, ("alone", &waits(30, "exclusive"), 5), ("behind", &waits(31, "shared"), 5)]);
+    for job in ["alone", "behind"] {
+        case.situation.planned_pauses.insert(job.to_owned(), vec![at("02:35")..at("03:00")]);
+    }
+    assert_eq!(lines(&case.day().runs)[1..], ["alone paused 02:35 by backup", "behind paused 02:35 by alone"]);
+}
+
+#[test]
+fn a_planned_pause_ends_a_waiting_run_that_is_not_due_yet_unless_it_is_exempt() {
+    for (from, ignores_pauses, expected) in [
+        ("02:30", false, "j paused 02:35 by backup"),
+        ("02:35", false, "j paused 02:35"),
+        ("04:00", false, "j paused 02:35"),
+        ("02:30", true, "j 02:40-02:45 by backup"),
+        ("02:50", true, "j 02:50-02:55"),
+    ] {
+        let mut case = case(1, &[BACKUP, ("j", "schedule = []; lock = 'db'", 5)]);
+        case.situation.planned_pauses.insert("j".to_owned(), vec![at("02:35")..at("03:00")]);
+        let (from, until) = (at(from), at("23:00"));
+        case.open("j", "00:30", Progress::Waiting { since: from, from, until, is_owed: true, is_backlog: false });
+        case.situation.open[0].ignores_pauses = ignores_pauses;
+        assert_eq!(lines(&case.day().runs)[1], expected);
+    }
 }
 
 #[test]

@@ -98,9 +98,13 @@ pub(crate) fn describe_clashes(runs: &[ExpectedRun], zone: Tz) -> Vec<String> {
         let when = if runs.len() == 1 { "on" } else { "first on" };
         let (skips, waits): (Vec<_>, Vec<_>) = runs.into_iter().partition(|run| run.is_skipped());
         let skipped = (!skips.is_empty()).then(|| format!("is skipped {}", times(skips.len())));
+        let (ended, waits): (Vec<_>, Vec<_>) = waits.into_iter().partition(
+            |run| matches!(run.outcome, Outcome::Dropped { reason, .. } if reason == MissedReason::Paused.as_str()),
+        );
+        let paused = (!ended.is_empty()).then(|| format!("waits into a pause and does not run {}", times(ended.len())));
         let longest = waits.iter().map(|run| run.waited()).max();
         let waited = longest.map(|longest| format!("waits {} (up to {})", times(waits.len()), human(longest)));
-        let effects = join_list(&Vec::from_iter(skipped.into_iter().chain(waited)));
+        let effects = join_list(&Vec::from_iter(skipped.into_iter().chain(paused).chain(waited)));
         let blocker = blocker.map_or("an earlier run", |blocker| if blocker == job { "its own runs" } else { blocker });
         (skips.len(), format!("{job} {effects} because of {blocker} on lock {lock}, {when} {first}."))
     };

@@ -1,141 +1,18 @@
-//! Plays requests for locks forward in time, for the advice of `contention` and for the forecast.
-//!
-//! Each request brings its [`Wait`] from the daemon's waiting policy, and this module applies it as the stores do: a job
-//! never overlaps with itself, waiters are served in order, and a slot is granted only below the lowest limit of the
-//! caller and the holders. Claims and releases take no time, and hosts are never full. A request that arrives exactly when
-//! a hold ends still finds it, unless an earlier request of its job is waiting for that.
+//! The event loop of a replay: arrivals, grants, deadlines and releases.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BinaryHeap, HashMap, VecDeque};
-use std::ops::Range;
 use std::time::Duration;
 
-use chrono::{DateTime, TimeDelta, Utc};
+use chrono::TimeDelta;
 
+use super::{Actor, Entry, Exposure, Fate, Replay, Request, Run, Time, TooManyRuns};
 use crate::job::Overlap;
-use crate::trigger::{Cause, MissedReason, SkipReason, Wait, WaitPolicy};
-
-type Time = DateTime<Utc>;
-
-/// A job on one target, or a command. It holds at most one slot at a time. Locks and actors are numbered from 0.
-#[derive(Clone, Debug)]
-pub(super) struct Actor {
-    pub lock: usize,
-    /// The most holders with which it shares its lock, itself included.
-    pub limit: u32,
-    pub policy: WaitPolicy,
-    /// How long a run holds the lock, unless its request says otherwise.
-    pub duration: Duration,
-    /// Whether its runs succeed, and thereby start downstream runs.
-    pub succeeds: bool,
-    pub downstream: Vec<usize>,
-    /// The number of actors that have it among their `downstream`.
-    pub upstreams: usize,
-    /// No downstream run is created for it before this time.
-    pub paused_until: Option<Time>,
-    /// Nor in these periods, whose start also ends its waiting runs.
-    pub planned_pauses: Vec<Range<Time>>,
-}
-
-impl Actor {
-    /// An actor that has lock 0 to itself and is not part of a chain.
-    pub(super) fn plain(policy: WaitPolicy) -> Self {
-        let (duration, downstream) = (Duration::ZERO, Vec::new());
-        let (paused_until, planned_pauses) = (None, Vec::new());
-        Self {
-            lock: 0,
-            limit: 1,
-            policy,
-            duration,
-            succeeds: true,
-            downstream,
-            upstreams: 0,
-            paused_until,
-            planned_pauses,
-        }
-    }
-
-    pub(super) fn is_paused_at(&self, at: Time) -> bool {
-        self.paused_until.is_some_and(|until| at < until) || self.planned_pauses.iter().any(|pause| pause.contains(&at))
-    }
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Entry {
-    /// A trigger of the job's schedule.
-    Scheduled,
-    Manual(Cause),
-    /// A run that the store created. It waits for its lock whatever its job's `overlap` is.
-    Downstream {
-        is_backlog: bool,
-    },
-    /// A run that is already waiting.
-    Waiting {
-        since: Time,
-        until: Time,
-        is_owed: bool,
-        is_backlog: bool,
-    },
-    /// A run or command that already holds a slot. Its lock and limit may differ from those of its job's next runs.
-    Holding {
-        lock: usize,
-        limit: u32,
-        slot: u32,
-        is_backlog: bool,
-    },
-}
-
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Request {
-    pub actor: usize,
-    pub entry: Entry,
-    pub scheduled_at: Time,
-    pub arrival: Time,
-    pub duration: Option<Duration>,
-}
-
-/// A request and what became of it. Runs refer to each other by their index in [`Replay::runs`].
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Run {
-    pub request: Request,
-    pub lock: usize,
-    pub limit: u32,
-    pub fate: Fate,
-    /// The holder that the daemon would name: the job's own run, or else the oldest.
-    pub blocker: Option<usize>,
-    /// The waiter that the run could not pass, if a slot was free.
-    pub behind: Option<usize>,
-    /// The run whose end let this one start after a wait.
-    pub released_by: Option<usize>,
-    is_owed: bool,
-    is_backlog: bool,
-    /// Its key in the lock's queue.
-    place: Option<usize>,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Fate {
-    Waiting,
-    Held { from: Time, to: Time, slot: u32, is_replaced: bool },
-    Skipped { at: Time, reason: SkipReason },
-    Missed { at: Time, reason: MissedReason },
-}
-
-#[derive(Debug)]
-pub(super) struct Replay {
-    /// The requests in their given order, and then the downstream runs.
-    pub runs: Vec<Run>,
-    /// The runs in the order in which they were granted their lock.
-    pub grants: Vec<usize>,
-}
-
-/// The replay would have more runs than were allowed.
-#[derive(Debug)]
-pub(super) struct TooManyRuns;
+use crate::trigger::{Cause, MissedReason, SkipReason, Wait};
 
 /// Plays `requests`, which are in order of arrival, until every run has ended. `successes` are the earlier runs that a
 /// downstream job with several upstream jobs still counts, each as its actor and scheduled time.
-pub(super) fn play(
+pub(in crate::contention) fn play(
     actors: &[Actor],
     requests: &[Request],
     successes: &[(usize, Time)],
@@ -169,26 +46,6 @@ pub(super) fn play(
         }
     }
     Err(TooManyRuns)
-}
-
-impl Run {
-    fn new(request: Request, actors: &[Actor]) -> Self {
-        let Actor { lock, limit, policy, .. } = actors[request.actor];
-        let (lock, limit, is_owed, is_backlog) = match request.entry {
-            Entry::Scheduled => (lock, limit, false, false),
-            // The downstream runs of a manual rerun are owed, like those of a backlog.
-            Entry::Manual(cause) => (lock, limit, policy.wait(cause).is_owed, cause == Cause::Rerun),
-            Entry::Downstream { is_backlog } => (lock, limit, is_backlog, is_backlog),
-            Entry::Waiting { is_owed, is_backlog, .. } => (lock, limit, is_owed, is_backlog),
-            Entry::Holding { lock, limit, is_backlog, .. } => (lock, limit, false, is_backlog),
-        };
-        let (blocker, behind, released_by, place) = (None, None, None, None);
-        Self { request, lock, limit, fate: Fate::Waiting, blocker, behind, released_by, is_owed, is_backlog, place }
-    }
-
-    pub(super) fn hold(&self) -> Option<(Time, Time)> {
-        if let Fate::Held { from, to, .. } = self.fate { Some((from, to)) } else { None }
-    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -236,13 +93,16 @@ impl State<'_> {
         if let Entry::Holding { slot, .. } = entry {
             return self.grant(id, now, Some(slot));
         }
+        if let Some(fate) = self.replay.runs[id].paused_by(now) {
+            return self.close(id, fate, now);
+        }
         if entry == Entry::Scheduled && self.joins_backlog(actor) {
             let run = &mut self.replay.runs[id];
             (run.is_owed, run.is_backlog) = (true, true);
         }
         let is_owed = self.replay.runs[id].is_owed;
         let Wait { for_host, for_lock, .. } = policy.wait(if is_owed { Cause::Rerun } else { Cause::Trigger });
-        let is_free = self.find_blocker(id) && (!is_owed || self.jobs[actor].owed.is_empty());
+        let is_free = self.find_blocker(id, now) && (!is_owed || self.jobs[actor].owed.is_empty());
         let is_claim = matches!(entry, Entry::Scheduled | Entry::Manual(_));
         let own_holder = self.jobs[actor].active.filter(|run| Some(*run) == self.replay.runs[id].blocker);
         let replaces = policy.replaces() && !is_owed;
@@ -278,10 +138,10 @@ impl State<'_> {
     }
 
     /// Returns whether a new run may have a slot. If not, records what is in its way.
-    fn find_blocker(&mut self, id: usize) -> bool {
+    fn find_blocker(&mut self, id: usize, now: Time) -> bool {
         let Run { request, lock, .. } = self.replay.runs[id];
         let (own, has_room) = (self.jobs[request.actor].active, self.has_room(id));
-        let behind = if own.is_none() && has_room { self.next_waiter(lock) } else { None };
+        let behind = if own.is_none() && has_room { self.next_waiter(lock, now) } else { None };
         let is_free = own.is_none() && has_room && behind.is_none();
         if !is_free {
             let run = &mut self.replay.runs[id];
@@ -295,14 +155,14 @@ impl State<'_> {
         holders.iter().chain([&id]).all(|run| holders.len() < runs[*run].limit as usize)
     }
 
-    /// Returns the first waiter whose job is not running.
-    fn next_waiter(&self, lock: usize) -> Option<usize> {
-        let is_ready = |run: &usize| self.jobs[self.replay.runs[*run].request.actor].active.is_none();
-        self.locks[lock].queue.values().copied().find(is_ready)
+    /// Returns the first waiter whose job is not running and whose pause is not starting.
+    fn next_waiter(&self, lock: usize, now: Time) -> Option<usize> {
+        let is_ready = |run: &Run| self.jobs[run.request.actor].active.is_none() && run.paused_by(now).is_none();
+        self.locks[lock].queue.values().copied().find(|run| is_ready(&self.replay.runs[*run]))
     }
 
     fn wait(&mut self, id: usize, deadline: Time) {
-        let Run { request, is_owed, .. } = self.replay.runs[id];
+        let Run { request, is_owed, paused_at, .. } = self.replay.runs[id];
         let job = &mut self.jobs[request.actor];
         if is_owed {
             job.owed.push_back(id);
@@ -312,8 +172,7 @@ impl State<'_> {
         if !is_owed || job.owed.len() == 1 {
             self.join_queue(id);
         }
-        let pause_starts = self.actors[request.actor].planned_pauses.iter().map(|pause| pause.start);
-        let deadline = pause_starts.filter(|start| *start > request.arrival).fold(deadline, Time::min);
+        let deadline = paused_at.map_or(deadline, |at| at.min(deadline));
         if deadline < Time::MAX_UTC {
             self.events.push(Reverse((deadline, Event::Deadline, id)));
         }
@@ -353,8 +212,8 @@ impl State<'_> {
         if fate != Fate::Waiting {
             return;
         }
-        let fate = if self.actors[request.actor].planned_pauses.iter().any(|pause| pause.start == now) {
-            Fate::Missed { at: now, reason: MissedReason::Paused }
+        let fate = if let Some(paused) = self.replay.runs[id].paused_by(now) {
+            paused
         } else if is_owed || !has_wait_for && matches!(request.entry, Entry::Downstream { .. }) {
             Fate::Missed { at: now, reason: MissedReason::StartDeadline }
         } else {
@@ -401,7 +260,7 @@ impl State<'_> {
         for new in first_new..self.replay.runs.len() {
             let run = &mut self.replay.runs[new];
             if run.behind.take().is_some() && run.hold().is_none() {
-                self.find_blocker(new);
+                self.find_blocker(new, now);
             }
         }
     }
@@ -409,8 +268,8 @@ impl State<'_> {
     fn queue_downstream(&mut self, upstream: Request, is_backlog: bool, now: Time) {
         for actor in self.count_success(upstream.actor, upstream.scheduled_at) {
             if !self.actors[actor].is_paused_at(now) {
-                let entry = Entry::Downstream { is_backlog };
-                let request = Request { actor, entry, arrival: now, duration: None, ..upstream };
+                let (entry, exposure) = (Entry::Downstream { is_backlog }, Exposure::AfterArrival);
+                let request = Request { actor, entry, arrival: now, duration: None, exposure, ..upstream };
                 self.replay.runs.push(Run::new(request, self.actors));
                 self.arrive(self.replay.runs.len() - 1, now);
             }
@@ -419,7 +278,7 @@ impl State<'_> {
 
     /// Grants the lock to waiters for as long as the first one fits.
     fn serve(&mut self, lock: usize, now: Time, released_by: Option<usize>) {
-        while let Some(id) = self.next_waiter(lock).filter(|id| self.has_room(*id)) {
+        while let Some(id) = self.next_waiter(lock, now).filter(|id| self.has_room(*id)) {
             self.replay.runs[id].released_by = released_by;
             self.grant(id, now, None);
         }
