@@ -47,6 +47,16 @@ fn a_retry_goes_to_a_host_that_has_not_failed_and_falls_back_to_one_that_has() {
     assert!(runs[1].claimed_at.unwrap() - runs[0].finished_at.unwrap() >= TimeDelta::milliseconds(700));
     assert!(why(&fleet, "a", &runs[1]).contains("it had not failed this trigger"));
     assert_eq!(database.runs_of("fatal").len(), 1);
+
+    let host = runs[0].host.as_deref().unwrap();
+    fleet[host].wait_for_event("run.retrying", |event| event["run"] == runs[1].id);
+    let mut lines = fleet[host].log().lines();
+    lines.truncate(lines.iter().position(|event| event["event"] == "run.retrying").unwrap() + 1);
+    let log = fleet.folder().join("log");
+    std::fs::write(&log, String::from_iter(lines.iter().map(|line| format!("{line}\n")))).unwrap();
+    let report =
+        run_cli(&fleet.config_path("a"), &["contention", "job:job", "--json", "--from-log", log.to_str().unwrap()]);
+    assert_eq!(report.objects()[0].get("holder"), Some(&serde_json::Value::Null), "{report:?}");
 }
 
 #[test]

@@ -107,8 +107,11 @@ impl Runner {
         match self.repeat_write(retries, || self.store.queue_retry(&key, result, run, delay, reason)).await {
             Ok((Retried::Claimed { attempt }, _)) => {
                 let next = current.retry(run, attempt);
-                events::run_retrying(next.label(Some(token)), delay);
-                if reason != OTHER_HOST {
+                if reason == OTHER_HOST {
+                    // With the token, a report from the logs would take the retry for the lock's holder.
+                    events::run_retrying(next.label(None), delay);
+                } else {
+                    events::run_retrying(next.label(Some(token)), delay);
                     events::run_given_back(next.label(Some(token)), reason);
                 }
                 true
