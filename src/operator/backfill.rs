@@ -210,6 +210,36 @@ impl Backfill {
         Ok(warnings)
     }
 
+    /// Adds a warning for each reason why [`Self::queue`] would refuse selected times. Cancel safe.
+    pub(crate) async fn preview(
+        &self,
+        store: &SharedStore,
+        row: &JobRow,
+        local: Option<LocalJob<'_>>,
+        plan: &mut Plan,
+    ) -> Result<(), StoreError> {
+        let refusals = self.refusals(store, row, local, plan).await?;
+        let warnings = refusals.values().map(|refusal| format!("Times would be refused: {}", refusal.text));
+        plan.warnings.extend(BTreeSet::from_iter(warnings));
+        Ok(())
+    }
+
+    /// Returns, by target, why its selected times cannot run. Cancel safe.
+    async fn refusals(
+        &self,
+        store: &SharedStore,
+        row: &JobRow,
+        local: Option<LocalJob<'_>>,
+        plan: &Plan,
+    ) -> Result<BTreeMap<String, Refusal>, StoreError> {
+        let mut refusals = BTreeMap::new();
+        for target in BTreeSet::from_iter(plan.selected().map(|time| time.target.as_str())) {
+            let refusal = self.check(store, row, local, target).await?.err();
+            refusals.extend(refusal.map(|refusal| (target.to_owned(), refusal)));
+        }
+        Ok(refusals)
+    }
+
     /// Queues the selected times, and deselects those that it could not queue. Fails if none of them can run. Safe to
     /// repeat after an error.
     pub(crate) async fn queue(
@@ -219,13 +249,8 @@ impl Backfill {
         local: Option<LocalJob<'_>>,
         plan: &mut Plan,
     ) -> Result<Result<(), Refusal>, StoreError> {
-        let targets = BTreeSet::from_iter(plan.selected().map(|time| time.target.as_str().to_owned()));
-        let mut refusals = BTreeMap::new();
-        for target in &targets {
-            refusals
-                .extend(self.check(store, row, local, target).await?.err().map(|refusal| (target.as_str(), refusal)));
-        }
-        if refusals.len() == targets.len() {
+        let refusals = self.refusals(store, row, local, plan).await?;
+        if plan.selected().all(|time| refusals.contains_key(time.target.as_str())) {
             return Ok(refusals.into_values().next().map_or(Ok(()), Err));
         }
         plan.warnings.extend(refusals.values().map(|refusal| format!("Leaving out one host: {}", refusal.text)));
@@ -273,7 +298,7 @@ impl Backfill {
         Ok(self.request(row, target).targets(store, row, local).await?.and_then(|_| {
             match runs_on_every_host == target.is_empty() {
                 true => Err(Refusal::invalid(format!(
-                    "cannot rerun times from before `run_on` of job {} changed; use `cronlatch trigger`",
+                    "cannot backfill times from before `run_on` of job {} changed; rerun each with `--scheduled-at`",
                     self.job
                 ))),
                 false => Ok(()),

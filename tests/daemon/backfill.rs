@@ -125,6 +125,8 @@ fn on_time_triggers_wait_for_a_backfill_and_the_rest_can_be_cancelled() {
         "{cancelled:?}"
     );
     assert_ne!(cli(&["cancel", "a", "--backfill"]).code, 0);
+    let why = cli(&["why", "a", "2026-01-01 00:16:39"]).stdout;
+    assert!(why.contains("Never started") && !why.contains("Ran on"), "{why}");
     fs::write(fleet.folder().join("go"), "").unwrap();
     let succeeded = || database.query("SELECT id::text FROM runs WHERE state = 'succeeded'");
     eventually("the triggers have run", WAIT_TIMEOUT, || held_up.iter().all(|run| succeeded().contains(run)));
@@ -146,6 +148,8 @@ fn a_pause_can_be_made_up_for_at_once(fleet: &mut Fleet, database: &Database) {
     eventually("two triggers are paused", WAIT_TIMEOUT, || {
         rerun("a", "--dry-run").stdout.contains("Would queue 2 runs")
     });
+    let refused = cli(&["rerun", "a", "--since", &first, "--until", &second, "--dry-run"]);
+    assert!(refused.code == 0 && refused.stderr.contains("would be refused: cannot start job a"), "{refused:?}");
 
     assert_eq!(cli(&["rerun", "a", "--scheduled-at", &first, "--even-if-paused", "--wait"]).code, 0);
     let rest = rerun("a", "--wait");

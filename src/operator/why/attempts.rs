@@ -17,6 +17,7 @@ pub(super) fn finding(evidence: &Evidence, attempt: &Attempt, job: Option<&Job>)
     let (kind, sentence) = match row.state {
         RunState::Waiting => ("waiting", describe_waiting(attempt)),
         RunState::Claimed | RunState::Running => ("running", describe_run(evidence, attempt, job)),
+        RunState::Cancelled if row.host.is_none() => ("ran", describe_unclaimed(attempt)),
         RunState::Succeeded | RunState::Failed | RunState::Cancelled => ("ran", describe_run(evidence, attempt, job)),
         // A restore also marks waiting runs as lost.
         RunState::Lost if row.host.is_none() => {
@@ -54,6 +55,10 @@ pub(super) fn finding(evidence: &Evidence, attempt: &Attempt, job: Option<&Job>)
         .with("forced_by", held.and_then(|held| held.forced_by.clone()))
         .with("held_since", held.and_then(|held| held.since).map(timestamp::json))
         .with("remaining_ms", remaining_ms)
+}
+
+fn describe_unclaimed(attempt: &Attempt) -> String {
+    format!("Never started (run {}). It {}.", attempt.row.run, describe_end(attempt))
 }
 
 fn describe_run(evidence: &Evidence, attempt: &Attempt, job: Option<&Job>) -> String {

@@ -67,9 +67,11 @@ impl Rerun {
             reason: self.options.reason.clone(),
         };
         let mut plan = db.query(async |store| backfill.plan(store, &row).await)??;
-        if !self.period.dry_run {
-            let file = path.display().to_string();
-            let local = local.map(|job| LocalJob { job, file: &file });
+        let file = path.display().to_string();
+        let local = local.map(|job| LocalJob { job, file: &file });
+        if self.period.dry_run {
+            db.query(async |store| backfill.preview(store, &row, local, &mut plan).await)?;
+        } else {
             db.query(async |store| backfill.queue(store, &row, local, &mut plan).await)??;
         }
 

@@ -108,9 +108,11 @@ pub async fn backfill_job(
 
     let plan = backfill.plan(&api.store, &row).await?;
     let mut plan = plan.map_err(|refusal| Problem::unprocessable(sentence(&refusal.text)))?;
-    if !is_dry_run {
-        let file = format!("the configuration of {}", api.host);
-        let local = definition.as_deref().map(|job| LocalJob { job, file: &file });
+    let file = format!("the configuration of {}", api.host);
+    let local = definition.as_deref().map(|job| LocalJob { job, file: &file });
+    if is_dry_run {
+        backfill.preview(&api.store, &row, local, &mut plan).await?;
+    } else {
         backfill.queue(&api.store, &row, local, &mut plan).await?.map_err(conflict)?;
     }
     let mut warnings = input.time_warnings(&["since", "until"]);
