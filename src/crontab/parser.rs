@@ -12,7 +12,10 @@ use super::source::{Line, Source};
 use super::times::When;
 use super::variable::{Variable, Variables};
 use super::{foreign, lints};
-use crate::job::schedule::parse_zone;
+use crate::job::schedule::{parse_zone, parse_zone_quickly};
+
+/// How many invalid time zones of a file get a suggestion, which is slow to find.
+const MAX_ZONE_SUGGESTIONS: usize = 20;
 
 /// The longest command or variable line that Debian cron accepts, in bytes.
 const DEBIAN_MAX_BYTES: usize = 998;
@@ -51,6 +54,7 @@ pub(super) fn parse(source: &Source, mut visit: impl FnMut(Entry, &Variables)) -
         description: Description::default(),
         variables: Variables::default(),
         zone: None,
+        invalid_zones: 0,
         seen: HashMap::new(),
         notes: source.notes(),
     };
@@ -75,6 +79,7 @@ struct Parser<'a> {
     description: Description,
     variables: Variables,
     zone: Option<Tz>,
+    invalid_zones: usize,
     /// The first line of each distinct entry.
     seen: HashMap<Identity<'a>, usize>,
     notes: Vec<Note>,
@@ -172,7 +177,8 @@ impl<'a> Parser<'a> {
         if value.is_empty() {
             return;
         }
-        match parse_zone(value) {
+        let parse = if self.invalid_zones < MAX_ZONE_SUGGESTIONS { parse_zone } else { parse_zone_quickly };
+        match parse(value) {
             Ok(zone) => {
                 self.zone = Some(zone);
                 let problem =
@@ -181,6 +187,7 @@ impl<'a> Parser<'a> {
                 self.add_note(number, NoteKind::Differs, problem, remedy);
             }
             Err(error) => {
+                self.invalid_zones += 1;
                 let remedy = "The jobs below use the default time zone of the import.";
                 self.add_note(number, NoteKind::Invalid, format!("Invalid `CRON_TZ`: {error}"), remedy);
             }
@@ -235,6 +242,15 @@ mod tests {
         let is_invalid = |note: &&Note| note.kind == NoteKind::Invalid;
         let lines: Vec<_> = crontab.notes.iter().filter(is_invalid).map(|note| note.line).collect();
         assert_eq!(lines, [Some(1), Some(3), Some(4)]);
+    }
+
+    #[test]
+    fn every_invalid_zone_is_reported_but_only_the_first_get_a_suggestion() {
+        let text = "CRON_TZ=Europe/Berlni\n".repeat(2_000) + "CRON_TZ=Asia/Tokyo\n@daily a\n";
+        let crontab = parse_text(&text, "x");
+        let count = |text| crontab.notes.iter().filter(|note| note.problem.contains(text)).count();
+        assert_eq!(["Unknown time zone", "Did you mean"].map(count), [2_000, MAX_ZONE_SUGGESTIONS]);
+        assert_eq!(crontab.entries[0].zone, Some(Tz::Asia__Tokyo));
     }
 
     #[test]

@@ -79,6 +79,7 @@ pub(crate) use local_times::{LocalBounds, LocalTimes};
 pub use options::{FoldRule, GapRule, ParseOptions};
 pub use source::InvalidEvery;
 pub use warnings::ScheduleWarning;
+pub(crate) use zone::parse_zone_quickly;
 pub use zone::{InvalidZone, parse_zone};
 
 /// The times at which a job runs, with their time zone. Cheap to clone.

@@ -82,6 +82,11 @@ const ABBREVIATIONS: [(&[&str], &str); 24] = [
 
 /// Parses an IANA zone name, `UTC`, or `local` for the host's zone. The error suggests a name where possible.
 pub fn parse_zone(name: &str) -> Result<Tz, InvalidZone> {
+    parse_zone_quickly(name).map_err(|error| if let InvalidZone::Unknown(_) = error { suggest(name) } else { error })
+}
+
+/// Like [`parse_zone`], but does not compare an unknown name with all known ones.
+pub(crate) fn parse_zone_quickly(name: &str) -> Result<Tz, InvalidZone> {
     if name.trim().is_empty() {
         return Err(InvalidZone::Blank);
     }
@@ -95,7 +100,7 @@ pub fn parse_zone(name: &str) -> Result<Tz, InvalidZone> {
     if is_offset(name) {
         return Err(InvalidZone::Offset(name.to_owned()));
     }
-    Tz::from_str(name).map_err(|_| suggest(name))
+    Tz::from_str(name).map_err(|_| InvalidZone::Unknown(name.to_owned()))
 }
 
 fn local_zone() -> Result<Tz, InvalidZone> {
