@@ -86,6 +86,10 @@ fn a_script_makes_up_for_a_period_and_cancels_the_rest() {
     stage.database.wait_for_run("a", "starts", |run| run.state == "running");
     assert_eq!(expect(200, &post(&stage.door, "jobs/a/backfill/cancel", json!({})))["cancelled"], 2);
     assert_eq!(backfill(true), [json!(["open", false]), json!(["cancelled", true]), json!(["cancelled", true])]);
+    assert_eq!(run_cli(&stage.fleet.config_path("web-1"), &["pause", "a"]).code, 0);
+    let body = json!({"since": "2026-01-04", "until": "2026-01-06", "dry_run": true});
+    let warnings = expect(200, &post(&stage.door, "jobs/a/backfill", body))["warnings"].to_string();
+    assert!(warnings.contains("even_if_paused") && !warnings.contains("--even"), "{warnings}");
     post(&stage.door, "jobs/a/backfill", json!({})).problem(422);
     post(&stage.door, "jobs/a/backfill", json!({"since": "tomorrow"})).problem(422);
     post(&stage.door, "jobs/b/backfill", json!({"since": "today"})).problem(404);

@@ -178,7 +178,10 @@ fn a_planned_pause_ends_a_waiting_run_that_is_not_due_yet_unless_it_is_exempt() 
         let (from, until) = (at(from), at("23:00"));
         case.open("j", "00:30", Progress::Waiting { since: from, from, until, is_owed: true, is_backlog: false });
         case.situation.open[0].ignores_pauses = ignores_pauses;
-        assert_eq!(lines(&case.day().runs)[1], expected);
+        let runs = case.day().runs;
+        assert_eq!(lines(&runs)[1], expected);
+        let text = wording::describe_run(&runs[1], chrono_tz::UTC);
+        assert_eq!(text.contains("a pause starts at 02:35"), expected == "j paused 02:35", "{text}");
     }
 }
 

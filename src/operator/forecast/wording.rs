@@ -63,6 +63,9 @@ pub(crate) fn describe_run(run: &ExpectedRun, zone: Tz) -> String {
         Outcome::Dropped { reason, .. } if reason == SkipReason::AlreadyWaiting.as_str() => {
             "skipped, because its previous run is still waiting".to_owned()
         }
+        Outcome::Dropped { at, reason, .. } if reason == MissedReason::Paused.as_str() && run.waited().is_zero() => {
+            format!("does not run, because a pause starts at {}", time(at))
+        }
         Outcome::Dropped { reason, .. } if reason == MissedReason::Paused.as_str() => {
             format!("waits {}, until a pause ends its wait", human(run.waited()))
         }

@@ -11,7 +11,7 @@ use utoipa::ToSchema;
 use super::caller::Caller;
 use super::input::{Input, sentence};
 use super::lookup::{self, Segment};
-use super::triggers::conflict;
+use super::triggers::{conflict, in_api_terms};
 use crate::http::api::state::ApiState;
 use crate::http::problem::Problem;
 use crate::job::instant::{self, TimeDirection};
@@ -116,7 +116,7 @@ pub async fn backfill_job(
         backfill.queue(&api.store, &row, local, &mut plan).await?.map_err(conflict)?;
     }
     let mut warnings = input.time_warnings(&["since", "until"]);
-    warnings.extend(plan.warnings.iter().map(|warning| warning.replace("`--include-", "`include_")));
+    warnings.extend(plan.warnings.iter().map(|warning| in_api_terms(warning)));
     caller.json(&Backfilled { job: job.to_string(), times: plan.json(), warnings })
 }
 

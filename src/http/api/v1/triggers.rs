@@ -206,7 +206,12 @@ async fn find_targets(
 }
 
 pub(super) fn conflict(refusal: Refusal) -> Problem {
-    Problem::conflict(sentence(&refusal.text.replace("use `--even-if-paused`", "send `\"even_if_paused\": true`")))
+    Problem::conflict(sentence(&in_api_terms(&refusal.text)))
+}
+
+/// Names the body's fields in place of command-line options.
+pub(super) fn in_api_terms(text: &str) -> String {
+    text.replace("use `--even-if-paused`", "send `\"even_if_paused\": true`").replace("`--include-", "`include_")
 }
 
 /// Stores the plan and answers from it, or from what an earlier call with the same key has stored.
