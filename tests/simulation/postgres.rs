@@ -13,6 +13,8 @@ fn random_scenarios_follow_the_rules_on_postgres() {
     let mut command = Command::new(unit_tests);
     command.args(["--exact", "--nocapture", "simulation::random_scenarios_follow_the_rules"]);
     command.env("CRONLATCH_SIMULATION_POSTGRES", server.url("{database}"));
+    // Shortening replays a scenario many times, which is slow here and delays the list of failed seeds.
+    command.env("CRONLATCH_SIMULATION_NO_SHORTENING", "1");
     if is_long() {
         command.args(["simulation::saved_scenarios_follow_the_rules", "--test-threads=1"]);
     }

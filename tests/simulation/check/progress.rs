@@ -106,11 +106,12 @@ fn targets<'a>(model: &Model<'a>, name: &str, job: &Job, time: Time) -> Vec<&'a 
     };
     let mut hosts = model.hosts().filter(has_registered);
     if job.runs_everywhere() {
-        // Pruning may forget a host that is absent for more than a week.
+        // Pruning may forget a host that is absent for longer than both `keep` and a week.
+        let keep = model.scenario.files.history.get("keep").map_or("90d", |keep| keep.as_str().unwrap());
+        let keep = Time::try_from(humantime::parse_duration(keep).unwrap().as_millis()).unwrap();
         let is_forgotten = |host| {
             let mut absences = model.periods(host, State::Suspended).chain(model.periods(host, State::Down));
-            model.scenario.files.history.contains_key("keep")
-                && absences.any(|it| it.to - it.from > WEEK && it.to >= time)
+            absences.any(|it| it.to - it.from > keep.max(WEEK) && it.to >= time)
         };
         let is_eligible = |host| model.always(name, time, model.now, |job| model.admits(job, host));
         return hosts.filter(|host| is_eligible(host) && !is_forgotten(host)).collect();
