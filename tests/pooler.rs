@@ -1,11 +1,13 @@
 //! The store behind a default PgBouncer in transaction mode. No host's statement may be affected by another host's
 //! session state.
 
+use sqlx::{Connection, PgConnection};
 use std::sync::Arc;
 use std::time::Duration;
 
 use crate::support::pgbouncer::Pgbouncer;
 use crate::support::postgres::Cluster;
+use crate::support::wait::{WAIT_TIMEOUT, eventually_async};
 use chrono::{TimeDelta, Utc};
 use cronlatch::fleet::{HostName, InstanceId};
 use cronlatch::job::JobName;
@@ -135,6 +137,7 @@ async fn run_host(store: SharedStore, number: usize, triggers: Arc<Vec<Trigger>>
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs PostgreSQL and PgBouncer"]
 async fn hosts_behind_a_transaction_pooler_win_each_trigger_once() {
     let cluster = Cluster::shared();
     let direct = cluster.create_database().await;
@@ -168,6 +171,7 @@ async fn hosts_behind_a_transaction_pooler_win_each_trigger_once() {
 /// A pooler assigns a session for one transaction, so a notification would reach whichever client has the session at
 /// that time, as an unexpected message.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs PostgreSQL and PgBouncer"]
 async fn listen_is_not_used_through_a_pooler_even_if_it_is_not_configured() {
     let cluster = Cluster::shared();
     let direct = cluster.create_database().await;
@@ -193,6 +197,12 @@ async fn listen_is_not_used_through_a_pooler_even_if_it_is_not_configured() {
     let aware = host_behind(&pooler.url(&direct, cluster), &direct);
     // The next client to use that session may get one error.
     aware.check_schema().await.ok();
+    // The driver sends the dropped listener's UNLISTEN in the background.
+    let mut client = PgConnection::connect(&pooler.url(&direct, cluster)).await.unwrap();
+    eventually_async("the pooled session stops listening", WAIT_TIMEOUT, async || {
+        sqlx::raw_sql("SELECT pg_listening_channels()").fetch_all(&mut client).await.unwrap().is_empty()
+    })
+    .await;
     for _ in 0..10 {
         aware.notify_of_waiting().await.unwrap();
         aware.check_schema().await.expect("no client receives another client's notifications");

@@ -94,6 +94,7 @@ fn it_is_told_why_the_job_was_stopped_and_does_not_run_after_an_exit() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn it_ends_before_the_lock_expires_while_the_daemon_is_frozen_and_the_pipes_are_full() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
@@ -117,6 +118,7 @@ fn it_ends_before_the_lock_expires_while_the_daemon_is_frozen_and_the_pipes_are_
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_failure_is_reported_and_blocks_the_job_and_its_lock_until_a_retry_succeeds() {
     on_both_databases(|mut fleet, database| {
         fs::write(fleet.folder().join("broken"), "").unwrap();
@@ -134,6 +136,11 @@ fn a_failure_is_reported_and_blocks_the_job_and_its_lock_until_a_retry_succeeds(
         let cli = |arguments: &[&str]| run_cli(&config, arguments);
         fleet.trigger("a", "job");
         assert_eq!(wait_for_line(&fleet, "alerts", 0), "on_stop_failed");
+        // A repeat holds the lock while it runs, and `locks release` would then find a holder to evict.
+        let set_due_at = |at: &str| database.execute(&format!("UPDATE cleanups SET due_at = '{at}T00:00:00.000Z'"));
+        wait_for_line(&fleet, "stops", 1);
+        eventually("the first repeat has ended", WAIT_TIMEOUT, || database.held_locks().is_empty());
+        set_due_at("2099-01-01");
         // Every daemon that sees the failure queues the alert.
         fleet.start(&["b"], |host| schedule.on(host));
         let at = database.runs_of("job")[0].scheduled_at.to_rfc3339();
@@ -155,6 +162,7 @@ fn a_failure_is_reported_and_blocks_the_job_and_its_lock_until_a_retry_succeeds(
         assert_eq!(wait_for_line(&fleet, "stops", 1), format!("timeout a a {first}"));
         assert_eq!(lines(&fleet, "starts").len(), 1);
         fs::remove_file(fleet.folder().join("broken")).unwrap();
+        set_due_at("2001-01-01");
         database.wait_for_run("job", "is retried", |run| run.attempt == 2 && run.state == "succeeded");
         assert_eq!(lines(&fleet, "alerts"), ["on_stop_failed"]);
         assert!(cli(&["logs", &first]).stdout.ends_with("running on_stop (timeout) on a\ncleaning\n"));
@@ -163,6 +171,7 @@ fn a_failure_is_reported_and_blocks_the_job_and_its_lock_until_a_retry_succeeds(
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_failure_blocks_one_slot_and_its_own_schedule_until_it_is_cleared() {
     on_both_databases(|mut fleet, database| {
         fs::write(fleet.folder().join("broken"), "").unwrap();
@@ -196,6 +205,7 @@ fn a_failure_blocks_one_slot_and_its_own_schedule_until_it_is_cleared() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn after_a_power_loss_another_host_runs_it_first_and_the_lost_host_when_it_returns() {
     on_both_databases(|mut fleet, database| {
         let schedule = Schedule::new(&fleet, database).job("job", NEVER, WORK, &keys(&["on_crash = \"rerun\""]));
@@ -253,6 +263,7 @@ fn it_survives_an_upgrade_in_place() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_job_that_runs_offline_continues_if_an_outage_begins_during_a_run() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();

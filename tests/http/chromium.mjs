@@ -34,10 +34,26 @@ const page = await watched(context);
 const hostile = { hasText: HOSTILE };
 const note = text => page.locator("#note", { hasText: text }).waitFor();
 
+// A live update can replace an element every second, and a click takes longer than that on a busy machine. This holds
+// the updates back until the page is left or `resumeUpdates` is called.
+const clickBetweenUpdates = async target => {
+  await target.waitFor();
+  await target.page().evaluate(() => {
+    const resumed = new Promise(resolve => (window.resumeUpdates = resolve));
+    const fetchNow = window.fetch;
+    window.fetch = (...request) => resumed.then(() => fetchNow(...request));
+  });
+  await target.click();
+};
+const unfold = async summary => {
+  await clickBetweenUpdates(summary);
+  await summary.page().evaluate(() => window.resumeUpdates());
+};
+
 // Opens what is folded away, fills it in, and sends it.
 const act = async (within, name, button, fields = {}) => {
   const folded = within.locator("details.act", { has: within.page().locator("summary", { hasText: name }) });
-  await folded.locator("summary").click();
+  await unfold(folded.locator("summary"));
   for (const [field, value] of Object.entries(fields)) await folded.locator(`[name="${field}"]`).fill(value);
   await folded.getByRole("button", { name: button }).click();
 };
@@ -56,7 +72,7 @@ try {
     await watcher.goto(home);
     await watcher.locator("#live", { hasText: "Live" }).waitFor();
     await watcher.evaluate(() => (window.isTheSame = true));
-    await watcher.locator("#more-problems summary").click();
+    await unfold(watcher.locator("#more-problems summary"));
   });
 
   const painter = await watched(context);
@@ -69,7 +85,7 @@ try {
   });
 
   await step("run a job by its page", async () => {
-    await page.locator("#job-list").getByRole("link", { name: HOSTILE, exact: true }).click();
+    await clickBetweenUpdates(page.locator("#job-list").getByRole("link", { name: HOSTILE, exact: true }));
     await page.locator("h1", hostile).waitFor();
     await act(page.locator("#job"), "Run now", "Run now", { reason: HOSTILE });
     await note("");
@@ -112,7 +128,7 @@ try {
     await act(page.locator("#job"), "Pause", "Pause", { reason: "a rest", until: "8h" });
     await page.locator("#pause", { hasText: "by Ada" }).waitFor();
     await page.locator("#pause", { hasText: "a rest" }).waitFor();
-    await page.getByRole("button", { name: "Resume" }).click();
+    await clickBetweenUpdates(page.getByRole("button", { name: "Resume" }));
     await page.locator("#pause").waitFor({ state: "detached" });
   });
 
@@ -127,7 +143,7 @@ try {
 
   await step("cancel a run", async () => {
     await page.goto(home);
-    await page.locator("#running li", { hasText: "backup" }).getByRole("link").first().click();
+    await clickBetweenUpdates(page.locator("#running li", { hasText: "backup" }).getByRole("link").first());
     await page.locator("h1", { hasText: "backup running" }).waitFor();
     const path = page.url();
     await act(page.locator("#run"), "Cancel", "Cancel this run", { reason: "enough" });

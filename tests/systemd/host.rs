@@ -59,7 +59,9 @@ impl Host {
         let mut host = Self { name: name.to_owned(), scratch, outside, init: 0, groups };
         host.init = eventually_some("the container starts", WAIT_TIMEOUT, || {
             let nspawn = only_child(i32::try_from(host.outside.id()).unwrap())?;
-            only_child(nspawn).filter(|init| fs::read_to_string(format!("/proc/{init}/comm")).unwrap() == "systemd\n")
+            // The first child is a helper, which may exit before its name is read.
+            let init = only_child(nspawn)?;
+            (fs::read_to_string(format!("/proc/{init}/comm")).ok()? == "systemd\n").then_some(init)
         });
         let console = host.scratch.path().join("console");
         eventually(format!("{name} boots, see {}", console.display()), WAIT_TIMEOUT, || {
