@@ -172,8 +172,9 @@ async fn a_slow_migration_does_not_time_out(db: &TestDb) {
         }
         // SQLite has no sleep function.
         TestDb::Sqlite(_) => "CREATE VIEW many (n) AS WITH RECURSIVE number (n) AS (
-                SELECT 1 UNION ALL SELECT n + 1 FROM number WHERE n < 6000000) SELECT n FROM number;
-             CREATE TRIGGER slow BEFORE UPDATE ON cronlatch_schema BEGIN SELECT count(*) FROM many; END"
+                SELECT 1 UNION ALL SELECT n + 1 FROM number WHERE n < 20000000) SELECT n FROM number;
+             CREATE TRIGGER slow BEFORE UPDATE ON cronlatch_schema WHEN NEW.version = 3
+             BEGIN SELECT count(*) FROM many; END"
             .to_owned(),
     };
     old.sql(slow_down).await;
