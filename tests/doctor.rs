@@ -31,7 +31,7 @@ impl Fixture {
 
     fn sqlite() -> Self {
         let fleet = Fleet::new();
-        let database = Database::sqlite_in(fleet.folder());
+        let database = Database::empty_sqlite_in(fleet.folder());
         Self::new(fleet, database)
     }
 
@@ -87,6 +87,7 @@ impl Fixture {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_healthy_host_prints_one_line_per_check_and_exits_with_0() {
     for fixture in [Fixture::sqlite(), Fixture::postgres(Cluster::shared())] {
         assert_eq!(fixture.problems(), (0, Vec::new()));
@@ -113,6 +114,7 @@ fn a_configuration_that_cannot_be_read_fails_with_78() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_world_readable_password_fails() {
     let fixture = Fixture::postgres(Cluster::shared());
     let text = fixture.schedule().on("a").replace("postgres@127", "postgres:hunter2@127");
@@ -173,6 +175,7 @@ fn an_unusable_state_directory_is_reported() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn an_unreachable_or_unmigrated_database_fails_with_69() {
     let mut cluster = Cluster::start();
     let fixture = Fixture::postgres(&cluster);
@@ -182,12 +185,13 @@ fn an_unreachable_or_unmigrated_database_fails_with_69() {
     let empty = Database::postgres_in(&cluster);
     fixture.configure(&fixture.schedule().url(empty.url()).on("a"));
     fixture.assert_problem(69, "schema", "fail", "run `cronlatch migrate`");
-    let sqlite = Database::sqlite_in(fixture.fleet.folder());
+    let sqlite = Database::empty_sqlite_in(fixture.fleet.folder());
     fixture.configure(&fixture.schedule().url(sqlite.url()).on("a"));
     fixture.assert_problem(69, "database", "fail", "does not exist");
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn harmful_role_settings_are_reported() {
     let cluster = Cluster::start();
     let fixture = Fixture::postgres(&cluster);
@@ -205,6 +209,7 @@ fn harmful_role_settings_are_reported() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn missing_privileges_are_reported() {
     let cluster = Cluster::start();
     let fixture = Fixture::postgres(&cluster);
@@ -220,6 +225,7 @@ fn missing_privileges_are_reported() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_cached_token_sequence_fails() {
     let fixture = Fixture::postgres(Cluster::shared());
     fixture.database.query("ALTER SEQUENCE fencing_tokens CACHE 20");
@@ -227,6 +233,7 @@ fn a_cached_token_sequence_fails() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn unexpected_readers_are_listed() {
     let cluster = Cluster::start();
     let fixture = Fixture::postgres(&cluster);
@@ -244,6 +251,7 @@ fn unexpected_readers_are_listed() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL and PgBouncer"]
 fn the_isolation_level_is_reported_only_if_it_takes_effect() {
     let cluster = Cluster::start();
     let fixture = Fixture::postgres(&cluster);
@@ -259,6 +267,7 @@ fn the_isolation_level_is_reported_only_if_it_takes_effect() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL and PgBouncer"]
 fn any_command_names_the_key_for_a_session_pooler() {
     let cluster = Cluster::shared();
     let fixture = Fixture::postgres(cluster);
@@ -274,6 +283,7 @@ fn any_command_names_the_key_for_a_session_pooler() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL and PgBouncer"]
 fn an_undeclared_pooler_is_detected() {
     let cluster = Cluster::start();
     let fixture = Fixture::postgres(&cluster);
@@ -287,6 +297,7 @@ fn an_undeclared_pooler_is_detected() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL and PgBouncer"]
 fn a_pooler_that_accepts_all_settings_is_detected_by_its_sessions() {
     let cluster = Cluster::start();
     let fixture = Fixture::postgres(&cluster);
@@ -298,6 +309,7 @@ fn a_pooler_that_accepts_all_settings_is_detected_by_its_sessions() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_clock_offset_is_reported() {
     let fixture = Fixture::postgres(Cluster::shared());
     let clock = "clock_timestamp() + interval ''10 seconds''";
@@ -309,6 +321,7 @@ fn a_clock_offset_is_reported() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn duplicate_host_names_and_differing_schedules_are_reported() {
     let mut fixture = Fixture::postgres(Cluster::shared());
     let text = fixture.schedule().timing(8_000, 1_200, 500).on("a");

@@ -33,6 +33,7 @@ struct Window {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn three_daemons_on_postgresql_run_each_trigger_once() {
     let fleet = Fleet::new();
     run_fleet(fleet, &Database::postgres());

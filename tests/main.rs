@@ -16,6 +16,7 @@ mod fleet;
 mod http;
 mod import;
 mod inputs;
+mod lane;
 mod layers;
 mod lock;
 mod million;

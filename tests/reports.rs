@@ -189,6 +189,7 @@ fn entry(line: &str) -> String {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn contention_agrees_across_database_logs_and_journal_on_postgresql() {
     let mut fleet = Fleet::new();
     assert_reports_agree(&Database::postgres(), &mut fleet);
@@ -302,6 +303,7 @@ fn why_explains_the_outcome_of_a_trigger() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn why_lists_the_hosts_that_could_not_reach_the_database() {
     let mut cluster = Cluster::start();
     let mut fleet = Fleet::new();

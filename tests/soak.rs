@@ -27,7 +27,7 @@ struct Sample {
 }
 
 #[test]
-#[ignore = "needs --long"]
+#[ignore = "needs --long and PostgreSQL"]
 fn resource_usage_does_not_grow_over_45_minutes() {
     let minutes = std::env::var("CRONLATCH_TEST_SOAK").ok().and_then(|text| text.parse().ok()).unwrap_or(45);
     let mut fleet = Fleet::new();

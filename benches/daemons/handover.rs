@@ -26,7 +26,7 @@ pub fn measure() {
         for is_postgres in [true, false] {
             let mut fleet = Fleet::new();
             let database =
-                if is_postgres { Database::postgres_in(&cluster) } else { Database::sqlite_in(fleet.folder()) };
+                if is_postgres { Database::postgres_in(&cluster) } else { Database::empty_sqlite_in(fleet.folder()) };
             let schedule = Schedule::new(&fleet, &database).timing(180_000, 30_000, 15_000);
             let log = fleet.folder().join("holds");
             // Six holds take longer than the jobs' interval, so there is always a waiter.

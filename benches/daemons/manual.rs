@@ -18,7 +18,7 @@ pub fn measure() {
     for name in ["PostgreSQL", "SQLite"] {
         let mut fleet = Fleet::new();
         let database =
-            if name == "SQLite" { Database::sqlite_in(fleet.folder()) } else { Database::postgres_in(&cluster) };
+            if name == "SQLite" { Database::empty_sqlite_in(fleet.folder()) } else { Database::postgres_in(&cluster) };
         let log = fleet.folder().join("starts");
         let shell = format!("date +%s%N >> {}", log.display());
         let schedule = Schedule::new(&fleet, &database).timing(180_000, 30_000, 15_000).job("job", NEVER, &shell, &[]);

@@ -24,7 +24,7 @@ const LONG_NAME: &str = "copy-the-warehouse-of-the-north-to-the-archive-of-the-s
 #[test]
 fn piped_tables_have_one_line_per_row_and_runs_show_prints_details() {
     let mut fleet = Fleet::new();
-    let database = Database::sqlite_in(fleet.folder());
+    let database = Database::empty_sqlite_in(fleet.folder());
     let fails = "echo first; printf 'last\\033[2J'; exit 3";
     let schedule = Schedule::new(&fleet, &database).job(LONG_NAME, EVERY_SECOND, fails, &[]).job(
         "slow",
@@ -95,7 +95,7 @@ fn piped_tables_have_one_line_per_row_and_runs_show_prints_details() {
 #[test]
 fn read_only_commands_do_not_create_the_sqlite_file() {
     let fleet = Fleet::new();
-    let database = Database::sqlite_in(fleet.folder());
+    let database = Database::empty_sqlite_in(fleet.folder());
     fleet.configure("a", &Schedule::new(&fleet, &database).job("tick", EVERY_SECOND, "true", &[]).on("a"));
     let config = fleet.config_path("a");
     let file = fleet.folder().join("cronlatch.db");
@@ -134,7 +134,7 @@ fn an_empty_config_variable_selects_the_default_file() {
 #[test]
 fn reload_rejects_an_invalid_job_file_and_logs_ignored_settings() {
     let mut fleet = Fleet::new();
-    let database = Database::sqlite_in(fleet.folder());
+    let database = Database::empty_sqlite_in(fleet.folder());
     let schedule = Schedule::new(&fleet, &database).job("tick", EVERY_SECOND, "true", &[]);
     fleet.start(&["a"], |host| schedule.on(host));
     database.wait_for_run("tick", "ends", |run| run.is_final());
@@ -165,7 +165,7 @@ fn reload_rejects_an_invalid_job_file_and_logs_ignored_settings() {
 #[test]
 fn repeated_reloads_are_coalesced_and_do_not_delay_sigterm() {
     let mut fleet = Fleet::new();
-    let database = Database::sqlite_in(fleet.folder());
+    let database = Database::empty_sqlite_in(fleet.folder());
     let mut schedule = Schedule::new(&fleet, &database).job("tick", NEVER, "true", &[]);
     for n in 0..500 {
         schedule = schedule.job(&format!("job-{n}"), NEVER, "true", &[]);
@@ -186,7 +186,7 @@ fn repeated_reloads_are_coalesced_and_do_not_delay_sigterm() {
 #[test]
 fn missed_triggers_are_listed_among_the_runs() {
     let fleet = Fleet::new();
-    let database = Database::sqlite_in(fleet.folder());
+    let database = Database::empty_sqlite_in(fleet.folder());
     fleet.configure("a", &Schedule::new(&fleet, &database).job("tick", EVERY_SECOND, "true", &[]).on("a"));
     let config = fleet.config_path("a");
     assert_eq!(run_cli(&config, &["migrate"]).code, 0);

@@ -55,6 +55,7 @@ fn the_alert_arrives_the_cause_is_read_and_one_rerun_repairs_the_chain(fleet: &m
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_failed_chain_is_reported_read_and_repaired_on_postgres() {
     the_alert_arrives_the_cause_is_read_and_one_rerun_repairs_the_chain(&mut Fleet::new(), &Database::postgres());
 }

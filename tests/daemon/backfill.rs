@@ -87,11 +87,13 @@ fn missed_days_are_made_up_once_on_sqlite() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn missed_days_are_made_up_once_on_postgres() {
     missed_days_are_made_up_once(&mut Fleet::new(), &Database::postgres());
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn on_time_triggers_wait_for_a_backfill_and_the_rest_can_be_cancelled() {
     let (mut fleet, database) = (Fleet::new(), Database::postgres());
     let blocks = "case $CRONLATCH_SCHEDULED_AT in 2026-01-*) until test -e go; do sleep 0.1; done;; esac";
@@ -167,6 +169,7 @@ fn a_pause_can_be_made_up_for_at_once_on_sqlite() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_pause_can_be_made_up_for_at_once_on_postgres() {
     a_pause_can_be_made_up_for_at_once(&mut Fleet::new(), &Database::postgres());
 }

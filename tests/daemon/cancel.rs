@@ -25,6 +25,7 @@ fn wait_for_active_run(fleet: &Fleet, database: &Database, job: &str) -> Run {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_cancel_from_another_host_stops_the_run_with_sigterm() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();

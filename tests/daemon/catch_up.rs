@@ -17,6 +17,7 @@ const HOSTS: [&str; 2] = ["a", "b"];
 const BURST: i64 = 10;
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn after_a_full_stop_the_newest_trigger_runs_late_and_the_rest_are_missed() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
@@ -42,6 +43,7 @@ fn after_a_full_crash_the_newest_trigger_runs_late_on_sqlite() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_minutely_job_catches_up_quickly_after_a_year_of_downtime() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();

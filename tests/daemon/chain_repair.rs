@@ -26,6 +26,7 @@ fn ran_for(fleet: &Fleet, at: &str) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn one_rerun_completes_a_chain_for_its_original_time() {
     let (mut fleet, database) = (Fleet::new(), Database::postgres());
     let schedule = Schedule::new(&fleet, &database)
@@ -144,6 +145,7 @@ fn repairing_an_earlier_time_leaves_a_later_failure_visible(fleet: &mut Fleet, d
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn repairing_an_earlier_time_leaves_a_later_failure_visible_on_postgres() {
     repairing_an_earlier_time_leaves_a_later_failure_visible(&mut Fleet::new(), &Database::postgres());
 }

@@ -12,6 +12,7 @@ use crate::support::schedule::{EVERY_SECOND, Schedule};
 use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 #[test]
+#[ignore = "needs PostgreSQL and libfaketime"]
 fn a_short_job_runs_once_per_trigger_despite_three_seconds_of_clock_skew() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
@@ -48,6 +49,7 @@ fn a_short_job_runs_once_per_trigger_despite_three_seconds_of_clock_skew() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL and libfaketime"]
 fn a_job_does_not_start_before_its_scheduled_time_on_the_hosts_clock() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();

@@ -54,6 +54,7 @@ fn wait_for_step(daemon: &Daemon, mark: usize, forwards: bool) {
 }
 
 #[test]
+#[ignore = "needs libfaketime"]
 fn on_sqlite_clock_steps_cause_no_burst_duplicate_or_stall() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
@@ -84,6 +85,7 @@ fn on_sqlite_clock_steps_cause_no_burst_duplicate_or_stall() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL and libfaketime"]
 fn on_postgres_host_clock_steps_do_not_affect_scheduling() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();

@@ -71,6 +71,7 @@ fn a_dead_host_is_reported_once(mut fleet: Fleet, database: &Database) {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_dead_host_is_reported_once_on_postgres() {
     a_dead_host_is_reported_once(Fleet::new(), &Database::postgres());
 }
@@ -83,6 +84,7 @@ fn a_dead_host_is_reported_once_on_sqlite() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn forgetting_a_dead_host_ends_its_incident() {
     let (mut fleet, database, hook) = (Fleet::new(), Database::postgres(), Hook::new());
     let schedule = Schedule::new(&fleet, &database).job("job", NEVER, "true", &[]);
@@ -97,6 +99,7 @@ fn forgetting_a_dead_host_ends_its_incident() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn an_outage_is_reported_without_the_database_and_once_despite_a_restart() {
     let (mut fleet, database, hook) = (Fleet::new(), Database::postgres(), Hook::new());
     let proxy = Proxy::to_port(Cluster::shared().port());
@@ -117,6 +120,7 @@ fn an_outage_is_reported_without_the_database_and_once_despite_a_restart() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_database_that_accepts_heartbeats_but_refuses_claims_is_reported() {
     let (mut fleet, database, hook) = (Fleet::new(), Database::postgres(), Hook::new());
     let schedule = Schedule::new(&fleet, &database).job("tick", EVERY_SECOND, "true", &[]);
@@ -132,6 +136,7 @@ fn a_database_that_accepts_heartbeats_but_refuses_claims_is_reported() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn lost_commits_are_reported_once_and_overdue_works_during_the_halt() {
     let (mut fleet, database, hook) = (Fleet::new(), Database::postgres(), Hook::new());
     let keys = ["notify = ['hook']", "alert_if_no_success = '6s'"];
@@ -153,6 +158,7 @@ fn lost_commits_are_reported_once_and_overdue_works_during_the_halt() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_refused_reload_is_reported_until_the_files_are_valid_despite_an_upgrade() {
     let (fleet, database, hook) = (Fleet::new(), Database::postgres(), Hook::new());
     let valid = hook.added_to(&Schedule::new(&fleet, &database).job("job", NEVER, "true", &[]).on("a"));
@@ -170,6 +176,7 @@ fn a_refused_reload_is_reported_until_the_files_are_valid_despite_an_upgrade() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn invalid_files_at_startup_are_reported() {
     let (mut fleet, database, hook) = (Fleet::new(), Database::postgres(), Hook::new());
     let schedule = Schedule::new(&fleet, &database).job("job", NEVER, "true", &[]);
@@ -197,6 +204,7 @@ fn invalid_files_at_startup_are_reported() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_series_of_failures_is_reported_again_when_it_changes_kind() {
     let (mut fleet, database, hook) = (Fleet::new(), Database::postgres(), Hook::new());
     let shell = "if test -e hang; then sleep 60; fi; exit 1";

@@ -99,7 +99,7 @@ fn next_lists_scheduled_times_with_and_without_a_config_file() {
 #[test]
 fn check_reports_all_problems_without_a_database() {
     let fleet = Fleet::new();
-    let database = Database::sqlite_in(fleet.folder());
+    let database = Database::empty_sqlite_in(fleet.folder());
     let good = Schedule::new(&fleet, &database).job("tick", EVERY_SECOND, "true", &[]);
     fleet.configure("a", &good.on("a"));
     let good = fleet.config_path("a");
@@ -123,14 +123,15 @@ fn check_reports_all_problems_without_a_database() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn migrate_creates_the_schema_once_on_postgresql() {
-    migrate_twice(&Fleet::new(), &Database::postgres());
+    migrate_twice(&Fleet::new(), &Database::empty_postgres());
 }
 
 #[test]
 fn migrate_creates_the_schema_once_on_sqlite() {
     let fleet = Fleet::new();
-    migrate_twice(&fleet, &Database::sqlite_in(fleet.folder()));
+    migrate_twice(&fleet, &Database::empty_sqlite_in(fleet.folder()));
 }
 
 fn migrate_twice(fleet: &Fleet, database: &Database) {
@@ -148,6 +149,7 @@ fn migrate_twice(fleet: &Fleet, database: &Database) {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn commands_that_need_the_database_report_that_it_is_unreachable() {
     let mut cluster = Cluster::start();
     let fleet = Fleet::new();

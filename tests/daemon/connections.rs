@@ -14,6 +14,7 @@ use crate::support::schedule::{NEVER, Schedule};
 use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_daemon_that_can_claim_can_renew_at_the_connection_limit() {
     let (cluster, mut fleet) = (Cluster::start(), Fleet::new());
     let database = Database::postgres_in(&cluster);
@@ -36,6 +37,7 @@ fn a_daemon_that_can_claim_can_renew_at_the_connection_limit() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn connections_are_reopened_over_a_link_that_is_too_slow_to_open_one_within_a_call() {
     let (mut fleet, database) = (Fleet::new(), Database::postgres());
     let proxy = Proxy::to_port(Cluster::shared().port());

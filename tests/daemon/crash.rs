@@ -17,6 +17,7 @@ use crate::support::wait::{WAIT_TIMEOUT, eventually, eventually_some};
 const KILL_BOUND: Duration = Duration::from_secs(5);
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_killed_daemons_lock_is_taken_over_only_after_its_ttl() {
     let fleet = Fleet::new();
     take_over(fleet, &Database::postgres());
@@ -70,6 +71,7 @@ fn take_over(mut fleet: Fleet, database: &Database) {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_lost_run_is_rerun_on_another_host_up_to_max_reruns() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
@@ -116,6 +118,7 @@ fn attempts_of(database: &Database, run: &Run) -> Vec<Run> {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn every_trigger_runs_although_the_highest_ranked_hosts_just_died() {
     const HOSTS: [&str; 7] = ["a", "b", "c", "d", "e", "f", "g"];
     let mut fleet = Fleet::new();

@@ -22,6 +22,7 @@ fn wait_for_renewals(database: &Database, times: usize) {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_lease_is_renewed_over_a_link_that_is_slower_than_the_first_timeout() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
@@ -42,6 +43,7 @@ fn a_lease_is_renewed_over_a_link_that_is_slower_than_the_first_timeout() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_lease_that_expires_without_a_response_is_counted_as_lost() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
@@ -61,6 +63,7 @@ fn a_lease_that_expires_without_a_response_is_counted_as_lost() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn output_that_the_database_encoding_lacks_is_recorded_with_escapes() {
     let name = format!("latin1_{}", uuid::Uuid::new_v4().simple());
     Database::postgres().execute(&format!("CREATE DATABASE {name} ENCODING 'LATIN1' LOCALE 'C' TEMPLATE template0"));
@@ -86,6 +89,7 @@ fn output_that_the_database_encoding_lacks_is_recorded_with_escapes() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn sessions_that_the_server_closes_for_being_idle_are_replaced_silently() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();

@@ -10,6 +10,7 @@ use crate::support::schedule::{EVERY_SECOND, Schedule};
 use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn each_trigger_runs_once_and_disagreeing_hosts_are_reported() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();

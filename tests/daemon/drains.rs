@@ -95,6 +95,7 @@ fn assert_drain_is_reported(fleet: &Fleet) {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_drained_host_claims_nothing_even_after_a_restart_on_postgres() {
     let mut fleet = Fleet::new();
     assert_drain_survives_restart(&mut fleet, &Database::postgres());

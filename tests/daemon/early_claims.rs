@@ -6,6 +6,7 @@ use crate::support::fleet::Fleet;
 use crate::support::schedule::{EVERY_SECOND, Schedule};
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_trigger_is_claimed_early_but_does_not_start_early_on_postgres() {
     assert_claimed_early(Fleet::new(), &Database::postgres());
 }

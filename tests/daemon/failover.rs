@@ -149,6 +149,7 @@ fn synchronous_failover(jobs: usize, cron: &str, while_stopped: impl FnOnce(&Fle
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn jobs_continue_after_a_synchronous_failover() {
     synchronous_failover(1, EVERY_SECOND, |_, database| {
         database.execute(DRAW_UNCOMMITTED);
@@ -157,7 +158,7 @@ fn jobs_continue_after_a_synchronous_failover() {
 }
 
 #[test]
-#[ignore = "needs --long"]
+#[ignore = "needs --long and PostgreSQL"]
 fn forty_jobs_continue_after_a_35_second_synchronous_standby_outage() {
     synchronous_failover(40, "*/10 * * * * *", |fleet, _| {
         stays("no alarm", Duration::from_secs(35), || fleet["a"].log().events("database.behind").is_empty());
@@ -165,6 +166,7 @@ fn forty_jobs_continue_after_a_35_second_synchronous_standby_outage() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_restarted_daemon_detects_a_lost_grant_whose_token_was_drawn_again() {
     let mut pair = Pair::asynchronous();
     let mut fleet = start_with_manual_job(&pair.database);
@@ -188,6 +190,7 @@ fn a_restarted_daemon_detects_a_lost_grant_whose_token_was_drawn_again() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn an_idle_daemon_detects_the_loss_of_a_grant_to_another_process() {
     let mut pair = Pair::asynchronous();
     let fleet = start_with_manual_job(&pair.database);
@@ -204,6 +207,7 @@ fn without_heartbeats(fleet: &Fleet, database: &Database) -> Schedule {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn catch_up_detects_the_loss_before_the_next_heartbeat() {
     let (mut pair, mut fleet) = (Pair::asynchronous(), Fleet::new());
     let schedule = without_heartbeats(&fleet, &pair.database).job("manual", NEVER, &short(&fleet), &[]);
@@ -242,11 +246,13 @@ fn a_claim_on_the_promoted_server_starts_nothing(mut pair: Pair, config: impl Fn
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_claim_detects_the_loss_before_the_next_heartbeat() {
     a_claim_on_the_promoted_server_starts_nothing(Pair::asynchronous(), |schedule| schedule.on("a"));
 }
 
 #[test]
+#[ignore = "needs PostgreSQL and PgBouncer"]
 fn a_claim_through_a_pooler_detects_the_loss_before_the_next_heartbeat() {
     let pair = Pair::asynchronous();
     let (port, direct) = (pair.address.address().port(), pair.database.url().to_owned());
@@ -265,6 +271,7 @@ fn name_of(url: &str) -> &str {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_lost_grant_is_detected_although_a_higher_token_committed_first() {
     let mut pair = Pair::asynchronous();
     let fleet = start_with_manual_job(&pair.database);
@@ -290,6 +297,7 @@ fn a_lost_grant_is_detected_although_a_higher_token_committed_first() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn crash_recovery_pruning_and_reports_of_older_daemons_raise_no_alarm() {
     let mut server = Cluster::start();
     let database = Database::postgres_in(&server);

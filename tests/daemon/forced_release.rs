@@ -55,6 +55,7 @@ fn assert_release_stops_the_run(fleet: &mut Fleet, database: &Database) {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_forced_release_stops_the_run_and_frees_the_lock_on_postgres() {
     assert_release_stops_the_run(&mut Fleet::new(), &Database::postgres());
 }
@@ -96,6 +97,7 @@ fn a_force_released_lock_stays_blocked_until_the_run_has_stopped() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_dead_hosts_force_released_lock_expires_without_a_rerun() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();

@@ -18,7 +18,7 @@ fn a_full_disk_is_named_and_a_clean_up_job_can_free_it() {
     let (mut fleet, hook) = (Fleet::new(), Hook::new());
     let (directory, socket) = (fleet.folder().join("disk"), fleet.folder().join("http"));
     let disk = SmallDisk::mount(&directory);
-    let database = Database::sqlite_in(&directory);
+    let database = Database::empty_sqlite_in(&directory);
     let keys = ["run_on = 'every'", "when_unreachable = 'run'"];
     let schedule =
         Schedule::new(&fleet, &database).job("clean", EVERY_SECOND, "if test -e go; then rm -f disk/filler; fi", &keys);
@@ -62,7 +62,7 @@ fn stored_output_does_not_fill_the_disk() {
     let mut fleet = Fleet::new();
     let directory = fleet.folder().join("disk");
     let _disk = SmallDisk::mount(&directory);
-    let database = Database::sqlite_in(&directory);
+    let database = Database::empty_sqlite_in(&directory);
     let keys = ["output = 'discard'", "store_output = true"];
     let schedule = Schedule::new(&fleet, &database).job("loud", NEVER, "head -c 3000000 /dev/urandom | base64", &keys);
     fleet.start(&["a"], |host| schedule.on(host) + "[output]\nmax_per_run = '4M'\n");

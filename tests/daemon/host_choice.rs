@@ -28,6 +28,7 @@ fn why(fleet: &Fleet, host: &str, run: &Run) -> String {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_retry_goes_to_a_host_that_has_not_failed_and_falls_back_to_one_that_has() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
@@ -85,12 +86,14 @@ fn a_preferred_host_takes_manual_and_downstream_runs_until_it_is_gone() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_burst_of_scheduled_runs_evens_out_the_hosts() {
     let (expression, _) = once_in(Duration::from_secs(3));
     check_burst(&format!("schedule = {expression:?}"));
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_burst_of_downstream_runs_evens_out_the_hosts() {
     check_burst("after = [\"up\"]");
 }

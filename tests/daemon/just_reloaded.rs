@@ -61,6 +61,7 @@ fn commands_and_requests_wait_until_the_daemon_has_registered_the_job() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_job_for_every_host_also_runs_on_the_host_that_reloads_last() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();

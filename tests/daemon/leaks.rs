@@ -16,6 +16,7 @@ use crate::support::schedule::{EVERY_SECOND, Schedule};
 use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn two_thousand_runs_leak_no_zombies_descriptors_or_memory() {
     const JOBS: usize = 60;
     const RUNS: usize = 2_000;
@@ -97,6 +98,7 @@ fn round_robin(round: u32, places: u32) -> u32 {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn jobs_that_fail_in_any_way_neither_delay_nor_stop_another() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();

@@ -13,6 +13,7 @@ use crate::support::schedule::{EVERY_SECOND, Schedule};
 use crate::support::wait::{WAIT_TIMEOUT, eventually, stays};
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_job_keeps_its_lock_for_five_ttls() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
@@ -39,6 +40,7 @@ fn a_job_keeps_its_lock_for_five_ttls() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn one_jobs_renewal_timeouts_do_not_cost_another_job_its_lock() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();

@@ -33,6 +33,7 @@ fn schedule(fleet: &Fleet, database: &Database) -> Schedule {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn idle_hosts_are_notified_of_a_manual_trigger_and_run_it_once() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
@@ -50,6 +51,7 @@ fn idle_hosts_are_notified_of_a_manual_trigger_and_run_it_once() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn an_idle_host_is_notified_of_a_run_that_only_it_can_claim() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
@@ -76,6 +78,7 @@ fn an_idle_host_is_notified_of_a_run_that_only_it_can_claim() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_host_whose_listening_session_is_terminated_polls_and_listens_again() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();

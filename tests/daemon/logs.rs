@@ -53,6 +53,7 @@ fn assert_tail_is_read_from_the_database(fleet: &mut Fleet, database: &Database)
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn the_output_tail_is_read_from_the_database_on_postgres() {
     assert_tail_is_read_from_the_database(&mut Fleet::new(), &Database::postgres());
 }

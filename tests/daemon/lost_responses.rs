@@ -15,6 +15,7 @@ use crate::support::wait::{WAIT_TIMEOUT, eventually, eventually_some};
 const JOBS: [&str; 6] = ["one", "two", "three", "four", "five", "six"];
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_claim_with_a_delayed_response_still_runs() {
     let (database, granted) = withhold_claim_response(TimeDelta::zero());
     let run = database.wait_for_run(&granted.job, "ends", |run| run.id == granted.id && run.is_final());
@@ -22,6 +23,7 @@ fn a_claim_with_a_delayed_response_still_runs() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_claim_with_no_response_for_longer_than_the_ttl_is_recorded_as_lost() {
     // Longer than both the lock's TTL and the call timeout.
     let (database, granted) = withhold_claim_response(TimeDelta::seconds(10));
@@ -86,6 +88,7 @@ fn wait_for_any(database: &Database, what: &str, pred: impl Fn(&Run) -> bool) ->
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_waiting_run_taken_without_a_response_still_runs() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
@@ -140,6 +143,7 @@ fn a_waiting_run_taken_without_a_response_still_runs() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn connections_cut_at_any_byte_neither_duplicate_nor_lose_a_trigger() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();

@@ -54,6 +54,7 @@ fn assert_manual_trigger_runs_once(fleet: &mut Fleet, database: &Database) {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_manual_trigger_runs_once_and_is_waited_for_on_postgres() {
     assert_manual_trigger_runs_once(&mut Fleet::new(), &Database::postgres());
 }
@@ -103,6 +104,7 @@ fn a_trigger_that_no_host_can_run_is_refused_with_the_reason() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn one_of_two_concurrent_triggers_runs_and_the_other_names_the_lock_holder() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
@@ -207,6 +209,7 @@ fn a_paused_job_runs_manually_only_with_even_if_paused() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn an_every_host_job_is_triggered_on_all_hosts_or_on_one() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();

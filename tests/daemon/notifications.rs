@@ -28,6 +28,7 @@ pub fn notifications(fleet: &Fleet) -> Vec<Value> {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_failure_streak_and_its_recovery_are_each_notified_once() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
@@ -135,6 +136,7 @@ const BLOCKING_NOTIFIER: &str =
     "on_failure = \"echo $CRONLATCH_TOLD_BY >> telling; until test -e go; do sleep 0.1; done; cat >> told\"";
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn other_hosts_do_not_notify_while_a_notification_is_in_progress() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
@@ -159,6 +161,7 @@ fn other_hosts_do_not_notify_while_a_notification_is_in_progress() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_recovery_notification_waits_for_another_hosts_failure_notification() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
@@ -220,6 +223,7 @@ fn a_start_failure_is_notified_despite_a_bad_directory_and_env_file() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn the_host_that_recovers_a_lost_run_sends_the_notification() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
@@ -235,6 +239,7 @@ fn the_host_that_recovers_a_lost_run_sends_the_notification() {
 
 /// The run's host is partitioned, then reconnects and also reports the run as lost.
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_lost_run_is_notified_once_even_if_its_host_reconnects() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();

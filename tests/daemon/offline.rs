@@ -72,6 +72,7 @@ fn assert_recorded(fleet: &Fleet, database: &Database) {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn offline_runs_happen_once_per_trigger_and_are_recorded_after_the_outage() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
@@ -102,6 +103,7 @@ fn offline_runs_happen_once_per_trigger_and_are_recorded_after_the_outage() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn an_active_offline_run_is_adopted_and_the_triggers_it_blocked_are_recorded() {
     let fleet = Fleet::new();
     let database = Database::postgres();
@@ -133,6 +135,7 @@ fn an_active_offline_run_is_adopted_and_the_triggers_it_blocked_are_recorded() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_restarted_daemon_continues_offline_and_records_its_predecessors_runs() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();

@@ -22,6 +22,7 @@ const HOSTS: [&str; 2] = ["a", "b"];
 const EXPIRY_MARGIN: Duration = Duration::from_secs(1);
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_short_database_restart_stops_no_job() {
     let mut cluster = Cluster::start();
     let mut fleet = Fleet::new();
@@ -77,6 +78,7 @@ fn a_short_database_restart_stops_no_job() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_long_outage_kills_jobs_before_their_locks_expire_and_then_runs_resume() {
     let mut cluster = Cluster::start();
     let proxy = Proxy::to_port(cluster.port());
@@ -151,6 +153,7 @@ fn assert_killed_before_expiry(fleet: &Fleet, entry: &Entry, expires_at: DateTim
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn an_outage_just_after_startup_loses_no_trigger() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
@@ -172,6 +175,7 @@ fn an_outage_just_after_startup_loses_no_trigger() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn leases_are_renewed_on_a_new_connection_when_the_heartbeat_one_hangs() {
     let mut fleet = Fleet::new();
     let cluster = Cluster::start();
@@ -200,6 +204,7 @@ fn leases_are_renewed_on_a_new_connection_when_the_heartbeat_one_hangs() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn leases_survive_a_hang_in_any_one_session() {
     let mut fleet = Fleet::new();
     let cluster = Cluster::start();

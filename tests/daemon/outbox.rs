@@ -24,6 +24,7 @@ fn field(notifications: &[Value], name: &str) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn another_host_repeats_a_failed_command_before_the_recovery() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
@@ -101,6 +102,7 @@ fn the_command_of_a_per_host_job_stays_on_its_host() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_failure_is_notified_even_if_its_job_could_not_be_subscribed_yet() {
     let (mut fleet, database) = (Fleet::new(), Database::postgres());
     let [without, with] =
@@ -147,6 +149,7 @@ fn unexpected_durations_are_notified_once_and_stop_nothing(fleet: &mut Fleet, da
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn unexpected_durations_are_notified_on_postgres() {
     unexpected_durations_are_notified_once_and_stop_nothing(&mut Fleet::new(), &Database::postgres());
 }
@@ -196,6 +199,7 @@ fn undelivered_notifications_are_a_problem_until_they_are_discarded() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_reload_ends_the_backoff_and_uses_the_new_url() {
     let (mut fleet, database) = (Fleet::new(), Database::postgres());
     let receiver = Receiver::start(|request, _| if request.path == "/right" { 200 } else { 404 });
@@ -292,6 +296,7 @@ fn nothing_is_lost_with_kills_and_a_failing_receiver(fleet: &mut Fleet, database
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn no_notification_is_lost_on_postgres() {
     nothing_is_lost_with_kills_and_a_failing_receiver(&mut Fleet::new(), &Database::postgres());
 }

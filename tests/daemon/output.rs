@@ -19,6 +19,7 @@ const FLOOD: u64 = 120_000_000;
 const GROWTH: u64 = 8 * 1024;
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_flood_of_output_is_bounded_and_counted_and_does_not_affect_other_jobs() {
     let mut fleet = Fleet::new();
     // SQLite's page caches would add to the daemon's memory, by more the longer the flood lasts.

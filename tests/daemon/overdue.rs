@@ -61,6 +61,7 @@ fn an_overdue_job_is_notified_once(fleet: &mut Fleet, database: &Database) {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn an_overdue_job_is_notified_once_across_hosts_and_restarts_on_postgres() {
     an_overdue_job_is_notified_once(&mut Fleet::new(), &Database::postgres());
 }

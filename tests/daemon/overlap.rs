@@ -13,6 +13,7 @@ use crate::support::wait::{WAIT_TIMEOUT, stays};
 const SHARED: &str = "lock = \"shared\"";
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_held_lock_skips_the_trigger_and_logs_the_holder() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
@@ -56,6 +57,7 @@ fn a_held_lock_skips_the_trigger_and_logs_the_holder() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn one_waiting_trigger_runs_when_the_holder_ends() {
     let fleet = Fleet::new();
     one_trigger_waits_for_the_lock(fleet, &Database::postgres());
@@ -102,6 +104,7 @@ fn one_trigger_waits_for_the_lock(mut fleet: Fleet, database: &Database) {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_waiting_trigger_is_skipped_when_its_wait_times_out() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();

@@ -61,7 +61,7 @@ fn ip(arguments: &str) {
 }
 
 #[test]
-#[ignore = "needs root with namespaces"]
+#[ignore = "needs root with namespaces, PostgreSQL and iproute2"]
 fn a_partitioned_host_stops_its_job_before_the_takeover_and_recovers_later() {
     let link = VethPair::create();
     let settings = vec![("listen_addresses".to_owned(), format!("127.0.0.1,{}.1", link.net))];

@@ -24,6 +24,7 @@ fn config_with_ping(schedule: &Schedule, url: &str) -> String {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_daemon_pings_while_its_database_is_reachable_and_its_config_is_valid() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();

@@ -9,6 +9,7 @@ use crate::support::schedule::{EVERY_SECOND, Schedule};
 use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_job_runs_only_on_hosts_that_match_its_hosts_and_labels() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
@@ -35,6 +36,7 @@ fn a_job_runs_only_on_hosts_that_match_its_hosts_and_labels() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_job_without_an_eligible_host_is_logged_and_runs_when_one_joins() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();

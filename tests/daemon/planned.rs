@@ -45,6 +45,7 @@ fn a_planned_run_starts_once_at_its_time(fleet: &mut Fleet, database: &Database)
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_planned_run_starts_once_at_its_time_on_postgres() {
     a_planned_run_starts_once_at_its_time(&mut Fleet::new(), &Database::postgres());
 }
@@ -90,6 +91,7 @@ fn parameters_reach_the_job_verbatim(fleet: &mut Fleet, database: &Database) {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn parameters_reach_the_job_verbatim_on_postgres() {
     parameters_reach_the_job_verbatim(&mut Fleet::new(), &Database::postgres());
 }

@@ -49,6 +49,7 @@ fn start_job(keys: &[&str]) -> (Fleet, Database, Schedule) {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn each_run_is_freed_when_its_own_processes_are_gone() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();

@@ -45,6 +45,7 @@ fn wait_for_successor(database: &Database, held: &Entry) -> chrono::DateTime<chr
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_killed_daemons_job_is_gone_before_its_lock_expires() {
     let fleet = Fleet::new();
     check_killed_daemon(fleet, &Database::postgres());
@@ -76,6 +77,7 @@ fn check_killed_daemon(mut fleet: Fleet, database: &Database) {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_stopped_daemon_loses_its_job_and_overwrites_no_successor() {
     let fleet = Fleet::new();
     check_stopped_daemon(fleet, &Database::postgres());
@@ -125,6 +127,7 @@ fn check_stopped_daemon(mut fleet: Fleet, database: &Database) {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_frozen_shim_is_killed_with_its_tree_before_its_lock_expires() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
@@ -148,6 +151,7 @@ fn a_frozen_shim_is_killed_with_its_tree_before_its_lock_expires() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_run_keeps_its_lock_until_an_unkillable_process_is_gone() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
@@ -229,6 +233,7 @@ fn check_orphans_are_killed(kill: impl FnOnce(&Fleet, &Entry, [rustix::process::
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_shim_that_is_killed_after_its_fork_server_leaves_no_process() {
     check_orphans_are_killed(|fleet, held, [server, shim]| {
         rustix::process::kill_process(server, Signal::KILL).unwrap();
@@ -238,6 +243,7 @@ fn a_shim_that_is_killed_after_its_fork_server_leaves_no_process() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_fork_server_that_is_killed_right_after_a_shim_leaves_no_process() {
     check_orphans_are_killed(|_, _, [server, shim]| {
         // Stop the fork server first, so that it cannot clean up the shim's processes.

@@ -54,16 +54,19 @@ fn follow_promotion<T>(standby_first: bool, fail: impl FnOnce(&mut Cluster) -> T
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_daemon_follows_a_promotion_after_the_primary_crashes() {
     follow_promotion(true, |primary| primary.stop(Shutdown::Immediate));
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_daemon_follows_a_promotion_while_the_first_host_hangs() {
     follow_promotion(false, Cluster::pause_all);
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_daemon_that_accepts_any_server_returns_to_the_restarted_primary() {
     let (mut primary, mut fleet) = (Cluster::start(), Fleet::new());
     let database = Database::postgres_in(&primary);
@@ -82,6 +85,7 @@ fn a_daemon_that_accepts_any_server_returns_to_the_restarted_primary() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_rotated_password_is_reported_and_then_read_from_the_file() {
     let (mut cluster, mut fleet) = (Cluster::start(), Fleet::new());
     let database = Database::postgres_in(&cluster);

@@ -36,6 +36,7 @@ fn an_invalid_config_at_startup_is_refused_with_all_its_problems() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn an_invalid_config_at_sighup_is_logged_and_changes_nothing() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
@@ -64,6 +65,7 @@ fn an_invalid_config_at_sighup_is_logged_and_changes_nothing() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_valid_config_at_sighup_is_applied_and_running_jobs_continue() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
@@ -133,6 +135,7 @@ fn an_edit_records_no_trigger_that_the_job_never_had() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn missed_triggers_are_recorded_for_a_job_edited_while_the_daemon_was_down() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
@@ -156,6 +159,7 @@ fn missed_triggers_are_recorded_for_a_job_edited_while_the_daemon_was_down() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_job_added_during_an_outage_is_accounted_for_from_the_reload() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
@@ -176,6 +180,7 @@ fn a_job_added_during_an_outage_is_accounted_for_from_the_reload() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_reload_during_a_host_heartbeat_does_not_block_the_daemon() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();

@@ -17,6 +17,7 @@ fn is_replaced(run: &Run) -> bool {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn the_next_trigger_stops_the_run_with_sigterm_and_replaces_it() {
     let fleet = Fleet::new();
     replace_by_term(fleet, &Database::postgres());
@@ -52,6 +53,7 @@ fn replace_by_term(mut fleet: Fleet, database: &Database) {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_run_that_ignores_sigterm_is_killed_and_only_the_newest_trigger_runs() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
@@ -101,6 +103,7 @@ fn on_a_full_host_a_trigger_replaces_the_run_that_holds_the_slot() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn another_jobs_run_is_not_replaced_and_the_trigger_is_skipped() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
@@ -121,6 +124,7 @@ fn another_jobs_run_is_not_replaced_and_the_trigger_is_skipped() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_trigger_that_cannot_replace_in_time_is_skipped() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();

@@ -59,6 +59,7 @@ fn a_rerun_gets_the_original_scheduled_time(fleet: &mut Fleet, database: &Databa
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_rerun_gets_the_original_scheduled_time_on_postgres() {
     a_rerun_gets_the_original_scheduled_time(&mut Fleet::new(), &Database::postgres());
 }
@@ -105,6 +106,7 @@ fn an_unfinished_run_cannot_be_rerun() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_rerun_that_waits_for_its_lock_keeps_its_rerun_variables() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
@@ -133,6 +135,7 @@ fn a_rerun_that_waits_for_its_lock_keeps_its_rerun_variables() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_rerun_targets_the_original_host_and_does_not_move_the_watermark() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();

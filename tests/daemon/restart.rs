@@ -11,7 +11,7 @@ use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 fn an_edit_that_keeps_the_schedule_keeps_catch_up(mut fleet: Fleet, database: &Database) {
     let base = Schedule::new(&fleet, database).job("other", NEVER, "true", &[]);
-    // Creating the schema can be slow, so it is done before the clock starts.
+    // The first start can be slow, so it is done before the clock starts.
     fleet.start(&["a"], |host| base.on(host));
     fleet.wait_until_up();
     fleet.drain(WAIT_TIMEOUT);
@@ -32,6 +32,7 @@ fn an_edit_that_keeps_the_schedule_keeps_catch_up(mut fleet: Fleet, database: &D
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn an_edit_that_keeps_the_schedule_keeps_catch_up_on_postgres() {
     an_edit_that_keeps_the_schedule_keeps_catch_up(Fleet::new(), &Database::postgres());
 }

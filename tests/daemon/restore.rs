@@ -39,6 +39,7 @@ fn highest_token(fleet: &Fleet) -> i64 {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_restored_server_runs_nothing_until_repaired_and_no_trigger_twice() {
     let mut cluster = Cluster::start();
     let mut fleet = Fleet::new();
@@ -198,6 +199,7 @@ fn a_grant_with_a_reused_token_is_requeued(fleet: &mut Fleet, database: &Databas
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn on_postgres_a_grant_with_a_reused_token_is_requeued() {
     let mut fleet = Fleet::new();
     let set_back = "DELETE FROM grant_log; SELECT setval('fencing_tokens', 1)";

@@ -31,6 +31,7 @@ fn wait_for_attempt(database: &Database, attempt: i64, state: &str) -> Run {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_failed_run_is_retried_under_the_same_lease_until_it_succeeds() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
@@ -63,6 +64,7 @@ fn a_failed_run_is_retried_under_the_same_lease_until_it_succeeds() {
 
 /// The retry delay is longer than the job's start deadline.
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_pending_retry_is_requeued_at_shutdown_and_keeps_its_delay() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
@@ -85,6 +87,7 @@ fn a_pending_retry_is_requeued_at_shutdown_and_keeps_its_delay() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_retry_that_cannot_be_recorded_does_not_block_shutdown() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
@@ -148,6 +151,7 @@ fn an_exit_code_in_success_codes_is_a_success() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_job_that_continues_without_its_lease_survives_and_records_its_result() {
     let mut cluster = Cluster::start();
     let mut fleet = Fleet::new();

@@ -84,6 +84,7 @@ fn a_trigger_that_waits_for_a_slot_follows_a_reload() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_trigger_that_waits_for_the_database_follows_a_reload() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
@@ -128,6 +129,7 @@ fn a_full_host_skips_a_trigger_whose_lock_is_held() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_waiting_run_is_cancelled_when_its_time_leaves_the_schedule() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
@@ -146,6 +148,7 @@ fn a_waiting_run_is_cancelled_when_its_time_leaves_the_schedule() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_host_that_has_not_reloaded_keeps_the_new_schedules_waiting_runs() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();

@@ -59,21 +59,22 @@ fn assert_same_environment_as_under_a_daemon(fleet: &mut Fleet, database: &Datab
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn run_gives_a_job_the_same_environment_as_a_daemon_on_postgres() {
-    assert_same_environment_as_under_a_daemon(&mut Fleet::new(), &Database::postgres());
+    assert_same_environment_as_under_a_daemon(&mut Fleet::new(), &Database::empty_postgres());
 }
 
 #[test]
 fn run_gives_a_job_the_same_environment_as_a_daemon_on_sqlite() {
     let mut fleet = Fleet::new();
-    let database = Database::sqlite_in(fleet.folder());
+    let database = Database::empty_sqlite_in(fleet.folder());
     assert_same_environment_as_under_a_daemon(&mut fleet, &database);
 }
 
 #[test]
 fn run_respects_the_jobs_lock_unless_no_lock_is_given() {
     let mut fleet = Fleet::new();
-    let database = Database::sqlite_in(fleet.folder());
+    let database = Database::empty_sqlite_in(fleet.folder());
     let holder = first_run_holds(&fleet, "holder");
     let script = "echo \"$CRONLATCH_SCHEDULED_AT ${CRONLATCH_LOCK-none} ${CRONLATCH_FENCING_TOKEN-none}\"; exit 3";
     let schedule = Schedule::new(&fleet, &database).job("holder", NEVER, &holder, &["lock = \"one\""]);
@@ -104,7 +105,7 @@ fn run_respects_the_jobs_lock_unless_no_lock_is_given() {
 #[test]
 fn run_passes_on_stdin_unless_the_job_defines_its_own() {
     let fleet = Fleet::new();
-    let database = Database::sqlite_in(fleet.folder());
+    let database = Database::empty_sqlite_in(fleet.folder());
     let schedule = Schedule::new(&fleet, &database).job("reads", NEVER, "cat", &[]);
     fleet.configure("a", &schedule.job("has", NEVER, "cat", &["stdin = \"its own\""]).on("a"));
     for (job, expected) in [("reads", "from the caller"), ("has", "its own")] {
@@ -118,7 +119,7 @@ fn run_passes_on_stdin_unless_the_job_defines_its_own() {
 #[test]
 fn run_forwards_signals_and_returns_the_jobs_exit_code() {
     let fleet = Fleet::new();
-    let database = Database::sqlite_in(fleet.folder());
+    let database = Database::empty_sqlite_in(fleet.folder());
     let shell = "trap 'echo ended; exit 7' TERM; touch up; while :; do sleep 0.02; done";
     let schedule = Schedule::new(&fleet, &database).job("job", NEVER, shell, &[]);
     fleet.configure("a", &schedule.on("a"));
@@ -137,7 +138,7 @@ fn run_forwards_signals_and_returns_the_jobs_exit_code() {
 #[test]
 fn run_terminates_a_job_that_exceeds_its_timeout() {
     let fleet = Fleet::new();
-    let database = Database::sqlite_in(fleet.folder());
+    let database = Database::empty_sqlite_in(fleet.folder());
     let keys = ["timeout = \"1s\""];
     let schedule = Schedule::new(&fleet, &database).job("ends", NEVER, "trap 'exit 3' TERM; sleep 60 & wait", &keys);
     let schedule = schedule.timing(8_000, 2_000, 500).job("stays", NEVER, "trap '' TERM; sleep 60 & wait", &keys);
@@ -154,9 +155,10 @@ fn run_terminates_a_job_that_exceeds_its_timeout() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn env_needs_no_database_and_masks_secrets() {
     let fleet = Fleet::new();
-    let database = Database::postgres();
+    let database = Database::empty_postgres();
     std::fs::write(fleet.folder().join("secrets"), "A=hunter2\nMODE=of the file\n").unwrap();
     let env_file = format!("env_file = {:?}", fleet.folder().join("secrets"));
     let env = "env = { MODE = \"of the job\", API_KEY = \"hunter3\", URL = \"https://u:hunter4@example.org\", LINES = \"a\\nb\" }";

@@ -150,6 +150,7 @@ fn descendants(pid: i32) -> Vec<i32> {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn an_unreachable_database_blocks_neither_readiness_nor_watchdog_pings() {
     let mut cluster = Cluster::start();
     let mut fleet = Fleet::new();

@@ -11,6 +11,7 @@ use crate::support::fleet::Fleet;
 use crate::support::schedule::{EVERY_SECOND, Schedule};
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_splayed_run_keeps_its_scheduled_time_and_does_not_count_as_late() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();

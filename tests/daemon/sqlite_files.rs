@@ -21,7 +21,7 @@ const OTHER_USER: u32 = 54321;
 fn created_by_root(job_keys: &[&str]) -> Fleet {
     let fleet = Fleet::new();
     fs::set_permissions(fleet.folder(), fs::Permissions::from_mode(0o1777)).unwrap();
-    let database = Database::sqlite_in(fleet.folder());
+    let database = Database::empty_sqlite_in(fleet.folder());
     fleet.configure("a", &Schedule::new(&fleet, &database).job("tick", EVERY_SECOND, "true", job_keys).on("a"));
     fleet.install("a", BINARY.as_ref());
     assert_eq!(run_cli(&fleet.config_path("a"), &["migrate"]).code, 0);
@@ -101,7 +101,7 @@ const FILES: [&str; 4] = ["cronlatch.db", "cronlatch.db-gate", "cronlatch.db-wal
 /// Returns a fleet without a database, in a directory of the other user.
 fn in_directory_of_other_user() -> Fleet {
     let fleet = Fleet::new();
-    let database = Database::sqlite_in(fleet.folder());
+    let database = Database::empty_sqlite_in(fleet.folder());
     fleet.configure("a", &Schedule::new(&fleet, &database).job("tick", EVERY_SECOND, "true", &[]).on("a"));
     fleet.install("a", BINARY.as_ref());
     chown(fleet.folder(), Some(OTHER_USER), Some(OTHER_USER)).unwrap();
@@ -214,7 +214,7 @@ fn root_changes_no_file_through_a_link_beside_the_database() {
 #[test]
 fn a_deleted_database_is_reported_as_such_and_the_suggested_command_repairs_it() {
     let mut fleet = Fleet::new();
-    let database = Database::sqlite_in(fleet.folder());
+    let database = Database::empty_sqlite_in(fleet.folder());
     let schedule = Schedule::new(&fleet, &database).job("tick", EVERY_SECOND, "true", &[]);
     fleet.start(&["a"], |host| schedule.on(host));
     fleet["a"].wait_for_event("run.succeeded", |_| true);

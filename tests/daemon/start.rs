@@ -18,6 +18,7 @@ use crate::support::wait::{WAIT_TIMEOUT, eventually, stays};
 const SEVERAL_RETRIES: Duration = Duration::from_secs(3);
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_daemon_waits_for_a_database_that_is_down_at_startup_and_logs_once() {
     let mut cluster = Cluster::start();
     let mut fleet = Fleet::new();
@@ -39,6 +40,7 @@ fn a_daemon_waits_for_a_database_that_is_down_at_startup_and_logs_once() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn sigterm_ends_a_daemon_that_still_waits_for_its_database() {
     let mut cluster = Cluster::start();
     let mut fleet = Fleet::new();
@@ -53,15 +55,16 @@ fn sigterm_ends_a_daemon_that_still_waits_for_its_database() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn concurrent_daemons_create_the_schema_once_on_postgresql() {
     let fleet = Fleet::new();
-    start_concurrently(fleet, &Database::postgres());
+    start_concurrently(fleet, &Database::empty_postgres());
 }
 
 #[test]
 fn concurrent_daemons_create_the_schema_once_on_sqlite() {
     let fleet = Fleet::new();
-    let database = Database::sqlite_in(fleet.folder());
+    let database = Database::empty_sqlite_in(fleet.folder());
     start_concurrently(fleet, &database);
 }
 
@@ -83,9 +86,10 @@ fn start_concurrently(mut fleet: Fleet, database: &Database) {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_slow_starting_daemon_claims_the_triggers_due_during_startup() {
     let mut fleet = Fleet::new();
-    let database = Database::postgres();
+    let database = Database::empty_postgres();
     let schedule = Schedule::new(&fleet, &database).job("tick", EVERY_SECOND, &short(&fleet), &["catch_up = \"none\""]);
     fleet.configure("a", &schedule.on("a"));
     assert_eq!(crate::daemon::commands::cronlatch(&fleet.config_path("a"), &["migrate"]).code, 0);
@@ -105,9 +109,10 @@ fn a_slow_starting_daemon_claims_the_triggers_due_during_startup() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_daemon_with_manual_migration_waits_for_the_schema() {
     let mut fleet = Fleet::new();
-    let database = Database::postgres();
+    let database = Database::empty_postgres();
     let schedule = Schedule::new(&fleet, &database).job("tick", EVERY_SECOND, &short(&fleet), &[]);
     fleet.start(&["a"], |host| schedule.on(host).replace("[database]\n", "[database]\nmigrate = \"manual\"\n"));
     let lost = fleet["a"].wait_for_event("database.not_reached", |_| true);
@@ -120,9 +125,10 @@ fn a_daemon_with_manual_migration_waits_for_the_schema() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_daemon_builds_a_missing_history_index() {
     let mut fleet = Fleet::new();
-    let database = Database::postgres();
+    let database = Database::empty_postgres();
     let schedule = Schedule::new(&fleet, &database).job("tick", EVERY_SECOND, &short(&fleet), &[]);
     fleet.start(&["a"], |host| schedule.on(host));
     database.wait_for_run("tick", "ends", |run| run.state == "succeeded");
@@ -134,9 +140,10 @@ fn a_daemon_builds_a_missing_history_index() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn sigusr1_logs_the_daemons_state() {
     let mut fleet = Fleet::new();
-    let database = Database::postgres();
+    let database = Database::empty_postgres();
     let schedule = Schedule::new(&fleet, &database).job("job", NEVER, &first_run_holds(&fleet, "job"), &[]);
     fleet.start(&["a"], |host| schedule.on(host));
     fleet.trigger("a", "job");

@@ -19,6 +19,7 @@ use crate::support::wait::{WAIT_TIMEOUT, eventually, stays};
 const EXIT_BOUND: Duration = Duration::from_secs(5);
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn sigterm_stops_new_runs_then_drains_terminates_and_kills_jobs() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
@@ -65,6 +66,7 @@ fn sigterm_stops_new_runs_then_drains_terminates_and_kills_jobs() {
 
 /// The server completes a statement even after the client has stopped waiting for it.
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn an_in_flight_heartbeat_does_not_mark_a_stopped_host_as_alive() {
     const IN_FLIGHT: &str =
         "SELECT pid::text FROM pg_stat_activity WHERE datname = current_database() AND wait_event = 'PgSleep'";
@@ -109,6 +111,7 @@ fn a_job_that_ends_during_the_drain_succeeds() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_second_sigterm_ends_daemon_and_job_within_five_seconds() {
     let fleet = Fleet::new();
     let database = Database::postgres();
@@ -117,6 +120,7 @@ fn a_second_sigterm_ends_daemon_and_job_within_five_seconds() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_second_sigterm_ends_daemon_and_job_in_time_while_the_database_hangs() {
     let cluster = Cluster::shared();
     let proxy = Proxy::to_port(cluster.port());
@@ -148,6 +152,7 @@ fn stop_with_two_sigterms(mut fleet: Fleet, schedule: Schedule, fault: impl FnOn
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn shutdown_completes_while_the_database_is_unreachable() {
     let mut cluster = Cluster::start();
     let mut fleet = Fleet::new();
@@ -171,6 +176,7 @@ fn shutdown_completes_while_the_database_is_unreachable() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn sigterm_is_obeyed_while_the_database_hangs() {
     let proxy = Proxy::to_port(Cluster::shared().port());
     let mut fleet = Fleet::new();
@@ -194,6 +200,7 @@ fn sigterm_is_obeyed_while_the_database_hangs() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn an_infinite_drain_ends_while_the_database_is_unreachable() {
     let mut cluster = Cluster::start();
     let mut fleet = Fleet::new();

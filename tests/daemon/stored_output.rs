@@ -94,6 +94,7 @@ fn check_output_is_read_on_another_host(mut fleet: Fleet, database: &Database) {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn output_is_read_on_another_host_on_postgres() {
     check_output_is_read_on_another_host(Fleet::new(), &Database::postgres());
 }
@@ -151,6 +152,7 @@ fn the_budget_prunes_the_oldest_output_and_a_reload_turns_storing_off() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_result_does_not_wait_for_output_that_cannot_be_written_yet() {
     let (mut fleet, database) = (Fleet::new(), Database::postgres());
     let schedule = Schedule::new(&fleet, &database).job("job", NEVER, "seq 5000", &QUIET);

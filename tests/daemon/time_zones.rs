@@ -87,6 +87,7 @@ fn assert_each_local_time_ran_once(database: &Database, shift: i64, since: DateT
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn an_update_on_one_host_moves_jobs_later_on_all_hosts_and_outlives_that_host() {
     let (mut fleet, database) = (Fleet::new(), Database::postgres());
     start(&mut fleet, &database, &["a", "b"]);
@@ -125,6 +126,7 @@ fn an_update_across_a_restart_moves_jobs_earlier_and_why_finds_old_runs() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_host_that_has_not_polled_since_the_update_claims_nothing_by_the_old_rules() {
     let (mut fleet, database) = (Fleet::new(), Database::postgres());
     start(&mut fleet, &database, &["a"]);
@@ -160,6 +162,7 @@ fn a_reload_reads_the_update_and_moves_a_one_off_job() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn rules_from_a_half_installed_update_are_corrected_when_it_completes() {
     let (mut fleet, database) = (Fleet::new(), Database::postgres());
     install_tzdata(&tzdir(&fleet, "a"), "9000a", 0);
@@ -186,8 +189,9 @@ fn rules_from_a_half_installed_update_are_corrected_when_it_completes() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn the_migration_gives_existing_roles_the_rights_that_they_have_on_jobs() {
-    let database = Database::postgres();
+    let database = Database::empty_postgres();
     database.execute(concat!(
         "CREATE TABLE hosts (); CREATE TABLE jobs ();
          GRANT SELECT, INSERT, UPDATE ON jobs TO pg_monitor; GRANT SELECT ON jobs TO pg_signal_backend;\n",
@@ -206,6 +210,7 @@ INSERT INTO hosts (instance, name, version, schedule_digest, stale_after_ms, sta
 VALUES (gen_random_uuid(), 'old', '0.1.0', '', 3600000, now(), now())";
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn the_switch_waits_for_a_host_without_a_version_and_the_affected_jobs_are_named() {
     let (mut fleet, database) = (Fleet::new(), Database::postgres());
     let schedule = Schedule::new(&fleet, &database)
@@ -242,14 +247,14 @@ fn the_switch_waits_for_a_host_without_a_version_and_the_affected_jobs_are_named
 }
 
 #[test]
-#[ignore = "needs --long"]
+#[ignore = "needs --long, PostgreSQL and Git"]
 fn a_rolling_upgrade_from_the_release_runs_each_local_time_once() {
     let script = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/compat/build-release");
     let built = CommandOutput::from(Command::new(script).arg("238661b").output().unwrap());
     assert_eq!(built.code, 0, "{built:?}");
     for (shift, is_postgres) in [(LATER, true), (EARLIER, false), (EARLIER, true), (LATER, false)] {
         let mut fleet = Fleet::new();
-        let database = if is_postgres { Database::postgres() } else { Database::sqlite_in(fleet.folder()) };
+        let database = if is_postgres { Database::empty_postgres() } else { Database::empty_sqlite_in(fleet.folder()) };
         let schedule = jobs(&fleet, &database);
         fleet.configure("old", &schedule.on("old"));
         fleet.install("old", &Path::new(built.stdout.trim_end()).join("cronlatch"));

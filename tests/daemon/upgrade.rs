@@ -51,6 +51,7 @@ const COUNTS: &str = "i=0; until test -e go; do i=$((i + 1)); printf 'line '; ma
                       echo last; mark end; exit 3";
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_job_keeps_its_lock_and_output_across_upgrades() {
     let fleet = Fleet::new();
     check_job_survives_upgrades(&fleet, &Database::postgres());
@@ -160,6 +161,7 @@ fn a_shutdown_after_an_upgrade_drains_and_stops_the_inherited_job() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn an_inherited_job_dies_before_its_lock_expires_if_the_daemon_is_killed() {
     let fleet = Fleet::new();
     let database = Database::postgres();
@@ -219,6 +221,7 @@ fn the_previous_versions_fork_server_exits_after_its_last_job() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn repeated_upgrades_neither_lose_nor_duplicate_a_trigger() {
     let fleet = Fleet::new();
     check_repeated_upgrades(&fleet, &Database::postgres());
@@ -270,7 +273,7 @@ fn check_repeated_upgrades(fleet: &Fleet, database: &Database) {
     assert!(blocked <= delayed, "the upgrades delayed at most {delayed} triggers: {runs:#?}");
     fleet.ledger().read().assert_each_trigger_ran_once();
     fleet.ledger().read().assert_locks_held();
-    assert!(a.log().events("triggers.missed").is_empty());
+    assert_eq!(a.log().events("run.missed"), Vec::<Value>::new());
 }
 
 #[test]

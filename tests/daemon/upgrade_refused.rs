@@ -134,7 +134,7 @@ fn a_hanging_binary_blocks_neither_runs_nor_shutdown() {
 #[test]
 fn an_upgrade_is_refused_if_the_config_is_invalid_or_changes_database_or_host() {
     let Fixture { fleet, database, schedule, daemon, running } = fixture();
-    let other = Database::sqlite_in(&fleet.folder().join("a"));
+    let other = Database::empty_sqlite_in(&fleet.folder().join("a"));
     for (config, expected) in [
         (schedule.clone().url(other.url()).on("a"), "database.url"),
         (schedule.on("other"), "daemon.host"),

@@ -61,6 +61,7 @@ impl Drop for Terminal {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn status_watch_keeps_refreshing_through_a_database_outage() {
     let mut cluster = Cluster::start();
     let mut fleet = Fleet::new();

@@ -62,6 +62,7 @@ fn read_request(stream: impl Read) -> io::Result<u64> {
 }
 
 #[test]
+#[ignore = "needs OpenSSL"]
 fn a_certificate_must_be_trusted_current_and_for_the_host() {
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();
@@ -81,6 +82,7 @@ fn a_certificate_must_be_trusted_current_and_for_the_host() {
 }
 
 #[test]
+#[ignore = "needs OpenSSL"]
 fn a_large_body_passes_through_tls_and_a_proxy() {
     let folder = tempfile::tempdir().unwrap();
     Authority::self_signed(folder.path(), "own", "localhost");
@@ -93,6 +95,7 @@ fn a_large_body_passes_through_tls_and_a_proxy() {
 }
 
 #[test]
+#[ignore = "needs OpenSSL"]
 fn a_reload_rereads_the_root_certificates() {
     let mut fleet = Fleet::new();
     let (database, folder) = (Database::sqlite_in(fleet.folder()), fleet.folder().to_owned());

@@ -48,6 +48,7 @@ fn assert_passes(cases: &[Value]) {
 }
 
 #[test]
+#[ignore = "needs Prometheus"]
 fn every_rule_is_quiet_at_first_and_fires_after_its_problem_starts() {
     // The series is healthy until minute 40, and the rule must fire by the given minute.
     let rules = [
@@ -74,6 +75,7 @@ fn every_rule_is_quiet_at_first_and_fires_after_its_problem_starts() {
 }
 
 #[test]
+#[ignore = "needs Prometheus"]
 fn a_second_lost_run_fires_again_after_a_restart() {
     // Runs are lost at minutes 1 and 31, and the daemon is down just before each.
     let expected = [(1, true), (15, true), (16, false), (30, false), (31, true), (46, false)];

@@ -15,6 +15,7 @@ const LONG: &str = "a-job-with-the-name-of-its-script-srv-customers-0815-nightly
 const HOSTILE: &str = "<img src=x onerror='window.hostile = 1'>";
 
 #[test]
+#[ignore = "needs Chromium"]
 fn pages_update_live_perform_authorized_actions_and_escape_input() {
     let tools = std::env::var_os("CRONLATCH_TEST_BROWSER_TOOLS").expect("use tests/run, which installs Playwright");
     let (folder, keys) = tokens();

@@ -12,6 +12,7 @@ use crate::support::scratch::{CleanupSignal, Scratch};
 const TOKEN: &str = "write-0123456789abcdef";
 
 #[test]
+#[ignore = "needs Schemathesis"]
 fn schemathesis_finds_no_violations() {
     let program = std::env::var_os("CRONLATCH_TEST_SCHEMATHESIS").expect("use tests/run, which installs schemathesis");
     let folder = Scratch::new("schemathesis", CleanupSignal::Kill);

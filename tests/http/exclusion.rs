@@ -44,6 +44,7 @@ fn check_mutual_exclusion(fleet: Fleet, database: Database) {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn jobs_commands_and_requests_exclude_each_other_on_postgres() {
     check_mutual_exclusion(Fleet::new(), Database::postgres());
 }

@@ -110,7 +110,9 @@ impl Fixture {
 macro_rules! on_both {
     ($($case:ident),+ $(,)?) => {
         mod postgres {
-            $(#[test] fn $case() { super::$case(&crate::http::fixtures::Fixture::postgres()) })+
+            $(#[test]
+            #[ignore = "needs PostgreSQL"]
+            fn $case() { super::$case(&crate::http::fixtures::Fixture::postgres()) })+
         }
         mod sqlite {
             $(#[test] fn $case() { super::$case(&crate::http::fixtures::Fixture::sqlite()) })+

@@ -8,6 +8,7 @@ use crate::support::postgres::Cluster;
 use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_database_outage_fails_readiness_and_lock_requests_but_not_liveness() {
     let mut cluster = Cluster::start();
     let stage = Fixture::with(Fleet::new(), Database::postgres_in(&cluster), |schedule| schedule);

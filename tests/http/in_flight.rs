@@ -113,6 +113,7 @@ fn requests_are_served_during_an_upgrade(stage: &Fixture) {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_hung_database_causes_503_for_excess_requests_and_expired_grants() {
     const CONCURRENCY_LIMIT: usize = 64;
     const EXCESS: usize = 16;

@@ -237,6 +237,7 @@ fn a_read_token_sees_commands_and_only_a_write_token_acts() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_key_runs_once_across_hosts() {
     let (mut fleet, database) = (Fleet::new(), Database::postgres());
     let (schedule, folder) = (jobs(idle(&fleet, &database)), fleet.folder().to_owned());

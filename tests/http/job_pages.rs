@@ -77,6 +77,7 @@ fn the_last_trigger_is_shown_however_it_ended_on_sqlite() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn the_last_trigger_is_shown_however_it_ended_on_postgres() {
     check_last_triggers(Fleet::new(), Database::postgres());
 }

@@ -277,6 +277,7 @@ fn a_lost_run_is_counted_by_the_host_that_recovers_it() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn local_metrics_are_served_while_the_database_hangs_and_requests_queue() {
     let mut cluster = Cluster::start();
     let stage = Fixture::with(Fleet::new(), Database::postgres_in(&cluster), |schedule| {

@@ -152,6 +152,7 @@ fn the_history_is_paginated() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn pages_report_a_database_outage_and_show_cached_data() {
     let mut cluster = Cluster::start();
     let stage = Fixture::with(Fleet::new(), Database::postgres_in(&cluster), |schedule| schedule);

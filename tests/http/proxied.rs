@@ -102,6 +102,7 @@ fn check_action(browser: &mut Browser, prefix: &str) -> String {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL and nginx"]
 fn a_session_works_on_both_daemons_however_nginx_forwards_requests() {
     let (_folder, token_file) = tokens();
     let http = |_: &str| format!("listen = '127.0.0.1:0'\npublic_url = '{ORIGIN}/ops/cron'\n{token_file}");
@@ -168,6 +169,7 @@ fn a_sign_out_that_cannot_be_stored_reaches_the_other_daemon_later() {
 }
 
 #[test]
+#[ignore = "needs nginx"]
 fn forms_work_at_the_root_over_unix_sockets_without_a_token_file() {
     let fleet = Fleet::new();
     let (folder, database) = (fleet.folder().to_owned(), Database::sqlite_in(fleet.folder()));
@@ -183,6 +185,7 @@ fn forms_work_at_the_root_over_unix_sockets_without_a_token_file() {
 }
 
 #[test]
+#[ignore = "needs nginx"]
 fn with_a_token_file_clients_do_not_inherit_the_access_of_the_proxy_user() {
     let (fleet, (_folder, token_file)) = (Fleet::new(), tokens());
     let (folder, database) = (fleet.folder().display().to_string(), Database::sqlite_in(fleet.folder()));
@@ -208,6 +211,7 @@ fn with_a_token_file_clients_do_not_inherit_the_access_of_the_proxy_user() {
 }
 
 #[test]
+#[ignore = "needs OpenSSL, Chromium and nginx"]
 fn chromium_stays_below_the_sub_path_with_the_nginx_configuration_of_the_manual() {
     let tools = std::env::var_os("CRONLATCH_TEST_BROWSER_TOOLS").expect("use tests/run, which installs Playwright");
     let (fleet, (_folder, token_file)) = (Fleet::new(), tokens());

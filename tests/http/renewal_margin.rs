@@ -26,6 +26,7 @@ const CYCLES: u32 = 100;
 const ROUNDS: usize = 5;
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn lock_requests_do_not_delay_heartbeats_on_postgres() {
     check_renewal_margin(Fleet::new(), Database::postgres());
 }

@@ -113,6 +113,7 @@ fn check_contention_and_takeover(mut fleet: Fleet, database: &Database) {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn contention_and_takeover_are_shown_on_postgres() {
     check_contention_and_takeover(Fleet::new(), &Database::postgres());
 }

@@ -308,6 +308,7 @@ fn a_daemon_passes_variables_across_a_reload_and_an_upgrade_without_storing_them
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn an_offline_run_gets_the_passed_variables() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();

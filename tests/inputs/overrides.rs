@@ -19,7 +19,7 @@ fn run(mut command: Command, arguments: &[&str], environment: &[(&str, &str)]) -
 #[test]
 fn the_variables_replace_the_keys_of_the_file() {
     let mut fleet = Fleet::new();
-    let database = Database::sqlite_in(fleet.folder());
+    let database = Database::empty_sqlite_in(fleet.folder());
     let schedule = Schedule::new(&fleet, &database).url("${DATABASE_URL}").job("tick", EVERY_SECOND, "true", &[]);
     fleet.configure("a", &schedule.on("a"));
     fleet.launch_with("a", &[(URL, &format!("{}\n", database.url())), (HOST, "pod-7")]);
@@ -41,9 +41,9 @@ fn the_variables_replace_the_keys_of_the_file() {
 }
 
 #[test]
-#[ignore = "needs root with namespaces"]
+#[ignore = "needs root with namespaces and PostgreSQL"]
 fn lock_and_status_need_no_file() {
-    let database = Database::postgres();
+    let database = Database::empty_postgres();
     let environment = [(URL, database.url()), (HOST, "pod-7")];
     let without_file = || {
         let script = r#"{ [ ! -d /etc/cronlatch ] || mount -t tmpfs none /etc/cronlatch; } && exec "$0" "$@""#;
@@ -76,7 +76,7 @@ fn lock_and_status_need_no_file() {
 #[test]
 fn the_self_test_keeps_its_daemons_out_of_the_real_database() {
     let fleet = Fleet::new();
-    let database = Database::sqlite_in(fleet.folder());
+    let database = Database::empty_sqlite_in(fleet.folder());
     fleet.configure("a", "");
     let config = fleet.config_path("a");
     let arguments = ["selftest", "--for", "5s", "--hosts", "2", "--config", config.to_str().unwrap()];
@@ -86,8 +86,9 @@ fn the_self_test_keeps_its_daemons_out_of_the_real_database() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn the_direct_url_of_an_overridden_url_is_not_migrated() {
-    let (fleet, in_file, wanted) = (Fleet::new(), Database::postgres(), Database::postgres());
+    let (fleet, in_file, wanted) = (Fleet::new(), Database::empty_postgres(), Database::empty_postgres());
     fleet.configure("a", &format!("[database]\nurl = {0:?}\npooler = true\ndirect_url = {0:?}\n", in_file.url()));
     let config = fleet.config_path("a");
     let output = run(Command::new(BINARY), &["migrate", "--config", config.to_str().unwrap()], &[(URL, wanted.url())]);

@@ -137,6 +137,7 @@ fn run_with_failing_call(fleet: &Fleet, failure: [&str; 2], is_old: bool, argume
 }
 
 #[test]
+#[ignore = "needs Python"]
 fn a_missing_system_call_is_explained() {
     let fleet = Fleet::new();
     fleet.configure("a", &config(&fleet, 1, ""));

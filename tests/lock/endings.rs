@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 use rustix::process::{Pid, Signal};
 
 use crate::lock::fixtures::{BEATS, Fixture};
+use crate::support::machine::children_of;
 use crate::support::postgres::{Cluster, Shutdown};
 use crate::support::wait::{WAIT_TIMEOUT, eventually, stays};
 
@@ -77,9 +78,9 @@ fn the_command_ends_before_a_takeover_if_shim_and_fork_server_are_killed(stage: 
 }
 
 fn only_child(parent: Pid) -> Pid {
-    let output =
-        std::process::Command::new("pgrep").args(["-P", &parent.as_raw_nonzero().to_string()]).output().unwrap();
-    Pid::from_raw(String::from_utf8(output.stdout).unwrap().trim().parse().unwrap()).unwrap()
+    let children = children_of(parent.as_raw_nonzero().get());
+    assert_eq!(children.len(), 1, "{children:?}");
+    Pid::from_raw(children[0]).unwrap()
 }
 
 on_both_databases!(
@@ -91,6 +92,7 @@ on_both_databases!(
 );
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_long_outage_ends_the_command_before_the_lock_expires() {
     let mut cluster = Cluster::start();
     let stage = Fixture::in_cluster(&cluster);
@@ -112,6 +114,7 @@ fn a_long_outage_ends_the_command_before_the_lock_expires() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_short_outage_does_not_end_the_command() {
     let mut cluster = Cluster::start();
     let stage = Fixture::in_cluster(&cluster);
@@ -128,6 +131,7 @@ fn a_short_outage_does_not_end_the_command() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_release_whose_response_times_out_is_not_reported_as_a_lost_lock() {
     let stage = Fixture::postgres();
     let held = stage.start(&[], "echo > up; until test -e go; do sleep 0.02; done; exit 7");
@@ -141,6 +145,7 @@ fn a_release_whose_response_times_out_is_not_reported_as_a_lost_lock() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_lock_granted_after_an_interrupt_is_released() {
     let stage = Fixture::postgres();
     // The response comes 0.3 s after the advisory lock is released, within the second that cronlatch waits for it.
@@ -181,6 +186,7 @@ fn endings(stage: &Fixture) -> Vec<serde_json::Value> {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn on_lease_lost_continue_keeps_the_command_running() {
     let mut cluster = Cluster::start();
     let stage = Fixture::in_cluster(&cluster);
@@ -199,6 +205,7 @@ fn on_lease_lost_continue_keeps_the_command_running() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn an_unreachable_database_exits_with_69_and_executes_nothing() {
     let mut cluster = Cluster::start();
     let stage = Fixture::in_cluster(&cluster);

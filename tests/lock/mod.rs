@@ -5,6 +5,7 @@ macro_rules! on_both_databases {
     ($($case:ident),+ $(,)?) => {
         mod postgres {
             $(#[test]
+            #[ignore = "needs PostgreSQL"]
             fn $case() {
                 super::$case(&crate::lock::fixtures::Fixture::postgres());
             })+

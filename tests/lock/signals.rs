@@ -58,6 +58,7 @@ fn a_command_that_ignores_a_signal_keeps_its_lock() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_signal_ends_the_wait_for_a_stalled_database_promptly() {
     let stage = Fixture::postgres();
     let proxy = Proxy::to_port(Cluster::shared().port());

@@ -17,6 +17,7 @@ use crate::support::wait::eventually_some;
 const MAX_GROWTH_KIB: u64 = 16 * 1024;
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn copying_ten_times_the_runs_takes_no_more_memory() {
     let _serial = SERIAL.lock().unwrap_or_else(PoisonError::into_inner);
     let (small, large) = (peak_kib_of_copy(runs() / 10), peak_kib_of_copy(runs()));
@@ -25,7 +26,7 @@ fn copying_ten_times_the_runs_takes_no_more_memory() {
 
 fn peak_kib_of_copy(runs: u32) -> u64 {
     let fleet = Fleet::new();
-    let (source, target) = (Database::sqlite_in(fleet.folder()), Database::postgres());
+    let (source, target) = (Database::empty_sqlite_in(fleet.folder()), Database::empty_postgres());
     let (url, config) = (source.url().to_owned(), fleet.config_path("a"));
     fleet.configure("a", &Schedule::new(&fleet, &source).on("a"));
     assert_eq!(run_cli(&config, &["migrate"]).code, 0);

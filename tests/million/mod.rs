@@ -26,15 +26,16 @@ use crate::support::wait::{WAIT_TIMEOUT, eventually};
 use figures::Figures;
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn queries_on_a_million_runs_are_fast_on_postgresql() {
     let kept = std::env::var("CRONLATCH_TEST_HISTORY");
-    measure(&mut Fleet::new(), &kept.map_or_else(|_| Database::postgres(), Database::at));
+    measure(&mut Fleet::new(), &kept.map_or_else(|_| Database::empty_postgres(), Database::at));
 }
 
 #[test]
 fn queries_on_a_million_runs_are_fast_on_sqlite() {
     let mut fleet = Fleet::new();
-    let database = Database::sqlite_in(fleet.folder());
+    let database = Database::empty_sqlite_in(fleet.folder());
     measure(&mut fleet, &database);
 }
 

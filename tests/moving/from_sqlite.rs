@@ -25,9 +25,9 @@ struct Move {
 impl Move {
     fn new() -> Self {
         let fleet = Fleet::new();
-        let source = Database::sqlite_in(fleet.folder());
+        let source = Database::empty_sqlite_in(fleet.folder());
         let schedule = Schedule::new(&fleet, &source).job("tick", NEVER, "true", &[]).job("idle", NEVER, "true", &[]);
-        let new = Self { fleet, schedule, source: source.url().to_owned(), target: Database::postgres() };
+        let new = Self { fleet, schedule, source: source.url().to_owned(), target: Database::empty_postgres() };
         new.configure(&new.source, "");
         new.succeed(&["migrate"]);
         new
@@ -69,6 +69,7 @@ impl Move {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_daemon_continues_on_the_copy_and_halts_on_the_source() {
     let mut it = Move::new();
     let (source, target) = (it.source.clone(), it.target.url().to_owned());
@@ -100,6 +101,7 @@ fn a_daemon_continues_on_the_copy_and_halts_on_the_source() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_daemon_on_a_different_database_names_the_command_once() {
     let mut it = Move::new();
     let (source, target) = (it.source.clone(), it.target.url().to_owned());
@@ -117,6 +119,7 @@ fn a_daemon_on_a_different_database_names_the_command_once() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn an_interrupted_copy_can_be_repeated_and_queues_no_alerts() {
     let it = Move::new();
     let now = Utc::now().format("'%Y-%m-%dT%H:%M:%S%.3fZ'");
@@ -159,6 +162,7 @@ fn an_interrupted_copy_can_be_repeated_and_queues_no_alerts() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL and PgBouncer"]
 fn any_text_and_the_cluster_name_arrive_in_a_schema_behind_a_pooler() {
     let it = Move::new();
     // The long values span several batches.
@@ -181,6 +185,7 @@ fn any_text_and_the_cluster_name_arrive_in_a_schema_behind_a_pooler() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn an_unsuitable_source_or_target_is_refused_with_the_fix() {
     let it = Move::new();
     it.assert_refused(&it.source, 78, "set `database.url` to the new database");

@@ -29,6 +29,7 @@ fn replicate(cluster: &Cluster, old: &Database, new: &Database) {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn doctor_finds_the_sequences_that_are_behind_and_the_repair_advances_them() {
     // The retry interval also delays the start of each table's copy.
     let settings = [("wal_level", "logical"), ("wal_retrieve_retry_interval", "10ms")];

@@ -83,6 +83,7 @@ pub(super) fn serve_with(cluster: &Cluster, database: &Database, stem: &Path) {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL and OpenSSL"]
 fn verify_full_checks_the_host_name_and_trusts_only_the_configured_ca() {
     let mut fleet = Fleet::new();
     let cluster = Cluster::start();

@@ -103,6 +103,7 @@ fn check_severity_order(database: &Database, fleet: &mut Fleet) {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn the_first_line_reports_the_most_severe_status_on_postgres() {
     check_severity_order(&Database::postgres(), &mut Fleet::new());
 }
@@ -115,6 +116,7 @@ fn the_first_line_reports_the_most_severe_status_on_sqlite() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn an_unreachable_or_hung_database_is_critical_within_ten_seconds() {
     let mut cluster = Cluster::start();
     let fleet = Fleet::new();

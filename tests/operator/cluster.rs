@@ -50,20 +50,21 @@ fn check_cluster_mismatch(database: &Database, fleet: &mut Fleet) {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_host_of_another_cluster_is_refused_on_postgres() {
-    check_cluster_mismatch(&Database::postgres(), &mut Fleet::new());
+    check_cluster_mismatch(&Database::empty_postgres(), &mut Fleet::new());
 }
 
 #[test]
 fn a_host_of_another_cluster_is_refused_on_sqlite() {
     let mut fleet = Fleet::new();
-    check_cluster_mismatch(&Database::sqlite_in(fleet.folder()), &mut fleet);
+    check_cluster_mismatch(&Database::empty_sqlite_in(fleet.folder()), &mut fleet);
 }
 
 #[test]
 fn doctor_reports_which_cluster_owns_the_database() {
     let fleet = Fleet::new();
-    let database = Database::sqlite_in(fleet.folder());
+    let database = Database::empty_sqlite_in(fleet.folder());
     let schedule = Schedule::new(&fleet, &database).job("report", NEVER, "true", &[]);
     let config = fleet.config_path("a");
     let check = |text: &str| {

@@ -74,6 +74,7 @@ fn check_paused_and_cancelled_waits(database: &Database, fleet: &mut Fleet) {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn paused_and_cancelled_waiting_runs_are_reported_as_ended_on_postgres() {
     check_paused_and_cancelled_waits(&Database::postgres(), &mut Fleet::new());
 }
@@ -114,6 +115,7 @@ fn check_blocking_command_is_named(database: &Database, fleet: &mut Fleet) {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn all_reports_name_the_blocking_command_on_postgres() {
     check_blocking_command_is_named(&Database::postgres(), &mut Fleet::new());
 }
@@ -179,6 +181,7 @@ fn check_a_lock_is_selected_with_its_slots(database: &Database, fleet: &Fleet) {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_lock_is_selected_with_its_slots_on_postgres() {
     check_a_lock_is_selected_with_its_slots(&Database::postgres(), &Fleet::new());
 }

@@ -55,6 +55,7 @@ fn check_dead_host_reports(database: &Database, fleet: &mut Fleet) {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn status_and_doctor_report_a_dead_host_until_it_restarts_on_postgres() {
     check_dead_host_reports(&Database::postgres(), &mut Fleet::new());
 }

@@ -66,6 +66,7 @@ fn check_forecast(fleet: Fleet, database: Database) {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_clash_is_predicted_from_the_history_on_postgres() {
     check_forecast(Fleet::new(), Database::postgres());
 }

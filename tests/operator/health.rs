@@ -96,6 +96,7 @@ fn check_stopped_and_dead_hosts(database: &Database, fleet: &mut Fleet) {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn jobs_follow_their_stopped_dead_and_forgotten_hosts_on_postgres() {
     check_stopped_and_dead_hosts(&Database::postgres(), &mut Fleet::new());
 }

@@ -106,6 +106,7 @@ fn check_history(fleet: &Fleet, database: &Database) {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn times_and_patterns_select_runs_on_postgres() {
     check_history(&Fleet::new(), &Database::postgres());
 }

@@ -56,6 +56,7 @@ fn unknown_names_are_refused(database: &Database, fleet: &mut Fleet) {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn an_unknown_job_or_lock_is_refused_with_a_suggestion_on_postgres() {
     unknown_names_are_refused(&Database::postgres(), &mut Fleet::new());
 }

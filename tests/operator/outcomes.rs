@@ -155,6 +155,7 @@ fn check_outcomes(fleet: &Fleet, database: &Database) {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn commands_agree_about_outcomes_on_postgres() {
     check_outcomes(&Fleet::new(), &Database::postgres());
 }

@@ -95,6 +95,7 @@ fn run_cli(config: &Path, arguments: &[&str]) -> CommandOutput {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn the_daemon_role_runs_all_commands_and_the_reader_role_only_reads() {
     let mut fleet = Fleet::new();
     let fixture = Fixture::new(&fleet);
@@ -125,6 +126,7 @@ fn the_daemon_role_runs_all_commands_and_the_reader_role_only_reads() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn neither_role_can_change_the_schema_or_write_protected_data() {
     let fixture = Fixture::new(&Fleet::new());
     let refused = |role: &str, statement: &str| {
@@ -164,6 +166,7 @@ fn neither_role_can_change_the_schema_or_write_protected_data() {
 
 /// The error must say which role can run the migration.
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_daemon_without_the_privilege_to_migrate_reports_the_fix() {
     let mut fleet = Fleet::new();
     let cluster = Cluster::start();

@@ -12,6 +12,7 @@ use crate::support::wait::WAIT_TIMEOUT;
 const SECRET: &str = "hunter2";
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn secrets_never_appear_in_logs_or_output_even_during_an_outage() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();

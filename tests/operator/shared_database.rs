@@ -24,6 +24,7 @@ fn assert_untouched(database: &Database) {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_collision_suggests_a_schema_and_the_roles_script_supports_it() {
     let (cluster, mut fleet) = (Cluster::start(), Fleet::new());
     let database = Database::postgres_in(&cluster);
@@ -60,8 +61,9 @@ fn a_collision_suggests_a_schema_and_the_roles_script_supports_it() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL and PgBouncer"]
 fn the_schema_is_created_and_selected_behind_a_pooler() {
-    let (database, mut fleet) = (Database::postgres(), Fleet::new());
+    let (database, mut fleet) = (Database::empty_postgres(), Fleet::new());
     database.execute(APPLICATION);
     let pooler = Pgbouncer::before_with(Cluster::shared(), 2, "ignore_startup_parameters = extra_float_digits");
     let url = pooler.url(database.url(), Cluster::shared());
@@ -80,8 +82,9 @@ fn the_schema_is_created_and_selected_behind_a_pooler() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_first_migration_that_is_still_running_in_another_schema_prevents_a_second_cluster() {
-    let (database, fleet) = (Database::postgres(), Fleet::new());
+    let (database, fleet) = (Database::empty_postgres(), Fleet::new());
     database.execute("CREATE SCHEMA other; CREATE TABLE other.cronlatch_schema ()");
     let schedule = Schedule::new(&fleet, &database);
     configure(&fleet, "a", &schedule, database.url(), "");
@@ -91,6 +94,7 @@ fn a_first_migration_that_is_still_running_in_another_schema_prevents_a_second_c
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn the_roles_script_keeps_the_privileges_of_an_application_in_the_same_schema() {
     let (cluster, fleet) = (Cluster::start(), Fleet::new());
     let database = Database::postgres_in(&cluster);

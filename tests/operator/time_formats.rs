@@ -35,6 +35,7 @@ fn check_why_by_second_and_day(database: &Database, fleet: &mut Fleet) {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn why_finds_manual_triggers_by_second_or_day_on_postgres() {
     check_why_by_second_and_day(&Database::postgres(), &mut Fleet::new());
 }

@@ -59,6 +59,7 @@ fn check_unclaimed_triggers(database: &Database, fleet: &mut Fleet) {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn unclaimed_triggers_are_listed_then_cancelled_or_missed_on_postgres() {
     check_unclaimed_triggers(&Database::postgres(), &mut Fleet::new());
 }
@@ -70,6 +71,7 @@ fn unclaimed_triggers_are_listed_then_cancelled_or_missed_on_sqlite() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_trigger_for_an_ineligible_host_is_refused_immediately() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();

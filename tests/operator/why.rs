@@ -59,6 +59,7 @@ fn check_a_stop_of_eight_days(database: &Database, fleet: &mut Fleet) {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_clean_stop_is_named_as_the_cause_on_postgres() {
     check_a_stop_of_eight_days(&Database::postgres(), &mut Fleet::new());
 }

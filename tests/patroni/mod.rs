@@ -177,37 +177,37 @@ fn jobs_halt_until_the_repair(route: Route) {
 }
 
 #[test]
-#[ignore = "needs --long"]
+#[ignore = "needs --long, PostgreSQL and Patroni"]
 fn jobs_continue_after_a_switchover_through_haproxy() {
     jobs_continue("switchover", Route::Haproxy, Patroni::switch_over);
 }
 
 #[test]
-#[ignore = "needs --long"]
+#[ignore = "needs --long, PostgreSQL and Patroni"]
 fn jobs_continue_after_the_primary_is_killed_through_haproxy() {
     jobs_continue("killed primary", Route::Haproxy, Patroni::kill_primary);
 }
 
 #[test]
-#[ignore = "needs --long"]
+#[ignore = "needs --long, PostgreSQL and Patroni"]
 fn promoting_a_lagging_standby_halts_jobs_and_alerts_through_haproxy() {
     jobs_halt_until_the_repair(Route::Haproxy);
 }
 
 #[test]
-#[ignore = "needs --long"]
+#[ignore = "needs --long, PostgreSQL and Patroni"]
 fn jobs_continue_after_a_switchover_with_a_host_list() {
     jobs_continue("switchover", Route::HostList, Patroni::switch_over);
 }
 
 #[test]
-#[ignore = "needs --long"]
+#[ignore = "needs --long, PostgreSQL and Patroni"]
 fn jobs_continue_after_the_primary_is_killed_with_a_host_list() {
     jobs_continue("killed primary", Route::HostList, Patroni::kill_primary);
 }
 
 #[test]
-#[ignore = "needs --long"]
+#[ignore = "needs --long, PostgreSQL and Patroni"]
 fn promoting_a_lagging_standby_halts_jobs_and_alerts_with_a_host_list() {
     jobs_halt_until_the_repair(Route::HostList);
 }

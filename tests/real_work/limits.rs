@@ -85,19 +85,19 @@ fn check_memory_max(unit: &str) {
 }
 
 #[test]
-#[ignore = "needs --long on x86-64"]
+#[ignore = "needs --long, x86-64 and QEMU"]
 fn memory_max_applies_to_the_whole_run_and_to_nothing_else() {
     check_memory_max("cronlatch");
 }
 
 #[test]
-#[ignore = "needs --long on x86-64"]
+#[ignore = "needs --long, x86-64 and QEMU"]
 fn an_unprivileged_daemon_enforces_memory_max() {
     check_memory_max("cronlatch-unprivileged");
 }
 
 #[test]
-#[ignore = "needs --long on x86-64"]
+#[ignore = "needs --long, x86-64 and QEMU"]
 fn cpu_quota_and_tasks_apply_to_the_whole_run_and_to_nothing_else() {
     // The kernel's count of throttled periods does not depend on the load of the real machine.
     let spin = format!("{SPIN}; grep nr_throttled /sys/fs/cgroup$(cut -d : -f 3 /proc/self/cgroup)/cpu.stat; true");
@@ -127,7 +127,7 @@ fn cpu_quota_and_tasks_apply_to_the_whole_run_and_to_nothing_else() {
 }
 
 #[test]
-#[ignore = "needs --long on x86-64"]
+#[ignore = "needs --long, x86-64 and QEMU"]
 fn limits_still_apply_after_a_restart_and_after_a_crash() {
     let limit = "limits = { memory_max = '48M' }";
     let mut vm = boot(&[
@@ -150,7 +150,7 @@ fn limits_still_apply_after_a_restart_and_after_a_crash() {
 }
 
 #[test]
-#[ignore = "needs --long on x86-64"]
+#[ignore = "needs --long, x86-64 and QEMU"]
 fn a_limit_without_its_controller_is_reported_and_the_others_apply() {
     let mut vm = boot(&[
         job("greedy", &format!("exec {ALLOCATE}"), "limits = { memory_max = '48M' }"),

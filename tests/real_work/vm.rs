@@ -9,6 +9,7 @@ use serde_json::Value;
 
 use super::script;
 use crate::support::daemon::{BINARY, in_own_session};
+use crate::support::events::known_event;
 use crate::support::scratch::{CleanupSignal, Scratch};
 use crate::support::wait::{WAIT_TIMEOUT, eventually_some};
 
@@ -66,6 +67,7 @@ impl Vm {
 
     /// Returns the events called `name` that any daemon has logged.
     pub fn events(&mut self, name: &str) -> Vec<Value> {
+        let name = known_event(name);
         let log = self.must("cat /tmp/cronlatch*.log");
         let events = log.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
         events.filter(|event| event["event"] == name).collect()

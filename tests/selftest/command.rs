@@ -23,18 +23,20 @@ fn check_guarantees_under_faults(corner: &Fixture, seed: &str) {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn guarantees_hold_under_faults_on_postgresql() {
-    check_guarantees_under_faults(&Fixture::new(|_| Database::postgres()), "3");
+    check_guarantees_under_faults(&Fixture::new(|_| Database::empty_postgres()), "3");
 }
 
 #[test]
 fn guarantees_hold_under_faults_on_sqlite() {
-    check_guarantees_under_faults(&Fixture::new(Database::sqlite_in), "4");
+    check_guarantees_under_faults(&Fixture::new(Database::empty_sqlite_in), "4");
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn selftest_cleans_up_on_sigterm() {
-    let corner = Fixture::new(|_| Database::postgres());
+    let corner = Fixture::new(|_| Database::empty_postgres());
     let mut command = corner.start(&["--for", "10m"], &[]);
     corner.wait_for_second_slot();
     kill_process(Pid::from_child(&command), Signal::TERM).unwrap();
@@ -44,7 +46,7 @@ fn selftest_cleans_up_on_sigterm() {
 
 #[test]
 fn no_daemon_survives_when_selftest_is_killed() {
-    let corner = Fixture::new(Database::sqlite_in);
+    let corner = Fixture::new(Database::empty_sqlite_in);
     let mut command = corner.start(&["--for", "10m"], &[]);
     corner.wait_for_second_slot();
     let folder = corner.scratch.path().to_str().unwrap().to_owned();
@@ -65,7 +67,7 @@ fn commands() -> Vec<String> {
 #[test]
 fn selftest_gives_up_on_an_unresponsive_database() {
     let silent = std::net::TcpListener::bind(("127.0.0.1", 0)).unwrap();
-    let corner = Fixture::new(Database::sqlite_in);
+    let corner = Fixture::new(Database::empty_sqlite_in);
     corner.lead_to(&format!("postgres://nobody@{}/none", silent.local_addr().unwrap()));
     let mut command = corner.start(&[], &[]);
     let status = eventually_some("selftest exits", WAIT_TIMEOUT, || command.try_wait().unwrap());
@@ -75,7 +77,7 @@ fn selftest_gives_up_on_an_unresponsive_database() {
 
 #[test]
 fn selftest_reports_an_unreachable_database() {
-    let corner = Fixture::new(Database::sqlite_in);
+    let corner = Fixture::new(Database::empty_sqlite_in);
     corner.lead_to("postgres://nobody@127.0.0.1:1/none");
     let output = corner.start(&[], &[]).wait_with_output().unwrap();
     let stderr = String::from_utf8_lossy(&output.stderr).into_owned();

@@ -11,7 +11,7 @@ fn guarantees_hold_on_sqlite_when_the_disk_is_temporarily_full() {
     let mut disk = None;
     let corner = Fixture::new(|folder| {
         disk = Some(SmallDisk::mount(&folder.join("disk")));
-        Database::sqlite_in(&folder.join("disk"))
+        Database::empty_sqlite_in(&folder.join("disk"))
     });
     let disk = disk.unwrap();
     let command = start(&corner, &[]);

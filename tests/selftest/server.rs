@@ -59,6 +59,7 @@ pub fn wait_until_jobs_stop(corner: &Fixture) {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn guarantees_hold_under_database_server_faults() {
     let settings = vec![("max_connections".to_owned(), CONNECTIONS.to_string())];
     let mut cluster = Cluster::start_with(Setup { settings, ..Setup::default() });
@@ -120,6 +121,7 @@ async fn take_all_connections(cluster: &Cluster) -> Vec<PgConnection> {
 
 /// No acknowledged commit is lost, because the standby received it first.
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn guarantees_hold_when_a_synchronous_standby_takes_over() {
     let runtime = Runtime::new().unwrap();
     let mut primary = Cluster::start();
@@ -138,8 +140,9 @@ fn guarantees_hold_when_a_synchronous_standby_takes_over() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL and libfaketime"]
 fn guarantees_hold_when_host_clocks_are_an_hour_off_and_drift() {
-    let corner = Fixture::new(|_| Database::postgres());
+    let corner = Fixture::new(|_| Database::empty_postgres());
     let library = libfaketime();
     for offset in ["+1h x1.01", "-1h x0.99"] {
         let env = [

@@ -105,7 +105,7 @@ async fn standard_input_is_empty_a_text_or_a_file() {
 async fn a_job_starts_with_three_streams_its_own_session_and_default_signals() {
     let stage = Fixture::new();
     let line = "ls /proc/self/fd | wc -w; grep -E 'Sig(Blk|Ign)' /proc/$$/status | cut -f 2 | sort -u; \
-                test $(ps -o sid= -p $$) = $$ && echo leader";
+                test $(cut -d ' ' -f 6 /proc/$$/stat) = $$ && echo leader";
     let (_, text) = stage.run(&stage.request(line)).await;
     // The three standard streams, and the directory that `ls` reads.
     assert_eq!(text, "4\n0000000000000000\nleader\n");

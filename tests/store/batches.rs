@@ -167,6 +167,7 @@ async fn a_cancelled_call_does_not_affect_the_rest_of_its_batch(db: &TestDb) {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL"]
 async fn a_connection_is_kept_if_a_batch_answers_the_call_that_was_opening_it_on_postgres() {
     let (db, proxy) = (TestDb::postgres().await, Proxy::to_port(cluster().port()));
     // Connecting takes far longer than a batch on an open connection.

@@ -103,6 +103,7 @@ async fn no_token_is_granted_at_or_below_the_previous_one(db: &TestDb) {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL"]
 async fn tokens_increase_although_each_session_caches_a_range() {
     let db = TestDb::postgres().await;
     db.sql("ALTER SEQUENCE fencing_tokens CACHE 100").await;

@@ -19,6 +19,7 @@ macro_rules! on_postgres {
     ($($case:ident),+ $(,)?) => {
         mod postgres {
             $(#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+            #[ignore = "needs PostgreSQL"]
             async fn $case() {
                 let db = crate::store::database::TestDb::postgres().await;
                 super::$case(&db).await;

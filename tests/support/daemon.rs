@@ -10,6 +10,7 @@ use std::time::Duration;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 
+use super::events::known_event;
 use super::wait::{WAIT_TIMEOUT, eventually, eventually_some};
 
 /// The program under test.
@@ -174,12 +175,15 @@ impl Log {
         self.lock().lines.len()
     }
 
+    #[track_caller]
     pub fn events(&self, name: &str) -> Vec<Value> {
         self.events_after(0, name)
     }
 
-    /// Returns the events called `name` that were logged after `mark`.
+    /// Returns the events called `name` that were logged after `mark`. Panics if cronlatch has no such event.
+    #[track_caller]
     pub fn events_after(&self, mark: usize, name: &str) -> Vec<Value> {
+        let name = known_event(name);
         let state = self.lock();
         let after = state.lines.iter().skip(mark);
         after.filter(|line| line.get("event").is_some_and(|event| event == name)).cloned().collect()

@@ -14,7 +14,10 @@ use tokio::runtime::Runtime;
 
 use super::machine::is_stopped;
 use super::postgres::Cluster;
+use super::template;
 use super::wait::{WAIT_TIMEOUT, eventually, eventually_some};
+
+const SQLITE_FILE: &str = "cronlatch.db";
 
 /// A database and a connection for inspecting it. Calls block, so do not use it in async tests.
 #[derive(Debug)]
@@ -89,8 +92,13 @@ pub struct MissedRange {
 }
 
 impl Database {
-    /// Creates an empty database in the shared cluster.
+    /// Creates a migrated database in the shared cluster.
     pub fn postgres() -> Self {
+        Self::at(runtime().block_on(template::copy_postgres()))
+    }
+
+    /// Creates an empty database in the shared cluster.
+    pub fn empty_postgres() -> Self {
         Self::postgres_in(Cluster::shared())
     }
 
@@ -106,10 +114,18 @@ impl Database {
         Self { url, runtime: runtime(), connection: Mutex::default() }
     }
 
-    /// Uses a SQLite file in `folder`. The first daemon creates it.
+    /// Uses the SQLite database in `folder`, and creates a migrated one if there is none.
     pub fn sqlite_in(folder: &Path) -> Self {
-        let url = format!("sqlite://{}", folder.join("cronlatch.db").display());
-        Self { url, runtime: runtime(), connection: Mutex::default() }
+        let (database, path) = (Self::empty_sqlite_in(folder), folder.join(SQLITE_FILE));
+        if !path.exists() {
+            database.runtime.block_on(template::copy_sqlite(&path));
+        }
+        database
+    }
+
+    /// Names a SQLite file in `folder`. The first daemon or `cronlatch migrate` creates it.
+    pub fn empty_sqlite_in(folder: &Path) -> Self {
+        Self::at(format!("sqlite://{}", folder.join(SQLITE_FILE).display()))
     }
 
     /// The URL to use in a configuration.

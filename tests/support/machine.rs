@@ -7,6 +7,8 @@ use std::time::Duration;
 
 use chrono::{DateTime, TimeDelta, Utc};
 
+use super::tools::require;
+
 /// The time since boot, which ledger entries use as their timestamp.
 pub fn uptime() -> Duration {
     let text = fs::read_to_string("/proc/uptime").expect("/proc is mounted");
@@ -58,6 +60,7 @@ fn stat_after_name(pid: i32) -> String {
 
 /// The path of the library that fakes a program's clock.
 pub fn libfaketime() -> PathBuf {
+    require("libfaketime");
     let folders = std::fs::read_dir("/usr/lib").unwrap().filter_map(Result::ok);
     let mut found = folders.map(|entry| entry.path().join("faketime/libfaketime.so.1")).filter(|path| path.exists());
     found.next().expect("libfaketime is installed by tests/run")

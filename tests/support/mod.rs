@@ -5,13 +5,16 @@
 //! | [`postgres`] | a throwaway PostgreSQL that can be restarted, killed and paused |
 //! | [`proxy`] | a TCP proxy that delays, stalls, drops responses and cuts connections |
 //! | [`daemon`] | a daemon process, with its log as JSON values |
-//! | [`answer`] | the exit code and output of a command |
+//! | [`output`] | the exit code and output of a command |
 //! | [`client`] | a raw HTTP/1.1 client |
 //! | [`fleet`] | several daemons with one schedule and different host names |
 //! | [`ledger`] | a file that jobs append to, and the checks that read it |
 //! | [`length`] | whether to run the long form of a test |
 //! | [`schedule`] | a builder for configuration files |
-//! | [`tables`] | database queries that do not use the store |
+//! | [`database`] | database queries that do not use the store |
+//! | [`template`] | migrated databases to copy |
+//! | [`events`] | the check that a log event exists |
+//! | [`tools`] | the check that a test declares its tools |
 //! | [`machine`] | the ledger's clock, process inspection and executable files |
 //! | [`wait`] | polling for a condition, the only code that sleeps |
 //! | [`cpu`] | limits on CPU time, relative to a reference input |
@@ -27,6 +30,7 @@ pub mod cpu;
 pub mod daemon;
 pub mod database;
 pub mod disk;
+pub mod events;
 pub mod fleet;
 pub mod ledger;
 pub mod length;
@@ -38,4 +42,6 @@ pub mod proxy;
 pub mod receiver;
 pub mod schedule;
 pub mod scratch;
+pub mod template;
+pub mod tools;
 pub mod wait;

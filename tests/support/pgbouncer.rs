@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use super::postgres::{Cluster, Port};
 use super::scratch::{CleanupSignal, Scratch, make_world_readable};
+use super::tools::require;
 use super::wait::eventually;
 
 /// A PgBouncer in transaction mode with default settings. It is killed on drop.
@@ -26,6 +27,7 @@ impl Pgbouncer {
 
     /// Like [`Self::before`], with additional lines of settings.
     pub fn before_with(cluster: &Cluster, pool_size: u32, more: &str) -> Self {
+        require("PgBouncer");
         let folder = Scratch::new("pgbouncer", CleanupSignal::Kill);
         let port = Port::reserve();
         let path = folder.path();

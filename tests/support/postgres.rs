@@ -4,16 +4,15 @@
 //! otherwise it runs as the current user. The binaries come from `CRONLATCH_TEST_PG_BIN`, or else from the newest
 //! `/usr/lib/postgresql/*/bin`. A missing server fails the test instead of skipping it.
 //!
-//! Most tests use [`Cluster::shared`], each with its own database. Faults that affect the whole server take `&mut
-//! self`, so they need a dedicated cluster from [`Cluster::start`], which takes 0.2 s.
+//! Most tests use [`Cluster::shared`], each with its own database. A test that changes roles or server settings, reads
+//! the log or disturbs the whole server needs a dedicated cluster from [`Cluster::start`], which takes 0.2 s.
 
 use std::os::unix::fs::chown;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::sync::OnceLock;
-use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
-use std::{fs, process};
+use std::{env, fs};
 
 use rustix::process::{Pid, Signal, kill_process};
 use sqlx::postgres::{PgConnection, PgRow};
@@ -31,8 +30,8 @@ pub use port::Port;
 /// The startup timeout, which allows for crash recovery.
 const START_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Numbers this process's databases, so that names are unique across clusters.
-static DATABASES: AtomicU32 = AtomicU32::new(0);
+/// The variable with the [`Cluster::address`] of the lane's server.
+pub const LANE_SERVER: &str = "CRONLATCH_TEST_LANE_SERVER";
 
 /// How a cluster is set up.
 #[derive(Clone, Debug, Default)]
@@ -59,12 +58,25 @@ pub enum Shutdown {
 #[derive(Debug)]
 pub struct Cluster {
     /// Declared first, so that its guard stops the server before `Postmaster` waits for it.
-    scratch: Scratch,
-    /// `None` while the server is stopped.
+    place: Place,
+    /// `None` while the server is stopped, or if another process owns it.
     postmaster: Option<Postmaster>,
     installation: Installation,
     setup: Setup,
-    port: Port,
+}
+
+/// Where a server keeps its files and listens.
+#[derive(Debug)]
+enum Place {
+    Own {
+        scratch: Scratch,
+        port: Port,
+    },
+    /// The server belongs to `tests/lane.rs`.
+    Lane {
+        folder: PathBuf,
+        port: u16,
+    },
 }
 
 /// The server's main process. Dropping it waits for it to exit.
@@ -98,7 +110,8 @@ impl Cluster {
         let copy =
             Command::new("cp").args(["-a", "--reflink=auto"]).arg(template).arg(scratch.path().join("data")).status();
         assert!(copy.is_ok_and(|status| status.success()), "can't copy the template cluster");
-        let mut cluster = Self { scratch, postmaster: None, installation, setup, port: Port::reserve() };
+        let place = Place::Own { scratch, port: Port::reserve() };
+        let mut cluster = Self { place, postmaster: None, installation, setup };
         cluster.boot(true);
         cluster
     }
@@ -114,8 +127,8 @@ impl Cluster {
         backup.args(["-h", "127.0.0.1", "-U", "postgres", "-X", "stream", "-R", "-c", "fast", "--no-sync"]);
         backup.arg("-p").arg(self.port().to_string()).arg("-D").arg(scratch.path().join("data"));
         assert!(backup.current_dir("/").status().is_ok_and(|status| status.success()), "pg_basebackup");
-        let (setup, port) = (self.setup.clone(), Port::reserve());
-        let mut standby = Self { scratch, postmaster: None, installation, setup, port };
+        let place = Place::Own { scratch, port: Port::reserve() };
+        let mut standby = Self { place, postmaster: None, installation, setup: self.setup.clone() };
         standby.boot(true);
         standby
     }
@@ -141,10 +154,24 @@ impl Cluster {
         self.psql("postgres", "SELECT pg_reload_conf()").await;
     }
 
-    /// The cluster shared by this test process, started on first use.
+    /// The lane's cluster if there is one. Otherwise this test process starts one on first use.
     pub fn shared() -> &'static Self {
         static SHARED: OnceLock<Cluster> = OnceLock::new();
-        SHARED.get_or_init(Self::start)
+        SHARED.get_or_init(|| {
+            let Ok(address) = env::var(LANE_SERVER) else {
+                let settings = [("shared_buffers", "256MB"), ("max_connections", "600")];
+                let settings = settings.map(|(name, value)| (name.to_owned(), value.to_owned())).to_vec();
+                return Self::start_with(Setup { settings, ..Setup::default() });
+            };
+            let (folder, port) = address.rsplit_once(':').expect("the address has a port");
+            let place = Place::Lane { folder: folder.into(), port: port.parse().expect("the port is a number") };
+            Self { place, postmaster: None, installation: Installation::find(), setup: Setup::default() }
+        })
+    }
+
+    /// The directory and the port, by which other processes find this server.
+    pub fn address(&self) -> String {
+        format!("{}:{}", self.folder().display(), self.port())
     }
 
     /// The URL of a database over TCP, without TLS. It already has a query string.
@@ -160,12 +187,18 @@ impl Cluster {
 
     /// The port on 127.0.0.1. It does not change across restarts.
     pub fn port(&self) -> u16 {
-        self.port.number()
+        match &self.place {
+            Place::Own { port, .. } => port.number(),
+            Place::Lane { port, .. } => *port,
+        }
     }
 
     /// The directory that contains `data`, `log` and the socket.
     pub fn folder(&self) -> &Path {
-        self.scratch.path()
+        match &self.place {
+            Place::Own { scratch, .. } => scratch.path(),
+            Place::Lane { folder, .. } => folder,
+        }
     }
 
     /// The directory of `postgres`, `initdb` and `pg_ctl`. On Debian it also has `pg_dump` and other clients.
@@ -281,7 +314,8 @@ impl Cluster {
     }
 
     async fn create(&self, template: &str) -> String {
-        let name = format!("test_{}_{}", process::id(), DATABASES.fetch_add(1, Ordering::Relaxed));
+        // A process ID would not be unique, because a lane lasts long enough for the kernel to reuse it.
+        let name = format!("test_{:016x}", uuid::Uuid::new_v4().as_u64_pair().1);
         let sql = format!("CREATE DATABASE {name} TEMPLATE {template}");
         // SQLSTATE 55006: a session on the template that was just closed may still be exiting.
         let create = async || match self.try_psql("postgres", &sql).await {
@@ -305,8 +339,11 @@ impl Cluster {
                 return true;
             }
             let output = self.log().split_off(log_before);
-            if may_change_port && output.contains("could not bind") {
-                self.port = Port::reserve();
+            if may_change_port
+                && output.contains("could not bind")
+                && let Place::Own { port, .. } = &mut self.place
+            {
+                *port = Port::reserve();
                 return false;
             }
             // After kill -9 the old shared memory may briefly remain in use, and a closing connection may still hold

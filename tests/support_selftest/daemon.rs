@@ -7,7 +7,7 @@ use std::time::Duration;
 use rustix::process::Signal;
 use serde_json::json;
 
-use crate::support::daemon::Daemon;
+use crate::support::daemon::{Daemon, Log};
 use crate::support::fleet::Fleet;
 use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
@@ -29,6 +29,12 @@ fn logged_events_are_found_by_name_and_fields() {
     assert_eq!(daemon.log().events("run.started").len(), 2);
     assert_eq!(daemon.log().stray_lines(), ["oops"]);
     assert!(daemon.log().events_after(1, "run.started").iter().all(|event| event["job"] == "b"));
+}
+
+#[test]
+#[should_panic(expected = "no event called \"triggers.missed\"")]
+fn an_unknown_event_name_is_rejected() {
+    Log::default().events("triggers.missed");
 }
 
 #[test]

@@ -5,4 +5,6 @@ mod daemon;
 mod ledger;
 mod postgres;
 mod proxy;
+mod template;
+mod tools;
 mod wait;

@@ -10,7 +10,7 @@ use sqlx::postgres::PgConnection;
 use sqlx::{Connection, query_scalar};
 use tokio::time::timeout;
 
-use crate::support::postgres::{Cluster, Setup, Shutdown};
+use crate::support::postgres::{Cluster, LANE_SERVER, Setup, Shutdown};
 use crate::support::proxy::{Mode, Proxy};
 use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
@@ -18,6 +18,7 @@ const SHORT: Duration = Duration::from_millis(300);
 const CHILD: &str = "CRONLATCH_SELFTEST_CHILD";
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL"]
 async fn the_shared_cluster_gives_each_test_a_database_of_its_own() {
     let cluster = Cluster::shared();
     let (one, other) = (cluster.create_database().await, cluster.create_database().await);
@@ -28,6 +29,7 @@ async fn the_shared_cluster_gives_each_test_a_database_of_its_own() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL"]
 async fn a_copied_database_has_the_tables_of_its_template() {
     let cluster = Cluster::shared();
     let template = cluster.create_database().await;
@@ -41,12 +43,14 @@ async fn a_copied_database_has_the_tables_of_its_template() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL"]
 async fn psql_prints_the_rows_of_all_statements() {
     let rows = Cluster::shared().psql("postgres", "SELECT 1, NULL, 'a b'; VALUES (true), (false)").await;
     assert_eq!(rows, "1||a b\nt\nf");
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL"]
 async fn the_unix_socket_connects_to_the_same_server() {
     let cluster = Cluster::shared();
     let mut connection = PgConnection::connect(&cluster.socket_url("postgres")).await.unwrap();
@@ -55,6 +59,7 @@ async fn the_unix_socket_connects_to_the_same_server() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL"]
 async fn server_errors_are_found_in_the_log() {
     let cluster = Cluster::start();
     assert_eq!(cluster.errors_in_log(), Vec::<String>::new());
@@ -64,6 +69,7 @@ async fn server_errors_are_found_in_the_log() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL"]
 async fn custom_settings_override_the_defaults() {
     let setting = |name: &str, value: &str| (name.to_owned(), value.to_owned());
     let settings = vec![setting("shared_buffers", "1MB"), setting("log_statement", "all")];
@@ -73,6 +79,7 @@ async fn custom_settings_override_the_defaults() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL"]
 async fn commits_survive_every_way_to_stop_the_server() {
     let mut cluster = Cluster::start();
     cluster.psql("postgres", "CREATE TABLE t (n int)").await;
@@ -93,6 +100,7 @@ async fn commits_survive_every_way_to_stop_the_server() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL"]
 async fn a_stopped_server_refuses_connections() {
     let mut cluster = Cluster::start();
     cluster.stop(Shutdown::Immediate);
@@ -102,8 +110,9 @@ async fn a_stopped_server_refuses_connections() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL"]
 async fn a_paused_backend_hangs_its_connection_and_no_other() {
-    let cluster = Cluster::shared();
+    let cluster = Cluster::start();
     let mut connection = PgConnection::connect(&cluster.url("postgres")).await.unwrap();
     let pid: i32 = query_scalar("SELECT pg_backend_pid()").fetch_one(&mut connection).await.unwrap();
     let paused = cluster.pause_backend(pid);
@@ -118,6 +127,7 @@ async fn a_paused_backend_hangs_its_connection_and_no_other() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL"]
 async fn a_paused_server_hangs_old_connections_and_new_ones() {
     let mut cluster = Cluster::start();
     let mut old = PgConnection::connect(&cluster.url("postgres")).await.unwrap();
@@ -129,6 +139,7 @@ async fn a_paused_server_hangs_old_connections_and_new_ones() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL"]
 async fn dropping_a_cluster_kills_a_paused_server() {
     let mut cluster = Cluster::start();
     let folder = cluster.folder().to_owned();
@@ -138,6 +149,7 @@ async fn dropping_a_cluster_kills_a_paused_server() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL"]
 async fn a_server_is_reachable_through_the_proxy_until_it_stalls() {
     let cluster = Cluster::shared();
     let proxy = Proxy::to_port(cluster.port());
@@ -149,6 +161,7 @@ async fn a_server_is_reachable_through_the_proxy_until_it_stalls() {
 
 /// The test runs itself as a subprocess, which takes the first branch and is then killed.
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_cluster_is_gone_after_its_test_process_was_killed() {
     if env::var_os(CHILD).is_some() {
         let folder = Cluster::shared().folder().display();
@@ -159,8 +172,9 @@ fn a_cluster_is_gone_after_its_test_process_was_killed() {
     }
     let name = "support_selftest::postgres::a_cluster_is_gone_after_its_test_process_was_killed";
     let mut child = Command::new(env::current_exe().unwrap())
-        .args(["--exact", name, "--nocapture"])
+        .args(["--include-ignored", "--exact", name, "--nocapture"])
         .env(CHILD, "1")
+        .env_remove(LANE_SERVER)
         .stdout(Stdio::piped())
         .spawn()
         .unwrap();

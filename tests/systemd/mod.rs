@@ -40,7 +40,7 @@ fn field<'a>(entry: &'a Value, name: &str) -> &'a str {
 }
 
 #[test]
-#[ignore = "needs root with containers"]
+#[ignore = "needs root with containers and systemd"]
 fn the_service_starts_reloads_and_waits_for_jobs_when_stopping() {
     let tick = job("tick", "echo \"as $(id -un)\"; grep ^0:: /proc/self/cgroup", "");
     let config = format!("{SQLITE}{AS_NOBODY}{tick}");
@@ -83,7 +83,7 @@ fn the_service_starts_reloads_and_waits_for_jobs_when_stopping() {
 }
 
 #[test]
-#[ignore = "needs root with containers"]
+#[ignore = "needs root with containers and systemd"]
 fn a_reload_fails_only_if_the_daemon_would_refuse_it() {
     let host = Host::boot("one", "[jobs");
     host.write("/etc/cronlatch/db-password", "hunter2\n");
@@ -110,7 +110,7 @@ fn a_reload_fails_only_if_the_daemon_would_refuse_it() {
 }
 
 #[test]
-#[ignore = "needs root with containers"]
+#[ignore = "needs root with containers and systemd"]
 fn the_watchdog_kills_a_frozen_daemon_and_its_jobs_and_restarts_it() {
     let lock_settings = "[lock]\nttl = \"60s\"\nheartbeat = \"1200ms\"\nkill_grace = \"500ms\"\n";
     let host = Host::boot("one", &format!("{SQLITE}{lock_settings}{AS_NOBODY}{}", first_run_lasts("long", 600)));
@@ -150,7 +150,7 @@ fn check_journal_recipes(blocked: &Host, holder: &Host, holders_run: &str) {
 }
 
 #[test]
-#[ignore = "needs root with containers"]
+#[ignore = "needs root with containers, PostgreSQL and systemd"]
 fn two_hosts_on_postgres_block_each_other_and_take_over_after_a_crash() {
     let database = Database::postgres();
     let schedule = format!(
@@ -197,7 +197,7 @@ fn two_hosts_on_postgres_block_each_other_and_take_over_after_a_crash() {
 }
 
 #[test]
-#[ignore = "needs root with containers"]
+#[ignore = "needs root with containers and systemd"]
 fn an_unprivileged_daemon_runs_jobs_as_itself_with_no_new_privileges() {
     let script = "id -un; grep -E '^(NoNewPrivs|CapBnd):' /proc/self/status | tr -d '\\t'; grep ^0:: /proc/self/cgroup; touch ~/made /tmp/made";
     let jobs = job("tells", script, "") + &system_calls_job();
@@ -230,7 +230,7 @@ fn an_unprivileged_daemon_runs_jobs_as_itself_with_no_new_privileges() {
 }
 
 #[test]
-#[ignore = "needs root with containers"]
+#[ignore = "needs root with containers and systemd"]
 fn a_frozen_or_restarted_journal_blocks_no_job_and_loses_no_event() {
     // Each run writes more than fits in the socket and in the queue's space for job output.
     let flood = job("flood", "head -c 1000000 /dev/zero | tr '\\0' x | fold -w 10000; date >>flood.ended", "");

@@ -45,7 +45,7 @@ fn hidden_processes_get_term_and_kill() {
     fs::set_permissions(file("hidden-sh"), fs::Permissions::from_mode(0o711)).unwrap();
     write_script(&file("worker"), "trap 'touch $CRONLATCH_JOB.term; exit' TERM; sleep 600 & wait");
     write_script(&file("await-worker"), "until test -e $CRONLATCH_JOB.term; do sleep 0.05; done");
-    let database = Database::sqlite_in(fleet.folder());
+    let database = Database::empty_sqlite_in(fleet.folder());
     let stubborn = "trap '' TERM; exec ./hidden-sh -c 'ls /proc/$$ || touch is-hidden; \
                     setsid -w ./hidden-sh -c \"sleep 600; touch next\"; touch next'";
     let schedule = Schedule::new(&fleet, &database).job("stubborn", NEVER, stubborn, &["timeout = \"6s\""]);

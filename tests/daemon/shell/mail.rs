@@ -12,6 +12,7 @@ use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::machine::{copy_program, write_script};
 use crate::support::schedule::{EVERY_SECOND, Schedule};
+use crate::support::tools::require;
 
 const MAILS: usize = 10;
 
@@ -33,12 +34,13 @@ fn install_exim(folder: &Path, user: &User) {
          mailbox:\n  driver = appendfile\n  file = {path}/mailbox\n  user = {uid}\n  group = {gid}\n"
     );
     fs::write(folder.join("exim.conf"), configuration).unwrap();
+    require("Exim");
     write_script(&folder.join("sendmail"), &format!("exec /usr/sbin/exim4 -C {path}/exim.conf \"$@\""));
     chown(folder, Some(uid.as_raw()), Some(gid.as_raw())).unwrap();
 }
 
 #[test]
-#[ignore = "needs Exim"]
+#[ignore = "needs no other mail server and Exim"]
 fn every_notification_is_delivered_when_it_is_logged_as_sent() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
@@ -81,6 +83,7 @@ sys.stdout.buffer.write((message["Subject"] + "\n" + message.get_content()).enco
 '"#;
 
 #[test]
+#[ignore = "needs Python"]
 fn the_message_is_valid_for_any_job_name_and_output() {
     let folder = tempfile::tempdir().unwrap();
     let sendmail = folder.path().join("sendmail");

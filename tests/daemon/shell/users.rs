@@ -67,7 +67,7 @@ fn the_home_directory_is_used_only_while_it_can_be_entered() {
     let home = fleet.folder().join("home");
     fs::create_dir(&home).unwrap();
     set_mode(fleet.folder(), 0o777);
-    let database = Database::sqlite_in(fleet.folder());
+    let database = Database::empty_sqlite_in(fleet.folder());
     configure(&fleet, &database, "pwd", &[]);
     fleet.install("a", BINARY.as_ref());
     let mut command = Command::new("setpriv");

@@ -287,6 +287,7 @@ fn write_files(folder: &Path) {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL and OpenSSL"]
 fn tls_settings_have_the_same_effect_as_in_psql() {
     let mut bench = Bench::new();
     bench.check(WITHOUT_TLS);
@@ -299,6 +300,7 @@ fn tls_settings_have_the_same_effect_as_in_psql() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL and OpenSSL"]
 fn a_self_signed_server_is_trusted_as_in_psql() {
     let mut bench = Bench::new();
     bench.database.query("ALTER SYSTEM SET ssl_max_protocol_version = 'TLSv1.2'");
@@ -308,6 +310,7 @@ fn a_self_signed_server_is_trusted_as_in_psql() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL and OpenSSL"]
 fn certificates_from_the_postgresql_manual_work_or_fail_with_a_remedy_that_works() {
     let mut bench = Bench::new();
     let shell = |bench: &Bench, script: &str| {

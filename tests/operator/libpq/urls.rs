@@ -217,6 +217,7 @@ fn write_private(path: &Path, text: &str) {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn urls_lead_to_the_same_server_as_in_psql() {
     let bench = Bench::new();
     let is_recent = bench.primary.major_version() >= 16;

@@ -11,6 +11,8 @@ use std::time::Duration;
 use chrono::{DateTime, SecondsFormat, SubsecRound, TimeDelta, Utc};
 use cronlatch::store::{Location, OpenOptions, SharedStore, open};
 
+use crate::support::template::copy_sqlite;
+
 pub use blocker::Blocker;
 use postgres::PostgresDatabase;
 pub use postgres::cluster;
@@ -32,9 +34,9 @@ impl TestDb {
 
     /// Creates a migrated SQLite database.
     pub async fn sqlite() -> Self {
-        let db = Self::Sqlite(SqliteDatabase::empty());
-        db.store().migrate().await.unwrap();
-        db
+        let database = SqliteDatabase::empty();
+        copy_sqlite(database.path()).await;
+        Self::Sqlite(database)
     }
 
     /// Creates an empty database of the same kind.

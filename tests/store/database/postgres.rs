@@ -3,11 +3,12 @@
 use std::sync::OnceLock;
 
 use chrono::{DateTime, Utc};
-use cronlatch::store::{Location, OpenOptions, open};
+use cronlatch::store::Location;
 use sqlx::{Connection, PgConnection};
 use tokio::sync::OnceCell;
 
 use crate::support::postgres::{Cluster, Setup};
+use crate::support::template::migrate;
 
 /// Grants the minimum privileges for hosts, so the whole suite checks that they are sufficient.
 const ROLES: &str = include_str!("../../../config/postgresql-roles.sql");
@@ -45,7 +46,7 @@ impl PostgresDatabase {
         let template = TEMPLATE
             .get_or_init(|| async {
                 let template = Self::empty().await;
-                open(&options(template.location())).unwrap().migrate().await.unwrap();
+                migrate(template.location()).await;
                 template.sql(&format!("{ROLES}; CREATE ROLE {HOST} LOGIN IN ROLE cronlatch_daemon")).await.unwrap();
                 template.url
             })
@@ -111,18 +112,5 @@ impl PostgresDatabase {
     pub async fn remove(self) {
         let sql = format!("DROP DATABASE {} WITH (FORCE)", self.name());
         cluster().psql("postgres", &sql).await;
-    }
-}
-
-fn options(location: Location) -> OpenOptions {
-    OpenOptions {
-        location,
-        create: true,
-        max_connections: 2,
-        listens: false,
-        call_timeout: std::time::Duration::from_secs(20),
-        heartbeat_timeout: std::time::Duration::from_secs(20),
-        cluster: None,
-        application: "cronlatch-test-template".to_owned(),
     }
 }

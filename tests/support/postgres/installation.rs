@@ -7,6 +7,7 @@ use std::process::{Command, Stdio};
 use std::{env, process, thread};
 
 use crate::support::scratch::{base, make_world_readable};
+use crate::support::tools::require;
 
 /// Names the directory of the server binaries, overriding Debian's locations.
 const BIN: &str = "CRONLATCH_TEST_PG_BIN";
@@ -33,6 +34,7 @@ pub struct User {
 impl Installation {
     /// Finds the installation, or panics with instructions.
     pub fn find() -> Self {
+        require("PostgreSQL");
         let bin = env::var_os(BIN).map(PathBuf::from).or_else(newest_debian_bin);
         let bin =
             bin.unwrap_or_else(|| panic!("no PostgreSQL server is installed: tests/run installs it, or set {BIN}"));
