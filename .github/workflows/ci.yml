@@ -30,6 +30,14 @@ jobs:
           node-version: 20
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: rustup component add clippy rustfmt
+      # .ci/run keeps its tools and the built dependencies in ~/.cache. Cargo may rebuild a dependency whose sources
+      # are newer than its build, so the registry is kept too.
+      - uses: actions/cache@v4
+        with:
+          path: |
+            ~/.cache/cronlatch
+            /usr/local/cargo/registry
+          key: check-${{ hashFiles('Cargo.*', '.cargo/*', '.ci/*', '.github/**', 'tests/install', 'tests/http/*.txt') }}
       - run: bash .ci/run
 
   package:
