@@ -159,7 +159,7 @@ impl Cluster {
         static SHARED: OnceLock<Cluster> = OnceLock::new();
         SHARED.get_or_init(|| {
             let Ok(address) = env::var(LANE_SERVER) else {
-                let settings = [("shared_buffers", "256MB"), ("max_connections", "600")];
+                let settings = [("shared_buffers", "256MB"), ("max_connections", "600"), ("max_wal_size", "256MB")];
                 let settings = settings.map(|(name, value)| (name.to_owned(), value.to_owned())).to_vec();
                 return Self::start_with(Setup { settings, ..Setup::default() });
             };
