@@ -44,7 +44,7 @@ struct Fixture {
 impl Fixture {
     fn new() -> Self {
         let fleet = Fleet::new();
-        let database = Database::empty_postgres();
+        let database = Database::postgres();
         let keys = ["overlap = \"wait\"", "wait_for = \"2m\""];
         let schedule = Schedule::new(&fleet, &database).job("job", EVERY_SECOND, &short(&fleet), &keys);
         fleet.configure("a", &schedule.on("a"));
@@ -119,7 +119,7 @@ fn a_run_is_requeued_until_a_process_can_be_created() {
 #[test]
 #[ignore = "needs PostgreSQL"]
 fn no_job_of_a_burst_is_killed_for_lack_of_descriptors() {
-    let (fleet, database) = (Fleet::new(), Database::empty_postgres());
+    let (fleet, database) = (Fleet::new(), Database::postgres());
     let (once, _) = once_in(Duration::from_secs(1));
     let add_job = |schedule: Schedule, number| {
         schedule.job(&format!("job-{number}"), &once, "sleep 0.5", &["overlap = 'wait'", "wait_for = '2m'"])

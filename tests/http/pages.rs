@@ -157,7 +157,8 @@ fn pages_report_a_database_outage_and_show_cached_data() {
     let mut cluster = Cluster::start();
     let stage = Fixture::with(Fleet::new(), Database::postgres_in(&cluster), |schedule| schedule);
     let mut browser = Browser::new(&stage.door);
-    browser.read("/").has("No problems").has("data-host=\"web-1\"");
+    eventually("the page has data to cache", WAIT_TIMEOUT, || browser.read("/").text.contains("No problems"));
+    browser.read("/").has("data-host=\"web-1\"");
     let paused = cluster.pause_all();
     // Retry slow reads: a page that waits for the database is slow every time, unlike one on a busy machine.
     let mut read = |path: &str| {
