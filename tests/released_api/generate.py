@@ -249,8 +249,10 @@ class Generator:
         """Implements the trait, which fails when it gains a required method, and calls each method."""
         methods = {item["name"]: item["inner"]["function"] for item in self.items(definition["items"])}
         self.syntax.self_type = "Self"
-        required = (f"{self.signature(name, f)} {{ loop {{}} }}" for name, f in methods.items() if not f["has_body"])
-        if any("generic" in impl["inner"]["impl"]["for"] for impl in self.items(definition["implementations"])):
+        required = [f"{self.signature(name, f)} {{ loop {{}} }}" for name, f in methods.items() if not f["has_body"]]
+        has_blanket = any("generic" in it["inner"]["impl"]["for"] for it in self.items(definition["implementations"]))
+        # A blanket implementation of required methods is for the crate's private backends, so it excludes Implementor.
+        if has_blanket and not required:
             yield f"fn f(x: Implementor) -> impl {path} {{ x }}"
         else:
             yield f"impl {path} for Implementor {{ {' '.join(required)} }}"
