@@ -16,10 +16,23 @@ use crate::support::fleet::Fleet;
 use crate::support::machine::libfaketime;
 use crate::support::output::CommandOutput;
 use crate::support::receiver::Receiver;
+use crate::support::wait::{WAIT_TIMEOUT, eventually_some};
 
 /// How long after the end of the recording a daemon resumes. By then the leases of the scenario's runs have expired and
 /// its notifications are due, while its HTTP locks and waiting runs have most of their hour left.
 pub const DOWNTIME: TimeDelta = TimeDelta::minutes(10);
+
+/// How far ahead the scenario plans its maintenance window.
+pub const WINDOW_DELAY: TimeDelta = TimeDelta::minutes(30);
+
+/// Replaces the hardware addresses in a recorded daemon's identity. No machine matches it.
+pub const RECORDED_HARDWARE: &str = r#""hardware":["HARDWARE"]"#;
+
+/// Returns the field of a file in the state directory's `daemons` that identifies the machine.
+pub fn hardware_field(record: &str) -> &str {
+    let field = regex::Regex::new(r#""hardware":\[.*?\]"#).unwrap();
+    field.find(record).expect("a daemon's record starts with its identity").as_str()
+}
 
 pub fn copy_directory(from: &Path, to: &Path) {
     assert!(Command::new("cp").args(["-rT", "--no-preserve=mode"]).args([from, to]).status().unwrap().success());
@@ -77,13 +90,39 @@ impl<'a> Restored<'a> {
     /// Starts the current daemon with the database clock set to [`DOWNTIME`] after the recording. That clock decides
     /// every expiry, so the daemon finds the same situation on any day.
     pub fn resume(&mut self) {
-        let offset = (parse_timestamp(&self.ended_at()).unwrap() + DOWNTIME - Utc::now()).num_seconds();
+        self.resume_after(DOWNTIME);
+    }
+
+    /// Like [`Self::resume`], with another downtime. No daemon may be running.
+    pub fn resume_after(&mut self, downtime: TimeDelta) {
+        let offset = (parse_timestamp(&self.ended_at()).unwrap() + downtime - Utc::now()).num_seconds();
         self.set_database_clock(
             &format!("clock_timestamp() + interval '{offset} seconds'"),
             &format!("strftime('%Y-%m-%dT%H:%M:%fZ', 'now', '{offset} seconds')"),
         );
         self.fleet.launch(MAIN_HOST);
         self.fleet.wait_until_up();
+    }
+
+    /// Starts the current daemon on another host of the scenario, after [`Self::resume`].
+    pub fn start_host(&mut self, host: &str) {
+        let config = render(&self.release.read("scenario.toml"), &self.fleet, self.database.url(), &self.webhook, host);
+        self.fleet.configure(host, &config);
+        self.fleet.launch(host);
+        self.fleet.wait_until_up();
+    }
+
+    /// Returns the bodies that the webhook has received about an incident, up to the first with the event `last`.
+    #[track_caller]
+    pub fn wait_for_alerts(&self, incident: &str, last: &str) -> Vec<Value> {
+        eventually_some(format!("the webhook receives {last} for {incident}"), WAIT_TIMEOUT, || {
+            let bodies = self.webhook.accepted().into_iter().map(|request| request.json());
+            let mut alerts: Vec<_> = bodies.filter(|body| body["incident"] == incident).collect();
+            // Delivery is at least once.
+            alerts.dedup_by_key(|body| body["notification_id"].clone());
+            alerts.truncate(alerts.iter().position(|body| body["event"] == last)? + 1);
+            Some(alerts)
+        })
     }
 
     /// The listener of the daemon that [`Self::resume`] started.

@@ -14,9 +14,11 @@ use serde_json::{Value, json};
 use siphasher::sip::SipHasher13;
 
 use super::build::Build;
-use super::fixture::{Restored, restore_state_directory};
+use super::fixture::{RECORDED_HARDWARE, Restored, hardware_field, restore_state_directory};
 use super::interface::files_below;
 use super::json::differences;
+use super::pending_operations::wait_for_cleanup;
+use super::pending_work::recorded_run;
 use super::release::{Release, for_each_release, for_each_release_since};
 use super::scenario::{MAIN_HOST, render};
 use crate::support::database::Database;
@@ -65,6 +67,44 @@ fn the_token_record_still_detects_an_older_database() {
     });
 }
 
+/// The run's lease outlasts the downtime, so only the record can free its lock.
+#[test]
+fn the_daemon_record_still_proves_that_a_run_has_stopped() {
+    for_each_release_since("0.3.0", |release| {
+        let mut restored = Restored::new(release, "postgres");
+        let runs = restored.database.runs();
+        let holder = recorded_run(&runs, "holds-all-slots", "running");
+        // A record counts only on the machine that wrote it, so it gets the identity that a first daemon finds here.
+        restored.resume();
+        restored.fleet[MAIN_HOST].kill9();
+        let records = restored.config.with_file_name(format!("state-{MAIN_HOST}")).join("daemons");
+        let own = fs::read_to_string(&files_below(&records)[0]).unwrap();
+        let instance = holder.row["instance"].as_str().unwrap();
+        let record = release.read(&format!("state/daemons/{instance}"));
+        fs::write(records.join(instance), record.replace(RECORDED_HARDWARE, hardware_field(&own))).unwrap();
+
+        restored.fleet.launch(MAIN_HOST);
+        let run = restored.database.wait_for_run(&holder.job, "is lost", |run| run.state == "lost");
+        assert_eq!(run.reason.as_deref(), Some("daemon_restarted"));
+        wait_for_cleanup(&restored, holder, "cleaned after daemon_lost");
+        Build::current().succeed(&restored.config, "lock archive -- true");
+    });
+}
+
+#[test]
+fn a_saved_alert_is_delivered_and_its_incident_ends() {
+    for_each_release_since("0.3.0", |release| {
+        let saved = release.json_lines(&format!("state/alerts-{MAIN_HOST}.json")).remove(0);
+        let queued: Value = serde_json::from_str(saved["queue"][0]["payload"].as_str().unwrap()).unwrap();
+        let mut restored = Restored::new(release, "postgres");
+        restore_state_directory(release, &restored.fleet);
+        restored.resume();
+        let alerts = restored.wait_for_alerts(&format!("database/{MAIN_HOST}"), "database_up");
+        assert_eq!(alerts.iter().map(|body| &body["event"]).collect::<Vec<_>>(), ["database_down", "database_up"]);
+        assert_eq!(alerts[0]["notification_id"], queued["notification_id"].as_str().unwrap());
+    });
+}
+
 /// Between the installation of a new binary and the upgrade, its `status` reads the record of the released daemon.
 #[test]
 fn the_load_record_still_shows_which_settings_changed() {
@@ -102,6 +142,9 @@ fn handover_state_is_accepted_and_survives_a_round_trip() {
         for list in ["runs", "put_by", "held_off"].into_iter().chain(stores_output.then_some("recordings")) {
             assert!(released[list][0] != Value::Null, "the fixture has no {list}");
         }
+        if release.is_at_least("0.3.0") {
+            assert_has_encoded_keys(&released["runs"]);
+        }
         assert_eq!(released["from"], release.version);
         let state: HandoverState = serde_json::from_str(&released.to_string()).unwrap();
         let changes = differences("state", &released, &serde_json::to_value(state).unwrap(), &[]);
@@ -114,6 +157,23 @@ fn handover_state_is_accepted_and_survives_a_round_trip() {
         let answer = crate::support::cli::run_cli(&restored.config, &arguments);
         assert_eq!(answer.code, 0, "{answer:?}");
     });
+}
+
+/// Requires the running jobs to have every key that release 0.3.0 encodes in a job's environment.
+fn assert_has_encoded_keys(runs: &Value) {
+    let values_of = |variable: &str| -> String {
+        let runs = runs.as_array().unwrap().iter();
+        runs.filter_map(|run| run["assignment"]["job"]["env"][variable].as_str()).collect()
+    };
+    for variable in ["CRONLATCH_PASS_ENV", "CRONLATCH_LINGER_MS"] {
+        assert!(!values_of(variable).is_empty(), "the fixture has no job with {variable}");
+    }
+    let extra_keys = values_of("CRONLATCH_EXTRA_KEYS");
+    let keys = "notify expect_duration store_output lock_slots inherit cluster_lock exclusive host_splay on_stop \
+                group_limits retries_elsewhere no_retry_codes prefer_hosts is_balanced";
+    for key in keys.split(' ') {
+        assert!(extra_keys.contains(&format!("\"{key}\":")), "the fixture has no job with {key}");
+    }
 }
 
 /// Shims started by a release keep running after an upgrade, so these messages pass between versions. Every release has
@@ -142,10 +202,26 @@ fn shim_messages_survive_a_round_trip() {
 fn recorded_shim_messages_survive_a_round_trip() {
     for_each_release_since("0.2.0", |release| {
         let text = release.read("shim.jsonl");
-        for kind in ["Started", "NotStarted", "Deadline", "Terminate", "LeftBehind", "ExitedBeforeStop", "Ended"] {
+        let mut kinds =
+            vec!["Started", "NotStarted", "Deadline", "Terminate", "LeftBehind", "ExitedBeforeStop", "Ended"];
+        if release.is_at_least("0.3.0") {
+            kinds.extend(["Reason", "Remarks"]);
+        }
+        for kind in kinds {
             assert!(text.contains(&format!("\"{kind}\"")), "the fixture has no {kind} message");
         }
         release.json_lines("shim.jsonl").iter().for_each(|message| assert_round_trip(release, message));
+    });
+}
+
+/// The recording provokes only one of the reasons.
+#[test]
+fn every_stop_reason_survives_a_round_trip() {
+    let reasons = "timeout cancelled replaced shutdown lease_lost daemon_lost out_of_memory signal left_behind";
+    for_each_release_since("0.3.0", |release| {
+        for reason in reasons.split(' ') {
+            assert_round_trip(release, &json!({"version": 1, "message": {"Order": {"Reason": reason}}}));
+        }
     });
 }
 

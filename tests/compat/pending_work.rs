@@ -41,13 +41,13 @@ pub fn assert_is_taken_up(release: &Release, backend: &str) {
 }
 
 #[track_caller]
-fn recorded_run<'a>(runs: &'a [Run], job: &str, state: &str) -> &'a Run {
+pub fn recorded_run<'a>(runs: &'a [Run], job: &str, state: &str) -> &'a Run {
     let found = runs.iter().find(|run| run.job == job && run.state == state);
     found.unwrap_or_else(|| panic!("the fixture has no {state} run of {job}"))
 }
 
 #[track_caller]
-fn wait_for_success(restored: &Restored<'_>, recorded: &Run) -> Run {
+pub fn wait_for_success(restored: &Restored<'_>, recorded: &Run) -> Run {
     restored.database.wait_for_run(&recorded.job, "succeeds", |run| run.id == recorded.id && run.state == "succeeded")
 }
 

@@ -10,8 +10,9 @@ use regex::Regex;
 use serde_json::json;
 
 use super::build::Build;
-use super::fixture::{Restored, copy_directory};
+use super::fixture::{RECORDED_HARDWARE, Restored, copy_directory, hardware_field};
 use super::interface::{commands, events, files_below, migrations, names};
+use super::pending_operations::assert_are_taken_up;
 use super::pending_work::assert_is_taken_up;
 use super::release::Release;
 use super::scenario::{CONFIG, MAIN_HOST, Scenario};
@@ -49,6 +50,7 @@ fn newly_recorded_fixtures_open_whole() {
     for backend in ["sqlite", "postgres"] {
         assert_opens_whole(&release, backend);
         assert_is_taken_up(&release, backend);
+        assert_are_taken_up(&release, backend);
     }
 }
 
@@ -63,6 +65,7 @@ fn record_shim_messages(build: &Build, output: &Path) {
         .job("leaves-a-process", NEVER, "sleep 600 &", &["linger = '0s'"])
         .job("lingers", NEVER, "sleep 600 &", &["linger = '1h'", "timeout = '5s'"])
         .job("times-out", NEVER, "exec sleep 600", &["timeout = '5s'"])
+        .job("fails-to-clean", NEVER, "exec sleep 600", &["timeout = '1s'", "on_stop = 'exit 1'"])
         .table("cannot-start", NEVER, &["command = ['/nonexistent']"]);
     fleet.configure("a", &schedule.on("a"));
     let mut strace = Command::new("strace");
@@ -70,7 +73,7 @@ fn record_shim_messages(build: &Build, output: &Path) {
     strace.arg(&build.binary).args(["daemon", "--config"]).arg(fleet.config_path("a")).current_dir(fleet.folder());
     let daemon = Daemon::from_command("a", &strace);
     daemon.wait_for_event("daemon.started", |_| true);
-    for job in ["fails", "leaves-a-process", "lingers", "times-out", "cannot-start"] {
+    for job in ["fails", "leaves-a-process", "lingers", "times-out", "cannot-start", "fails-to-clean"] {
         build.run(&fleet.config_path("a"), &format!("trigger {job}"));
         database.wait_for_run(job, "ends", |run| run.is_final());
     }
@@ -94,7 +97,8 @@ fn record_sqlite(build: &Build, release: &Release) {
     record_answers(build, release, "sqlite", &scenario, &now());
 }
 
-/// Ends in a database outage, so that the state directory holds a run that the database does not know.
+/// Ends in a database outage, so that the state directory holds a run that the database does not know and an
+/// undelivered alert.
 fn record_postgres(build: &Build, release: &Release) {
     let (fleet, database, proxy) = (Fleet::new(), Database::postgres(), Proxy::to_port(Cluster::shared().port()));
     let (url, output) = (proxy.url(database.url()), &release.fixtures);
@@ -102,6 +106,10 @@ fn record_postgres(build: &Build, release: &Release) {
     proxy.set(Mode::Reset);
     let ended_at = now();
     let state = fleet.folder().join(format!("state-{MAIN_HOST}"));
+    eventually("the alert about the outage is saved", WAIT_TIMEOUT, || {
+        let alerts = fs::read_to_string(state.join(format!("alerts-{MAIN_HOST}.json")));
+        alerts.is_ok_and(|text| text.contains("database_down"))
+    });
     eventually("an offline run has ended", WAIT_TIMEOUT, || {
         let files = files_below(&state).into_iter().filter(|file| file.starts_with(state.join("unrecorded")));
         // A claim that was in flight when the outage began may have committed.
@@ -111,6 +119,7 @@ fn record_postgres(build: &Build, release: &Release) {
         })
     });
     scenario.daemons.iter_mut().for_each(Daemon::kill9);
+    finish_daemon_record(&state);
     copy_directory(&state, &output.join("state"));
     fs::copy(fleet.config_path(MAIN_HOST), output.join("loaded.toml")).unwrap();
     fs::copy(fleet.folder().join("handover.json"), output.join("handover.json")).unwrap();
@@ -126,6 +135,15 @@ fn record_postgres(build: &Build, release: &Release) {
     record_answers(build, release, "postgres", &scenario, &ended_at);
 }
 
+/// Waits until the killed daemon's record shows that its processes are gone, and removes this machine's addresses.
+fn finish_daemon_record(state: &Path) {
+    let path = files_below(&state.join("daemons")).remove(0);
+    let read = || fs::read_to_string(&path).unwrap();
+    eventually("the fork server has ended", WAIT_TIMEOUT, || read().contains(r#""Closed""#));
+    let record = read();
+    fs::write(&path, record.replace(hardware_field(&record), RECORDED_HARDWARE)).unwrap();
+}
+
 /// Saves the log, the API calls, and what the release's commands report about the saved database and log.
 fn record_answers(build: &Build, release: &Release, backend: &str, scenario: &Scenario<'_>, ended_at: &str) {
     let output = &release.fixtures;
@@ -137,6 +155,9 @@ fn record_answers(build: &Build, release: &Release, backend: &str, scenario: &Sc
     let since = (runs[0].scheduled_at - chrono::TimeDelta::minutes(1)).to_rfc3339();
     let mut queries =
         Vec::from(["status", "hosts", "locks", "locks deploy", "locks pool", "runs -n 1000"].map(str::to_owned));
+    queries.extend(["locks archive", "locks tables", "locks container", "jobs pauses-later"].map(str::to_owned));
+    queries.push("why backfills 2020-01-01".to_owned());
+    queries.push("rerun backfills --since 2020-01-01 --dry-run".to_owned());
     queries.push(format!("contention --since {since}"));
     queries.push(format!("contention --since {since} --from-log log.jsonl"));
     queries.push(format!("why ticks {}", restored.database.missed_ranges("ticks")[0].from.to_rfc3339()));

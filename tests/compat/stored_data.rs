@@ -65,6 +65,9 @@ fn assert_is_complete(restored: &Restored<'_>) {
             required += " grant_log";
         }
     }
+    if restored.release.is_at_least("0.3.0") {
+        required += " cleanups pause_windows incidents job_policies former_daemons";
+    }
     for table in required.split(' ') {
         assert!(!restored.rows(table).is_empty(), "the fixture has no {table}");
     }

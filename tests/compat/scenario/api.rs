@@ -24,11 +24,11 @@ pub struct ApiCall {
 }
 
 impl ApiCall {
-    fn get(path: &str) -> Self {
+    pub(super) fn get(path: &str) -> Self {
         Self { method: "GET".to_owned(), path: path.to_owned(), ..Self::default() }
     }
 
-    fn post(path: &str, key: Option<&str>, body: Value) -> Self {
+    pub(super) fn post(path: &str, key: Option<&str>, body: Value) -> Self {
         Self { method: "POST".to_owned(), key: key.map(str::to_owned), body: Some(body), ..Self::get(path) }
     }
 
@@ -105,11 +105,16 @@ impl Scenario<'_> {
 
     /// Makes a call that must get the same response from any later version, and returns that response.
     fn repeatable_call(&mut self, call: ApiCall) -> Value {
-        let call = self.call(call);
-        assert_eq!(call.status / 100, 2, "{}: {}", call.path, call.response);
+        let call = self.successful_call(call);
         let response = call.response.clone();
         self.repeatable_calls.push(call);
         response
+    }
+
+    pub(super) fn successful_call(&mut self, call: ApiCall) -> ApiCall {
+        let call = self.call(call);
+        assert_eq!(call.status / 100, 2, "{}: {}", call.path, call.response);
+        call
     }
 
     fn call(&mut self, call: ApiCall) -> ApiCall {

@@ -4,6 +4,7 @@
 //! logs and serves in the same situations. Steps are only ever added, because earlier releases observed them.
 
 mod api;
+mod operations;
 mod pending;
 
 use std::collections::BTreeSet;
@@ -31,6 +32,9 @@ pub const CONFIG: &str = include_str!("../scenario.toml");
 /// The host that runs most of the scenario, and whose state directory is kept.
 pub const MAIN_HOST: &str = "web-2";
 
+/// The host that starts the scenario, and crashes during an upgrade.
+pub const CRASHED_HOST: &str = "web-1";
+
 /// Stands in for the next version: it accepts the upgrade, saves the handover state and exits.
 const SAVE_HANDOVER: &str = r#"
 #include <stdlib.h>
@@ -41,7 +45,9 @@ int main(void) {
 
 /// Fills in the placeholders of a configuration.
 pub fn render(template: &str, fleet: &Fleet, url: &str, webhook: &Receiver, host: &str) -> String {
-    let text = template.replace("HOST", host).replace("WEBHOOK", &webhook.url).replace("URL", url);
+    // Only the whole word, because the jobs use variables such as CRONLATCH_STOP_HOST.
+    let text = regex::Regex::new(r"\bHOST\b").unwrap().replace_all(template, host);
+    let text = text.replace("WEBHOOK", &webhook.url).replace("URL", url);
     text.replace("DIRECTORY", fleet.folder().to_str().unwrap())
 }
 
@@ -78,10 +84,11 @@ impl<'a> Scenario<'a> {
             observed: BTreeSet::new(),
             repeatable_calls: Vec::new(),
         };
-        scenario.start("web-1", &CONFIG.replace("[daemon]", "[daemon]\nmax_running_jobs = 2"));
+        scenario.start(CRASHED_HOST, &CONFIG.replace("[daemon]", "[daemon]\nmax_running_jobs = 4"));
         scenario.crash_during_upgrade();
         scenario.start(MAIN_HOST, CONFIG);
         scenario.finish_runs();
+        scenario.clean_up_for_the_crashed_host();
         scenario.request_runs_over_http();
         scenario.read_output_over_http();
         scenario.leave_runs_open();
@@ -93,6 +100,12 @@ impl<'a> Scenario<'a> {
         scenario.use_other_routes();
         scenario.use_other_api_routes();
         scenario.read_metrics();
+        scenario.leave_exclusive_locks();
+        scenario.leave_a_backfill_queued();
+        scenario.leave_pauses_planned();
+        scenario.use_forecasts_and_summaries();
+        scenario.leave_cleanups_owed();
+        scenario.leave_an_incident_open();
         scenario.sign_out_on_a_host_with_other_jobs();
         scenario.command("hosts drain web-3 --reason maintenance");
         scenario
@@ -102,12 +115,14 @@ impl<'a> Scenario<'a> {
         let (source, program) = (self.fleet.folder().join("save.c"), self.fleet.folder().join("save"));
         fs::write(&source, SAVE_HANDOVER).unwrap();
         assert!(Command::new("cc").arg(source).arg("-o").arg(&program).status().unwrap().success());
-        self.fleet.install("web-1", &program);
+        self.fleet.install(CRASHED_HOST, &program);
         self.wait_for("ticks", "succeeded");
         self.trigger("crashes", "running");
         self.trigger("blocked", "waiting");
         self.trigger("writes-file", "running");
-        // Both run slots are taken, so the handover state also has a trigger that waits for one.
+        self.trigger("tuned", "running");
+        self.trigger("takes-turns", "running");
+        // All run slots are taken, so the handover state also has a trigger that waits for one.
         let full_since = Utc::now();
         eventually("another tick is due", WAIT_TIMEOUT, || Utc::now() > full_since + TimeDelta::seconds(3));
         let due = Utc::now() + TimeDelta::seconds(12);
@@ -166,8 +181,7 @@ impl<'a> Scenario<'a> {
         for arguments in
             ["lock manual -- true", "lock shared -- true", "cancel fails", "trigger unknown", "status --check"]
         {
-            let code = self.build.run(&self.fleet.config_path(MAIN_HOST), arguments).code;
-            self.observed.insert(format!("exit `{arguments}` {code}"));
+            self.exit_code(arguments);
         }
     }
 
@@ -266,6 +280,11 @@ impl<'a> Scenario<'a> {
     #[track_caller]
     fn command(&self, arguments: &str) {
         self.build.succeed(&self.fleet.config_path(self.daemon().host()), arguments);
+    }
+
+    fn exit_code(&mut self, arguments: &str) {
+        let code = self.build.run(&self.fleet.config_path(MAIN_HOST), arguments).code;
+        self.observed.insert(format!("exit `{arguments}` {code}"));
     }
 
     #[track_caller]

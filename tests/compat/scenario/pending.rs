@@ -41,8 +41,7 @@ impl Scenario<'_> {
 
     /// Gives the two slots of the lock `pool` to an HTTP client and a run, and lets another run wait.
     pub(super) fn leave_slots_taken(&mut self) {
-        let lease = json!({"owner": "deployer", "ttl_seconds": 3_600});
-        assert_eq!(self.http().ask("POST", "/locks/pool", Some(&lease)).json()["acquired"], true);
+        self.hold_over_http("pool");
         self.trigger("holds-slot", "running");
         self.trigger("waits-for-slot", "waiting");
         self.wait_for_waiters("pool", 1);
@@ -50,7 +49,12 @@ impl Scenario<'_> {
         self.environment("slot");
     }
 
-    fn wait_for_waiters(&self, lock: &str, count: usize) {
+    pub(super) fn hold_over_http(&self, lock: &str) {
+        let lease = json!({"owner": "deployer", "ttl_seconds": 3_600});
+        assert_eq!(self.http().ask("POST", &format!("/locks/{lock}"), Some(&lease)).json()["acquired"], true);
+    }
+
+    pub(super) fn wait_for_waiters(&self, lock: &str, count: usize) {
         eventually(format!("{lock} has {count} waiters"), WAIT_TIMEOUT, || {
             self.database.rows("lock_waiters").iter().filter(|row| row["lock"] == lock).count() == count
         });
