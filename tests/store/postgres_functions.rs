@@ -89,7 +89,7 @@ fn root() -> &'static Path {
 }
 
 /// Reads the files with this extension at any depth. Paths are relative to the repository.
-fn read_files(directory: impl AsRef<Path>, extension: &str) -> BTreeMap<String, String> {
+pub(super) fn read_files(directory: impl AsRef<Path>, extension: &str) -> BTreeMap<String, String> {
     let mut files = BTreeMap::new();
     for entry in fs::read_dir(root().join(&directory)).unwrap() {
         let path = directory.as_ref().join(entry.unwrap().file_name());

@@ -1,6 +1,9 @@
 //! The schema: it is created once, by whichever host is first, and refused if it is incompatible or belongs to another
 //! cluster.
 
+mod catalog;
+mod current;
+
 use std::collections::BTreeSet;
 
 use cronlatch::fleet::ClusterName;
