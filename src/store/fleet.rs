@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 
-use super::backend::{Backend, Dialect, Sql};
+use super::backend::{Backend, Sql};
 use super::rows::{self, HOST_COLUMNS};
 use super::sessions::UiSessions;
 use super::{StoreError, TimeZones, TokenCounter};
@@ -106,13 +106,9 @@ const LEAVE: Sql = Sql::Same(
 WHERE instance = $1 OR seen_at < (SELECT own.started_at FROM hosts own WHERE own.instance = $1 AND own.name = hosts.name)",
 );
 
-pub(super) const LIVE_HOSTS: Sql =
-    Sql::Composed(|dialect| format!("SELECT {HOST_COLUMNS} FROM hosts WHERE {} ORDER BY instance", is_live(dialect)));
-
-/// Whether the daemon in a row of `hosts` has a recent heartbeat.
-pub(super) fn is_live(dialect: Dialect) -> String {
-    format!("seen_at > {}", dialect.plus_millis("cronlatch_now_v1()", "-stale_after_ms"))
-}
+pub(super) const LIVE_HOSTS: Sql = Sql::Composed(|dialect| {
+    format!("SELECT {HOST_COLUMNS} FROM hosts WHERE {} ORDER BY instance", host_is_live!(dialect, "hosts"))
+});
 
 /// Decodes a JSON array of labels. Labels that this version considers invalid are omitted, since no job here can
 /// require them.

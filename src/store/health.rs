@@ -100,7 +100,8 @@ FROM {clock} LEFT JOIN host_jobs j ON true"
 });
 
 /// Selects the jobs and targets `p` that health covers.
-pub(super) const IS_COVERED: &str = "p.digest <> '' AND (p.target = '' OR p.target IN (SELECT name FROM hosts))";
+pub(super) const IS_COVERED: &str =
+    concat!(watermark_is_active!("p"), " AND (p.target = '' OR p.target IN (SELECT name FROM hosts))");
 
 /// How many of the cluster's newest misses are searched for those that were recorded late.
 const RECENT_MISSES: u32 = 2_000;
@@ -212,14 +213,15 @@ const LATEST_LOSSES: Sql = Sql::Composed(|dialect| {
 
 /// Returns a row unless the host is alive. PostgreSQL's deletion checks the heartbeat again, in case one arrives
 /// meanwhile. On SQLite only the first statement reads the clock, so that the others cannot decide differently.
+#[rustfmt::skip]
 const FORGET_HOST: Sql = Sql::Separate {
-    postgres: "
+    postgres: concat!("
 WITH host AS MATERIALIZED (
     SELECT $1::text AS name WHERE NOT EXISTS (
-        SELECT FROM hosts WHERE name = $1 AND seen_at > cronlatch_now_v1() - stale_after_ms * interval '1 millisecond')
+        SELECT FROM hosts WHERE name = $1 AND ", host_is_live!(postgres, "hosts"), ")
 ), daemons AS (
     DELETE FROM hosts
-    WHERE name = (SELECT name FROM host) AND seen_at <= cronlatch_now_v1() - stale_after_ms * interval '1 millisecond'
+    WHERE name = (SELECT name FROM host) AND NOT ", host_is_live!(postgres, "hosts"), "
 ), jobs AS (
     UPDATE host_jobs SET forgotten = true WHERE host = (SELECT name FROM host)
 ), dismissed AS (
@@ -230,15 +232,15 @@ WITH host AS MATERIALIZED (
     UPDATE host_drains SET drained_to = greatest(drained_from, cronlatch_now_v1())
     WHERE host = (SELECT name FROM host) AND drained_to IS NULL
 )
-SELECT name FROM host",
-    sqlite: "
+SELECT name FROM host"),
+    sqlite: concat!("
 DELETE FROM hosts WHERE name = $1 AND NOT EXISTS (
     SELECT 1 FROM hosts h WHERE h.name = $1
-    AND h.seen_at > strftime('%Y-%m-%dT%H:%M:%fZ', cronlatch_now_v1(), (-h.stale_after_ms / 1000.0) || ' seconds'));
+    AND ", host_is_live!(sqlite, "h"), ");
 UPDATE host_jobs SET forgotten = true WHERE host = $1 AND $1 NOT IN (SELECT name FROM hosts);
 UPDATE incidents SET is_dismissed = true WHERE name = 'host/' || $1 AND $1 NOT IN (SELECT name FROM hosts);
 DELETE FROM cleanups WHERE host = $1 AND (is_for_own_host OR target <> '') AND $1 NOT IN (SELECT name FROM hosts);
 UPDATE host_drains SET drained_to = max(drained_from, cronlatch_now_v1())
 WHERE host = $1 AND drained_to IS NULL AND $1 NOT IN (SELECT name FROM hosts);
-SELECT $1 AS name WHERE $1 NOT IN (SELECT name FROM hosts)",
+SELECT $1 AS name WHERE $1 NOT IN (SELECT name FROM hosts)"),
 };

@@ -41,6 +41,12 @@
 //! assume that the database keeps its commits, which asynchronous failover and `synchronous_commit = off` can violate.
 //! [`Restores`] detects and repairs such a loss afterwards.
 
+// These come first, because a macro is visible only in the modules that follow it.
+#[macro_use]
+mod json_table;
+#[macro_use]
+mod predicates;
+
 pub(crate) mod alerts;
 mod backend;
 mod batch;

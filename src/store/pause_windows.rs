@@ -163,14 +163,15 @@ WHERE is_applied AND ends_at <= cronlatch_now_v1() AND NOT EXISTS (
     WHERE o.job = '' AND o.starts_at = pause_windows.starts_at AND (o.ends_at IS NULL OR o.ends_at > cronlatch_now_v1()))",
 );
 
-const PLAN: Sql = Sql::Same(
-    "INSERT INTO pause_windows (job, is_shared, starts_at, ends_at, made_by, reason, is_applied)
+#[rustfmt::skip]
+const PLAN: Sql = Sql::Same(concat!("
+INSERT INTO pause_windows (job, is_shared, starts_at, ends_at, made_by, reason, is_applied)
 SELECT job, $1 = '', $2, $3, $4, $5, job = ''
-FROM (SELECT $1 AS job UNION SELECT job FROM job_progress WHERE $1 = '' AND digest <> '') AS paused WHERE true ORDER BY job
+FROM (SELECT $1 AS job UNION SELECT job FROM job_progress p WHERE $1 = '' AND ", watermark_is_active!("p"), ") AS paused
+WHERE true ORDER BY job
 ON CONFLICT (job, is_shared, starts_at) DO UPDATE
 SET ends_at = excluded.ends_at, made_by = excluded.made_by, reason = excluded.reason, is_applied = excluded.is_applied
-RETURNING job",
-);
+RETURNING job"));
 
 const END_SHARED: Sql = Sql::Same(
     "UPDATE pause_windows SET ends_at = cronlatch_now_v1(), is_applied = (job = '')

@@ -113,9 +113,9 @@ impl<B: Backend> Silences for B {
             return Ok(());
         }
         let table = [
-            List::Texts(watched.iter().map(|it| it.job.as_str()).collect()),
-            List::Texts(watched.iter().map(|it| it.target.as_str()).collect()),
-            List::Bigints(watched.iter().map(|it| it.alert_after.map(millis)).collect()),
+            ("job", List::Texts(watched.iter().map(|it| it.job.as_str()).collect())),
+            ("target", List::Texts(watched.iter().map(|it| it.target.as_str()).collect())),
+            ("after_ms", List::Bigints(watched.iter().map(|it| it.alert_after.map(millis)).collect())),
         ];
         self.write(OPERATION, WATCH).bind(table).execute().await
     }
@@ -149,6 +149,7 @@ const ANY_ALERT: Sql = Sql::Same("SELECT job FROM silences LIMIT 1");
 
 /// Takes a table of job, target and alert delay. The advisory lock excludes a registration that retires watermarks,
 /// which also deletes their `silences` rows.
+#[rustfmt::skip]
 const WATCH: Sql = Sql::Separate {
     postgres: "
 WITH turn AS MATERIALIZED (
@@ -165,14 +166,15 @@ WHERE i.after_ms IS NOT NULL AND k.alert_after_ms IS DISTINCT FROM i.after_ms
 ORDER BY i.job, i.target
 ON CONFLICT (job, target) DO UPDATE SET alert_after_ms = excluded.alert_after_ms
 WHERE s.alert_after_ms <> excluded.alert_after_ms",
-    sqlite: "
+    sqlite: concat!("
 INSERT INTO silences AS s (job, target, alert_after_ms, watched_since)
-SELECT i.value ->> 0, i.value ->> 1, i.value ->> 2, c.now FROM cronlatch_now_v1 c CROSS JOIN json_each($1) i
-WHERE i.value ->> 2 IS NOT NULL
+SELECT i.job, i.target, i.after_ms, c.now
+FROM cronlatch_now_v1 c CROSS JOIN ", json_table!("$1", [job, target, after_ms]), "
+WHERE i.after_ms IS NOT NULL
 ON CONFLICT (job, target) DO UPDATE SET alert_after_ms = excluded.alert_after_ms
 WHERE s.alert_after_ms <> excluded.alert_after_ms;
 DELETE FROM silences WHERE (job, target) IN (
-    SELECT i.value ->> 0, i.value ->> 1 FROM json_each($1) i WHERE i.value ->> 2 IS NULL)",
+    SELECT i.job, i.target FROM ", json_table!("$1", [job, target, after_ms]), " WHERE i.after_ms IS NULL)"),
 };
 
 /// The success with which a silence began may have had a recovery too. Its end time is by a host's estimate of the clock,

@@ -10,7 +10,6 @@ use async_trait::async_trait;
 use chrono::{DateTime, Utc};
 
 use super::backend::{Backend, Sql};
-use super::fleet::is_live;
 use super::rows::{self, column};
 use super::{Fleet, HostHeartbeat, StoreError};
 use crate::fleet::{HostName, InstanceId};
@@ -107,7 +106,7 @@ impl<B: Backend> TimeZones for B {
 }
 
 const HOST_TZDATA: Sql = Sql::Composed(|dialect| {
-    let (is_live, name) = (is_live(dialect), dialect.pick("name COLLATE \"C\"", "name"));
+    let (is_live, name) = (host_is_live!(dialect, "h"), dialect.pick("name COLLATE \"C\"", "name"));
     format!(
         "SELECT instance, name, stale_after_ms, CASE WHEN tzdata_seen_at = seen_at THEN tzdata_version END AS tzdata_version
 FROM hosts h
@@ -137,8 +136,10 @@ FROM cronlatch_now_v1 c WHERE true
 ON CONFLICT DO NOTHING",
 };
 
-const REGISTERED_SCHEDULES: Sql =
-    Sql::Same("SELECT DISTINCT schedule FROM job_progress WHERE schedule IS NOT NULL AND digest <> ''");
+const REGISTERED_SCHEDULES: Sql = Sql::Same(concat!(
+    "SELECT DISTINCT schedule FROM job_progress p WHERE schedule IS NOT NULL AND ",
+    watermark_is_active!("p")
+));
 
 /// Reads the history of every zone. Zones that this version does not know are left out, since no job here can use them.
 pub(crate) async fn zone_histories(store: &dyn TimeZones) -> Result<Vec<History>, StoreError> {

@@ -16,7 +16,7 @@
 mod parameter;
 mod sql;
 
-pub(super) use self::parameter::{List, Parameter};
+pub(super) use self::parameter::{Column, List, Parameter};
 pub(super) use self::sql::{Dialect, Sql};
 use super::output::OutputWrite;
 use super::rows::{self, Row};

@@ -21,10 +21,12 @@ pub enum Parameter<'a> {
     Uuid(Option<Uuid>),
     /// An array on PostgreSQL and a JSON array on SQLite. See [`Dialect::in_list`](super::Dialect::in_list).
     List(List<'a>),
-    /// Columns of equal length. On PostgreSQL each is a parameter of its own, for `unnest`, so a table must be bound
-    /// last. On SQLite it is one JSON array of rows, for `json_each`.
-    Table(Vec<List<'a>>),
+    /// Named columns of equal length. On PostgreSQL each is a parameter of its own, for `unnest`, so a table must be
+    /// bound last. On SQLite they are one parameter, for a `json_table!` with the same names.
+    Table(Vec<Column<'a>>),
 }
+
+pub type Column<'a> = (&'static str, List<'a>);
 
 pub enum List<'a> {
     Texts(Vec<&'a str>),
@@ -89,8 +91,8 @@ impl From<&[RunId]> for Parameter<'_> {
     }
 }
 
-impl<'a, const COLUMNS: usize> From<[List<'a>; COLUMNS]> for Parameter<'a> {
-    fn from(columns: [List<'a>; COLUMNS]) -> Self {
+impl<'a, const COLUMNS: usize> From<[Column<'a>; COLUMNS]> for Parameter<'a> {
+    fn from(columns: [Column<'a>; COLUMNS]) -> Self {
         Self::Table(columns.into())
     }
 }

@@ -14,7 +14,8 @@ use crate::store::rows::{Row, between, column};
 impl<B: Backend> Outbox for B {
     async fn subscribe(&self, jobs: &[(&str, &str, bool)]) -> Result<(), StoreError> {
         let (names, digests, successes) = jobs.iter().copied().collect();
-        let table = [List::Texts(names), List::Texts(digests), List::Booleans(successes)];
+        let table =
+            [("job", List::Texts(names)), ("digest", List::Texts(digests)), ("successes", List::Booleans(successes))];
         self.write("register the jobs with notifications", SUBSCRIBE).bind(table).execute().await
     }
 
@@ -130,15 +131,16 @@ fn undelivered(row: &impl Row) -> Result<Undelivered, StoreError> {
 }
 
 /// Rows are inserted in key order, so that daemons that start together cannot deadlock on PostgreSQL.
+#[rustfmt::skip]
 const SUBSCRIBE: Sql = Sql::Separate {
     postgres: "
 INSERT INTO subscriptions (job, digest, successes)
 SELECT * FROM unnest($1::text[], $2::text[], $3::boolean[]) EXCEPT SELECT job, digest, successes FROM subscriptions
 ORDER BY 1, 2, 3
 ON CONFLICT DO NOTHING",
-    sqlite: "
+    sqlite: concat!("
 INSERT OR IGNORE INTO subscriptions (job, digest, successes)
-SELECT value ->> 0, value ->> 1, value ->> 2 FROM json_each($1)",
+SELECT job, digest, successes FROM ", json_table!("$1", [job, digest, successes])),
 };
 
 /// SQLite cannot parse `ON CONFLICT` after a `FROM` without a `WHERE`.
@@ -153,12 +155,12 @@ ON CONFLICT (id, destination) DO NOTHING"
 
 const ENQUEUE: Sql = Sql::Composed(|dialect| enqueue_if(dialect, "true"));
 
-const QUIET_SINCE: Sql = Sql::Same(
-    "SELECT h.seen_at FROM hosts h
+#[rustfmt::skip]
+const QUIET_SINCE: Sql = Sql::Same(concat!("
+SELECT h.seen_at FROM hosts h
 WHERE NOT EXISTS (SELECT 1 FROM incidents)
-  AND NOT EXISTS (SELECT 1 FROM hosts n WHERE n.name = h.name AND n.instance <> h.instance AND n.started_at >= h.seen_at)
-ORDER BY h.seen_at LIMIT 1",
-);
+  AND NOT ", host_has_restarted!("h"), "
+ORDER BY h.seen_at LIMIT 1"));
 
 const OPEN_INCIDENTS: Sql = Sql::Same("SELECT name, destination, is_dismissed FROM incidents ORDER BY name");
 
@@ -289,7 +291,8 @@ WHERE job NOT IN (SELECT job FROM runs WHERE state IN ('waiting', 'claimed', 'ru
 const PRUNE_SILENCES: Sql = Sql::Composed(|dialect| {
     format!(
         "DELETE FROM silences
-WHERE (job, target) IN (SELECT job, target FROM job_progress WHERE digest = '' AND removed_at < {})",
+WHERE (job, target) IN (SELECT job, target FROM job_progress p WHERE {} AND removed_at < {})",
+        watermark_is_retired!("p"),
         dialect.plus("cronlatch_now_v1()", "-168 hours")
     )
 });

@@ -79,7 +79,7 @@ fn bind(query: Statement<'static>, parameter: Parameter<'_>) -> Statement<'stati
         Parameter::Time(time) => query.bind(time),
         Parameter::Uuid(uuid) => query.bind(uuid),
         Parameter::List(list) => bind_array(query, list),
-        Parameter::Table(columns) => columns.into_iter().fold(query, bind_array),
+        Parameter::Table(columns) => columns.into_iter().map(|(_, list)| list).fold(query, bind_array),
     }
 }
 

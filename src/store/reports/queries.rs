@@ -137,30 +137,30 @@ ORDER BY id LIMIT 1000",
 );
 
 const JOB_STATUS: Sql = Sql::Composed(|dialect| {
-    let clock = dialect.clock();
+    let (clock, is_paused) = (dialect.clock(), paused_now!("j", "c.now"));
     format!(
-        "SELECT coalesce(j.paused AND (j.paused_until IS NULL OR j.paused_until > c.now), false) AS paused,
+        "SELECT coalesce({is_paused}, false) AS paused,
        j.paused_by, j.paused_reason, j.paused_at, j.paused_until, j.pruned_through, p.target, p.caught_up_through, c.now
 FROM {clock} JOIN cronlatch_job_pauses_v1 j ON j.name = $1 LEFT JOIN job_progress p ON p.job = j.name
 ORDER BY p.target"
     )
 });
 
-const LAST_OUTCOMES: Sql = Sql::Composed(|dialect| latest_runs(dialect, "p.digest <> ''"));
+const LAST_OUTCOMES: Sql = Sql::Composed(|dialect| latest_runs(dialect, watermark_is_active!("p")));
 
 /// The job's `last_success_at` bounds the search, because no later run succeeded. A job that changed from running on
 /// every host to running on one has two targets.
-const LAST_SUCCESSES: Sql = Sql::Same(
-    "SELECT job, max(succeeded_at) AS succeeded_at FROM (
+#[rustfmt::skip]
+const LAST_SUCCESSES: Sql = Sql::Same(concat!("
+SELECT job, max(succeeded_at) AS succeeded_at FROM (
     SELECT p.job, coalesce((
         SELECT r.finished_at FROM runs r
         WHERE r.job = p.job AND r.target = p.target AND r.state = 'succeeded' AND r.scheduled_at <= j.last_success_at
         ORDER BY r.scheduled_at DESC LIMIT 1), CASE WHEN p.target = '' THEN j.last_success_at END) AS succeeded_at
     FROM job_progress p JOIN jobs j ON j.name = p.job
-    WHERE p.digest <> '' AND p.target IN ('', $1) AND j.last_success_at IS NOT NULL
+    WHERE ", watermark_is_active!("p"), " AND p.target IN ('', $1) AND j.last_success_at IS NOT NULL
 ) found
-WHERE succeeded_at IS NOT NULL GROUP BY job ORDER BY job",
-);
+WHERE succeeded_at IS NOT NULL GROUP BY job ORDER BY job"));
 
 const KNOWN_HOSTS: Sql = Sql::Composed(|_| format!("SELECT {HOST_COLUMNS} FROM hosts ORDER BY name, started_at"));
 

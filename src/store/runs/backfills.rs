@@ -91,11 +91,11 @@ impl<B: Backend> Backfills for B {
     ) -> Result<Vec<(DateTime<Utc>, Target)>, StoreError> {
         let ManualRequest { job, by, reason, even_if_paused, .. } = request;
         let columns = [
-            List::Uuids(reruns.iter().map(|_| Uuid::now_v7()).collect()),
-            List::Uuids(reruns.iter().map(|_| *RunId::generate().as_uuid()).collect()),
-            List::Times(reruns.iter().map(|(of, _)| of.scheduled_at).collect()),
-            List::Texts(reruns.iter().map(|(_, target)| target.as_str()).collect()),
-            List::Uuids(reruns.iter().map(|(of, _)| *of.run.as_uuid()).collect()),
+            ("request", List::Uuids(reruns.iter().map(|_| Uuid::now_v7()).collect())),
+            ("run", List::Uuids(reruns.iter().map(|_| *RunId::generate().as_uuid()).collect())),
+            ("rerun_at", List::Times(reruns.iter().map(|(of, _)| of.scheduled_at).collect())),
+            ("target", List::Texts(reruns.iter().map(|(_, target)| target.as_str()).collect())),
+            ("rerun_of", List::Uuids(reruns.iter().map(|(of, _)| *of.run.as_uuid()).collect())),
         ];
         let query = self.write_and_notify("queue a backfill", QUEUE).bind(job).bind(by).bind(reason.as_ref());
         let query = query.bind(*even_if_paused).bind(repeats_successes).bind(columns);
@@ -129,20 +129,22 @@ fn registered_schedule(row: &impl Row) -> Result<RegisteredSchedule, StoreError>
 
 const SCHEDULES: Sql = Sql::Composed(|dialect| {
     format!(
-        "SELECT job, target, schedule, caught_up_through FROM job_progress WHERE job {} AND digest <> ''",
-        dialect.in_list("$1")
+        "SELECT job, target, schedule, caught_up_through FROM job_progress p WHERE job {} AND {}",
+        dialect.in_list("$1"),
+        watermark_is_active!("p")
     )
 });
 
 /// With `splay`, a time near the end of a pause is due only after it, and runs.
 const PAUSED_TIMES: Sql = Sql::Composed(|dialect| {
     let end = format!("{}(coalesce(u.paused_until, c.now), c.now)", dialect.least());
+    let is_active = watermark_is_active!("p");
     let delay = "(-coalesce(p.start_delay_ms, (SELECT max(y.start_delay_ms) FROM job_policies y
                                                WHERE y.job = p.job AND y.digest = p.digest), 0))";
     format!(
         "SELECT p.target, u.paused_from, {} AS paused_until
          FROM {} CROSS JOIN job_progress p JOIN pauses u ON u.job = p.job
-         WHERE p.job = $1 AND p.digest <> '' AND {end} > p.caught_up_through",
+         WHERE p.job = $1 AND {is_active} AND {end} > p.caught_up_through",
         dialect.plus_millis(&end, delay),
         dialect.clock()
     )
@@ -165,29 +167,30 @@ const QUEUE: Sql = Sql::Composed(|dialect| {
     Dialect::Sqlite => format!(
         "INSERT INTO requests (id, kind, job, host, made_by, made_at, reason, even_if_paused, rerun_of, rerun_at, done_at,
                                outcome, is_backfill)
-         SELECT i.value ->> 0, 'start', $1, nullif(i.value ->> 3, ''), $2, {made_at}, $3, $4, i.value ->> 4, i.value ->> 2,
+         SELECT i.request, 'start', $1, nullif(i.target, ''), $2, {made_at}, $3, $4, i.rerun_of, i.rerun_at,
                 c.now, 'claimed', true
-         FROM cronlatch_now_v1 c CROSS JOIN json_each($6) i
+         FROM cronlatch_now_v1 c CROSS JOIN {reruns}
          WHERE NOT EXISTS ({blocking_runs}) AND NOT EXISTS (
              SELECT 1 FROM requests q
-             WHERE q.rerun_at = i.value ->> 2 AND q.job = $1 AND q.done_at IS NULL AND i.value ->> 3 IN ('', q.host))
+             WHERE q.rerun_at = i.rerun_at AND q.job = $1 AND q.done_at IS NULL AND i.target IN ('', q.host))
          RETURNING rerun_at, coalesce(host, '') AS target;
          INSERT INTO runs (id, job, scheduled_at, target, origin, trigger, state, reason, created_at, wait_until, resource,
                            start_deadline_ms, start_by, reruns_left, owed, backlog)
-         SELECT i.value ->> 1, $1, q.made_at, i.value ->> 3, q.id, 'manual', 'waiting', 'rerun', q.done_at, {until},
+         SELECT i.run, $1, q.made_at, i.target, q.id, 'manual', 'waiting', 'rerun', q.done_at, {until},
                 coalesce(p.resource, 'job:' || $1) || iif(q.host IS NULL OR p.cluster_lock, '', '@' || q.host),
                 coalesce(p.start_deadline_ms, 300000), {until}, coalesce(p.reruns_left, 0), true, true
-         FROM json_each($6) i CROSS JOIN requests q ON q.id = i.value ->> 0
+         FROM {reruns} CROSS JOIN requests q ON q.id = i.request
          LEFT JOIN (SELECT y.* FROM jobs j JOIN job_policies y ON y.job = j.name AND y.digest = j.digest
                     WHERE j.name = $1 LIMIT 1) p",
-        made_at = dialect.plus_millis("c.now", "(i.key + 1 - json_array_length($6))"),
+        reruns = json_table!("$6", [request, run, rerun_at, target, rerun_of]),
+        made_at = dialect.plus_millis("c.now", "(i.row_index + 1 - json_array_length($6))"),
         until = dialect.plus_millis("q.done_at", "coalesce(p.owed_wait_ms, 604800000)"),
         blocking_runs = sqlite_runs_for!(
             "1",
             "",
             "$1",
-            "i.value ->> 2",
-            "r.target = i.value ->> 3 AND (+r.state IN ('waiting', 'claimed', 'running') OR r.state = 'succeeded' AND NOT $5)"
+            "i.rerun_at",
+            "r.target = i.target AND (+r.state IN ('waiting', 'claimed', 'running') OR r.state = 'succeeded' AND NOT $5)"
         ),
     ),
 }

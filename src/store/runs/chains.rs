@@ -76,7 +76,7 @@ impl<B: Backend> Chains for B {
         let pairs = jobs.iter().flat_map(|(job, after)| after.iter().map(|upstream| (job.as_str(), upstream.as_str())));
         let (downstream, upstream) = pairs.unzip();
         let query = self.write("register job dependencies", REGISTER_UPSTREAMS).unprepared();
-        query.bind(names).bind([List::Texts(downstream), List::Texts(upstream)]).execute().await
+        query.bind(names).bind([("job", List::Texts(downstream)), ("upstream", List::Texts(upstream))]).execute().await
     }
 
     async fn dependencies(&self) -> Result<Vec<Dependency>, StoreError> {
@@ -91,7 +91,7 @@ impl<B: Backend> Chains for B {
     ) -> Result<Vec<(String, DateTime<Utc>)>, StoreError> {
         let (jobs, since) = jobs.iter().copied().unzip();
         let query = self.read("list failed triggers", FAILED_TRIGGERS).unprepared();
-        let query = query.bind(before).bind(limit).bind([List::Texts(jobs), List::Times(since)]);
+        let query = query.bind(before).bind(limit).bind([("job", List::Texts(jobs)), ("since", List::Times(since))]);
         query.map(|row| Ok((column(row, "job")?, column(row, "scheduled_at")?))).await
     }
 
@@ -107,7 +107,7 @@ impl<B: Backend> Chains for B {
 
     async fn runs_for(&self, triggers: &[(&str, DateTime<Utc>)]) -> Result<Vec<(DateTime<Utc>, RunRow)>, StoreError> {
         let (jobs, times) = triggers.iter().copied().unzip();
-        let query = self.read("read runs", RUNS_FOR).bind([List::Texts(jobs), List::Times(times)]);
+        let query = self.read("read runs", RUNS_FOR).bind([("job", List::Texts(jobs)), ("at", List::Times(times))]);
         query.map(|row| Ok((column(row, "counts_for")?, rows::run_row(row)?))).await
     }
 
@@ -146,8 +146,9 @@ fn dependency(row: &impl Row) -> Result<Dependency, StoreError> {
 
 /// Also removes the dependencies of jobs that no host has any more. The advisory lock keeps hosts that disagree about
 /// the dependencies from deadlocking. A cluster without dependencies does not wait for it.
+#[rustfmt::skip]
 const REGISTER_UPSTREAMS: Sql = Sql::Separate {
-    postgres: "
+    postgres: concat!("
 WITH turn AS MATERIALIZED (
     SELECT pg_advisory_xact_lock(1668246384, 1) WHERE cardinality($2::text[]) > 0 OR EXISTS (SELECT FROM job_upstreams)
 ), wanted AS MATERIALIZED (
@@ -155,31 +156,31 @@ WITH turn AS MATERIALIZED (
 ), gone AS (
     DELETE FROM job_upstreams u USING turn
     WHERE (u.job IN (SELECT unnest($1::text[]))
-           OR NOT EXISTS (SELECT FROM job_progress p WHERE p.job = u.job AND p.digest <> ''))
+           OR NOT ", job_is_active!("u.job"), ")
       AND (u.job, u.upstream) NOT IN (SELECT job, upstream FROM wanted)
 )
 INSERT INTO job_upstreams (job, upstream, since) SELECT job, upstream, cronlatch_now_v1() FROM wanted
-ON CONFLICT DO NOTHING",
-    sqlite: "
+ON CONFLICT DO NOTHING"),
+    sqlite: concat!("
 DELETE FROM job_upstreams AS u
 WHERE (u.job IN (SELECT value FROM json_each($1))
-       OR NOT EXISTS (SELECT 1 FROM job_progress p WHERE p.job = u.job AND p.digest <> ''))
-  AND (u.job, u.upstream) NOT IN (SELECT value ->> 0, value ->> 1 FROM json_each($2));
+       OR NOT ", job_is_active!("u.job"), ")
+  AND (u.job, u.upstream) NOT IN (SELECT i.job, i.upstream FROM ", json_table!("$2", [job, upstream]), ");
 INSERT INTO job_upstreams (job, upstream, since)
-SELECT i.value ->> 0, i.value ->> 1, c.now FROM cronlatch_now_v1 c CROSS JOIN json_each($2) i WHERE true
-ON CONFLICT DO NOTHING",
+SELECT i.job, i.upstream, c.now FROM cronlatch_now_v1 c CROSS JOIN ", json_table!("$2", [job, upstream]), " WHERE true
+ON CONFLICT DO NOTHING"),
 };
 
-const DEPENDENCIES: Sql = Sql::Same(
-    "SELECT u.job, u.upstream, u.since, j.pruned_through FROM job_upstreams u JOIN jobs j ON j.name = u.job
-WHERE EXISTS (SELECT 1 FROM job_progress p WHERE p.job = u.job AND p.digest <> '')",
-);
+#[rustfmt::skip]
+const DEPENDENCIES: Sql = Sql::Same(concat!("
+SELECT u.job, u.upstream, u.since, j.pruned_through FROM job_upstreams u JOIN jobs j ON j.name = u.job
+WHERE ", job_is_active!("u.job")));
 
 /// `OFFSET 0` makes PostgreSQL probe the trigger index for each failure, instead of joining all successes.
 const FAILED_TRIGGERS: Sql = Sql::Composed(|dialect| {
     let jobs = dialect.pick(
         "unnest($3::text[], $4::timestamptz[]) AS i (job, since) JOIN",
-        "(SELECT value ->> 0 AS job, value ->> 1 AS since FROM json_each($3)) i CROSS JOIN",
+        concat!(json_table!("$3", [job, since]), " CROSS JOIN"),
     );
     let fence = dialect.pick("OFFSET 0", "");
     format!(
@@ -262,10 +263,10 @@ FROM unnest($1::text[], $2::timestamptz[]) AS i (job, at) CROSS JOIN LATERAL cro
     ),
     Dialect::Sqlite => format!(
         sqlite_runs_for!(
-            "i.value ->> 1 AS counts_for, {0}, NULL AS output_tail",
-            "json_each($1) i CROSS JOIN",
-            "i.value ->> 0",
-            "i.value ->> 1",
+            "i.at AS counts_for, {0}, NULL AS output_tail",
+            concat!(json_table!("$1", [job, at]), " CROSS JOIN"),
+            "i.job",
+            "i.at",
             "true"
         ),
         RUN_COLUMNS

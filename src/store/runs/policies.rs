@@ -52,18 +52,18 @@ impl<B: Backend> Policies for B {
         }
         let numbers = |of: fn(&Job) -> Option<i64>| List::Bigints(entries.iter().map(|(job, ..)| of(job)).collect());
         let columns = [
-            List::Texts(entries.iter().map(|(job, ..)| job.name.as_str()).collect()),
-            List::Texts(entries.iter().map(|(_, digest, _)| *digest).collect()),
-            List::Texts(entries.iter().map(|(.., upstream)| *upstream).collect()),
-            List::Texts(entries.iter().map(|(job, ..)| job.resource.as_str()).collect()),
-            numbers(|job| Some(millis(job.start_deadline))),
-            numbers(|job| Some(job.max_reruns().into())),
-            numbers(|job| Some(millis(job.start_delay))),
-            numbers(|job| Some(millis(WaitPolicy::of(job).owed_wait()))),
-            numbers(|job| WaitPolicy::of(job).lock_wait().map(millis)),
-            List::Booleans(entries.iter().map(|(job, ..)| WaitPolicy::of(job).replaces()).collect()),
-            numbers(|job| Some(WaitPolicy::of(job).max_backlog.into())),
-            List::Booleans(entries.iter().map(|(job, ..)| job.extra_keys().cluster_lock).collect()),
+            ("job", List::Texts(entries.iter().map(|(job, ..)| job.name.as_str()).collect())),
+            ("digest", List::Texts(entries.iter().map(|(_, digest, _)| *digest).collect())),
+            ("upstream", List::Texts(entries.iter().map(|(.., upstream)| *upstream).collect())),
+            ("resource", List::Texts(entries.iter().map(|(job, ..)| job.resource.as_str()).collect())),
+            ("start_deadline_ms", numbers(|job| Some(millis(job.start_deadline)))),
+            ("reruns_left", numbers(|job| Some(job.max_reruns().into()))),
+            ("start_delay_ms", numbers(|job| Some(millis(job.start_delay)))),
+            ("owed_wait_ms", numbers(|job| Some(millis(WaitPolicy::of(job).owed_wait())))),
+            ("lock_wait_ms", numbers(|job| WaitPolicy::of(job).lock_wait().map(millis))),
+            ("replaces", List::Booleans(entries.iter().map(|(job, ..)| WaitPolicy::of(job).replaces()).collect())),
+            ("max_backlog", numbers(|job| Some(WaitPolicy::of(job).max_backlog.into()))),
+            ("cluster_lock", List::Booleans(entries.iter().map(|(job, ..)| job.extra_keys().cluster_lock).collect())),
         ];
         for statement in [CONFIRM, FORGET] {
             self.write("register waiting policies", statement).unprepared().execute().await?;
@@ -79,7 +79,7 @@ impl<B: Backend> Policies for B {
             return Ok(());
         }
         let query = self.write("register start delays", HOST_DELAYS).unprepared().bind(host);
-        query.bind([List::Texts(names), List::Bigints(delays)]).execute().await
+        query.bind([("job", List::Texts(names)), ("delay", List::Bigints(delays))]).execute().await
     }
 
     async fn closed_by_pause(
@@ -156,26 +156,31 @@ const FORGET: Sql = Sql::Composed(|dialect| {
 
 /// Rows are written in key order, so that daemons that start together do not deadlock.
 const REGISTER: Sql = Sql::Composed(|dialect| {
-    let values = dialect.pick(
-        "i.*, c.now FROM cronlatch_now_v1() AS c (now), unnest($1::text[], $2::text[], $3::text[], $4::text[], $5::bigint[],
-    $6::bigint[], $7::bigint[], $8::bigint[], $9::bigint[], $10::boolean[], $11::bigint[], $12::boolean[]) AS i",
-        "value ->> 0, value ->> 1, value ->> 2, value ->> 3, value ->> 4, value ->> 5, value ->> 6, value ->> 7,
-    value ->> 8, value ->> 9, value ->> 10, value ->> 11, cronlatch_now_v1() FROM json_each($1)",
-    );
+    const COLUMNS: &str = "job, digest, upstream, resource, start_deadline_ms, reruns_left, start_delay_ms,
+    owed_wait_ms, lock_wait_ms, replaces, max_backlog, cluster_lock";
+    #[rustfmt::skip]
+    const JSON_TABLE: &str = json_table!("$1", [
+        job, digest, upstream, resource, start_deadline_ms, reruns_left, start_delay_ms,
+        owed_wait_ms, lock_wait_ms, replaces, max_backlog, cluster_lock,
+    ]);
+    let values = match dialect {
+        Dialect::Postgres => format!(
+            "{COLUMNS}, c.now FROM cronlatch_now_v1() AS c (now), unnest(
+    $1::text[], $2::text[], $3::text[], $4::text[], $5::bigint[], $6::bigint[], $7::bigint[],
+    $8::bigint[], $9::bigint[], $10::boolean[], $11::bigint[], $12::boolean[]) AS i ({COLUMNS})"
+        ),
+        Dialect::Sqlite => format!("{COLUMNS}, cronlatch_now_v1() FROM {JSON_TABLE}"),
+    };
     let recently = dialect.plus("excluded.seen_at", "-1 hour");
     format!(
-        "INSERT INTO job_policies (job, digest, upstream, resource, start_deadline_ms, reruns_left, start_delay_ms,
-                          owed_wait_ms, lock_wait_ms, replaces, max_backlog, cluster_lock, seen_at)
+        "INSERT INTO job_policies ({COLUMNS}, seen_at)
 SELECT DISTINCT {values} WHERE true ORDER BY 1, 2, 3
 ON CONFLICT (job, digest, upstream) DO UPDATE SET seen_at = excluded.seen_at WHERE job_policies.seen_at < {recently}"
     )
 });
 
 const HOST_DELAYS: Sql = Sql::Composed(|dialect| {
-    let delays = dialect.pick(
-        "unnest($2::text[], $3::bigint[]) AS i (job, delay)",
-        "(SELECT value ->> 0 AS job, value ->> 1 AS delay FROM json_each($2)) AS i",
-    );
+    let delays = dialect.pick("unnest($2::text[], $3::bigint[]) AS i (job, delay)", json_table!("$2", [job, delay]));
     format!(
         "UPDATE job_progress AS w SET start_delay_ms = i.delay FROM {delays}
 WHERE w.job = i.job AND w.target = $1 AND w.start_delay_ms IS DISTINCT FROM i.delay"
@@ -187,13 +192,13 @@ WHERE w.job = i.job AND w.target = $1 AND w.start_delay_ms IS DISTINCT FROM i.de
 ///
 /// A per-host job is left out if the run's host knows it and is not eligible for it. That host then has no watermark.
 const DOWNSTREAM: Sql = Sql::Composed(|dialect| {
-    let stale_at = dialect.plus_millis("h.seen_at", "h.stale_after_ms");
+    let (is_live, has_restarted) = (host_is_live!(dialect, "h"), host_has_restarted!("h"));
+    let is_active = watermark_is_active!("w");
     format!(
         "WITH daemons AS (
     SELECT instance, true AS is_live FROM runs WHERE id = $1
     UNION ALL
-    SELECT h.instance, {stale_at} > cronlatch_now_v1() FROM hosts h
-    WHERE NOT EXISTS (SELECT 1 FROM hosts n WHERE n.name = h.name AND n.instance <> h.instance AND n.started_at >= h.seen_at)
+    SELECT h.instance, {is_live} FROM hosts h WHERE NOT {has_restarted}
 )
 SELECT p.job, p.digest, u.upstream, p.resource, p.start_deadline_ms, p.reruns_left,
        CASE WHEN p.cluster_lock THEN '' ELSE r.target END AS lock_host, coalesce((
@@ -202,7 +207,7 @@ SELECT p.job, p.digest, u.upstream, p.resource, p.start_deadline_ms, p.reruns_le
         FROM daemons m JOIN job_definitions d ON d.instance = m.instance AND d.job = p.job) AS versions
     ORDER BY is_live DESC, is_same DESC LIMIT 1), false) AND (
     r.target = '' OR NOT EXISTS (SELECT 1 FROM job_definitions d WHERE d.job = p.job AND d.instance = r.instance)
-    OR EXISTS (SELECT 1 FROM job_progress w WHERE w.job = p.job AND w.target IN ('', r.target) AND w.digest <> '')
+    OR EXISTS (SELECT 1 FROM job_progress w WHERE w.job = p.job AND w.target IN ('', r.target) AND {is_active})
 ) AS is_defined
 FROM runs r JOIN job_policies p ON p.upstream = r.job JOIN job_policies u ON u.job = p.job AND u.digest = p.digest
 WHERE r.id = $1 ORDER BY p.job, p.seen_at DESC, p.digest, u.upstream"

@@ -9,9 +9,9 @@ use sqlx::sqlite::SqliteRow;
 
 use super::encoding::{json, timestamp};
 use super::{SqliteStore, Statement, decode};
-use crate::store::backend::{self, Access, Backend, Decoder, Dialect, List, Parameter};
+use crate::store::backend::{self, Access, Backend, Column, Decoder, Dialect, List, Parameter};
 use crate::store::output::OutputWrite;
-use crate::store::{Fleet, HostHeartbeat, LockUse, StoreError};
+use crate::store::{Fleet, HostHeartbeat, LockUse, StoreError, json_table};
 
 /// Waking the caller for a row takes longer than reading it, so beyond this number it collects rows at intervals. The
 /// simulator's clock stands still during a statement, so it cannot.
@@ -95,7 +95,7 @@ fn bind(query: Statement<'static>, parameter: Parameter<'_>) -> Statement<'stati
         Parameter::Time(time) => query.bind(time.map(timestamp)),
         Parameter::Uuid(uuid) => query.bind(uuid.map(String::from)),
         Parameter::List(list) => query.bind(json(&values(list))),
-        Parameter::Table(columns) => query.bind(json(&rows(columns))),
+        Parameter::Table(columns) => query.bind(json_table::encode(rows(columns))),
     }
 }
 
@@ -109,11 +109,9 @@ fn values(list: List<'_>) -> Vec<Value> {
     }
 }
 
-fn rows(columns: Vec<List<'_>>) -> Vec<Vec<Value>> {
-    let mut rows: Vec<Vec<Value>> = Vec::new();
-    for column in columns.into_iter().map(values) {
-        rows.resize(column.len(), Vec::new());
-        rows.iter_mut().zip(column).for_each(|(row, value)| row.push(value));
-    }
-    rows
+/// Turns columns into one object for each row.
+fn rows(columns: Vec<Column<'_>>) -> impl Iterator<Item = Value> {
+    let mut columns: Vec<_> = columns.into_iter().map(|(name, list)| (name, values(list))).collect();
+    let count = columns.first().map_or(0, |(_, values)| values.len());
+    (0..count).map(move |row| columns.iter_mut().map(|(name, values)| (*name, values[row].take())).collect())
 }

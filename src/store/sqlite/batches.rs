@@ -9,12 +9,12 @@ use serde_json::{Value, json};
 use sqlx::sqlite::SqliteRow;
 use tokio::time::Instant;
 
-use super::encoding::{self, raw_token, timestamp, ttl_modifier};
+use super::encoding::{raw_token, timestamp, ttl_modifier};
 use super::transaction::Transaction;
 use super::{SqliteStore, sql};
 use crate::store::batch::{ClaimRequest, FinishRequest, HoldRequest, Queue, ReleaseRequest, Reply, Role};
 use crate::store::rows::millis;
-use crate::store::{Claim, StoreError, WhenHeld};
+use crate::store::{Claim, StoreError, WhenHeld, json_table};
 use crate::trigger::Origin;
 
 /// A request that has a batch statement.
@@ -24,7 +24,7 @@ pub(super) trait Request: Send {
     /// The lock, and the job if the statement checks its other runs. Only the first request for each is batched.
     fn subjects(&self) -> (&str, Option<&str>);
 
-    /// The elements that `SQL` documents.
+    /// The fields that the `json_table!` of `SQL` lists.
     fn to_json(&self, place: usize) -> Value;
 }
 
@@ -66,7 +66,7 @@ fn encode<R: Request>(requests: &[R]) -> String {
         let (lock, job) = request.subjects();
         locks.insert(lock) && job.is_none_or(|job| jobs.insert(job))
     });
-    encoding::json(&distinct.map(|(request, place)| request.to_json(place)).collect::<Vec<_>>())
+    json_table::encode(distinct.map(|(request, place)| request.to_json(place)))
 }
 
 /// Whether `CLAIM_BATCH` covers a claim: it is for a scheduled trigger, replaces no run and involves no numbered slot.
@@ -86,23 +86,23 @@ impl Request for ClaimRequest {
 
     fn to_json(&self, place: usize) -> Value {
         let Claim { run, trigger, attempt, kind, claimant, start_deadline, reruns_left, .. } = &self.0;
-        json!([
-            place,
-            claimant.resource.as_str(),
-            claimant.owner.reveal(),
-            ttl_modifier(claimant.ttl),
-            claimant.owner.public().as_str(),
-            claimant.host.as_str(),
-            claimant.instance.to_string(),
-            run.to_string(),
-            trigger.job.as_str(),
-            timestamp(trigger.scheduled_at),
-            trigger.target.as_str(),
-            attempt,
-            kind.as_str(),
-            millis(*start_deadline),
-            reruns_left,
-        ])
+        json!({
+            "place": place,
+            "resource": claimant.resource.as_str(),
+            "owner": claimant.owner.reveal(),
+            "ttl_modifier": ttl_modifier(claimant.ttl),
+            "public_owner": claimant.owner.public().as_str(),
+            "host": claimant.host.as_str(),
+            "instance": claimant.instance.to_string(),
+            "run": run.to_string(),
+            "job": trigger.job.as_str(),
+            "scheduled_at": timestamp(trigger.scheduled_at),
+            "target": trigger.target.as_str(),
+            "attempt": attempt,
+            "kind": kind.as_str(),
+            "start_deadline_ms": millis(*start_deadline),
+            "reruns_left": reruns_left,
+        })
     }
 }
 
@@ -115,23 +115,23 @@ impl Request for FinishRequest {
 
     fn to_json(&self, place: usize) -> Value {
         let (key, result) = self;
-        json!([
-            place,
-            key.resource.as_str(),
-            key.owner.reveal(),
-            key.token.get(),
-            key.owner.public().as_str(),
-            key.run.to_string(),
-            result.state.as_str(),
-            timestamp(result.finished_at),
-            result.started_at.map(timestamp),
-            result.exit_code,
-            result.signal,
-            result.reason,
-            result.output_tail,
-            result.cpu.map(millis),
-            result.memory_peak_kib.map(|kib| i64::try_from(kib).unwrap_or(i64::MAX)),
-        ])
+        json!({
+            "place": place,
+            "resource": key.resource.as_str(),
+            "owner": key.owner.reveal(),
+            "token": key.token.get(),
+            "public_owner": key.owner.public().as_str(),
+            "run": key.run.to_string(),
+            "state": result.state.as_str(),
+            "finished_at": timestamp(result.finished_at),
+            "started_at": result.started_at.map(timestamp),
+            "exit_code": result.exit_code,
+            "signal": result.signal,
+            "reason": result.reason,
+            "output_tail": result.output_tail,
+            "cpu_ms": result.cpu.map(millis),
+            "memory_peak_kib": result.memory_peak_kib.map(|kib| i64::try_from(kib).unwrap_or(i64::MAX)),
+        })
     }
 }
 
@@ -144,16 +144,16 @@ impl Request for HoldRequest {
 
     fn to_json(&self, place: usize) -> Value {
         let (acquire, holder) = self;
-        json!([
-            place,
-            acquire.resource.as_str(),
-            acquire.owner.reveal(),
-            ttl_modifier(acquire.ttl),
-            acquire.owner.public().as_str(),
-            holder.host.as_str(),
-            holder.user,
-            holder.command,
-        ])
+        json!({
+            "place": place,
+            "resource": acquire.resource.as_str(),
+            "owner": acquire.owner.reveal(),
+            "ttl_modifier": ttl_modifier(acquire.ttl),
+            "public_owner": acquire.owner.public().as_str(),
+            "host": holder.host.as_str(),
+            "user": holder.user,
+            "command": holder.command,
+        })
     }
 }
 
@@ -166,6 +166,6 @@ impl Request for ReleaseRequest {
 
     fn to_json(&self, place: usize) -> Value {
         let (resource, owner, token) = self;
-        json!([place, resource.as_str(), owner.reveal(), raw_token(*token)])
+        json!({"place": place, "resource": resource.as_str(), "owner": owner.reveal(), "token": raw_token(*token)})
     }
 }

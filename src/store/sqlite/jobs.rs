@@ -4,8 +4,9 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use chrono::{DateTime, Utc};
+use serde_json::json;
 
-use super::encoding::{json, timestamp};
+use super::encoding::timestamp;
 use super::transaction::Transaction;
 use super::{SqliteStore, run_last, sql};
 use crate::fleet::InstanceId;
@@ -13,7 +14,7 @@ use crate::job::JobName;
 use crate::store::rows::{self, Row, column, millis};
 use crate::store::{
     CatchUpPlan, Disagreement, JobProgress, JobRegistration, JobRow, Jobs, PauseRequest, Paused, PausedJob,
-    ProgressQuery, Resumed, StoreError,
+    ProgressQuery, Resumed, StoreError, json_table,
 };
 
 #[async_trait]
@@ -24,11 +25,16 @@ impl Jobs for SqliteStore {
         jobs: &[JobRegistration],
         known_for: Duration,
     ) -> Result<(), StoreError> {
-        let entries = jobs.iter().map(|seen| {
-            let (job, target) = (seen.job.as_str(), seen.target.as_str());
-            (job, &seen.digest, target, millis(seen.start_delay), seen.has_watermark(), &seen.schedule)
-        });
-        let listed = json(&entries.collect::<Vec<_>>());
+        let listed = json_table::encode(jobs.iter().map(|seen| {
+            json!({
+                "job": seen.job.as_str(),
+                "digest": seen.digest,
+                "target": seen.target.as_str(),
+                "start_delay_ms": millis(seen.start_delay),
+                "has_watermark": seen.has_watermark(),
+                "schedule": seen.schedule,
+            })
+        }));
         let instance = instance.to_string();
         let mut transaction = self.begin("register jobs").await?;
         transaction.all(sqlx::query(sql::REGISTER).bind(listed.clone())).await?;
@@ -116,8 +122,8 @@ impl Jobs for SqliteStore {
     }
 
     async fn progress(&self, queries: &[ProgressQuery]) -> Result<Vec<JobProgress>, StoreError> {
-        let keys: Vec<_> = queries.iter().map(|query| (query.job.as_str(), query.target.as_str())).collect();
-        let keys = json(&keys);
+        let keys = queries.iter().map(|query| json!({"job": query.job.as_str(), "target": query.target.as_str()}));
+        let keys = json_table::encode(keys);
         let mut call = self.work.call("read catch-up progress").await?;
         let query = |sql: &'static str| sqlx::query(sql).bind(keys.clone());
         let watermarks = call.run(|connection| query(sql::PROGRESS_JOBS).fetch_all(connection)).await?;

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use chrono::TimeDelta;
-use serde_json::{Value, json};
+use serde_json::json;
 use uuid::Uuid;
 
 use super::transaction::Transaction;
@@ -15,7 +15,7 @@ use crate::fleet::InstanceId;
 use crate::lock::{EXCLUSIVE, FencingToken, Resource};
 use crate::store::queues::{self, CommandTurn, HeldInTurn, Limits, LockQueues, NEAR_THE_FRONT, Place, Waiter};
 use crate::store::rows::{self, Row, column};
-use crate::store::{Acquire, Acquired, CommandHolder, Holder, StoreError};
+use crate::store::{Acquire, Acquired, CommandHolder, Holder, StoreError, json_table};
 
 /// How often a waiter polls if it cannot be woken.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
@@ -204,7 +204,7 @@ impl Transaction {
     }
 
     pub(super) async fn keep_places(&mut self, places: &[Place]) -> Result<(), StoreError> {
-        let places: Value = places.iter().map(|it| json!([it.run.to_string(), it.lock, it.slots])).collect();
-        self.all(sqlx::query(sql::KEEP_PLACES).bind(places.to_string())).await.map(drop)
+        let places = places.iter().map(|it| json!({"run": it.run.to_string(), "lock": it.lock, "slots": it.slots}));
+        self.all(sqlx::query(sql::KEEP_PLACES).bind(json_table::encode(places))).await.map(drop)
     }
 }

@@ -31,7 +31,9 @@ WITH swift AS MATERIALIZED (
     SELECT ",
     host_columns!(),
     " FROM hosts
-    WHERE seen_at > cronlatch_now_v1() - stale_after_ms * interval '1 millisecond' AND instance <> $1
+    WHERE ",
+    host_is_live!(postgres, "hosts"),
+    " AND instance <> $1
 )
 SELECT live.*, counter.*, cronlatch_now_v1() AS now,
        (extract(epoch FROM cronlatch_now_v1() - transaction_timestamp()) * 1000000)::bigint AS took_us

@@ -3,10 +3,11 @@
 pub const REGISTER: &str = "SELECT cronlatch_register_v3($1, $2, $3, $4, $5, $6, $7, $8)";
 
 /// Each live daemon's digest of the jobs that differ between daemons. Reads only `hosts` if all schedule digests match.
-pub const DISAGREEMENTS: &str = "
+#[rustfmt::skip]
+pub const DISAGREEMENTS: &str = concat!("
 WITH live AS MATERIALIZED (
     SELECT instance, name, schedule_digest
-    FROM hosts WHERE seen_at > cronlatch_now_v1() - stale_after_ms * interval '1 millisecond'
+    FROM hosts WHERE ", host_is_live!(postgres, "hosts"), "
 ), odd AS (
     SELECT d.job FROM job_definitions d JOIN live l ON l.instance = d.instance
     WHERE (SELECT min(schedule_digest) <> max(schedule_digest) FROM live)
@@ -16,7 +17,7 @@ WITH live AS MATERIALIZED (
 )
 SELECT o.job, d.digest, l.name
 FROM odd o CROSS JOIN live l LEFT JOIN job_definitions d ON d.job = o.job AND d.instance = l.instance
-ORDER BY o.job COLLATE \"C\", d.digest COLLATE \"C\" NULLS LAST, l.name COLLATE \"C\"";
+ORDER BY o.job COLLATE \"C\", d.digest COLLATE \"C\" NULLS LAST, l.name COLLATE \"C\"");
 
 pub const PAUSE: &str = "SELECT outcome, paused_from, closed FROM cronlatch_pause_v2($1, $2, $3, $4)";
 
@@ -24,11 +25,13 @@ pub const RESUME: &str = "SELECT outcome, paused_from, closed FROM cronlatch_res
 
 pub const APPLY_PAUSE_WINDOW: &str = "SELECT cronlatch_apply_pause_window_v1($1) AS closed";
 
+#[rustfmt::skip]
 macro_rules! pause_columns {
     () => {
-        "SELECT j.name AS job, cronlatch_now_v1() AS now, j.paused_at, j.paused_until, j.paused_by, j.paused_reason, \
-                j.paused AND (j.paused_until IS NULL OR j.paused_until > cronlatch_now_v1()) AS paused \
-         FROM cronlatch_job_pauses_v1 j "
+        concat!("SELECT j.name AS job, cronlatch_now_v1() AS now, \
+                j.paused_at, j.paused_until, j.paused_by, j.paused_reason, \
+                ", paused_now!("j", "cronlatch_now_v1()"), " AS paused \
+         FROM cronlatch_job_pauses_v1 j ")
     };
 }
 
@@ -39,38 +42,44 @@ SELECT count(*) AS under_way FROM runs
 WHERE job = $1 AND state IN ('waiting', 'claimed', 'running') AND state <> 'waiting'";
 
 /// The live daemons that define a job.
-pub const JOB_HOSTS: &str = "
+#[rustfmt::skip]
+pub const JOB_HOSTS: &str = concat!("
 SELECT h.name, h.draining,
-       EXISTS (SELECT FROM job_progress p WHERE p.job = d.job AND p.target = h.name AND p.digest <> '') AS own_triggers
+       EXISTS (SELECT FROM job_progress p
+               WHERE p.job = d.job AND p.target = h.name AND ", watermark_is_active!("p"), ") AS own_triggers
 FROM job_definitions d JOIN hosts h ON h.instance = d.instance
-WHERE d.job = $1 AND h.seen_at > cronlatch_now_v1() - h.stale_after_ms * interval '1 millisecond'
-ORDER BY h.name COLLATE \"C\"";
+WHERE d.job = $1 AND ", host_is_live!(postgres, "h"), "
+ORDER BY h.name COLLATE \"C\"");
 
 /// Finds a live daemon with a different definition of a job.
-pub const OTHER_DEFINITION: &str = "
+#[rustfmt::skip]
+pub const OTHER_DEFINITION: &str = concat!("
 SELECT h.name FROM job_definitions d JOIN hosts h ON h.instance = d.instance
 WHERE d.job = $1 AND d.digest <> $2
-  AND h.seen_at > cronlatch_now_v1() - h.stale_after_ms * interval '1 millisecond'
-LIMIT 1";
+  AND ", host_is_live!(postgres, "h"), "
+LIMIT 1");
 
-pub const JOB_NAMES: &str = "
+#[rustfmt::skip]
+pub const JOB_NAMES: &str = concat!("
 SELECT j.name AS job FROM jobs j
-WHERE EXISTS (SELECT FROM job_progress p WHERE p.job = j.name AND p.digest <> '') ORDER BY j.name COLLATE \"C\"";
+WHERE ", job_is_active!("j.name"), " ORDER BY j.name COLLATE \"C\"");
 
 /// Jobs that no daemon defines any more. The definitions of a dead daemon do not count once its host has restarted.
-pub const FORMER_JOBS: &str = "
+#[rustfmt::skip]
+pub const FORMER_JOBS: &str = concat!("
 WITH had AS MATERIALIZED (
     SELECT DISTINCT d.job FROM job_definitions d JOIN hosts h ON h.instance = d.instance
-    WHERE NOT EXISTS (SELECT FROM hosts n WHERE n.name = h.name AND n.instance <> h.instance AND n.started_at >= h.seen_at)
+    WHERE NOT ", host_has_restarted!("h"), "
 )
 SELECT j.name AS job FROM jobs j
-WHERE EXISTS (SELECT FROM job_progress p WHERE p.job = j.name AND p.digest <> '')
+WHERE ", job_is_active!("j.name"), "
   AND NOT EXISTS (SELECT FROM had WHERE had.job = j.name) AND EXISTS (SELECT FROM had)
-ORDER BY j.name COLLATE \"C\"";
+ORDER BY j.name COLLATE \"C\"");
 
+#[rustfmt::skip]
 pub const PAUSED_JOBS: &str = concat!(
     pause_columns!(),
-    "WHERE j.paused AND (j.paused_until IS NULL OR j.paused_until > cronlatch_now_v1()) ORDER BY j.name COLLATE \"C\""
+    "WHERE ", paused_now!("j", "cronlatch_now_v1()"), " ORDER BY j.name COLLATE \"C\""
 );
 
 pub const PROGRESS_JOBS: &str = "

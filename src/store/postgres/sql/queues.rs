@@ -33,17 +33,18 @@ INSERT INTO lock_limits (lock, instance, slots)
 SELECT i.lock, $1, i.slots FROM unnest($2::text[], $3::integer[]) AS i (lock, slots)
 ON CONFLICT (lock, instance) DO UPDATE SET slots = excluded.slots";
 
-pub const LIMITS: &str = "
+#[rustfmt::skip]
+pub const LIMITS: &str = concat!("
 SELECT lock, coalesce(min(slots) FILTER (WHERE is_setting), max(slots)) AS slots, min(slots) AS in_force FROM (
     SELECT m.lock, m.slots, true AS is_setting FROM lock_limits m JOIN hosts h ON h.instance = m.instance
-    WHERE h.seen_at > cronlatch_now_v1() - h.stale_after_ms * interval '1 millisecond'
+    WHERE ", host_is_live!(postgres, "h"), "
     UNION ALL
     SELECT s.lock, s.slots, false FROM lock_slots s JOIN distributed_locks l ON l.resource = s.resource
     WHERE l.token = s.token AND l.expires_at > cronlatch_now_v1() AND s.slots IS NOT NULL
     UNION ALL
     SELECT lock, slots, false FROM cronlatch_queue_v1 WHERE is_present AND is_ready
 ) AS limits
-GROUP BY lock";
+GROUP BY lock");
 
 pub const PRUNE_QUEUES: &str = "
 WITH places AS (

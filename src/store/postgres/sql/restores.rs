@@ -27,11 +27,12 @@ SELECT cronlatch_now_v1() AS now, (SELECT max(created_at) FROM runs) AS newest_r
         FROM distributed_locks WHERE released_at IS NULL) AS longest_ttl_ms";
 
 /// The time through which each job's triggers are accounted for.
-pub const RESTORE_PROGRESS: &str = "
+#[rustfmt::skip]
+pub const RESTORE_PROGRESS: &str = concat!("
 SELECT p.job, p.target, greatest(p.caught_up_through, j.pruned_through) AS settled_through
 FROM job_progress p JOIN jobs j ON j.name = p.job
-WHERE p.digest <> '' AND greatest(p.caught_up_through, j.pruned_through) < $1
-ORDER BY p.job COLLATE \"C\", p.target COLLATE \"C\"";
+WHERE ", watermark_is_active!("p"), " AND greatest(p.caught_up_through, j.pruned_through) < $1
+ORDER BY p.job COLLATE \"C\", p.target COLLATE \"C\"");
 
 pub const RESTORE_ROWS: &str = "
 SELECT scheduled_at FROM runs

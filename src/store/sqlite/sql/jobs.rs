@@ -1,11 +1,18 @@
 //! Statements for job definitions, pauses and catch-up.
 
-/// Registers jobs and writes only rows that changed. `$1` is a JSON array of `[name, digest, target, start delay, has
-/// watermark, schedule]`.
-pub const REGISTER: &str = "
+/// The jobs that a daemon registers.
+macro_rules! registrations {
+    () => {
+        json_table!("$1", [job, digest, target, start_delay_ms, has_watermark, schedule])
+    };
+}
+
+/// Registers jobs and writes only rows that changed.
+#[rustfmt::skip]
+pub const REGISTER: &str = concat!("
 INSERT INTO jobs (name, digest)
-SELECT i.value ->> 0, i.value ->> 1 FROM json_each($1) i WHERE true
-ON CONFLICT (name) DO UPDATE SET digest = excluded.digest WHERE jobs.digest <> excluded.digest";
+SELECT i.job, i.digest FROM ", registrations!(), " WHERE true
+ON CONFLICT (name) DO UPDATE SET digest = excluded.digest WHERE jobs.digest <> excluded.digest");
 
 /// Whether a registration leaves the schedule unchanged. Older releases store it without the last pair, `local_times`.
 macro_rules! same_schedule {
@@ -16,95 +23,92 @@ macro_rules! same_schedule {
 }
 
 /// Whether the job was removed within the last week. It then counts as edited, so that the triggers since are recorded.
+#[rustfmt::skip]
 macro_rules! returns {
     () => {
-        "(p.digest = '' AND p.removed_at > strftime('%Y-%m-%dT%H:%M:%fZ', excluded.seen_at, '-7 days'))"
+        concat!("(", watermark_is_retired!("p"), "
+            AND p.removed_at > strftime('%Y-%m-%dT%H:%M:%fZ', excluded.seen_at, '-7 days'))")
     };
 }
 
 /// Creates or updates catch-up watermarks. An edited job does not apply its new schedule to the time before the edit.
 /// If its former schedule is known, that time is accounted for with it. Otherwise it is skipped, except for triggers
 /// whose claims may still be in flight. A trigger that was claimed early under another `run_on` does not run again.
-pub const REGISTER_PROGRESS: &str = concat!(
-    "
+#[rustfmt::skip]
+pub const REGISTER_PROGRESS: &str = concat!("
 INSERT INTO job_progress AS p (job, target, digest, caught_up_through, seen_at, schedule, schedule_of)
-SELECT i.value ->> 0, i.value ->> 2, i.value ->> 1,
+SELECT i.job, i.target, i.digest,
        max(CASE WHEN k.job IS NULL THEN strftime('%Y-%m-%dT%H:%M:%fZ', c.now, '-' || ($2 / 1000.0) || ' seconds')
-                ELSE strftime('%Y-%m-%dT%H:%M:%fZ', c.now, '-' || (10 + (i.value ->> 3) / 1000.0) || ' seconds') END,
+                ELSE strftime('%Y-%m-%dT%H:%M:%fZ', c.now, '-' || (10 + i.start_delay_ms / 1000.0) || ' seconds') END,
            coalesce((SELECT max(r.scheduled_at) FROM runs r
-                     WHERE r.job = i.value ->> 0 AND r.origin = 'schedule' AND (r.target = '') <> (i.value ->> 2 = '')
+                     WHERE r.job = i.job AND r.origin = 'schedule' AND (r.target = '') <> (i.target = '')
                        AND r.scheduled_at BETWEEN strftime('%Y-%m-%dT%H:%M:%fZ', c.now, (-$2 / 1000.0) || ' seconds')
                            AND strftime('%Y-%m-%dT%H:%M:%fZ', c.now, (2 - $2 / 1000.0) || ' seconds')), '')),
-       c.now, i.value ->> 5, i.value ->> 1
-FROM cronlatch_now_v1 c CROSS JOIN json_each($1) i
-LEFT JOIN job_progress k ON k.job = i.value ->> 0 AND k.target = i.value ->> 2
-WHERE i.value ->> 4 AND (k.digest IS NOT (i.value ->> 1) OR k.schedule_of IS NOT (i.value ->> 1)
-                         OR k.seen_at < strftime('%Y-%m-%dT%H:%M:%fZ', c.now, '-1 day'))
+       c.now, i.schedule, i.digest
+FROM cronlatch_now_v1 c CROSS JOIN ", registrations!(), "
+LEFT JOIN job_progress k ON k.job = i.job AND k.target = i.target
+WHERE i.has_watermark AND (k.digest IS NOT i.digest OR k.schedule_of IS NOT i.digest
+                           OR k.seen_at < strftime('%Y-%m-%dT%H:%M:%fZ', c.now, '-1 day'))
 ON CONFLICT (job, target) DO UPDATE
 SET digest = excluded.digest, seen_at = excluded.seen_at,
     schedule = excluded.schedule, schedule_of = excluded.schedule_of, removed_at = NULL,
-    former_schedule = CASE WHEN ",
-    returns!(),
-    " THEN p.schedule
+    former_schedule = CASE WHEN ", returns!(), " THEN p.schedule
                            WHEN p.schedule_of IS NOT p.digest THEN NULL
-                           WHEN ",
-    same_schedule!(),
-    " OR p.digest = excluded.digest THEN p.former_schedule
+                           WHEN ", same_schedule!(), " OR p.digest = excluded.digest THEN p.former_schedule
                            ELSE p.schedule END,
     -- An edit ends catch-up only if it changes the schedule.
     former_since = CASE WHEN p.digest = excluded.digest OR p.former_schedule = p.schedule
-                          OR p.schedule_of = p.digest AND ",
-    same_schedule!(),
-    "
+                          OR p.schedule_of = p.digest AND ", same_schedule!(), "
                         THEN p.former_since ELSE p.edited_at END,
-    edited_at = CASE WHEN p.digest = excluded.digest OR p.schedule_of = p.digest AND ",
-    same_schedule!(),
-    "
+    edited_at = CASE WHEN p.digest = excluded.digest OR p.schedule_of = p.digest AND ", same_schedule!(), "
                      THEN p.edited_at ELSE excluded.seen_at END,
-    caught_up_through = CASE WHEN p.digest = excluded.digest OR p.schedule IS NOT NULL AND (p.schedule_of = p.digest OR ",
-    returns!(),
-    ")
+    caught_up_through = CASE WHEN p.digest = excluded.digest
+                               OR p.schedule IS NOT NULL AND (p.schedule_of = p.digest OR ", returns!(), ")
                              THEN p.caught_up_through
-                             ELSE max(p.caught_up_through, excluded.caught_up_through) END"
-);
+                             ELSE max(p.caught_up_through, excluded.caught_up_through) END");
 
 /// Retires watermarks that must not be reused if an edit is reverted: those of a job that changed between running on
 /// every host and on one, and those of a job that this host no longer serves.
-pub const REGISTER_KIND: &str = "
-UPDATE job_progress SET digest = '', removed_at = NULL
-FROM json_each($1) i
-WHERE job = i.value ->> 0 AND (digest <> '' OR removed_at IS NOT NULL)
-  AND ((target = '') <> (i.value ->> 2 = '') OR target = i.value ->> 2 AND NOT i.value ->> 4)";
+#[rustfmt::skip]
+pub const REGISTER_KIND: &str = concat!("
+UPDATE job_progress AS p SET digest = ", retired_digest!(), ", removed_at = NULL
+FROM ", registrations!(), "
+WHERE p.job = i.job AND (", watermark_is_active!("p"), " OR p.removed_at IS NOT NULL)
+  AND ((p.target = '') <> (i.target = '') OR p.target = i.target AND NOT i.has_watermark)");
 
-pub const REGISTER_DEFINITION: &str = "
+#[rustfmt::skip]
+pub const REGISTER_DEFINITION: &str = concat!("
 INSERT INTO job_definitions (job, instance, digest, seen_at)
-SELECT i.value ->> 0, $2, i.value ->> 1, c.now FROM cronlatch_now_v1 c CROSS JOIN json_each($1) i WHERE true
+SELECT i.job, $2, i.digest, c.now FROM cronlatch_now_v1 c CROSS JOIN ", registrations!(), " WHERE true
 ON CONFLICT (job, instance) DO UPDATE SET digest = excluded.digest, seen_at = excluded.seen_at
-WHERE job_definitions.digest <> excluded.digest";
+WHERE job_definitions.digest <> excluded.digest");
 
-pub const UNREGISTER: &str = "
+#[rustfmt::skip]
+pub const UNREGISTER: &str = concat!("
 DELETE FROM job_definitions
-WHERE instance = $2 AND job NOT IN (SELECT i.value ->> 0 FROM json_each($1) i)
-RETURNING job";
+WHERE instance = $2 AND job NOT IN (SELECT i.job FROM ", registrations!(), ")
+RETURNING job");
 
 /// Retires the watermark of a removed job that no other daemon defines. Recent definitions without a host count,
 /// because a starting daemon registers its jobs before its first heartbeat.
-pub const RETIRE_PROGRESS: &str = "
-UPDATE job_progress SET digest = '', removed_at = (SELECT now FROM cronlatch_now_v1)
-WHERE job = $1 AND digest <> '' AND target IN (SELECT '' UNION ALL SELECT name FROM hosts WHERE instance = $2)
+#[rustfmt::skip]
+pub const RETIRE_PROGRESS: &str = concat!("
+UPDATE job_progress SET digest = ", retired_digest!(), ", removed_at = (SELECT now FROM cronlatch_now_v1)
+WHERE job = $1 AND ", watermark_is_active!("job_progress"), "
+  AND target IN (SELECT '' UNION ALL SELECT name FROM hosts WHERE instance = $2)
   AND NOT EXISTS (
     SELECT 1 FROM job_definitions d LEFT JOIN hosts h ON h.instance = d.instance
     WHERE d.job = job_progress.job
       AND (h.name = job_progress.target
            OR job_progress.target = '' AND (
-               h.name IS NOT NULL OR d.seen_at > strftime('%Y-%m-%dT%H:%M:%fZ', (SELECT now FROM cronlatch_now_v1), '-1 minute'))))";
+               h.name IS NOT NULL OR d.seen_at > strftime('%Y-%m-%dT%H:%M:%fZ', (SELECT now FROM cronlatch_now_v1), '-1 minute'))))");
 
 /// Each live daemon's digest of the jobs that differ between daemons. Reads only `hosts` if all schedule digests match.
-pub const DISAGREEMENTS: &str = "
+#[rustfmt::skip]
+pub const DISAGREEMENTS: &str = concat!("
 WITH live AS MATERIALIZED (
     SELECT instance, name, schedule_digest FROM hosts
-    WHERE seen_at > strftime('%Y-%m-%dT%H:%M:%fZ', (SELECT now FROM cronlatch_now_v1),
-                             '-' || (stale_after_ms / 1000.0) || ' seconds')
+    WHERE ", host_is_live!(sqlite, "hosts"), "
 ), odd AS (
     SELECT d.job FROM job_definitions d JOIN live l ON l.instance = d.instance
     WHERE (SELECT min(schedule_digest) <> max(schedule_digest) FROM live)
@@ -114,12 +118,13 @@ WITH live AS MATERIALIZED (
 )
 SELECT o.job, d.digest, l.name
 FROM odd o CROSS JOIN live l LEFT JOIN job_definitions d ON d.job = o.job AND d.instance = l.instance
-ORDER BY o.job, d.digest NULLS LAST, l.name";
+ORDER BY o.job, d.digest NULLS LAST, l.name");
 
-pub const PAUSE_STATE: &str = "
+#[rustfmt::skip]
+pub const PAUSE_STATE: &str = concat!("
 SELECT c.now, j.name IS NOT NULL AS known, j.paused_at,
-       coalesce(j.paused AND (j.paused_until IS NULL OR j.paused_until > c.now), false) AS paused
-FROM cronlatch_now_v1 c LEFT JOIN jobs j ON j.name = $1";
+       coalesce(", paused_now!("j", "c.now"), ", false) AS paused
+FROM cronlatch_now_v1 c LEFT JOIN jobs j ON j.name = $1");
 
 pub const PAUSE: &str = "
 UPDATE jobs SET paused = true, paused_by = $2, paused_reason = $3, paused_until = $4, paused_at = $5 WHERE name = $1";
@@ -142,7 +147,8 @@ WHERE job = $1 AND starts_at = (SELECT due_at FROM cronlatch_job_pauses_v1 WHERE
 
 /// See `cronlatch_close_waiting_v1` in `postgres/functions`. Returns a row for each run that it closes. The last
 /// statement closes only the requests whose runs the second has inserted, each with a new UUIDv7.
-pub const CLOSE_WAITING: &str = "
+#[rustfmt::skip]
+pub const CLOSE_WAITING: &str = concat!("
 UPDATE runs SET state = 'missed', reason = 'paused', finished_at = $2
 WHERE job = $1 AND state IN ('waiting', 'claimed', 'running') AND state = 'waiting' AND trigger <> 'retry' AND NOT EXISTS (
     SELECT 1 FROM requests q WHERE q.id = runs.origin AND q.kind = 'start' AND q.even_if_paused)
@@ -152,7 +158,8 @@ INSERT INTO runs (id, job, scheduled_at, target, origin, trigger, state, reason,
 SELECT printf('%08x-%04x-7%03x-%04x-%012x', c.ms >> 16, c.ms & 0xffff, random() & 0xfff, 0x8000 | (random() & 0x3fff),
               random() & 0xffffffffffff),
        $1, coalesce(q.start_at, q.made_at),
-       coalesce((SELECT p.target FROM job_progress p WHERE p.job = $1 AND p.target = q.host AND p.digest <> ''), ''),
+       coalesce((SELECT p.target FROM job_progress p
+                 WHERE p.job = $1 AND p.target = q.host AND ", watermark_is_active!("p"), "), ''),
        q.id, 'manual', 'missed', 'paused', $2, $2, 'job:' || $1, 0, $2, q.rerun_at IS NOT NULL
 FROM (SELECT strftime('%s', $2) * 1000 + substr($2, 21, 3) AS ms) c CROSS JOIN requests q
 WHERE q.done_at IS NULL AND q.kind = 'start' AND q.job = $1 AND NOT q.even_if_paused
@@ -163,13 +170,14 @@ UPDATE requests SET done_at = $2, outcome = 'missed'
 WHERE done_at IS NULL AND kind = 'start' AND job = $1 AND EXISTS (
     SELECT 1 FROM runs r
     WHERE r.job = $1 AND r.scheduled_at = coalesce(requests.start_at, requests.made_at) AND r.origin = requests.id
-      AND r.state = 'missed' AND r.created_at = $2 AND r.start_deadline_ms = 0)";
+      AND r.state = 'missed' AND r.created_at = $2 AND r.start_deadline_ms = 0)");
 
+#[rustfmt::skip]
 macro_rules! pause_columns {
     () => {
-        "SELECT j.name AS job, c.now, j.paused_at, j.paused_until, j.paused_by, j.paused_reason, \
-                j.paused AND (j.paused_until IS NULL OR j.paused_until > c.now) AS paused \
-         FROM cronlatch_job_pauses_v1 j CROSS JOIN cronlatch_now_v1 c "
+        concat!("SELECT j.name AS job, c.now, j.paused_at, j.paused_until, j.paused_by, j.paused_reason, \
+                ", paused_now!("j", "c.now"), " AS paused \
+         FROM cronlatch_job_pauses_v1 j CROSS JOIN cronlatch_now_v1 c ")
     };
 }
 
@@ -180,76 +188,81 @@ SELECT count(*) AS under_way FROM runs
 WHERE job = $1 AND state IN ('waiting', 'claimed', 'running') AND state <> 'waiting'";
 
 /// The live daemons that define a job.
-pub const JOB_HOSTS: &str = "
+#[rustfmt::skip]
+pub const JOB_HOSTS: &str = concat!("
 SELECT h.name, h.draining,
-       EXISTS (SELECT 1 FROM job_progress p WHERE p.job = d.job AND p.target = h.name AND p.digest <> '')
-           AS own_triggers
+       EXISTS (SELECT 1 FROM job_progress p
+               WHERE p.job = d.job AND p.target = h.name AND ", watermark_is_active!("p"), ") AS own_triggers
 FROM job_definitions d JOIN hosts h ON h.instance = d.instance
-WHERE d.job = $1 AND h.seen_at > strftime('%Y-%m-%dT%H:%M:%fZ', (SELECT now FROM cronlatch_now_v1),
-                                          '-' || (h.stale_after_ms / 1000.0) || ' seconds')
-ORDER BY h.name";
+WHERE d.job = $1 AND ", host_is_live!(sqlite, "h"), "
+ORDER BY h.name");
 
 /// Finds a live daemon with a different definition of a job.
-pub const OTHER_DEFINITION: &str = "
+#[rustfmt::skip]
+pub const OTHER_DEFINITION: &str = concat!("
 SELECT h.name FROM job_definitions d JOIN hosts h ON h.instance = d.instance
 WHERE d.job = $1 AND d.digest <> $2
-  AND h.seen_at > strftime('%Y-%m-%dT%H:%M:%fZ', (SELECT now FROM cronlatch_now_v1),
-                           '-' || (h.stale_after_ms / 1000.0) || ' seconds')
-LIMIT 1";
+  AND ", host_is_live!(sqlite, "h"), "
+LIMIT 1");
 
-pub const JOB_NAMES: &str = "
+#[rustfmt::skip]
+pub const JOB_NAMES: &str = concat!("
 SELECT j.name AS job FROM jobs j
-WHERE EXISTS (SELECT 1 FROM job_progress p WHERE p.job = j.name AND p.digest <> '') ORDER BY j.name";
+WHERE ", job_is_active!("j.name"), " ORDER BY j.name");
 
 /// Jobs that no daemon defines any more. The definitions of a dead daemon do not count once its host has restarted.
-pub const FORMER_JOBS: &str = "
+#[rustfmt::skip]
+pub const FORMER_JOBS: &str = concat!("
 WITH had AS MATERIALIZED (
     SELECT DISTINCT d.job FROM job_definitions d JOIN hosts h ON h.instance = d.instance
-    WHERE NOT EXISTS (SELECT 1 FROM hosts n WHERE n.name = h.name AND n.instance <> h.instance AND n.started_at >= h.seen_at)
+    WHERE NOT ", host_has_restarted!("h"), "
 )
 SELECT j.name AS job FROM jobs j
-WHERE EXISTS (SELECT 1 FROM job_progress p WHERE p.job = j.name AND p.digest <> '')
+WHERE ", job_is_active!("j.name"), "
   AND NOT EXISTS (SELECT 1 FROM had WHERE had.job = j.name) AND EXISTS (SELECT 1 FROM had)
-ORDER BY j.name";
+ORDER BY j.name");
 
-pub const PAUSED_JOBS: &str =
-    concat!(pause_columns!(), "WHERE j.paused AND (j.paused_until IS NULL OR j.paused_until > c.now) ORDER BY j.name");
+pub const PAUSED_JOBS: &str = concat!(pause_columns!(), "WHERE ", paused_now!("j", "c.now"), " ORDER BY j.name");
 
-pub const PROGRESS_JOBS: &str = "
+#[rustfmt::skip]
+pub const PROGRESS_JOBS: &str = concat!("
 SELECT p.job, p.target, p.caught_up_through,
        max(p.caught_up_through, coalesce(j.pruned_through, '')) AS settled_through,
        CASE WHEN p.edited_at <= c.now THEN p.edited_at END AS edited_at,
        CASE WHEN p.schedule_of = p.digest THEN p.former_schedule END AS former_schedule, p.former_since
-FROM cronlatch_now_v1 c CROSS JOIN json_each($1) i
-JOIN job_progress p ON p.job = i.value ->> 0 AND p.target = i.value ->> 1
-JOIN jobs j ON j.name = p.job";
+FROM cronlatch_now_v1 c CROSS JOIN ", json_table!("$1", [job, target]), "
+JOIN job_progress p ON p.job = i.job AND p.target = i.target
+JOIN jobs j ON j.name = p.job");
 
 /// Pauses that are active or ended after the job's watermark.
-pub const PROGRESS_PAUSES: &str = "
+#[rustfmt::skip]
+pub const PROGRESS_PAUSES: &str = concat!("
 SELECT p.job, p.target, u.paused_from, u.paused_until
-FROM cronlatch_now_v1 c CROSS JOIN json_each($1) i
-JOIN job_progress p ON p.job = i.value ->> 0 AND p.target = i.value ->> 1
+FROM cronlatch_now_v1 c CROSS JOIN ", json_table!("$1", [job, target]), "
+JOIN job_progress p ON p.job = i.job AND p.target = i.target
 JOIN pauses u ON u.job = p.job
  AND (u.paused_until IS NULL OR u.paused_until > p.caught_up_through OR u.paused_until > c.now)
-ORDER BY p.job, p.target, u.paused_from";
+ORDER BY p.job, p.target, u.paused_from");
 
-pub const PROGRESS_ROWS: &str = "
+#[rustfmt::skip]
+pub const PROGRESS_ROWS: &str = concat!("
 SELECT r.job, r.target, r.scheduled_at
-FROM json_each($1) i
-JOIN job_progress p ON p.job = i.value ->> 0 AND p.target = i.value ->> 1
+FROM ", json_table!("$1", [job, target]), "
+JOIN job_progress p ON p.job = i.job AND p.target = i.target
 JOIN jobs j ON j.name = p.job
 JOIN runs r ON r.job = p.job AND r.scheduled_at > max(p.caught_up_through, coalesce(j.pruned_through, ''))
 WHERE r.origin = 'schedule' AND r.target = p.target AND r.attempt = 1
-ORDER BY r.job, r.target, r.scheduled_at";
+ORDER BY r.job, r.target, r.scheduled_at");
 
 pub const ROWS_SEEN: &str = "
 SELECT count(*) AS rows FROM runs
 WHERE job = $1 AND scheduled_at > $3 AND scheduled_at <= $4 AND origin = 'schedule' AND target = $2 AND attempt = 1";
 
 /// Checks whether a job is paused, which forbids catch-up runs.
-pub const CATCH_UP_PAUSED: &str = "
+#[rustfmt::skip]
+pub const CATCH_UP_PAUSED: &str = concat!("
 SELECT j.name FROM jobs j CROSS JOIN cronlatch_now_v1 c
-WHERE j.name = $1 AND j.paused AND (j.paused_until IS NULL OR j.paused_until > c.now)";
+WHERE j.name = $1 AND ", paused_now!("j", "c.now"));
 
 /// Finds a trigger newer than the planned catch-up run. Rows in the future were written while the clock was wrong.
 pub const NEWER_ROW: &str = "

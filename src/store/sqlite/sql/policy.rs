@@ -22,8 +22,7 @@ macro_rules! plus_millis {
 macro_rules! is_paused {
     ($job:literal, $origin:literal, $trigger:literal, $due:expr) => {
         concat!("(", $trigger, " <> 'retry'
-    AND (EXISTS (SELECT 1 FROM jobs d WHERE d.name = ", $job, " AND d.paused
-                 AND (d.paused_until IS NULL OR d.paused_until > c.now))
+    AND (EXISTS (SELECT 1 FROM jobs d WHERE d.name = ", $job, " AND ", paused_now!("d", "c.now"), ")
          OR EXISTS (SELECT 1 FROM pauses u WHERE u.job = ", $job, " AND u.paused_until > ", $due, "
                     AND u.paused_until <= c.now)
          OR EXISTS (SELECT 1 FROM pause_windows u WHERE u.job = ", $job, " AND NOT u.is_applied

@@ -35,7 +35,8 @@ WITH RECURSIVE edges (job, other) AS MATERIALIZED (
 #[rustfmt::skip]
 macro_rules! is_outdated {
     ($at:literal, $ended:literal, $min_rank:expr, $max_rank:expr) => {
-        concat!("(NOT EXISTS (SELECT 1 FROM job_progress p WHERE p.job = r.job AND p.target = r.target AND p.digest <> '')
+        concat!("(NOT EXISTS (
+        SELECT 1 FROM job_progress p WHERE p.job = r.job AND p.target = r.target AND ", watermark_is_active!("p"), ")
     OR EXISTS (
         SELECT 1 FROM runs n
         WHERE n.job = r.job AND n.target = r.target AND n.scheduled_at > ", $at, "
@@ -56,7 +57,8 @@ macro_rules! is_unneeded {
         concat!("NOT EXISTS (SELECT 1 FROM open_chains w WHERE w.job = r.job AND w.since <= r.scheduled_at)
   AND NOT EXISTS (
       SELECT 1 FROM job_progress p
-      WHERE p.job = r.job AND p.digest <> '' AND p.schedule IS NOT NULL AND p.caught_up_through < r.scheduled_at)
+      WHERE p.job = r.job AND ", watermark_is_active!("p"), "
+        AND p.schedule IS NOT NULL AND p.caught_up_through < r.scheduled_at)
   AND ", is_outdated!("coalesce(q.rerun_at, r.scheduled_at)", "r.finished_at", rank!("r.state", "r.reason"), concat!("
       2 - (", rank!("r.state", "r.reason"), " = 1 AND EXISTS (
           SELECT 1 FROM job_upstreams u JOIN jobs d ON d.name = u.job
@@ -164,15 +166,17 @@ DELETE FROM trigger_ranges WHERE id IN (
     LIMIT 1000)");
 
 /// Pauses are kept for at least seven days, and while catch-up or an overdue check has yet to account for them.
-pub const PRUNE_PAUSES: &str = "
+#[rustfmt::skip]
+pub const PRUNE_PAUSES: &str = concat!("
 DELETE FROM pauses WHERE rowid IN (
     SELECT rowid FROM pauses u
     WHERE paused_until < strftime('%Y-%m-%dT%H:%M:%fZ', (SELECT now FROM cronlatch_now_v1),
                                   '-' || (max($1, 604800000) / 1000.0) || ' seconds')
       AND NOT EXISTS (
-          SELECT 1 FROM job_progress p WHERE p.job = u.job AND p.digest <> '' AND p.caught_up_through < u.paused_until)
+          SELECT 1 FROM job_progress p
+          WHERE p.job = u.job AND ", watermark_is_active!("p"), " AND p.caught_up_through < u.paused_until)
       AND paused_until <= coalesce((SELECT min(coalesce(succeeded_at, watched_since)) FROM silences), paused_until)
-    LIMIT 1000)";
+    LIMIT 1000)");
 
 /// Every host leaves a watermark for each job that ran there. This refreshes, once a day, those whose job a known
 /// daemon still defines.

@@ -2,9 +2,7 @@
 
 macro_rules! live_limits {
     () => {
-        "lock_limits m JOIN hosts h ON h.instance = m.instance
-WHERE h.seen_at > strftime('%Y-%m-%dT%H:%M:%fZ', (SELECT now FROM cronlatch_now_v1),
-                           '-' || (h.stale_after_ms / 1000.0) || ' seconds')"
+        concat!("lock_limits m JOIN hosts h ON h.instance = m.instance WHERE ", host_is_live!(sqlite, "h"))
     };
 }
 
@@ -60,7 +58,7 @@ UPDATE lock_slots SET exclusive_token = $3 WHERE resource = $2";
 /// Rewrites a confirmed place at most twice a second. The clock has only milliseconds, so a new place is put after the
 /// last one explicitly.
 macro_rules! join_queue {
-    ($waiters:literal) => {
+    ($waiters:expr) => {
         concat!(
             "
 INSERT INTO lock_waiters (waiter, lock, slots, host, made_by, command, pid, seen_at, since)
@@ -77,9 +75,10 @@ WHERE seen_at NOT BETWEEN strftime('%Y-%m-%dT%H:%M:%fZ', excluded.seen_at, '-0.5
 
 pub const QUEUE_COMMAND: &str = join_queue!("SELECT $1, $2 AS lock, $3, $4, $5, $6, $7");
 
-/// `$1` is an array of runs, each an array of its ID, lock and limit.
-pub const KEEP_PLACES: &str =
-    join_queue!("SELECT value ->> 0, value ->> 1 AS lock, value ->> 2, NULL, NULL, NULL, NULL FROM json_each($1)");
+pub const KEEP_PLACES: &str = join_queue!(concat!(
+    "SELECT run, lock, slots, NULL, NULL, NULL, NULL FROM ",
+    json_table!("$1", [run, lock, slots])
+));
 
 pub const LEAVE_QUEUE: &str = "DELETE FROM lock_waiters WHERE waiter = $2 AND lock = $1";
 

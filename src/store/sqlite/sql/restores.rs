@@ -36,11 +36,12 @@ SELECT c.now, (SELECT max(created_at) FROM runs) AS newest_run,
 FROM cronlatch_now_v1 c";
 
 /// The time through which each job's triggers are accounted for.
-pub const RESTORE_PROGRESS: &str = "
+#[rustfmt::skip]
+pub const RESTORE_PROGRESS: &str = concat!("
 SELECT p.job, p.target, max(p.caught_up_through, coalesce(j.pruned_through, '')) AS settled_through
 FROM job_progress p JOIN jobs j ON j.name = p.job
-WHERE p.digest <> '' AND max(p.caught_up_through, coalesce(j.pruned_through, '')) < $1
-ORDER BY p.job, p.target";
+WHERE ", watermark_is_active!("p"), " AND max(p.caught_up_through, coalesce(j.pruned_through, '')) < $1
+ORDER BY p.job, p.target");
 
 pub const RESTORE_ROWS: &str = "
 SELECT scheduled_at FROM runs

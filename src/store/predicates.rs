@@ -1,0 +1,72 @@
+//! Named SQL conditions, for the statements of both databases.
+//!
+//! They are macros because most statements are constants, built with `concat!`. Each takes the alias of the row that it
+//! tests, and expands to plain SQL, so a query plan is the same as with the condition written out.
+//!
+//! Stored functions, views and triggers are defined by migrations and have their own copies. If the meaning of a
+//! condition changes, search the `.sql` files below `src/store` for its columns.
+
+/// Whether the job in a row of `jobs` or `cronlatch_job_pauses_v1` is paused at the time `$now`. The flag alone does not
+/// tell, because it stays set when a pause reaches its end time.
+///
+/// Only the view includes a planned pause that has begun but that no daemon has applied yet.
+macro_rules! paused_now {
+    ($job:literal, $now:literal) => {
+        concat!("(", $job, ".paused AND (", $job, ".paused_until IS NULL OR ", $job, ".paused_until > ", $now, "))")
+    };
+}
+
+/// Whether the daemon in a row of `hosts` has a recent heartbeat. The first argument is `postgres` or `sqlite`, which
+/// gives a literal, or a [`Dialect`](super::backend::Dialect).
+#[rustfmt::skip]
+macro_rules! host_is_live {
+    (postgres, $host:literal) => {
+        concat!("(", $host, ".seen_at > cronlatch_now_v1() - ", $host, ".stale_after_ms * interval '1 millisecond')")
+    };
+    (sqlite, $host:literal) => {
+        concat!("(", $host, ".seen_at > strftime('%Y-%m-%dT%H:%M:%fZ', (SELECT now FROM cronlatch_now_v1),
+    (-", $host, ".stale_after_ms / 1000.0) || ' seconds'))")
+    };
+    ($dialect:expr, $host:literal) => {
+        $dialect.pick(host_is_live!(postgres, $host), host_is_live!(sqlite, $host))
+    };
+}
+
+/// The `digest` that marks a row of `job_progress` as retired.
+macro_rules! retired_digest {
+    () => {
+        "''"
+    };
+}
+
+/// Whether a row of `job_progress` is retired: its job was removed, or no longer has triggers for this target. The row
+/// stays so that its triggers cannot be claimed again, but catch-up, health and listings ignore it.
+macro_rules! watermark_is_retired {
+    ($progress:literal) => {
+        concat!($progress, ".digest = ", retired_digest!())
+    };
+}
+
+/// The opposite of `watermark_is_retired!`.
+macro_rules! watermark_is_active {
+    ($progress:literal) => {
+        concat!($progress, ".digest <> ", retired_digest!())
+    };
+}
+
+/// Whether the job named `$job` has an active watermark for any target, which means that it has not been removed.
+#[rustfmt::skip]
+macro_rules! job_is_active {
+    ($job:literal) => {
+        concat!("EXISTS (SELECT 1 FROM job_progress p WHERE p.job = ", $job, " AND ", watermark_is_active!("p"), ")")
+    };
+}
+
+/// Whether a later daemon has started on the host of this row of `hosts` since the row's last heartbeat.
+#[rustfmt::skip]
+macro_rules! host_has_restarted {
+    ($host:literal) => {
+        concat!("EXISTS (SELECT 1 FROM hosts n
+    WHERE n.name = ", $host, ".name AND n.instance <> ", $host, ".instance AND n.started_at >= ", $host, ".seen_at)")
+    };
+}
