@@ -18,7 +18,7 @@ use super::{BlockedTrigger, LockReport, WaitOutcome, times};
 use crate::clock::{counted, human};
 use crate::job::JobName;
 use crate::lock::MAX_SLOTS;
-use crate::trigger::RunState;
+use crate::trigger::{RunState, SkipReason};
 use replay::{HoldTimes, Outcome, Request, replay};
 pub(super) use suggestion::reconcile;
 use suggestion::with_margin;
@@ -79,12 +79,12 @@ impl Observed {
 
 /// Returns whether a trigger was skipped because it could not get its lock.
 pub(super) fn is_skip(trigger: &BlockedTrigger) -> bool {
-    skip_reason(trigger).is_some_and(|reason| ["lock_held", "already_waiting", "wait_timed_out"].contains(&reason))
+    matches!(skip_reason(trigger), Some(SkipReason::LockHeld | SkipReason::AlreadyWaiting | SkipReason::WaitTimedOut))
 }
 
-fn skip_reason(trigger: &BlockedTrigger) -> Option<&str> {
+fn skip_reason(trigger: &BlockedTrigger) -> Option<SkipReason> {
     match &trigger.became {
-        WaitOutcome::Over { state: RunState::Skipped, reason } => Some(reason),
+        WaitOutcome::Over { state: RunState::Skipped, reason } => SkipReason::from_column(reason),
         _ => None,
     }
 }
@@ -142,8 +142,8 @@ fn observe<'a>(
     for trigger in &activity.report.held_off {
         let Some(seen) = jobs.get_mut(trigger.job.as_str()) else { continue };
         seen.skipped += usize::from(is_skip(trigger));
-        seen.already_waiting += usize::from(skip_reason(trigger) == Some("already_waiting"));
-        seen.timed_out |= skip_reason(trigger) == Some("wait_timed_out");
+        seen.already_waiting += usize::from(skip_reason(trigger) == Some(SkipReason::AlreadyWaiting));
+        seen.timed_out |= skip_reason(trigger) == Some(SkipReason::WaitTimedOut);
         seen.longest_wait = seen.longest_wait.max(trigger.waited);
     }
     jobs

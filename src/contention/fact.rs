@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use chrono::{DateTime, Utc};
 
-use crate::trigger::RunState;
+use crate::trigger::{Reason, ReasonCode, RunState};
 
 /// One observation about a lock.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -124,7 +124,7 @@ pub struct Loss {
 
 impl Loss {
     pub(super) fn is_by_expiry(&self) -> bool {
-        self.reason.starts_with("lease_expired")
+        Reason::parse(&self.reason).begins_with(ReasonCode::LeaseExpired)
     }
 }
 

@@ -10,7 +10,7 @@ use super::fact::{Command, Fact, Hold, HoldEnd, LockConflict, Loss};
 use super::report::{BlockedTrigger, DurationStats, Holder, HostShare, LockReport, WaitOutcome};
 use super::sharing::Sharing;
 use crate::lock::split_slot;
-use crate::trigger::RunState;
+use crate::trigger::{ReasonCode, RunState};
 
 pub(super) mod lanes;
 pub(super) mod slots;
@@ -27,7 +27,7 @@ pub struct Window {
 }
 
 /// The skip reasons of triggers that never waited.
-const SKIPPED_IMMEDIATELY: [&str; 2] = ["lock_held", "already_waiting"];
+const SKIPPED_IMMEDIATELY: [&str; 2] = [ReasonCode::LockHeld.as_str(), ReasonCode::AlreadyWaiting.as_str()];
 
 /// A run has at most 1,000 retries. Searching no further keeps the time linear if a log repeats one token.
 const MAX_ATTEMPTS: usize = 1_024;

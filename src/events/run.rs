@@ -9,7 +9,7 @@ use super::{HolderName, LockSettings, LockWait, at, event, human, ms};
 use crate::job::JobName;
 use crate::lock::{FencingToken, Resource, split_slot};
 use crate::metrics::{self, Outcome};
-use crate::trigger::{MissedReason, RunId, SkipReason, TerminationSignal, Trigger};
+use crate::trigger::{MissedReason, ReasonCode, RunId, SkipReason, TerminationSignal, Trigger};
 
 /// Identifies the run that an event is about.
 #[derive(Clone, Copy, Debug)]
@@ -220,9 +220,9 @@ pub fn run_cancelled(label: RunLabel<'_>, ended: &RunEnded<'_>) {
     label.count(Outcome::Cancelled, ended.process_duration());
     let RunEnded { duration, exit_code, signal, reason } = *ended;
     // For a running job, `drained` means a shutdown: draining a host lets its jobs finish.
-    let why = match reason {
-        Some("drained") => "the daemon is shutting down.".to_owned(),
-        reason => because(reason.unwrap_or("cancelled")),
+    let why = match reason.and_then(ReasonCode::parse) {
+        Some(ReasonCode::Drained) => "the daemon is shutting down.".to_owned(),
+        _ => because(reason.unwrap_or("cancelled")),
     };
     run_event!(
         warn, "run.cancelled", label, { duration_ms = ms(duration), exit_code, signal, reason, },

@@ -2,7 +2,7 @@
 
 use chrono::SecondsFormat;
 
-use crate::trigger::Trigger;
+use crate::trigger::{Reason, ReasonCode, Trigger};
 
 /// Names a trigger after the word "job": `backup (scheduled for 2026-12-03T06:29:20Z)`.
 pub(super) fn scheduled(trigger: &Trigger) -> String {
@@ -27,48 +27,46 @@ pub(super) fn with_period(text: &str) -> String {
     if ends_in_path || text.ends_with(['.', '?', '!']) { text.to_owned() } else { format!("{text}.") }
 }
 
-/// Ends a message with the explanation of a run's `reason`. A reason that is not a known identifier is already prose.
+/// Ends a message with the explanation of a run's `reason`. A reason that is not a known code is already prose.
 pub(super) fn because(reason: &str) -> String {
-    // The database may append details to an identifier, after a semicolon.
-    let (identifier, details) = reason.split_at(reason.find("; ").unwrap_or(reason.len()));
-    with_period(&format!("{}{details}", meaning(identifier).unwrap_or(identifier)))
+    with_period(&Reason::parse(reason).explained(meaning))
 }
 
-fn meaning(identifier: &str) -> Option<&'static str> {
-    Some(match identifier {
-        "already_waiting" => "an earlier trigger of the job is already waiting",
-        "blackout" => "a blackout period was in effect",
-        "cleanup_unrecorded" => "the database could not record that the job has `on_stop`",
-        "daemon_restarted" => "its daemon crashed or its host rebooted",
-        "database_behind" => "the database is missing recent commits",
-        "drained" => "the host was drained",
-        "draining" => "the daemon is shutting down",
-        "edited" => "the job's definition changed",
-        "lease_expired" => "the lease expired because the host crashed or lost its database connection",
-        "lease_gone" => "the lock was deleted or released",
-        "lease_not_renewed" => "the lease could not be renewed in time",
-        "lease_taken_over" => "the lease expired and another holder took over the lock",
-        "lock_held" => "the lock was held",
-        "no_catch_up" => "the job does not catch up on missed triggers",
-        "no_host" => "no live host can run the job",
-        "no_room" => "this host has reached `max_running_jobs`",
-        "not_seen_out" => "the daemon or the job's shim was killed during an offline run",
-        "offline_run" => "an offline run on this host still holds the lock",
-        "on_stop_failed" => "the `on_stop` of the previous attempt has to succeed first",
-        "out_of_memory" => "the kernel killed it because it ran out of memory",
-        "parameters" => "no live host has a definition of the job that accepts the parameters",
-        "parameters_unread" => "the inherited parameters could not be read from the database",
-        "paused" => "the job was paused",
-        "reloaded" => "the job was changed or removed by a reload",
-        "replaced" => "a newer trigger of the job replaced it",
-        "restored" => "the database was restored from a backup",
-        "start_deadline" => "no host could start the job within `start_deadline`",
-        "superseded" => "a later trigger of the job took precedence",
-        "too_little_time_left" => "too little of the lease remained to start the job",
-        "too_many" => "the job's limit on catch-up runs was reached",
-        "too_old" => "the job's catch-up window has passed",
-        "upgrading" => "the daemon is being upgraded",
-        "wait_timed_out" => "the wait for the lock timed out",
+fn meaning(code: ReasonCode) -> Option<&'static str> {
+    Some(match code {
+        ReasonCode::AlreadyWaiting => "an earlier trigger of the job is already waiting",
+        ReasonCode::Blackout => "a blackout period was in effect",
+        ReasonCode::CleanupUnrecorded => "the database could not record that the job has `on_stop`",
+        ReasonCode::DaemonRestarted => "its daemon crashed or its host rebooted",
+        ReasonCode::DatabaseBehind => "the database is missing recent commits",
+        ReasonCode::Drained => "the host was drained",
+        ReasonCode::Draining => "the daemon is shutting down",
+        ReasonCode::Edited => "the job's definition changed",
+        ReasonCode::LeaseExpired => "the lease expired because the host crashed or lost its database connection",
+        ReasonCode::LeaseGone => "the lock was deleted or released",
+        ReasonCode::LeaseNotRenewed => "the lease could not be renewed in time",
+        ReasonCode::LeaseTakenOver => "the lease expired and another holder took over the lock",
+        ReasonCode::LockHeld => "the lock was held",
+        ReasonCode::NoCatchUp => "the job does not catch up on missed triggers",
+        ReasonCode::NoHost => "no live host can run the job",
+        ReasonCode::NoFreeSlot => "this host has reached `max_running_jobs`",
+        ReasonCode::ExitNotObserved => "the daemon or the job's shim was killed during an offline run",
+        ReasonCode::OfflineRun => "an offline run on this host still holds the lock",
+        ReasonCode::OnStopFailed => "the `on_stop` of the previous attempt has to succeed first",
+        ReasonCode::OutOfMemory => "the kernel killed it because it ran out of memory",
+        ReasonCode::Parameters => "no live host has a definition of the job that accepts the parameters",
+        ReasonCode::ParametersUnread => "the inherited parameters could not be read from the database",
+        ReasonCode::Paused => "the job was paused",
+        ReasonCode::Reloaded => "the job was changed or removed by a reload",
+        ReasonCode::Replaced => "a newer trigger of the job replaced it",
+        ReasonCode::Restored => "the database was restored from a backup",
+        ReasonCode::StartDeadline => "no host could start the job within `start_deadline`",
+        ReasonCode::Superseded => "a later trigger of the job took precedence",
+        ReasonCode::LeaseTooShort => "too little of the lease remained to start the job",
+        ReasonCode::TooMany => "the job's limit on catch-up runs was reached",
+        ReasonCode::TooOld => "the job's catch-up window has passed",
+        ReasonCode::Upgrading => "the daemon is being upgraded",
+        ReasonCode::WaitTimedOut => "the wait for the lock timed out",
         _ => return None,
     })
 }

@@ -9,14 +9,14 @@ use super::history::line::Line;
 use super::run_details::RunContext;
 use crate::store::queues::{Waiter, Waiting};
 use crate::store::{Attempt, CommandHolder, HeldBy, RunRow, Timeline};
-use crate::trigger::RunState;
+use crate::trigger::reason::Summary;
+use crate::trigger::{Reason, RunState};
 
 /// Replaces the program of a command that holds or awaits a lock.
 const HIDDEN_COMMAND: &str = "(hidden)";
 
-/// These replace the error message in a run's reason.
+/// Replaces the error message in a run's reason.
 const NOT_STARTED: &str = "cannot start the job";
-const PANICKED: &str = "the daemon panicked";
 
 /// How much of the database's records a client may see.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
@@ -139,9 +139,12 @@ fn quotes_operators(state: RunState) -> bool {
 /// Replaces everything but a code, such as `lock_held`. An error can quote the job's program, directory or other
 /// settings, and its wording depends on the release that recorded it.
 fn hide_error_message(reason: &mut String) {
-    if !reason.split("; ").flat_map(str::bytes).all(|byte| byte.is_ascii_lowercase() || byte == b'_') {
-        let summary = if reason.starts_with(PANICKED) { PANICKED } else { NOT_STARTED };
-        summary.clone_into(reason);
+    let parsed = Reason::parse(reason);
+    if !parsed.has_only_codes() {
+        *reason = match parsed.summary {
+            Summary::Panicked(_) => Summary::Panicked(None).to_string(),
+            _ => NOT_STARTED.to_owned(),
+        };
     }
 }
 
@@ -216,7 +219,10 @@ mod tests {
         for (mut value, expected) in [
             (json!({"state": "failed", "reason": "timeout"}), "timeout"),
             (json!({"state": "failed", "reason": "/opt/x"}), NOT_STARTED),
-            (json!({"state": "failed", "reason": "the daemon panicked, which is a bug: /opt/x"}), PANICKED),
+            (
+                json!({"state": "failed", "reason": "the daemon panicked, which is a bug: /opt/x"}),
+                "the daemon panicked",
+            ),
             (json!({"became": "failed", "reason": WORDS}), NOT_STARTED),
             (json!({"kind": "a new kind of object", "reason": WORDS}), NOT_STARTED),
             (json!({"state": "cancelled", "reason": WORDS}), WORDS),

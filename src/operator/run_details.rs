@@ -12,7 +12,7 @@ use super::why::{describe_missed_reason, describe_reason};
 use crate::clock::human;
 use crate::job::{Job, JobName};
 use crate::store::{CommandHolder, HeldBy, RunRow, SharedStore, StartedBy, StoreError};
-use crate::trigger::{MissedReason, RangeKind, RunId, RunState, SkipReason, TerminationSignal, TriggerKind};
+use crate::trigger::{MissedReason, RangeKind, Reason, RunId, RunState, SkipReason, TerminationSignal, TriggerKind};
 
 /// Information about a run that is not in its own row.
 #[derive(Clone, Debug)]
@@ -56,7 +56,7 @@ pub(crate) async fn name_downtimes(
             Entry::Range(range) if range.kind == RangeKind::Missed && failed_upstream(range).is_none() => {
                 let downtimes = uptime.downtimes(definition(jobs, &range.job), range.target.as_str());
                 if let Some(downtime) = downtimes.at(range.to).or_else(|| downtimes.at(range.from)) {
-                    range.reason = format!("no daemon {downtime}; {}", range.reason);
+                    range.reason = Reason::prepend(&format!("no daemon {downtime}"), Some(&range.reason));
                 }
             }
             Entry::Range(_) => {}
@@ -73,8 +73,8 @@ pub(crate) fn name_downtime(uptime: &Uptime, jobs: &[Arc<Job>], row: &mut RunRow
         _ => return,
     };
     if let Some(downtime) = uptime.downtimes(definition(jobs, &row.job), row.target.as_str()).at(row.scheduled_at) {
-        let recorded = row.reason.clone().or_else(|| abnormal_exit(row)).map(|reason| format!("; {reason}"));
-        row.reason = Some(format!("{cause} {downtime}{}", recorded.unwrap_or_default()));
+        let recorded = row.reason.clone().or_else(|| abnormal_exit(row));
+        row.reason = Some(Reason::prepend(&format!("{cause} {downtime}"), recorded.as_deref()));
     }
 }
 

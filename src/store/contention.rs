@@ -7,10 +7,8 @@ use chrono::{DateTime, Utc};
 use super::{CommandHolder, HeldBy, HoldRow, LockUse};
 use crate::contention::{Blocker, Command, Fact, Hold, HoldEnd, LockConflict, Loss, Tally};
 use crate::lock::{FencingToken, split_slot};
-use crate::trigger::{RunState, SkipReason};
-
-/// The prefix of the stored reason of a run whose lock was force-released.
-const FORCED_REASON_PREFIX: &str = "its lock was released by force by ";
+use crate::trigger::reason::Summary;
+use crate::trigger::{Reason, RunState, SkipReason};
 
 type Commands = HashMap<(String, DateTime<Utc>), CommandHolder>;
 
@@ -45,7 +43,9 @@ fn run_facts(row: LockUse) -> Vec<Fact> {
             if let Some(from) = row.taken_from {
                 facts.push(Fact::TakenOver { lock: row.resource.clone(), token, from: from.get() });
             }
-            if let Some(why) = row.reason.as_ref().filter(|reason| reason.starts_with(FORCED_REASON_PREFIX)) {
+            if let Some(why) = &row.reason
+                && matches!(Reason::parse(why).summary, Summary::Forced(_))
+            {
                 facts.push(Fact::TakenAway { lock: row.resource.clone(), token, why: why.clone() });
             }
             if row.state == RunState::Lost {

@@ -74,6 +74,7 @@ mod manual;
 mod notices;
 mod open;
 pub(crate) mod outbox;
+#[macro_use]
 mod outcomes;
 pub(crate) mod output;
 mod pages;

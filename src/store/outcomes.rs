@@ -7,9 +7,13 @@ use chrono::{DateTime, Utc};
 use super::backend::Dialect;
 use super::{MissedRow, RunRow};
 use crate::trigger::outcome::{Record, Verdict};
-use crate::trigger::{MissedReason, RunState, TriggerKind};
+use crate::trigger::{MissedReason, Reason, ReasonCode, RunState, TriggerKind};
 
 impl RunRow {
+    pub(crate) fn reason_code(&self) -> Option<ReasonCode> {
+        Reason::parse(self.reason.as_deref()?).code()
+    }
+
     pub(crate) fn verdict(&self) -> Verdict {
         Verdict::of(self.state, self.reason.as_deref())
     }
@@ -55,6 +59,16 @@ pub(super) fn is_decisive(run: &str) -> String {
     )
 }
 
+/// Ranks a run for pruning: 2 for a success, 1 for a problem and otherwise 0. PostgreSQL has `cronlatch_rank_v1`.
+#[rustfmt::skip]
+macro_rules! sqlite_rank {
+    ($state:literal, $reason:literal) => {
+        concat!("CASE ", $state, " WHEN 'succeeded' THEN 2 WHEN 'cancelled' THEN coalesce(", $reason, ", '') LIKE 'drained%'
+    WHEN 'missed' THEN coalesce(", $reason, ", '') NOT IN ('superseded', 'paused', 'blackout')
+    ELSE ", $state, " IN ('failed', 'lost') END")
+    };
+}
+
 /// Whether a later attempt at the same trigger is open.
 pub(super) fn is_continued(run: &str) -> String {
     format!(
@@ -80,3 +94,6 @@ pub(super) fn repeats(dialect: Dialect, run: &str) -> String {
 pub(super) fn is_original(dialect: Dialect, run: &str) -> String {
     format!("CASE WHEN {} IS NULL THEN true ELSE false END", repeats(dialect, run))
 }
+
+#[cfg(test)]
+mod tests;

@@ -5,6 +5,7 @@ use uuid::Uuid;
 
 use super::{HostDrain, OpenStart, StoreError};
 use crate::fleet::InstanceId;
+use crate::trigger::reason::{Attribution, Summary};
 use crate::trigger::{RequestOutcome, RunId, RunState};
 
 /// Who requested a cancellation, and why.
@@ -19,10 +20,11 @@ pub struct Cancel {
 impl Cancel {
     /// Returns the reason to store with the run: `cancelled by anna@laptop: it hangs`.
     pub fn describe(&self) -> String {
-        match &self.reason {
-            Some(reason) => format!("cancelled by {}: {reason}", self.by),
-            None => format!("cancelled by {}", self.by),
-        }
+        Summary::Cancelled(self.attribution()).to_string()
+    }
+
+    fn attribution(&self) -> Attribution<'_> {
+        Attribution { by: &self.by, comment: self.reason.as_deref() }
     }
 }
 
@@ -58,10 +60,7 @@ impl CancelCause {
     pub fn describe(&self) -> String {
         match self {
             Self::Cancelled(cancel) => cancel.describe(),
-            Self::Forced(Cancel { by, reason }) => {
-                let suffix = reason.as_deref().map(|reason| format!(": {reason}")).unwrap_or_default();
-                format!("its lock was released by force by {by}{suffix}")
-            }
+            Self::Forced(cancel) => Summary::Forced(cancel.attribution()).to_string(),
             Self::Replaced { by } => format!("replaced by {by}"),
         }
     }

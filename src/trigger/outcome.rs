@@ -6,7 +6,7 @@
 
 use chrono::{DateTime, Utc};
 
-use super::{MissedReason, Origin, RangeKind, RunState};
+use super::{MissedReason, Origin, RangeKind, Reason, ReasonCode, RunState};
 
 /// What one record says about its trigger.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -23,13 +23,15 @@ pub(crate) enum Verdict {
 
 impl Verdict {
     /// Judges a run. A miss for a reason that this version does not know is a problem.
+    ///
+    /// `store/outcomes/tests.rs` compares the copies of this rule in SQL with it.
     pub(crate) fn of(state: RunState, reason: Option<&str>) -> Self {
         let is_problem = match state {
             RunState::Waiting | RunState::Claimed | RunState::Running => return Self::Open,
             RunState::Succeeded => return Self::Succeeded,
             RunState::Failed | RunState::Lost => true,
             RunState::Skipped => false,
-            RunState::Cancelled => reason.is_some_and(|reason| reason.starts_with("drained")),
+            RunState::Cancelled => reason.is_some_and(|reason| Reason::parse(reason).begins_with(ReasonCode::Drained)),
             RunState::Missed => reason.and_then(MissedReason::from_column).is_none_or(MissedReason::is_failure),
         };
         if is_problem { Self::Problem } else { Self::Excused }

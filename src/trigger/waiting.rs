@@ -8,7 +8,7 @@
 
 use std::time::Duration;
 
-use super::ManualDetails;
+use super::{ManualDetails, ReasonCode};
 use crate::job::{CatchUp, Job, Overlap};
 
 /// The shortest time for which an owed run waits. Also the default in `cronlatch_policy_v1`.
@@ -32,7 +32,7 @@ impl Cause {
 
 /// Whether a perishable run becomes owed when its host requeues it for this reason: a shutdown or an upgrade.
 pub(crate) fn requeue_is_owed(reason: &str) -> bool {
-    matches!(reason, "draining" | "upgrading")
+    matches!(ReasonCode::parse(reason), Some(ReasonCode::Draining | ReasonCode::Upgrading))
 }
 
 /// How one run waits.

@@ -20,12 +20,7 @@ use crate::clock::DatabaseClock;
 use crate::events;
 use crate::lock::{FencingToken, Owner};
 use crate::store::{Receipt, SharedStore, StoreError, TokenCounter};
-
-/// The reason for requeueing a run that a database with lost commits has granted.
-const BEHIND: &str = "database_behind";
-
-/// The reason for requeueing a run if the check for lost commits failed. It is taken again when the database answers.
-const UNVERIFIED: &str = "database_unverified";
+use crate::trigger::ReasonCode;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 enum Status {
@@ -182,11 +177,15 @@ impl RestoreGuard {
     ) -> Result<(), &'static str> {
         if token <= floor {
             self.report_loss(token, floor).await;
-            return Err(BEHIND);
+            return Err(ReasonCode::DatabaseBehind.as_str());
         }
         let receipt = Receipt::new(token, owner);
-        if !self.health.on_error(self.confirm_intact(Some(receipt)).await).ok_or(UNVERIFIED)? {
-            return Err(BEHIND);
+        if !self
+            .health
+            .on_error(self.confirm_intact(Some(receipt)).await)
+            .ok_or(ReasonCode::DatabaseUnverified.as_str())?
+        {
+            return Err(ReasonCode::DatabaseBehind.as_str());
         }
         self.raise(token);
         if self.store.connection_epoch().is_some() {

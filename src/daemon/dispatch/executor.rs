@@ -23,13 +23,7 @@ use crate::run::{
     Assignment, DetachedRun, GrantedTo, NO_FREE_SLOT, OfflineStart, RunSlot, Runner, StopLevel, SupervisionOutcome,
 };
 use crate::store::{Claim, Grant};
-use crate::trigger::Trigger;
-
-/// The reason for requeueing a run whose job was edited or removed during its claim.
-const RELOADED: &str = "reloaded";
-
-/// The reason for requeueing a run whose inherited parameters could not be read.
-const PARAMETERS_UNREAD: &str = "parameters_unread";
+use crate::trigger::{ReasonCode, Trigger};
 
 /// How long the task of a finished offline run waits for it to be recorded. Recording continues in the background.
 const RECORD_TIMEOUT: Duration = Duration::from_secs(5);
@@ -92,7 +86,7 @@ impl Execute for RunExecutor {
         }
         if !self.jobs.is_current(&assignment.job) {
             // The requeued run is taken under the new definition, if there is one.
-            self.runner.decline(&assignment, &grant, RELOADED).await;
+            self.runner.decline(&assignment, &grant, ReasonCode::Reloaded.as_str()).await;
             return self.ctx.wakeups.waiting_runs.notify_one();
         }
         self.log_granted(&assignment, &grant).await;
@@ -111,7 +105,7 @@ impl Execute for RunExecutor {
             Err(NotInherited::Refused(reason)) => return self.runner.refuse(&assignment, &grant, reason).await,
             Err(NotInherited::Store(error)) => {
                 self.db.health.record_failure(&error);
-                return self.runner.decline(&assignment, &grant, PARAMETERS_UNREAD).await;
+                return self.runner.decline(&assignment, &grant, ReasonCode::ParametersUnread.as_str()).await;
             }
         }
         let assignment = Arc::new(assignment);

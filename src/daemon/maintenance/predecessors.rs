@@ -13,11 +13,11 @@ use crate::run::{Runner, result_without_process, with_disk_timeout};
 use crate::shim::{Predecessor, Proof};
 use crate::store::cleanups::{LeftRun, RunNotes};
 use crate::store::{Recorded, StoreError};
-use crate::trigger::RunState;
+use crate::trigger::{ReasonCode, RunState};
 
 /// How often to look for a proof while an earlier daemon has locks.
 const INTERVAL: Duration = Duration::from_millis(500);
-const REASON: &str = "daemon_restarted";
+const REASON: &str = ReasonCode::DaemonRestarted.as_str();
 
 pub(crate) struct Predecessors<'a> {
     pub ctx: &'a Context,

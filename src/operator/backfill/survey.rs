@@ -10,7 +10,7 @@ use crate::job::schedule::Schedule;
 use crate::operator::Refusal;
 use crate::operator::history::chain::{Graph, Outcome, Records};
 use crate::store::{Extensions, RegisteredSchedule, RunRow, SharedStore, StoreError};
-use crate::trigger::{MissedReason, RangeKind, RunId, RunState, Target};
+use crate::trigger::{MissedReason, RangeKind, ReasonCode, RunId, RunState, Target};
 
 /// Enough for a month of a job that runs every minute.
 const MAX_TIMES: usize = 50_000;
@@ -183,7 +183,7 @@ impl Judge<'_> {
 
 /// Whether the run only records that pruning has made it unknown whether the job ran.
 pub(super) fn is_pruned_record(run: &RunRow) -> bool {
-    run.reason.as_deref() == Some("history_pruned")
+    run.reason_code() == Some(ReasonCode::HistoryPruned)
 }
 
 fn has_open_run(records: &Records, job: &str, at: DateTime<Utc>, target: &str) -> bool {

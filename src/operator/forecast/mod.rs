@@ -17,7 +17,7 @@ use crate::lock::HTTP_USER;
 use crate::operator::pause::planned_for;
 use crate::store::queues::Waiting;
 use crate::store::{Extensions, LockRow, OpenStart, RunRow, SharedStore, StoreError};
-use crate::trigger::{Cause, RunId, RunState, Target, TriggerKind, WaitPolicy};
+use crate::trigger::{Cause, ReasonCode, RunId, RunState, Target, TriggerKind, WaitPolicy};
 pub(crate) use json::to_json;
 
 /// The number of each job's latest runs that its durations come from.
@@ -112,7 +112,7 @@ async fn open_work(
     let repeated = extensions.chains().repeated_times(&Vec::from_iter(&runs)).await?;
     let policies: HashMap<_, _> = jobs.iter().map(|job| (job.name.as_str(), WaitPolicy::of(job))).collect();
     let is_backlog = |run: &RunRow| {
-        let is_late = run.kind == TriggerKind::CatchUp || run.reason.as_deref() == Some("catch_up");
+        let is_late = run.kind == TriggerKind::CatchUp || run.reason_code() == Some(ReasonCode::CatchUp);
         repeated.contains_key(run.origin.as_str())
             || is_late && policies.get(run.job.as_str()).is_some_and(|policy| policy.wait(Cause::CatchUp).is_owed)
     };

@@ -9,7 +9,7 @@ use crate::clock::counted;
 use crate::operator::run_details::describe_holder;
 use crate::operator::timestamp;
 use crate::store::{Attempt, RunRow};
-use crate::trigger::{RunState, SkipReason, TriggerKind};
+use crate::trigger::{Reason, ReasonCode, RunState, SkipReason, TriggerKind};
 
 /// This many triggers in a row are a problem for any job.
 pub(super) const STREAK: u32 = 5;
@@ -28,7 +28,7 @@ pub(super) fn is_displaced(run: &RunRow) -> bool {
 
 fn is_replaced(run: &RunRow) -> bool {
     match (run.state, run.reason.as_deref()) {
-        (RunState::Cancelled, Some(reason)) => reason.starts_with("replaced"),
+        (RunState::Cancelled, Some(reason)) => Reason::parse(reason).begins_with(ReasonCode::Replaced),
         (RunState::Skipped, Some(reason)) => reason == SkipReason::Superseded.as_str(),
         _ => false,
     }

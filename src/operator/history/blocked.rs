@@ -11,10 +11,10 @@ use chrono::{DateTime, TimeDelta, Utc};
 use super::chain::{Cause, Graph, Outcome, Records};
 use crate::store::{MissedRow, SharedStore, StoreError};
 use crate::trigger::outcome::Verdict;
-use crate::trigger::{RangeKind, Target};
+use crate::trigger::{RangeKind, Reason, ReasonCode, Target};
 
 /// The reason that is shown for a blocked trigger.
-pub(crate) const UPSTREAM_FAILED: &str = "upstream_failed";
+pub(crate) const UPSTREAM_FAILED: &str = ReasonCode::UpstreamFailed.as_str();
 
 /// How many upstream failures are examined, unless more lines are requested. Some have been repaired.
 const MAX_FAILURES: u32 = 2_000;
@@ -27,7 +27,8 @@ const EARLY: TimeDelta = TimeDelta::minutes(1);
 
 /// Returns the upstream job that blocks a listed trigger, or `None` for a stored range.
 pub(crate) fn failed_upstream(range: &MissedRow) -> Option<&str> {
-    range.reason.strip_prefix(UPSTREAM_FAILED)?.strip_prefix("; ")
+    let reason = Reason::parse(&range.reason);
+    reason.detail.filter(|_| reason.code() == Some(ReasonCode::UpstreamFailed))
 }
 
 /// Returns the newest `limit` blocked triggers that both filters accept, newest first, and any others with the same
@@ -147,7 +148,7 @@ fn line(graph: &Graph, job: &str, at: DateTime<Utc>, causes: &[Cause<'_>]) -> Op
         from: at,
         to: at,
         count: 1,
-        reason: format!("{UPSTREAM_FAILED}; {}", cause.job),
+        reason: Reason::prepend(UPSTREAM_FAILED, Some(cause.job)),
         recorded_at,
     };
     Some((line, verdict))

@@ -10,7 +10,7 @@ use crate::job::Job;
 use crate::operator::run_details::{abnormal_exit, describe_holder, run_duration};
 use crate::operator::timestamp::{self, elapsed};
 use crate::store::{Attempt, HeldBy};
-use crate::trigger::{MissedReason, Origin, RunState, SkipReason, Trigger, TriggerKind, rank};
+use crate::trigger::{MissedReason, Origin, Reason, ReasonCode, RunState, SkipReason, Trigger, TriggerKind, rank};
 
 pub(super) fn finding(evidence: &Evidence, attempt: &Attempt, job: Option<&Job>) -> Finding {
     let row = &attempt.row;
@@ -107,26 +107,32 @@ fn describe_end(attempt: &Attempt) -> String {
 
 /// Expands the code at the start of a run's recorded reason into a phrase. Other text is returned unchanged.
 pub fn describe_reason(reason: &str) -> String {
-    let (code, rest) = reason.split_once("; ").map_or((reason, None), |(code, rest)| (code, Some(rest)));
-    let phrase = match code {
-        "lease_expired" => "the lock expired because the host crashed or lost its database connection",
-        "lease_not_renewed" => "its lease could not be renewed in time, so it was stopped",
-        "lease_taken_over" => "its lease expired, and another holder took over the lock",
-        "lease_gone" => "its lock had been deleted or released",
-        "timeout" => "it exceeded its `timeout`",
-        "daemon_restarted" => "its daemon crashed or its host rebooted, and the next daemon found its processes gone",
-        "out_of_memory" => "the kernel killed it because it ran out of memory; see its `limits.memory_max`",
-        "not_seen_out" => "its daemon or shim was killed during an offline run, so the outcome is unknown",
-        "history_pruned" => {
+    Reason::parse(reason).explained(phrase_for)
+}
+
+fn phrase_for(code: ReasonCode) -> Option<&'static str> {
+    Some(match code {
+        ReasonCode::LeaseExpired => "the lock expired because the host crashed or lost its database connection",
+        ReasonCode::LeaseNotRenewed => "its lease could not be renewed in time, so it was stopped",
+        ReasonCode::LeaseTakenOver => "its lease expired, and another holder took over the lock",
+        ReasonCode::LeaseGone => "its lock had been deleted or released",
+        ReasonCode::Timeout => "it exceeded its `timeout`",
+        ReasonCode::DaemonRestarted => {
+            "its daemon crashed or its host rebooted, and the next daemon found its processes gone"
+        }
+        ReasonCode::OutOfMemory => "the kernel killed it because it ran out of memory; see its `limits.memory_max`",
+        ReasonCode::ExitNotObserved => "its daemon or shim was killed during an offline run, so the outcome is unknown",
+        ReasonCode::HistoryPruned => {
             "the history of this time was pruned before an upstream job was rerun, so it is unknown whether the job \
              still has to run; if it does, rerun it"
         }
-        "drained" => "its daemon was shut down",
-        "replaced" => "it was replaced by a newer trigger of the job",
-        "restored" => "the database was restored from a backup in which it had not finished, so the outcome is unknown",
-        _ => return reason.to_owned(),
-    };
-    [Some(phrase), rest].into_iter().flatten().collect::<Vec<_>>().join("; ")
+        ReasonCode::Drained => "its daemon was shut down",
+        ReasonCode::Replaced => "it was replaced by a newer trigger of the job",
+        ReasonCode::Restored => {
+            "the database was restored from a backup in which it had not finished, so the outcome is unknown"
+        }
+        _ => return None,
+    })
 }
 
 /// Returns whether the attempt started during an outage that its host later reported.
@@ -219,12 +225,12 @@ fn describe_waiting(attempt: &Attempt) -> String {
     let until =
         row.wait_until.map_or_else(|| "no deadline".to_owned(), |at| format!("deadline {}", timestamp::display(at)));
     let details = format!("{until}; run {}", row.run);
-    match (&attempt.held, row.reason.as_deref()) {
-        (Some(_), _) | (None, Some("lock_held")) => {
-            format!("Waiting for its lock ({details}).{}", describe_blocker(attempt))
-        }
-        (None, Some(reason)) => format!("Waiting for a host (reason `{reason}`, {details})."),
-        (None, None) => format!("Waiting for a host ({details})."),
+    if attempt.held.is_some() || row.reason_code() == Some(ReasonCode::LockHeld) {
+        return format!("Waiting for its lock ({details}).{}", describe_blocker(attempt));
+    }
+    match &row.reason {
+        Some(reason) => format!("Waiting for a host (reason `{reason}`, {details})."),
+        None => format!("Waiting for a host ({details})."),
     }
 }
 

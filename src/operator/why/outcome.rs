@@ -4,7 +4,7 @@ use chrono::{DateTime, TimeDelta, Utc};
 
 use crate::operator::run_details::abnormal_exit;
 use crate::store::{Attempt, MissedRow};
-use crate::trigger::{MissedReason, RangeKind, RunState, TriggerKind};
+use crate::trigger::{MissedReason, RangeKind, Reason, RunState, TriggerKind};
 
 /// How long after it is due a trigger may start and be on time. It allows for another host stepping in.
 pub(super) const ON_TIME_WITHIN: TimeDelta = TimeDelta::seconds(10);
@@ -103,7 +103,7 @@ impl Cause {
     /// Judges a trigger by its first and last attempts. `splay` is `None` if the job's definition is unknown.
     pub(super) fn of_attempts(first: &Attempt, last: &Attempt, splay: Option<TimeDelta>) -> Self {
         let row = &last.row;
-        let reason = row.reason.as_deref().and_then(|reason| reason.split("; ").next());
+        let reason = row.reason.as_deref().map(|reason| Reason::parse(reason).summary.to_string());
         let is_manual = first.row.kind == TriggerKind::Manual;
         // A manual trigger cannot be late, but it can be left out.
         let is_left_out = matches!(row.state, RunState::Skipped | RunState::Missed);
@@ -113,7 +113,7 @@ impl Cause {
             RunState::Lost => Outcome::Lost,
             RunState::Cancelled => Outcome::Cancelled,
             RunState::Skipped => Outcome::Skipped,
-            RunState::Missed => missed(reason.unwrap_or_default()),
+            RunState::Missed => missed(reason.as_deref().unwrap_or_default()),
             RunState::Waiting => Outcome::Waiting,
             _ if is_off_schedule => Outcome::Late,
             _ if row.attempt > 1 => Outcome::Retried,
@@ -125,7 +125,7 @@ impl Cause {
             Outcome::OnTime | Outcome::Manual | Outcome::Retried => String::new(),
             Outcome::Late => format!("{} {holder:?}", first.row.kind),
             Outcome::Skipped | Outcome::Waiting => format!("{reason:?} {holder:?}"),
-            _ => reason.map(str::to_owned).or_else(|| abnormal_exit(row)).unwrap_or_default(),
+            _ => reason.or_else(|| abnormal_exit(row)).unwrap_or_default(),
         };
         Self { is_off_schedule, ..Self::new(outcome, row.target.as_str(), detail) }
     }

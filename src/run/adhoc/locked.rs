@@ -172,7 +172,7 @@ impl LockedCommand<'_> {
                         // The shim may have enforced the deadline before this task noticed it.
                         if ended.by_itself == Some(ShimStopCause::Deadline) && stop_outcome.is_none() {
                             stop_outcome = Some(CommandOutcome::Stopped);
-                            on_event(CommandEvent::LeaseOver(StopCause::LeaseNotRenewed.reason().into_owned()));
+                            on_event(CommandEvent::LeaseOver(StopCause::LeaseNotRenewed.reason()));
                         }
                         return stop_outcome.unwrap_or(CommandOutcome::Ended(ended.exit));
                     }
@@ -181,7 +181,7 @@ impl LockedCommand<'_> {
                     TreeEvent::Child(ChildEvent::Unkillable(list)) => on_event(CommandEvent::Unkillable(list)),
                     TreeEvent::LeaseEnded(cause) => {
                         stop_outcome.get_or_insert(CommandOutcome::Stopped);
-                        on_event(CommandEvent::LeaseOver(cause.reason().into_owned()));
+                        on_event(CommandEvent::LeaseOver(cause.reason()));
                     }
                 },
                 () = sleep_until(timeout_at), if stop_outcome.is_none() => {

@@ -40,11 +40,6 @@ pub use supervise::OfflineStart;
 
 const DISK_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// The reason recorded for a lost run whose exit was not observed.
-const EXIT_NOT_OBSERVED: &str = "not_seen_out";
-/// Ends the reason of a run whose cleanup has to be recorded with it.
-const ON_STOP_FAILED: &str = "on_stop_failed";
-
 /// The offline runs of this host whose results are not in the database yet.
 #[derive(Debug)]
 pub struct OfflineRuns {

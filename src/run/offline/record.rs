@@ -2,14 +2,14 @@
 
 use std::sync::Arc;
 
-use super::{Adoption, EXIT_NOT_OBSERVED, ON_STOP_FAILED, OfflineRuns, StartRecord, label};
+use super::{Adoption, OfflineRuns, StartRecord, label};
 use crate::events::{self, AfterLoss};
 use crate::job::{Job, JobName};
 use crate::lock::FencingToken;
 use crate::run::supervisor::result_without_process;
 use crate::run::{HostLockOutcome, RunIdentity, Runner, cleanup};
 use crate::store::{Claim, Claimant, Recorded, RunKey, RunResult, StoreError, Taken};
-use crate::trigger::{RunId, RunState};
+use crate::trigger::{Reason, ReasonCode, RunId, RunState};
 
 /// The next step in recording an offline run.
 enum Step {
@@ -61,8 +61,14 @@ impl Runner {
         if matches!(self.host_locks.take(&claimant.resource, trigger, true).await, Ok(HostLockOutcome::Held)) {
             return false;
         }
-        events::run_lost(label(claim, None), claimant.host.as_str(), None, EXIT_NOT_OBSERVED, AfterLoss::Undecided);
-        let result = result_without_process(RunState::Lost, EXIT_NOT_OBSERVED.to_owned(), self.clock.now());
+        events::run_lost(
+            label(claim, None),
+            claimant.host.as_str(),
+            None,
+            ReasonCode::ExitNotObserved.as_str(),
+            AfterLoss::Undecided,
+        );
+        let result = result_without_process(RunState::Lost, ReasonCode::ExitNotObserved.to_string(), self.clock.now());
         self.alone.save_result(claim.run, result).await;
         true
     }
@@ -102,19 +108,18 @@ impl Runner {
     ) -> Result<(), StoreError> {
         let Claim { run, trigger, claimant, .. } = &start.claim;
         let key = RunKey { run: *run, owner: claimant.owner.clone(), resource: claimant.resource.clone(), token };
-        let needs_cleanup = |reason: &str| reason == EXIT_NOT_OBSERVED || reason.ends_with(ON_STOP_FAILED);
+        // The mark of a failed `on_stop` is only for the run's file.
+        let (reason, on_stop_failed) = Reason::remove_last(result.reason.as_deref(), ReasonCode::OnStopFailed);
+        let needs_cleanup = on_stop_failed || reason == Some(ReasonCode::ExitNotObserved.as_str());
         if let Some(job) = job.as_deref().filter(|job| job.has_on_stop())
-            && result.reason.as_deref().is_some_and(needs_cleanup)
+            && needs_cleanup
         {
             let (scheduled_at, attempt, particulars) = (trigger.scheduled_at, start.claim.attempt, &Default::default());
             let identity =
                 RunIdentity { job, run: *run, scheduled_at, attempt, host: &self.host, lock: None, particulars };
             cleanup::expect(&self.store, job, &identity.cleanup(&key.resource, token)).await?;
         }
-        // The mark is only for the run's file.
-        let reason = result.reason.as_deref().filter(|reason| *reason != ON_STOP_FAILED);
-        let reason = reason.map(|it| it.strip_suffix(&format!("; {ON_STOP_FAILED}")).unwrap_or(it).to_owned());
-        let result = &RunResult { reason, ..result.clone() };
+        let result = &RunResult { reason: reason.map(str::to_owned), ..result.clone() };
         let finished = self.store.finish(&key, result, &start.followers).await?;
         let label = label(&start.claim, Some(token));
         events::run_recorded(label, result.state.as_str());

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use futures_util::FutureExt;
 
-use super::{Adoption, EXIT_NOT_OBSERVED, Entry, HostLockGuard, HostLockOutcome, ON_STOP_FAILED, RunFile, StartRecord};
+use super::{Adoption, Entry, HostLockGuard, HostLockOutcome, RunFile, StartRecord};
 use crate::clock::BootInstant;
 use crate::events;
 use crate::lease::Lease;
@@ -15,7 +15,7 @@ use crate::run::output::finish_writing;
 use crate::run::supervisor::{AttemptOutcome, RunContext, log_result, result_without_process};
 use crate::run::{Assignment, HandoverPhase, Runner, SupervisionOutcome};
 use crate::store::Claim;
-use crate::trigger::{RunId, RunState};
+use crate::trigger::{Reason, ReasonCode, RunId, RunState};
 
 /// The outcome of [`Runner::begin_offline`].
 #[derive(Debug)]
@@ -82,8 +82,8 @@ impl Runner {
                     log_result(assignment.label(Some(token)), self.host.as_str(), &result, duration);
                     self.notices.ping_result(&assignment.job, &assignment.trigger, &result);
                     if failure.is_some() {
-                        result.reason =
-                            Some([result.reason.as_slice(), &[ON_STOP_FAILED.to_owned()]].concat().join("; "));
+                        // This marks the run's file, so that its cleanup is recorded with it.
+                        result.reason = Some(Reason::append(result.reason.as_deref(), ReasonCode::OnStopFailed));
                     }
                     break result;
                 }
@@ -97,7 +97,11 @@ impl Runner {
                     if let Some(host_lock) = context.host_lock.take() {
                         host_lock.release_after_orphan_cleanup().await;
                     }
-                    break result_without_process(RunState::Lost, EXIT_NOT_OBSERVED.to_owned(), self.clock.now());
+                    break result_without_process(
+                        RunState::Lost,
+                        ReasonCode::ExitNotObserved.to_string(),
+                        self.clock.now(),
+                    );
                 }
                 AttemptOutcome::Detach(process) => {
                     if let Some(lease) = self.take_adopted_lease(assignment.run).await {

@@ -6,7 +6,7 @@ use crate::lock::FencingToken;
 use crate::run::{Assignment, cleanup};
 use crate::shim::OnStopFailure;
 use crate::store::StoreError;
-use crate::trigger::RunState;
+use crate::trigger::{ReasonCode, RunState};
 
 impl Runner {
     /// Returns the outcome of the attempt if it must not start.
@@ -27,7 +27,7 @@ impl Runner {
             biased;
             written = self.repeat_write(WriteRetries::new(), write) => written.err().map(|error| {
                 if error.is_transient() {
-                    return AttemptOutcome::NotStarted("cleanup_unrecorded".to_owned());
+                    return AttemptOutcome::NotStarted(ReasonCode::CleanupUnrecorded.to_string());
                 }
                 let reason = format!("cannot record that the job has `on_stop`: {error}");
                 AttemptOutcome::Ended(result_without_process(RunState::Failed, reason, self.clock.now()), None)

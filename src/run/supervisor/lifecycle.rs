@@ -8,8 +8,8 @@ use futures_util::FutureExt;
 
 use super::retry::{NextAttempt, RetryDecision};
 use super::{
-    AttemptOutcome, CancelListener, DRAINING, GrantedTo, JobProcess, LEASE_TOO_SHORT, OFFLINE_RUN, RunContext, RunSlot,
-    Runner, StopLevel, SupervisionOutcome, log_result, result_without_process,
+    AttemptOutcome, CancelListener, GrantedTo, JobProcess, RunContext, RunSlot, Runner, StopLevel, SupervisionOutcome,
+    log_result, result_without_process,
 };
 use crate::clock::BootInstant;
 use crate::events::{self, LockWait};
@@ -19,7 +19,7 @@ use crate::run::output::finish_writing;
 use crate::run::{Assignment, HostLockOutcome};
 use crate::shim::OnStopFailure;
 use crate::store::{Grant, Recorded, RunResult};
-use crate::trigger::{RunState, TriggerKind, WaitPolicy};
+use crate::trigger::{ReasonCode, RunState, TriggerKind, WaitPolicy};
 
 impl Runner {
     /// Runs a granted job, including its retries. Returns when the result is recorded or cannot be recorded.
@@ -41,10 +41,10 @@ impl Runner {
     ) -> SupervisionOutcome {
         let token = grant.token;
         if Deadline::of(grant.valid_until, &assignment.job.timing).term_at.has_passed() {
-            return self.requeue(assignment, token, LEASE_TOO_SHORT).await;
+            return self.requeue(assignment, token, ReasonCode::LeaseTooShort.as_str()).await;
         }
         if *self.stop.borrow() != StopLevel::No {
-            return self.requeue(assignment, token, DRAINING).await;
+            return self.requeue(assignment, token, ReasonCode::Draining.as_str()).await;
         }
         let is_on_time = assignment.kind == TriggerKind::Schedule && matches!(granted_to, GrantedTo::Claim);
         let host_lock = match self.take_host_lock(assignment).await {
@@ -53,7 +53,7 @@ impl Runner {
             Some(_) if is_on_time && WaitPolicy::of(&assignment.job).always_skips() => {
                 return self.skip(assignment, token).await;
             }
-            Some(_) => return self.requeue(assignment, token, OFFLINE_RUN).await,
+            Some(_) => return self.requeue(assignment, token, ReasonCode::OfflineRun.as_str()).await,
             None => None,
         };
         let cancel = self.stops.register(assignment.run);

@@ -34,15 +34,6 @@ pub(crate) use result::result_without_process;
 pub(super) use result::{StopCause, log_result};
 pub use spawn_backoff::SpawnBackoff;
 
-/// The requeue reason for a run whose lease ends before the job can start.
-const LEASE_TOO_SHORT: &str = "too_little_time_left";
-
-/// The requeue reason on a host that is shutting down.
-const DRAINING: &str = "draining";
-
-/// The requeue reason for a run whose host lock is held by a run that the database does not know to be active.
-const OFFLINE_RUN: &str = "offline_run";
-
 /// The services and state that all runs of a daemon share.
 #[derive(Debug)]
 pub struct Runner {

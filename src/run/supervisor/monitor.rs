@@ -16,9 +16,9 @@ use crate::clock::BootInstant;
 use crate::events::{self, RunLabel};
 use crate::run::output::{Pump, is_whole_tail};
 use crate::run::{Assignment, HandoverPhase};
-use crate::shim::{Child, ChildEvent, Ended, Exit, ShimStopCause, StopReason};
+use crate::shim::{Child, ChildEvent, Ended, Exit, ShimStopCause};
 use crate::store::{RunKey, RunResult};
-use crate::trigger::RunState;
+use crate::trigger::{ReasonCode, RunState};
 
 /// The start is recorded only if the job runs this long, which saves short runs a database write.
 const RECORD_START_AFTER: Duration = Duration::from_secs(1);
@@ -209,7 +209,7 @@ impl Monitor<'_> {
         }
         let (state, reason) = classify_exit(ended.exit, self.stop_cause.as_ref(), &self.assignment.job.success_codes);
         let is_out_of_memory = state == RunState::Failed && self.tree.remarks().is_out_of_memory;
-        let reason = reason.or_else(|| is_out_of_memory.then(|| StopReason::OutOfMemory.name()));
+        let reason = reason.or_else(|| is_out_of_memory.then(|| ReasonCode::OutOfMemory.to_string()));
         let (exit_code, signal) = match ended.exit {
             Exit::Code(code) => (Some(code), None),
             Exit::Signal(signal) => (None, Some(signal)),

@@ -8,7 +8,7 @@ use crate::events::{self, Evicted, RunLabel};
 use crate::lock::FencingToken;
 use crate::run::Assignment;
 use crate::store::{DownstreamJob, Finished, Grant, LockAtEnd, Recorded, RunResult, StoreError};
-use crate::trigger::{RunId, RunState, SkipReason};
+use crate::trigger::{ReasonCode, RunId, RunState, SkipReason};
 
 const WRITE_BACKOFF: Backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(2));
 
@@ -24,7 +24,7 @@ const TRIES_DURING_SHUTDOWN: u32 = 5;
 const REFUSAL_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// The requeue reason on a host whose run slots are all in use.
-pub const NO_FREE_SLOT: &str = "no_room";
+pub const NO_FREE_SLOT: &str = ReasonCode::NoFreeSlot.as_str();
 
 impl Runner {
     /// Requeues a granted run that this host cannot start. `reason` is a short code such as [`NO_FREE_SLOT`].

@@ -1,7 +1,6 @@
 //! Derives a run's state and reason from how its job exited, and logs the result.
 
 use std::any::Any;
-use std::borrow::Cow;
 use std::time::Duration;
 
 use chrono::{DateTime, Utc};
@@ -10,7 +9,8 @@ use crate::events::{self, AfterLoss, RunEnded, RunLabel};
 use crate::job::SuccessCodes;
 use crate::shim::{Exit, StopReason};
 use crate::store::{CancelCause, Loss, RunResult};
-use crate::trigger::RunState;
+use crate::trigger::reason::{Attribution, Summary};
+use crate::trigger::{ReasonCode, RunState};
 
 /// Why a job was stopped before it exited by itself.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -33,21 +33,22 @@ impl StopCause {
     }
 
     /// Returns the reason to store in the run history.
-    pub(in crate::run) fn reason(&self) -> Cow<'static, str> {
-        Cow::Borrowed(match self {
-            Self::Timeout => "timeout",
-            Self::LeaseNotRenewed => "lease_not_renewed",
-            Self::LeaseLost(Loss::Expired) => "lease_expired",
+    pub(in crate::run) fn reason(&self) -> String {
+        let summary = match self {
+            Self::Timeout => Summary::Code(ReasonCode::Timeout),
+            Self::LeaseNotRenewed => Summary::Code(ReasonCode::LeaseNotRenewed),
+            Self::LeaseLost(Loss::Expired) => Summary::Code(ReasonCode::LeaseExpired),
             Self::LeaseLost(Loss::TakenOver(owner)) => match owner.forced_by() {
-                Some(by) => return Cow::Owned(format!("its lock was released by force by {by}")),
-                None => "lease_taken_over",
+                Some(by) => Summary::Forced(Attribution { by, comment: None }),
+                None => Summary::Code(ReasonCode::LeaseTakenOver),
             },
-            Self::LeaseLost(Loss::Gone) => "lease_gone",
-            Self::Shutdown => "drained",
-            Self::Cancelled(CancelCause::Replaced { .. }) => "replaced",
-            Self::Cancelled(cause) => return Cow::Owned(cause.describe()),
-            Self::Panicked(message) => return Cow::Owned(format!("the daemon panicked, which is a bug: {message}")),
-        })
+            Self::LeaseLost(Loss::Gone) => Summary::Code(ReasonCode::LeaseGone),
+            Self::Shutdown => Summary::Code(ReasonCode::Drained),
+            Self::Cancelled(CancelCause::Replaced { .. }) => Summary::Code(ReasonCode::Replaced),
+            Self::Cancelled(cause) => return cause.describe(),
+            Self::Panicked(message) => Summary::Panicked(Some(message)),
+        };
+        summary.to_string()
     }
 
     /// Returns the reason that `on_stop` is told.
@@ -80,7 +81,7 @@ pub(super) fn classify_exit(
     success: &SuccessCodes,
 ) -> (RunState, Option<String>) {
     match (stop, exit) {
-        (Some(cause), _) => (cause.state(), Some(cause.reason().into_owned())),
+        (Some(cause), _) => (cause.state(), Some(cause.reason())),
         (None, Exit::Code(code)) if success.has(code) => (RunState::Succeeded, None),
         (None, Exit::Code(_) | Exit::Signal(_)) => (RunState::Failed, None),
     }
@@ -109,7 +110,7 @@ pub(in crate::run) fn log_result(label: RunLabel<'_>, host: &str, result: &RunRe
         RunState::Succeeded => events::run_succeeded(label, &ended),
         RunState::Cancelled => events::run_cancelled(label, &ended),
         RunState::Lost => events::run_lost(label, host, None, reason, AfterLoss::Undecided),
-        _ if reason == StopCause::Timeout.reason() => events::run_timed_out(label, &ended),
+        _ if reason == ReasonCode::Timeout.as_str() => events::run_timed_out(label, &ended),
         _ => events::run_failed(label, &ended),
     }
 }

@@ -4,20 +4,17 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::record::WriteRetries;
-use super::{AttemptOutcome, CancelListener, DRAINING, LEASE_TOO_SHORT, NO_FREE_SLOT, RunContext, Runner, StopLevel};
+use super::{AttemptOutcome, CancelListener, RunContext, Runner, StopLevel};
 use crate::events;
 use crate::job::Retries;
 use crate::lease::LeaseState;
 use crate::lock::FencingToken;
 use crate::run::Assignment;
 use crate::store::{Retried, RunResult};
-use crate::trigger::{RunId, RunState};
+use crate::trigger::{ReasonCode, RunId, RunState};
 
 /// How long the database may refuse to queue a retry before the failure is recorded without one.
 const QUEUE_REFUSAL_TIMEOUT: Duration = Duration::from_secs(5);
-
-/// The requeue reason for `retry_on = "other_host"`.
-const OTHER_HOST: &str = "other_host";
 
 pub(super) enum RetryDecision {
     /// The failure is recorded and the next attempt is claimed. It starts after the delay.
@@ -33,7 +30,7 @@ pub(super) struct NextAttempt {
     run: RunId,
     delay: Duration,
     /// The requeue reason.
-    reason: &'static str,
+    reason: ReasonCode,
 }
 
 impl Runner {
@@ -61,16 +58,16 @@ impl Runner {
         let (lease, mut stop, mut writes) = (context.lease.watch(), self.stop.clone(), WriteRetries::new());
         let reason = loop {
             if !is_cleaned_up {
-                break "on_stop_failed";
+                break ReasonCode::OnStopFailed;
             }
             if keys.retries_elsewhere {
-                break OTHER_HOST;
+                break ReasonCode::OtherHost;
             }
             if *stop.borrow_and_update() != StopLevel::No {
-                break DRAINING;
+                break ReasonCode::Draining;
             }
             if !is_held(&lease.borrow()) {
-                break LEASE_TOO_SHORT;
+                break ReasonCode::LeaseTooShort;
             }
             let claim = async {
                 self.try_settle_cleanup(current, context.token, None).await?;
@@ -84,7 +81,7 @@ impl Runner {
                 Err(error) if writes.should_retry(&error, StopLevel::No) => {
                     tracing::debug!(run = %key.run, "Cannot claim the next attempt and will retry: {error}");
                 }
-                Ok(Retried::Gone) | Err(_) => break LEASE_TOO_SHORT,
+                Ok(Retried::Gone) | Err(_) => break ReasonCode::LeaseTooShort,
             }
             tokio::select! {
                 () = tokio::time::sleep(writes.backoff.next_jittered()) => {}
@@ -104,15 +101,15 @@ impl Runner {
         NextAttempt { run, delay, reason }: NextAttempt,
     ) -> bool {
         let (key, retries) = (current.key(token), WriteRetries::with_refusal_timeout(QUEUE_REFUSAL_TIMEOUT));
-        match self.repeat_write(retries, || self.store.queue_retry(&key, result, run, delay, reason)).await {
+        match self.repeat_write(retries, || self.store.queue_retry(&key, result, run, delay, reason.as_str())).await {
             Ok((Retried::Claimed { attempt }, _)) => {
                 let next = current.retry(run, attempt);
-                if reason == OTHER_HOST {
+                if reason == ReasonCode::OtherHost {
                     // With the token, a report from the logs would take the retry for the lock's holder.
                     events::run_retrying(next.label(None), delay);
                 } else {
                     events::run_retrying(next.label(Some(token)), delay);
-                    events::run_given_back(next.label(Some(token)), reason);
+                    events::run_given_back(next.label(Some(token)), reason.as_str());
                 }
                 true
             }
@@ -139,13 +136,13 @@ impl Runner {
             tokio::time::sleep(delay).await;
             // The lock keeps other jobs out between two attempts, but a host that stays full must not keep it forever.
             let has_slot = tokio::time::timeout(next.job.start_deadline, context.slot.as_ref()?.reacquire()).await;
-            has_slot.is_err().then(|| AttemptOutcome::NotStarted(NO_FREE_SLOT.to_owned()))
+            has_slot.is_err().then(|| AttemptOutcome::NotStarted(ReasonCode::NoFreeSlot.to_string()))
         };
         tokio::select! {
             biased;
             outcome = self.interrupted(context.lease.watch(), cancel) => Some(outcome),
             // The attempt can wait in the database instead, where any host takes it when it is due.
-            () = self.handover.quiescing() => Some(AttemptOutcome::NotStarted("upgrading".to_owned())),
+            () = self.handover.quiescing() => Some(AttemptOutcome::NotStarted(ReasonCode::Upgrading.to_string())),
             outcome = ready => outcome,
         }
     }

@@ -10,8 +10,8 @@ use futures_util::FutureExt;
 use tokio::sync::watch;
 
 use super::{
-    AttemptOutcome, CancelListener, DRAINING, JobProcess, LEASE_TOO_SHORT, RunContext, Runner, StopCause, StopLevel,
-    inject_panic, limit_to_lease, result_without_process,
+    AttemptOutcome, CancelListener, JobProcess, RunContext, Runner, StopCause, StopLevel, inject_panic, limit_to_lease,
+    result_without_process,
 };
 use crate::clock::BootInstant;
 use crate::events;
@@ -20,7 +20,7 @@ use crate::run::output::{FileOutput, FileWriter, OutputSource, Pump, finish_writ
 use crate::run::{Assignment, PreciseTimer, spawn_request, unpassed_variables};
 use crate::shim::{SpawnError, delegated_cgroup, unenforced_limits};
 use crate::store::CancelCause;
-use crate::trigger::RunState;
+use crate::trigger::{ReasonCode, RunState};
 
 /// The database refuses a claim that arrives more than this long before the scheduled time.
 const MAX_EARLY_CLAIM: Duration = Duration::from_secs(1);
@@ -106,7 +106,7 @@ impl Runner {
                 match state {
                     LeaseState::Lost(loss, _) => return self.stopped_before_start(&StopCause::LeaseLost(loss)),
                     LeaseState::Held(deadline) => tokio::select! {
-                        () = deadline.term_at.reached() => return AttemptOutcome::NotStarted(LEASE_TOO_SHORT.into()),
+                        () = deadline.term_at.reached() => return AttemptOutcome::NotStarted(ReasonCode::LeaseTooShort.to_string()),
                         // If the lease renewer has exited, the last deadline still applies.
                         Ok(()) = lease.changed() => {}
                     },
@@ -116,7 +116,7 @@ impl Runner {
         tokio::select! {
             biased;
             // A closed channel means that the daemon is gone, which also counts as a shutdown.
-            _ = stop.wait_for(|level| *level != StopLevel::No) => AttemptOutcome::NotStarted(DRAINING.to_owned()),
+            _ = stop.wait_for(|level| *level != StopLevel::No) => AttemptOutcome::NotStarted(ReasonCode::Draining.to_string()),
             cause = cancel.cancelled() => self.stopped_before_start(&StopCause::Cancelled(cause)),
             outcome = lease_ended => outcome,
         }
@@ -125,11 +125,8 @@ impl Runner {
     fn stopped_before_start(&self, cause: &StopCause) -> AttemptOutcome {
         match cause.state() {
             // Nothing was executed, so the attempt can still run under another lease.
-            RunState::Lost => AttemptOutcome::NotStarted(LEASE_TOO_SHORT.to_owned()),
-            state => AttemptOutcome::Ended(
-                result_without_process(state, cause.reason().into_owned(), self.clock.now()),
-                None,
-            ),
+            RunState::Lost => AttemptOutcome::NotStarted(ReasonCode::LeaseTooShort.to_string()),
+            state => AttemptOutcome::Ended(result_without_process(state, cause.reason(), self.clock.now()), None),
         }
     }
 
@@ -197,7 +194,7 @@ impl Runner {
         match (error, cancelled) {
             (SpawnError::Vanished, _) => AttemptOutcome::Vanished,
             (_, Some(cause)) => self.stopped_before_start(&StopCause::Cancelled(cause)),
-            (SpawnError::TooLate, None) => AttemptOutcome::NotStarted(LEASE_TOO_SHORT.to_owned()),
+            (SpawnError::TooLate, None) => AttemptOutcome::NotStarted(ReasonCode::LeaseTooShort.to_string()),
             (SpawnError::Exhausted(_), None) => {
                 self.exhaustion.record_failure();
                 AttemptOutcome::NotStarted(error.to_string())

@@ -12,7 +12,7 @@ use crate::store::rows::{self, Row, between, column, malformed, try_get};
 use crate::store::{
     Acquired, BlockedOutcome, Claimed, Grant, Holder, LockAtEnd, PreviousOwner, Retried, StoreError, Taken,
 };
-use crate::trigger::{RunId, RunState, SkipReason};
+use crate::trigger::{ReasonCode, RunId, RunState, SkipReason};
 
 impl Row for PgRow {
     fn is_null(&self, name: &'static str) -> Result<bool, StoreError> {
@@ -137,7 +137,7 @@ pub(super) fn retried(row: &PgRow) -> Result<Retried, StoreError> {
 }
 
 fn became(row: &PgRow) -> Result<BlockedOutcome, StoreError> {
-    let replacing = column::<Option<String>>(row, "reason")?.as_deref() == Some("replacing");
+    let replacing = column::<Option<String>>(row, "reason")?.as_deref() == Some(ReasonCode::Replacing.as_str());
     Ok(match column::<RunState>(row, "state")? {
         RunState::Waiting if replacing => BlockedOutcome::Replacing { until: column(row, "wait_until")? },
         RunState::Waiting => BlockedOutcome::Waiting { until: column(row, "wait_until")? },

@@ -14,7 +14,7 @@ use crate::fleet::HostName;
 use crate::store::queues::Place;
 use crate::store::rows::{self, Row, column, millis, missing};
 use crate::store::{BlockedOutcome, Claim, Holder, StoreError, WhenHeld};
-use crate::trigger::{MissedReason, OWED_WAIT, RunId, RunState, SkipReason, Trigger, TriggerKind};
+use crate::trigger::{MissedReason, OWED_WAIT, ReasonCode, RunId, RunState, SkipReason, Trigger, TriggerKind};
 
 impl Transaction {
     /// Records the outcome of a claim that was not granted its lock. `held` is `None` if the lock is passing to an
@@ -29,7 +29,9 @@ impl Transaction {
             (WhenHeld::Wait(_), Some(holder)) if self.other_waits(claim.run, &claim.trigger).await? => {
                 self.skip(claim.run, SkipReason::AlreadyWaiting, holder, now).await
             }
-            (WhenHeld::Wait(wait), held) => self.wait(claim.run, "lock_held", held, saturating_add(now, wait)).await,
+            (WhenHeld::Wait(wait), held) => {
+                self.wait(claim.run, ReasonCode::LockHeld, held, saturating_add(now, wait)).await
+            }
             (_, None) => Err(missing()),
             (WhenHeld::Skip, Some(holder)) => self.skip(claim.run, SkipReason::LockHeld, holder, now).await,
             (WhenHeld::Replace(wait), Some(holder)) => {
@@ -38,7 +40,7 @@ impl Transaction {
                 }
                 self.supersede(claim.run, &claim.trigger).await?;
                 let until = saturating_add(now, wait);
-                self.wait(claim.run, "replacing", Some(holder), until).await?;
+                self.wait(claim.run, ReasonCode::Replacing, Some(holder), until).await?;
                 Ok(BlockedOutcome::Replacing { until })
             }
         }
@@ -174,13 +176,13 @@ impl Transaction {
     pub(super) async fn wait(
         &mut self,
         run: RunId,
-        reason: &'static str,
+        reason: ReasonCode,
         held: Option<&Holder>,
         until: DateTime<Utc>,
     ) -> Result<BlockedOutcome, StoreError> {
         let query = sqlx::query(sql::CLAIM_WAITING)
             .bind(run.to_string())
-            .bind(reason)
+            .bind(reason.as_str())
             .bind(held.and_then(|holder| holder.run).map(|run| run.to_string()))
             .bind(timestamp(until));
         self.all(bind_holder(query, held)).await?;

@@ -14,7 +14,7 @@ use crate::lock::{EXCLUSIVE, FencingToken, Owner, Resource};
 use crate::store::queues::{EarlierWait, Place, Turn};
 use crate::store::rows::{self, Row, between, column, millis};
 use crate::store::{Acquire, Acquired, BlockedOutcome, Claim, Claimant, Claimed, Grant, StoreError, Taken, WhenHeld};
-use crate::trigger::{Origin, RunId, RunState, SkipReason, Trigger, TriggerKind};
+use crate::trigger::{Origin, ReasonCode, RunId, RunState, SkipReason, Trigger, TriggerKind};
 
 impl Transaction {
     pub(super) async fn claim(&mut self, claim: &Claim, slots: u32) -> Result<(Claimed, Resource), StoreError> {
@@ -113,16 +113,16 @@ impl Transaction {
                 Acquired::ClockStepped { .. } if is_owed => None,
                 Acquired::ClockStepped { .. } => {
                     let until = saturating_add(now.max(claim.trigger.scheduled_at), claim.start_deadline);
-                    let became = self.wait(claim.run, "clock_stepped", None, until).await?;
+                    let became = self.wait(claim.run, ReasonCode::ClockStepped, None, until).await?;
                     return refused(Claimed::Held { holder: None, became });
                 }
             },
         };
         let became = if is_owed {
             let reason = match behind_until {
-                Some(until) => self.join_backfill(claim.run, until).await.map(|()| "backfill")?,
-                None if is_backlog => "catch_up",
-                None => "rerun",
+                Some(until) => self.join_backfill(claim.run, until).await.map(|()| ReasonCode::Backfill)?,
+                None if is_backlog => ReasonCode::CatchUp,
+                None => ReasonCode::Rerun,
             };
             self.wait(claim.run, reason, holder.as_ref(), now).await?;
             BlockedOutcome::Waiting { until: self.apply_policy(claim.run, true, None).await?.unwrap_or(now) }
@@ -177,7 +177,7 @@ impl Transaction {
             match state {
                 RunState::Waiting => {
                     let until = row.time("wait_until")?;
-                    let replacing = column::<Option<&str>>(&row, "reason")? == Some("replacing");
+                    let replacing = column::<Option<&str>>(&row, "reason")? == Some(ReasonCode::Replacing.as_str());
                     let became =
                         if replacing { BlockedOutcome::Replacing { until } } else { BlockedOutcome::Waiting { until } };
                     return Ok(Claimed::Held { holder: None, became });
@@ -263,7 +263,7 @@ impl Transaction {
             return Ok(GONE);
         }
         let trigger = rows::trigger(&row)?;
-        let replaces = column::<Option<&str>>(&row, "reason")? == Some("replacing");
+        let replaces = column::<Option<&str>>(&row, "reason")? == Some(ReasonCode::Replacing.as_str());
         let place = Place { run, lock: claimant.resource.clone(), slots: slots.max(1) };
         let (holder, turn) = match self.run_turn(run, &trigger, claimant, slots).await? {
             Verdict::Queued(holder) => {

@@ -1,14 +1,4 @@
-//! Statements that prune the history in bounded steps.
-
-/// See `cronlatch_rank_v1` in `postgres/functions`, as for the other macros.
-#[rustfmt::skip]
-macro_rules! rank {
-    ($state:literal, $reason:literal) => {
-        concat!("CASE ", $state, " WHEN 'succeeded' THEN 2 WHEN 'cancelled' THEN coalesce(", $reason, ", '') LIKE 'drained%'
-    WHEN 'missed' THEN coalesce(", $reason, ", '') NOT IN ('superseded', 'paused', 'blackout')
-    ELSE ", $state, " IN ('failed', 'lost') END")
-    };
-}
+//! Statements that prune the history in bounded steps. The macros mirror functions in `postgres/functions`.
 
 /// `cronlatch_open_chains_v1`, as the table `open_chains`.
 macro_rules! with_open_chains {
@@ -41,7 +31,7 @@ macro_rules! is_outdated {
         SELECT 1 FROM runs n
         WHERE n.job = r.job AND n.target = r.target AND n.scheduled_at > ", $at, "
           AND n.scheduled_at <= strftime('%Y-%m-%dT%H:%M:%fZ', c.now, '1 minute') AND n.finished_at >= ", $ended, "
-          AND ", rank!("n.state", "n.reason"), " BETWEEN ", $min_rank, " AND ", $max_rank, "
+          AND ", sqlite_rank!("n.state", "n.reason"), " BETWEEN ", $min_rank, " AND ", $max_rank, "
           AND (n.state <> 'cancelled' OR n.finished_at >= n.scheduled_at)
           AND NOT EXISTS (SELECT 1 FROM requests e WHERE e.id = n.origin AND e.rerun_at <= ", $at, ")
           AND NOT EXISTS (
@@ -59,8 +49,9 @@ macro_rules! is_unneeded {
       SELECT 1 FROM job_progress p
       WHERE p.job = r.job AND ", watermark_is_active!("p"), "
         AND p.schedule IS NOT NULL AND p.caught_up_through < r.scheduled_at)
-  AND ", is_outdated!("coalesce(q.rerun_at, r.scheduled_at)", "r.finished_at", rank!("r.state", "r.reason"), concat!("
-      2 - (", rank!("r.state", "r.reason"), " = 1 AND EXISTS (
+  AND ", is_outdated!("coalesce(q.rerun_at, r.scheduled_at)", "r.finished_at",
+                      sqlite_rank!("r.state", "r.reason"), concat!("
+      2 - (", sqlite_rank!("r.state", "r.reason"), " = 1 AND EXISTS (
           SELECT 1 FROM job_upstreams u JOIN jobs d ON d.name = u.job
           WHERE u.upstream = r.job AND coalesce(d.last_success_at, '') < coalesce(q.rerun_at, r.scheduled_at)
       ) AND NOT EXISTS (
@@ -158,10 +149,10 @@ pub const PRUNE_RANGES: &str = concat!("
 DELETE FROM trigger_ranges WHERE id IN (
     SELECT r.id FROM cronlatch_now_v1 c CROSS JOIN trigger_ranges r
     WHERE r.recorded_at < strftime('%Y-%m-%dT%H:%M:%fZ', c.now, '-' || ($1 / 1000.0) || ' seconds')
-      AND (", rank!("r.kind", "r.reason"), " = 0 OR EXISTS (
+      AND (", sqlite_rank!("r.kind", "r.reason"), " = 0 OR EXISTS (
           SELECT 1 FROM trigger_ranges n
           WHERE n.job = r.job AND n.target = r.target AND n.range_to > r.range_to AND n.range_to <= c.now
-            AND ", rank!("n.kind", "n.reason"), " = 1
+            AND ", sqlite_rank!("n.kind", "n.reason"), " = 1
       ) OR ", is_outdated!("r.range_to", "r.recorded_at", "1", "2"), ")
     LIMIT 1000)");
 

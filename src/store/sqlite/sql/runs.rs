@@ -4,6 +4,8 @@ mod chains;
 
 pub use chains::*;
 
+use crate::trigger::reason::forced_prefix;
+
 /// What a claim checks before it inserts the run. The parameters are the trigger's job, scheduled time, target and origin,
 /// its kind and the host. An open request shows that its trigger has not run, whatever has been pruned.
 #[rustfmt::skip]
@@ -133,17 +135,18 @@ FROM cronlatch_now_v1 c LEFT JOIN runs r ON r.id = $1 AND r.owner = $2 AND r.tok
 
 /// Keeps the reason and time of a loss that is already recorded. Prefers the reason of a forced release, because the
 /// host may have noticed the lost lock before it learned that reason.
-pub const FINISH: &str = "
+#[rustfmt::skip]
+pub const FINISH: &str = concat!("
 UPDATE runs
 SET state = $2, exit_code = $3, signal = $4,
     reason = CASE WHEN state = 'lost' AND $2 = 'lost' THEN reason
-                  WHEN $2 = 'lost' OR $2 = 'cancelled' AND $5 LIKE 'its lock was released by force by %'
+                  WHEN $2 = 'lost' OR $2 = 'cancelled' AND $5 LIKE '", forced_prefix!(), "%'
                   THEN coalesce((SELECT f.words FROM cronlatch_forced_in_words_v1 f
                                  WHERE f.resource = runs.resource AND f.token = runs.token), $5)
                   ELSE $5 END,
     finished_at = CASE WHEN state = 'lost' AND $2 = 'lost' THEN finished_at ELSE $6 END,
     started_at = coalesce(started_at, $7), output_tail = $8, cpu_ms = $9, memory_peak_kib = $10
-WHERE id = $1";
+WHERE id = $1");
 
 /// Cancels the waiting rerun of a lost run that turned out to have succeeded.
 pub const LATE_SUCCESS: &str = "

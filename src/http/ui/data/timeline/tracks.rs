@@ -8,7 +8,7 @@ use super::span::Span;
 use crate::contention::{BlockedTrigger, Lane, Window};
 use crate::lock::split_slot;
 use crate::store::{self, BriefHolds, LockCount, LockUse, Timeline};
-use crate::trigger::RunState;
+use crate::trigger::{Reason, ReasonCode, RunState};
 
 /// A lock and all its slots. An ordinary lock has only slot 1.
 #[derive(Debug)]
@@ -60,8 +60,8 @@ impl FailureKind {
 
 impl Failure {
     fn of(run: &LockUse) -> Option<Self> {
-        let kind = match (run.state, run.reason.as_deref().and_then(|reason| reason.split("; ").next())) {
-            (RunState::Failed, Some("timeout")) => FailureKind::TimedOut,
+        let kind = match (run.state, run.reason.as_deref().and_then(|reason| Reason::parse(reason).code())) {
+            (RunState::Failed, Some(ReasonCode::Timeout)) => FailureKind::TimedOut,
             (RunState::Failed, _) => FailureKind::Failed,
             (RunState::Lost, _) => FailureKind::Lost,
             _ => return None,
