@@ -76,6 +76,9 @@ macro_rules! claim_requests {
 }
 
 /// Claims scheduled triggers of idle jobs whose lock has one slot and no waiter.
+///
+/// A trigger is claimed up to a second before its start, which `splay` can put after its scheduled time. A pause that
+/// is planned for that second therefore leaves the decision to the general claim.
 #[rustfmt::skip]
 pub const CLAIM_BATCH: &str = concat!(
     grant_free!(claim_requests!(), concat!("
@@ -87,7 +90,7 @@ pub const CLAIM_BATCH: &str = concat!(
                   AND (target IN (i.target, '') OR i.target = '') AND state IN ('waiting', 'claimed', 'running'))
   AND NOT EXISTS (SELECT 1 FROM pauses WHERE job = i.job AND paused_until > i.scheduled_at)
   AND NOT EXISTS (SELECT 1 FROM pause_windows WHERE job = i.job AND NOT is_applied
-                  AND starts_at <= max(c.now, i.scheduled_at))
+                  AND starts_at <= strftime('%Y-%m-%dT%H:%M:%fZ', c.now, '+1 second'))
   AND NOT EXISTS (SELECT 1 FROM jobs WHERE name = i.job
                   AND (", paused_now!("jobs", "c.now"), " OR pruned_through >= i.scheduled_at))
   AND NOT EXISTS (SELECT 1 FROM job_progress WHERE job = i.job AND target = i.target
