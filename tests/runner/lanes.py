@@ -19,9 +19,7 @@ class Lane:
 
 
 # These must stay in a lane of threads. A lane's template would lack their patched migrations.
-STORE_MUTANTS = tuple(
-    f"mutants::{module}::" for module in ("batches", "postgres", "races", "rust", "sql", "sqlite")
-)
+STORE_MUTANTS = tuple(f"mutants::{module}::" for module in ("batches", "postgres", "races", "rust", "sql", "sqlite"))
 
 UNIT_LANE = Lane("cpu", CORES)
 INTEGRATION_LANES = (
