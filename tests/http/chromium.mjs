@@ -28,7 +28,8 @@ const watched = async context => {
 };
 
 const browser = await chromium.launch({ executablePath: process.env.CHROMIUM ?? "/usr/bin/chromium" });
-const context = await browser.newContext({ viewport: { width: 1280, height: 900 } });
+// Without a GPU, the endless animation of a running job would take much of the test's CPU time.
+const context = await browser.newContext({ viewport: { width: 1280, height: 900 }, reducedMotion: "reduce" });
 context.setDefaultTimeout(30_000);
 const page = await watched(context);
 const hostile = { hasText: HOSTILE };
