@@ -41,7 +41,7 @@ fn comparable(rows: Vec<Value>) -> Vec<String> {
 /// Points the configuration at a new PostgreSQL database and copies the release's file into it.
 fn move_to_postgres(restored: &mut Restored<'_>) {
     let (source, file) = (restored.database.url().to_owned(), restored.fleet.folder().join("cronlatch.db"));
-    restored.database = Database::postgres();
+    restored.database = Database::empty_postgres();
     let config = fs::read_to_string(&restored.config).unwrap().replace(&source, restored.database.url());
     restored.fleet.configure(MAIN_HOST, &config);
     let before = fs::read(&file).unwrap();
@@ -70,6 +70,7 @@ fn assert_same_rows(source: &Restored<'_>, copy: &Restored<'_>) {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL and libfaketime"]
 fn the_copy_has_every_row_and_a_daemon_continues_on_it() {
     for_each_release(|release| {
         let (migrated, mut copy) = (Restored::new(release, "sqlite"), Restored::new(release, "sqlite"));

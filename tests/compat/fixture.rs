@@ -63,9 +63,9 @@ impl<'a> Restored<'a> {
         let (fleet, source) = (Fleet::new(), release.fixtures.join(backend));
         let database = if backend == "sqlite" {
             fs::write(fleet.folder().join("cronlatch.db"), fs::read(source.join("cronlatch.db")).unwrap()).unwrap();
-            Database::sqlite_in(fleet.folder())
+            Database::empty_sqlite_in(fleet.folder())
         } else {
-            let database = Database::postgres();
+            let database = Database::empty_postgres();
             database.execute(&release.read("postgres/dump.sql"));
             database
         };

@@ -50,10 +50,11 @@ fn a_host_lock_still_remembers_its_last_trigger() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn the_token_record_still_detects_an_older_database() {
     let webhook = Receiver::start(|_, _| 200);
     for_each_release(|release| {
-        let (mut fleet, database) = (Fleet::new(), Database::postgres());
+        let (mut fleet, database) = (Fleet::new(), Database::empty_postgres());
         let record = file_starting_with(&restore_state_directory(release, &fleet), "highest-token-");
         let record = fs::read_to_string(record).unwrap();
         let [token, identity, ..] = record.lines().collect::<Vec<_>>()[..] else { panic!("{record}") };
@@ -69,6 +70,7 @@ fn the_token_record_still_detects_an_older_database() {
 
 /// The run's lease outlasts the downtime, so only the record can free its lock.
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn the_daemon_record_still_proves_that_a_run_has_stopped() {
     for_each_release_since("0.3.0", |release| {
         let mut restored = Restored::new(release, "postgres");
@@ -92,6 +94,7 @@ fn the_daemon_record_still_proves_that_a_run_has_stopped() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_saved_alert_is_delivered_and_its_incident_ends() {
     for_each_release_since("0.3.0", |release| {
         let saved = release.json_lines(&format!("state/alerts-{MAIN_HOST}.json")).remove(0);
@@ -107,6 +110,7 @@ fn a_saved_alert_is_delivered_and_its_incident_ends() {
 
 /// Between the installation of a new binary and the upgrade, its `status` reads the record of the released daemon.
 #[test]
+#[ignore = "needs libfaketime"]
 fn the_load_record_still_shows_which_settings_changed() {
     for_each_release_since("0.2.0", |release| {
         let (restored, current) = (Restored::new(release, "sqlite"), Build::current());

@@ -45,8 +45,9 @@ fn released_configuration_keys_and_enumerated_values_exist() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn released_json_fields_exit_codes_routes_and_metrics_exist() {
-    let (build, fleet, database) = (Build::current(), Fleet::new(), Database::postgres());
+    let (build, fleet, database) = (Build::current(), Fleet::new(), Database::empty_postgres());
     assert_still_present("observed.txt", &Scenario::play(&build, &fleet, &database, database.url()).observed);
 }
 

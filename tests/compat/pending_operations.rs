@@ -20,6 +20,7 @@ fn a_daemon_takes_them_up_on_sqlite() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_daemon_takes_them_up_on_postgres() {
     for_each_release_since("0.3.0", |release| assert_are_taken_up(release, "postgres"));
 }

@@ -20,6 +20,7 @@ fn a_daemon_takes_it_up_on_sqlite() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_daemon_takes_it_up_on_postgres() {
     for_each_release_since("0.2.0", |release| assert_is_taken_up(release, "postgres"));
 }

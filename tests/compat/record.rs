@@ -27,7 +27,7 @@ use crate::support::schedule::{NEVER, Schedule};
 use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 #[test]
-#[ignore = "needs --long"]
+#[ignore = "needs --long, PostgreSQL, libfaketime, Git and strace"]
 fn newly_recorded_fixtures_open_whole() {
     let latest = Release::all().pop().unwrap();
     let output = Path::new(env!("CARGO_TARGET_TMPDIR")).join(latest.commit);
@@ -58,7 +58,7 @@ fn newly_recorded_fixtures_open_whole() {
 /// the daemon's environment, and a shim that was adopted in an upgrade never receives one.
 fn record_shim_messages(build: &Build, output: &Path) {
     let fleet = Fleet::new();
-    let (database, trace) = (Database::sqlite_in(fleet.folder()), fleet.folder().join("trace"));
+    let (database, trace) = (Database::empty_sqlite_in(fleet.folder()), fleet.folder().join("trace"));
     let schedule = Schedule::new(&fleet, &database)
         .timing(60_000, 2_000, 500)
         .job("fails", NEVER, "exit 3", &[])
@@ -89,7 +89,7 @@ fn record_shim_messages(build: &Build, output: &Path) {
 
 fn record_sqlite(build: &Build, release: &Release) {
     let (fleet, output) = (Fleet::new(), &release.fixtures);
-    let database = Database::sqlite_in(fleet.folder());
+    let database = Database::empty_sqlite_in(fleet.folder());
     let mut scenario = Scenario::play(build, &fleet, &database, database.url());
     scenario.daemons.iter_mut().for_each(Daemon::kill9);
     database.execute("PRAGMA wal_checkpoint(TRUNCATE)");
@@ -100,7 +100,7 @@ fn record_sqlite(build: &Build, release: &Release) {
 /// Ends in a database outage, so that the state directory holds a run that the database does not know and an
 /// undelivered alert.
 fn record_postgres(build: &Build, release: &Release) {
-    let (fleet, database, proxy) = (Fleet::new(), Database::postgres(), Proxy::to_port(Cluster::shared().port()));
+    let (fleet, database, proxy) = (Fleet::new(), Database::empty_postgres(), Proxy::to_port(Cluster::shared().port()));
     let (url, output) = (proxy.url(database.url()), &release.fixtures);
     let mut scenario = Scenario::play(build, &fleet, &database, &url);
     proxy.set(Mode::Reset);

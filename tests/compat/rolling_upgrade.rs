@@ -18,17 +18,17 @@ use crate::support::schedule::{EVERY_SECOND, Schedule};
 use crate::support::wait::{WAIT_TIMEOUT, stays};
 
 #[test]
-#[ignore = "needs --long"]
+#[ignore = "needs --long, PostgreSQL and Git"]
 fn no_trigger_is_duplicated_or_lost_on_postgres() {
-    for_each_release(|release| upgrade(release, &Fleet::new(), &Database::postgres()));
+    for_each_release(|release| upgrade(release, &Fleet::new(), &Database::empty_postgres()));
 }
 
 #[test]
-#[ignore = "needs --long"]
+#[ignore = "needs --long and Git"]
 fn no_trigger_is_duplicated_or_lost_on_sqlite() {
     for_each_release(|release| {
         let fleet = Fleet::new();
-        upgrade(release, &fleet, &Database::sqlite_in(fleet.folder()));
+        upgrade(release, &fleet, &Database::empty_sqlite_in(fleet.folder()));
     });
 }
 

@@ -10,17 +10,17 @@ use crate::support::schedule::{EVERY_SECOND, Schedule};
 use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 #[test]
-#[ignore = "needs --long"]
+#[ignore = "needs --long, PostgreSQL and Git"]
 fn the_limit_is_kept_on_postgres() {
-    for_each_release(|release| share(release, &Fleet::new(), &Database::postgres()));
+    for_each_release(|release| share(release, &Fleet::new(), &Database::empty_postgres()));
 }
 
 #[test]
-#[ignore = "needs --long"]
+#[ignore = "needs --long and Git"]
 fn the_limit_is_kept_on_sqlite() {
     for_each_release(|release| {
         let fleet = Fleet::new();
-        share(release, &fleet, &Database::sqlite_in(fleet.folder()));
+        share(release, &fleet, &Database::empty_sqlite_in(fleet.folder()));
     });
 }
 

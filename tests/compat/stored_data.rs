@@ -15,11 +15,13 @@ use crate::support::database::Run;
 pub const PROSE: [&str; 3] = ["sentence", "message", "notes"];
 
 #[test]
+#[ignore = "needs libfaketime"]
 fn the_sqlite_database_and_its_log_open_whole() {
     for_each_release(|release| assert_opens_whole(release, "sqlite"));
 }
 
 #[test]
+#[ignore = "needs PostgreSQL and libfaketime"]
 fn the_postgres_database_and_its_log_open_whole() {
     for_each_release(|release| assert_opens_whole(release, "postgres"));
 }
@@ -79,6 +81,7 @@ fn a_daemon_continues_on_the_sqlite_database() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_daemon_continues_on_the_postgres_database_and_records_the_offline_runs() {
     for_each_release(|release| {
         let mut restored = Restored::new(release, "postgres");

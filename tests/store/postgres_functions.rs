@@ -17,7 +17,6 @@ on_postgres!(
     changed_bodies_settings_and_views_are_reported,
     missing_extra_and_unused_definitions_are_reported,
     calls_of_legacy_functions_are_reported,
-    the_script_writes_a_migration_that_matches_the_files,
 );
 
 const FUNCTIONS: &str = "src/store/postgres/functions";
@@ -299,7 +298,10 @@ impl Checkout {
     }
 }
 
-async fn the_script_writes_a_migration_that_matches_the_files(db: &TestDb) {
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs PostgreSQL, Python and Git"]
+async fn the_script_writes_a_migration_that_matches_the_files() {
+    let db = TestDb::postgres().await;
     let mut sources = Sources::read();
     // The first has a search_path to restore. The second now depends on a view that a later file defines.
     sources.edit("grant_log.sql", "LIMIT 256", "LIMIT 512");
@@ -318,10 +320,12 @@ async fn the_script_writes_a_migration_that_matches_the_files(db: &TestDb) {
     assert!(checkout.copy_functions(NEW_MIGRATION).unwrap().starts_with("nothing to copy"));
     sources.new_migration = fs::read_to_string(checkout.path(NEW_MIGRATION)).unwrap();
     assert!(sources.new_migration.starts_with("CREATE TABLE kept ();\n\n-- A comment.\n"), "{}", sources.new_migration);
-    assert_problems(&compare(db, &sources).await, &[]);
+    assert_problems(&compare(&db, &sources).await, &[]);
+    db.remove().await;
 }
 
 #[test]
+#[ignore = "needs Python and Git"]
 fn the_script_writes_only_to_a_new_migration() {
     let mut sources = Sources::read();
     sources.add("CREATE OR REPLACE VIEW added_view AS SELECT 1;\n");

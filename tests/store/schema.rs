@@ -215,6 +215,7 @@ async fn confirming_the_cluster_name_needs_no_write_privilege(db: &TestDb) {
 /// The same names let people, reports and other programs read either database. `job_definitions` is a table in SQLite
 /// and a view over two tables in PostgreSQL.
 #[tokio::test]
+#[ignore = "needs PostgreSQL"]
 async fn both_databases_have_the_same_tables_and_columns() {
     let (postgres, sqlite) = (TestDb::postgres().await, TestDb::sqlite().await);
     let in_postgres = postgres
