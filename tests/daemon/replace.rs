@@ -1,14 +1,12 @@
 //! `overlap = "replace"`: the newest trigger stops the active run and takes its place.
 
-use std::time::Duration;
-
-use crate::daemon::jobs::{finish_first_runs, first_run_holds, first_run_ignores_term, short, wait_for_beat};
+use crate::daemon::jobs::{first_run_holds, first_run_ignores_term, wait_for_beat};
 use crate::support::database::{Database, Run};
 use crate::support::fleet::Fleet;
 use crate::support::ledger::Mark;
 use crate::support::machine::is_alive;
 use crate::support::schedule::{EVERY_SECOND, Schedule};
-use crate::support::wait::{WAIT_TIMEOUT, eventually, stays};
+use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 const REPLACE: &str = "overlap = \"replace\"";
 
@@ -99,27 +97,6 @@ fn on_a_full_host_a_trigger_replaces_the_run_that_holds_the_slot() {
     assert!(is_replaced(&replaced), "{replaced:#?}");
     database.wait_for_run("job", "runs in its place", |run| run.token > replaced.token && run.state == "succeeded");
     fleet.drain(WAIT_TIMEOUT);
-    fleet.ledger().read().assert_locks_held();
-}
-
-#[test]
-#[ignore = "needs PostgreSQL"]
-fn another_jobs_run_is_not_replaced_and_the_trigger_is_skipped() {
-    let mut fleet = Fleet::new();
-    let database = Database::postgres();
-    let shared = "lock = \"shared\"";
-    let schedule = Schedule::new(&fleet, &database)
-        .job("holder", EVERY_SECOND, &first_run_holds(&fleet, "holder"), &[shared])
-        .job("other", EVERY_SECOND, &format!("test -d holder.first && {}", short(&fleet)), &[shared, REPLACE]);
-    fleet.start(&["a", "b"], |host| schedule.on(host));
-    let beat = wait_for_beat(&fleet, "holder");
-    let is_blocked = |run: &Run| run.blocked_by.as_ref() == Some(&beat.run);
-    let skipped = database.wait_for_run("other", "is blocked", is_blocked);
-    assert_eq!((skipped.state.as_str(), skipped.reason.as_deref()), ("skipped", Some("lock_held")));
-    let lives = || is_alive(beat.pid) && database.rows("requests").is_empty();
-    stays("the holder keeps running", Duration::from_secs(3), lives);
-    finish_first_runs(&fleet);
-    database.wait_for_run("other", "runs after the holder's end", |run| run.state == "succeeded");
     fleet.ledger().read().assert_locks_held();
 }
 

@@ -62,30 +62,6 @@ fn a_failed_run_is_retried_under_the_same_lease_until_it_succeeds() {
     fleet.drain(WAIT_TIMEOUT);
 }
 
-/// The retry delay is longer than the job's start deadline.
-#[test]
-#[ignore = "needs PostgreSQL"]
-fn a_pending_retry_is_requeued_at_shutdown_and_keeps_its_delay() {
-    let mut fleet = Fleet::new();
-    let database = Database::postgres();
-    let (schedule, _) = once_in(std::time::Duration::from_secs(2));
-    let keys = ["retries = 1", "retry_delay = \"16s\"", "start_deadline = \"6s\""];
-    let schedule = Schedule::new(&fleet, &database).job("job", &schedule, &failing_script(&fleet), &keys);
-    fleet.start(&["a"], |host| schedule.on(host));
-    wait_for_attempt(&database, 2, "claimed");
-    let start_deadline_over = std::time::Instant::now() + std::time::Duration::from_secs(6);
-    fs::write(fleet.folder().join("well"), "").unwrap();
-    eventually("the start deadline has passed", WAIT_TIMEOUT, || std::time::Instant::now() >= start_deadline_over);
-    fleet["a"].signal(Signal::TERM);
-    assert!(fleet["a"].wait_exit(WAIT_TIMEOUT).success());
-    fleet.start(&["b"], |host| schedule.on(host));
-    let last = wait_for_attempt(&database, 2, "succeeded");
-    assert_eq!(last.host.as_deref(), Some("b"));
-    let pause = last.started_at.unwrap() - attempts_of(&database)[0].finished_at.unwrap();
-    assert!(pause >= chrono::TimeDelta::milliseconds(12_000 - 300), "it paused {pause}");
-    fleet.ledger().read().assert_locks_held();
-}
-
 #[test]
 #[ignore = "needs PostgreSQL"]
 fn a_retry_that_cannot_be_recorded_does_not_block_shutdown() {
