@@ -13,7 +13,7 @@ use super::document::{Located, Location};
 use super::job_keys::parameters::RawParameter;
 use super::problem::{Problem, Problems};
 use super::raw_job::{JobTable, RawJob};
-use crate::job::{Job, JobName, RunOn};
+use crate::job::{JobName, RunOn, TypedJob};
 use crate::lock::Resource;
 use crate::text::spelling::closest_match;
 
@@ -140,10 +140,10 @@ impl JobIndex {
 
     /// Warns about each lock that only some of its jobs take per host, because `LOCK` and `LOCK@HOST` are different locks. `jobs`
     /// are the valid jobs.
-    pub fn split_lock_warnings<'a>(&self, jobs: impl Iterator<Item = &'a Job>) -> Vec<Problem> {
+    pub fn split_lock_warnings<'a>(&self, jobs: impl Iterator<Item = &'a TypedJob>) -> Vec<Problem> {
         let (per_host, shared): (Vec<_>, Vec<_>) = jobs.filter(|job| job.enabled).partition(|job| job.has_host_lock());
         let mut per_host: BTreeMap<_, _> = per_host.into_iter().map(|job| (&job.resource, &job.name)).collect();
-        let warning = |job: &Job| {
+        let warning = |job: &TypedJob| {
             let (one, every, lock) = (&job.name, per_host.remove(&job.resource)?, job.resource.as_str());
             // A job can name the default lock of another, which then has no `lock` key.
             let key = [every, one].into_iter().find_map(|job| self.jobs.get(job)?.lock.as_ref())?;

@@ -12,7 +12,7 @@ use siphasher::sip::SipHasher13;
 
 use crate::job::{
     Accepts, CatchUp, Command, Job, JobNotifications, Limits, OnCrash, OnLeaseLost, OutputRetention, OutputTo, Overlap,
-    Parameter, PingUrl, ProcessSetup, Retries, RunOn, Stdin, SuccessCodes, Umask,
+    Parameter, PingUrl, ProcessSetup, Retries, RunOn, Stdin, SuccessCodes, TypedJob, Umask,
 };
 
 /// A hash of one or more job definitions, equal on all hosts with the same definitions.
@@ -28,7 +28,22 @@ impl Digest {
     /// Hashes everything that affects what a job does or when it runs, which excludes its description.
     ///
     /// Pass `max_age` only if `catch_up_max_age` is set explicitly, because its default depends on the load time.
+    ///
+    /// If [`Job::env`] cannot be decoded, this logs an error, and the digest differs from that of every valid job.
     pub fn of_job(job: &Job, max_age: Option<Duration>) -> Self {
+        match TypedJob::decode_or_log(job) {
+            Some(job) => Self::of_typed_job(&job, max_age),
+            None => Self::of_fields(job, job.start_delay, max_age),
+        }
+    }
+
+    pub(super) fn of_typed_job(job: &TypedJob, max_age: Option<Duration>) -> Self {
+        // A delay that differs between hosts must not make their definitions differ.
+        let shared_delay = if job.keys().host_splay.is_some() { Duration::ZERO } else { job.start_delay };
+        Self::of_fields(job, shared_delay, max_age)
+    }
+
+    fn of_fields(job: &Job, shared_delay: Duration, max_age: Option<Duration>) -> Self {
         let mut builder = DigestBuilder::for_job();
         builder.add("name", &job.name);
         builder.add("enabled", job.enabled);
@@ -57,6 +72,9 @@ impl Digest {
         builder.add("start_deadline_ms", job.start_deadline.as_millis());
         builder.add_catch_up(job.catch_up);
         max_age.iter().for_each(|age| builder.add("catch_up_max_age_ms", age.as_millis()));
+        if !shared_delay.is_zero() {
+            builder.add("start_delay_ms", shared_delay.as_millis());
+        }
         builder.add_placement(job);
         builder.add_parameters(&job.parameters);
         builder.add_process(&job.process);
@@ -105,10 +123,6 @@ impl DigestBuilder {
     }
 
     fn add_placement(&mut self, job: &Job) {
-        // A delay that differs between hosts must not make their definitions differ.
-        if !job.start_delay.is_zero() && job.extra_keys().host_splay.is_none() {
-            self.add("start_delay_ms", job.start_delay.as_millis());
-        }
         let upstream: BTreeSet<_> = job.after.iter().collect();
         upstream.iter().for_each(|name| self.add("after", name));
         if job.placement.run_on == RunOn::Every {

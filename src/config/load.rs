@@ -25,7 +25,7 @@ use super::warnings::{
     EnvFileChecker, JobChecker, check_job_values, check_main_values, check_secret_files, unread_files,
 };
 use super::webhooks::is_webhook_problem;
-use crate::job::Job;
+use crate::job::TypedJob;
 
 /// Loads the main file and the job files next to it, collecting all problems.
 ///
@@ -70,7 +70,7 @@ struct Loader {
     problems: Problems,
     index: JobIndex,
     /// Each job with the index of its file in `files`.
-    jobs: Vec<(usize, Arc<Job>, Digest)>,
+    jobs: Vec<(usize, Arc<TypedJob>, Digest)>,
     warnings: Problems,
     /// Each summary with the index of its file in `files`.
     summaries: Vec<(usize, ScheduleSummary)>,
@@ -240,7 +240,7 @@ impl Loader {
         self.warnings.extend(webhooks.unexpanded.iter().cloned());
         // A job that could not be loaded may use any webhook.
         if all_files_parsed && self.problems.as_slice().is_empty() {
-            let used = self.jobs.iter().flat_map(|(_, job, _)| job.extra_keys().notify);
+            let used = self.jobs.iter().flat_map(|(_, job, _)| job.keys().notify.clone());
             let used = used.chain(defaults.notices.webhook_names()).chain(self.reloadable.alerts.notify.clone());
             self.warnings.extend(webhooks.unused(used));
         }

@@ -11,7 +11,7 @@ use super::schedule_keys::ScheduleSummary;
 use super::settings::Settings;
 use crate::job::output_storage::OutputStorage;
 use crate::job::webhook::Webhooks;
-use crate::job::{Job, JobName};
+use crate::job::{Job, JobName, TypedJob};
 use crate::lock::{Resource, Ttl};
 
 /// The settings, jobs and problems found in the configuration files.
@@ -29,6 +29,8 @@ pub struct Loaded {
     pub warnings: Vec<Problem>,
     /// When and where each job runs, ordered by file and then by name. Only [`check`](super::check) fills this in.
     pub words: Vec<ScheduleSummary>,
+    /// Parallel to `jobs`, whose memory it shares.
+    pub(crate) typed_jobs: Vec<Arc<TypedJob>>,
     /// Parallel to `jobs`.
     digests: Vec<Digest>,
     pub(crate) reloadable: ReloadableSettings,
@@ -51,15 +53,16 @@ pub(crate) struct ReloadableSettings {
 impl Loaded {
     pub(super) fn new(
         settings: Option<Settings>,
-        mut jobs: Vec<(Arc<Job>, Digest)>,
+        mut jobs: Vec<(Arc<TypedJob>, Digest)>,
         problems: Vec<Problem>,
         warnings: Vec<Problem>,
         words: Vec<ScheduleSummary>,
         reloadable: ReloadableSettings,
     ) -> Self {
         jobs.sort_unstable_by(|(a, _), (b, _)| a.name.cmp(&b.name));
-        let (jobs, digests) = jobs.into_iter().unzip();
-        Self { settings, jobs, problems, warnings, words, digests, reloadable }
+        let (typed_jobs, digests): (Vec<_>, _) = jobs.into_iter().unzip();
+        let jobs = typed_jobs.iter().map(|job| job.encoded().clone()).collect();
+        Self { settings, jobs, problems, warnings, words, typed_jobs, digests, reloadable }
     }
 
     /// Returns whether a daemon can start: the main file is valid and there is at least one job.
@@ -92,6 +95,10 @@ impl Loaded {
         Some(&self.jobs[self.index_of(name)?])
     }
 
+    pub(crate) fn typed_job(&self, name: &JobName) -> Option<&TypedJob> {
+        Some(&self.typed_jobs[self.index_of(name)?])
+    }
+
     fn index_of(&self, name: &JobName) -> Option<usize> {
         self.jobs.binary_search_by(|known| known.name.cmp(name)).ok()
     }
@@ -99,5 +106,9 @@ impl Loaded {
     /// Returns each job with its digest.
     pub fn into_jobs(self) -> impl Iterator<Item = (Arc<Job>, Digest)> {
         self.jobs.into_iter().zip(self.digests)
+    }
+
+    pub(crate) fn into_typed_jobs(self) -> impl Iterator<Item = (Arc<TypedJob>, Digest)> {
+        self.typed_jobs.into_iter().zip(self.digests)
     }
 }

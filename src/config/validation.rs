@@ -19,7 +19,8 @@ use super::webhooks::WebhookTables;
 use crate::fleet::HostName;
 use crate::job::schedule::Schedule;
 use crate::job::{
-    CatchUp, Command, ExtraKeys, Job, OnCrash, OnLeaseLost, Overlap, SuccessCodes, host_start_delay, start_delay,
+    CatchUp, Command, ExtraKeys, Job, OnCrash, OnLeaseLost, Overlap, SuccessCodes, TypedJob, host_start_delay,
+    start_delay,
 };
 use crate::lock::{LeaseTiming, Resource};
 
@@ -50,7 +51,7 @@ pub fn validate_job(
     keys: &RawJob,
     inherited: &Inherited,
     now: DateTime<Utc>,
-) -> Result<(Job, Digest), Vec<Problem>> {
+) -> Result<(TypedJob, Digest), Vec<Problem>> {
     Validator { job, inherited, now, keys, problems: Vec::new() }.finish()
 }
 
@@ -63,7 +64,7 @@ struct Validator<'a> {
 }
 
 impl Validator<'_> {
-    fn finish(mut self) -> Result<(Job, Digest), Vec<Problem>> {
+    fn finish(mut self) -> Result<(TypedJob, Digest), Vec<Problem>> {
         let (schedule, command, timing) = (self.schedule(), self.command(), self.timing());
         let (overlap, on_crash) = (self.overlap(), self.on_crash());
         let (catch_up, resource) = (self.catch_up(), self.resource());
@@ -87,7 +88,7 @@ impl Validator<'_> {
         // A job without scheduled times has no start delay, even if `[defaults]` sets `splay`.
         let splay = keys.schedule.splay.value().filter(|splay| !splay.is_zero() && !schedule.is_manual());
         let host_splay = splay.filter(|_| keys.placement.splays_by_host());
-        let env = variables(keys, inherited.lock_slots.get(&resource).copied(), host_splay);
+        let extra = extra_keys(keys, inherited.lock_slots.get(&resource).copied(), host_splay);
         let validated = Job {
             name: job.name.clone(),
             description: keys.description.value(),
@@ -97,7 +98,7 @@ impl Validator<'_> {
             timing,
             overlap,
             timeout: keys.timeout.value(),
-            env,
+            env: keys.process.env.value_or(BTreeMap::new()),
             parameters: keys.process.parameters.value_or(Vec::new()).into_iter().map(|raw| raw.parameter).collect(),
             directory: keys.process.directory.value(),
             process: keys.process.resolve(),
@@ -123,7 +124,8 @@ impl Validator<'_> {
             after: upstream.iter().map(|name| name.value.clone()).collect(),
             placement: keys.placement.resolve(),
         };
-        let digest = Digest::of_job(&validated, keys.catch_up.max_age.value());
+        let validated = TypedJob::new(validated, extra);
+        let digest = Digest::of_typed_job(&validated, keys.catch_up.max_age.value());
         Ok((validated, digest))
     }
 
@@ -224,11 +226,9 @@ impl Validator<'_> {
     }
 }
 
-/// Returns `env` together with the entries that carry `linger`, `pass_env` and the [`ExtraKeys`].
-fn variables(keys: &RawJob, lock_slots: Option<u32>, host_splay: Option<Duration>) -> BTreeMap<String, String> {
-    let pass_env = keys.process.pass_env.located().and_then(|names| Job::pass_env_entry(&names.value));
+fn extra_keys(keys: &RawJob, lock_slots: Option<u32>, host_splay: Option<Duration>) -> ExtraKeys {
     let (has_choice, has_retries) = (!keys.placement.is_on_every_host(), keys.outcome.retries().most > 0);
-    let extra = ExtraKeys {
+    ExtraKeys {
         notify: keys.notices.webhook_names(),
         expect_duration: keys.expect_duration.value().flatten(),
         store_output: keys.output.store.value(),
@@ -243,10 +243,10 @@ fn variables(keys: &RawJob, lock_slots: Option<u32>, host_splay: Option<Duration
         no_retry_codes: keys.outcome.no_retry_codes.value().filter(|_| has_retries).unwrap_or_default(),
         prefer_hosts: keys.placement.prefer_hosts.value().filter(|_| has_choice).unwrap_or_default(),
         is_balanced: has_choice && keys.placement.is_balanced.value_or(false),
-    };
-    // The default has no entry, so jobs without the key keep their digest.
-    let linger = keys.linger.value().filter(|linger| *linger != Job::DEFAULT_LINGER);
-    let linger = linger.map(|linger| (Job::LINGER_VARIABLE.to_owned(), linger.as_millis().to_string()));
-    let settings = [linger, pass_env, extra.entry()];
-    keys.process.env.value_or(BTreeMap::new()).into_iter().chain(settings.into_iter().flatten()).collect()
+        pass_env: keys.process.pass_env.value().unwrap_or_default(),
+        linger: keys.linger.value().filter(|linger| *linger != Job::DEFAULT_LINGER),
+    }
 }
+
+#[cfg(test)]
+mod tests;

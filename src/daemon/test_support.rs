@@ -15,7 +15,7 @@ use crate::fleet::{HostName, HostRow, InstanceId};
 use crate::job::schedule::Schedule;
 use crate::job::{
     CatchUp, Command, Job, JobName, OnCrash, OnLeaseLost, OutputTo, Overlap, Placement, ProcessSetup, Retries,
-    SuccessCodes,
+    SuccessCodes, TypedJob,
 };
 use crate::lock::{LeaseTiming, Resource};
 use crate::store::{self, Location, OpenOptions, StoreError};
@@ -96,6 +96,10 @@ pub(super) fn host_row(name: &str, instance: InstanceId) -> HostRow {
 
 pub(super) fn job_set(jobs: impl IntoIterator<Item = Job>) -> Arc<JobSet> {
     Arc::new(JobSet::new(jobs.into_iter().map(|job| (Arc::new(job), String::new())), String::new()))
+}
+
+pub(super) fn typed(job: Job) -> Arc<TypedJob> {
+    Arc::new(TypedJob::decode(job).unwrap())
 }
 
 pub(super) fn named_job(name: &str, schedule: &str) -> Job {

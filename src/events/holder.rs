@@ -3,7 +3,7 @@
 use std::fmt;
 use std::time::Duration;
 
-use crate::job::Job;
+use crate::job::TypedJob;
 use crate::trigger::RunId;
 
 /// The holder of a lock, as far as it is known. It is displayed as `backup on web-1`.
@@ -57,8 +57,8 @@ pub(crate) struct LockSettings {
 }
 
 impl LockSettings {
-    pub(crate) fn of(job: &Job) -> Self {
-        let keys = job.extra_keys();
+    pub(crate) fn of(job: &TypedJob) -> Self {
+        let keys = job.keys();
         Self { mode: keys.exclusive.then_some("exclusive"), scope: keys.cluster_lock.then_some("cluster") }
     }
 }

@@ -1,6 +1,6 @@
 //! The kinds of notification, and the fields of their JSON form.
 
-use super::{Command, Job};
+use super::{Command, Job, TypedJob};
 
 /// Takes the place of the job's name in the queues of alerts about the cluster. No job can have this name.
 pub(crate) const CLUSTER: &str = "(cluster)";
@@ -79,17 +79,19 @@ impl AlertEvent {
     }
 }
 
-impl Job {
+impl TypedJob {
     /// Whether any outcome of the job can cause a notification.
     pub(crate) fn has_alerts(&self) -> bool {
         let has_command = |event| self.command_for(event).is_some();
-        let extra = self.extra_keys();
+        let extra = self.keys();
         has_command(AlertEvent::Failure)
             || has_command(AlertEvent::Recovery)
             || !extra.notify.is_empty()
             || extra.expect_duration.is_some()
     }
+}
 
+impl Job {
     /// Returns the key and the command that handle an event, if the job sets it.
     pub(crate) fn command_for(&self, event: AlertEvent) -> Option<(&'static str, &Command)> {
         let notices = self.notices.as_ref()?;

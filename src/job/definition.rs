@@ -1,6 +1,6 @@
 //! The definition of a job.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::ops::Range;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -10,8 +10,8 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
 use super::schedule::{Schedule, join_list};
 use super::{
-    CatchUp, ExtraKeys, JobName, JobNotifications, OnCrash, OnLeaseLost, OutputTo, Overlap, Parameter, Placement,
-    ProcessSetup, Retries, SuccessCodes, WhenUnreachable,
+    CatchUp, JobName, JobNotifications, OnCrash, OnLeaseLost, OutputTo, Overlap, Parameter, Placement, ProcessSetup,
+    Retries, SuccessCodes, TypedJob, WhenUnreachable,
 };
 use crate::fleet::HostName;
 use crate::lock::{LeaseTiming, Resource};
@@ -49,6 +49,7 @@ pub struct Job {
     pub timeout: Option<Duration>,
     /// Variables on top of the base environment. Includes `CRONLATCH_LINGER_MS` if `linger` is not the default.
     /// `CRONLATCH_PASS_ENV` and `CRONLATCH_EXTRA_KEYS` hold other settings, and the job does not receive them.
+    /// Leave these three entries unchanged: a job in which one cannot be decoded does not run.
     pub env: BTreeMap<String, String>,
     /// The parameters that a manual trigger can set.
     pub parameters: Vec<Parameter>,
@@ -94,30 +95,14 @@ impl Job {
     /// The `PATH` of a job that does not set one.
     pub(crate) const DEFAULT_PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 
-    /// The entry of [`Self::env`] that holds the names of `pass_env`, separated by commas. This puts the names into the
-    /// digest and the handover state. The values are looked up only when a process is started.
-    const PASS_ENV_ENTRY: &str = "CRONLATCH_PASS_ENV";
-
-    /// Returns the entry of [`Self::env`] for `pass_env`. An empty list has none, so that the digest does not change.
-    pub(crate) fn pass_env_entry(names: &BTreeSet<String>) -> Option<(String, String)> {
-        let names: Vec<_> = names.iter().map(String::as_str).collect();
-        (!names.is_empty()).then(|| (Self::PASS_ENV_ENTRY.to_owned(), names.join(",")))
-    }
-
-    /// Returns the names in `pass_env` that `env` does not override.
-    pub(crate) fn passed_names(&self) -> impl Iterator<Item = &str> {
-        let names = self.env.get(Self::PASS_ENV_ENTRY).into_iter().flat_map(|names| names.split(','));
-        names.filter(|name| !self.env.contains_key(*name))
-    }
-
-    /// Returns the variables whose values are part of the definition.
-    pub(crate) fn fixed_variables(&self) -> impl Iterator<Item = (&String, &String)> {
-        self.env.iter().filter(|(name, _)| *name != Self::PASS_ENV_ENTRY && *name != ExtraKeys::ENTRY)
-    }
-
-    /// Returns the lock that a run on `host` takes.
+    /// Returns the lock that a run on `host` takes. If [`Self::env`] cannot be decoded, the job cannot run; this then
+    /// logs an error and returns [`Self::resource`].
     pub fn resource_on(&self, host: &HostName) -> Resource {
-        if self.has_host_lock() { self.resource.on_host(host) } else { self.resource.clone() }
+        TypedJob::decode_or_log(self).map_or_else(|| self.resource.clone(), |job| job.resource_on(host))
+    }
+
+    pub(crate) fn has_on_stop(&self) -> bool {
+        !self.timing.stop_timeout().is_zero()
     }
 
     /// Returns the scheduled time whose start `splay` delays into `span`. Listings print such start times.

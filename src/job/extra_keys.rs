@@ -1,19 +1,25 @@
 //! Job keys that have no field in [`Job`], because a new public field would break programs that construct one.
 //!
-//! They are stored as JSON in one entry of [`Job::env`], which the job's process does not receive. That puts them into
-//! the digest and the handover state without a change to either format. Hosts compare digests, so a key with its
-//! default value must not be serialized, and the form of the others must not change.
+//! A [`Job`] carries them in three entries of [`Job::env`]. That puts them into the digest and the handover state
+//! without a change to either format. Hosts compare digests, so a key with its default value must not be encoded, and
+//! the form of the others must not change.
+//!
+//! Read the keys from a [`TypedJob`](super::TypedJob).
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Not;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::policy::host_start_delay;
-use super::{Command, GroupLimits, Job, RunOn};
-use crate::fleet::{HostName, HostPattern};
-use crate::lock::EXCLUSIVE;
+use super::{Command, GroupLimits, Job, JobName};
+use crate::fleet::HostPattern;
+
+/// Holds all keys except `pass_env` and `linger`, as a JSON object.
+const JSON_ENTRY: &str = "CRONLATCH_EXTRA_KEYS";
+
+/// Holds the names of `pass_env`, separated by commas.
+const PASS_ENV_ENTRY: &str = "CRONLATCH_PASS_ENV";
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
@@ -56,6 +62,12 @@ pub(crate) struct ExtraKeys {
     /// `balance = "fewest_runs"`.
     #[serde(skip_serializing_if = "Not::not")]
     pub is_balanced: bool,
+    /// Only the names. The values are looked up when a process is started.
+    #[serde(skip)]
+    pub pass_env: BTreeSet<String>,
+    /// `linger`, unless it is the default.
+    #[serde(skip)]
+    pub linger: Option<Duration>,
 }
 
 /// The range in which the duration of a run is normal.
@@ -65,61 +77,84 @@ pub(crate) struct ExpectedDuration {
     pub max: Option<Duration>,
 }
 
-impl ExtraKeys {
-    pub(super) const ENTRY: &str = "CRONLATCH_EXTRA_KEYS";
+/// An entry of [`Job::env`] cannot be decoded. The message omits its value, which can contain a command.
+#[derive(Clone, Debug, thiserror::Error)]
+#[error("cannot decode job {job}: {entry} in its `env` {problem}; leave that entry as cronlatch wrote it")]
+pub(crate) struct UndecodableJob {
+    job: JobName,
+    entry: &'static str,
+    problem: String,
+}
 
-    /// Returns the entry of [`Job::env`]. There is none if every key has its default value.
-    pub(crate) fn entry(&self) -> Option<(String, String)> {
-        let json = || serde_json::to_string(self).expect("these types always serialize");
-        (*self != Self::default()).then(|| (Self::ENTRY.to_owned(), json()))
+impl UndecodableJob {
+    /// Reports the error from a public function whose signature has no place for it.
+    /// This is not an event, because [`Job::resource_on`] needs it and `events` is a higher layer.
+    pub(crate) fn log(&self) {
+        tracing::error!(job = self.job.as_str(), "Invalid job definition: {self}.");
     }
 }
 
-impl Job {
-    /// How many holders may share the job's lock.
-    pub(crate) fn lock_slots(&self) -> u32 {
-        self.extra_keys().lock_slots.unwrap_or(1)
+impl ExtraKeys {
+    /// The entries of [`Job::env`] that hold the keys.
+    pub(super) const ENTRIES: [&str; 3] = [JSON_ENTRY, PASS_ENV_ENTRY, Job::LINGER_VARIABLE];
+
+    /// Adds the entries for the keys that differ from their defaults.
+    pub(super) fn encode(&self, env: &mut BTreeMap<String, String>) {
+        let json = serde_json::to_string(self).expect("these types always serialize");
+        if json != "{}" {
+            env.insert(JSON_ENTRY.to_owned(), json);
+        }
+        if !self.pass_env.is_empty() {
+            let names: Vec<_> = self.pass_env.iter().map(String::as_str).collect();
+            env.insert(PASS_ENV_ENTRY.to_owned(), names.join(","));
+        }
+        env.extend(self.linger_variable());
     }
 
-    /// What a run asks the store for: the lock's slots, or [`EXCLUSIVE`].
-    pub(crate) fn requested_slots(&self) -> u32 {
-        let keys = self.extra_keys();
-        if keys.exclusive { EXCLUSIVE } else { keys.lock_slots.unwrap_or(1) }
+    /// Returns the only entry that the job's processes receive.
+    pub(crate) fn linger_variable(&self) -> Option<(String, String)> {
+        self.linger.map(|linger| (Job::LINGER_VARIABLE.to_owned(), linger.as_millis().to_string()))
     }
 
-    /// The most holders, itself included, with which a run shares its lock.
-    pub(crate) fn lock_limit(&self) -> u32 {
-        self.requested_slots().max(1)
+    /// Reads the keys of a job that was passed to a public function.
+    pub(crate) fn decode(job: &Job) -> Result<Self, UndecodableJob> {
+        Ok(Self {
+            pass_env: decode_entry(job, PASS_ENV_ENTRY, parse_names)?.unwrap_or_default(),
+            linger: decode_entry(job, Job::LINGER_VARIABLE, parse_millis)?,
+            ..decode_entry(job, JSON_ENTRY, parse_json)?.unwrap_or_default()
+        })
     }
+}
 
-    /// Whether each host has its own copy of the job's lock.
-    pub(crate) fn has_host_lock(&self) -> bool {
-        self.placement.run_on == RunOn::Every && !self.extra_keys().cluster_lock
-    }
+/// Returns `None` if the job has no such entry.
+fn decode_entry<T>(
+    job: &Job,
+    entry: &'static str,
+    parse: fn(&str) -> Result<T, String>,
+) -> Result<Option<T>, UndecodableJob> {
+    let parsed = job.env.get(entry).map(|text| parse(text)).transpose();
+    parsed.map_err(|problem| UndecodableJob { job: job.name.clone(), entry, problem })
+}
 
-    /// Describes the job's `lock_mode` and `lock_scope`, unless they are the defaults.
-    pub(crate) fn lock_remarks(&self) -> impl Iterator<Item = &'static str> + use<> {
-        let keys = self.extra_keys();
-        [keys.cluster_lock.then_some("one lock for all hosts"), keys.exclusive.then_some("exclusive")]
-            .into_iter()
-            .flatten()
+/// Ignores unknown keys, so that running jobs survive an in-place downgrade from a version that has more.
+fn parse_json(text: &str) -> Result<ExtraKeys, String> {
+    // serde would also read the struct from an array.
+    if !text.trim_start().starts_with('{') {
+        return Err("is not a JSON object".to_owned());
     }
+    serde_json::from_str(text).map_err(|error| {
+        let problem = if error.is_data() { "has an invalid value" } else { "is not valid JSON" };
+        format!("{problem} at column {}", error.column())
+    })
+}
 
-    /// Returns the job's [`start_delay`](Self::start_delay) on any host.
-    pub(crate) fn start_delay_on(&self, host: &HostName) -> Duration {
-        self.extra_keys().host_splay.map_or(self.start_delay, |splay| host_start_delay(&self.name, host, splay))
+fn parse_names(text: &str) -> Result<BTreeSet<String>, String> {
+    if text.split(',').any(|name| name.is_empty() || name.contains(['=', '\0'])) {
+        return Err("is not a list of variable names".to_owned());
     }
+    Ok(text.split(',').map(str::to_owned).collect())
+}
 
-    /// Whether a downstream run takes the value of this parameter from its upstream runs.
-    pub(crate) fn inherits(&self, parameter: &str) -> bool {
-        self.extra_keys().inherit.contains(parameter)
-    }
-
-    pub(crate) fn has_on_stop(&self) -> bool {
-        !self.timing.stop_timeout().is_zero()
-    }
-
-    pub(crate) fn extra_keys(&self) -> ExtraKeys {
-        self.env.get(ExtraKeys::ENTRY).and_then(|json| serde_json::from_str(json).ok()).unwrap_or_default()
-    }
+fn parse_millis(text: &str) -> Result<Duration, String> {
+    text.parse().map(Duration::from_millis).map_err(|_| "is not a number of milliseconds".to_owned())
 }

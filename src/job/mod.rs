@@ -25,6 +25,7 @@ mod policy;
 mod process;
 pub mod schedule;
 mod selector;
+mod typed;
 pub(crate) mod tzdata;
 pub(crate) mod webhook;
 
@@ -32,7 +33,7 @@ pub(crate) use alert::{ALERT_FIELDS, AlertEvent, CLUSTER};
 #[doc(hidden)]
 pub use compat::*;
 pub use definition::{Command, Job};
-pub(crate) use extra_keys::{ExpectedDuration, ExtraKeys};
+pub(crate) use extra_keys::{ExpectedDuration, ExtraKeys, UndecodableJob};
 pub use moment::{InvalidMoment, Moment};
 pub use name::{InvalidJobName, JobName};
 pub use notifications::{JobNotifications, PingUrl};
@@ -44,3 +45,4 @@ pub use policy::{CatchUp, OnCrash, OnLeaseLost, Overlap, Retries, SuccessCodes, 
 pub(crate) use process::GroupLimits;
 pub use process::{Limits, ProcessSetup, Stdin, Umask};
 pub(crate) use selector::JobSelector;
+pub(crate) use typed::TypedJob;

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use chrono::{DateTime, Utc};
 use serde::{Deserialize, Serialize};
 
-use super::{ExpectedDuration, Job, Placement};
+use super::{ExpectedDuration, Placement, TypedJob};
 use crate::fleet::HostName;
 
 /// Default values are not stored, so most jobs take only a few bytes.
@@ -28,11 +28,11 @@ pub struct JobOutline {
 pub type JobOutlines = BTreeMap<String, JobOutline>;
 
 impl JobOutline {
-    pub(crate) fn of(job: &Job) -> Self {
+    pub(crate) fn of(job: &TypedJob) -> Self {
         Self {
             disabled: !job.enabled,
             placement: job.placement.clone(),
-            expect_duration: job.extra_keys().expect_duration.unwrap_or_default(),
+            expect_duration: job.keys().expect_duration.unwrap_or_default(),
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::{Job, OutputTo};
+use super::{OutputTo, TypedJob};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct OutputStorage {
@@ -24,8 +24,8 @@ impl Default for OutputStorage {
 
 impl OutputStorage {
     /// Returns whether the output of `job` is stored.
-    pub(crate) fn applies_to(&self, job: &Job) -> bool {
-        self.store && job.extra_keys().store_output.unwrap_or(job.output == OutputTo::Log)
+    pub(crate) fn applies_to(&self, job: &TypedJob) -> bool {
+        self.store && job.keys().store_output.unwrap_or(job.output == OutputTo::Log)
     }
 
     /// Returns a text that changes with any setting.

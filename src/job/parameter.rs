@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use regex::Regex;
 use serde::{Deserialize, Serialize};
 
-use super::Job;
+use super::{Job, TypedJob};
 
 /// In bytes. Larger input belongs in a file.
 const MAX_VALUE_BYTES: usize = 4_096;
@@ -129,7 +129,9 @@ impl Job {
     pub(crate) fn parameter(&self, name: &str) -> Option<&Parameter> {
         self.parameters.iter().find(|parameter| parameter.name == name)
     }
+}
 
+impl TypedJob {
     /// Like [`validate_parameters`], for a run that may have upstream runs. An inherited parameter is not required.
     pub(crate) fn validate_with_inherited(&self, given: &BTreeMap<String, String>) -> Result<(), String> {
         let is_own = |parameter: &&Parameter| given.contains_key(&parameter.name) || !self.inherits(&parameter.name);

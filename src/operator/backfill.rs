@@ -16,7 +16,7 @@ use uuid::Uuid;
 use self::survey::{BATCH, is_pruned_record};
 pub(crate) use self::survey::{DueTime, Standing, survey};
 use super::history::chain::{Graph, Outcome, Records};
-use super::manual_run::{LocalJob, RunRequest};
+use super::manual_run::{RunRequest, TypedLocalJob};
 use super::pause::planned_for;
 use super::why::rerun_with;
 use super::{Refusal, timestamp};
@@ -215,7 +215,7 @@ impl Backfill {
         &self,
         store: &SharedStore,
         row: &JobRow,
-        local: Option<LocalJob<'_>>,
+        local: Option<TypedLocalJob<'_>>,
         plan: &mut Plan,
     ) -> Result<(), StoreError> {
         let refusals = self.refusals(store, row, local, plan).await?;
@@ -229,7 +229,7 @@ impl Backfill {
         &self,
         store: &SharedStore,
         row: &JobRow,
-        local: Option<LocalJob<'_>>,
+        local: Option<TypedLocalJob<'_>>,
         plan: &Plan,
     ) -> Result<BTreeMap<String, Refusal>, StoreError> {
         let mut refusals = BTreeMap::new();
@@ -246,7 +246,7 @@ impl Backfill {
         &self,
         store: &SharedStore,
         row: &JobRow,
-        local: Option<LocalJob<'_>>,
+        local: Option<TypedLocalJob<'_>>,
         plan: &mut Plan,
     ) -> Result<Result<(), Refusal>, StoreError> {
         let refusals = self.refusals(store, row, local, plan).await?;
@@ -291,7 +291,7 @@ impl Backfill {
         &self,
         store: &SharedStore,
         row: &JobRow,
-        local: Option<LocalJob<'_>>,
+        local: Option<TypedLocalJob<'_>>,
         target: &str,
     ) -> Result<Result<(), Refusal>, StoreError> {
         let runs_on_every_host = row.hosts.iter().any(|host| host.own_triggers);

@@ -1,7 +1,9 @@
 //! Cancels runs and pending manual triggers.
 
+use std::ops::Deref;
+
 use super::{Refusal, timestamp};
-use crate::job::{Job, JobName};
+use crate::job::{Job, JobName, TypedJob};
 use crate::store::{Cancel, CancelOutcome, CancelledStart, OpenStart, RunRow, SharedStore, StoreError};
 use crate::trigger::{RunId, Target};
 
@@ -32,6 +34,8 @@ pub fn describe_outcome(run: &RunRow, outcome: CancelOutcome) -> Result<String, 
 ///
 /// Returns `None` if the trigger was cancelled, or the run if a host claimed it first. After an error, or if the future
 /// is dropped, the trigger may have been cancelled. Retrying is safe.
+///
+/// A definition that cannot be decoded is logged, and the trigger is cancelled without it.
 pub async fn cancel_pending(
     store: &SharedStore,
     open: &OpenStart,
@@ -39,16 +43,26 @@ pub async fn cancel_pending(
     job: Option<&Job>,
     cancel: Cancel,
 ) -> Result<Option<RunId>, StoreError> {
+    cancel_pending_typed(store, open, name, job.and_then(TypedJob::decode_or_log).as_ref(), cancel).await
+}
+
+pub(crate) async fn cancel_pending_typed(
+    store: &SharedStore,
+    open: &OpenStart,
+    name: &JobName,
+    job: Option<&TypedJob>,
+    cancel: Cancel,
+) -> Result<Option<RunId>, StoreError> {
     // Use the same target as a claiming host, so that only one of the two rows can be inserted.
     let target = match (job, &open.host) {
         (None, Some(host)) if runs_on_every_host(store, name).await? => Target::of_host(host),
-        _ => open.target(job),
+        _ => open.target(job.map(Deref::deref)),
     };
     let cancelled = CancelledStart {
         request: open.request,
         target,
         run: RunId::generate(),
-        resource: open.resource(name, job),
+        resource: open.resource_typed(name, job),
         cancel,
     };
     if store.cancel_start(&cancelled).await? {

@@ -10,7 +10,7 @@ use chrono::{DateTime, TimeDelta, Utc};
 
 use super::timestamp;
 use crate::fleet::{HostName, InstanceId};
-use crate::job::Job;
+use crate::job::TypedJob;
 use crate::store::daemons::{DaemonRecord, DaemonRecords};
 use crate::store::{Extensions, SharedStore, StoreError};
 
@@ -91,7 +91,7 @@ impl Uptime {
     }
 
     /// `target` is the host of a per-host trigger, or else empty. Without `job`, every host counts as eligible.
-    pub(crate) fn downtimes(&self, job: Option<&Job>, target: &str) -> Downtimes {
+    pub(crate) fn downtimes(&self, job: Option<&TypedJob>, target: &str) -> Downtimes {
         let is_eligible = |it: &DaemonRecord| job.is_none_or(|job| job.placement.admits(&it.host, &it.labels));
         let of_own_hosts = match target {
             "" => self.gaps(&Hosts::Eligible, is_eligible),
@@ -134,7 +134,7 @@ fn end_of(daemon: &DaemonRecord, starts: &[DateTime<Utc>], now: DateTime<Utc>) -
 }
 
 /// Returns how long after its scheduled time a trigger for `target` is due.
-pub(super) fn splay(job: Option<&Job>, target: &str) -> TimeDelta {
+pub(super) fn splay(job: Option<&TypedJob>, target: &str) -> TimeDelta {
     let delay = job.map(|job| HostName::new(target).map_or(job.start_delay, |host| job.start_delay_on(&host)));
     delay.and_then(|delay| TimeDelta::from_std(delay).ok()).unwrap_or_default()
 }

@@ -29,7 +29,7 @@ use super::history::failed_upstream;
 use super::history::line::Line;
 use super::time_zones::mismatches;
 use crate::clock::counted;
-use crate::job::Job;
+use crate::job::TypedJob;
 use crate::store::RunRow;
 use crate::trigger::{RunId, RunState};
 
@@ -221,7 +221,7 @@ pub(crate) enum LocalFiles {
 /// Returns the problems that depend on the reporting host's files and on `jobs`, the jobs that they define.
 pub(crate) fn local_problems<'a>(
     files: LocalFiles,
-    jobs: impl Iterator<Item = &'a Job>,
+    jobs: impl Iterator<Item = &'a TypedJob>,
     inputs: &HealthInputs,
     now: DateTime<Utc>,
 ) -> Vec<Problem> {

@@ -16,7 +16,7 @@ use super::history::line::Line;
 use super::history::open_runs;
 use super::pause::{next_outside_pauses, planned_for};
 use super::{millis, timestamp};
-use crate::job::{Accepts, Job, JobName, Parameter};
+use crate::job::{Accepts, JobName, Parameter, TypedJob};
 use crate::store::pause_windows::PauseWindow;
 use crate::store::{Extensions, PausedJob, SharedStore, StoreError};
 use crate::trigger::RunState;
@@ -24,7 +24,7 @@ use crate::trigger::RunState;
 #[derive(Debug)]
 pub(crate) struct ListedJob {
     pub name: JobName,
-    pub definition: Option<Arc<Job>>,
+    pub definition: Option<Arc<TypedJob>>,
     pub pause: Option<PausedJob>,
     pub planned_pauses: Vec<PauseWindow>,
     /// The number of claimed and running runs.
@@ -34,7 +34,7 @@ pub(crate) struct ListedJob {
 }
 
 /// Returns the names of the jobs that a daemon has or that are in `local`, sorted. Cancel safe.
-pub(crate) async fn current_names(store: &SharedStore, local: &[Arc<Job>]) -> Result<Vec<JobName>, StoreError> {
+pub(crate) async fn current_names(store: &SharedStore, local: &[Arc<TypedJob>]) -> Result<Vec<JobName>, StoreError> {
     let mut names = BTreeSet::from_iter(store.job_names().await?);
     for former in store.former_jobs().await? {
         names.remove(&former);
@@ -47,7 +47,7 @@ pub(crate) async fn current_names(store: &SharedStore, local: &[Arc<Job>]) -> Re
 pub(crate) async fn read_jobs(
     store: &SharedStore,
     names: &[JobName],
-    local: &[Arc<Job>],
+    local: &[Arc<TypedJob>],
     now: DateTime<Utc>,
 ) -> Result<Vec<ListedJob>, StoreError> {
     let only = names.first().filter(|_| names.len() == 1);
@@ -115,12 +115,12 @@ impl ListedJob {
             next_start_at: self.next_start(now).map(timestamp::json),
             description: job.and_then(|job| job.description.clone()),
             enabled: job.map(|job| job.enabled),
-            schedule: job.map(Job::describe_schedule),
+            schedule: job.map(|job| job.describe_schedule()),
             expressions: job.map(|job| job.schedule.expressions().map(str::to_owned).collect()),
             timezone: job.map(|job| job.schedule.zone().name()),
             after: job.map(|job| job.after.iter().map(JobName::to_string).collect()),
             lock: job.map(|job| job.resource.to_string()),
-            slots: job.map(Job::lock_slots),
+            slots: job.map(TypedJob::lock_slots),
             timeout_ms: job.and_then(|job| job.timeout).map(millis),
             retries: job.map(|job| job.retries.most),
             command: job.map(|job| job.command.argv()),

@@ -9,7 +9,7 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 use crate::fleet::{HostName, HostRow};
-use crate::job::{Job, JobName, RunOn};
+use crate::job::{JobName, RunOn, TypedJob};
 use crate::store::{JobRow, SharedStore, StoreError};
 
 /// Covers a reload started by `[daemon] watch`, and stays below the timeout of an HTTP request.
@@ -21,7 +21,7 @@ pub(crate) struct JobLookup<'a> {
     pub store: &'a SharedStore,
     pub name: &'a JobName,
     /// The job in the local configuration. Without it, the lookup does not wait.
-    pub local: Option<&'a Job>,
+    pub local: Option<&'a TypedJob>,
 }
 
 impl JobLookup<'_> {
@@ -49,7 +49,7 @@ impl JobLookup<'_> {
 
     async fn wait_while(
         &self,
-        is_pending: impl Fn(&Job, Option<&JobRow>, &[HostRow]) -> bool,
+        is_pending: impl Fn(&TypedJob, Option<&JobRow>, &[HostRow]) -> bool,
     ) -> Result<Option<JobRow>, StoreError> {
         let deadline = Instant::now() + RELOAD_WAIT;
         loop {

@@ -10,7 +10,7 @@ use uuid::Uuid;
 pub(crate) use self::rerun::Repetition;
 use super::{Refusal, RefusalKind, did_you_mean, restored, timestamp};
 use crate::fleet::{HostName, HostRow};
-use crate::job::{Job, JobName, validate_parameters};
+use crate::job::{Job, JobName, TypedJob, validate_parameters};
 use crate::store::{Extensions, HostDrain, JobHost, JobRow, ManualRequest, PausedJob, SharedStore, StoreError};
 use crate::trigger::ManualDetails;
 
@@ -43,6 +43,13 @@ pub struct LocalJob<'a> {
     pub file: &'a str,
 }
 
+/// A [`LocalJob`] whose job is decoded.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct TypedLocalJob<'a> {
+    pub job: &'a TypedJob,
+    pub file: &'a str,
+}
+
 /// A manual trigger that was stored in the database.
 #[derive(Clone, Copy, Debug)]
 pub struct SubmittedTrigger {
@@ -63,6 +70,19 @@ impl RunRequest {
         row: &JobRow,
         local: Option<LocalJob<'_>>,
     ) -> Result<Result<Vec<SubmittedTrigger>, Refusal>, StoreError> {
+        let Some(LocalJob { job, file }) = local else { return self.submit_typed(store, row, None).await };
+        match TypedJob::decode(job.clone()) {
+            Ok(job) => self.submit_typed(store, row, Some(TypedLocalJob { job: &job, file })).await,
+            Err(error) => Ok(Err(Refusal::invalid(error.to_string()))),
+        }
+    }
+
+    pub(crate) async fn submit_typed(
+        &self,
+        store: &SharedStore,
+        row: &JobRow,
+        local: Option<TypedLocalJob<'_>>,
+    ) -> Result<Result<Vec<SubmittedTrigger>, Refusal>, StoreError> {
         let targets = match self.targets(store, row, local).await? {
             Ok(targets) => targets,
             Err(refusal) => return Ok(Err(refusal)),
@@ -79,7 +99,7 @@ impl RunRequest {
         &self,
         store: &SharedStore,
         row: &JobRow,
-        local: Option<LocalJob<'_>>,
+        local: Option<TypedLocalJob<'_>>,
     ) -> Result<Result<Vec<Option<HostName>>, Refusal>, StoreError> {
         let (live, known) = (store.hosts().await?, store.known_hosts().await?);
         // Drains and pauses are ignored for a future trigger, because they may have ended by then.
@@ -133,7 +153,7 @@ impl RunRequest {
     fn validate(
         &self,
         row: &JobRow,
-        local: Option<LocalJob<'_>>,
+        local: Option<TypedLocalJob<'_>>,
         cluster: ClusterHosts<'_>,
     ) -> Result<Vec<Option<HostName>>, Refusal> {
         let targets = self.candidate_targets(row, cluster)?;
@@ -200,7 +220,7 @@ impl RunRequest {
     }
 
     /// Checks the request against the local definition of the job.
-    fn check_local_job(&self, LocalJob { job, file }: LocalJob<'_>, live: &[HostRow]) -> Result<(), Refusal> {
+    fn check_local_job(&self, TypedLocalJob { job, file }: TypedLocalJob<'_>, live: &[HostRow]) -> Result<(), Refusal> {
         if !job.enabled {
             return Err(Refusal::invalid(format!("it is disabled in {file} (`enabled = false`)")));
         }
@@ -243,12 +263,12 @@ struct ClusterHosts<'a> {
 fn remove_drained(
     row: &JobRow,
     mut targets: Vec<Option<HostName>>,
-    local: Option<LocalJob<'_>>,
+    local: Option<TypedLocalJob<'_>>,
     cluster: ClusterHosts<'_>,
 ) -> Result<Vec<Option<HostName>>, Refusal> {
     let is_drained = |host: &HostName| cluster.drains.iter().any(|drain| drain.host == *host);
     let admits =
-        |host: &HostRow| local.is_none_or(|LocalJob { job, .. }| job.placement.admits(&host.name, &host.labels));
+        |host: &HostRow| local.is_none_or(|TypedLocalJob { job, .. }| job.placement.admits(&host.name, &host.labels));
     let may_run = |name: &HostName| cluster.live.iter().any(|host| host.name == *name && admits(host));
     let eligible: Vec<&JobHost> = row.hosts.iter().filter(|known| may_run(&known.host)).collect();
     targets.retain(|host| match host {

@@ -10,7 +10,7 @@ use super::history::{Entry, failed_upstream, run_by_id};
 use super::timestamp::elapsed;
 use super::why::{describe_missed_reason, describe_reason};
 use crate::clock::human;
-use crate::job::{Job, JobName};
+use crate::job::{JobName, TypedJob};
 use crate::store::{CommandHolder, HeldBy, RunRow, SharedStore, StartedBy, StoreError};
 use crate::trigger::{MissedReason, RangeKind, Reason, RunId, RunState, SkipReason, TerminationSignal, TriggerKind};
 
@@ -46,7 +46,7 @@ impl RunContext {
 /// only for people, because its reasons are no longer those on record. `jobs` are the local definitions. Cancel safe.
 pub(crate) async fn name_downtimes(
     store: &SharedStore,
-    jobs: &[Arc<Job>],
+    jobs: &[Arc<TypedJob>],
     mut lines: Vec<Line>,
 ) -> Result<Vec<Line>, StoreError> {
     let uptime = Uptime::read(store).await?;
@@ -66,7 +66,7 @@ pub(crate) async fn name_downtimes(
 }
 
 /// Like [`name_downtimes`], for one run.
-pub(crate) fn name_downtime(uptime: &Uptime, jobs: &[Arc<Job>], row: &mut RunRow) {
+pub(crate) fn name_downtime(uptime: &Uptime, jobs: &[Arc<TypedJob>], row: &mut RunRow) {
     let cause = match (row.state, row.kind) {
         (RunState::Missed, _) => "no daemon",
         (_, TriggerKind::CatchUp) => "late because no daemon",
@@ -78,7 +78,7 @@ pub(crate) fn name_downtime(uptime: &Uptime, jobs: &[Arc<Job>], row: &mut RunRow
     }
 }
 
-fn definition<'a>(jobs: &'a [Arc<Job>], name: &str) -> Option<&'a Job> {
+fn definition<'a>(jobs: &'a [Arc<TypedJob>], name: &str) -> Option<&'a TypedJob> {
     jobs.iter().map(AsRef::as_ref).find(|job| job.name.as_str() == name)
 }
 

@@ -8,7 +8,7 @@ use chrono::{DateTime, TimeDelta, Utc};
 use chrono_tz::Tz;
 
 use crate::fleet::InstanceId;
-use crate::job::Job;
+use crate::job::TypedJob;
 use crate::job::tzdata::{self, History, Version, Zone, released};
 use crate::store::{Extensions, HostTzdata, SharedStore, StoreError, zone_histories};
 
@@ -49,13 +49,16 @@ pub(crate) async fn host_versions(store: &SharedStore) -> Result<TzdataReport, S
 }
 
 impl TzdataReport {
-    pub(crate) async fn read(store: &SharedStore, jobs: &[Arc<Job>]) -> Result<Self, StoreError> {
+    pub(crate) async fn read(store: &SharedStore, jobs: &[Arc<TypedJob>]) -> Result<Self, StoreError> {
         load_shared_rules(store).await?;
         Self::read_with_loaded_rules(store, jobs).await
     }
 
     /// Leaves the rules of this process as they are, because a daemon maintains them itself.
-    pub(crate) async fn read_with_loaded_rules(store: &SharedStore, jobs: &[Arc<Job>]) -> Result<Self, StoreError> {
+    pub(crate) async fn read_with_loaded_rules(
+        store: &SharedStore,
+        jobs: &[Arc<TypedJob>],
+    ) -> Result<Self, StoreError> {
         let hosts = host_versions(store).await?.hosts;
         let mut zones = tzdata::cluster_histories();
         zones.retain(|history| jobs.iter().any(|job| job.schedule.rules_zone() == Some(history.zone())));
@@ -86,7 +89,7 @@ fn version(host: &HostTzdata) -> Version {
 
 /// Returns one entry for each zone in which daemons without a tzdata version schedule some of `jobs` differently.
 pub(crate) fn mismatches<'a>(
-    jobs: impl Iterator<Item = &'a Job>,
+    jobs: impl Iterator<Item = &'a TypedJob>,
     hosts: &[HostTzdata],
     now: DateTime<Utc>,
 ) -> Vec<Mismatch> {

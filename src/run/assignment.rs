@@ -1,5 +1,6 @@
 //! The description of a run that this host has claimed.
 
+use std::ops::Deref;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,7 +12,7 @@ use super::RunIdentity;
 use crate::clock::BootInstant;
 use crate::events::RunLabel;
 use crate::fleet::HostName;
-use crate::job::{Job, OutputPlaceholders, OutputTo};
+use crate::job::{Job, OutputPlaceholders, OutputTo, TypedJob, UndecodableJob};
 use crate::lease::{Lease, LeaseTerms, RenewerHandle};
 use crate::lock::{FencingToken, Owner, Resource};
 use crate::store::cleanups::Cleanup;
@@ -45,11 +46,6 @@ pub struct Assignment {
 }
 
 impl Assignment {
-    /// Returns the next attempt for the same trigger, under the same lease.
-    pub(super) fn retry(&self, run: RunId, attempt: u32) -> Self {
-        Self { run, attempt, kind: TriggerKind::Retry, retries: self.retries + 1, ..self.clone() }
-    }
-
     /// Returns the key with which this host proves to the database that it owns the run.
     pub(super) fn key(&self, token: FencingToken) -> RunKey {
         RunKey { run: self.run, owner: self.owner.clone(), resource: self.resource.clone(), token }
@@ -115,6 +111,51 @@ impl Assignment {
 
     pub(super) fn label(&self, token: Option<FencingToken>) -> RunLabel<'_> {
         RunLabel { trigger: &self.trigger, run: self.run, attempt: self.attempt, lock: &self.resource, token }
+    }
+}
+
+/// An [`Assignment`], to which it dereferences, with its job decoded. Clones are cheap.
+#[derive(Clone, Debug)]
+pub(crate) struct TypedAssignment {
+    /// Takes the place of [`Assignment::job`].
+    pub job: Arc<TypedJob>,
+    assignment: Arc<Assignment>,
+}
+
+impl Deref for TypedAssignment {
+    type Target = Assignment;
+
+    fn deref(&self) -> &Assignment {
+        &self.assignment
+    }
+}
+
+impl TypedAssignment {
+    /// `assignment` must have been made for `job`.
+    pub(crate) fn new(assignment: Assignment, job: &Arc<TypedJob>) -> Self {
+        debug_assert!(Arc::ptr_eq(&assignment.job, job.encoded()));
+        Self { job: job.clone(), assignment: Arc::new(assignment) }
+    }
+
+    pub(super) fn decode(assignment: Arc<Assignment>) -> Result<Self, UndecodableJob> {
+        Ok(Self { job: Arc::new(TypedJob::decode(assignment.job.clone())?), assignment })
+    }
+
+    /// Returns the form for public functions and the handover state.
+    pub(crate) fn encoded(&self) -> &Arc<Assignment> {
+        &self.assignment
+    }
+
+    /// Borrows the job and the trigger while the run's parameters are being completed.
+    pub(crate) fn parts_mut(&mut self) -> (&TypedJob, &Trigger, &mut ManualDetails) {
+        let Assignment { trigger, particulars, .. } = Arc::make_mut(&mut self.assignment);
+        (&self.job, trigger, particulars)
+    }
+
+    /// Returns the next attempt for the same trigger, under the same lease.
+    pub(super) fn retry(&self, run: RunId, attempt: u32) -> Self {
+        let (kind, retries) = (TriggerKind::Retry, self.retries + 1);
+        Self::new(Assignment { run, attempt, kind, retries, ..Assignment::clone(self) }, &self.job)
     }
 }
 

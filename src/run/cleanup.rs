@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use super::adhoc::wait_with_output;
-use super::{RunIdentity, spawn_request};
+use super::{RunIdentity, spawn_request_typed};
 use crate::clock::BootInstant;
 use crate::events;
 use crate::fleet::HostName;
-use crate::job::{Job, OnLeaseLost, RunOn};
+use crate::job::{OnLeaseLost, RunOn, TypedJob};
 use crate::lock::{FencingToken, Resource};
 use crate::shim::{OnStopFailure, Spawner};
 use crate::store::cleanups::{Cleanup, CleanupDetails, OwedCleanup};
@@ -27,7 +27,7 @@ impl RunIdentity<'_> {
 }
 
 /// Records a cleanup. The job must not start before this has succeeded.
-pub(super) async fn expect(store: &SharedStore, job: &Job, cleanup: &Cleanup) -> Result<(), StoreError> {
+pub(super) async fn expect(store: &SharedStore, job: &TypedJob, cleanup: &Cleanup) -> Result<(), StoreError> {
     // Another host must not stop a run that may outlive its lock.
     let is_for_own_host = job.on_lease_lost == OnLeaseLost::Continue && !job.has_host_lock();
     let lock = &job.resource_on(&cleanup.host);
@@ -37,7 +37,7 @@ pub(super) async fn expect(store: &SharedStore, job: &Job, cleanup: &Cleanup) ->
 /// Records how a run that has no processes left its cleanup. Call this before releasing the lock.
 pub(super) async fn settle(
     store: &SharedStore,
-    job: &Job,
+    job: &TypedJob,
     cleanup: &Cleanup,
     failure: Option<&OnStopFailure>,
 ) -> Result<(), StoreError> {
@@ -59,7 +59,7 @@ pub(crate) fn retry_delay_after(tries: u32) -> Duration {
 /// limit counts from `from`.
 pub(crate) async fn run_owed_cleanup(
     spawner: &Spawner,
-    job: &Job,
+    job: &TypedJob,
     OwedCleanup { cleanup, reason, .. }: &OwedCleanup,
     host: &HostName,
     from: BootInstant,
@@ -67,7 +67,7 @@ pub(crate) async fn run_owed_cleanup(
     let CleanupDetails { scheduled_at, attempt, ref particulars } = cleanup.details;
     let lock = Some((&cleanup.resource, cleanup.token));
     let identity = RunIdentity { job, run: cleanup.run, scheduled_at, attempt, host: &cleanup.host, lock, particulars };
-    let (output, result) = match spawn_request(&identity).on_stop(reason, Some(host.as_str()), from) {
+    let (output, result) = match spawn_request_typed(job, &identity).on_stop(reason, Some(host.as_str()), from) {
         Some(request) => match spawner.spawn(&request, request.deadline.reached()).await {
             Ok(child) => wait_with_output(child, job.timing.stop_timeout()).await,
             Err(error) => (String::new(), Err(error.to_string())),

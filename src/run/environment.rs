@@ -1,5 +1,6 @@
 //! Builds a job's spawn request and environment variables.
 
+use std::collections::BTreeMap;
 use std::env::{self, VarError};
 use std::time::Duration;
 
@@ -7,7 +8,7 @@ use chrono::{DateTime, SecondsFormat, Utc};
 
 use crate::clock::BootInstant;
 use crate::fleet::HostName;
-use crate::job::Job;
+use crate::job::{Job, TypedJob};
 use crate::lock::{FencingToken, Resource, split_slot};
 use crate::shim::{Program, RunOptions, SpawnRequest};
 use crate::trigger::{ManualDetails, RerunOf, RunId};
@@ -23,14 +24,16 @@ pub(super) fn base_environment() -> Vec<(String, String)> {
     defaults.map(|(name, value)| (name.to_owned(), value.to_owned())).into()
 }
 
-/// Returns the variables of `pass_env`, with their values in this process, and those of `env`.
-pub(super) fn job_variables(job: &Job) -> Vec<(String, String)> {
+/// Returns the variables of `pass_env`, with their values in this process, and those of `env` and `linger`.
+pub(super) fn job_variables(job: &TypedJob) -> Vec<(String, String)> {
     let passed = job.passed_names().filter_map(|name| Some((name.to_owned(), env::var(name).ok()?)));
-    passed.chain(job.fixed_variables().map(|(name, value)| (name.clone(), value.clone()))).collect()
+    let fixed = job.fixed_variables().map(|(name, value)| (name.clone(), value.clone()));
+    let fixed: BTreeMap<_, _> = fixed.chain(job.keys().linger_variable()).collect();
+    passed.chain(fixed).collect()
 }
 
 /// Returns each name in `pass_env` that this process cannot pass, with a reason that completes "The variable is ...".
-pub(crate) fn unpassed_variables(job: &Job) -> impl Iterator<Item = (&str, &'static str)> {
+pub(crate) fn unpassed_variables(job: &TypedJob) -> impl Iterator<Item = (&str, &'static str)> {
     job.passed_names().filter_map(|name| match env::var(name).err()? {
         VarError::NotPresent => Some((name, "not set")),
         VarError::NotUnicode(_) => Some((name, "not valid UTF-8")),
@@ -59,12 +62,26 @@ pub struct RunIdentity<'a> {
 /// Builds the request that starts a run's job. It has no deadline; a caller that holds a lease must set one.
 ///
 /// The request contains this process's values of the variables in `pass_env`, so it must not be logged or stored.
+///
+/// If [`Job::env`] cannot be decoded, this logs an error and returns a request without a program, which fails to spawn.
 pub fn spawn_request(identity: &RunIdentity<'_>) -> SpawnRequest {
-    let job = identity.job;
+    match TypedJob::decode_or_log(identity.job) {
+        Some(job) => spawn_request_typed(&job, identity),
+        None => request(identity.job, Vec::new(), Vec::new()),
+    }
+}
+
+/// `job` is the job of `identity`.
+pub(crate) fn spawn_request_typed(job: &TypedJob, identity: &RunIdentity<'_>) -> SpawnRequest {
+    let env = environment(job, identity).into_iter().chain(RunOptions::entry(job)).collect();
+    request(job, job.command.argv(), env)
+}
+
+fn request(job: &Job, argv: Vec<String>, env: Vec<(String, String)>) -> SpawnRequest {
     SpawnRequest {
-        program: Program::Execute(job.command.argv()),
+        program: Program::Execute(argv),
         base_env: base_environment(),
-        env: environment(identity).into_iter().chain(RunOptions::entry(job)).collect(),
+        env,
         directory: job.directory.clone(),
         setup: job.process.clone(),
         deadline: BootInstant::NEVER,
@@ -74,8 +91,8 @@ pub fn spawn_request(identity: &RunIdentity<'_>) -> SpawnRequest {
 }
 
 /// The `CRONLATCH_*` variables come after the job's own, so that nothing overrides them.
-fn environment(identity: &RunIdentity<'_>) -> Vec<(String, String)> {
-    let RunIdentity { job, run, scheduled_at, attempt, host, lock, particulars } = *identity;
+fn environment(job: &TypedJob, identity: &RunIdentity<'_>) -> Vec<(String, String)> {
+    let RunIdentity { run, scheduled_at, attempt, host, lock, particulars, .. } = *identity;
     let mut env = job_variables(job);
     let mut set = |name: &str, value: String| env.push((name.to_owned(), value));
     set("CRONLATCH_JOB", job.name.as_str().to_owned());

@@ -42,11 +42,12 @@ pub use adhoc::{
     wait_for_success,
 };
 pub use assignment::Assignment;
+pub(crate) use assignment::TypedAssignment;
 pub(crate) use cleanup::{retry_delay_after, run_owed_cleanup};
 #[doc(hidden)]
 pub use compat::*;
-pub(crate) use environment::unpassed_variables;
 pub use environment::{RunIdentity, spawn_request};
+pub(crate) use environment::{spawn_request_typed, unpassed_variables};
 pub use handover::{DetachedRun, Handover, HandoverPhase, QuiesceCounts, RunSnapshot, WorkGuard};
 pub(crate) use notify::forget_root_certificates;
 #[cfg(test)]

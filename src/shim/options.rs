@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Program, SpawnRequest};
 use crate::clock::BootInstant;
-use crate::job::{GroupLimits, Job, Limits, ProcessSetup, Stdin};
+use crate::job::{GroupLimits, Limits, ProcessSetup, Stdin, TypedJob};
 
 pub(super) const OPTIONS_ENTRY: &str = "CRONLATCH_SHIM_OPTIONS";
 
@@ -59,9 +59,9 @@ impl StopReason {
 
 impl RunOptions {
     /// Returns the entry of [`SpawnRequest::env`], unless the job needs none.
-    pub(crate) fn entry(job: &Job) -> Option<(String, String)> {
-        let keys = job.extra_keys();
-        let on_stop = keys.on_stop.map(|command| (command.argv(), job.timing.stop_timeout()));
+    pub(crate) fn entry(job: &TypedJob) -> Option<(String, String)> {
+        let keys = job.keys();
+        let on_stop = keys.on_stop.as_ref().map(|command| (command.argv(), job.timing.stop_timeout()));
         let options = Self { on_stop, limits: keys.group_limits };
         (options != Self::default()).then(|| (OPTIONS_ENTRY.to_owned(), serde_json::json!(options).to_string()))
     }

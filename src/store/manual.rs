@@ -9,7 +9,7 @@ use uuid::Uuid;
 use super::rows::{self, Row, column};
 use super::{Cancel, StoreError};
 use crate::fleet::{HostName, InstanceId};
-use crate::job::{Job, JobName, RunOn};
+use crate::job::{Job, JobName, RunOn, TypedJob};
 use crate::lock::Resource;
 use crate::trigger::{ManualDetails, MissedReason, Origin, RerunOf, RunId, Target, Trigger};
 
@@ -188,7 +188,16 @@ impl OpenStart {
     }
 
     /// Returns the lock that the run needs. Without a definition, assumes the job's default lock.
+    /// For a job that cannot be decoded, it behaves like [`Job::resource_on`].
     pub fn resource(&self, name: &JobName, job: Option<&Job>) -> Resource {
+        let Some(job) = job else { return self.resource_typed(name, None) };
+        match TypedJob::decode_or_log(job) {
+            Some(job) => self.resource_typed(name, Some(&job)),
+            None => job.resource.clone(),
+        }
+    }
+
+    pub(crate) fn resource_typed(&self, name: &JobName, job: Option<&TypedJob>) -> Resource {
         match (&self.host, job) {
             (Some(host), Some(job)) => job.resource_on(host),
             (None, Some(job)) => job.resource.clone(),

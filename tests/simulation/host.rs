@@ -56,10 +56,7 @@ pub fn load(files: &Files, daemon: &Keys, directory: &std::path::Path) -> Result
     if !loaded.problems.is_empty() {
         return Err(loaded.problems.iter().map(|problem| format!("{problem}\n")).collect());
     }
-    let (settings, digest) = (loaded.settings.clone().unwrap(), loaded.schedule_digest().to_string());
-    let reloadable = loaded.reloadable.clone();
-    let jobs = JobSet::new(loaded.into_jobs().map(|(job, digest)| (job, digest.to_string())), digest);
-    Ok((settings, jobs.with_settings(reloadable)))
+    Ok((loaded.settings.clone().unwrap(), JobSet::from_loaded(loaded)))
 }
 
 impl Host {

@@ -297,7 +297,7 @@ impl Operator {
 
     /// Records a forecast, and waits until its period is over.
     pub async fn forecast(&self, jobs: &JobSet, lasts: Time) {
-        let (jobs, host) = (Vec::from_iter(jobs.jobs().map(AsRef::as_ref)), HostName::new("a").unwrap());
+        let (jobs, host) = (Vec::from_iter(jobs.typed_jobs().map(AsRef::as_ref)), HostName::new("a").unwrap());
         let situation = unconstrained(read_situation(&self.store, &jobs, &host, date(now()))).await.unwrap();
         let period = Duration::from_millis(lasts.unsigned_abs());
         let question = Question { period, jobs: &[], pace: Pace::Typical, with_advice: true };

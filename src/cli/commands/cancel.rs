@@ -199,6 +199,6 @@ fn find_request(db: &Database, input: &str) -> Result<Option<OpenStart>, Failure
 /// Withdraws a request. Returns the run if a host has claimed the request in the meantime.
 fn withdraw_request(db: &Database, request: &OpenStart, cancel: Cancellation) -> Result<Option<RunId>, Failure> {
     let name = JobName::new(request.job.as_str()).map_err(|error| Failure::usage(error.to_string()))?;
-    let job = db.config().job(&name);
-    db.query(async |store| cancel::cancel_pending(store, request, &name, job, cancel).await)
+    let job = db.config().typed_job(&name);
+    db.query(async |store| cancel::cancel_pending_typed(store, request, &name, job, cancel).await)
 }

@@ -14,9 +14,9 @@ use crate::clock::counted;
 use crate::config;
 use crate::env_file::EnvFile;
 use crate::env_file::exec_limits::Excess;
-use crate::job::{Job, JobName};
+use crate::job::{JobName, TypedJob};
 use crate::lock::FencingToken;
-use crate::run::{RunIdentity, spawn_request, unpassed_variables};
+use crate::run::{RunIdentity, spawn_request_typed, unpassed_variables};
 use crate::shim::{Variable, VariableSource, inspect_environment};
 use crate::trigger::{ManualDetails, RunId};
 
@@ -58,7 +58,7 @@ impl Env {
             lock: Some((&resource, FencingToken::new(0))),
             particulars: &ManualDetails::default(),
         };
-        let (mut variables, file) = inspect_environment(&spawn_request(&identity)).map_err(Failure::host)?;
+        let (mut variables, file) = inspect_environment(&spawn_request_typed(job, &identity)).map_err(Failure::host)?;
         if let Some(path) = &job.process.env_file {
             warn_about_file(path, &file);
         }
@@ -70,7 +70,7 @@ impl Env {
         self.print(&variables, job)
     }
 
-    fn print(&self, variables: &[Variable], job: &Job) -> Result<(), Failure> {
+    fn print(&self, variables: &[Variable], job: &TypedJob) -> Result<(), Failure> {
         let passed: HashSet<_> = job.passed_names().collect();
         let is_passed =
             |variable: &Variable| variable.from == VariableSource::Request && passed.contains(variable.name.as_str());
@@ -108,7 +108,7 @@ impl Env {
 }
 
 /// Warns about each variable in `pass_env` that the calling environment does not provide.
-pub(super) fn warn_about_unpassed_variables(job: &Job) {
+pub(super) fn warn_about_unpassed_variables(job: &TypedJob) {
     for (name, reason) in unpassed_variables(job) {
         print_notice(&format!("warning: `pass_env` skips {name}, which is {reason} in the calling environment"));
     }
@@ -160,7 +160,7 @@ fn is_run_variable(name: &str) -> bool {
     name.starts_with("CRONLATCH_")
 }
 
-fn source(variable: &Variable, job: &Job) -> &'static str {
+fn source(variable: &Variable, job: &TypedJob) -> &'static str {
     match variable.from {
         VariableSource::Base => "base",
         VariableSource::User => "user",

@@ -16,7 +16,7 @@ use crate::cli::{Database, Failure, print, print_json, print_notice, timestamp};
 use crate::clock::{counted, human};
 use crate::config::{self, DatabaseUrl, Loaded};
 use crate::contention::forecast::{self, ExpectedRun, Pace, Question};
-use crate::job::{Job, JobName};
+use crate::job::{JobName, TypedJob};
 use crate::operator::did_you_mean;
 use crate::operator::forecast::wording::{describe_clashes, describe_gaps, describe_run, describe_shift};
 use crate::operator::forecast::{DEFAULT_PERIOD, empty_situation, read_situation, to_json};
@@ -66,8 +66,8 @@ impl Forecast {
     }
 
     fn predict(&self, loaded: Loaded, path: &Path) -> Result<(forecast::Forecast, Tz), Failure> {
-        let (settings, enabled) = (require_settings(&loaded)?.clone(), loaded.jobs.clone());
-        let jobs: Vec<&Job> = enabled.iter().map(AsRef::as_ref).filter(|job| job.enabled).collect();
+        let (settings, enabled) = (require_settings(&loaded)?.clone(), loaded.typed_jobs.clone());
+        let jobs: Vec<&TypedJob> = enabled.iter().map(AsRef::as_ref).filter(|job| job.enabled).collect();
         if let Some(name) = self.jobs.iter().find(|name| jobs.iter().all(|job| job.name != **name)) {
             let suggestion = did_you_mean(name.as_str(), jobs.iter().map(|job| job.name.as_str()));
             return Err(Failure::usage(format!(

@@ -162,7 +162,7 @@ pub(super) fn select_jobs(
     path: &Path,
 ) -> Result<Vec<JobName>, Failure> {
     let is_registered = |name: &JobName| {
-        let local = db.config().job(name);
+        let local = db.config().typed_job(name);
         db.query_checked(async |store| JobLookup { store, name, local }.registered().await).map(|row| row.is_some())
     };
     let mut selected = Vec::new();

@@ -19,7 +19,7 @@ use crate::config;
 use crate::job::instant::{TimeDirection, TimeInput, parse};
 use crate::job::{Job, JobName, validate_parameters};
 use crate::lock::EXCLUSIVE;
-use crate::run::{RunIdentity, spawn_request};
+use crate::run::{RunIdentity, spawn_request_typed};
 use crate::shim::{delegated_cgroup, unenforced_limits};
 use crate::trigger::{ManualDetails, RunId};
 
@@ -76,12 +76,12 @@ impl Run {
             particulars: &particulars,
         };
         warn_about_unpassed_variables(job);
-        let request = spawn_request(&identity);
-        if let Some(problem) = unenforced_limits(job.extra_keys().group_limits, delegated_cgroup().as_deref()) {
+        let request = spawn_request_typed(job, &identity);
+        if let Some(problem) = unenforced_limits(job.keys().group_limits, delegated_cgroup().as_deref()) {
             print_notice(&problem);
         }
         if self.no_lock {
-            let Job { name, resource, .. } = job;
+            let Job { name, resource, .. } = &**job;
             print_notice(&format!("running job {name} without lock {resource}; it may overlap with other runs"));
             let on_event = |event| print_notice(&describe_event(resource, name.as_str(), &event));
             let start_error = "cannot start a process";
@@ -89,7 +89,7 @@ impl Run {
         }
         let (resource, name) = (job.resource_on(&settings.daemon.host), format!("run {}", job.name));
         let command = ForegroundCommand {
-            payload: Payload::Job(Box::new(request), identity),
+            payload: Payload::Job(Box::new(request), job, identity),
             // Sharing the lock could let the job overlap with its own run in another slot.
             lock: LockRequest::new(settings, resource, EXCLUSIVE, job.timing, name, Wait::Within(Duration::ZERO))?,
             is_quiet: false,

@@ -12,7 +12,7 @@ use super::signals::{ReceivedSignal, SuspendLimit, forward_signals};
 use super::{Caller, Termination, job_streams};
 use crate::cli::{Failure, print_notice, timestamp};
 use crate::clock::human;
-use crate::job::OnLeaseLost;
+use crate::job::{OnLeaseLost, TypedJob};
 use crate::lease::LeaseRenewer;
 use crate::lock::{Resource, split_slot};
 use crate::operator::history::run_by_id;
@@ -40,7 +40,7 @@ pub(in crate::cli) enum Payload<'a> {
     /// A command line that runs in the caller's session, directory and environment.
     CommandLine { argv: &'a [OsString], linger: Option<Duration> },
     /// A job that runs as under the daemon, but with the caller's streams.
-    Job(Box<SpawnRequest>, RunIdentity<'a>),
+    Job(Box<SpawnRequest>, &'a TypedJob, RunIdentity<'a>),
 }
 
 impl Payload<'_> {
@@ -61,7 +61,7 @@ impl Payload<'_> {
             Self::CommandLine { argv, linger } => {
                 CommandSpec { what: caller.inherit(argv, *linger), streams: CallersStreams::own()? }
             }
-            Self::Job(request, _) => {
+            Self::Job(request, ..) => {
                 CommandSpec { what: CommandProgram::Job(request.clone()), streams: job_streams(request)? }
             }
         })
@@ -124,7 +124,7 @@ impl ForegroundCommand<'_> {
         let (sender, mut forwarded) = mpsc::channel(64);
         let on_event = |event| print_notice(&describe_event(resource, &holding.command, &event));
         let job = match self.payload {
-            Payload::Job(_, identity) if identity.job.has_on_stop() => Some(identity),
+            Payload::Job(_, job, identity) if job.has_on_stop() => Some((job, identity)),
             _ => None,
         };
         let (end, after) = tokio::select! {

@@ -10,7 +10,7 @@ use chrono::{DateTime, Utc};
 use super::{JobIndex, MAX_LISTED};
 use crate::config::problem::Problem;
 use crate::job::schedule::coincidence::{Coincidence, compare};
-use crate::job::{Job, JobName};
+use crate::job::{JobName, TypedJob};
 
 const REMEDY: &str = "Give them a common scheduled time, or make one of them run after the other.";
 
@@ -18,7 +18,7 @@ type Roots<'a> = BTreeSet<&'a JobName>;
 
 impl JobIndex {
     /// Returns a warning for each join that its upstream jobs do not start. `jobs` are the valid jobs.
-    pub fn join_warnings<'a>(&self, jobs: impl Iterator<Item = &'a Job>, now: DateTime<Utc>) -> Vec<Problem> {
+    pub fn join_warnings<'a>(&self, jobs: impl Iterator<Item = &'a TypedJob>, now: DateTime<Utc>) -> Vec<Problem> {
         let jobs: BTreeMap<_, _> = jobs.filter(|job| job.enabled).map(|job| (&job.name, job)).collect();
         let mut conflicts = BTreeMap::new();
         let mut conflict_of = |name: &'a JobName| -> Option<String> {
@@ -42,10 +42,10 @@ impl JobIndex {
 }
 
 /// Returns `None` if a job of the chain is disabled, invalid or unknown, which is reported elsewhere.
-fn roots<'a>(jobs: &BTreeMap<&'a JobName, &'a Job>, name: &'a JobName) -> Option<Roots<'a>> {
+fn roots<'a>(jobs: &BTreeMap<&'a JobName, &'a TypedJob>, name: &'a JobName) -> Option<Roots<'a>> {
     let (mut pending, mut seen, mut roots) = (vec![name], BTreeSet::new(), Roots::new());
     while let Some(name) = pending.pop() {
-        let job: &'a Job = jobs.get(name)?;
+        let job: &'a TypedJob = jobs.get(name)?;
         if job.after.is_empty() {
             roots.insert(name);
         } else if seen.insert(name) {
@@ -56,7 +56,7 @@ fn roots<'a>(jobs: &BTreeMap<&'a JobName, &'a Job>, name: &'a JobName) -> Option
 }
 
 /// Describes why the roots do not share a scheduled time. A schedule that has ended has its own warning.
-fn conflict(roots: &[&Job], now: DateTime<Utc>) -> Option<String> {
+fn conflict(roots: &[&TypedJob], now: DateTime<Utc>) -> Option<String> {
     let [others @ .., last] = roots else { return None };
     if others.is_empty() {
         return None;

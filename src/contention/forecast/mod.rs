@@ -15,7 +15,7 @@ use std::time::Duration;
 use chrono::{DateTime, Utc};
 
 use super::replay::{Entry, Fate, Replay, Run, TooManyRuns};
-use crate::job::{Job, JobName};
+use crate::job::{JobName, TypedJob};
 use crate::trigger::{MissedReason, RunState, SkipReason};
 use plan::{Plan, related_jobs};
 pub(crate) use shift::Shift;
@@ -158,7 +158,7 @@ impl ExpectedRun {
 }
 
 /// Predicts the runs of the enabled `jobs`. The time grows linearly with the number of runs.
-pub(crate) fn forecast(jobs: &[&Job], situation: &Situation, question: Question<'_>) -> Result<Forecast, Refused> {
+pub(crate) fn forecast(jobs: &[&TypedJob], situation: &Situation, question: Question<'_>) -> Result<Forecast, Refused> {
     if !(Duration::from_secs(1)..=MAX_PERIOD).contains(&question.period) {
         return Err(Refused::Period);
     }
@@ -188,7 +188,7 @@ pub(crate) fn forecast(jobs: &[&Job], situation: &Situation, question: Question<
     let durations = durations.map(|job| (job.name.clone(), situation.durations_of(job))).collect();
     let reported = || played.iter().filter(|job| is_selected(job.name.as_str()));
     let paused = reported().filter_map(|job| Some((job.name.clone(), *situation.pauses.get(job.name.as_str())?)));
-    let is_automatic = |job: &Job| !job.schedule.is_manual() || !job.after.is_empty();
+    let is_automatic = |job: &TypedJob| !job.schedule.is_manual() || !job.after.is_empty();
     let without_host = reported().filter(|job| is_automatic(job) && situation.hosts_of(job).next().is_none());
     let (paused, without_host) = (paused.collect(), without_host.map(|job| job.name.clone()).collect());
     Ok(Forecast { from, until, pace: question.pace, runs, slow_clashes, shifts, durations, paused, without_host })

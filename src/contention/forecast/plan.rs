@@ -10,7 +10,7 @@ use petgraph::unionfind::UnionFind;
 use super::situation::{Durations, HolderKind, OpenWork, Pace, Progress, Situation};
 use super::{MAX_RUNS, Subject};
 use crate::contention::replay::{self, Actor, Entry, Exposure, Replay, Request, Run, TooManyRuns};
-use crate::job::{Job, Overlap, RunOn};
+use crate::job::{Overlap, RunOn, TypedJob};
 use crate::lock::{MAX_SLOTS, split_slot};
 use crate::trigger::WaitPolicy;
 
@@ -22,7 +22,7 @@ pub(super) struct Plan<'a> {
     now: DateTime<Utc>,
     /// These three are indexed by actor. The jobs are `None` for holders that are not among the played jobs.
     pub subjects: Vec<Subject>,
-    pub jobs: Vec<Option<(&'a Job, Durations)>>,
+    pub jobs: Vec<Option<(&'a TypedJob, Durations)>>,
     pub actors: Vec<Actor>,
     pub locks: Vec<String>,
     /// The slots of each lock.
@@ -34,7 +34,7 @@ pub(super) struct Plan<'a> {
 }
 
 /// Groups the jobs that can affect each other through locks and `after`.
-pub(super) fn related_jobs<'a>(jobs: &[&'a Job]) -> Vec<Vec<&'a Job>> {
+pub(super) fn related_jobs<'a>(jobs: &[&'a TypedJob]) -> Vec<Vec<&'a TypedJob>> {
     let numbers: HashMap<_, _> = jobs.iter().enumerate().map(|(number, job)| (&job.name, number)).collect();
     let (mut sets, mut first_user) = (UnionFind::new(jobs.len()), HashMap::new());
     for (number, job) in jobs.iter().enumerate() {
@@ -43,14 +43,14 @@ pub(super) fn related_jobs<'a>(jobs: &[&'a Job]) -> Vec<Vec<&'a Job>> {
             sets.union(number, *upstream);
         }
     }
-    let mut groups: BTreeMap<usize, Vec<&Job>> = BTreeMap::new();
+    let mut groups: BTreeMap<usize, Vec<&TypedJob>> = BTreeMap::new();
     jobs.iter().zip(sets.into_labeling()).for_each(|(job, label)| groups.entry(label).or_default().push(job));
     groups.into_values().collect()
 }
 
 impl<'a> Plan<'a> {
     /// Plans the scheduled triggers that are due from now to `until`.
-    pub(super) fn new(jobs: &[&'a Job], situation: &Situation, until: DateTime<Utc>) -> Result<Self, TooManyRuns> {
+    pub(super) fn new(jobs: &[&'a TypedJob], situation: &Situation, until: DateTime<Utc>) -> Result<Self, TooManyRuns> {
         let mut plan = Self {
             now: situation.now,
             subjects: Vec::new(),
@@ -102,7 +102,7 @@ impl<'a> Plan<'a> {
         })
     }
 
-    fn add(&mut self, subject: Subject, job: Option<(&'a Job, Durations)>, actor: Actor) -> usize {
+    fn add(&mut self, subject: Subject, job: Option<(&'a TypedJob, Durations)>, actor: Actor) -> usize {
         if job.is_some() {
             self.actor_numbers.insert((subject.name.clone(), subject.host.clone()), self.actors.len());
         }
@@ -112,7 +112,13 @@ impl<'a> Plan<'a> {
         self.actors.len() - 1
     }
 
-    fn schedule(&mut self, actor: usize, job: &Job, delay: Duration, until: DateTime<Utc>) -> Result<(), TooManyRuns> {
+    fn schedule(
+        &mut self,
+        actor: usize,
+        job: &TypedJob,
+        delay: Duration,
+        until: DateTime<Utc>,
+    ) -> Result<(), TooManyRuns> {
         // A trigger that is due exactly at the end of a pause runs.
         let resumed = self.actors[actor].paused_until.map(|end| end - Duration::from_nanos(1));
         let from = resumed.map_or(self.now, |at| at.max(self.now)).min(until);

@@ -13,7 +13,7 @@ use super::plan::Plan;
 use super::situation::{Pace, Situation};
 use super::{ExpectedRun, MAX_RUNS};
 use crate::contention::replay::{Replay, Request, Run};
-use crate::job::{Job, JobName};
+use crate::job::{JobName, TypedJob};
 
 /// The largest shift. The search also looks this far beyond the period, where a later start could meet another job.
 const MAX_SHIFT: TimeDelta = TimeDelta::hours(12);
@@ -46,7 +46,7 @@ type Clash<'a> = (&'a str, &'a str);
 
 /// Returns shifts for the clashes among `runs`, beginning with those that skip the most. `groups` are related jobs.
 pub(super) fn suggest<'a>(
-    groups: &[Vec<&Job>],
+    groups: &[Vec<&TypedJob>],
     situation: &Situation,
     until: DateTime<Utc>,
     runs: impl Iterator<Item = &'a ExpectedRun>,

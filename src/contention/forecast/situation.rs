@@ -7,7 +7,7 @@ use std::time::Duration;
 use chrono::{DateTime, Utc};
 
 use crate::fleet::{HostName, Label};
-use crate::job::Job;
+use crate::job::TypedJob;
 use crate::trigger::Cause;
 
 /// The duration of a job about which nothing is known. It is enough to show a collision in the same second.
@@ -113,20 +113,20 @@ pub(crate) struct Situation {
 
 impl Situation {
     /// A job without history is assumed to take as long as its `expect_duration` allows, if it has one.
-    pub(super) fn durations_of(&self, job: &Job) -> Durations {
+    pub(super) fn durations_of(&self, job: &TypedJob) -> Durations {
         self.durations.get(job.name.as_str()).copied().unwrap_or_else(|| {
-            let expected = job.extra_keys().expect_duration.and_then(|it| it.max.or(it.min));
+            let expected = job.keys().expect_duration.and_then(|it| it.max.or(it.min));
             let assumed = expected.unwrap_or(UNKNOWN_DURATION);
             Durations { typical: assumed, slow: assumed, samples: 0 }
         })
     }
 
-    pub(super) fn hosts_of(&self, job: &Job) -> impl Iterator<Item = &HostName> {
+    pub(super) fn hosts_of(&self, job: &TypedJob) -> impl Iterator<Item = &HostName> {
         let admits = |host: &&ForecastHost| host.labels.as_ref().is_none_or(|it| job.placement.admits(&host.name, it));
         self.hosts.iter().filter(admits).map(|host| &host.name)
     }
 
-    pub(super) fn paused_until(&self, job: &Job) -> Option<DateTime<Utc>> {
+    pub(super) fn paused_until(&self, job: &TypedJob) -> Option<DateTime<Utc>> {
         self.pauses.get(job.name.as_str()).map(|until| until.unwrap_or(DateTime::<Utc>::MAX_UTC))
     }
 }

@@ -17,7 +17,7 @@ use crate::daemon::database::Database;
 use crate::daemon::holders::holder_name;
 use crate::events::{self, Contention, ContentionDetails, LockSettings, LockWait, RunLabel, WaitEnd};
 use crate::fleet::HostName;
-use crate::job::Job;
+use crate::job::TypedJob;
 use crate::lock::Resource;
 use crate::store::{Attempt, BlockedOutcome, Claim, Holder, StoreError, WaitingRun};
 use crate::trigger::{MissedReason, RunId, RunState, SkipReason, Trigger};
@@ -57,7 +57,7 @@ impl BlockedRuns {
         &self,
         db: &Database,
         claim: &Claim,
-        job: &Job,
+        job: &TypedJob,
         holder: Option<&Holder>,
         outcome: BlockedOutcome,
     ) {

@@ -17,7 +17,7 @@ use crate::daemon::database::Database;
 use crate::daemon::jobs::{JobRegistry, ZoneRules};
 use crate::daemon::scheduler::{DueTrigger, MAX_DISPATCH_DELAY};
 use crate::events::{self, RunLabel};
-use crate::job::{Job, Overlap};
+use crate::job::{Overlap, TypedJob};
 use crate::lock::{FencingToken, Owner};
 use crate::run::{Assignment, StopLevel};
 use crate::store::{Claim, Claimant, Claimed, Grant, Runs, WhenHeld};
@@ -212,7 +212,7 @@ impl Claimer {
     }
 
     /// After a grant, the claim names the slot that was granted.
-    async fn send(&self, pending: &mut PendingClaim, job: &Job) -> Option<Claimed> {
+    async fn send(&self, pending: &mut PendingClaim, job: &TypedJob) -> Option<Claimed> {
         if !self.db.restore.may_claim() {
             return None;
         }
@@ -271,7 +271,7 @@ impl Claimer {
 }
 
 /// Builds the claim for the first attempt of a trigger, with a new run ID and lock owner.
-pub(super) fn new_claim(ctx: &Context, job: &Job, trigger: Trigger, kind: TriggerKind) -> Claim {
+pub(super) fn new_claim(ctx: &Context, job: &TypedJob, trigger: Trigger, kind: TriggerKind) -> Claim {
     let claimant = Claimant {
         host: ctx.host.name.clone(),
         instance: ctx.instance,
@@ -285,7 +285,7 @@ pub(super) fn new_claim(ctx: &Context, job: &Job, trigger: Trigger, kind: Trigge
     Claim { run, trigger, attempt: 1, kind, claimant, when_held, start_deadline, reruns_left }
 }
 
-pub(super) fn when_held(job: &Job, cause: Cause) -> WhenHeld {
+pub(super) fn when_held(job: &TypedJob, cause: Cause) -> WhenHeld {
     match WaitPolicy::of(job).wait(cause).for_lock {
         Overlap::Skip => WhenHeld::Skip,
         Overlap::Wait(wait) => WhenHeld::Wait(wait),
@@ -293,10 +293,10 @@ pub(super) fn when_held(job: &Job, cause: Cause) -> WhenHeld {
     }
 }
 
-pub(super) fn assignment(ctx: &Context, jobs: &JobRegistry, job: &Arc<Job>, claim: &Claim) -> Assignment {
+pub(super) fn assignment(ctx: &Context, jobs: &JobRegistry, job: &Arc<TypedJob>, claim: &Claim) -> Assignment {
     Assignment {
         run: claim.run,
-        job: job.clone(),
+        job: job.encoded().clone(),
         trigger: claim.trigger.clone(),
         attempt: claim.attempt,
         kind: claim.kind,

@@ -21,6 +21,7 @@ use crate::events::{self, LockWait, RunLabel, Takeover};
 use crate::lock::{FencingToken, Resource};
 use crate::run::{
     Assignment, DetachedRun, GrantedTo, NO_FREE_SLOT, OfflineStart, RunSlot, Runner, StopLevel, SupervisionOutcome,
+    TypedAssignment,
 };
 use crate::store::{Claim, Grant};
 use crate::trigger::{ReasonCode, Trigger};
@@ -38,7 +39,13 @@ pub(crate) trait Execute: Send + Sync {
 
     /// Runs a job to its end. Requeues it if there is no slot or a reload has changed the job. A waiter brings the
     /// time at which it joined the queue of its lock.
-    async fn run(&self, assignment: Assignment, grant: Grant, admitted: Admitted, granted_to: GrantedTo<DateTime<Utc>>);
+    async fn run(
+        &self,
+        assignment: TypedAssignment,
+        grant: Grant,
+        admitted: Admitted,
+        granted_to: GrantedTo<DateTime<Utc>>,
+    );
 
     /// Runs a trigger under this host's file lock alone. Returns false if only the database can decide about the trigger.
     async fn run_offline(&self, due: &DueTrigger, claim: &Claim, admitted: Admitted) -> bool;
@@ -72,7 +79,7 @@ impl Execute for RunExecutor {
 
     async fn run(
         &self,
-        mut assignment: Assignment,
+        mut assignment: TypedAssignment,
         grant: Grant,
         admitted: Admitted,
         granted_to: GrantedTo<DateTime<Utc>>,
@@ -108,7 +115,6 @@ impl Execute for RunExecutor {
                 return self.runner.decline(&assignment, &grant, ReasonCode::ParametersUnread.as_str()).await;
             }
         }
-        let assignment = Arc::new(assignment);
         let run = self
             .hold_slot(&assignment, slot, |slot| self.runner.supervise_in(Some(slot), &assignment, &grant, granted_to));
         tokio::join!(run, self.choice.record(assignment.run, &assignment.trigger));
@@ -119,8 +125,8 @@ impl Execute for RunExecutor {
         if self.jobs.was_paused(&due.job.name, self.ctx.clock.now().max(due.scheduled_at)) {
             return false;
         }
-        let assignment = Arc::new(assignment(&self.ctx, &self.jobs, &due.job, claim));
-        let host_lock = match self.runner.begin_offline(&assignment, claim).await {
+        let assignment = TypedAssignment::new(assignment(&self.ctx, &self.jobs, &due.job, claim), &due.job);
+        let host_lock = match self.runner.begin_offline(assignment.encoded(), claim).await {
             Ok(OfflineStart::Yes(host_lock)) => host_lock,
             Ok(OfflineStart::HeldOff | OfflineStart::RanBefore) => return true,
             // The holder is a run that the database knows.
@@ -130,7 +136,7 @@ impl Execute for RunExecutor {
                 return false;
             }
         };
-        let run = |_| self.runner.supervise_offline(&assignment, host_lock);
+        let run = |_| self.runner.supervise_offline_typed(&assignment, host_lock);
         if self.hold_slot(&assignment, Some(slot), run).await == SupervisionOutcome::GivenBack {
             self.ctx.wakeups.catch_up.request(&due.job.name);
         }

@@ -9,7 +9,7 @@ use tokio::sync::oneshot;
 
 use crate::daemon::context::Context;
 use crate::daemon::database::Database;
-use crate::job::Job;
+use crate::job::TypedJob;
 use crate::lock::Resource;
 use crate::store::StoreError;
 
@@ -52,7 +52,7 @@ impl HeldLocks {
     }
 
     /// Returns how many slots of the job's lock are held. The question is queued at once, and the future may be dropped.
-    pub(super) fn ask(self: &Arc<Self>, job: &Job) -> impl Future<Output = usize> + Send + use<> {
+    pub(super) fn ask(self: &Arc<Self>, job: &TypedJob) -> impl Future<Output = usize> + Send + use<> {
         let lock = job.resource_on(&self.ctx.host.name);
         let slots = (1..=job.lock_slots()).filter_map(|number| lock.slot(number)).collect();
         let (reply, answer) = oneshot::channel();

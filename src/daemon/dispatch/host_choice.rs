@@ -15,7 +15,7 @@ use crate::daemon::context::Context;
 use crate::daemon::database::Database;
 use crate::daemon::membership::{Membership, Peer};
 use crate::daemon::slots::RunSlots;
-use crate::job::{ExtraKeys, Job, JobName};
+use crate::job::{ExtraKeys, JobName, TypedJob};
 use crate::store::cleanups::RunNotes;
 use crate::trigger::{RunId, RunState, Trigger, rank};
 
@@ -63,8 +63,8 @@ impl HostChoice {
     }
 
     /// Whether the job has a preference for this attempt.
-    pub(super) fn applies(job: &Job, attempt: u32) -> bool {
-        let keys = job.extra_keys();
+    pub(super) fn applies(job: &TypedJob, attempt: u32) -> bool {
+        let keys = job.keys();
         keys.is_balanced || !keys.prefer_hosts.is_empty() || keys.retries_elsewhere && attempt > 1
     }
 
@@ -81,7 +81,7 @@ impl HostChoice {
     }
 
     /// Returns this host's place among `rivals` for a scheduled trigger.
-    pub(super) fn place(&self, job: &Job, trigger: &Trigger, rivals: &[&Peer], loads: &mut Counts) -> usize {
+    pub(super) fn place(&self, job: &TypedJob, trigger: &Trigger, rivals: &[&Peer], loads: &mut Counts) -> usize {
         if !Self::applies(job, 1) {
             return rank(trigger, self.ctx.instance, &Vec::from_iter(rivals.iter().map(|peer| peer.instance)));
         }
@@ -89,11 +89,11 @@ impl HostChoice {
     }
 
     /// Returns how long this host leaves a waiting run or a request to others, once it could start.
-    pub(super) async fn delay(&self, job: &Job, trigger: &Trigger, attempt: u32) -> Duration {
+    pub(super) async fn delay(&self, job: &TypedJob, trigger: &Trigger, attempt: u32) -> Duration {
         if !Self::applies(job, attempt) {
             return Duration::ZERO;
         }
-        let (keys, key, mut burst) = (job.extra_keys(), (trigger.clone(), attempt), self.burst.lock().await);
+        let (keys, key, mut burst) = (job.keys(), (trigger.clone(), attempt), self.burst.lock().await);
         if burst.began.is_none_or(|began| (began + BURST).has_passed()) {
             *burst = Burst { began: Some(BootInstant::now()), ..Burst::default() };
         }
@@ -135,13 +135,13 @@ impl HostChoice {
     /// way, if they consider its runs in the same order.
     fn order(
         &self,
-        job: &Job,
+        job: &TypedJob,
         trigger: &Trigger,
         rivals: &[&Peer],
         failures: &Counts,
         loads: &mut Counts,
     ) -> (usize, usize) {
-        let (keys, all) = (job.extra_keys(), Vec::from_iter(rivals.iter().map(|peer| peer.instance)));
+        let (keys, all) = (job.keys(), Vec::from_iter(rivals.iter().map(|peer| peer.instance)));
         let standing = |peer: &Peer| {
             let count = |counts: &Counts| counts.get(peer.host.name.as_str()).copied().unwrap_or(0);
             let preference = keys.prefer_hosts.iter().take_while(|pattern| !pattern.matches(&peer.host.name)).count();

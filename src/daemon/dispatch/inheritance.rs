@@ -9,8 +9,8 @@ use std::collections::BTreeSet;
 use chrono::{DateTime, Utc};
 
 use crate::daemon::jobs::JobSet;
-use crate::job::{Job, Parameter};
-use crate::run::Assignment;
+use crate::job::{Parameter, TypedJob};
+use crate::run::TypedAssignment;
 use crate::store::{Extensions, RunRow, SharedStore, StoreError};
 use crate::trigger::{Origin, RunState, Target, TriggerKind};
 
@@ -37,8 +37,8 @@ enum Source {
 }
 
 /// Adds the inherited values to the parameters of a run. Reads nothing if the job inherits none. Cancel safe.
-pub(super) async fn inherit(store: &SharedStore, jobs: &JobSet, run: &mut Assignment) -> Result<(), NotInherited> {
-    let Assignment { job, trigger, particulars, .. } = run;
+pub(super) async fn inherit(store: &SharedStore, jobs: &JobSet, run: &mut TypedAssignment) -> Result<(), NotInherited> {
+    let (job, trigger, particulars) = run.parts_mut();
     let at = particulars.rerun_of.map_or(trigger.scheduled_at, |of| of.scheduled_at);
     let chain = Chain { store, jobs, at, target: &trigger.target };
     for parameter in job.parameters.iter().filter(|parameter| job.inherits(&parameter.name)) {
@@ -60,11 +60,11 @@ struct Chain<'a> {
 
 impl Chain<'_> {
     /// Returns the value for the run of `job` that has this origin.
-    async fn value(&self, job: &Job, origin: &Origin, parameter: &Parameter) -> Result<String, NotInherited> {
+    async fn value(&self, job: &TypedJob, origin: &Origin, parameter: &Parameter) -> Result<String, NotInherited> {
         let name = &parameter.name;
         let refuse = |cause: String| NotInherited::Refused(format!("cannot inherit parameter {name}: {cause}"));
         let (mut pending, mut seen) = (vec![(job, parameter, Some(origin))], BTreeSet::new());
-        let mut found: Option<(&Job, String)> = None;
+        let mut found: Option<(&TypedJob, String)> = None;
         while let Some((job, declared, origin)) = pending.pop() {
             let value = match self.source(job, origin, name).await? {
                 Source::Request(value) => value,
@@ -75,7 +75,7 @@ impl Chain<'_> {
                 Source::Upstream => {
                     for upstream in job.after.iter().filter(|upstream| seen.insert(*upstream)) {
                         let missing = || refuse(format!("this host has not loaded job {upstream}"));
-                        let upstream = self.jobs.find(upstream).ok_or_else(missing)?;
+                        let upstream = self.jobs.find_typed(upstream).ok_or_else(missing)?;
                         pending.extend(upstream.parameter(name).map(|declared| (&**upstream, declared, None)));
                     }
                     continue;
@@ -93,7 +93,7 @@ impl Chain<'_> {
     }
 
     /// Looks at the run with this origin, or else at the job's first success, which is the one that the chain followed.
-    async fn source(&self, job: &Job, origin: Option<&Origin>, name: &str) -> Result<Source, StoreError> {
+    async fn source(&self, job: &TypedJob, origin: Option<&Origin>, name: &str) -> Result<Source, StoreError> {
         let runs = Extensions::of(self.store).chains().runs_for(&[(job.name.as_str(), self.at)]).await?;
         let runs: Vec<_> = runs.into_iter().map(|(_, run)| run).filter(|run| run.target == *self.target).collect();
         let success = runs.iter().filter(|run| run.state == RunState::Succeeded).min_by_key(|run| run.finished_at);

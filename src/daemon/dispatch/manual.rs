@@ -23,8 +23,8 @@ use crate::daemon::jobs::{JobRegistry, accepts_parameters};
 use crate::daemon::membership::Membership;
 use crate::daemon::scheduler::DueTrigger;
 use crate::events::{self, RunLabel};
-use crate::job::{Job, JobName};
-use crate::run::{GrantedTo, NotificationEvent, Notifier};
+use crate::job::{JobName, TypedJob};
+use crate::run::{GrantedTo, NotificationEvent, Notifier, TypedAssignment};
 use crate::store::{Claim, Claimed, MissedStart, OpenStart};
 use crate::trigger::{Cause, MissedReason, OWED_WAIT, RequestOutcome, RunId, RunState, TriggerKind, WaitPolicy};
 
@@ -87,7 +87,7 @@ impl ManualTriggers {
             return None;
         }
         let jobs = self.jobs.current();
-        let job = jobs.find(&name).map(Arc::as_ref);
+        let job = jobs.find_typed(&name).map(Arc::as_ref);
         if let Some(reason) = self.why_missed(request, job) {
             self.record_missed(request, &name, job, reason).await;
             return None;
@@ -102,7 +102,7 @@ impl ManualTriggers {
         may_claim.then(|| DueTrigger { job: job.clone(), scheduled_at: request.at - job.start_delay })
     }
 
-    fn why_missed(&self, request: &OpenStart, job: Option<&Job>) -> Option<MissedReason> {
+    fn why_missed(&self, request: &OpenStart, job: Option<&TypedJob>) -> Option<MissedReason> {
         let cause = Cause::of_request(&request.particulars);
         let wait = job.map(|job| WaitPolicy::of(job).wait(cause));
         // Only the leader expires the requests for a job that it does not have.
@@ -180,7 +180,10 @@ impl ManualTriggers {
         };
         if self.executor.verify(&assignment, &grant, pending.token_floor).await {
             assignment.particulars = request.particulars;
-            tokio::join!(self.executor.run(assignment, grant, admitted, GrantedTo::Claim), close);
+            tokio::join!(
+                self.executor.run(TypedAssignment::new(assignment, &due.job), grant, admitted, GrantedTo::Claim),
+                close
+            );
         }
     }
 
@@ -191,13 +194,13 @@ impl ManualTriggers {
             .on_error(self.db.store.answer_request(request, self.ctx.instance, RequestOutcome::Claimed).await);
     }
 
-    async fn record_missed(&self, request: &OpenStart, name: &JobName, job: Option<&Job>, reason: MissedReason) {
+    async fn record_missed(&self, request: &OpenStart, name: &JobName, job: Option<&TypedJob>, reason: MissedReason) {
         let missed = MissedStart {
             request: request.request,
-            trigger: request.trigger(name, request.target(job)),
+            trigger: request.trigger(name, request.target(job.map(|job| &**job))),
             run: RunId::generate(),
             reason,
-            resource: request.resource(name, job),
+            resource: request.resource_typed(name, job),
             start_deadline: job.map_or(UNKNOWN_JOB_DEADLINE, |job| job.start_deadline),
         };
         // False means that another host was faster, and reports it.
@@ -209,7 +212,7 @@ impl ManualTriggers {
         if let Some(job) = self.jobs.current().enabled(name) {
             let reason = Some(reason.as_str().to_owned());
             let event = NotificationEvent::Ended { trigger: trigger.clone(), state: RunState::Missed, reason };
-            self.notifier.notify_detected_failure(job, &trigger.target, event);
+            self.notifier.notify_detected_failure_typed(job, &trigger.target, event);
         }
     }
 }

@@ -22,9 +22,9 @@ use crate::daemon::database::Database;
 use crate::daemon::jobs::{JobRegistry, ZoneRules, accepts_parameters};
 use crate::daemon::membership::Membership;
 use crate::daemon::slots::{RunSlots, Slot};
-use crate::job::{Job, JobName, Overlap};
+use crate::job::{JobName, Overlap, TypedJob};
 use crate::lock::FencingToken;
-use crate::run::{Assignment, GrantedTo, StopLevel};
+use crate::run::{Assignment, GrantedTo, StopLevel, TypedAssignment};
 use crate::store::queues::{Place, Turn};
 use crate::store::{BlockedOutcome, Cancel, Claim, Grant, StoreError, Taken, WaitingRun};
 use crate::trigger::{Origin, RunId};
@@ -76,7 +76,7 @@ struct PollState {
 
 struct Attempt {
     waiting: WaitingRun,
-    job: Arc<Job>,
+    job: Arc<TypedJob>,
     claim: Claim,
     /// `None` on a full host, if the attempt only puts the run into the queue of its held lock.
     slot: Option<Slot>,
@@ -237,7 +237,7 @@ impl WaitingRuns {
     }
 
     /// Asks for all listed jobs at once, because the poll considers their runs one after another.
-    async fn held_slots(&self, job: &Job, state: &mut PollState) -> usize {
+    async fn held_slots(&self, job: &TypedJob, state: &mut PollState) -> usize {
         if state.held.as_ref().is_none_or(|(read_at, _)| (*read_at + HELD_LIFETIME).has_passed()) {
             let jobs = self.jobs.current();
             let listed = Vec::from_iter(state.listed.iter().filter_map(|name| jobs.enabled(name)));
@@ -260,7 +260,7 @@ impl WaitingRuns {
             self.ctx.wakeups.expired_run.notify_one();
             return None;
         }
-        let may_run = |job: &&Arc<Job>| {
+        let may_run = |job: &&Arc<TypedJob>| {
             self.jobs.why_obsolete(&waiting).is_none()
                 && self.ctx.host.may_run(job)
                 && (waiting.trigger.origin == Origin::schedule() || accepts_parameters(job, &waiting.particulars))
@@ -339,7 +339,9 @@ impl WaitingRuns {
         self.ctx.tasks.spawn(async move {
             if executor.verify(&assignment, &grant, token_floor).await {
                 let admitted = slot.map_or(Admitted::LockHeld, Admitted::WithSlot);
-                executor.run(assignment, grant, admitted, GrantedTo::Waiter(queued_at)).await;
+                executor
+                    .run(TypedAssignment::new(assignment, &job), grant, admitted, GrantedTo::Waiter(queued_at))
+                    .await;
             }
         });
     }
@@ -371,6 +373,6 @@ impl WaitingRuns {
 
 /// A full host keeps the place of such a run while its lock is held. The holders may be what fills the host, and each
 /// one that ends would otherwise be followed by another.
-fn is_exclusive(job: &Job) -> bool {
+fn is_exclusive(job: &TypedJob) -> bool {
     job.lock_limit() < job.lock_slots()
 }

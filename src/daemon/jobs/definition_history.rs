@@ -99,7 +99,7 @@ impl Definitions {
         for name in new.edited_since(old) {
             let DefinitionHistory { since, mut previous } = self.history(name);
             match old.enabled(name) {
-                Some(job) => previous.push(PreviousDefinition { job: job.clone(), since }),
+                Some(job) => previous.push(PreviousDefinition { job: job.encoded().clone(), since }),
                 None => previous.clear(),
             }
             previous.drain(..previous.len().saturating_sub(MAX_PREVIOUS));

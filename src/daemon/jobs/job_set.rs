@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::config::ReloadableSettings;
+use crate::config::{Loaded, ReloadableSettings};
 use crate::daemon::host::Host;
-use crate::job::{Job, JobName};
+use crate::events;
+use crate::job::{Job, JobName, TypedJob, UndecodableJob};
 use crate::store::{DownstreamJob, JobRegistration, WatchedJob};
 use crate::trigger::RunId;
 
@@ -15,35 +16,63 @@ use crate::trigger::RunId;
 pub struct JobSet {
     jobs: BTreeMap<JobName, Entry>,
     /// For each job, the enabled jobs that name it in `after`.
-    downstream: BTreeMap<JobName, Vec<Arc<Job>>>,
+    downstream: BTreeMap<JobName, Vec<Arc<TypedJob>>>,
     /// The digest of all job definitions.
     pub digest: String,
     /// The settings that were loaded with the jobs.
     pub(crate) settings: ReloadableSettings,
+    /// Why [`Self::new`] left jobs out.
+    undecodable: Vec<UndecodableJob>,
 }
 
 #[derive(Clone, Debug)]
 struct Entry {
-    job: Arc<Job>,
+    job: Arc<TypedJob>,
     digest: String,
 }
 
 impl JobSet {
     /// Creates a set from jobs and the digests of their definitions.
-    pub fn new(jobs: impl IntoIterator<Item = (Arc<Job>, String)>, digest: String) -> Self {
-        let entry = |(job, digest): (Arc<Job>, String)| (job.name.clone(), Entry { job, digest });
+    ///
+    /// A job whose [`env`](Job::env) cannot be decoded is left out. A daemon treats it like an invalid job file: it logs
+    /// `schedule.problem`, and then starts with the other jobs or refuses the reload.
+    pub fn new(jobs: impl IntoIterator<Item = (Arc<Job>, String)>, mut digest: String) -> Self {
+        let (mut typed, mut undecodable) = (Vec::new(), Vec::new());
+        for (job, digest) in jobs {
+            match TypedJob::decode(job) {
+                Ok(job) => typed.push((Arc::new(job), digest)),
+                Err(error) => undecodable.push(error),
+            }
+        }
+        if !undecodable.is_empty() {
+            // Hosts with equal digests rely on each other to have the same jobs.
+            digest.push_str("-incomplete");
+        }
+        Self { undecodable, ..Self::new_typed(typed, digest) }
+    }
+
+    pub(crate) fn from_loaded(loaded: Loaded) -> Self {
+        let (digest, settings) = (loaded.schedule_digest().to_string(), loaded.reloadable.clone());
+        let jobs = loaded.into_typed_jobs().map(|(job, digest)| (job, digest.to_string()));
+        Self { settings, ..Self::new_typed(jobs, digest) }
+    }
+
+    fn new_typed(jobs: impl IntoIterator<Item = (Arc<TypedJob>, String)>, digest: String) -> Self {
+        let entry = |(job, digest): (Arc<TypedJob>, String)| (job.name.clone(), Entry { job, digest });
         let jobs: BTreeMap<_, _> = jobs.into_iter().map(entry).collect();
-        let mut downstream: BTreeMap<JobName, Vec<Arc<Job>>> = BTreeMap::new();
+        let mut downstream: BTreeMap<JobName, Vec<Arc<TypedJob>>> = BTreeMap::new();
         for job in jobs.values().map(|entry| &entry.job).filter(|job| job.enabled) {
             for upstream in &job.after {
                 downstream.entry(upstream.clone()).or_default().push(job.clone());
             }
         }
-        Self { jobs, downstream, digest, settings: ReloadableSettings::default() }
+        Self { jobs, downstream, digest, ..Self::default() }
     }
 
-    pub(crate) fn with_settings(self, settings: ReloadableSettings) -> Self {
-        Self { settings, ..self }
+    /// Logs each job that was left out, and returns their number.
+    pub(crate) fn report_undecodable(&self) -> usize {
+        self.undecodable.iter().for_each(|error| events::schedule_problem(&error.to_string()));
+        self.undecodable.len()
     }
 
     /// Returns the number of jobs, including disabled ones.
@@ -63,32 +92,40 @@ impl JobSet {
 
     /// Returns a job, even if it is disabled.
     pub fn find(&self, name: &JobName) -> Option<&Arc<Job>> {
+        self.find_typed(name).map(|job| job.encoded())
+    }
+
+    pub(crate) fn find_typed(&self, name: &JobName) -> Option<&Arc<TypedJob>> {
         self.jobs.get(name).map(|entry| &entry.job)
     }
 
     /// Returns the enabled jobs.
     pub fn jobs(&self) -> impl Iterator<Item = &Arc<Job>> {
+        self.typed_jobs().map(|job| job.encoded())
+    }
+
+    pub(crate) fn typed_jobs(&self) -> impl Iterator<Item = &Arc<TypedJob>> {
         self.jobs.values().map(|entry| &entry.job).filter(|job| job.enabled)
     }
 
     pub(crate) fn has_alerts(&self) -> bool {
-        !self.settings.alerts.notify.is_empty() || self.jobs().any(|job| job.has_alerts())
+        !self.settings.alerts.notify.is_empty() || self.typed_jobs().any(|job| job.has_alerts())
     }
 
-    pub(crate) fn enabled(&self, name: &JobName) -> Option<&Arc<Job>> {
-        self.find(name).filter(|job| job.enabled)
+    pub(crate) fn enabled(&self, name: &JobName) -> Option<&Arc<TypedJob>> {
+        self.find_typed(name).filter(|job| job.enabled)
     }
 
     pub(crate) fn enabled_names(&self) -> impl Iterator<Item = &JobName> {
-        self.jobs().map(|job| &job.name)
+        self.typed_jobs().map(|job| &job.name)
     }
 
     pub(crate) fn digest_of(&self, name: &JobName) -> Option<&String> {
         self.jobs.get(name).map(|entry| &entry.digest)
     }
 
-    pub(crate) fn runnable_on(&self, host: &Host) -> Vec<Arc<Job>> {
-        self.jobs().filter(|job| host.may_run(job)).cloned().collect()
+    pub(crate) fn runnable_on(&self, host: &Host) -> Vec<Arc<TypedJob>> {
+        self.typed_jobs().filter(|job| host.may_run(job)).cloned().collect()
     }
 
     /// Returns the jobs that are new or differ from their definition in `old`.
@@ -98,9 +135,9 @@ impl JobSet {
 
     /// Moves the jobs to the cluster's time zone rules, and returns the names of those that it changed.
     pub(crate) fn follow_cluster_rules(set: &mut Arc<Self>) -> Vec<JobName> {
-        let moved = |job: &Arc<Job>| Some(Job { schedule: job.schedule.with_cluster_rules()?, ..Job::clone(job) });
+        let moved = |job: &Arc<TypedJob>| Some(job.with_schedule(job.schedule.with_cluster_rules()?));
         let mut changed = Vec::new();
-        for job in set.jobs().filter_map(moved).collect::<Vec<_>>() {
+        for job in set.typed_jobs().filter_map(moved).collect::<Vec<_>>() {
             changed.push(job.name.clone());
             if let Some(entry) = Arc::make_mut(set).jobs.get_mut(&job.name) {
                 entry.job = Arc::new(job);
@@ -110,8 +147,8 @@ impl JobSet {
     }
 
     /// Returns the runs to queue when `job` succeeds on `host`.
-    pub(crate) fn downstream_of(&self, job: &Job, host: &Host) -> Vec<DownstreamJob> {
-        let downstream = |job: &Arc<Job>| DownstreamJob {
+    pub(crate) fn downstream_of(&self, job: &TypedJob, host: &Host) -> Vec<DownstreamJob> {
+        let downstream = |job: &Arc<TypedJob>| DownstreamJob {
             run: RunId::generate(),
             job: job.name.clone(),
             upstreams: job.after.clone(),
@@ -144,7 +181,11 @@ impl JobSet {
 
     /// Returns the enabled jobs with the digests of their definitions.
     pub(crate) fn definitions(&self) -> Vec<(&Job, &str)> {
-        self.jobs.values().filter(|entry| entry.job.enabled).map(|entry| (&*entry.job, entry.digest.as_str())).collect()
+        self.jobs
+            .values()
+            .filter(|entry| entry.job.enabled)
+            .map(|entry| (&**entry.job, entry.digest.as_str()))
+            .collect()
     }
 
     /// Returns each job's `alert_if_no_success`, if this host accounts for the job.

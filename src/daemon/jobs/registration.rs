@@ -58,7 +58,7 @@ impl Registrar {
         extensions.queues().set_limits(*instance, &new.settings.lock_slots).await?;
         subscribe(extensions.outbox(), new).await?;
         record_passed_times(extensions.alerts(), new, host, self.ctx.clock.now(), known_for).await?;
-        let outlines = new.names().filter_map(|name| Some((name.to_string(), JobOutline::of(new.find(name)?))));
+        let outlines = new.names().filter_map(|name| Some((name.to_string(), JobOutline::of(new.find_typed(name)?))));
         extensions.health().set_host_jobs(&host.name, &new.digest, &outlines.collect()).await?;
         self.db.store.watch(&new.watched(host)).await?;
         // The arguments above take megabytes for thousands of jobs.
@@ -75,19 +75,25 @@ impl Registrar {
         Ok(())
     }
 
-    /// Applies reloads and calls `on_applied` after each. A reload takes effect at once, even if the database is
+    /// Applies or refuses reloads and calls `on_done` after each. A reload takes effect at once, even if the database is
     /// unreachable and earlier ones are still waiting to be registered.
-    pub(crate) async fn apply_reloads(&self, reloads: &mut mpsc::Receiver<Arc<JobSet>>, on_applied: impl Fn()) {
+    pub(crate) async fn apply_reloads(&self, reloads: &mut mpsc::Receiver<Arc<JobSet>>, on_done: impl Fn()) {
         let (applied, mut unregistered) = mpsc::unbounded_channel();
         let apply = async {
             while let Some(mut new) = reloads.recv().await {
+                let problems = new.report_undecodable();
+                if problems > 0 {
+                    events::daemon_reload_refused(problems);
+                    on_done();
+                    continue;
+                }
                 // An upgrade waits for this guard, so it cannot start before the reload is registered.
                 let work = self.ctx.handover.begin_work().await;
                 JobSet::follow_cluster_rules(&mut new);
                 events::set_metric_jobs(new.names());
                 let old = self.jobs.replace(&new);
                 events::daemon_reloaded(new.len(), &new.digest);
-                on_applied();
+                on_done();
                 // The receiver lives as long as this future.
                 applied.send((new, old, BootInstant::now(), work)).ok();
             }

@@ -12,7 +12,7 @@ use tokio::sync::watch;
 use super::definition_history::{DefinitionHistory, Definitions, DefinitionsSnapshot};
 use super::job_set::JobSet;
 use crate::daemon::context::Context;
-use crate::job::{Job, JobName, OnCrash};
+use crate::job::{Job, JobName, OnCrash, TypedJob};
 use crate::operator::pause::planned_for;
 use crate::store::pause_windows::PauseWindow;
 use crate::store::{PausedJob, WaitingRun};
@@ -115,7 +115,7 @@ impl JobRegistry {
 
     /// Returns the current definition for a trigger of `job`, or `None` if this host must no longer run the trigger: the
     /// job was removed, disabled or moved, or its schedule no longer includes this time.
-    pub(crate) fn revalidate(&self, job: &Arc<Job>, scheduled_at: DateTime<Utc>) -> Option<Arc<Job>> {
+    pub(crate) fn revalidate(&self, job: &Arc<TypedJob>, scheduled_at: DateTime<Utc>) -> Option<Arc<TypedJob>> {
         let current = self.current().enabled(&job.name).cloned()?;
         let still_applies = || {
             self.ctx.host.may_run(&current)
@@ -126,7 +126,7 @@ impl JobRegistry {
     }
 
     /// Whether a job is still enabled and would be executed exactly as this definition says.
-    pub(crate) fn is_current(&self, job: &Arc<Job>) -> bool {
+    pub(crate) fn is_current(&self, job: &Arc<TypedJob>) -> bool {
         // The serialized form is what a running job needs: everything except the schedule.
         let execution = |job: &Job| serde_json::to_value(job).ok();
         self.current().enabled(&job.name).is_some_and(|now| Arc::ptr_eq(now, job) || execution(now) == execution(job))
@@ -150,7 +150,7 @@ impl JobRegistry {
 }
 
 /// Whether this definition accepts the parameters of a manual trigger. Another host may have a newer one that does.
-pub(crate) fn accepts_parameters(job: &Job, details: &ManualDetails) -> bool {
+pub(crate) fn accepts_parameters(job: &TypedJob, details: &ManualDetails) -> bool {
     job.validate_with_inherited(&details.parameters).is_ok()
 }
 

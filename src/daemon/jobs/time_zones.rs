@@ -205,7 +205,7 @@ impl ZoneRules {
                     if inputs != checked || BootInstant::now().since(checked_at) > RECHECK {
                         (checked, checked_at) = (inputs, BootInstant::now());
                         let now = self.ctx.clock.now();
-                        let find = move || mismatches(jobs.jobs().map(|job| &**job), &hosts, now);
+                        let find = move || mismatches(jobs.typed_jobs().map(|job| &**job), &hosts, now);
                         let found = tokio::task::spawn_blocking(find).await.unwrap_or_default();
                         found.iter().filter(|mismatch| !warned.contains(*mismatch)).for_each(warn);
                         warned = found;

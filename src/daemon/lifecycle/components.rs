@@ -61,6 +61,7 @@ impl Components {
     ) -> Self {
         events::set_identity(&ctx.host.name, ctx.instance);
         events::set_metric_jobs(jobs.names());
+        jobs.report_undecodable();
         let missing_features = Extensions::of(&store).missing_features();
         if !missing_features.is_empty() {
             events::database_limited(&missing_features);

@@ -9,6 +9,8 @@ mod handover;
 mod shutdown;
 mod startup;
 mod tasks;
+#[cfg(test)]
+mod tests;
 mod upgrade;
 
 pub use daemon::{Daemon, DaemonError};

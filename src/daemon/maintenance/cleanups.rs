@@ -16,7 +16,7 @@ use crate::daemon::jobs::JobRegistry;
 use crate::daemon::membership::Membership;
 use crate::daemon::notifications::OutboxSink;
 use crate::events;
-use crate::job::{Job, OnLeaseLost};
+use crate::job::{OnLeaseLost, TypedJob};
 use crate::lock::{Owner, Ttl};
 use crate::run::{Alert, AlertSink, Runner, StopLevel, retry_delay_after, run_owed_cleanup};
 use crate::store::cleanups::{Cleanup, OwedCleanup, RunNotes};
@@ -72,7 +72,7 @@ impl OwedCleanups {
         for owed in &all {
             let new = || Progress { task: None, first_seen: BootInstant::now(), is_alerted: false };
             let (progress, jobs) = (known.entry(owed.cleanup.run).or_insert_with(new), self.jobs.current());
-            let job = jobs.find(&owed.cleanup.job);
+            let job = jobs.find_typed(&owed.cleanup.job);
             if let Some(job) = job.filter(|_| owed.error.is_some() && !progress.is_alerted) {
                 let sink = OutboxSink { outbox: self.db.extensions().outbox(), job, webhooks: &jobs.settings.webhooks };
                 progress.is_alerted = sink.accept(&Alert::on_stop_failed(owed)).await?;
@@ -92,7 +92,7 @@ impl OwedCleanups {
     async fn start(
         &self,
         owed: &OwedCleanup,
-        job: Option<&Arc<Job>>,
+        job: Option<&Arc<TypedJob>>,
         progress: &mut Progress,
     ) -> Result<(), StoreError> {
         let Cleanup { run, job: name, host, .. } = &owed.cleanup;
@@ -101,12 +101,13 @@ impl OwedCleanups {
         let are_results_in = self.db.health.results_due_at().is_some_and(|at| at.has_passed());
         // Nothing else waits for a lock that is per host, and a run that may outlive its lock may still be going.
         let is_left_to_host =
-            |job: &Arc<Job>| job.has_host_lock() || owed.has_daemon && job.on_lease_lost == OnLeaseLost::Continue;
+            |job: &Arc<TypedJob>| job.has_host_lock() || owed.has_daemon && job.on_lease_lost == OnLeaseLost::Continue;
         if if is_own { self.runner.stops.is_active(*run) } else { !are_results_in || job.is_some_and(is_left_to_host) }
         {
             return Ok(());
         }
-        let may_stand_in = |job: &Job| !owed.has_daemon && !self.ctx.is_stopping() && self.membership.may_take(job);
+        let may_stand_in =
+            |job: &TypedJob| !owed.has_daemon && !self.ctx.is_stopping() && self.membership.may_take(job);
         // The lost daemon counts as live for three heartbeats.
         let patience = UNTRIED_AFTER
             + self.ctx.options.heartbeat * 3
@@ -129,7 +130,7 @@ impl OwedCleanups {
         self.db.extensions().cleanups().fail(&owed.cleanup, &owed.reason, &error, retry_delay_after(owed.tries)).await
     }
 
-    async fn try_once(&self, owed: &OwedCleanup, job: &Job, is_own: bool) -> Result<(), StoreError> {
+    async fn try_once(&self, owed: &OwedCleanup, job: &TypedJob, is_own: bool) -> Result<(), StoreError> {
         let (Context { host, instance, clock, .. }, store) = (&*self.ctx, &self.db.store);
         let (Cleanup { run, resource, token, .. }, cleanups) = (&owed.cleanup, self.db.extensions().cleanups());
         let needed = job.timing.stop_timeout() + LOCK_MARGIN;

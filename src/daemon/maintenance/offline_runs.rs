@@ -42,6 +42,6 @@ impl OfflineRecorder<'_> {
     /// Returns whether every run is recorded.
     async fn record(&self) -> Result<bool, StoreError> {
         let jobs = self.jobs.current();
-        self.runner.record_offline_runs(|name| jobs.find(name).cloned()).await
+        self.runner.record_offline_runs_typed(|name| Ok(jobs.find_typed(name).cloned())).await
     }
 }

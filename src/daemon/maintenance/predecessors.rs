@@ -93,7 +93,7 @@ impl Predecessors<'_> {
             let label =
                 RunLabel { trigger, run: key.run, attempt: *attempt, lock: &key.resource, token: Some(key.token) };
             events::run_lost(label, host, None, REASON, AfterLoss::Undecided);
-            if let Some(job) = self.jobs.current().find(&trigger.job) {
+            if let Some(job) = self.jobs.current().find_typed(&trigger.job) {
                 self.runner.notices.ping_result(job, trigger, &result);
                 self.runner.notices.notify_result(job, trigger, &result);
             }

@@ -116,7 +116,7 @@ impl Recovery<'_> {
     fn notify(&self, trigger: &Trigger, state: RunState, reason: &str) {
         if let Some(job) = self.jobs.current().enabled(&trigger.job) {
             let event = NotificationEvent::Ended { trigger: trigger.clone(), state, reason: Some(reason.to_owned()) };
-            self.notifier.notify_detected_failure(job, &trigger.target, event);
+            self.notifier.notify_detected_failure_typed(job, &trigger.target, event);
         }
     }
 }

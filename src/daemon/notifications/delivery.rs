@@ -17,7 +17,7 @@ use crate::daemon::jobs::JobRegistry;
 use crate::daemon::membership::{Membership, Peer};
 use crate::events;
 use crate::job::webhook::Webhook;
-use crate::job::{AlertEvent, CLUSTER, Job, JobName};
+use crate::job::{AlertEvent, CLUSTER, JobName, TypedJob};
 use crate::run::webhook::{DeliveryError, WEBHOOK_TIMEOUT, post_webhook};
 use crate::run::{COMMAND_TIMEOUT, MAX_CONCURRENT_DELIVERIES, Notifier, Reported, payload_to_send};
 use crate::store::StoreError;
@@ -57,9 +57,9 @@ pub(crate) struct Gate {
 
 /// What this host does with a row, according to its own configuration files.
 pub(super) enum Action {
-    Decide(Arc<Job>),
-    Log(Arc<Job>),
-    Run(Arc<Job>, AlertEvent),
+    Decide(Arc<TypedJob>),
+    Log(Arc<TypedJob>),
+    Run(Arc<TypedJob>, AlertEvent),
     Post(Arc<Webhook>),
     /// The outcome of a job that no longer has notifications.
     Drop,
@@ -106,13 +106,13 @@ impl Deliveries {
         }
         let Ok(name) = JobName::new(&head.job) else { return Action::Abandon };
         let removed = || self.notifier.outbox_signal()?.last_definitions.lock().get(&name).cloned();
-        let Some(job) = jobs.find(&name).cloned().or_else(removed) else { return Action::Abandon };
+        let Some(job) = jobs.find_typed(&name).cloned().or_else(removed) else { return Action::Abandon };
         match (&head.destination, AlertEvent::parse(&head.event)) {
             (Destination::Undecided, _) if job.has_alerts() => Action::Decide(job),
             (Destination::Undecided, _) => Action::Drop,
             (Destination::Log, _) => Action::Log(job),
             (Destination::Command, Some(event)) if job.command_for(event).is_some() => Action::Run(job, event),
-            (Destination::Webhook(webhook), _) if job.extra_keys().notify.contains(webhook) => post(webhook),
+            (Destination::Webhook(webhook), _) if job.keys().notify.contains(webhook) => post(webhook),
             _ => Action::Abandon,
         }
     }

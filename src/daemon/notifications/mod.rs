@@ -24,7 +24,7 @@ use tokio::task::{Id, JoinSet};
 use tokio::time::{Instant, sleep};
 
 use super::jobs::JobSet;
-use crate::job::{AlertEvent, Job};
+use crate::job::{AlertEvent, TypedJob};
 use crate::store::StoreError;
 use crate::store::outbox::{Outbox, QueueHead};
 pub(crate) use cluster_watch::ClusterWatch;
@@ -44,12 +44,12 @@ const PRUNE_INTERVAL: Duration = Duration::from_secs(600);
 
 /// Has the database queue the outcomes of the jobs that have notifications.
 pub(crate) async fn subscribe(outbox: &dyn Outbox, jobs: &JobSet) -> Result<(), StoreError> {
-    let needs_successes = |job: &Job| {
-        let (keys, webhooks) = (job.extra_keys(), &jobs.settings.webhooks);
+    let needs_successes = |job: &TypedJob| {
+        let (keys, webhooks) = (job.keys(), &jobs.settings.webhooks);
         let wants_success = |name| webhooks.get(name).is_some_and(|webhook| webhook.wants(AlertEvent::Success));
         keys.expect_duration.is_some() || keys.notify.iter().any(wants_success)
     };
-    let with_alerts = jobs.jobs().filter(|job| job.has_alerts());
+    let with_alerts = jobs.typed_jobs().filter(|job| job.has_alerts());
     let entries: Vec<_> = with_alerts
         .filter_map(|job| Some((job.name.as_str(), jobs.digest_of(&job.name)?.as_str(), needs_successes(job))))
         .collect();
@@ -105,7 +105,7 @@ impl OutboxWorker {
             if registered.replace(digest.clone()) != Some(digest) {
                 let registered = jobs.registered();
                 *signal.subscribed.lock() =
-                    registered.jobs().filter(|job| job.has_alerts()).map(|job| job.name.clone()).collect();
+                    registered.typed_jobs().filter(|job| job.has_alerts()).map(|job| job.name.clone()).collect();
             }
             let started_at = Instant::now();
             let next_turn = self.start_due(outbox, &mut active).await;

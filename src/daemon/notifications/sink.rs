@@ -3,20 +3,20 @@
 use std::time::Duration;
 
 use crate::job::webhook::Webhooks;
-use crate::job::{AlertEvent, Job};
+use crate::job::{AlertEvent, TypedJob};
 use crate::run::{Alert, AlertSink};
 use crate::store::StoreError;
 use crate::store::outbox::{Destination, NewNotification, Outbox};
 
 pub(in crate::daemon) struct OutboxSink<'a> {
     pub outbox: &'a dyn Outbox,
-    pub job: &'a Job,
+    pub job: &'a TypedJob,
     pub webhooks: &'a Webhooks,
 }
 
 impl OutboxSink<'_> {
     fn destinations(&self, event: AlertEvent) -> Vec<Destination> {
-        let mut names = self.job.extra_keys().notify;
+        let mut names = self.job.keys().notify.clone();
         names.retain(|name| self.webhooks.get(name).is_some_and(|webhook| webhook.wants(event)));
         let command = self.job.command_for(event).map(|_| Destination::Command);
         // The other events already have their own log entries.

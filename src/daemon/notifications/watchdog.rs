@@ -10,7 +10,7 @@ use super::sink::OutboxSink;
 use crate::daemon::context::Context;
 use crate::daemon::database::Database;
 use crate::daemon::jobs::{JobRegistry, JobSet};
-use crate::job::{Job, JobName};
+use crate::job::{JobName, TypedJob};
 use crate::run::{Alert, AlertSink, Notifier};
 use crate::store::{RunFilter, StoreError};
 use crate::trigger::{RunId, RunState};
@@ -23,9 +23,10 @@ const MAX_INTERVAL: Duration = Duration::from_secs(30);
 pub(crate) async fn watch_jobs(ctx: &Context, db: &Database, jobs: &JobRegistry, notifier: &Notifier) {
     let (mut reloads, mut reported) = (jobs.watch(), HashSet::new());
     loop {
-        let shortest = |limit: fn(&Job) -> Option<Duration>| jobs.current().jobs().filter_map(|job| limit(job)).min();
+        let shortest =
+            |limit: fn(&TypedJob) -> Option<Duration>| jobs.current().typed_jobs().filter_map(|job| limit(job)).min();
         let (silence, duration) =
-            (shortest(|job| job.alert_if_no_success), shortest(|job| job.extra_keys().expect_duration?.max));
+            (shortest(|job| job.alert_if_no_success), shortest(|job| job.keys().expect_duration?.max));
         let Some(shortest) = silence.into_iter().chain(duration).min() else {
             reloads.changed().await.ok();
             continue;
@@ -65,7 +66,7 @@ impl Check<'_> {
             {
                 match self.sink(job) {
                     Some(sink) => self.notifier.reporter().report_silence(job, &silence, due, &sink).await?,
-                    None => self.notifier.notify_overdue(job, silence, due),
+                    None => self.notifier.notify_overdue_typed(job, silence, due),
                 }
                 self.wake_worker();
             }
@@ -87,8 +88,8 @@ impl Check<'_> {
         *reported = running.iter().map(|run| run.run).filter(|run| reported.contains(run)).collect();
         for run in &running {
             if !reported.contains(&run.run)
-                && let Some(job) = JobName::new(&run.job).ok().and_then(|name| self.jobs.find(&name))
-                && let Some(expected) = job.extra_keys().expect_duration
+                && let Some(job) = JobName::new(&run.job).ok().and_then(|name| self.jobs.find_typed(&name))
+                && let Some(expected) = job.keys().expect_duration
                 && let Some(alert) = Alert::unexpected_duration(run, expected, self.ctx.clock.now())
                 && let Some(sink) = self.sink(job)
             {
@@ -100,7 +101,7 @@ impl Check<'_> {
         Ok(())
     }
 
-    fn sink<'a>(&'a self, job: &'a Job) -> Option<OutboxSink<'a>> {
+    fn sink<'a>(&'a self, job: &'a TypedJob) -> Option<OutboxSink<'a>> {
         let (outbox, webhooks) = (self.db.extensions().outbox(), &self.jobs.settings.webhooks);
         self.notifier.outbox_signal().map(|_| OutboxSink { outbox, job, webhooks })
     }

@@ -11,7 +11,7 @@ use tokio_util::task::TaskTracker;
 
 use crate::daemon::{ConfigValidity, Daemon, JobSet};
 use crate::fleet::HostName;
-use crate::job::{Job, JobName};
+use crate::job::{JobName, TypedJob};
 use crate::metrics::{ClusterState, HealthState, JobState};
 use crate::operator::ClusterStatus;
 use crate::operator::health::{self, HealthInputs, Kind, LocalFiles, Problem, Severity};
@@ -67,12 +67,12 @@ impl MetricsCache {
     }
 
     /// Returns the jobs that this host has loaded.
-    pub(in crate::http) fn local_jobs(&self) -> Vec<Arc<Job>> {
-        self.local.as_ref().map_or_else(Vec::new, |(jobs, _)| jobs.borrow().jobs().cloned().collect())
+    pub(in crate::http) fn local_jobs(&self) -> Vec<Arc<TypedJob>> {
+        self.local.as_ref().map_or_else(Vec::new, |(jobs, _)| jobs.borrow().typed_jobs().cloned().collect())
     }
 
-    pub(in crate::http) fn local_job(&self, name: &JobName) -> Option<Arc<Job>> {
-        self.local.as_ref()?.0.borrow().find(name).cloned()
+    pub(in crate::http) fn local_job(&self, name: &JobName) -> Option<Arc<TypedJob>> {
+        self.local.as_ref()?.0.borrow().find_typed(name).cloned()
     }
 
     pub(in crate::http) fn local_files(&self) -> LocalFiles {
@@ -119,7 +119,7 @@ impl MetricsCache {
         let jobs = job_states(store, host, &status, &inputs).await?;
         let local = self.local.as_ref().map(|(jobs, validity)| {
             let (jobs, files) = (jobs.borrow().clone(), LocalFiles::Loaded { is_valid: validity.get() });
-            health::local_problems(files, jobs.jobs().map(|job| &**job), &inputs, inputs.read_at)
+            health::local_problems(files, jobs.typed_jobs().map(|job| &**job), &inputs, inputs.read_at)
         });
         let problems = health::with(health::problems(&status, &inputs, inputs.read_at), local.unwrap_or_default());
         let losses = Extensions::of(store).health().latest_losses().await?;

@@ -151,7 +151,9 @@ impl Submission<'_> {
         let open = open.ok_or_else(|| Refusal::not_applicable("the request has already been claimed or cancelled"))?;
         let name = JobName::new(open.job.as_str()).map_err(|error| Refusal::invalid(error.to_string()))?;
         let (plan, cancel) = (self.ui.data.plan(), Cancel { by: self.by.clone(), reason: self.reason()? });
-        match cancel::cancel_pending(store, &open, &name, plan.find(&name).map(AsRef::as_ref), cancel).await? {
+        match cancel::cancel_pending_typed(store, &open, &name, plan.find_typed(&name).map(AsRef::as_ref), cancel)
+            .await?
+        {
             Some(run) => self.cancel_run(run).await,
             None => Ok(format!("Cancelled the request for job {name} before any host claimed it.").into()),
         }

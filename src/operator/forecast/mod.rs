@@ -12,7 +12,7 @@ use super::held_locks::HeldLock;
 use super::history::open_runs;
 use crate::contention::forecast::{Durations, ForecastHost, HolderKind, OpenWork, Progress, Situation};
 use crate::fleet::HostName;
-use crate::job::{Job, JobName};
+use crate::job::{JobName, TypedJob};
 use crate::lock::HTTP_USER;
 use crate::operator::pause::planned_for;
 use crate::store::queues::Waiting;
@@ -33,7 +33,7 @@ pub(crate) fn empty_situation(host: &HostName, now: DateTime<Utc>) -> Situation 
 /// Reads the situation of the enabled `jobs`. If no daemon is live, `host` stands in for all hosts. Cancel safe.
 pub(crate) async fn read_situation(
     store: &SharedStore,
-    jobs: &[&Job],
+    jobs: &[&TypedJob],
     host: &HostName,
     now: DateTime<Utc>,
 ) -> Result<Situation, StoreError> {
@@ -69,7 +69,7 @@ pub(crate) async fn read_situation(
 }
 
 /// Uses each job's latest successes or, if it has none, its latest failures, or else its cancelled runs.
-async fn read_history(store: &SharedStore, jobs: &[&Job], situation: &mut Situation) -> Result<(), StoreError> {
+async fn read_history(store: &SharedStore, jobs: &[&TypedJob], situation: &mut Situation) -> Result<(), StoreError> {
     let joined: HashSet<&str> =
         jobs.iter().filter(|job| job.after.len() > 1).flat_map(|job| &job.after).map(JobName::as_str).collect();
     for state in [RunState::Succeeded, RunState::Failed, RunState::Cancelled] {
@@ -99,7 +99,7 @@ fn requested(OpenStart { job, host, at, particulars, .. }: OpenStart, ignores_pa
 /// Returns the holders of locks, and then the waiting runs.
 async fn open_work(
     store: &SharedStore,
-    jobs: &[&Job],
+    jobs: &[&TypedJob],
     overrides: &HashSet<String>,
     now: DateTime<Utc>,
 ) -> Result<Vec<OpenWork>, StoreError> {

@@ -17,7 +17,7 @@ fn minutes(count: u64) -> Duration {
 }
 
 struct Case {
-    jobs: Vec<std::sync::Arc<Job>>,
+    jobs: Vec<std::sync::Arc<TypedJob>>,
     situation: Situation,
 }
 
@@ -37,7 +37,10 @@ fn case(slots: u32, jobs: &[(&str, &str, u64)]) -> Case {
     let durations =
         jobs.iter().filter(|job| job.2 > 0).map(|job| (job.0.to_owned(), Durations::of(vec![minutes(job.2)]).unwrap()));
     let (hosts, durations) = (["a", "b", "c"].map(host).into(), durations.collect());
-    Case { jobs: loaded.jobs, situation: Situation { now: at("01:00"), hosts, durations, ..Situation::default() } }
+    Case {
+        jobs: loaded.typed_jobs,
+        situation: Situation { now: at("01:00"), hosts, durations, ..Situation::default() },
+    }
 }
 
 impl Case {

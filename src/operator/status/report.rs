@@ -7,7 +7,7 @@ use chrono::{DateTime, Utc};
 
 use super::ClusterStatus;
 use crate::fleet::HostName;
-use crate::job::Job;
+use crate::job::TypedJob;
 use crate::operator::drift::Drift;
 use crate::operator::health::{self, HealthInputs, LocalFiles, Problem};
 use crate::operator::redaction::redact_health;
@@ -29,7 +29,7 @@ pub(crate) struct Report {
 /// What the reporting host knows, and what the reader wants and may see.
 #[derive(Clone, Copy)]
 pub(crate) struct Viewpoint<'a> {
-    pub local_jobs: &'a [Arc<Job>],
+    pub local_jobs: &'a [Arc<TypedJob>],
     pub files: LocalFiles,
     /// Unless this is empty, the problems, runs and pauses of other jobs are left out.
     pub selected_jobs: &'a [String],

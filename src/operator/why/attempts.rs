@@ -6,13 +6,13 @@ use super::unclaimed::{describe_missed_reason, pause_details};
 use super::{Evidence, Finding};
 use crate::clock::human;
 use crate::fleet::HostRow;
-use crate::job::Job;
+use crate::job::TypedJob;
 use crate::operator::run_details::{abnormal_exit, describe_holder, run_duration};
 use crate::operator::timestamp::{self, elapsed};
 use crate::store::{Attempt, HeldBy};
 use crate::trigger::{MissedReason, Origin, Reason, ReasonCode, RunState, SkipReason, Trigger, TriggerKind, rank};
 
-pub(super) fn finding(evidence: &Evidence, attempt: &Attempt, job: Option<&Job>) -> Finding {
+pub(super) fn finding(evidence: &Evidence, attempt: &Attempt, job: Option<&TypedJob>) -> Finding {
     let row = &attempt.row;
     let (kind, sentence) = match row.state {
         RunState::Waiting => ("waiting", describe_waiting(attempt)),
@@ -61,7 +61,7 @@ fn describe_unclaimed(attempt: &Attempt) -> String {
     format!("Never started (run {}). It {}.", attempt.row.run, describe_end(attempt))
 }
 
-fn describe_run(evidence: &Evidence, attempt: &Attempt, job: Option<&Job>) -> String {
+fn describe_run(evidence: &Evidence, attempt: &Attempt, job: Option<&TypedJob>) -> String {
     let row = &attempt.row;
     let host = row.host.as_deref().unwrap_or("an unknown host");
     let cause = match row.kind {
@@ -143,13 +143,13 @@ fn ran_offline(evidence: &Evidence, attempt: &Attempt) -> bool {
 }
 
 /// Describes the host's rank in the claim order, among the hosts that are still on record.
-fn describe_rank(evidence: &Evidence, attempt: &Attempt, job: Option<&Job>) -> Option<String> {
+fn describe_rank(evidence: &Evidence, attempt: &Attempt, job: Option<&TypedJob>) -> Option<String> {
     let (row, instance) = (&attempt.row, attempt.instance?);
     if row.origin != Origin::schedule() || !row.target.as_str().is_empty() || row.attempt > 1 {
         return None;
     }
     // The finding `host_choice` explains these.
-    if job.map(Job::extra_keys).is_some_and(|keys| keys.is_balanced || !keys.prefer_hosts.is_empty()) {
+    if job.map(TypedJob::keys).is_some_and(|keys| keys.is_balanced || !keys.prefer_hosts.is_empty()) {
         return None;
     }
     let may_run = |host: &HostRow| job.is_none_or(|job| job.placement.admits(&host.name, &host.labels));

@@ -4,7 +4,7 @@ use chrono::{DateTime, Utc};
 
 use super::{Finding, attempts, daemons, unclaimed};
 use crate::fleet::HostRow;
-use crate::job::{Job, JobName, RunOn};
+use crate::job::{Job, JobName, RunOn, TypedJob};
 use crate::operator::downtime::Uptime;
 use crate::operator::timestamp;
 use crate::store::{Attempt, HostDrain, Outage, RangeAt, SharedStore, Silence, StoreError, StoredJobState};
@@ -73,14 +73,14 @@ impl Evidence {
         self.attempts.is_empty() && self.ranges.is_empty() && self.standing.is_none()
     }
 
-    /// Explains the trigger. Returns at least one finding.
+    /// Explains the trigger. Returns at least one finding. A job that cannot be decoded is logged and not used.
     pub fn findings(&self, job: Option<&Job>) -> Vec<Finding> {
-        self.explain(job, Vec::new(), &Uptime::default())
+        self.explain(job.and_then(TypedJob::decode_or_log).as_ref(), Vec::new(), &Uptime::default())
     }
 
     /// Like [`Self::findings`], with the findings about upstream jobs that keep the job from running, and with the
     /// times at which daemons ran.
-    pub(crate) fn explain(&self, job: Option<&Job>, upstream: Vec<Finding>, uptime: &Uptime) -> Vec<Finding> {
+    pub(crate) fn explain(&self, job: Option<&TypedJob>, upstream: Vec<Finding>, uptime: &Uptime) -> Vec<Finding> {
         let is_blocked = !upstream.is_empty();
         let mut findings: Vec<_> = self.attempts.iter().map(|attempt| attempts::finding(self, attempt, job)).collect();
         // A trigger can have both a run and a range: it may have run on one host and been missed on another, and
@@ -130,7 +130,7 @@ fn outage_finding(outage: &Outage) -> Finding {
 
 /// Returns a finding for each drained host that may have been eligible. For a per-host trigger, only its own host is
 /// relevant.
-fn drain_findings(evidence: &Evidence, job: Option<&Job>) -> Vec<Finding> {
+fn drain_findings(evidence: &Evidence, job: Option<&TypedJob>) -> Vec<Finding> {
     let mut targets: Vec<&str> = evidence.attempts.iter().map(|attempt| attempt.row.target.as_str()).collect();
     targets.extend(evidence.ranges.iter().map(|range| range.range.target.as_str()));
     let is_any_host = targets.iter().all(|target| target.is_empty());

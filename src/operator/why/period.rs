@@ -12,7 +12,7 @@ use super::outcome::{Cause, ON_TIME_WITHIN, Outcome};
 use super::unclaimed::pause_at;
 use super::{ChainEvidence, Finding, JobContext, daemons};
 use crate::job::schedule::Schedule;
-use crate::job::{Job, JobName, RunOn};
+use crate::job::{JobName, RunOn, TypedJob};
 use crate::operator::downtime::{Uptime, splay};
 use crate::operator::history::chain::Graph;
 use crate::store::{Attempt, Extensions, SharedStore, StoreError};
@@ -34,7 +34,7 @@ const MILLISECOND: TimeDelta = TimeDelta::milliseconds(1);
 pub(crate) struct Subject<'a> {
     pub name: &'a JobName,
     /// The definition on this host.
-    pub job: Option<&'a Job>,
+    pub job: Option<&'a TypedJob>,
     pub context: JobContext,
     pub graph: Graph,
     pub uptime: Uptime,

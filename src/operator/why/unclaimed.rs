@@ -4,7 +4,7 @@ use chrono::{DateTime, TimeDelta, Utc};
 
 use super::{Evidence, Finding, local, upstream};
 use crate::fleet::{HostPattern, Label};
-use crate::job::Job;
+use crate::job::TypedJob;
 use crate::job::schedule::Schedule;
 use crate::operator::timestamp;
 use crate::store::{PauseDetails, RangeAt, StoredJobState};
@@ -41,7 +41,7 @@ pub fn describe_missed_reason(reason: MissedReason) -> &'static str {
 }
 
 /// Explains a trigger that is part of a recorded range.
-pub(super) fn range_finding(at: &RangeAt, job: Option<&Job>) -> Finding {
+pub(super) fn range_finding(at: &RangeAt, job: Option<&TypedJob>) -> Finding {
     let range = &at.range;
     let target = for_target(range.target.as_str());
     let (kind, why) = match range.kind {
@@ -77,7 +77,7 @@ pub(super) fn range_finding(at: &RangeAt, job: Option<&Job>) -> Finding {
 }
 
 /// Returns a sentence about the job's placement requirements, if it has any.
-fn placement_requirements(job: Option<&Job>) -> Option<String> {
+fn placement_requirements(job: Option<&TypedJob>) -> Option<String> {
     let placement = &job?.placement;
     let labels: Vec<_> = placement.labels.iter().map(Label::as_str).collect();
     let hosts: Vec<_> = placement.hosts.iter().map(HostPattern::as_str).collect();
@@ -88,7 +88,7 @@ fn placement_requirements(job: Option<&Job>) -> Option<String> {
 }
 
 /// Explains a trigger for which the database has neither a run nor a range.
-pub(super) fn findings(evidence: &Evidence, job: Option<&Job>) -> Vec<Finding> {
+pub(super) fn findings(evidence: &Evidence, job: Option<&TypedJob>) -> Vec<Finding> {
     let standing = evidence.standing.as_ref();
     let pruned_through =
         standing.and_then(|standing| standing.pruned_through).filter(|through| *through >= evidence.at);
@@ -133,7 +133,7 @@ pub(super) fn findings(evidence: &Evidence, job: Option<&Job>) -> Vec<Finding> {
 }
 
 /// Returns a finding if the job is not scheduled to run at `at`.
-fn unscheduled_finding(at: DateTime<Utc>, job: &Job) -> Option<Finding> {
+fn unscheduled_finding(at: DateTime<Utc>, job: &TypedJob) -> Option<Finding> {
     let schedule = &job.schedule;
     if !job.enabled {
         return Some(Finding::new("disabled", "The job is disabled (`enabled = false`)."));
@@ -201,7 +201,7 @@ pub(super) fn pause_at(standing: &StoredJobState, at: DateTime<Utc>) -> Option<&
 }
 
 /// Returns a finding if no known host meets the job's placement requirements.
-fn no_eligible_host_finding(evidence: &Evidence, job: Option<&Job>) -> Option<Finding> {
+fn no_eligible_host_finding(evidence: &Evidence, job: Option<&TypedJob>) -> Option<Finding> {
     let requirements = placement_requirements(job)?;
     let placement = &job?.placement;
     let none = !evidence.hosts.iter().any(|host| placement.admits(&host.name, &host.labels));

@@ -7,7 +7,7 @@ use tokio::sync::mpsc;
 
 use super::{CommandEvent, CommandOutcome};
 use crate::clock::BootInstant;
-use crate::job::{OnLeaseLost, ProcessSetup, Umask};
+use crate::job::{OnLeaseLost, ProcessSetup, TypedJob, Umask};
 use crate::lease::{Lease, LeaseTerms, RenewerHandle, StoppedLease};
 use crate::lock::{FencingToken, LeaseTiming, Owner, Resource};
 use crate::run::environment::{START_TIMEOUT, lock_variables};
@@ -100,14 +100,14 @@ impl LockedCommand<'_> {
         self,
         grant: &Grant,
         command: CommandSpec,
-        job: Option<RunIdentity<'_>>,
+        job: Option<(&TypedJob, RunIdentity<'_>)>,
         signals: &mut mpsc::Receiver<i32>,
         mut on_event: impl FnMut(CommandEvent),
     ) -> (CommandOutcome, LockRelease) {
         let (resource, owner) = (self.resource.clone(), self.owner.clone());
         let terms = LeaseTerms { resource, owner, timing: self.timing, on_lost: self.on_lease_lost };
         let lease = self.keeper.start_renewing(grant.token, grant.valid_until, terms).await;
-        let cleanup = job.map(|identity| (identity.job, identity.cleanup(&self.resource, grant.token)));
+        let cleanup = job.map(|(job, identity)| (job, identity.cleanup(&self.resource, grant.token)));
         let spawned = async {
             // A daemon could not tell whether a command that outlives its lock is still running.
             if let Some((job, cleanup)) = cleanup.as_ref().filter(|_| self.on_lease_lost == OnLeaseLost::Kill) {

@@ -10,14 +10,14 @@ use crate::clock::BootInstant;
 use crate::lock::FencingToken;
 use crate::run::output::{FileWriter, OutputSource, Pump, ReaderSnapshot, WriterSnapshot};
 use crate::run::supervisor::{JobProcess, RunContext};
-use crate::run::{Assignment, HostLockGuard, RunSlot, Runner, SupervisionOutcome};
+use crate::run::{Assignment, HostLockGuard, RunSlot, Runner, SupervisionOutcome, TypedAssignment};
 use crate::shim::{ChildSnapshot, DescriptorNumber, Descriptors};
 
 /// A running job that no task supervises. Its lease is not renewed and its output is not read, but its shim still
 /// enforces the deadline. Dropping it kills the job.
 #[derive(Debug)]
 pub struct DetachedRun {
-    assignment: Arc<Assignment>,
+    assignment: TypedAssignment,
     token: FencingToken,
     /// The lock is certainly held until this time.
     valid_until: BootInstant,
@@ -56,7 +56,7 @@ pub struct RunSnapshot {
 impl DetachedRun {
     /// Returns the run's assignment.
     pub fn assignment(&self) -> &Arc<Assignment> {
-        &self.assignment
+        self.assignment.encoded()
     }
 
     /// Converts the run for the next version and moves its file descriptors into `to`. Returns `None` if the shim is
@@ -68,7 +68,7 @@ impl DetachedRun {
         let JobProcess { child, pump, started_at, started, start_recorded } = self.process;
         let Some(child) = child.into_snapshot(to) else { return Ok(None) };
         Ok(Some(RunSnapshot {
-            assignment: Arc::unwrap_or_clone(self.assignment),
+            assignment: Assignment::clone(&self.assignment),
             token: self.token,
             valid_until: self.valid_until,
             held_since: self.held_since,
@@ -96,7 +96,7 @@ impl Runner {
     /// Detaches a run whose output is paused. If the upgrade is aborted meanwhile, resumes the run instead.
     pub(in crate::run) async fn detach(
         &self,
-        assignment: Arc<Assignment>,
+        assignment: TypedAssignment,
         context: RunContext,
         process: JobProcess,
         began: BootInstant,
@@ -126,10 +126,11 @@ impl Runner {
     /// Rebuilds a run from the snapshot and descriptors that the previous version left.
     ///
     /// # Errors
-    /// Fails if a descriptor was not inherited. The shim then stops the job by itself.
+    /// Fails if a descriptor was not inherited, or if the job's [`env`](crate::job::Job::env) cannot be decoded. The
+    /// shim then stops the job by itself, at the latest when `from` is dropped.
     pub fn restore(&self, run: RunSnapshot, from: &mut Descriptors) -> io::Result<DetachedRun> {
         let RunSnapshot { token, started_at, started, start_recorded, .. } = run;
-        let assignment = Arc::new(run.assignment);
+        let assignment = TypedAssignment::decode(Arc::new(run.assignment)).map_err(io::Error::other)?;
         let source = || OutputSource::new(&assignment, token);
         let child = self.spawner.adopt(&run.child, from)?;
         let pump = run.reader.map(|reader| Pump::restore(reader, source(), Some(&self.outputs), from)).transpose()?;

@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde_json::Value;
 
 use crate::clock::BootInstant;
-use crate::job::{Command, Job, Limits, ProcessSetup, Stdin};
+use crate::job::{Command, Limits, ProcessSetup, Stdin, TypedJob};
 use crate::run::environment::{START_TIMEOUT, base_environment, job_variables};
 use crate::run::wait_for_success;
 use crate::shim::{Child, Program, SpawnError, SpawnRequest, Spawner};
@@ -17,7 +17,7 @@ const KILL_GRACE: Duration = Duration::from_secs(5);
 /// Runs the command with the notification as its input, and describes its failure.
 pub(super) async fn run_command(
     spawner: &Spawner,
-    job: &Job,
+    job: &TypedJob,
     command: &Command,
     payload: &Value,
 ) -> Result<(), String> {
@@ -38,7 +38,7 @@ async fn spawn_with_fallback(spawner: &Spawner, mut request: SpawnRequest) -> Re
     spawner.spawn(&request, request.deadline.reached()).await
 }
 
-fn spawn_request(job: &Job, payload: &Value, command: &Command) -> SpawnRequest {
+fn spawn_request(job: &TypedJob, payload: &Value, command: &Command) -> SpawnRequest {
     SpawnRequest {
         program: Program::Execute(command.argv()),
         base_env: base_environment(),
@@ -52,7 +52,7 @@ fn spawn_request(job: &Job, payload: &Value, command: &Command) -> SpawnRequest 
 }
 
 /// Returns the job's variables plus the payload's fields, for commands that do not parse JSON.
-fn environment(job: &Job, payload: &Value) -> Vec<(String, String)> {
+fn environment(job: &TypedJob, payload: &Value) -> Vec<(String, String)> {
     let mut env = job_variables(job);
     for (name, value) in payload.as_object().into_iter().flatten() {
         let value = match value {

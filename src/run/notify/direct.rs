@@ -15,7 +15,7 @@ use super::report::{AlertSink, Reported, Reporter};
 use super::{MAX_CONCURRENT_DELIVERIES, NotificationEvent};
 use crate::events;
 use crate::fleet::HostName;
-use crate::job::Job;
+use crate::job::TypedJob;
 use crate::shim::Spawner;
 use crate::store::{Silence, SilenceAlert, StoreError};
 use crate::trigger::Target;
@@ -45,7 +45,7 @@ impl DirectWorker {
 }
 
 impl QueueWorker for DirectWorker {
-    type Item = (Arc<Job>, Subject);
+    type Item = (Arc<TypedJob>, Subject);
 
     async fn process(&self, (job, subject): Self::Item) {
         let (sink, give_up_at) = (CommandSink { worker: self, job: &job }, Instant::now() + WAIT_TIMEOUT);
@@ -73,7 +73,7 @@ impl QueueWorker for DirectWorker {
 
 struct CommandSink<'a> {
     worker: &'a DirectWorker,
-    job: &'a Job,
+    job: &'a TypedJob,
 }
 
 impl AlertSink for CommandSink<'_> {

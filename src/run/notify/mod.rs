@@ -26,7 +26,7 @@ use tokio::sync::Notify;
 
 use crate::events;
 use crate::fleet::HostName;
-use crate::job::{Command, Job, JobName};
+use crate::job::{Command, Job, JobName, TypedJob};
 use crate::shim::Spawner;
 use crate::store::{Extensions, RunResult, SharedStore, Silence, SilenceAlert};
 use crate::trigger::{MissedReason, RunState, Target, Trigger};
@@ -70,6 +70,8 @@ pub enum NotificationEvent {
 }
 
 /// Queues notifications and pings for delivery in the background. Dropping its last clone cancels pending ones.
+///
+/// For a job whose [`env`](Job::env) cannot be decoded, it sends nothing and logs that the notification has failed.
 #[derive(Clone, Debug)]
 pub struct Notifier {
     queues: Arc<JobQueues<DirectWorker>>,
@@ -85,7 +87,7 @@ pub struct Notifier {
 pub(crate) struct OutboxSignal {
     pub wakeup: Notify,
     /// The definition of each job's last run here, in case a reload removed the job while it was running.
-    pub last_definitions: Mutex<HashMap<JobName, Arc<Job>>>,
+    pub last_definitions: Mutex<HashMap<JobName, Arc<TypedJob>>>,
     /// The jobs whose outcomes the database is known to queue.
     pub subscribed: Mutex<HashSet<JobName>>,
     /// The outcomes of other jobs, which the daemon has to queue itself. A run can end before its job is registered,
@@ -116,12 +118,18 @@ impl Notifier {
     }
 
     /// Runs one of the job's notification commands, and describes its failure.
-    pub(crate) async fn run_command(&self, job: &Job, command: &Command, payload: &Value) -> Result<(), String> {
+    pub(crate) async fn run_command(&self, job: &TypedJob, command: &Command, payload: &Value) -> Result<(), String> {
         command::run_command(&self.spawner, job, command, payload).await
     }
 
     /// Handles an event if the job has notifications. The events of one job are handled in order.
     pub fn notify(&self, job: &Arc<Job>, target: &Target, event: NotificationEvent) {
+        if let Some(job) = decode(job) {
+            self.notify_typed(&job, target, event);
+        }
+    }
+
+    fn notify_typed(&self, job: &Arc<TypedJob>, target: &Target, event: NotificationEvent) {
         match &self.outbox {
             // An earlier definition may still be subscribed, and the daemon then has to drop the outcome.
             Some(outbox) if !job.has_alerts() => {
@@ -144,6 +152,12 @@ impl Notifier {
     /// Like [`Self::notify`], but also sends a failure ping. Use it for a lost or missed trigger that this host has
     /// detected, because no supervisor sends the ping in that case.
     pub fn notify_detected_failure(&self, job: &Arc<Job>, target: &Target, event: NotificationEvent) {
+        if let Some(job) = decode(job) {
+            self.notify_detected_failure_typed(&job, target, event);
+        }
+    }
+
+    pub(crate) fn notify_detected_failure_typed(&self, job: &Arc<TypedJob>, target: &Target, event: NotificationEvent) {
         let reason = match &event {
             NotificationEvent::Ended { state, reason, .. } => reason.clone().unwrap_or_else(|| state.to_string()),
             NotificationEvent::Missed { count, reason, .. } => {
@@ -155,18 +169,24 @@ impl Notifier {
             NotificationEvent::Missed { .. } => None,
         };
         self.pings.enqueue(job, trigger, PingKind::Failure, &reason);
-        self.notify(job, target, event);
+        self.notify_typed(job, target, event);
     }
 
     /// Queues the alert that a job is overdue or has succeeded again. The alert is also logged, so this applies to jobs
     /// without commands too. If several hosts queue the same alert, only one sends it.
     pub fn notify_overdue(&self, job: &Arc<Job>, silence: Silence, due: SilenceAlert) {
+        if let Some(job) = decode(job) {
+            self.notify_overdue_typed(&job, silence, due);
+        }
+    }
+
+    pub(crate) fn notify_overdue_typed(&self, job: &Arc<TypedJob>, silence: Silence, due: SilenceAlert) {
         self.enqueue(job, Subject::Overdue { silence: Box::new(silence), due });
     }
 
-    pub(crate) fn notify_result(&self, job: &Arc<Job>, trigger: &Trigger, result: &RunResult) {
+    pub(crate) fn notify_result(&self, job: &Arc<TypedJob>, trigger: &Trigger, result: &RunResult) {
         let (state, reason) = (result.state, result.reason.clone());
-        self.notify(job, &trigger.target, NotificationEvent::Ended { trigger: trigger.clone(), state, reason });
+        self.notify_typed(job, &trigger.target, NotificationEvent::Ended { trigger: trigger.clone(), state, reason });
     }
 
     /// Returns false if the job has no `ping_url`.
@@ -182,7 +202,7 @@ impl Notifier {
         self.pings.enqueue(job, Some(trigger), kind, &body);
     }
 
-    fn enqueue(&self, job: &Arc<Job>, subject: Subject) {
+    fn enqueue(&self, job: &Arc<TypedJob>, subject: Subject) {
         match self.queues.enqueue(&job.name, (job.clone(), subject)) {
             Enqueued::Accepted => {}
             Enqueued::DroppedOldest => events::notice_dropped(&job.name),
@@ -205,4 +225,9 @@ impl Notifier {
         self.queues.finish().await;
         self.pings.queues.finish().await;
     }
+}
+
+fn decode(job: &Arc<Job>) -> Option<Arc<TypedJob>> {
+    let decoded = TypedJob::decode(job.clone()).map(Arc::new);
+    decoded.inspect_err(|error| events::notice_failed(&job.name, &error.to_string())).ok()
 }

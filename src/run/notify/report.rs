@@ -13,7 +13,7 @@ use super::decision::{Decision, decide};
 use super::payload::{Alert, overdue_reason};
 use super::ping::{PingKind, Pings};
 use crate::events::{self, OverdueLabel};
-use crate::job::Job;
+use crate::job::TypedJob;
 use crate::store::{Extensions, NotificationLease, OutcomeSubject, SharedStore, Silence, SilenceAlert, StoreError};
 use crate::trigger::{RunState, Target};
 
@@ -43,7 +43,7 @@ impl Reporter {
     /// Passes the notifications that an outcome calls for to `sink`. If the call fails, repeating it yields the same ones.
     pub(crate) async fn report_outcome<S: AlertSink>(
         &self,
-        job: &Job,
+        job: &TypedJob,
         target: &Target,
         event: &NotificationEvent,
         sink: &S,
@@ -87,7 +87,7 @@ impl Reporter {
             && run.state == RunState::Succeeded
         {
             sink.accept(&Alert::success(run)).await?;
-            let expected = job.extra_keys().expect_duration.unwrap_or_default();
+            let expected = job.keys().expect_duration.unwrap_or_default();
             if let Some(alert) = Alert::unexpected_duration(run, expected, history.ended_at) {
                 sink.accept(&alert).await?;
             }
@@ -98,7 +98,7 @@ impl Reporter {
     /// Ends the job's overdue alert if it has succeeded since.
     pub(crate) async fn report_end_of_silence<S: AlertSink>(
         &self,
-        job: &Job,
+        job: &TypedJob,
         target: &Target,
         sink: &S,
     ) -> Result<Reported, StoreError> {
@@ -114,7 +114,7 @@ impl Reporter {
     /// the lease is left to expire, and the alert is due again.
     pub(crate) async fn report_silence<S: AlertSink>(
         &self,
-        job: &Job,
+        job: &TypedJob,
         silence: &Silence,
         mut due: SilenceAlert,
         sink: &S,
@@ -149,6 +149,6 @@ impl Reporter {
     }
 }
 
-fn new_lease(job: &Job, target: &Target) -> NotificationLease {
+fn new_lease(job: &TypedJob, target: &Target) -> NotificationLease {
     NotificationLease { job: job.name.clone(), target: target.clone(), teller: Uuid::now_v7() }
 }

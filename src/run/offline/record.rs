@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::{Adoption, OfflineRuns, StartRecord, label};
 use crate::events::{self, AfterLoss};
-use crate::job::{Job, JobName};
+use crate::job::{Job, JobName, TypedJob, UndecodableJob};
 use crate::lock::FencingToken;
 use crate::run::supervisor::result_without_process;
 use crate::run::{HostLockOutcome, RunIdentity, Runner, cleanup};
@@ -26,9 +26,20 @@ impl Runner {
     ///
     /// Returns false if the caller should try again soon, for example because a run's lock is held by another run whose
     /// result is still being written. Cancel safe, because every write can be repeated.
+    ///
+    /// A job that cannot be decoded is logged, and its runs are recorded without notifications. A run that may owe its
+    /// `on_stop` needs the definition, so it is kept for a later call.
     pub async fn record_offline_runs(
         &self,
         find_job: impl Fn(&JobName) -> Option<Arc<Job>>,
+    ) -> Result<bool, StoreError> {
+        let decode = |job| TypedJob::decode(job).map(Arc::new);
+        self.record_offline_runs_typed(move |name| find_job(name).map(decode).transpose()).await
+    }
+
+    pub(crate) async fn record_offline_runs_typed(
+        &self,
+        find_job: impl Fn(&JobName) -> Result<Option<Arc<TypedJob>>, UndecodableJob>,
     ) -> Result<bool, StoreError> {
         let runs: Vec<RunId> = self.alone.entries.lock().keys().copied().collect();
         let mut is_complete = true;
@@ -39,10 +50,14 @@ impl Runner {
                     Step::MarkLost => self.mark_lost_if_exited(&start.claim).await,
                     Step::Adopt => self.adopt(run, &start).await?,
                     Step::Finish(token, result) => {
-                        let job = find_job(&start.claim.trigger.job);
-                        self.record_offline_result(&start, token, &result, job).await?;
-                        self.alone.remove(run).await;
-                        true
+                        match find_job(&start.claim.trigger.job).inspect_err(UndecodableJob::log) {
+                            Err(_) if needs_cleanup(&result) => false,
+                            job => {
+                                self.record_offline_result(&start, token, &result, job.ok().flatten()).await?;
+                                self.alone.remove(run).await;
+                                true
+                            }
+                        }
                     }
                 };
                 if !made_progress {
@@ -104,15 +119,14 @@ impl Runner {
         start: &StartRecord,
         token: FencingToken,
         result: &RunResult,
-        job: Option<Arc<Job>>,
+        job: Option<Arc<TypedJob>>,
     ) -> Result<(), StoreError> {
         let Claim { run, trigger, claimant, .. } = &start.claim;
         let key = RunKey { run: *run, owner: claimant.owner.clone(), resource: claimant.resource.clone(), token };
         // The mark of a failed `on_stop` is only for the run's file.
-        let (reason, on_stop_failed) = Reason::remove_last(result.reason.as_deref(), ReasonCode::OnStopFailed);
-        let needs_cleanup = on_stop_failed || reason == Some(ReasonCode::ExitNotObserved.as_str());
+        let (reason, _) = Reason::remove_last(result.reason.as_deref(), ReasonCode::OnStopFailed);
         if let Some(job) = job.as_deref().filter(|job| job.has_on_stop())
-            && needs_cleanup
+            && needs_cleanup(result)
         {
             let (scheduled_at, attempt, particulars) = (trigger.scheduled_at, start.claim.attempt, &Default::default());
             let identity =
@@ -136,6 +150,12 @@ impl Runner {
         }
         Ok(())
     }
+}
+
+/// Whether a run with this result owes its job's `on_stop`, if the job has one.
+fn needs_cleanup(result: &RunResult) -> bool {
+    let (reason, on_stop_failed) = Reason::remove_last(result.reason.as_deref(), ReasonCode::OnStopFailed);
+    on_stop_failed || reason == Some(ReasonCode::ExitNotObserved.as_str())
 }
 
 impl OfflineRuns {

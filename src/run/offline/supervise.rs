@@ -13,7 +13,7 @@ use crate::lease::Lease;
 use crate::lock::FencingToken;
 use crate::run::output::finish_writing;
 use crate::run::supervisor::{AttemptOutcome, RunContext, log_result, result_without_process};
-use crate::run::{Assignment, HandoverPhase, Runner, SupervisionOutcome};
+use crate::run::{Assignment, HandoverPhase, Runner, SupervisionOutcome, TypedAssignment};
 use crate::store::Claim;
 use crate::trigger::{Reason, ReasonCode, RunId, RunState};
 
@@ -56,8 +56,23 @@ impl Runner {
     }
 
     /// Runs the job once, without retries, and saves the result for [`Self::record_offline_runs`]. Not cancel safe; see
-    /// [`Self::supervise`].
+    /// [`Self::supervise`], also for a job that cannot be decoded.
     pub async fn supervise_offline(&self, assignment: &Arc<Assignment>, guard: HostLockGuard) -> SupervisionOutcome {
+        match TypedAssignment::decode(assignment.clone()) {
+            Ok(assignment) => self.supervise_offline_typed(&assignment, guard).await,
+            Err(error) => {
+                drop(guard);
+                self.alone.save_result(assignment.run, self.fail_undecodable(assignment, None, &error)).await;
+                SupervisionOutcome::Ended
+            }
+        }
+    }
+
+    pub(crate) async fn supervise_offline_typed(
+        &self,
+        assignment: &TypedAssignment,
+        guard: HostLockGuard,
+    ) -> SupervisionOutcome {
         let token = FencingToken::offline(self.clock.now().timestamp_millis());
         let mut cancel = self.stops.register(assignment.run);
         // The host lock protects the run, so this lease never expires.

@@ -27,9 +27,7 @@ mod stored;
 mod styled;
 mod tail;
 
-use std::sync::Arc;
-
-use super::Assignment;
+use super::TypedAssignment;
 use crate::events::RunLabel;
 use crate::lock::FencingToken;
 pub(crate) use escape::{take_plain_text, unescape_tail};
@@ -48,12 +46,12 @@ const STDERR: &str = "stderr";
 /// The run that some output belongs to.
 #[derive(Clone, Debug)]
 pub(super) struct OutputSource {
-    assignment: Arc<Assignment>,
+    assignment: TypedAssignment,
     token: FencingToken,
 }
 
 impl OutputSource {
-    pub(super) fn new(assignment: &Arc<Assignment>, token: FencingToken) -> Self {
+    pub(super) fn new(assignment: &TypedAssignment, token: FencingToken) -> Self {
         Self { assignment: assignment.clone(), token }
     }
 

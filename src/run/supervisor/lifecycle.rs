@@ -13,10 +13,11 @@ use super::{
 };
 use crate::clock::BootInstant;
 use crate::events::{self, LockWait};
+use crate::job::UndecodableJob;
 use crate::lease::Deadline;
 use crate::lock::FencingToken;
 use crate::run::output::finish_writing;
-use crate::run::{Assignment, HostLockOutcome};
+use crate::run::{Assignment, HostLockOutcome, TypedAssignment};
 use crate::shim::OnStopFailure;
 use crate::store::{Grant, Recorded, RunResult};
 use crate::trigger::{ReasonCode, RunState, TriggerKind, WaitPolicy};
@@ -24,18 +25,41 @@ use crate::trigger::{ReasonCode, RunState, TriggerKind, WaitPolicy};
 impl Runner {
     /// Runs a granted job, including its retries. Returns when the result is recorded or cannot be recorded.
     ///
+    /// If the job's [`env`](crate::job::Job::env) cannot be decoded, the run fails with that reason and nothing starts.
+    ///
     /// # Cancel safety
     /// Dropping the future kills the job and leaves the lock to expire, so the run is recorded as lost. Stop a run
     /// through [`Runner::stop`] or [`Runner::stops`] instead.
     pub async fn supervise(&self, assignment: &Arc<Assignment>, grant: &Grant) -> SupervisionOutcome {
-        self.supervise_in(None, assignment, grant, GrantedTo::Claim).await
+        match TypedAssignment::decode(assignment.clone()) {
+            Ok(assignment) => self.supervise_in(None, &assignment, grant, GrantedTo::Claim).await,
+            Err(error) => {
+                let result = self.fail_undecodable(assignment, Some(grant.token), &error);
+                self.record_result(assignment, grant.token, &result, BootInstant::now()).await;
+                SupervisionOutcome::Ended
+            }
+        }
+    }
+
+    /// Logs and pings the failure of a run whose job cannot be decoded, and returns the result to record. The job's
+    /// notification commands do not run, because their environment depends on the same keys.
+    pub(in crate::run) fn fail_undecodable(
+        &self,
+        assignment: &Assignment,
+        token: Option<FencingToken>,
+        error: &UndecodableJob,
+    ) -> RunResult {
+        let result = result_without_process(RunState::Failed, error.to_string(), self.clock.now());
+        log_result(assignment.label(token), self.host.as_str(), &result, Duration::ZERO);
+        self.notices.ping_result(&assignment.job, &assignment.trigger, &result);
+        result
     }
 
     /// Like [`Self::supervise`], for a run that occupies `slot` and may have been waiting.
     pub(crate) async fn supervise_in(
         &self,
         slot: Option<Arc<dyn RunSlot>>,
-        assignment: &Arc<Assignment>,
+        assignment: &TypedAssignment,
         grant: &Grant,
         granted_to: GrantedTo<LockWait>,
     ) -> SupervisionOutcome {
@@ -66,7 +90,7 @@ impl Runner {
     }
 
     /// Takes the host lock if the job may run offline. On an error, the run relies on the database lock only.
-    async fn take_host_lock(&self, assignment: &Assignment) -> Option<HostLockOutcome> {
+    async fn take_host_lock(&self, assignment: &TypedAssignment) -> Option<HostLockOutcome> {
         if !assignment.job.may_run_offline() {
             return None;
         }
@@ -80,7 +104,7 @@ impl Runner {
     /// the current attempt and the time at which that attempt began.
     pub(in crate::run) async fn run_attempts(
         &self,
-        mut assignment: Arc<Assignment>,
+        mut assignment: TypedAssignment,
         mut context: RunContext,
         mut cancel: CancelListener,
         mut resumed: Option<(JobProcess, BootInstant)>,
@@ -127,7 +151,7 @@ impl Runner {
     /// Finishes, requeues, abandons or detaches the run, as the outcome of its last attempt requires.
     async fn conclude(
         &self,
-        assignment: Arc<Assignment>,
+        assignment: TypedAssignment,
         mut context: RunContext,
         outcome: AttemptOutcome,
         began: BootInstant,
@@ -153,7 +177,7 @@ impl Runner {
     }
 
     /// Leaves the lock to expire, because it is unknown whether processes remain. Recovery then marks the run as lost.
-    async fn abandon(&self, assignment: &Assignment, mut context: RunContext) -> SupervisionOutcome {
+    async fn abandon(&self, assignment: &TypedAssignment, mut context: RunContext) -> SupervisionOutcome {
         context.lease.stop().await;
         events::run_abandoned(assignment.label(Some(context.token)));
         if let Some(host_lock) = context.host_lock {
@@ -167,7 +191,7 @@ impl Runner {
     /// `next` can be queued with the result, the trigger has not ended, so there are no notifications.
     async fn finish(
         &self,
-        assignment: &Assignment,
+        assignment: &TypedAssignment,
         context: RunContext,
         result: &RunResult,
         on_stop_failure: Option<OnStopFailure>,
@@ -191,7 +215,7 @@ impl Runner {
     }
 
     /// Fails a granted run without starting it. It is not retried, because the cause would be the same.
-    pub(crate) async fn refuse(&self, assignment: &Assignment, grant: &Grant, reason: String) {
+    pub(crate) async fn refuse(&self, assignment: &TypedAssignment, grant: &Grant, reason: String) {
         let result = result_without_process(RunState::Failed, reason, self.clock.now());
         log_result(assignment.label(Some(grant.token)), self.host.as_str(), &result, Duration::ZERO);
         self.record_and_notify(assignment, grant.token, &result, BootInstant::now()).await;
@@ -199,7 +223,7 @@ impl Runner {
 
     async fn record_and_notify(
         &self,
-        assignment: &Assignment,
+        assignment: &TypedAssignment,
         token: FencingToken,
         result: &RunResult,
         held_since: BootInstant,

@@ -1,6 +1,5 @@
 //! Retries a failed run under the same lease, or queues the retry for any host if this one cannot run it.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use super::record::WriteRetries;
@@ -9,7 +8,7 @@ use crate::events;
 use crate::job::Retries;
 use crate::lease::LeaseState;
 use crate::lock::FencingToken;
-use crate::run::Assignment;
+use crate::run::TypedAssignment;
 use crate::store::{Retried, RunResult};
 use crate::trigger::{ReasonCode, RunId, RunState};
 
@@ -18,7 +17,7 @@ const QUEUE_REFUSAL_TIMEOUT: Duration = Duration::from_secs(5);
 
 pub(super) enum RetryDecision {
     /// The failure is recorded and the next attempt is claimed. It starts after the delay.
-    Retry(Arc<Assignment>, Duration),
+    Retry(TypedAssignment, Duration),
     /// This host cannot run the next attempt, which has to be queued together with the result.
     Queue(NextAttempt),
     /// There is no further attempt. The result still has to be recorded.
@@ -39,7 +38,7 @@ impl Runner {
     /// attempt's cleanup, is queued instead.
     pub(super) async fn claim_retry(
         &self,
-        current: &Assignment,
+        current: &TypedAssignment,
         result: &RunResult,
         context: &RunContext,
         is_cleaned_up: bool,
@@ -47,7 +46,7 @@ impl Runner {
         if result.state != RunState::Failed || current.retries >= current.job.retries.most {
             return RetryDecision::Finish;
         }
-        let keys = current.job.extra_keys();
+        let keys = current.job.keys();
         // After a stop, the exit code is only the job's reaction to the signal.
         let code = result.exit_code.filter(|_| result.reason.is_none()).and_then(|code| u8::try_from(code).ok());
         if code.is_some_and(|code| keys.no_retry_codes.contains(&code)) {
@@ -75,7 +74,7 @@ impl Runner {
             };
             match claim.await {
                 Ok(Retried::Claimed { attempt }) => {
-                    return RetryDecision::Retry(Arc::new(current.retry(run, attempt)), delay);
+                    return RetryDecision::Retry(current.retry(run, attempt), delay);
                 }
                 Ok(Retried::Cancelled) => return RetryDecision::Finish,
                 Err(error) if writes.should_retry(&error, StopLevel::No) => {
@@ -95,7 +94,7 @@ impl Runner {
     /// result still has to be recorded.
     pub(super) async fn queue_retry(
         &self,
-        current: &Assignment,
+        current: &TypedAssignment,
         token: FencingToken,
         result: &RunResult,
         NextAttempt { run, delay, reason }: NextAttempt,
@@ -125,7 +124,7 @@ impl Runner {
     /// must no longer start.
     pub(super) async fn wait_before_retry(
         &self,
-        next: &Assignment,
+        next: &TypedAssignment,
         delay: Duration,
         context: &RunContext,
         cancel: &mut CancelListener,

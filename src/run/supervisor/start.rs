@@ -2,7 +2,6 @@
 
 use std::os::fd::AsFd;
 use std::panic::AssertUnwindSafe;
-use std::sync::Arc;
 use std::time::Duration;
 
 use chrono::{DateTime, Utc};
@@ -17,7 +16,7 @@ use crate::clock::BootInstant;
 use crate::events;
 use crate::lease::{Deadline, LeaseState};
 use crate::run::output::{FileOutput, FileWriter, OutputSource, Pump, finish_writing};
-use crate::run::{Assignment, PreciseTimer, spawn_request, unpassed_variables};
+use crate::run::{PreciseTimer, TypedAssignment, spawn_request_typed, unpassed_variables};
 use crate::shim::{SpawnError, delegated_cgroup, unenforced_limits};
 use crate::store::CancelCause;
 use crate::trigger::{ReasonCode, RunState};
@@ -29,7 +28,7 @@ impl Runner {
     /// Starts the job and monitors it until it exits. Does not wait for the output file to be completed.
     pub(in crate::run) async fn run_attempt(
         &self,
-        assignment: &Arc<Assignment>,
+        assignment: &TypedAssignment,
         context: &mut RunContext,
         cancel: &mut CancelListener,
     ) -> AttemptOutcome {
@@ -43,7 +42,7 @@ impl Runner {
     /// Starts the file writer and waits until the run is due. Returns the attempt's outcome if it is interrupted.
     async fn prepare(
         &self,
-        assignment: &Arc<Assignment>,
+        assignment: &TypedAssignment,
         context: &mut RunContext,
         cancel: &mut CancelListener,
     ) -> Result<Option<FileOutput>, AttemptOutcome> {
@@ -68,7 +67,7 @@ impl Runner {
     }
 
     /// Waits for the scheduled time of a run that was claimed early. Cancel safe.
-    async fn wait_until_due(&self, assignment: &Assignment) {
+    async fn wait_until_due(&self, assignment: &TypedAssignment) {
         // Bounds the wait if a clock steps back: one allowance for the early claim, one for a host clock that lags.
         let latest = BootInstant::now() + 2 * MAX_EARLY_CLAIM;
         let mut precise_timer = None;
@@ -85,7 +84,7 @@ impl Runner {
     ///
     /// The run must also be due by the host's clock, which may lag by a few milliseconds, so that a midnight job sees
     /// the new date. A host clock that is further behind is ignored.
-    pub(in crate::run) fn earliest_start(&self, assignment: &Assignment) -> BootInstant {
+    pub(in crate::run) fn earliest_start(&self, assignment: &TypedAssignment) -> BootInstant {
         let remaining = |now: DateTime<Utc>| (assignment.due_at() - now).to_std().unwrap_or_default();
         let by_host = Some(remaining(Utc::now())).filter(|wait| *wait < MAX_EARLY_CLAIM).unwrap_or_default();
         let wait = remaining(self.clock.now()).max(by_host).min(MAX_EARLY_CLAIM);
@@ -132,14 +131,14 @@ impl Runner {
 
     async fn spawn_and_monitor(
         &self,
-        assignment: &Arc<Assignment>,
+        assignment: &TypedAssignment,
         context: &mut RunContext,
         cancel: &mut CancelListener,
         file: Option<FileOutput>,
     ) -> AttemptOutcome {
         let deadline = context.lease.watch().borrow().deadline();
         let started_at = self.clock.now();
-        let request = spawn_request(&assignment.identity(&self.host, context.token));
+        let request = spawn_request_typed(&assignment.job, &assignment.identity(&self.host, context.token));
         let request = limit_to_lease(request, deadline, assignment.job.on_lease_lost);
         let host_lock = context.host_lock.as_ref().map(AsFd::as_fd);
         let mut child =

@@ -98,7 +98,7 @@ impl Machine {
         CURRENT.lock().clone()
     }
 
-    pub(super) fn spawner(self: Arc<Self>) -> Spawner {
+    pub(crate) fn spawner(self: Arc<Self>) -> Spawner {
         let (server, pool, shims) = (ForkServerMonitor::idle(), Default::default(), Default::default());
         Spawner {
             server,

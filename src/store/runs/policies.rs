@@ -10,7 +10,7 @@ use async_trait::async_trait;
 use chrono::{DateTime, Utc};
 
 use crate::fleet::HostName;
-use crate::job::{Job, JobName, RunOn};
+use crate::job::{ExtraKeys, Job, JobName, RunOn};
 use crate::lock::Resource;
 use crate::store::backend::{Backend, Dialect, List, Sql};
 use crate::store::rows::{self, Row, column, millis};
@@ -39,16 +39,17 @@ pub trait Policies: Send + Sync {
 #[async_trait]
 impl<B: Backend> Policies for B {
     async fn register_policies(&self, jobs: &[(&Job, &str)]) -> Result<(), StoreError> {
-        let mut entries = Vec::new();
+        let (mut entries, mut cluster_locks) = (Vec::new(), Vec::new());
         for &(job, digest) in jobs {
-            let policy = WaitPolicy::of(job);
+            let (policy, keys) = (WaitPolicy::of(job), decode_keys(job)?);
             entries.extend(job.after.iter().map(|upstream| (job, digest, upstream.as_str())));
             let waits_by_default = policy.lock_wait().is_none() && policy.max_backlog == 0 && job.start_delay.is_zero();
             // A backfill takes the lock and the number of crash reruns from here.
             let is_default = waits_by_default && job.max_reruns() == 0 && job.resource == job.name.own_lock();
-            if job.after.is_empty() && (!is_default || job.extra_keys().cluster_lock) {
+            if job.after.is_empty() && (!is_default || keys.cluster_lock) {
                 entries.push((job, digest, ""));
             }
+            cluster_locks.resize(entries.len(), keys.cluster_lock);
         }
         let numbers = |of: fn(&Job) -> Option<i64>| List::Bigints(entries.iter().map(|(job, ..)| of(job)).collect());
         let columns = [
@@ -63,7 +64,7 @@ impl<B: Backend> Policies for B {
             ("lock_wait_ms", numbers(|job| WaitPolicy::of(job).lock_wait().map(millis))),
             ("replaces", List::Booleans(entries.iter().map(|(job, ..)| WaitPolicy::of(job).replaces()).collect())),
             ("max_backlog", numbers(|job| Some(WaitPolicy::of(job).max_backlog.into()))),
-            ("cluster_lock", List::Booleans(entries.iter().map(|(job, ..)| job.extra_keys().cluster_lock).collect())),
+            ("cluster_lock", List::Booleans(cluster_locks)),
         ];
         for statement in [CONFIRM, FORGET] {
             self.write("register waiting policies", statement).unprepared().execute().await?;
@@ -72,9 +73,11 @@ impl<B: Backend> Policies for B {
     }
 
     async fn register_host_delays(&self, host: &HostName, jobs: &[(&Job, &str)]) -> Result<(), StoreError> {
-        let jobs = jobs.iter().map(|(job, _)| job).filter(|job| job.placement.run_on == RunOn::Every);
-        let delay = |job: &&Job| job.extra_keys().host_splay.map(|_| millis(job.start_delay));
-        let (names, delays): (Vec<_>, Vec<_>) = jobs.map(|job| (job.name.as_str(), delay(job))).unzip();
+        let (mut names, mut delays) = (Vec::new(), Vec::new());
+        for (job, _) in jobs.iter().filter(|(job, _)| job.placement.run_on == RunOn::Every) {
+            names.push(job.name.as_str());
+            delays.push(decode_keys(job)?.host_splay.map(|_| millis(job.start_delay)));
+        }
         if names.is_empty() {
             return Ok(());
         }
@@ -90,6 +93,11 @@ impl<B: Backend> Policies for B {
         let query = self.read("list the runs that a pause closed", CLOSED_BY_PAUSE).bind(job).bind(since);
         query.map(|row| Ok((column(row, "id")?, column(row, "counts_for")?))).await
     }
+}
+
+/// [`Policies`] can be called from outside the crate, so it receives jobs in their public form.
+fn decode_keys(job: &Job) -> Result<ExtraKeys, StoreError> {
+    ExtraKeys::decode(job).map_err(|error| StoreError::Unusable(error.to_string()))
 }
 
 /// Returns the downstream jobs that the cluster defines for a run that has succeeded. The host's own list, `known`, is

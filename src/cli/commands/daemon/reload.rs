@@ -34,14 +34,14 @@ impl LoadedJobs {
             is_watching: Cell::new(loaded.reloadable.watch),
             watcher,
             record: watch::Sender::new(LoadRecord::new(settings, &loaded)),
-            job_set: RefCell::new(Arc::new(into_job_set(loaded))),
+            job_set: RefCell::new(Arc::new(JobSet::from_loaded(loaded))),
         }
     }
 
     fn replace(&self, loaded: Loaded, settings: &Settings) -> Arc<JobSet> {
         self.is_watching.set(loaded.reloadable.watch);
         self.record.send_replace(LoadRecord::new(settings, &loaded));
-        let job_set = Arc::new(into_job_set(loaded));
+        let job_set = Arc::new(JobSet::from_loaded(loaded));
         self.job_set.replace(job_set.clone());
         job_set
     }
@@ -154,9 +154,4 @@ fn changed_sections(new: &Settings, current: &Settings) -> Vec<&'static str> {
         ("[http]", new.http != current.http),
     ];
     changed.into_iter().filter(|(_, changed)| *changed).map(|(section, _)| section).collect()
-}
-
-fn into_job_set(loaded: Loaded) -> JobSet {
-    let (digest, settings) = (loaded.schedule_digest().to_string(), loaded.reloadable.clone());
-    JobSet::new(loaded.into_jobs().map(|(job, digest)| (job, digest.to_string())), digest).with_settings(settings)
 }

@@ -21,7 +21,7 @@ use crate::job::JobName;
 use crate::job::instant::{TimeDirection, TimeInput, parse};
 use crate::operator::history::json::RunJson;
 use crate::operator::job_lookup::JobLookup;
-use crate::operator::manual_run::{LocalJob, RunRequest};
+use crate::operator::manual_run::{RunRequest, TypedLocalJob};
 use crate::operator::{parse_reason, restored};
 use crate::run::is_whole_tail;
 use crate::store::TokenCounter;
@@ -91,17 +91,17 @@ impl Trigger {
 
     /// Records the request and reports its progress.
     pub(super) fn request(&self, db: &Database, path: &Path) -> Result<(), Failure> {
-        let (name, local_job) = (&self.job, db.config().job(&self.job));
+        let (name, local_job) = (&self.job, db.config().typed_job(&self.job));
         let row = db.query_checked(async |store| {
             JobLookup { store, name, local: local_job }.loaded_on(self.host.as_ref()).await
         })?;
         let row = row.ok_or_else(|| unregistered_job(db, name, path))?;
         let at = self.start_time(db, row.now)?;
         let file = path.display().to_string();
-        let in_file = local_job.map(|job| LocalJob { job, file: &file });
+        let in_file = local_job.map(|job| TypedLocalJob { job, file: &file });
         let start = self.start(at);
-        let recorded = db.query(async |store| start.submit(store, &row, in_file).await)??;
-        start.uninherited(&db.config().jobs).iter().for_each(|warning| print_stderr(&format!("{warning}\n")));
+        let recorded = db.query(async |store| start.submit_typed(store, &row, in_file).await)??;
+        start.uninherited(&db.config().typed_jobs).iter().for_each(|warning| print_stderr(&format!("{warning}\n")));
         let mut requests: Vec<_> =
             recorded.into_iter().map(|recorded| Request { id: recorded.request, at: recorded.at, run: None }).collect();
         let watcher = RequestWatcher { db, job: &self.job, quiet: self.options.json };

@@ -6,7 +6,7 @@ use serde_json::Value;
 use crate::cli::table::width;
 use crate::cli::timestamp;
 use crate::cli::wrap::wrap_line;
-use crate::job::{Job, JobName};
+use crate::job::{JobName, TypedJob};
 use crate::lock::split_slot;
 use crate::operator::cleanups::describe_cleanup;
 use crate::operator::overdue;
@@ -99,7 +99,7 @@ fn overdue_finding(overdue_job: &Silence) -> Finding {
         .with("last_success_at", overdue_job.last_success.map(timestamp::json))
 }
 
-fn earlier_rules_finding(job: Option<&Job>, at: DateTime<Utc>) -> Option<Finding> {
+fn earlier_rules_finding(job: Option<&TypedJob>, at: DateTime<Utc>) -> Option<Finding> {
     let version = job?.schedule.earlier_rules_at(at)?.to_string();
     let sentence =
         format!("The scheduled time was set by the time zone rules of tzdata {version}, which have since changed.");

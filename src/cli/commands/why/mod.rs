@@ -15,7 +15,7 @@ use self::explanation::{Explanation, current_findings, findings_text, paragraph}
 use crate::cli::lookup::unknown_job;
 use crate::cli::{Database, Failure, print, print_json, timestamp};
 use crate::job::instant::parse;
-use crate::job::{Job, JobName};
+use crate::job::{JobName, TypedJob};
 use crate::operator::downtime::Uptime;
 use crate::operator::history::chain::Graph;
 use crate::operator::time_zones::load_shared_rules;
@@ -57,9 +57,9 @@ impl Why {
         // Checked before any query, so that an invalid time is a usage error even if the database is down.
         span()?;
         db.query_checked(load_shared_rules)?;
-        let job = db.config().job(&name).map(|job| Job {
-            schedule: job.schedule.with_cluster_rules().unwrap_or_else(|| job.schedule.clone()),
-            ..job.clone()
+        let job = db.config().typed_job(&name).map(|job| match job.schedule.with_cluster_rules() {
+            Some(schedule) => job.with_schedule(schedule),
+            None => job.clone(),
         });
         let mut graph = db.query(Graph::read)?;
         db.config().jobs.iter().for_each(|job| graph.add_unregistered(job));
@@ -182,10 +182,11 @@ impl Answer<'_> {
 
 /// If `range` is a single time without a trigger, returns the trigger that `splay` delays to it, or that earlier time
 /// zone rules put at another time.
-fn as_scheduled(job: Option<&Job>, range: Range<DateTime<Utc>>) -> Range<DateTime<Utc>> {
+fn as_scheduled(job: Option<&TypedJob>, range: Range<DateTime<Utc>>) -> Range<DateTime<Utc>> {
     let second = TimeDelta::seconds(1);
     let job = job.filter(|job| range.end - range.start == second && !job.schedule.has_trigger_at(range.start));
-    let trigger =
-        |job: &Job| job.trigger_starting_in(&range).or_else(|| job.schedule.trigger_under_earlier_rules(range.start));
+    let trigger = |job: &TypedJob| {
+        job.trigger_starting_in(&range).or_else(|| job.schedule.trigger_under_earlier_rules(range.start))
+    };
     job.and_then(trigger).map_or(range, |at| at..at + second)
 }

@@ -9,6 +9,7 @@ use crate::daemon::context::Context;
 use crate::daemon::dispatch::claim::new_claim;
 use crate::daemon::test_support::{at_ms, context};
 use crate::job::JobName;
+use crate::run::Assignment;
 use crate::store::{self, Claim, Claimed, Location, ManualRequest, OpenOptions, RunKey, RunResult};
 use crate::trigger::{ManualDetails, RerunOf, RunId, Trigger};
 
@@ -57,8 +58,8 @@ impl Fixture {
         Self { ctx: context(), store, jobs, _directory: directory }
     }
 
-    fn job(&self, name: &str) -> &Arc<Job> {
-        self.jobs.find(&JobName::new(name).unwrap()).unwrap()
+    fn job(&self, name: &str) -> &Arc<TypedJob> {
+        self.jobs.find_typed(&JobName::new(name).unwrap()).unwrap()
     }
 
     fn claim(&self, name: &str, scheduled_at: DateTime<Utc>, origin: Origin, kind: TriggerKind) -> Claim {
@@ -107,9 +108,10 @@ impl Fixture {
     async fn value(&self, claim: Claim) -> String {
         let Claim { run, trigger, attempt, kind, claimant, .. } = claim;
         let particulars = self.store.started_by(&trigger.origin).await.unwrap().map(|by| by.particulars);
-        let mut run = Assignment {
+        let job = self.job(trigger.job.as_str());
+        let assignment = Assignment {
             run,
-            job: self.job(trigger.job.as_str()).clone(),
+            job: job.encoded().clone(),
             trigger,
             attempt,
             kind,
@@ -119,6 +121,7 @@ impl Fixture {
             particulars: particulars.unwrap_or_default(),
             followers: Vec::new(),
         };
+        let mut run = TypedAssignment::new(assignment, job);
         match inherit(&self.store, &self.jobs, &mut run).await {
             Ok(()) => run.particulars.parameters["day"].clone(),
             Err(NotInherited::Refused(reason)) => reason.replace("cannot inherit parameter day: ", ""),

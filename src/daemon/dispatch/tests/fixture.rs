@@ -24,7 +24,7 @@ use crate::daemon::test_support::{at_ms, context, database, job_set, ms_of, slee
 use crate::fleet::HostName;
 use crate::job::{Job, JobName};
 use crate::lock::{FencingToken, Resource};
-use crate::run::{Assignment, GrantedTo, SpawnBackoff};
+use crate::run::{Assignment, GrantedTo, SpawnBackoff, TypedAssignment};
 use crate::store::*;
 use crate::trigger::{RunId, Trigger};
 
@@ -81,7 +81,7 @@ impl Fixture {
     }
 
     pub(super) fn trigger(&self, job: &str, scheduled_ms: i64) -> DueTrigger {
-        let job = self.jobs.current().find(&JobName::new(job).unwrap()).unwrap().clone();
+        let job = self.jobs.current().find_typed(&JobName::new(job).unwrap()).unwrap().clone();
         DueTrigger { job, scheduled_at: at_ms(scheduled_ms) }
     }
 
@@ -155,7 +155,7 @@ impl Execute for Fake {
 
     async fn run(
         &self,
-        assignment: Assignment,
+        assignment: TypedAssignment,
         _: Grant,
         admitted: Admitted,
         _: GrantedTo<chrono::DateTime<chrono::Utc>>,

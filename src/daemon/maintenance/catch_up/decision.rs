@@ -9,7 +9,7 @@ use crate::daemon::host::Host;
 use crate::daemon::jobs::DefinitionHistory;
 use crate::daemon::scheduler::{MAX_DISPATCH_DELAY, start_delay};
 use crate::job::schedule::{Schedule, TriggerSpan};
-use crate::job::{CatchUp, Job};
+use crate::job::{CatchUp, Job, TypedJob};
 use crate::store::{CatchUpPlan, JobProgress, LateRun, Pause, RangeKind, RestoreGap, TriggerRange};
 use crate::trigger::{Cause, MissedReason, RunId, WaitPolicy};
 
@@ -76,7 +76,7 @@ impl Bounds {
 ///
 /// An older trigger never runs after a newer one, except with `catch_up = "all"`.
 pub(super) fn decide(
-    job: &Job,
+    job: &TypedJob,
     history: &DefinitionHistory,
     host: &Host,
     progress: &JobProgress,
@@ -123,7 +123,7 @@ pub fn unknown_triggers(job: &Job, unknown: &RestoreGap) -> Option<TriggerRange>
 }
 
 struct PlanBuilder<'a> {
-    job: &'a Job,
+    job: &'a TypedJob,
     history: &'a DefinitionHistory,
     host: &'a Host,
     progress: &'a JobProgress,
@@ -317,7 +317,7 @@ fn until_next(job: &Job, at: DateTime<Utc>, now: DateTime<Utc>) -> Option<TimeDe
 
 /// A single late run waits only until the next trigger is due, which it must not follow. The runs of a series are
 /// owed.
-fn late_run(job: &Job, host: &Host, now: DateTime<Utc>, index: u32, scheduled_at: DateTime<Utc>) -> LateRun {
+fn late_run(job: &TypedJob, host: &Host, now: DateTime<Utc>, index: u32, scheduled_at: DateTime<Utc>) -> LateRun {
     let for_host = WaitPolicy::of(job).wait(Cause::CatchUp).for_host;
     let (not_before, waits) = match job.catch_up {
         CatchUp::All { spacing, .. } => (spacing * index, for_host),

@@ -18,7 +18,7 @@ use crate::daemon::jobs::{DefinitionHistory, JobRegistry, ZoneRules};
 use crate::daemon::membership::{HeartbeatReply, Membership, Peer};
 use crate::daemon::scheduler::MAX_DISPATCH_DELAY;
 use crate::events;
-use crate::job::{Job, JobName, RunOn};
+use crate::job::{Job, JobName, RunOn, TypedJob};
 use crate::run::{NotificationEvent, Notifier, OfflineRuns};
 use crate::store::{CatchUpPlan, JobProgress, ProgressQuery, RangeKind, StoreError, TriggerRange};
 use crate::trigger::MissedReason;
@@ -123,7 +123,7 @@ impl CatchUp<'_> {
         }
         let (registered, peers) = (self.jobs.registered(), self.membership.eligible_peers());
         // A host that cannot run a job leaves its triggers to one that can, if there is one.
-        let is_responsible = |job: &&Arc<Job>| {
+        let is_responsible = |job: &&Arc<TypedJob>| {
             self.ctx.host.accounts_for(job)
                 && (job.placement.run_on == RunOn::Every
                     || self.membership.may_take(job)
@@ -142,8 +142,12 @@ impl CatchUp<'_> {
         retry.into_iter().map(|job| job.name.clone()).collect()
     }
 
-    async fn scan_batch<'j>(&self, jobs: &[&'j Arc<Job>], kind: ScanKind) -> Result<Vec<&'j Arc<Job>>, StoreError> {
-        let query = |job: &&Arc<Job>| ProgressQuery { job: job.name.clone(), target: self.ctx.host.target(job) };
+    async fn scan_batch<'j>(
+        &self,
+        jobs: &[&'j Arc<TypedJob>],
+        kind: ScanKind,
+    ) -> Result<Vec<&'j Arc<TypedJob>>, StoreError> {
+        let query = |job: &&Arc<TypedJob>| ProgressQuery { job: job.name.clone(), target: self.ctx.host.target(job) };
         // A planned pause may have passed while no daemon was running.
         self.db.extensions().pause_windows().apply_due().await?;
         let progress = self.db.store.progress(&jobs.iter().map(query).collect::<Vec<_>>()).await?;
@@ -175,7 +179,7 @@ impl CatchUp<'_> {
         failure.map_or(Ok(retry), Err).inspect(|_| self.db.health.record_success())
     }
 
-    fn planner(&self, job: &Arc<Job>, kind: ScanKind) -> Planner {
+    fn planner(&self, job: &Arc<TypedJob>, kind: ScanKind) -> Planner {
         // A fleet-wide job that no host can take is a failure; a per-host job on a drained host is not.
         let drained = if job.placement.run_on == RunOn::Every { MissedReason::Drained } else { MissedReason::NoHost };
         let bounds =
@@ -185,7 +189,7 @@ impl CatchUp<'_> {
 
     /// Plans and applies one job's catch-up. Returns false if the job needs another scan, for example because one of its
     /// triggers was claimed meanwhile.
-    async fn catch_up(&self, job: &Arc<Job>, progress: JobProgress, kind: ScanKind) -> Result<bool, StoreError> {
+    async fn catch_up(&self, job: &Arc<TypedJob>, progress: JobProgress, kind: ScanKind) -> Result<bool, StoreError> {
         // Planned again, because the wait of a late run counts from now.
         let planner = self.planner(job, kind);
         // A panic was logged by the hook, and the next scan tries again.
@@ -200,7 +204,7 @@ impl CatchUp<'_> {
             let log = if kind == RangeKind::Missed { events::triggers_missed } else { events::triggers_left_out };
             log(&plan.job, from, to, count, reason);
             if kind == RangeKind::Missed && reason.is_failure() {
-                self.notifier.notify_detected_failure(
+                self.notifier.notify_detected_failure_typed(
                     job,
                     &plan.target,
                     NotificationEvent::Missed { from, to, count, reason },
@@ -214,7 +218,7 @@ impl CatchUp<'_> {
     }
 
     /// Whether a trigger that the plan gives up for good may be waiting for a slot on some host, which no query shows.
-    fn may_still_start(&self, job: &Job, plan: &CatchUpPlan) -> bool {
+    fn may_still_start(&self, job: &TypedJob, plan: &CatchUpPlan) -> bool {
         let is_final = |range: &&TriggerRange| matches!(range.reason, MissedReason::NoCatchUp | MissedReason::Edited);
         let Some(newest) = plan.ranges.iter().filter(is_final).map(|range| range.to).max() else { return false };
         let due = newest + job.start_delay;
@@ -228,7 +232,7 @@ impl CatchUp<'_> {
 
 /// The inputs of [`decide`], owned so that it can run on a blocking thread: counting an irregular schedule is slow.
 struct Planner {
-    job: Arc<Job>,
+    job: Arc<TypedJob>,
     history: DefinitionHistory,
     host: Host,
     bounds: Bounds,

@@ -22,7 +22,7 @@ use crate::job::{JobName, validate_parameters};
 use crate::operator::history::json::RunJson;
 use crate::operator::history::run_by_id;
 use crate::operator::manual_run::idempotency::{Accepted, Submission, stored_request};
-use crate::operator::manual_run::{LocalJob, Repetition, RunRequest};
+use crate::operator::manual_run::{Repetition, RunRequest, TypedLocalJob};
 use crate::operator::{Refusal, RefusalKind, timestamp};
 use crate::store::{JobRow, RunRow, StoredStart};
 use crate::trigger::ManualDetails;
@@ -201,7 +201,7 @@ async fn find_targets(
     row: &JobRow,
 ) -> Result<Result<Vec<Option<HostName>>, Refusal>, Problem> {
     let (definition, file) = (api.metrics.local_job(&request.job), format!("the configuration of {}", api.host));
-    let local = definition.as_deref().map(|job| LocalJob { job, file: &file });
+    let local = definition.as_deref().map(|job| TypedLocalJob { job, file: &file });
     Ok(request.targets(&api.store, row, local).await?)
 }
 

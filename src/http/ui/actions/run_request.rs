@@ -14,7 +14,7 @@ use crate::http::ui::paths::run_path;
 use crate::job::JobName;
 use crate::operator::Refusal;
 use crate::operator::manual_run::idempotency::{self, Accepted};
-use crate::operator::manual_run::{LocalJob, Repetition, RunRequest, SubmittedTrigger};
+use crate::operator::manual_run::{Repetition, RunRequest, SubmittedTrigger, TypedLocalJob};
 use crate::store::Extensions;
 use crate::trigger::{ManualDetails, RunId};
 
@@ -57,10 +57,10 @@ impl Submission<'_> {
         let request = RunRequest { job, host, by, reason, even_if_paused, at: None, particulars };
         let row = store.job(&request.job).await?.ok_or_else(|| unknown_job(&request.job))?;
         let (plan, file) = (self.ui.data.plan(), format!("the configuration of {}", self.ui.host));
-        let local = plan.find(&request.job).map(|job| LocalJob { job, file: &file });
-        warnings.extend(request.uninherited(plan.jobs()));
+        let local = plan.find_typed(&request.job).map(|job| TypedLocalJob { job, file: &file });
+        warnings.extend(request.uninherited(plan.typed_jobs()));
         let Some(once) = self.idempotency_key() else {
-            return Ok(self.answer(&request.job, &request.submit(store, &row, local).await??, warnings).await);
+            return Ok(self.answer(&request.job, &request.submit_typed(store, &row, local).await??, warnings).await);
         };
         let stored = match request.targets(store, &row, local).await? {
             Ok(targets) => once.store(store, &request, targets, warnings).await?.ok_or_else(already_used),

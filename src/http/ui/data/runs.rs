@@ -128,7 +128,7 @@ pub async fn look_up_run(
         attempts = all.iter().map(|other| Line { blocker: other.held.clone(), ..other.row.clone().into() }).collect();
         let standing = JobContext::gather(store, &name).await?;
         let evidence = Evidence::gather(store, &name, at, all, standing).await?;
-        findings = evidence.explain(plan.find(&name).map(AsRef::as_ref), Vec::new(), &Uptime::read(store).await?);
+        findings = evidence.explain(plan.find_typed(&name).map(AsRef::as_ref), Vec::new(), &Uptime::read(store).await?);
     }
     Ok(RunLookup::One(Box::new(RunDetails { row, context, attempts, findings })))
 }

@@ -9,7 +9,7 @@ use uuid::Uuid;
 use crate::http::ui::fields::Fields;
 use crate::http::ui::paths::link;
 use crate::http::ui::viewer::Viewer;
-use crate::job::{Accepts, Job, Parameter};
+use crate::job::{Accepts, Parameter, TypedJob};
 use crate::operator::timestamp;
 use crate::store::pause_windows::PauseWindow;
 use crate::store::{Holder, OpenStart, RunRow};
@@ -66,7 +66,7 @@ fn reason_input(is_required: bool, submitted: Option<&Fields>) -> Markup {
     }
 }
 
-pub fn trigger(viewer: &Viewer, name: &str, job: Option<&Job>, is_paused: bool, back: &str) -> Markup {
+pub fn trigger(viewer: &Viewer, name: &str, job: Option<&TypedJob>, is_paused: bool, back: &str) -> Markup {
     let parameters = job.map(|job| job.parameters.as_slice()).unwrap_or_default();
     let content = |submitted: Option<&Fields>| {
         html! {

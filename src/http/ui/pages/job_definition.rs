@@ -10,7 +10,7 @@ use crate::http::ui::data::jobs::JobSummary;
 use crate::http::ui::data::snapshot::Snapshot;
 use crate::http::ui::html::components::job_link;
 use crate::http::ui::viewer::Viewer;
-use crate::job::{Command, Job, OnCrash};
+use crate::job::{Command, OnCrash, TypedJob};
 use crate::operator::job_definition::{describe_lock, describe_overlap, describe_retries};
 
 /// Shows the job as this host has it configured. Dependencies include those that only other hosts have.
@@ -41,7 +41,7 @@ fn job_links(name: &str, jobs: &BTreeSet<&str>) -> Markup {
     html! { @if !jobs.is_empty() { (fact(name, html! { ul { @for job in jobs { li { (job_link(job)) } } } })) } }
 }
 
-fn schedule(job: &Job) -> Markup {
+fn schedule(job: &TypedJob) -> Markup {
     let expressions: Vec<_> = job.schedule.expressions().collect();
     html! {
         (fact("Schedule", html! { (job.describe_schedule()) @if !job.enabled { " (disabled)" } }))
@@ -53,7 +53,7 @@ fn schedule(job: &Job) -> Markup {
     }
 }
 
-fn execution(viewer: &Viewer, job: &Job) -> Markup {
+fn execution(viewer: &Viewer, job: &TypedJob) -> Markup {
     html! {
         (fact("Lock", html! { (describe_lock(job)) }))
         (fact("Overlap", html! { (describe_overlap(job.overlap)) }))
@@ -67,7 +67,7 @@ fn execution(viewer: &Viewer, job: &Job) -> Markup {
     }
 }
 
-fn command(job: &Job) -> String {
+fn command(job: &TypedJob) -> String {
     match &job.command {
         Command::Shell(line) => line.clone(),
         Command::Argv(words) => words.join(" "),

@@ -12,8 +12,8 @@ use super::*;
 use crate::fleet::{HostName, InstanceId};
 use crate::job::{OutputFile, OutputRetention, OutputTo};
 use crate::lock::{FencingToken, Owner};
-use crate::run::Assignment;
 use crate::run::output::reader::DRAIN_TIMEOUT;
+use crate::run::{Assignment, TypedAssignment};
 use crate::trigger::{RunId, Trigger, TriggerKind};
 
 /// The write ends of a job's output pipes, and the pump that reads them.
@@ -42,7 +42,7 @@ fn source(output: OutputTo) -> OutputSource {
         followers: Vec::new(),
         job: Arc::new(job),
     });
-    OutputSource::new(&assignment, FencingToken::new(7))
+    OutputSource::new(&TypedAssignment::decode(assignment).unwrap(), FencingToken::new(7))
 }
 
 fn to_file() -> OutputTo {

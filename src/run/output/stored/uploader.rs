@@ -21,7 +21,7 @@ use crate::job::JobName;
 use crate::job::output_storage::OutputStorage;
 use crate::run::output::STDOUT;
 use crate::run::output::tail::Tail;
-use crate::run::{Assignment, Handover};
+use crate::run::{Handover, TypedAssignment};
 use crate::store::StoreError;
 use crate::store::output::{OutputWrite, StoredOutput};
 use crate::trigger::RunId;
@@ -103,13 +103,17 @@ impl Recordings {
     }
 
     /// Starts the recording of a run, unless its output is not stored.
-    pub(in crate::run) fn start(self: &Arc<Self>, assignment: &Assignment) -> Option<Recorder> {
+    pub(in crate::run) fn start(self: &Arc<Self>, assignment: &TypedAssignment) -> Option<Recorder> {
         let settings = (*self.settings.lock()).filter(|settings| settings.applies_to(&assignment.job))?;
         Some(self.insert(assignment.run, Recording::new(assignment.job.name.clone(), settings.max_per_run, false)))
     }
 
     /// Continues the recording of a run after a handover. If the previous version made none, starts one from the tail.
-    pub(in crate::run::output) fn resume(self: &Arc<Self>, assignment: &Assignment, tail: &Tail) -> Option<Recorder> {
+    pub(in crate::run::output) fn resume(
+        self: &Arc<Self>,
+        assignment: &TypedAssignment,
+        tail: &Tail,
+    ) -> Option<Recorder> {
         let run = assignment.run;
         if let Some(recording) = self.runs.lock().get(&run).cloned() {
             return Some(Recorder { run, recording, all: self.clone() });

@@ -11,7 +11,7 @@ use crate::contention::forecast::{ExpectedRun, Forecast, Outcome, Pace, Question
 use crate::contention::{BlockedTrigger, Blocker, HoldOutcome, Holder, LaneHold, WaitOutcome};
 use crate::daemon::JobSet;
 use crate::fleet::HostName;
-use crate::job::{Job, JobName};
+use crate::job::{JobName, TypedJob};
 use crate::lock::Resource;
 use crate::operator::forecast::read_situation;
 use crate::store::{LockCount, SharedStore, StoreError};
@@ -24,12 +24,13 @@ pub async fn predict(
     (now, span): (DateTime<Utc>, Span),
     lock: Option<&Resource>,
 ) -> Result<Result<Forecast, Refused>, StoreError> {
-    let jobs: Vec<Arc<Job>> = plan.jobs().cloned().collect();
+    let jobs: Vec<Arc<TypedJob>> = plan.typed_jobs().cloned().collect();
     let situation = read_situation(store, &Vec::from_iter(jobs.iter().map(AsRef::as_ref)), host, now).await?;
     let (lock, period) = (lock.cloned(), (span.to - now).to_std().unwrap_or_default());
     let play = move || {
-        let jobs: Vec<&Job> = jobs.iter().map(AsRef::as_ref).collect();
-        let uses_lock = |job: &&&Job| lock.as_ref().is_some_and(|it| it.as_str().starts_with(job.resource.as_str()));
+        let jobs: Vec<&TypedJob> = jobs.iter().map(AsRef::as_ref).collect();
+        let uses_lock =
+            |job: &&&TypedJob| lock.as_ref().is_some_and(|it| it.as_str().starts_with(job.resource.as_str()));
         let selected: Vec<JobName> = jobs.iter().filter(uses_lock).map(|job| job.name.clone()).collect();
         let jobs = if lock.is_some() && selected.is_empty() { Vec::new() } else { jobs };
         let mut forecast =

@@ -32,7 +32,7 @@ impl Overview<'_> {
     /// Returns the problems of the cluster and of this host's files, most severe first.
     pub fn problems(&self) -> Vec<Problem> {
         let (plan, files) = (self.ui.data.plan(), LocalFiles::Loaded { is_valid: self.ui.data.config_is_valid.get() });
-        let local = health::local_problems(files, plan.jobs().map(|job| &**job), &self.snapshot.jobs, self.now);
+        let local = health::local_problems(files, plan.typed_jobs().map(|job| &**job), &self.snapshot.jobs, self.now);
         health::with(self.snapshot.problems.clone(), local)
     }
 

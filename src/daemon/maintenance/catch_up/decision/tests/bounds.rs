@@ -33,7 +33,13 @@ fn a_drained_host_records_only_expired_triggers_with_its_reason() {
     let progress = progress(clock("00:30:00"), &[]);
     let decided = |now| {
         let bounds = Bounds::of(&job, now, ScanKind::Periodic).cannot_run(Some(MissedReason::Drained));
-        decide(&job, &DefinitionHistory::since(DateTime::UNIX_EPOCH), &host(), &progress, bounds)
+        decide(
+            &test_support::typed(job.clone()),
+            &DefinitionHistory::since(DateTime::UNIX_EPOCH),
+            &host(),
+            &progress,
+            bounds,
+        )
     };
     assert!(decided(clock("02:20:00")).is_none());
     let plan = decided(clock("04:30:00")).expect("some are too old");
@@ -74,7 +80,7 @@ fn a_periodic_scan_skips_triggers_that_may_be_waiting_for_a_slot() {
     let progress = progress(clock("03:30:00"), &[]);
     let looking = |now: &str| {
         decide(
-            &job,
+            &test_support::typed(job.clone()),
             &DefinitionHistory::since(DateTime::UNIX_EPOCH),
             &host(),
             &progress,
@@ -120,7 +126,7 @@ fn a_startup_scan_skips_a_job_that_was_just_due() {
     let alone = |now: DateTime<Utc>| {
         let bounds = Bounds::of(&job, now, ScanKind::Startup(now - TimeDelta::seconds(5)));
         decide(
-            &job,
+            &test_support::typed(job.clone()),
             &DefinitionHistory::since(DateTime::UNIX_EPOCH),
             &host(),
             &progress(clock("00:30:00"), &[]),

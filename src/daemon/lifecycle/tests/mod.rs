@@ -1,0 +1,4 @@
+//! Tests of the assembled components.
+
+mod fixture;
+mod supplied_jobs;
