@@ -188,6 +188,12 @@ try {
     assert.deepEqual(cut, []);
   });
 
+  // Its updates would compete with the remaining steps, which change nothing.
+  await step("close the watched overview", async () => {
+    assert.equal(await watcher.evaluate(() => window.hostile), undefined);
+    await watcher.close();
+  });
+
   const pages = {
     overview: "/",
     job: `/jobs/${encodeURIComponent(HOSTILE)}`,
@@ -215,7 +221,7 @@ try {
   }
 
   await step("find nothing that was executed or complained about", async () => {
-    for (const one of [page, watcher]) assert.equal(await one.evaluate(() => window.hostile), undefined);
+    assert.equal(await page.evaluate(() => window.hostile), undefined);
     assert.deepEqual(complaints, []);
   });
 } catch (error) {
