@@ -2,13 +2,13 @@
 //!
 //! Tokio's paused clock provides the monotonic time. The time of day and random bytes also reach SQLite, `uuid`, hash
 //! maps and `select!`, so this binary defines the C library functions that they call. Until [`run`] is called, these
-//! pass each call to the kernel.
+//! pass each call on.
 #![expect(unsafe_code, reason = "defines functions of the C library")]
 
 use std::cell::RefCell;
 use std::ffi::{c_int, c_uint, c_void};
-use std::sync::OnceLock;
 use std::sync::atomic::{AtomicI64, Ordering};
+use std::sync::{LazyLock, OnceLock};
 use std::thread;
 use std::time::Duration;
 
@@ -100,13 +100,28 @@ fn has_turn() -> bool {
     now() != 0 && OWN_TURN.try_with(|turn| turn.try_borrow().is_ok_and(|turn| turn.is_some())).unwrap_or(false)
 }
 
+type ClockGettime = unsafe extern "C" fn(libc::clockid_t, *mut libc::timespec) -> c_int;
+
+/// The C library's own function, which needs no system call. Those would be half of all that a simulation makes.
+static REAL_CLOCK: LazyLock<ClockGettime> = LazyLock::new(|| {
+    // SAFETY: The symbol has this signature. It is null in a static binary, which becomes `None`.
+    let found: Option<ClockGettime> =
+        unsafe { std::mem::transmute(libc::dlsym(libc::RTLD_NEXT, c"clock_gettime".as_ptr())) };
+    found.unwrap_or(kernel_clock)
+});
+
+unsafe extern "C" fn kernel_clock(clock: libc::clockid_t, time: *mut libc::timespec) -> c_int {
+    // SAFETY: The caller passes a pointer to a `timespec`.
+    unsafe { libc::syscall(libc::SYS_clock_gettime, clock, time) as c_int }
+}
+
 #[unsafe(no_mangle)]
 unsafe extern "C" fn clock_gettime(clock: libc::clockid_t, time: *mut libc::timespec) -> c_int {
     let now = now();
     // SAFETY: The caller passes a pointer to a `timespec`.
     unsafe {
         if now == 0 || clock != libc::CLOCK_REALTIME {
-            return libc::syscall(libc::SYS_clock_gettime, clock, time) as c_int;
+            return REAL_CLOCK(clock, time);
         }
         time.write(libc::timespec { tv_sec: now / 1_000, tv_nsec: now % 1_000 * 1_000_000 });
     }

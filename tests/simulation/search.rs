@@ -23,6 +23,10 @@ use crate::store::{self, Location};
 /// Holds the directory of a child process.
 const DIRECTORY_VARIABLE: &str = "CRONLATCH_SIMULATION_DIRECTORY";
 
+/// Lets a child keep the memory that it frees. SQLite's temporary tables otherwise make the heap shrink and grow again.
+const MALLOC_SETTINGS: &str =
+    "glibc.malloc.trim_threshold=268435456:glibc.malloc.mmap_threshold=33554432:glibc.malloc.tcache_count=4096";
+
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub struct Report {
     pub violations: Vec<Violation>,
@@ -101,7 +105,7 @@ impl Template {
         for file in fs::read_dir(&self.directory).unwrap().map(Result::unwrap) {
             fs::copy(file.path(), directory.path().join(file.file_name())).unwrap();
         }
-        child.args(["--ignored", "--exact", "--nocapture", "simulation::child"]);
+        child.args(["--ignored", "--exact", "--nocapture", "simulation::child"]).env("GLIBC_TUNABLES", MALLOC_SETTINGS);
         let output = child.env(DIRECTORY_VARIABLE, directory.path()).output().unwrap();
         if self.postgres.is_some() {
             self.administer(format!("DROP DATABASE {copy} WITH (FORCE)"));
