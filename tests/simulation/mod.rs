@@ -158,7 +158,9 @@ fn replay() {
     };
     let report = template.play(&scenario);
     println!("{}\n{}", scenario.to_text(), report.timeline);
-    assert!(report.violations.is_empty(), "\n{}", describe(&report.violations));
+    // `mutants::rules` reads these lines.
+    report.violations.iter().for_each(|violation| println!("violation {}: {}", violation.rule, violation.text));
+    assert!(report.violations.is_empty(), "the scenario violates the rules");
 }
 
 #[test]

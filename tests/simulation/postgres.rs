@@ -1,26 +1,49 @@
-//! Runs the simulator on PostgreSQL. This is an integration test, because those have the code that starts a server.
+//! Runs the simulator on PostgreSQL. These are integration tests, because those have the code that starts a server.
 
+use std::path::PathBuf;
 use std::process::Command;
 
 use crate::support::length::is_long;
 use crate::support::output::CommandOutput;
-use crate::support::postgres::Cluster;
+use crate::support::postgres::{Cluster, Setup};
 
-#[test]
-fn random_scenarios_follow_the_rules_on_postgres() {
-    let server = Cluster::start();
-    let unit_tests = std::env::var_os("CRONLATCH_TEST_UNIT_TESTS").expect("tests/run sets this variable");
-    let mut command = Command::new(unit_tests);
-    command.args(["--exact", "--nocapture", "simulation::random_scenarios_follow_the_rules"]);
-    command.env("CRONLATCH_SIMULATION_POSTGRES", server.url("{database}"));
+/// The binary that contains the simulator.
+pub fn unit_tests() -> PathBuf {
+    std::env::var_os("CRONLATCH_TEST_UNIT_TESTS").expect("tests/run sets this variable").into()
+}
+
+/// Starts a server for databases that last a second. Without generic plans, it would plan each poll for requests again,
+/// which is its largest single cost. `store::postgres_planning` tests the real plans.
+pub fn start_server() -> Cluster {
+    let settings = [("autovacuum", "off"), ("track_counts", "off"), ("plan_cache_mode", "force_generic_plan")];
+    let settings = settings.map(|(name, value)| (name.to_owned(), value.to_owned())).to_vec();
+    Cluster::start_with(Setup { settings, ..Setup::default() })
+}
+
+pub fn use_server(simulator: &mut Command, server: &Cluster) {
+    simulator.env("CRONLATCH_SIMULATION_POSTGRES", server.socket_url("{database}"));
+}
+
+fn assert_passes(test: &str) {
+    let (server, mut command) = (start_server(), Command::new(unit_tests()));
+    use_server(command.args(["--exact", "--nocapture", test]), &server);
     // Shortening replays a scenario many times, which is slow here and delays the list of failed seeds.
     command.env("CRONLATCH_SIMULATION_NO_SHORTENING", "1");
-    if is_long() {
-        command.args(["simulation::saved_scenarios_follow_the_rules", "--test-threads=1"]);
-    }
     if std::env::var_os("CRONLATCH_SIMULATION_SEEDS").is_none() {
         command.env("CRONLATCH_SIMULATION_SEEDS", if is_long() { "0..250" } else { "0..4" });
     }
     let CommandOutput { code, stdout, stderr } = command.output().unwrap().into();
-    assert!(code == 0 && stdout.contains(" job runs and "), "{stdout}\n{stderr}");
+    assert!(code == 0 && stdout.contains("1 passed"), "{stdout}\n{stderr}");
+}
+
+#[test]
+#[ignore = "needs PostgreSQL and the simulator"]
+fn random_scenarios_follow_the_rules_on_postgres() {
+    assert_passes("simulation::random_scenarios_follow_the_rules");
+}
+
+#[test]
+#[ignore = "needs PostgreSQL and the simulator"]
+fn saved_scenarios_follow_the_rules_on_postgres() {
+    assert_passes("simulation::saved_scenarios_follow_the_rules");
 }

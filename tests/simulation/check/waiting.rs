@@ -14,6 +14,7 @@ pub const CHECKS: &[Check] = &[
     queues,
     backlog,
     backfills,
+    retry_delays,
     promptness,
     no_starvation,
 ];
@@ -137,6 +138,18 @@ fn backfills(model: &Model<'_>) {
             |it: &&Row| it.state == "succeeded" && it.ended() < request.made && model.is_calm(it.at, request.made);
         if let Some(success) = model.rows().filter(is_same_trigger).find(had_succeeded) {
             model.report("backfill_repeats", format!("{} repeats {}", row.name(), success.name()));
+        }
+    }
+}
+
+/// A retry waits for its delay, less 25% of jitter, also if it moves to another daemon.
+fn retry_delays(model: &Model<'_>) {
+    for pair in model.triggers.iter().flat_map(|attempts| attempts.windows(2)).filter(|pair| pair[1].kind == "retry") {
+        let Some((failed, retry)) = model.execution(pair[0]).zip(model.execution(pair[1])) else { continue };
+        let Some(job) = model.stable(&retry.job, pair[0].created - GRACE, retry.start) else { continue };
+        let (delay, waited) = (job.duration("retry_delay").unwrap_or(10 * SECOND), retry.start - failed.end);
+        if waited < delay * 3 / 4 - SECOND {
+            model.report("retried_too_early", format!("{} started after {waited} ms", retry.name()));
         }
     }
 }
