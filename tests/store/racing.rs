@@ -1,5 +1,7 @@
 //! Races for one lock: exactly one caller is granted it, and the others see the winner.
 
+mod mixed;
+
 use cronlatch::lock::PublicOwner;
 use cronlatch::store::{Acquired, Recorded};
 
