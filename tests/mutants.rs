@@ -2,10 +2,14 @@
 //!
 //! | Module | Form | Checks |
 //! |---|---|---|
-//! | [`postgres`], [`sqlite`] | short | A case of `tests/store` or [`cases`] fails, so the mutated SQL is executed. |
+//! | [`postgres`], [`sqlite`] | short | A case of `tests/store` fails, so the mutated SQL is executed. |
 //! | [`rust`] | short | The mutated Rust code exists outside comments and tests. |
 //! | [`chaos`] | long | `cronlatch selftest --chaos`, or a process test, reports the broken guarantee. |
-//! | [`rules`] | long | The simulator's tests in CI report the broken rule for runs. |
+//! | [`rules`] | long | A saved scenario of the simulator reports the broken rule for runs. |
+//! | [`batches`] | long | The case for a guard of a batch statement fails without that guard. |
+//! | [`races`] | long | The racing store test reports the invariant that a missing lock breaks. |
+//!
+//! The last three also have a short test, which fails if the text that a mutant edits no longer exists.
 //!
 //! A mutant is a copy of a built program with some bytes replaced, so the product has no hook for it. SQL mutants need
 //! no build, and the Rust mutants share one.
@@ -14,10 +18,11 @@
 //! remove too. One rule has no mutant: a deadline counts from when the request was sent. Removing it has no visible
 //! effect, because a response that takes longer than the margin is discarded. The model in `tests/protocol` covers it.
 
-mod cases;
+mod batches;
 mod chaos;
 mod postgres;
 mod program;
+mod races;
 mod rules;
 mod rust;
 mod sql;

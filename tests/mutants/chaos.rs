@@ -20,7 +20,7 @@ use crate::support::scratch::{CleanupSignal, Scratch};
 macro_rules! mutants {
     ($($name:ident: $mutant:expr => $guarantee:ident,)+) => {
         $(#[test]
-        #[ignore = "needs --long"]
+        #[ignore = "needs --long, PostgreSQL and Python"]
         fn $name() {
             assert_detected(&$mutant, Rule::$guarantee);
         })+
@@ -45,7 +45,7 @@ mutants! {
 /// The self-test sees this only if it happens to suspend a daemon for longer than the TTL during a long job. A process
 /// test always does so.
 #[test]
-#[ignore = "needs --long"]
+#[ignore = "needs --long, PostgreSQL and Python"]
 fn the_shim_has_no_lease_deadline() {
     let case = "daemon::process_trees::a_stopped_daemon_loses_its_job_and_overwrites_no_successor_on_sqlite";
     let output = rust::NO_LEASE_DEADLINE.build().run_process_test(case);
@@ -119,8 +119,8 @@ impl Trial {
     fn run(self, program: &Program) -> String {
         let scratch = Scratch::new("mutant", CleanupSignal::Kill);
         let database = match self.backend {
-            Backend::Postgres => Database::postgres(),
-            Backend::Sqlite => Database::sqlite_in(scratch.path()),
+            Backend::Postgres => Database::empty_postgres(),
+            Backend::Sqlite => Database::empty_sqlite_in(scratch.path()),
         };
         let config = scratch.path().join("cronlatch.toml");
         fs::write(&config, format!("[database]\nurl = {:?}\n", database.url())).unwrap();

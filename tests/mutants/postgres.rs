@@ -16,12 +16,14 @@ pub const LOCKS_EXPIRE_EARLY: SqlMutant = mutant(&[(
 )]);
 
 #[test]
+#[ignore = "needs PostgreSQL and Python"]
 fn locks_expire_early() {
     LOCKS_EXPIRE_EARLY.assert_fails("claiming::a_blocked_trigger_is_skipped_and_names_the_blocking_run");
 }
 
 /// The turn looks for a holder, and the grant does so again before and after it locks the row.
 #[test]
+#[ignore = "needs PostgreSQL and Python"]
 fn a_claim_ignores_the_holder_of_its_lock() {
     mutant(&[
         ("IF h.expires_at <= a.now THEN", "IF true THEN"),
@@ -36,17 +38,20 @@ pub const CLAIMS_DO_NOT_DEDUPLICATE: SqlMutant =
     mutant(&[("p_origin, p_attempt, p_trigger, 'claimed', t,", "p_run::text, p_attempt, p_trigger, 'claimed', t,")]);
 
 #[test]
+#[ignore = "needs PostgreSQL and Python"]
 fn claims_do_not_deduplicate_triggers() {
     CLAIMS_DO_NOT_DEDUPLICATE.assert_fails("claiming::a_claimed_trigger_reports_its_run_in_every_state");
 }
 
 #[test]
+#[ignore = "needs PostgreSQL and Python"]
 fn a_claim_ignores_a_run_under_another_lock() {
     mutant(&[("AND o.resource <> p_resource", "AND false")])
         .assert_fails("claiming::an_active_run_under_another_lock_blocks_the_job");
 }
 
 #[test]
+#[ignore = "needs PostgreSQL and Python"]
 fn a_renewal_ignores_the_owner() {
     mutant(&[(
         "WHERE l.resource = i.resource AND l.owner = i.owner AND (i.token IS NULL OR l.token = i.token)",
@@ -61,6 +66,7 @@ pub const FINISHING_RELEASES_ANY_LOCK: SqlMutant = mutant(&[(
 )]);
 
 #[test]
+#[ignore = "needs PostgreSQL and Python"]
 fn finishing_releases_the_lock_of_another_owner() {
     FINISHING_RELEASES_ANY_LOCK.assert_fails("finishing::finishing_after_a_takeover_leaves_the_lock_to_its_new_holder");
 }
@@ -69,45 +75,52 @@ const RELEASE_RULE: &str =
     "AND owner = p_owner AND (p_token IS NULL OR token = p_token)\n      AND released_at IS NULL";
 
 #[test]
+#[ignore = "needs PostgreSQL and Python"]
 fn a_release_ignores_the_owner() {
     mutant(&[(RELEASE_RULE, "AND (p_token IS NULL OR token = p_token) AND released_at IS NULL")])
         .assert_fails("releasing::releasing_another_owners_lock_is_forbidden_and_changes_nothing");
 }
 
 #[test]
+#[ignore = "needs PostgreSQL and Python"]
 fn a_release_ignores_the_token() {
     mutant(&[(RELEASE_RULE, "AND owner = p_owner AND released_at IS NULL")])
         .assert_fails("releasing::a_release_with_a_stale_token_does_not_free_the_new_grant");
 }
 
 #[test]
+#[ignore = "needs PostgreSQL and Python"]
 fn a_batch_grants_a_held_lock() {
     mutant(&[("WHERE resource = p_resources[n] AND released_at IS NOT NULL", "WHERE resource = p_resources[n]")])
-        .assert_fails("batch_equivalence::holds");
+        .assert_fails("batch_equivalence::holds::a_batch_equals_single_holds");
 }
 
 pub const BATCHES_DO_NOT_DEDUPLICATE: SqlMutant =
     mutant(&[("p_origins[n], p_attempts[n], p_triggers[n],", "p_runs[n]::text, p_attempts[n], p_triggers[n],")]);
 
 #[test]
+#[ignore = "needs PostgreSQL and Python"]
 fn a_batch_does_not_deduplicate_triggers() {
-    BATCHES_DO_NOT_DEDUPLICATE.assert_fails("batch_equivalence::claims");
+    BATCHES_DO_NOT_DEDUPLICATE.assert_fails("batch_equivalence::claims::a_batch_equals_single_claims");
 }
 
 #[test]
+#[ignore = "needs PostgreSQL and Python"]
 fn a_batch_ignores_an_active_run_of_the_job() {
     mutant(&[("AND state IN ('waiting', 'claimed', 'running') OFFSET 0)", "AND false)")])
-        .assert_fails("mutants::cases::a_batched_claim_is_blocked_by_a_run_under_the_jobs_former_lock");
+        .assert_fails("batch_equivalence::claims::a_batch_equals_single_claims");
 }
 
 #[test]
+#[ignore = "needs PostgreSQL and Python"]
 fn a_batch_of_results_releases_the_lock_of_another_owner() {
     mutant(&[("AND owner = p_owners[n] AND token = p_tokens[n] AND released_at IS NULL", "AND released_at IS NULL")])
-        .assert_fails("batch_equivalence::results");
+        .assert_fails("batch_equivalence::results::a_batch_equals_single_results");
 }
 
 #[test]
+#[ignore = "needs PostgreSQL and Python"]
 fn a_batch_of_releases_ignores_the_owner() {
     mutant(&[("AND owner = p_owners[n] AND token = coalesce(", "AND token = coalesce(")])
-        .assert_fails("batch_equivalence::releases");
+        .assert_fails("batch_equivalence::holds::a_batch_equals_single_releases");
 }

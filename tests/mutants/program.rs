@@ -1,5 +1,6 @@
 //! Patched copies of a built program.
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
@@ -12,6 +13,15 @@ use crate::support::scratch::{CleanupSignal, Scratch};
 pub struct Patch {
     pub old: String,
     pub new: String,
+}
+
+/// Asserts that the patches would apply to this test binary, which takes much less time than applying them.
+pub fn assert_applicable(patches: impl IntoIterator<Item = Patch>) {
+    let strings: BTreeSet<_> = patches.into_iter().map(|patch| patch.old).collect();
+    let mut command = Command::new("python3");
+    command.arg(root().join("tests/mutants/patch.py")).arg("--check").arg(std::env::current_exe().unwrap());
+    let output = CommandOutput::from(command.args(strings).output().unwrap());
+    assert_eq!(output.code, 0, "{}", output.stderr);
 }
 
 /// A copy of a program. Dropping it removes the copy and kills the processes in its directory.
@@ -45,7 +55,8 @@ impl Program {
         std::os::unix::fs::symlink(self.path(), &link).unwrap();
         let patch = Patch { old: BINARY.to_owned(), new: link.display().to_string() };
         let tests = Self::patched(&std::env::current_exe().unwrap(), &[patch]);
-        let CommandOutput { stdout, stderr, .. } = tests.command().args(["--exact", name]).output().unwrap().into();
+        let CommandOutput { stdout, stderr, .. } =
+            tests.command().args(["--include-ignored", "--exact", name]).output().unwrap().into();
         std::fs::remove_file(link).unwrap();
         stdout + &stderr
     }

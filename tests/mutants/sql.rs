@@ -1,6 +1,6 @@
 //! Applies a mutant to the SQL that a built program contains, and runs a store case against it.
 //!
-//! A rule is looked up in the current sources, never in the migrations. For PostgreSQL, those are the files in
+//! A rule is looked up in the current sources, never in the migrations. The PostgreSQL functions are in
 //! `src/store/postgres/functions`. `store::postgres_functions` checks that each body there is the one that the
 //! migrations leave in the database, so the patch follows a function to whichever migration defines it last.
 
@@ -28,36 +28,35 @@ pub struct SqlMutant {
 
 impl SqlMutant {
     pub fn apply_to(&self, program: impl AsRef<Path>) -> Program {
-        let mut statements = BTreeMap::new();
-        for (rule, replacement) in self.edits {
-            let old = self.backend.statement_with(rule).unwrap_or_else(|error| panic!("{error}"));
-            let new = statements.entry(old.clone()).or_insert(old);
-            *new = new.replace(rule, replacement);
-        }
-        let patch = |(old, new): (String, String)| Patch { new: fit(new, old.len()), old };
-        Program::patched(program.as_ref(), &statements.into_iter().map(patch).collect::<Vec<_>>())
+        Program::patched(program.as_ref(), &self.patches())
     }
 
-    /// Asserts that a case fails with this mutant. A case of `tests/store` is given as `MODULE::CASE`, and any other
-    /// by its full name.
+    pub fn patches(&self) -> Vec<Patch> {
+        patches(self.backend.sources(), self.edits)
+    }
+
+    /// Asserts that a case fails with this mutant. It is a case of `tests/store`, given as `MODULE::CASE`.
     #[track_caller]
     pub fn assert_fails(&self, case: &str) {
         let (outcome, output) = self.run(case);
         assert_eq!(outcome, Outcome::Detected, "{output}");
     }
 
-    /// Runs a case in a mutated copy of this test binary.
     fn run(&self, case: &str) -> (Outcome, String) {
-        let name = match case.split("::").collect::<Vec<_>>()[..] {
-            [module, case] => format!("store::{module}::{}::{case}", self.backend.name()),
-            _ => case.to_owned(),
-        };
-        let program = self.apply_to(env::current_exe().unwrap());
-        let mut command = program.command();
-        command.args(["--exact", &name]).env("RUST_BACKTRACE", "0").env_remove("RUST_TEST_NOCAPTURE");
-        let CommandOutput { stdout, stderr, .. } = command.output().unwrap().into();
-        (Outcome::of(&stdout), stdout + &stderr)
+        let output = self.backend.run_case(case, &self.patches());
+        (Outcome::of(&output), output)
     }
+}
+
+/// Turns edits into patches. Each rule must occur once in these files and directories.
+pub fn patches(sources: &[&str], edits: &[(&str, &str)]) -> Vec<Patch> {
+    let mut statements = BTreeMap::new();
+    for (rule, replacement) in edits {
+        let old = statement_with(sources, rule).unwrap_or_else(|error| panic!("{error}"));
+        let new = statements.entry(old.clone()).or_insert(old);
+        *new = new.replace(rule, replacement);
+    }
+    statements.into_iter().map(|(old, new)| Patch { new: fit(new, old.len()), old }).collect()
 }
 
 #[derive(Debug, PartialEq, Eq)]
@@ -93,29 +92,46 @@ impl Backend {
         }
     }
 
-    /// Returns the function body or Rust string literal that contains the only occurrence of `rule`.
-    fn statement_with(self, rule: &str) -> Result<String, String> {
-        let (directory, extension, quote) = match self {
-            Self::Postgres => ("src/store/postgres/functions", "sql", "$$"),
-            Self::Sqlite => ("src/store", "rs", "\""),
-        };
-        let sources = read_sources(&root().join(directory), extension);
-        match sources.split(quote).filter(|part| part.contains(rule)).collect::<Vec<_>>()[..] {
-            [statement] if statement.matches(rule).count() == 1 => Ok(statement.to_owned()),
-            _ => Err(format!("expected 1 occurrence in {directory}, found {}: {rule}", sources.matches(rule).count())),
+    fn sources(self) -> &'static [&'static str] {
+        match self {
+            Self::Postgres => &["src/store/postgres/functions", "src/store/postgres/sql"],
+            Self::Sqlite => &["src/store/sqlite/sql"],
         }
+    }
+
+    /// Runs a case of `tests/store`, given as `MODULE::CASE`, in a patched copy of this test binary. Returns its output.
+    pub fn run_case(self, case: &str, patches: &[Patch]) -> String {
+        let (module, case) = case.rsplit_once("::").unwrap();
+        let program = Program::patched(&env::current_exe().unwrap(), patches);
+        let mut command = program.command();
+        command.args(["--include-ignored", "--exact", &format!("store::{module}::{}::{case}", self.name())]);
+        command.env("RUST_BACKTRACE", "0").env_remove("RUST_TEST_NOCAPTURE");
+        let CommandOutput { stdout, stderr, .. } = command.output().unwrap().into();
+        stdout + &stderr
     }
 }
 
-/// Concatenates the files with this extension at any depth.
-fn read_sources(path: &Path, extension: &str) -> String {
-    if path.is_dir() {
-        fs::read_dir(path).unwrap().map(|entry| read_sources(&entry.unwrap().path(), extension)).collect()
-    } else if path.extension() == Some(extension.as_ref()) {
-        fs::read_to_string(path).unwrap()
-    } else {
-        String::new()
+/// Returns the function body or Rust string literal that contains the only occurrence of `rule`.
+fn statement_with(sources: &[&str], rule: &str) -> Result<String, String> {
+    let parts = sources.iter().flat_map(|source| split_at_quotes(&root().join(source)));
+    let mut found: Vec<_> = parts.filter(|part| part.contains(rule)).collect();
+    match found.iter().map(|part| part.matches(rule).count()).sum::<usize>() {
+        1 => Ok(found.remove(0)),
+        count => Err(format!("expected 1 occurrence in {sources:?}, found {count}: {rule}")),
     }
+}
+
+/// Reads the SQL and Rust files at any depth.
+fn split_at_quotes(path: &Path) -> Vec<String> {
+    if path.is_dir() {
+        return fs::read_dir(path).unwrap().flat_map(|entry| split_at_quotes(&entry.unwrap().path())).collect();
+    }
+    let quote = match path.extension().and_then(|extension| extension.to_str()) {
+        Some("sql") => "$$",
+        Some("rs") => "\"",
+        _ => return Vec::new(),
+    };
+    fs::read_to_string(path).unwrap().split(quote).map(str::to_owned).collect()
 }
 
 /// Gives SQL an exact length by halving its indentation and appending spaces.
@@ -130,11 +146,12 @@ const RELEASE_CASE: &str = "releasing::a_held_lock_is_free_once_released";
 #[test]
 fn a_rule_that_only_a_replaced_function_has_is_rejected() {
     let rule = "CREATE FUNCTION cronlatch_claim_v1(";
-    assert!(read_sources(&root().join("migrations/postgres"), "sql").contains(rule));
-    assert!(Backend::Postgres.statement_with(rule).unwrap_err().contains("found 0"));
+    assert!(statement_with(&["migrations/postgres"], rule).is_ok());
+    assert!(statement_with(Backend::Postgres.sources(), rule).unwrap_err().contains("found 0"));
 }
 
 #[test]
+#[ignore = "needs PostgreSQL and Python"]
 fn an_edit_that_the_case_does_not_execute_is_reported_on_both_databases() {
     let postgres = SqlMutant { backend: Backend::Postgres, edits: &[("RETURN 'superseded';", "RETURN 1 / 0;")] };
     let sqlite = SqlMutant { backend: Backend::Sqlite, edits: &[("AS superseded\nFROM runs r", "FROM nowhere")] };
@@ -145,6 +162,7 @@ fn an_edit_that_the_case_does_not_execute_is_reported_on_both_databases() {
 }
 
 #[test]
+#[ignore = "needs Python"]
 fn invalid_sql_does_not_count_as_detected() {
     let edits = &[("AND expires_at > (SELECT now FROM cronlatch_now_v1)\nRETURNING token", "AND AND")];
     let (outcome, output) = SqlMutant { backend: Backend::Sqlite, edits }.run(RELEASE_CASE);

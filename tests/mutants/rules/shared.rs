@@ -1,0 +1,210 @@
+//! The rules whose code is the same for both databases.
+
+use super::{Rule, rust};
+
+pub static RULES: &[Rule] = &[
+    Rule {
+        name: "a queued run waits for `wait_for`",
+        scenario: "downstream_run_with_wait_for",
+        violation: "wait_for",
+        removals: &[rust("src/trigger/waiting.rs", "=> Some(wait_for),", "=> Some(wait_for).filter(|_| !MUTATED),")],
+    },
+    Rule {
+        name: "an exclusive run is not starved on a full host",
+        scenario: "exclusive_waiter_on_a_full_host",
+        violation: "starved",
+        removals: &[rust(
+            "src/daemon/dispatch/waiting.rs",
+            "job.lock_limit() < job.lock_slots()",
+            "!MUTATED && job.lock_limit() < job.lock_slots()",
+        )],
+    },
+    Rule {
+        name: "a stopping daemon queues its retries",
+        scenario: "failure_on_a_stopping_daemon",
+        violation: "not_retried",
+        removals: &[rust(
+            "src/run/supervisor/lifecycle.rs",
+            "&& self.queue_retry(",
+            "&& !MUTATED && self.queue_retry(",
+        )],
+    },
+    Rule {
+        name: "a retry delay takes no run slot",
+        scenario: "retry_delay_on_a_full_host",
+        violation: "late_start",
+        removals: &[rust(
+            "src/run/supervisor/retry.rs",
+            "|slot| slot.release()",
+            "|slot| if !MUTATED { slot.release() }",
+        )],
+    },
+    Rule {
+        name: "a parameter is inherited",
+        scenario: "inherited_parameter",
+        violation: "parameters",
+        removals: &[rust(
+            "src/daemon/dispatch/inheritance.rs",
+            "if !particulars.parameters.contains_key(&parameter.name) {",
+            "if !MUTATED && !particulars.parameters.contains_key(&parameter.name) {",
+        )],
+    },
+    Rule {
+        name: "the cluster's downstream jobs count",
+        scenario: "downstream_job_is_added_during_a_run",
+        violation: "no_downstream",
+        removals: &[rust(
+            "src/store/runs/policies.rs",
+            "if result.state != RunState::Succeeded {",
+            "if MUTATED { return Ok(known.to_vec()); } if result.state != RunState::Succeeded {",
+        )],
+    },
+    Rule {
+        name: "a rerun counts for the time that it repeats",
+        scenario: "rerun_of_an_older_failure",
+        violation: "status_cleared_by_older_time",
+        removals: &[rust(
+            "src/store/outcomes.rs",
+            "repeats.unwrap_or(self.scheduled_at)",
+            "repeats.filter(|_| !MUTATED).unwrap_or(self.scheduled_at)",
+        )],
+    },
+    Rule {
+        name: "an older success sends no recovery",
+        scenario: "rerun_of_an_older_failure",
+        violation: "false_recovery",
+        removals: &[rust(
+            "src/run/notify/decision.rs",
+            "true if standing.is_outdated =>",
+            "true if !MUTATED && standing.is_outdated =>",
+        )],
+    },
+    Rule {
+        name: "known results are recorded before recovery",
+        scenario: "success_during_an_outage",
+        violation: "false_loss",
+        removals: &[rust(
+            "src/daemon/maintenance/recovery.rs",
+            "deferred_until = self.results_pending_until().await;",
+            "deferred_until = self.results_pending_until().await.filter(|_| !MUTATED);",
+        )],
+    },
+    Rule {
+        name: "recovery follows an overdue alert promptly",
+        scenario: "success_ends_an_overdue_alert",
+        violation: "late_recovery_after_overdue",
+        removals: &[rust(
+            "src/daemon/notifications/delivery.rs",
+            "None if stored == ENDS_OVERDUE =>",
+            "None if !MUTATED && stored == ENDS_OVERDUE =>",
+        )],
+    },
+    Rule {
+        name: "an `at` time that has just passed is recorded",
+        scenario: "at_time_passes_before_its_reload",
+        violation: "no_record_while_absent",
+        removals: &[rust(
+            "src/daemon/notifications/passed.rs",
+            ".filter(is_recent)",
+            ".filter(is_recent).filter(|_| !MUTATED)",
+        )],
+    },
+    Rule {
+        name: "excused time does not make a job overdue",
+        scenario: "excused_time_is_not_overdue",
+        violation: "false_overdue",
+        removals: &[rust(
+            "src/store/silences/excused.rs",
+            "Some(schedule) => periods.extend(",
+            "Some(_) if MUTATED => {} Some(schedule) => periods.extend(",
+        )],
+    },
+    Rule {
+        name: "the lease reserves time for `on_stop`",
+        scenario: "slow_on_stop_on_a_cut_off_host",
+        violation: "on_stop_outlives_lock",
+        removals: &[rust(
+            "src/lease/deadline.rs",
+            "valid_until - timing.slack() - timing.stop_timeout();",
+            "valid_until - timing.slack() - timing.stop_timeout() * u32::from(!MUTATED);",
+        )],
+    },
+    Rule {
+        name: "a cleanup is recorded before its job starts",
+        scenario: "cleanup_after_a_power_loss",
+        violation: "work_overlap",
+        removals: &[rust(
+            "src/run/supervisor/cleanup.rs",
+            "assignment.job.has_on_stop().then(",
+            "(!MUTATED && assignment.job.has_on_stop()).then(",
+        )],
+    },
+    Rule {
+        name: "a retry waits for a failed `on_stop`",
+        scenario: "retry_waits_for_a_failing_on_stop",
+        violation: "work_overlap",
+        removals: &[rust("src/run/supervisor/retry.rs", "if !is_cleaned_up {", "if !MUTATED && !is_cleaned_up {")],
+    },
+    Rule {
+        name: "the run's own host repeats another host's cleanup",
+        scenario: "returning_host_claims_before_its_heartbeat",
+        violation: "local_work_overlap",
+        removals: &[rust(
+            "src/daemon/maintenance/cleanups.rs",
+            "Ok(()) if is_own =>",
+            "Ok(()) if MUTATED || is_own =>",
+        )],
+    },
+    Rule {
+        name: "a failed `on_stop` is alerted",
+        scenario: "retry_waits_for_a_failing_on_stop",
+        violation: "no_on_stop_alert",
+        removals: &[rust(
+            "src/daemon/maintenance/cleanups.rs",
+            "&& !progress.is_alerted",
+            "&& !MUTATED && !progress.is_alerted",
+        )],
+    },
+    Rule {
+        name: "a restarted daemon waits without proof",
+        scenario: "restarts_with_and_without_proof",
+        violation: "released_without_proof",
+        removals: &[rust("src/daemon/maintenance/predecessors.rs", "Proof::None => false,", "Proof::None => MUTATED,")],
+    },
+    Rule {
+        name: "a restarted daemon releases locks with proof",
+        scenario: "restarts_with_and_without_proof",
+        violation: "released_too_late",
+        removals: &[rust("src/daemon/maintenance/predecessors.rs", "Proof::Gone => true,", "Proof::Gone => !MUTATED,")],
+    },
+    Rule {
+        name: "`no_retry_codes` are not retried",
+        scenario: "preferred_host_and_retries_elsewhere",
+        violation: "retried_final_code",
+        removals: &[rust(
+            "src/run/supervisor/retry.rs",
+            "keys.no_retry_codes.contains(&code)",
+            "!MUTATED && keys.no_retry_codes.contains(&code)",
+        )],
+    },
+    Rule {
+        name: "a retry goes to another host",
+        scenario: "preferred_host_and_retries_elsewhere",
+        violation: "retried_on_same_host",
+        removals: &[rust(
+            "src/run/supervisor/retry.rs",
+            "if keys.retries_elsewhere {",
+            "if !MUTATED && keys.retries_elsewhere {",
+        )],
+    },
+    Rule {
+        name: "a preferred host comes first",
+        scenario: "preferred_host_and_retries_elsewhere",
+        violation: "preference_ignored",
+        removals: &[rust(
+            "src/daemon/dispatch/host_choice.rs",
+            "!pattern.matches(&peer.host.name)",
+            "MUTATED || !pattern.matches(&peer.host.name)",
+        )],
+    },
+];
