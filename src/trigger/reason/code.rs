@@ -41,6 +41,8 @@ reason_codes! {
     ClockStepped = "clock_stepped",
     /// Its lock is held. Depending on `overlap`, the run is skipped instead.
     LockHeld = "lock_held",
+    /// An upstream job was rerun. Only release 0.2.0 writes this code.
+    Repair = "repair",
     /// The run that it replaces has not stopped yet.
     Replacing = "replacing",
     /// It repeats an interrupted run or an earlier scheduled time, or is queued behind an older owed run.
