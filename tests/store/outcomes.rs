@@ -1,5 +1,6 @@
 //! The last outcome and last success of each job.
 
+use std::process::Command;
 use std::time::Duration;
 
 use cronlatch::store::{Claim, JobRegistration, RunResult};
@@ -8,6 +9,9 @@ use cronlatch::trigger::{RunState, Target};
 use super::catching_up::minute;
 use super::database::TestDb;
 use super::fixtures::*;
+use crate::simulation::unit_tests;
+use crate::support::database::Database;
+use crate::support::output::CommandOutput;
 
 on_both_databases!(
     the_last_outcome_is_that_of_the_newest_trigger_with_an_outcome,
@@ -150,4 +154,15 @@ async fn a_per_host_job_has_a_last_success_on_each_host(db: &TestDb) {
     let expected = |at| vec![("rotate".to_owned(), at)];
     assert_eq!((successes(&hosts[0]).await, successes(&hosts[1]).await), (expected(11), expected(12)));
     assert_eq!(successes(&hosts[2]).await, [], "it has never run there");
+}
+
+/// The comparison uses private items, so it is in the binary of the unit tests and the simulator.
+#[test]
+#[ignore = "needs PostgreSQL and the simulator"]
+fn the_copies_of_the_rule_for_problems_agree_on_postgres() {
+    let (database, mut command) = (Database::postgres(), Command::new(unit_tests()));
+    command.args(["--ignored", "--exact", "store::outcomes::tests::the_copies_of_the_rule_agree_on_postgres"]);
+    command.env("CRONLATCH_TEST_OUTCOMES_URL", database.url());
+    let CommandOutput { code, stdout, stderr } = command.output().unwrap().into();
+    assert!(code == 0 && stdout.contains("1 passed"), "{stdout}\n{stderr}");
 }
