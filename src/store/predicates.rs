@@ -4,7 +4,8 @@
 //! tests, and expands to plain SQL, so a query plan is the same as with the condition written out.
 //!
 //! Stored functions, views and triggers are defined by migrations and have their own copies. If the meaning of a
-//! condition changes, search the `.sql` files below `src/store` for its columns.
+//! condition changes, search the `.sql` files below `src/store` for its columns. When you edit a PostgreSQL
+//! function for another reason, replace its copy with a call of a SQL function named after the macro.
 
 /// Whether the job in a row of `jobs` or `cronlatch_job_pauses_v1` is paused at the time `$now`. The flag alone does not
 /// tell, because it stays set when a pause reaches its end time.
