@@ -147,8 +147,8 @@ pub static RULES: &[Rule] = &[
     },
     Rule {
         name: "the run's own host repeats another host's cleanup",
-        scenario: "returning_host_claims_before_its_heartbeat",
-        violation: "local_work_overlap",
+        scenario: "cleanup_after_a_power_loss",
+        violation: "never_cleaned_up",
         removals: &[rust(
             "src/daemon/maintenance/cleanups.rs",
             "Ok(()) if is_own =>",
