@@ -156,7 +156,7 @@ impl HostChoice {
         let (own, by_hash, _) = order[place];
         let better: Vec<_> = order.iter().filter(|(other, ..)| *other < own).collect();
         let names = Vec::from_iter(better.iter().map(|(.., peer)| peer.host.name.as_str()));
-        let sentence = format!("Host {} took the run: {}", self.ctx.host.name, explain(&keys, own, failures, &names));
+        let sentence = format!("Host {} took the run: {}", self.ctx.host.name, explain(keys, own, failures, &names));
         self.reasons.lock().insert(job.name.clone(), (trigger.clone(), sentence));
         if keys.is_balanced {
             *loads.entry(order[0].2.host.name.to_string()).or_default() += 1;
