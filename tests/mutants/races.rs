@@ -43,7 +43,9 @@ fn each_missing_lock_breaks_an_invariant() {
         let output =
             Backend::Postgres.run_case("racing::mixed::racing_operations_keep_the_invariants", &patches(edits));
         let last_line = |start: &str| output.lines().rfind(|line| line.starts_with(start));
-        match last_line("invariant ").zip(last_line("seed ")) {
+        // Without the lock that is taken first, two transactions can deadlock before they break anything else.
+        let deadlock = output.contains("deadlock detected").then_some("invariant no deadlock");
+        match last_line("invariant ").or(deadlock).zip(last_line("seed ")) {
             Some((invariant, seed)) => println!("{name}: {seed}: {}", invariant.split(':').next().unwrap()),
             None => survivors.push(format!("{name}:\n{output}")),
         }
