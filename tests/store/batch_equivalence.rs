@@ -75,6 +75,7 @@ async fn compare<R: Request>(db: &TestDb, prepare: impl AsyncFn(&Host, &TestDb) 
     let host = Host::new(db, "web-1");
     let mut cases = prepare(&host, db).await;
     cases.pop();
+    observe_batch_grants(db).await;
     let batched = send(db, cases.iter().map(|case| &case.request)).await;
 
     let twins = prepare(&Host { store: other.store(), ..host }, &other).await;
@@ -118,6 +119,21 @@ async fn assert_granted_by_the_batch(db: &TestDb) {
     let order = "SELECT resource FROM distributed_locks WHERE resource IN ('job:new_lock', 'job:expired_lock') \
                  ORDER BY token";
     assert_eq!(db.sql(order).await, ["job:new_lock", "job:expired_lock"], "the batch was rejected");
+    // The requests of a rejected batch can arrive in that order by chance, and SQLite has no log that shows the error.
+    if let TestDb::Sqlite(_) = db {
+        assert_eq!(db.count("batch_grants", "resource = 'job:new_lock'").await, 1, "the batch was rejected");
+    }
+}
+
+/// Records the new locks that a batch grants on SQLite. Only a batch writes a token before it raises the counter.
+async fn observe_batch_grants(db: &TestDb) {
+    const OBSERVE: &str = "
+CREATE TABLE batch_grants (resource TEXT);
+CREATE TRIGGER observe_grants AFTER INSERT ON distributed_locks WHEN NEW.token > (SELECT last FROM fencing_tokens)
+BEGIN INSERT INTO batch_grants VALUES (NEW.resource); END";
+    if let TestDb::Sqlite(_) = db {
+        db.sql(OBSERVE).await;
+    }
 }
 
 /// Makes the database reject every write to the lock [`POISON`].
