@@ -22,7 +22,7 @@ use crate::store::RunRow;
 /// Returns a "did you mean" suffix from the jobs in the local configuration and in the database.
 fn suggest_job(db: &Database, input: &str) -> String {
     let registered = db.query(async |store| store.job_names().await).unwrap_or_default();
-    let configured = db.config().typed_jobs.iter().map(|job| job.name.as_str());
+    let configured = db.config().typed_jobs().iter().map(|job| job.name.as_str());
     did_you_mean(input, registered.iter().map(JobName::as_str).chain(configured))
 }
 
@@ -55,7 +55,7 @@ pub(super) fn matching_jobs(
 pub(super) fn listed_jobs(db: &Database, names: &[JobName]) -> Result<Vec<ListedJob>, Failure> {
     db.query(async |store| {
         load_shared_rules(store).await?;
-        read_jobs(store, names, &db.config().typed_jobs, Utc::now()).await
+        read_jobs(store, names, db.config().typed_jobs(), Utc::now()).await
     })
 }
 
@@ -100,7 +100,7 @@ pub(super) fn unknown_job(db: &Database, input: &str, path: &Path) -> Failure {
 /// Fails if the lock has never been held and no configured job uses it.
 pub(super) fn require_lock(db: &Database, resource: &Resource, path: &Path) -> Result<(), Failure> {
     let held = db.query_checked(async |store| store.lock_names(resource).await)?;
-    let jobs = db.config().typed_jobs.iter();
+    let jobs = db.config().typed_jobs().iter();
     let configured = jobs.map(|job| job.resource.as_str());
     let counted = db.config().reloadable.lock_slots.keys().map(Resource::as_str);
     let known: BTreeSet<&str> = held.iter().map(String::as_str).chain(configured).chain(counted).collect();

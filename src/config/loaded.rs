@@ -1,7 +1,7 @@
 //! The result of loading the configuration.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use super::cluster_alerts::ClusterAlerts;
 use super::digest::{Digest, DigestBuilder};
@@ -11,7 +11,7 @@ use super::schedule_keys::ScheduleSummary;
 use super::settings::Settings;
 use crate::job::output_storage::OutputStorage;
 use crate::job::webhook::Webhooks;
-use crate::job::{Job, JobName, TypedJob};
+use crate::job::{ExtraKeys, Job, JobName, TypedJob};
 use crate::lock::{Resource, Ttl};
 
 /// The settings, jobs and problems found in the configuration files.
@@ -29,8 +29,10 @@ pub struct Loaded {
     pub warnings: Vec<Problem>,
     /// When and where each job runs, ordered by file and then by name. Only [`check`](super::check) fills this in.
     pub words: Vec<ScheduleSummary>,
-    /// Parallel to `jobs`, whose memory it shares.
-    pub(crate) typed_jobs: Vec<Arc<TypedJob>>,
+    /// Parallel to `jobs`.
+    keys: Vec<Arc<ExtraKeys>>,
+    /// Built on first use, because it shares the jobs. A library user must be their only owner for `Arc::get_mut`.
+    typed_jobs: OnceLock<Vec<Arc<TypedJob>>>,
     /// Parallel to `jobs`.
     digests: Vec<Digest>,
     pub(crate) reloadable: ReloadableSettings,
@@ -61,8 +63,8 @@ impl Loaded {
     ) -> Self {
         jobs.sort_unstable_by(|(a, _), (b, _)| a.name.cmp(&b.name));
         let (typed_jobs, digests): (Vec<_>, _) = jobs.into_iter().unzip();
-        let jobs = typed_jobs.iter().map(|job| job.encoded().clone()).collect();
-        Self { settings, jobs, problems, warnings, words, typed_jobs, digests, reloadable }
+        let (jobs, keys) = typed_jobs.into_iter().map(|job| Arc::unwrap_or_clone(job).into_parts()).unzip();
+        Self { settings, jobs, problems, warnings, words, keys, typed_jobs: OnceLock::new(), digests, reloadable }
     }
 
     /// Returns whether a daemon can start: the main file is valid and there is at least one job.
@@ -95,8 +97,15 @@ impl Loaded {
         Some(&self.jobs[self.index_of(name)?])
     }
 
+    pub(crate) fn typed_jobs(&self) -> &[Arc<TypedJob>] {
+        self.typed_jobs.get_or_init(|| {
+            let parts = self.jobs.iter().zip(&self.keys);
+            parts.map(|(job, keys)| Arc::new(TypedJob::rejoin(job.clone(), keys.clone()))).collect()
+        })
+    }
+
     pub(crate) fn typed_job(&self, name: &JobName) -> Option<&TypedJob> {
-        Some(&self.typed_jobs[self.index_of(name)?])
+        Some(&self.typed_jobs()[self.index_of(name)?])
     }
 
     fn index_of(&self, name: &JobName) -> Option<usize> {
@@ -109,6 +118,7 @@ impl Loaded {
     }
 
     pub(crate) fn into_typed_jobs(self) -> impl Iterator<Item = (Arc<TypedJob>, Digest)> {
-        self.typed_jobs.into_iter().zip(self.digests)
+        let parts = self.jobs.into_iter().zip(self.keys);
+        parts.map(|(job, keys)| Arc::new(TypedJob::rejoin(job, keys))).zip(self.digests)
     }
 }

@@ -55,6 +55,15 @@ impl TypedJob {
         Self { job, keys }
     }
 
+    pub(crate) fn into_parts(self) -> (Arc<Job>, Arc<ExtraKeys>) {
+        (self.job, self.keys)
+    }
+
+    /// Undoes [`Self::into_parts`].
+    pub(crate) fn rejoin(job: Arc<Job>, keys: Arc<ExtraKeys>) -> Self {
+        Self { job, keys }
+    }
+
     /// Returns the form for public types and the handover state.
     pub(crate) fn encoded(&self) -> &Arc<Job> {
         &self.job

@@ -66,7 +66,7 @@ impl Forecast {
     }
 
     fn predict(&self, loaded: Loaded, path: &Path) -> Result<(forecast::Forecast, Tz), Failure> {
-        let (settings, enabled) = (require_settings(&loaded)?.clone(), loaded.typed_jobs.clone());
+        let (settings, enabled) = (require_settings(&loaded)?.clone(), loaded.typed_jobs().to_vec());
         let jobs: Vec<&TypedJob> = enabled.iter().map(AsRef::as_ref).filter(|job| job.enabled).collect();
         if let Some(name) = self.jobs.iter().find(|name| jobs.iter().all(|job| job.name != **name)) {
             let suggestion = did_you_mean(name.as_str(), jobs.iter().map(|job| job.name.as_str()));

@@ -49,7 +49,7 @@ impl Jobs {
     pub(super) fn run(&self, path: &Path) -> Result<(), Failure> {
         let db = Database::open(path)?;
         let selector = self.job.as_ref().map(|job| select_jobs(&db, job)).transpose()?;
-        let all = || db.query_checked(async |store| current_names(store, &db.config().typed_jobs).await);
+        let all = || db.query_checked(async |store| current_names(store, db.config().typed_jobs()).await);
         let names = match &selector {
             None => all()?,
             Some(JobSelector::Name(job)) if is_known_job(&db, job)? => vec![job.clone()],
@@ -117,6 +117,6 @@ fn describe_pause(pause: &PausedJob) -> String {
 fn recent_runs(db: &Database, job: &JobName) -> Result<String, Failure> {
     let filter = RunFilter { job: Some(job.clone()), ..newest(RECENT_RUNS) };
     let lines = db.query(async |store| Line::read(store, entries(store, &filter, &[]).await?).await)?;
-    let lines = db.query(async |store| name_downtimes(store, &db.config().typed_jobs, lines).await)?;
+    let lines = db.query(async |store| name_downtimes(store, db.config().typed_jobs(), lines).await)?;
     Ok(if lines.is_empty() { "No runs yet.\n".to_owned() } else { format!("Recent runs:\n{}", history_table(&lines)) })
 }

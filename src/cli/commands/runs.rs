@@ -106,7 +106,7 @@ impl Runs {
         if entries.is_empty() {
             return print("No runs found.\n");
         }
-        let entries = db.query(async |store| name_downtimes(store, &db.config().typed_jobs, entries).await)?;
+        let entries = db.query(async |store| name_downtimes(store, db.config().typed_jobs(), entries).await)?;
         print(&history_table(&entries))?;
         match entries.iter().rev().find_map(|line| line.entry.id()) {
             // The ID column may have been omitted on a terminal.
@@ -159,7 +159,7 @@ impl Runs {
 /// Returns the jobs that can have a history. A name may be repeated.
 fn all_jobs(db: &Database) -> Result<Vec<JobName>, Failure> {
     let mut names = db.query(async |store| Extensions::of(store).pages()?.recorded_jobs().await)?;
-    names.extend(db.config().typed_jobs.iter().map(|job| job.name.clone()));
+    names.extend(db.config().typed_jobs().iter().map(|job| job.name.clone()));
     Ok(names)
 }
 
@@ -236,7 +236,7 @@ impl Show {
         if self.json {
             return print_json(&[json!(DetailsJson::new(&row, &context))]);
         }
-        name_downtime(&db.query(Uptime::read)?, &db.config().typed_jobs, &mut row);
+        name_downtime(&db.query(Uptime::read)?, db.config().typed_jobs(), &mut row);
         let RunContext { blocker, started_by, held } = context;
         let held = held.as_ref().filter(|_| row.blocked_by.is_none()).map(describe_holder);
         print(&run_details(&row, blocker.as_ref(), held, started_by.as_ref(), Utc::now()))

@@ -92,7 +92,7 @@ fn the_encoding_and_the_digests_do_not_change() {
 
 #[test]
 fn every_key_survives_a_handover() {
-    for job in load().typed_jobs {
+    for job in load().typed_jobs() {
         let json = serde_json::to_string(job.encoded().as_ref()).unwrap();
         let decoded = TypedJob::decode(serde_json::from_str::<Job>(&json).unwrap()).unwrap();
         assert_eq!(decoded.keys(), job.keys());
@@ -122,4 +122,11 @@ fn an_error_names_the_job_and_the_entry_but_not_the_value() {
 fn a_key_of_a_later_version_is_ignored() {
     let keys = decode_with(JSON_ENTRY, r#"{"exclusive":true,"later":1}"#).unwrap();
     assert_eq!(keys, ExtraKeys { exclusive: true, ..ExtraKeys::default() });
+}
+
+#[test]
+fn a_library_user_can_edit_a_loaded_job_in_place() {
+    let mut loaded = load();
+    std::sync::Arc::get_mut(&mut loaded.jobs[0]).expect("the job has no other owner").enabled = false;
+    assert!(!loaded.into_jobs().next().unwrap().0.enabled);
 }

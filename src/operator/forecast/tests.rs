@@ -38,7 +38,7 @@ fn case(slots: u32, jobs: &[(&str, &str, u64)]) -> Case {
         jobs.iter().filter(|job| job.2 > 0).map(|job| (job.0.to_owned(), Durations::of(vec![minutes(job.2)]).unwrap()));
     let (hosts, durations) = (["a", "b", "c"].map(host).into(), durations.collect());
     Case {
-        jobs: loaded.typed_jobs,
+        jobs: loaded.typed_jobs().to_vec(),
         situation: Situation { now: at("01:00"), hosts, durations, ..Situation::default() },
     }
 }

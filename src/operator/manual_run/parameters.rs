@@ -48,12 +48,12 @@ mod tests {
             last = { shell = "true", after = ["heir", "plain"], parameters.day.default = "1" }
             off = { shell = "true", after = ["up"], parameters.day.default = "1", enabled = false }"#;
         let loaded = crate::config::load_jobs("jobs.toml".as_ref(), text.to_owned());
-        assert_eq!(loaded.typed_jobs.len(), 6, "{:?}", loaded.problems);
+        assert_eq!(loaded.typed_jobs().len(), 6, "{:?}", loaded.problems);
         let particulars = ManualDetails { parameters: [("day".to_owned(), "5".to_owned())].into(), rerun_of: None };
         let (job, by) = (JobName::new("up").unwrap(), String::new());
         let request = RunRequest { job, host: None, by, reason: None, even_if_paused: false, at: None, particulars };
         let expected = "Downstream job last will use its default for parameter day. To pass the value on, set \
                         `parameters.day.inherit = true` in that job.";
-        assert_eq!(request.uninherited(&loaded.typed_jobs), [expected]);
+        assert_eq!(request.uninherited(loaded.typed_jobs()), [expected]);
     }
 }

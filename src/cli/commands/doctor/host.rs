@@ -44,7 +44,7 @@ pub(super) fn findings(loaded: &Loaded, settings: &Settings) -> Vec<Finding> {
 fn check_job_limits(loaded: &Loaded) -> Option<Finding> {
     let units = [UNIT_CGROUP, UNPRIVILEGED_UNIT_CGROUP].map(PathBuf::from);
     let group = delegated_cgroup().or_else(|| units.into_iter().find(|unit| unit.exists()));
-    let jobs = loaded.typed_jobs.iter().map(|job| (&job.name, job.keys().group_limits));
+    let jobs = loaded.typed_jobs().iter().map(|job| (&job.name, job.keys().group_limits));
     let mut jobs = jobs.filter(|(_, limits)| !limits.is_empty()).peekable();
     jobs.peek()?;
     Some(match jobs.find_map(|(job, limits)| Some((job, unenforced_limits(limits, group.as_deref())?))) {

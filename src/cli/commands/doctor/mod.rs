@@ -120,7 +120,7 @@ fn check_configuration(path: &Path, loaded: &Loaded) -> Vec<Finding> {
 
 fn check_alerts(loaded: &Loaded) -> Option<Finding> {
     let alerts = |job: &&Arc<TypedJob>| job.command_for(AlertEvent::Failure).is_some() || !job.keys().notify.is_empty();
-    let job = loaded.typed_jobs.iter().find(alerts).filter(|_| loaded.reloadable.alerts.notify.is_empty())?;
+    let job = loaded.typed_jobs().iter().find(alerts).filter(|_| loaded.reloadable.alerts.notify.is_empty())?;
     let remedy = match job.keys().notify.first() {
         Some(name) => format!("Set `notify = [\"{name}\"]` in [daemon]."),
         None => "Add a [notify.NAME] webhook, and set `notify = [\"NAME\"]` in [daemon].".to_owned(),

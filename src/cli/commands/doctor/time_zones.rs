@@ -39,7 +39,7 @@ pub(super) fn check_host_tzdata(loaded: &Loaded) -> Finding {
 pub(super) fn check_cluster_rules(store: &SharedStore, loaded: &Loaded) -> Option<Finding> {
     const CHECK: &str = "time zone rules";
     let runtime = current_thread_runtime().ok()?;
-    let report = match runtime.block_on(TzdataReport::read(store, &loaded.typed_jobs)) {
+    let report = match runtime.block_on(TzdataReport::read(store, loaded.typed_jobs())) {
         Ok(report) => report,
         Err(error) => return Some(Finding::fail(CHECK, sentence(error), "")),
     };

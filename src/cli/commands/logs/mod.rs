@@ -77,7 +77,7 @@ impl Logs {
 
     fn print_job_output(&self, db: &Database, row: RunRow) -> Result<(), Failure> {
         let own_host = require_settings(db.config())?.daemon.host.as_str();
-        let job = db.config().typed_jobs.iter().find(|job| job.name.as_str() == row.job);
+        let job = db.config().typed_jobs().iter().find(|job| job.name.as_str() == row.job);
         let storage = db.config().reloadable.output;
         let expects_stored = job.map_or(storage.store, |job| storage.applies_to(job));
         let is_recent = row.finished_at.is_none_or(|at| Utc::now() - at < RECENT);

@@ -72,7 +72,7 @@ async fn read_report(store: &SharedStore, path: &Path, loaded: &Loaded, jobs: &[
     let files = LocalFiles::Read { problems: count_file_problems(loaded, &status) };
     // This reads the files again, because they can change during `--watch`.
     let drift = loaded.settings.as_ref().and_then(|settings| detect_drift(path, settings, &status.roll.live));
-    let viewpoint = Viewpoint { local_jobs: &loaded.typed_jobs, files, selected_jobs: jobs, sees_commands: true };
+    let viewpoint = Viewpoint { local_jobs: loaded.typed_jobs(), files, selected_jobs: jobs, sees_commands: true };
     Ok(Report { drift, ..Report::read(store, status, inputs, viewpoint).await? })
 }
 

@@ -101,7 +101,7 @@ impl Trigger {
         let in_file = local_job.map(|job| TypedLocalJob { job, file: &file });
         let start = self.start(at);
         let recorded = db.query(async |store| start.submit_typed(store, &row, in_file).await)??;
-        start.uninherited(&db.config().typed_jobs).iter().for_each(|warning| print_stderr(&format!("{warning}\n")));
+        start.uninherited(db.config().typed_jobs()).iter().for_each(|warning| print_stderr(&format!("{warning}\n")));
         let mut requests: Vec<_> =
             recorded.into_iter().map(|recorded| Request { id: recorded.request, at: recorded.at, run: None }).collect();
         let watcher = RequestWatcher { db, job: &self.job, quiet: self.options.json };
