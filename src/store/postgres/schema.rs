@@ -83,6 +83,9 @@ const MIGRATIONS: &[Migration] = &[
         min_reader: 2,
         sql: include_str!("../../../migrations/postgres/0027_backlog_targets.sql"),
     },
+    Migration { version: 28, min_reader: 2, sql: include_str!("../../../migrations/postgres/0028_stopped_hosts.sql") },
+    Migration { version: 29, min_reader: 2, sql: include_str!("../../../migrations/postgres/0029_job_incidents.sql") },
+    Migration { version: 30, min_reader: 2, sql: include_str!("../../../migrations/postgres/0030_start_watches.sql") },
 ];
 
 #[async_trait]

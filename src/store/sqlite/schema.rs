@@ -51,6 +51,9 @@ pub(super) const MIGRATIONS: &[Migration] = &[
     Migration { version: 25, min_reader: 2, sql: include_str!("../../../migrations/sqlite/0025_backfills.sql") },
     Migration { version: 26, min_reader: 2, sql: include_str!("../../../migrations/sqlite/0026_cheaper_calls.sql") },
     Migration { version: 27, min_reader: 2, sql: include_str!("../../../migrations/sqlite/0027_backlog_targets.sql") },
+    Migration { version: 28, min_reader: 2, sql: include_str!("../../../migrations/sqlite/0028_stopped_hosts.sql") },
+    Migration { version: 29, min_reader: 2, sql: include_str!("../../../migrations/sqlite/0029_job_incidents.sql") },
+    Migration { version: 30, min_reader: 2, sql: include_str!("../../../migrations/sqlite/0030_start_watches.sql") },
 ];
 
 #[async_trait]
