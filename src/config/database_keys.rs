@@ -17,12 +17,13 @@ const MIN_CONNECTIONS: u32 = 3;
 const DEFAULT_CONNECTIONS: u32 = 4;
 const MAX_CONNECTIONS: u32 = 1000;
 
-/// The keys that `check` examines further.
+/// The keys that `check` examines further, or that are needed even without a valid URL.
 #[derive(Debug, Default)]
 pub struct DatabaseKeys {
     url: Field<DatabaseUrl>,
     direct_url: Field<DatabaseUrl>,
     pub password_file: Field<PathBuf>,
+    pub cluster: Field<ClusterName>,
 }
 
 pub(super) fn read(section: &mut Section<'_>) -> (Option<DatabaseSettings>, DatabaseKeys) {
@@ -85,7 +86,7 @@ pub(super) fn read(section: &mut Section<'_>) -> (Option<DatabaseSettings>, Data
         max_connections: max_connections.value_or(DEFAULT_CONNECTIONS),
         cluster: cluster.value(),
     });
-    (settings, DatabaseKeys { url, direct_url, password_file })
+    (settings, DatabaseKeys { url, direct_url, password_file, cluster })
 }
 
 fn read_url(value: &Value<'_>) -> Result<DatabaseUrl, InvalidValue> {

@@ -9,6 +9,7 @@ use super::http::PublicUrl;
 use super::problem::{Problem, Scope};
 use super::schedule_keys::ScheduleSummary;
 use super::settings::Settings;
+use crate::fleet::ClusterName;
 use crate::job::output_storage::OutputStorage;
 use crate::job::webhook::Webhooks;
 use crate::job::{ExtraKeys, Job, JobName, TypedJob};
@@ -44,6 +45,8 @@ pub(crate) struct ReloadableSettings {
     /// `[daemon] watch`.
     pub watch: bool,
     pub alerts: ClusterAlerts,
+    /// `[database] cluster`, for alerts. It is known even if other settings are invalid.
+    pub cluster: Option<ClusterName>,
     pub output: OutputStorage,
     pub webhooks: Webhooks,
     /// `[http] public_url`, which alerts also use on a host without a listener.

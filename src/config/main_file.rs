@@ -75,6 +75,7 @@ impl MainFile {
         let reloadable = ReloadableSettings {
             watch: watch.value_or(false),
             alerts,
+            cluster: database.cluster.value(),
             output,
             webhooks: webhooks.valid.clone(),
             lock_slots: lock_slots.clone(),

@@ -110,5 +110,6 @@ pub(crate) const ALERT_FIELDS: &[&str] = &[
     "id", "scheduled_at", "attempt", "trigger", "host", "lock", "token", "started_at", "finished_at", "duration_ms",
     "exit_code", "signal", "output_tail", "failures_in_a_row",
     "scheduled_until", "count",
+    "description", "cluster",
     "last_success_at", "silent_since",
 ];

@@ -144,6 +144,15 @@ pub fn state_reason(row: &RunRow, now: DateTime<Utc>) -> Option<String> {
     row.reason.clone().or_else(|| abnormal_exit(row))
 }
 
+/// Says why a run failed. Any exit code can be the cause, because `success_codes` need not include 0.
+pub(crate) fn describe_cause(row: &RunRow) -> Option<String> {
+    match (row.reason.as_deref(), row.exit_code, row.signal) {
+        (Some(reason), ..) => Some(describe_reason(reason)),
+        (None, Some(code), _) => Some(format!("exit code {code}")),
+        (None, None, signal) => signal.map(|signal| format!("killed by {}", TerminationSignal(signal))),
+    }
+}
+
 pub(super) fn abnormal_exit(row: &RunRow) -> Option<String> {
     match (row.exit_code, row.signal) {
         (Some(code), _) if code != 0 => Some(format!("exit code {code}")),

@@ -6,13 +6,20 @@ use std::fmt;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TerminationSignal(pub i32);
 
+impl TerminationSignal {
+    /// For example `9 (SIGKILL)`.
+    pub(crate) fn number_and_name(self) -> String {
+        match nix::sys::signal::Signal::try_from(self.0) {
+            Ok(signal) => format!("{} ({signal})", self.0),
+            // Real-time signals have no names.
+            Err(_) => self.0.to_string(),
+        }
+    }
+}
+
 impl fmt::Display for TerminationSignal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match nix::sys::signal::Signal::try_from(self.0) {
-            Ok(signal) => write!(f, "signal {} ({signal})", self.0),
-            // Real-time signals have no names.
-            Err(_) => write!(f, "signal {}", self.0),
-        }
+        write!(f, "signal {}", self.number_and_name())
     }
 }
 

@@ -75,6 +75,9 @@ fn send_test(path: &Path, name: &str, event: Option<AlertEvent>) -> Result<(), F
     if let Some(url) = &loaded.reloadable.public_url {
         sample["url"] = json!(format!("{url}/"));
     }
+    if let Some(cluster) = &loaded.reloadable.cluster {
+        sample["cluster"] = json!(cluster.to_string());
+    }
     let answer = block_on_workers(1, async {
         post_webhook(webhook, &sample).await.map_err(|error| {
             let delay = error.retry_after.map(|delay| format!("; try again in {}", human(delay))).unwrap_or_default();
@@ -136,6 +139,9 @@ fn sample(webhook: &str, host: &str, event: Option<AlertEvent>) -> Value {
         json!(format!("This is a test of the cronlatch webhook {webhook}, sent from {host}. No job has failed."));
     sample["reason"] = json!((!matches!(event, Some(Recovery | Success))).then_some("sent by cronlatch notify test"));
     sample["told_by"] = json!(host);
+    if sample.get("job").is_some() {
+        sample["description"] = json!("This is a sample description. Runbook: https://example.org/runbook");
+    }
     sample
 }
 

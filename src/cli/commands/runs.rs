@@ -27,7 +27,7 @@ use crate::operator::run_details::{
     name_downtime, name_downtimes, run_duration, state_reason, state_reason_with_attempt,
 };
 use crate::store::{Extensions, RunFilter, RunRow, StartedBy};
-use crate::trigger::RerunOf;
+use crate::trigger::{RerunOf, TerminationSignal};
 
 #[derive(Args, Debug)]
 #[command(args_conflicts_with_subcommands = true, disable_help_subcommand = true)]
@@ -277,7 +277,7 @@ fn run_details(
         ("cpu time", row.cpu.map(human)),
         ("memory", row.memory_peak_kib.map(|kib| format!("{} at the peak", memory(kib)))),
         ("exit code", row.exit_code.map(|code| code.to_string())),
-        ("signal", row.signal.map(|signal| signal.to_string())),
+        ("signal", row.signal.map(|signal| TerminationSignal(signal).number_and_name())),
     ];
     let line = |(name, value): (&str, Option<String>)| value.map(|value| format!("{name:<12} {value}\n"));
     let mut text: String = fields.into_iter().filter_map(line).collect();

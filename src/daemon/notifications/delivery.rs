@@ -196,7 +196,14 @@ impl Deliveries {
         action: &Action,
         stored: &str,
     ) -> Result<Tried, StoreError> {
-        let payload = || payload_to_send(stored, &self.ctx.host.name, self.jobs.current().settings.public_url.as_ref());
+        let payload = || {
+            let jobs = self.jobs.current();
+            let job = match action {
+                Action::Run(job, _) => Some(job),
+                _ => JobName::new(&head.job).ok().and_then(|name| jobs.find_typed(&name)),
+            };
+            payload_to_send(stored, &self.ctx.host.name, &jobs.settings, job.map(Arc::as_ref))
+        };
         let failed = |error: DeliveryError| {
             events::delivery_failed(&head.job, &error.message);
             Tried::Failed(error)

@@ -146,7 +146,7 @@ impl LocalAlerts {
 
     /// Returns whether the alert has left the queue.
     async fn try_once(&self, alert: &Queued, settings: &ReloadableSettings) -> bool {
-        let payload = payload_to_send(&alert.payload, &self.host, settings.public_url.as_ref());
+        let payload = payload_to_send(&alert.payload, &self.host, settings, None);
         let result = match settings.webhooks.get(&alert.webhook) {
             Some(webhook) => Some(post_webhook(webhook, &payload).await),
             None => None,

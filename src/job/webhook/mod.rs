@@ -11,7 +11,7 @@ use serde_json::json;
 use url::Url;
 
 use super::AlertEvent;
-pub(crate) use template::{BodyTemplate, CHAT_TEXT, InvalidTemplate};
+pub(crate) use template::{BodyTemplate, CHAT_TEXT, InvalidTemplate, READABLE_CHAT_TEXT};
 
 /// The webhooks of the main file, by name.
 pub(crate) type Webhooks = BTreeMap<String, Arc<Webhook>>;

@@ -10,6 +10,12 @@ use crate::job::ALERT_FIELDS;
 /// The placeholder for the `text` of the default body. It is not a field of the notification.
 pub(crate) const CHAT_TEXT: &str = "chat_text";
 
+/// The same message for services that do not decode `&lt;`.
+pub(crate) const READABLE_CHAT_TEXT: &str = "readable_chat_text";
+
+/// Release 0.3.0 accepts these names in single braces, as text, because it does not know them.
+const LATER_FIELDS: &[&str] = &["description", "cluster", READABLE_CHAT_TEXT];
+
 /// Not `Debug`, because some services expect their API key in the body.
 #[derive(Clone)]
 pub(crate) struct BodyTemplate(Value);
@@ -32,7 +38,7 @@ pub(crate) enum InvalidTemplate {
 impl BodyTemplate {
     /// Returns the names that placeholders can have.
     pub(crate) fn fields() -> impl Iterator<Item = &'static str> {
-        ALERT_FIELDS.iter().copied().chain([CHAT_TEXT])
+        ALERT_FIELDS.iter().copied().chain([CHAT_TEXT, READABLE_CHAT_TEXT])
     }
 
     pub(crate) fn parse(text: &str) -> Result<Self, InvalidTemplate> {
@@ -129,7 +135,8 @@ fn validate_literal(text: &str) -> Result<(), InvalidTemplate> {
     if text.contains("{{") {
         return Err(InvalidTemplate::Malformed);
     }
-    let mut names = text.split('{').skip(1).filter_map(|part| Some(part.split_once('}')?.0));
+    let names = text.split('{').skip(1).filter_map(|part| Some(part.split_once('}')?.0));
+    let mut names = names.filter(|name| !LATER_FIELDS.contains(name));
     let field = names.find_map(|name| BodyTemplate::fields().find(|field| *field == name));
     field.map_or(Ok(()), |field| Err(InvalidTemplate::SingleBraces(field)))
 }
@@ -199,5 +206,11 @@ mod tests {
         let template = BodyTemplate::parse(r#"{"a": "<{{output_tail}}>{{job}}"}"#).unwrap();
         let sent = template.render(&json!({"job": "j", "output_tail": output})).to_string();
         assert_eq!(serde_json::from_str::<Value>(&sent).unwrap(), json!({"a": format!("<{output}>j")}));
+    }
+
+    #[test]
+    fn a_new_field_does_not_invalidate_a_template_that_has_its_name_as_text() {
+        assert!(BodyTemplate::parse(r#"["{cluster} {description}"]"#).is_ok());
+        assert!(BodyTemplate::parse(r#"["{cluster} {job}"]"#).is_err());
     }
 }

@@ -9,8 +9,8 @@ use super::{HealthInputs, Kind, Problem, argument, starvation, subject};
 use crate::clock::human;
 use crate::operator::history::Entry;
 use crate::operator::history::line::Line;
-use crate::operator::run_details::describe_miss;
-use crate::operator::why::{describe_missed_reason, describe_reason};
+use crate::operator::run_details::{describe_cause, describe_miss};
+use crate::operator::why::describe_missed_reason;
 use crate::operator::{ClusterStatus, timestamp};
 use crate::store::{Attempt, RunRow};
 use crate::trigger::{MissedReason, RunState};
@@ -128,10 +128,5 @@ fn on_host(run: &RunRow) -> String {
 }
 
 fn cause(run: &RunRow) -> String {
-    match (run.reason.as_deref(), run.exit_code, run.signal) {
-        (Some(reason), ..) => format!(": {}", describe_reason(reason)),
-        (None, Some(code), _) => format!(": exit code {code}"),
-        (None, None, Some(signal)) => format!(": signal {signal}"),
-        (None, None, None) => String::new(),
-    }
+    describe_cause(run).map(|cause| format!(": {cause}")).unwrap_or_default()
 }

@@ -13,6 +13,7 @@ use super::job_queues::QueueWorker;
 use super::payload::{Alert, payload_to_send};
 use super::report::{AlertSink, Reported, Reporter};
 use super::{MAX_CONCURRENT_DELIVERIES, NotificationEvent};
+use crate::config::ReloadableSettings;
 use crate::events;
 use crate::fleet::HostName;
 use crate::job::TypedJob;
@@ -82,7 +83,8 @@ impl AlertSink for CommandSink<'_> {
     async fn accept(&self, alert: &Alert) -> Result<bool, StoreError> {
         let Self { worker, job } = *self;
         let Some((key, command)) = job.command_for(alert.event) else { return Ok(true) };
-        let payload = payload_to_send(&alert.payload.to_string(), &worker.host, None);
+        let payload =
+            payload_to_send(&alert.payload.to_string(), &worker.host, &ReloadableSettings::default(), Some(job));
         let result = run_command(&worker.spawner, job, command, &payload).await;
         match &result {
             Ok(()) => events::notice_sent(&job.name, key),

@@ -29,7 +29,7 @@ use crate::fleet::HostName;
 use crate::job::{Command, Job, JobName, TypedJob};
 use crate::shim::Spawner;
 use crate::store::{Extensions, RunResult, SharedStore, Silence, SilenceAlert};
-use crate::trigger::{MissedReason, RunState, Target, Trigger};
+use crate::trigger::{MissedReason, RunState, Target, TerminationSignal, Trigger};
 pub(crate) use command::COMMAND_TIMEOUT;
 use direct::{DirectWorker, Subject};
 pub(crate) use http::forget_root_certificates;
@@ -198,7 +198,9 @@ impl Notifier {
     /// A cancelled run pings as a failure, because it has not done its work either.
     pub(crate) fn ping_result(&self, job: &Job, trigger: &Trigger, result: &RunResult) {
         let kind = if result.state == RunState::Succeeded { PingKind::Success } else { PingKind::Failure };
-        let body = [&result.output_tail, &result.reason].map(|text| text.as_deref().unwrap_or_default()).concat();
+        let signal = result.signal.map(|signal| format!("killed by {}", TerminationSignal(signal)));
+        let cause = result.reason.clone().or(signal);
+        let body = [&result.output_tail, &cause].map(|text| text.as_deref().unwrap_or_default()).concat();
         self.pings.enqueue(job, Some(trigger), kind, &body);
     }
 

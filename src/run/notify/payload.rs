@@ -8,14 +8,21 @@ use serde_json::{Map, Value, json};
 
 use super::NotificationEvent;
 use crate::clock::human;
-use crate::config::PublicUrl;
+use crate::config::ReloadableSettings;
 use crate::fleet::HostName;
-use crate::job::{ALERT_FIELDS, AlertEvent, ExpectedDuration, JobName};
+use crate::job::{ALERT_FIELDS, AlertEvent, ExpectedDuration, JobName, TypedJob};
 use crate::operator::cleanups::describe_cleanup;
+use crate::operator::run_details::describe_cause;
 use crate::operator::why::{describe_missed_reason, describe_reason};
 use crate::store::cleanups::{Cleanup, OwedCleanup};
 use crate::store::{RunRow, Silence, SilenceAlert};
 use crate::trigger::{MissedReason, RunState, Target};
+
+/// A description becomes an environment variable, and one that is too long would keep the command from starting.
+const MAX_DESCRIPTION_BYTES: usize = 4_096;
+
+/// The fields that come from the sender's own configuration, and never from the database.
+const LOCAL_FIELDS: [&str; 3] = ["url", "description", "cluster"];
 
 /// A notification, for all of a job's destinations.
 #[derive(Clone, Debug)]
@@ -59,8 +66,7 @@ impl Alert {
 
     /// Builds the notification for a run that decides its trigger's outcome: a failure, or a recovery if it succeeded.
     pub(super) fn outcome(run: &RunRow, failures: u64) -> Self {
-        let (reason, exit_code) =
-            (run.reason.as_deref().map(in_words), run.exit_code.map(|code| format!("exit code {code}")));
+        let (reason, cause) = (run.reason.as_deref().map(in_words), describe_cause(run));
         let reason = reason.as_deref();
         let failure = |what, detail| Self::of_run(AlertEvent::Failure, run, what, detail);
         let mut alert = match run.state {
@@ -68,7 +74,7 @@ impl Alert {
             RunState::Lost => failure("was lost", reason),
             RunState::Missed => failure("was missed", reason),
             RunState::Cancelled => failure("was stopped by a shutdown", None),
-            _ => failure("failed", reason.or(exit_code.as_deref())),
+            _ => failure("failed", cause.as_deref()),
         };
         alert.payload["failures_in_a_row"] = json!(failures);
         alert
@@ -162,20 +168,31 @@ impl Alert {
 
 /// Returns what `host` sends for a stored payload. Unknown fields are dropped, because each field becomes an environment
 /// variable of the command, and the database must not be able to set others, such as `CRONLATCH_CONFIG`. For the same
-/// reason, the link comes from the sender's own configuration.
-pub(crate) fn payload_to_send(stored: &str, host: &HostName, public_url: Option<&PublicUrl>) -> Value {
+/// reason, the link and the description, which can have links, come from the sender's own configuration.
+pub(crate) fn payload_to_send(
+    stored: &str,
+    host: &HostName,
+    settings: &ReloadableSettings,
+    job: Option<&TypedJob>,
+) -> Value {
     let mut fields: Map<String, Value> = serde_json::from_str(stored).unwrap_or_default();
-    fields.retain(|name, _| ALERT_FIELDS.contains(&name.as_str()) && name != "url");
+    fields.retain(|name, _| ALERT_FIELDS.contains(&name.as_str()) && !LOCAL_FIELDS.contains(&name.as_str()));
     let text = |name: &str| fields.get(name).and_then(Value::as_str);
-    let url = public_url.map(|url| text("job").map_or_else(|| format!("{url}/"), |job| url.page_of(job, text("id"))));
+    let url = settings
+        .public_url
+        .as_ref()
+        .map(|url| text("job").map_or_else(|| format!("{url}/"), |job| url.page_of(job, text("id"))));
     // Added here, so that a notification that an earlier release has queued gets it too.
     let incident = text("job").map(|job| {
         let kind = text("event").filter(|event| event.starts_with("too_") || *event == "on_stop_failed");
         let parts = [kind.unwrap_or("job"), job, text("target").unwrap_or_default()];
         parts.join("/").trim_end_matches('/').to_owned()
     });
+    let description = job.and_then(|job| job.description.as_deref());
+    let description = description.map(|text| text[..text.floor_char_boundary(MAX_DESCRIPTION_BYTES)].to_owned());
+    let cluster = settings.cluster.as_ref().map(ToString::to_string);
     fields.extend(
-        [("url", url), ("incident", incident)]
+        [("url", url), ("incident", incident), ("description", description), ("cluster", cluster)]
             .into_iter()
             .filter_map(|(name, value)| Some((name.to_owned(), json!(value?)))),
     );
@@ -234,18 +251,21 @@ pub(super) fn overdue_reason(silence: &Silence, due: SilenceAlert) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::config::PublicUrl;
 
     #[test]
     fn the_database_cannot_add_fields() {
-        let stored = r#"{"job": "a", "exit_code": null, "config": "/other.toml", "told_by": "x", "url": "http://x/"}"#;
-        let sent = payload_to_send(stored, &HostName::new("web-1").unwrap(), None);
+        let stored = r#"{"job": "a", "exit_code": null, "config": "/other.toml", "told_by": "x", "url": "http://x/",
+            "description": "http://x/", "cluster": "x"}"#;
+        let sent = payload_to_send(stored, &HostName::new("web-1").unwrap(), &ReloadableSettings::default(), None);
         assert_eq!(sent, json!({"job": "a", "exit_code": null, "incident": "job/a", "told_by": "web-1"}));
     }
 
     #[test]
     fn an_alert_links_to_its_run_or_else_to_its_job() {
         let (host, url) = (HostName::new("web-1").unwrap(), PublicUrl::parse("https://a.example/cron/").unwrap());
-        let link = |stored| payload_to_send(stored, &host, Some(&url))["url"].clone();
+        let settings = ReloadableSettings { public_url: Some(url), ..ReloadableSettings::default() };
+        let link = |stored| payload_to_send(stored, &host, &settings, None)["url"].clone();
         assert_eq!(link(r#"{"job": "a", "id": "01-ab"}"#), "https://a.example/cron/runs/01-ab");
         assert_eq!(link(r#"{"job": "a/b <@c>"}"#), "https://a.example/cron/jobs/a%2Fb%20%3C%40c%3E");
     }

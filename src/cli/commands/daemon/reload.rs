@@ -38,7 +38,9 @@ impl LoadedJobs {
         }
     }
 
-    fn replace(&self, loaded: Loaded, settings: &Settings) -> Arc<JobSet> {
+    fn replace(&self, mut loaded: Loaded, settings: &Settings) -> Arc<JobSet> {
+        // The daemon stays in its cluster until it restarts.
+        loaded.reloadable.cluster.clone_from(&settings.database.cluster);
         self.is_watching.set(loaded.reloadable.watch);
         self.record.send_replace(LoadRecord::new(settings, &loaded));
         let job_set = Arc::new(JobSet::from_loaded(loaded));
