@@ -1,1 +1,22 @@
--- Mutes and reminders.
+-- The job's problems are not alerted before this time.
+ALTER TABLE jobs ADD COLUMN muted_until timestamptz;
+ALTER TABLE jobs ADD COLUMN muted_by text;
+ALTER TABLE jobs ADD COLUMN muted_reason text;
+
+-- Equals schedule_digest if all of the host's files were valid, so that a missing job was removed on purpose.
+ALTER TABLE host_jobs ADD COLUMN complete_digest text;
+
+-- As in `notifications`.
+ALTER TABLE incidents ADD COLUMN job text NOT NULL DEFAULT '(cluster)';
+ALTER TABLE incidents ADD COLUMN target text NOT NULL DEFAULT '';
+-- The ID of the latest alert or reminder.
+ALTER TABLE incidents ADD COLUMN alert_id text NOT NULL DEFAULT '';
+-- 'recovery' if that waits for a host that has the destination.
+ALTER TABLE incidents ADD COLUMN event text NOT NULL DEFAULT '';
+ALTER TABLE incidents ADD COLUMN raised_at timestamptz;
+-- When an alert or reminder was last queued. NULL if a mute has held back all of them.
+ALTER TABLE incidents ADD COLUMN sent_at timestamptz;
+-- Whether the alert waits for the end of a mute.
+ALTER TABLE incidents ADD COLUMN is_held boolean NOT NULL DEFAULT false;
+-- NULL if the destination does not select the event of a job's alert.
+ALTER TABLE incidents ADD COLUMN payload text;

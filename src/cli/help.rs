@@ -9,7 +9,7 @@ const GROUPS: [(&str, &[&str]); 5] = [
     ("Set up", &["demo", "check", "next", "forecast", "import", "doctor", "selftest"]),
     ("Run", &["daemon", "lock", "run", "env"]),
     ("Inspect", &["status", "jobs", "runs", "logs", "why", "locks", "contention"]),
-    ("Control", &["trigger", "rerun", "cancel", "pause", "resume", "hosts", "notify"]),
+    ("Control", &["trigger", "rerun", "cancel", "pause", "resume", "mute", "unmute", "hosts", "notify"]),
     ("Maintain", &["migrate", "completions"]),
 ];
 

@@ -177,8 +177,9 @@ pub(crate) fn problems(status: &ClusterStatus, inputs: &HealthInputs, now: DateT
     let needs_attention =
         |problem: &Problem| problem.kind == Kind::TooLong || !problem.finding.job.as_deref().is_some_and(is_suspended);
     of_jobs.retain(needs_attention);
+    let muted: HashSet<_> = inputs.mutes.iter().map(|mute| mute.job.as_str()).collect();
     for blocked in inputs.blocked.iter().filter(|blocked| !is_suspended(&blocked.job)) {
-        let cause = failed_upstream(blocked).filter(|cause| !is_suspended(cause));
+        let cause = failed_upstream(blocked).filter(|cause| !is_suspended(cause) && !muted.contains(cause));
         of_jobs.extend(cause.map(|cause| chains::problem(blocked, cause)));
     }
     // A job for each host is not held up on a host without a daemon.
@@ -190,6 +191,7 @@ pub(crate) fn problems(status: &ClusterStatus, inputs: &HealthInputs, now: DateT
     }
     of_jobs.extend(pauses::problems(inputs));
     of_jobs.extend(notifications::problems(&inputs.undelivered, now));
+    of_jobs.retain(|problem| problem.finding.job.as_deref().is_none_or(|job| !muted.contains(job)));
     with(cluster::problems(status, inputs.full_disk.as_deref(), now), of_jobs)
 }
 

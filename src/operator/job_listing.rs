@@ -17,6 +17,7 @@ use super::history::open_runs;
 use super::pause::{next_outside_pauses, planned_for};
 use super::{millis, timestamp};
 use crate::job::{Accepts, JobName, Parameter, TypedJob};
+use crate::store::outbox::Mute;
 use crate::store::pause_windows::PauseWindow;
 use crate::store::{Extensions, PausedJob, SharedStore, StoreError};
 use crate::trigger::RunState;
@@ -26,6 +27,7 @@ pub(crate) struct ListedJob {
     pub name: JobName,
     pub definition: Option<Arc<TypedJob>>,
     pub pause: Option<PausedJob>,
+    pub mute: Option<Mute>,
     pub planned_pauses: Vec<PauseWindow>,
     /// The number of claimed and running runs.
     pub running: usize,
@@ -56,6 +58,8 @@ pub(crate) async fn read_jobs(
     let mut latest = read_latest(store, names, now).await?;
     let definitions: BTreeMap<_, _> = local.iter().map(|job| (&job.name, job)).collect();
     let mut paused: HashMap<_, _> = paused.into_iter().map(|pause| (pause.job.clone(), pause)).collect();
+    let mutes = Extensions::of(store).outbox().mutes().await?;
+    let mut mutes: HashMap<_, _> = mutes.into_iter().map(|mute| (mute.job.clone(), mute)).collect();
     let mut counts: HashMap<(&str, bool), usize> = HashMap::new();
     for run in &open {
         *counts.entry((&run.job, run.state == RunState::Waiting)).or_default() += 1;
@@ -64,6 +68,7 @@ pub(crate) async fn read_jobs(
         name: name.clone(),
         definition: definitions.get(name).map(|job| Arc::clone(job)),
         pause: paused.remove(name.as_str()),
+        mute: mutes.remove(name.as_str()),
         planned_pauses: planned_for(&windows, name.as_str()).cloned().collect(),
         running: counts.get(&(name.as_str(), false)).copied().unwrap_or_default(),
         waiting: counts.get(&(name.as_str(), true)).copied().unwrap_or_default(),
@@ -108,6 +113,10 @@ impl ListedJob {
             paused_by: pause.and_then(|pause| pause.by.clone()),
             paused_reason: pause.and_then(|pause| pause.reason.clone()),
             planned_pauses: self.planned_pauses.iter().map(PlannedPauseJson::from).collect(),
+            muted: self.mute.is_some(),
+            muted_until: self.mute.as_ref().map(|mute| timestamp::json(mute.until)),
+            muted_by: self.mute.as_ref().map(|mute| mute.by.clone()),
+            muted_reason: self.mute.as_ref().and_then(|mute| mute.reason.clone()),
             last_run: self.latest.run.as_ref().and_then(Line::run).map(RunJson::from),
             last_trigger: self.latest.trigger.as_ref().map(EntryJson::from),
             configured: job.is_some(),
@@ -147,6 +156,11 @@ pub(crate) struct JobJson {
     paused_reason: Option<String>,
     /// The pauses and maintenance windows that have not started, earliest first.
     planned_pauses: Vec<PlannedPauseJson>,
+    /// Whether the job's problems are kept from alerts and from the cluster's health.
+    muted: bool,
+    muted_until: Option<String>,
+    muted_by: Option<String>,
+    muted_reason: Option<String>,
     /// The last run for the latest scheduled time, without its output. A withdrawn request does not count.
     last_run: Option<RunJson>,
     /// The latest trigger that has ended: a run without its output, missed triggers or one that an upstream job blocks.

@@ -28,6 +28,7 @@ pub(crate) mod job_lookup;
 pub(crate) mod load_record;
 pub(crate) mod lock_listing;
 pub mod manual_run;
+pub(crate) mod mute;
 pub mod overdue;
 pub mod pause;
 pub(crate) mod redaction;

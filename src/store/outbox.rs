@@ -6,6 +6,8 @@
 //!
 //! The types are `pub` only because [`Notices::outbox`](super::Notices::outbox) mentions them. They are not exported.
 
+mod incidents;
+mod mutes;
 mod queries;
 
 use std::time::Duration;
@@ -13,6 +15,8 @@ use std::time::Duration;
 use async_trait::async_trait;
 use chrono::{DateTime, Utc};
 
+pub(crate) use self::incidents::{Cause, IncidentRow, Incidents, Unrecorded};
+pub(crate) use self::mutes::{Mute, Mutes};
 use super::StoreError;
 use crate::trigger::Target;
 
@@ -118,7 +122,7 @@ pub struct OpenIncident {
 
 /// Every method is safe to repeat.
 #[async_trait]
-pub trait Outbox: Send + Sync {
+pub trait Outbox: Incidents + Mutes {
     /// Has the outcomes of these jobs queued from now on. Each entry has the job's name, the digest of its definition
     /// and whether every success is needed.
     async fn subscribe(&self, jobs: &[(&str, &str, bool)]) -> Result<(), StoreError>;
@@ -129,7 +133,7 @@ pub trait Outbox: Send + Sync {
     /// Returns the time of the oldest heartbeat of a daemon without a successor, or `None` if an incident is open.
     async fn quiet_since(&self) -> Result<Option<DateTime<Utc>>, StoreError>;
 
-    /// Returns the open incidents, ordered by name.
+    /// Returns the open incidents of the cluster, ordered by name.
     async fn open_incidents(&self) -> Result<Vec<OpenIncident>, StoreError>;
 
     /// Opens or closes an incident for the notification's destination, and returns whether this call did. Only then,
@@ -143,7 +147,12 @@ pub trait Outbox: Send + Sync {
     ) -> Result<bool, StoreError>;
 
     /// Returns the first row of every queue. A row that was written while the clock was ahead is due.
-    async fn queue_heads(&self) -> Result<Vec<QueueHead>, StoreError>;
+    async fn queue_heads(&self) -> Result<Vec<QueueHead>, StoreError> {
+        Ok(self.poll_outbox().await?.0)
+    }
+
+    /// Returns [`Self::queue_heads`], and whether any incident is open.
+    async fn poll_outbox(&self) -> Result<(Vec<QueueHead>, bool), StoreError>;
 
     /// Begins the next try. Returns `None` if another host has begun it. The row is due again when the lease ends.
     async fn lease(&self, head: &QueueHead, lease: Duration) -> Result<Option<Leased>, StoreError>;

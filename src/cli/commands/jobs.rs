@@ -16,6 +16,7 @@ use crate::operator::history::line::Line;
 use crate::operator::history::{Entry, entries, newest, range_state};
 use crate::operator::job_definition::describe_definition;
 use crate::operator::job_listing::{ListedJob, current_names};
+use crate::operator::mute::describe_mute;
 use crate::operator::run_details::name_downtimes;
 use crate::store::{PausedJob, RunFilter};
 
@@ -78,7 +79,7 @@ impl Jobs {
 fn cells(job: &ListedJob, now: DateTime<Utc>) -> Vec<String> {
     vec![
         job.name.to_string(),
-        job.state().to_owned(),
+        if job.mute.is_some() { format!("{}, muted", job.state()) } else { job.state().to_owned() },
         last_trigger(job, now).unwrap_or_default(),
         job.next_start(now).map(timestamp::display).unwrap_or_default(),
         job.definition.as_ref().map_or_else(|| NOT_CONFIGURED.to_owned(), |job| job.describe_schedule()),
@@ -98,6 +99,7 @@ fn details(job: &ListedJob, now: DateTime<Utc>) -> String {
         ("job", Some(job.name.to_string())),
         ("state", Some(job.state().to_owned())),
         ("paused", job.pause.as_ref().map(describe_pause)),
+        ("muted", job.mute.as_ref().map(describe_mute)),
         ("last trigger", last_trigger(job, now)),
         ("next", job.next_start(now).map(|at| time_with_age(at, now))),
     ];

@@ -21,6 +21,7 @@ mod locks;
 mod logs;
 mod man;
 mod migrate;
+mod mute;
 mod next;
 mod notify;
 mod pause;
@@ -127,6 +128,10 @@ enum Command {
     Pause(pause::Pause),
     /// Resume a job. Runs due during the pause are not made up
     Resume(resume::Resume),
+    /// Silence a job's alerts for a time. It keeps running
+    Mute(mute::Mute),
+    /// End a job's mute early
+    Unmute(mute::Unmute),
     /// List the hosts, or drain one so that it starts no new runs
     Hosts(hosts::Hosts),
     /// Test a webhook, or discard undelivered notifications
@@ -173,6 +178,8 @@ impl Arguments {
             Command::Rerun(rerun) => rerun.run(&path),
             Command::Pause(pause) => pause.run(&path),
             Command::Resume(resume) => resume.run(&path),
+            Command::Mute(mute) => mute.run(&path),
+            Command::Unmute(unmute) => unmute.run(&path),
             Command::Doctor(doctor) => doctor.run(&path),
             Command::Selftest(selftest) => return selftest.run(&path),
             Command::Migrate(migrate) => migrate.run(&path),

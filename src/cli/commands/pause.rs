@@ -51,7 +51,7 @@ fn check_time(text: &str) -> Result<String, String> {
     instant::parse(text).map(|_| text.to_owned())
 }
 
-fn check_duration(text: &str) -> Result<String, String> {
+pub(super) fn check_duration(text: &str) -> Result<String, String> {
     pause::parse_duration(text).map(|_| text.to_owned())
 }
 

@@ -59,7 +59,7 @@ pub static HTTP: Keys =
 
 pub static NOTIFY: Keys = Keys {
     context: "in a [notify.NAME] table",
-    known: &["url", "url_file", "headers", "headers_file", "events", "body", "bodies"],
+    known: &["url", "url_file", "headers", "headers_file", "events", "body", "bodies", "remind_every"],
 };
 
 /// The keys of a job and of `[defaults]`.

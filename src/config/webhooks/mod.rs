@@ -7,6 +7,7 @@ mod destination;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Duration;
 
 use super::document::{Field, InvalidValue, Located, Location, NOTIFY, Section, Value, all, find_expansion};
 use super::problem::{Problem, Scope};
@@ -76,6 +77,7 @@ impl WebhookTables {
         let events = section.field("events", read_events);
         let body = section.field("body", read_body);
         let bodies = section.field("bodies", read_bodies);
+        let remind_every = section.field("remind_every", |value| value.duration(Duration::from_secs(1)));
         if url.is_absent() && url_file.is_absent() {
             section.push(section.location().missing_key("url", "Set `url = \"https://HOST/PATH\"` or `url_file`."));
         } else if let (false, Some(file)) = (url.is_absent(), url_file.located()) {
@@ -96,6 +98,7 @@ impl WebhookTables {
             events: events.value().unwrap_or_else(default_events),
             body: body.value(),
             bodies: bodies.value().unwrap_or_default(),
+            remind_every: remind_every.value(),
         })
     }
 

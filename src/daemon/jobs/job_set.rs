@@ -23,6 +23,7 @@ pub struct JobSet {
     pub(crate) settings: ReloadableSettings,
     /// Why [`Self::new`] left jobs out.
     undecodable: Vec<UndecodableJob>,
+    has_invalid_files: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -53,8 +54,9 @@ impl JobSet {
 
     pub(crate) fn from_loaded(loaded: Loaded) -> Self {
         let (digest, settings) = (loaded.schedule_digest().to_string(), loaded.reloadable.clone());
+        let has_invalid_files = !loaded.problems.is_empty();
         let jobs = loaded.into_typed_jobs().map(|(job, digest)| (job, digest.to_string()));
-        Self { settings, ..Self::new_typed(jobs, digest) }
+        Self { settings, has_invalid_files, ..Self::new_typed(jobs, digest) }
     }
 
     fn new_typed(jobs: impl IntoIterator<Item = (Arc<TypedJob>, String)>, digest: String) -> Self {
@@ -67,6 +69,11 @@ impl JobSet {
             }
         }
         Self { jobs, downstream, digest, ..Self::default() }
+    }
+
+    /// Returns the digest, unless invalid definitions may have been left out.
+    pub(crate) fn complete_digest(&self) -> Option<&str> {
+        (!self.has_invalid_files && self.undecodable.is_empty()).then_some(&self.digest)
     }
 
     /// Logs each job that was left out, and returns their number.

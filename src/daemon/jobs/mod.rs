@@ -7,6 +7,7 @@ mod definition_history;
 mod job_set;
 mod registration;
 mod registry;
+mod stand_in;
 mod time_zones;
 
 #[cfg(test)]

@@ -60,6 +60,7 @@ impl Registrar {
         record_passed_times(extensions.alerts(), new, host, self.ctx.clock.now(), known_for).await?;
         let outlines = new.names().filter_map(|name| Some((name.to_string(), JobOutline::of(new.find_typed(name)?))));
         extensions.health().set_host_jobs(&host.name, &new.digest, &outlines.collect()).await?;
+        extensions.outbox().set_complete_digest(&host.name, new.complete_digest()).await?;
         self.db.store.watch(&new.watched(host)).await?;
         // The arguments above take megabytes for thousands of jobs.
         shim::trim_heap();

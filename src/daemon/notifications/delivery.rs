@@ -8,6 +8,7 @@ use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep};
 
+use super::orphans::forward;
 use super::outcome::{ENDS_OVERDUE, parse_outcome};
 use super::sink::OutboxSink;
 use super::turn::{RETRY_PERIOD, Rank, retry_delay, wait_for_turn};
@@ -36,6 +37,9 @@ const MAX_CONCURRENT_OUTCOMES: usize = 2;
 /// How long an upgrade waits for a try that it may interrupt.
 const UPGRADE_GRACE: Duration = Duration::from_secs(2);
 
+/// How long a host that is restarting keeps the notifications that only it can deliver, unless `alert_after` is shorter.
+const RESTART_GRACE: Duration = Duration::from_secs(60);
+
 const MAX_ERROR_CHARS: usize = 300;
 
 pub(crate) struct Deliveries {
@@ -61,6 +65,8 @@ pub(super) enum Action {
     Log(Arc<TypedJob>),
     Run(Arc<TypedJob>, AlertEvent),
     Post(Arc<Webhook>),
+    /// Pass the notification to this stand-in, because no live daemon has its job.
+    Forward(Arc<TypedJob>, AlertEvent),
     /// The outcome of a job that no longer has notifications.
     Drop,
     /// The job or the destination is unknown here.
@@ -75,13 +81,11 @@ enum Tried {
 
 impl Deliveries {
     /// Returns what to do with a row, and how long to wait first.
-    pub(super) fn plan(&self, head: &QueueHead, peers: &[Peer]) -> (Action, Duration) {
+    pub(super) fn plan(&self, head: &QueueHead, peers: &[Peer], is_orphan: bool) -> (Action, Duration) {
         let (action, own, target) = (self.action(head), &self.ctx.host, head.target.as_str());
         let ran_on = |name: &str| head.host.as_deref() == Some(name);
         let rank = match &action {
-            Action::Abandon => {
-                return (action, RETRY_PERIOD.saturating_sub(head.age).max(wait_for_turn(head, Rank::LastResort)));
-            }
+            Action::Abandon => return self.plan_fallback(head, is_orphan),
             Action::Drop => Rank::LastResort,
             _ if ran_on(own.name.as_str()) || target == own.name.as_str() => Rank::First,
             // The command of a per-host job may act on the host that runs it.
@@ -94,8 +98,46 @@ impl Deliveries {
             _ if peers.iter().any(|peer| ran_on(peer.host.name.as_str())) => Rank::AfterItsHost,
             _ => Rank::First,
         };
+        (action, self.wait(head, rank))
+    }
+
+    fn wait(&self, head: &QueueHead, rank: Rank) -> Duration {
         let closed_for = self.gate(&head.destination).closed_until.saturating_duration_since(Instant::now());
-        (action, wait_for_turn(head, rank).max(closed_for))
+        wait_for_turn(head, rank).max(closed_for)
+    }
+
+    /// Plans a row whose job is unknown here, or does not list the destination. A host that has both goes first.
+    fn plan_fallback(&self, head: &QueueHead, is_orphan: bool) -> (Action, Duration) {
+        let action = self.fallback(head, is_orphan).unwrap_or(Action::Abandon);
+        let (min_age, rank) = match action {
+            Action::Abandon => (RETRY_PERIOD, Rank::LastResort),
+            Action::Forward(..) => (self.jobs.current().settings.alerts.after.min(RESTART_GRACE), Rank::AfterItsHost),
+            _ => (Duration::ZERO, Rank::AfterItsHost),
+        };
+        (action, self.wait(head, rank).max(min_age.saturating_sub(head.age)))
+    }
+
+    fn fallback(&self, head: &QueueHead, is_orphan: bool) -> Option<Action> {
+        let (jobs, event) = (self.jobs.current(), AlertEvent::parse(&head.event));
+        if let Destination::Webhook(name) = &head.destination
+            && let Some(webhook) = jobs.settings.webhooks.get(name)
+            && (is_orphan || event == Some(AlertEvent::Recovery) || jobs.settings.alerts.notify.contains(name))
+        {
+            return Some(Action::Post(webhook.clone()));
+        }
+        let stand_in = jobs.stand_in(&JobName::new(&head.job).ok().filter(|_| is_orphan)?)?;
+        match head.destination {
+            Destination::Undecided => Some(Action::Decide(stand_in)),
+            Destination::Log => Some(Action::Log(stand_in)),
+            Destination::Command | Destination::Webhook(_) => Some(Action::Forward(stand_in, event?)),
+            Destination::Unknown(_) => None,
+        }
+    }
+
+    /// Returns the job, or its last definition if it ran here before a reload removed it.
+    pub(super) fn definition(&self, name: &JobName) -> Option<Arc<TypedJob>> {
+        let removed = || self.notifier.outbox_signal()?.last_definitions.lock().get(name).cloned();
+        self.jobs.current().find_typed(name).cloned().or_else(removed)
     }
 
     fn action(&self, head: &QueueHead) -> Action {
@@ -105,8 +147,7 @@ impl Deliveries {
             return post(webhook);
         }
         let Ok(name) = JobName::new(&head.job) else { return Action::Abandon };
-        let removed = || self.notifier.outbox_signal()?.last_definitions.lock().get(&name).cloned();
-        let Some(job) = jobs.find_typed(&name).cloned().or_else(removed) else { return Action::Abandon };
+        let Some(job) = self.definition(&name) else { return Action::Abandon };
         match (&head.destination, AlertEvent::parse(&head.event)) {
             (Destination::Undecided, _) if job.has_alerts() => Action::Decide(job),
             (Destination::Undecided, _) => Action::Drop,
@@ -252,6 +293,11 @@ impl Deliveries {
                     failed(DeliveryError { message: format!("webhook {}: {}", webhook.name, error.message), ..error })
                 }
             },
+            Action::Forward(job, event) => {
+                let jobs = self.jobs.current();
+                forward(&OutboxSink { outbox, job, webhooks: &jobs.settings.webhooks }, head, *event, stored).await?;
+                Tried::Done
+            }
             Action::Drop => Tried::Done,
             Action::Abandon => Tried::Failed("no running daemon has this job and destination".to_owned().into()),
         })

@@ -15,7 +15,7 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep};
 
-use super::incident::Incident;
+use super::incident::{ClusterAlert, Incident};
 use super::turn::retry_delay;
 use crate::clock::human;
 use crate::config::ReloadableSettings;
@@ -34,6 +34,32 @@ struct State {
     /// For each open incident, the webhooks that were told, and what.
     open: BTreeMap<String, BTreeMap<String, String>>,
     queue: Vec<Queued>,
+    /// For each open incident, when each webhook with `remind_every` last got it.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    sent_at: BTreeMap<String, BTreeMap<String, DateTime<Utc>>>,
+}
+
+impl State {
+    /// Queues the reminders that are due, unless a webhook has undelivered alerts. Returns whether the state has changed.
+    fn remind(&mut self, incident: Incident<'_>, reason: &str, settings: &ReloadableSettings) -> bool {
+        let (now, mut has_changed) = (Utc::now(), false);
+        for webhook in settings.alerts.notify.iter().filter_map(|name| settings.webhooks.get(name)) {
+            let Some(interval) = webhook.remind_every else { continue };
+            let sent_at = self.sent_at.entry(incident.name()).or_default();
+            let is_recent = |at: &DateTime<Utc>| (now - *at).to_std().is_ok_and(|elapsed| elapsed < interval);
+            if sent_at.get(&webhook.name).is_some_and(is_recent) {
+                continue;
+            }
+            has_changed = true;
+            let is_repeat = sent_at.insert(webhook.name.clone(), now).is_some();
+            let mut alert = incident.begins(reason);
+            if is_repeat && webhook.wants(alert.event) && self.queue.iter().all(|it| it.webhook != webhook.name) {
+                alert.payload["text"] = format!("Reminder: {}", alert.text).into();
+                self.queue.push(Queued::new(&webhook.name, &alert));
+            }
+        }
+        has_changed
+    }
 }
 
 #[derive(Clone, Serialize, Deserialize)]
@@ -46,6 +72,19 @@ struct Queued {
     tries: i64,
     #[serde(skip)]
     due_at: Option<Instant>,
+}
+
+impl Queued {
+    fn new(webhook: &str, alert: &ClusterAlert) -> Self {
+        Self {
+            webhook: webhook.to_owned(),
+            event: alert.event.as_str().to_owned(),
+            payload: alert.payload.to_string(),
+            queued_at: Utc::now(),
+            tries: 0,
+            due_at: None,
+        }
+    }
 }
 
 pub(crate) struct LocalAlerts {
@@ -96,39 +135,41 @@ impl LocalAlerts {
         while self.deliver(settings, is_usable).await {}
     }
 
-    /// Queues a problem for the webhooks that have not had it, and a recovery for all that have.
+    /// Records that a problem lasts, or with `None` that it does not.
     async fn set(&self, incident: Incident<'_>, reason: Option<&str>, settings: &ReloadableSettings) {
-        {
-            let State { open, queue } = &mut *self.state.lock();
-            let names: Vec<String> = match reason {
-                Some(reason) => {
-                    // Invalid files do more harm after a restart, but an outage is the same however long it lasts.
-                    let news = if matches!(incident, Incident::Config(_)) { reason } else { "" };
-                    let told = open.entry(incident.name()).or_default();
-                    let mut names = Vec::from_iter(settings.alerts.notify.iter().cloned());
-                    names.retain(|name| {
-                        settings.webhooks.contains_key(name)
-                            && told.insert(name.clone(), news.to_owned()).as_deref() != Some(news)
-                    });
-                    names
-                }
-                None => open.remove(&incident.name()).unwrap_or_default().into_keys().collect(),
-            };
-            if names.is_empty() {
-                return;
-            }
-            let alert = reason.map_or_else(|| incident.ends(), |reason| incident.begins(reason));
-            let is_wanted = |name: &&String| settings.webhooks.get(*name).is_some_and(|it| it.wants(alert.event));
-            queue.extend(names.iter().filter(is_wanted).map(|name| Queued {
-                webhook: name.clone(),
-                event: alert.event.as_str().to_owned(),
-                payload: alert.payload.to_string(),
-                queued_at: Utc::now(),
-                tries: 0,
-                due_at: None,
-            }));
+        let is_news = self.queue_news(incident, reason, settings);
+        let has_reminded = reason.is_some_and(|reason| self.state.lock().remind(incident, reason, settings));
+        if is_news || has_reminded {
+            self.save().await;
         }
-        self.save().await;
+    }
+
+    /// Queues a problem for the webhooks that have not had it, and a recovery for all that have. Returns whether there
+    /// were any.
+    fn queue_news(&self, incident: Incident<'_>, reason: Option<&str>, settings: &ReloadableSettings) -> bool {
+        let State { open, queue, sent_at } = &mut *self.state.lock();
+        let names: Vec<String> = match reason {
+            Some(reason) => {
+                // Invalid files do more harm after a restart, but an outage is the same however long it lasts.
+                let news = if matches!(incident, Incident::Config(_)) { reason } else { "" };
+                let told = open.entry(incident.name()).or_default();
+                let mut names = Vec::from_iter(settings.alerts.notify.iter().cloned());
+                names.retain(|name| {
+                    settings.webhooks.contains_key(name)
+                        && told.insert(name.clone(), news.to_owned()).as_deref() != Some(news)
+                });
+                names
+            }
+            None => open.remove(&incident.name()).unwrap_or_default().into_keys().collect(),
+        };
+        if names.is_empty() {
+            return false;
+        }
+        sent_at.remove(&incident.name());
+        let alert = reason.map_or_else(|| incident.ends(), |reason| incident.begins(reason));
+        let is_wanted = |name: &&String| settings.webhooks.get(*name).is_some_and(|it| it.wants(alert.event));
+        queue.extend(names.iter().filter(is_wanted).map(|name| Queued::new(name, &alert)));
+        true
     }
 
     /// Tries the first alert of each webhook, if it is due and selected. Returns whether one has left the queue.

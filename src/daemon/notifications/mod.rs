@@ -4,13 +4,16 @@
 //! handles it under a lease. A row leaves its queue only after it was handled, so a crash repeats it but cannot lose it.
 //! `watchdog.rs` queues the alerts that no outcome causes: overdue jobs and runs that take too long.
 //! `cluster_watch.rs` queues those about the cluster, except for the ones that `local.rs` sends without the database.
+//! `review/` follows up on the incidents that are open.
 
 mod cluster_watch;
 mod delivery;
 mod incident;
 mod local;
+mod orphans;
 mod outcome;
 mod passed;
+mod review;
 mod sink;
 mod turn;
 mod watchdog;
@@ -19,14 +22,14 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::sync::Mutex;
+use tokio::sync::{Mutex, Notify};
 use tokio::task::{Id, JoinSet};
 use tokio::time::{Instant, sleep};
 
 use super::jobs::JobSet;
 use crate::job::{AlertEvent, TypedJob};
 use crate::store::StoreError;
-use crate::store::outbox::{Outbox, QueueHead};
+use crate::store::outbox::Outbox;
 pub(crate) use cluster_watch::ClusterWatch;
 pub(crate) use delivery::Deliveries;
 pub(crate) use local::LocalAlerts;
@@ -60,6 +63,7 @@ pub(crate) struct OutboxWorker {
     deliveries: Arc<Deliveries>,
     /// Kept here so that tries in progress continue from [`Self::run`] to [`Self::flush`].
     active: Mutex<ActiveRows>,
+    incident_seen: Notify,
 }
 
 /// One task for each row that this host is handling or waiting to handle.
@@ -86,7 +90,7 @@ impl ActiveRows {
 
 impl OutboxWorker {
     pub(crate) fn new(deliveries: Deliveries) -> Self {
-        Self { deliveries: Arc::new(deliveries), active: Mutex::default() }
+        Self { deliveries: Arc::new(deliveries), active: Mutex::default(), incident_seen: Notify::new() }
     }
 
     pub(crate) fn is_running_commands(&self) -> bool {
@@ -95,6 +99,11 @@ impl OutboxWorker {
 
     /// Serves the outbox until dropped. Cancel safe.
     pub(crate) async fn run(&self) {
+        let review = review::Review { deliveries: &self.deliveries, incident_seen: &self.incident_seen };
+        tokio::join!(self.serve(), review.run());
+    }
+
+    async fn serve(&self) {
         let Deliveries { db, jobs, notifier, .. } = &*self.deliveries;
         let (outbox, Some(signal)) = (db.extensions().outbox(), notifier.outbox_signal()) else { return };
         let (mut active, mut reloads, mut pruned_at) = (self.active.lock().await, jobs.watch(), Instant::now());
@@ -152,10 +161,15 @@ impl OutboxWorker {
 
     /// Starts a task for each row whose turn has come, and returns the time until the next turn.
     async fn start_due(&self, outbox: &dyn Outbox, active: &mut ActiveRows) -> Option<Duration> {
-        let Deliveries { db, notifier, .. } = &*self.deliveries;
+        let Deliveries { db, jobs, notifier, .. } = &*self.deliveries;
         db.health.on_error(outcome::queue_unqueued(outbox, notifier.outbox_signal()?).await)?;
-        let mut heads: Vec<QueueHead> = db.health.on_error(outbox.queue_heads().await)?;
+        let (mut heads, has_incidents) = db.health.on_error(outbox.poll_outbox().await)?;
+        if has_incidents {
+            self.incident_seen.notify_one();
+        }
         heads.retain(|head| !active.by_seq.contains_key(&head.seq));
+        let names = heads.iter().map(|head| head.job.as_str()).collect();
+        let orphans = db.health.on_error(orphans::find_orphans(outbox, &jobs.current(), names).await)?;
         // Hosts that work through the same backlog then rarely compete for a row.
         fastrand::shuffle(&mut heads);
         let (peers, mut next_turn) = (self.deliveries.membership.live(), None::<Duration>);
@@ -164,7 +178,7 @@ impl OutboxWorker {
             if active.reloaded_at.is_some_and(|at| at.elapsed() < head.since_try) {
                 head.due_in = head.due_in.min(delivery::lease_for(&head.destination).saturating_sub(head.since_try));
             }
-            let (action, wait) = self.deliveries.plan(&head, &peers);
+            let (action, wait) = self.deliveries.plan(&head, &peers, orphans.contains(&head.job));
             if wait.is_zero() {
                 let seq = head.seq;
                 active.by_seq.insert(seq, active.tasks.spawn(self.deliveries.clone().handle(head, action)).id());

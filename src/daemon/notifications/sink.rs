@@ -1,4 +1,6 @@
-//! Queues a job's notifications for each of its destinations.
+//! Queues a job's notifications for each of its destinations, and records its incidents.
+//!
+//! The problems of a muted job are only recorded. `review/` sends those that outlast the mute.
 
 use std::time::Duration;
 
@@ -7,6 +9,7 @@ use crate::job::{AlertEvent, TypedJob};
 use crate::run::{Alert, AlertSink};
 use crate::store::StoreError;
 use crate::store::outbox::{Destination, NewNotification, Outbox};
+use crate::trigger::Target;
 
 pub(in crate::daemon) struct OutboxSink<'a> {
     pub outbox: &'a dyn Outbox,
@@ -14,14 +17,93 @@ pub(in crate::daemon) struct OutboxSink<'a> {
     pub webhooks: &'a Webhooks,
 }
 
+/// The name of a job's rows in `incidents`. The last slash is always present, because a job's name can have one too.
+pub(super) fn incident_name(job: &str, target: &Target) -> String {
+    format!("job/{job}/{}", target.as_str())
+}
+
+/// Whether a problem concerns one run and has no recovery.
+pub(super) fn concerns_one_run(event: AlertEvent) -> bool {
+    matches!(event, AlertEvent::TooLong | AlertEvent::TooShort | AlertEvent::OnStopFailed)
+}
+
+/// Returns the job's destinations, whichever events they select.
+pub(super) fn destinations(job: &TypedJob) -> Vec<Destination> {
+    let command = job.command_for(AlertEvent::Failure).or_else(|| job.command_for(AlertEvent::Recovery));
+    job.keys().notify.iter().cloned().map(Destination::Webhook).chain(command.map(|_| Destination::Command)).collect()
+}
+
+/// Returns whether a destination selects an event, or `None` if this host does not know the destination.
+pub(super) fn selects(
+    destination: &Destination,
+    event: AlertEvent,
+    job: Option<&TypedJob>,
+    webhooks: &Webhooks,
+) -> Option<bool> {
+    match destination {
+        Destination::Webhook(name) => Some(webhooks.get(name)?.wants(event)),
+        Destination::Command => job.filter(|job| job.notices.is_some()).map(|job| job.command_for(event).is_some()),
+        _ => None,
+    }
+}
+
 impl OutboxSink<'_> {
-    fn destinations(&self, event: AlertEvent) -> Vec<Destination> {
-        let mut names = self.job.keys().notify.clone();
-        names.retain(|name| self.webhooks.get(name).is_some_and(|webhook| webhook.wants(event)));
-        let command = self.job.command_for(event).map(|_| Destination::Command);
-        // The other events already have their own log entries.
-        let log = matches!(event, AlertEvent::TooLong | AlertEvent::TooShort).then_some(Destination::Log);
-        names.into_iter().map(Destination::Webhook).chain(command).chain(log).collect()
+    fn selects(&self, destination: &Destination, event: AlertEvent) -> Option<bool> {
+        selects(destination, event, Some(self.job), self.webhooks)
+    }
+
+    async fn enqueue(
+        &self,
+        event: AlertEvent,
+        alert: &NewNotification<'_>,
+        destinations: &[Destination],
+    ) -> Result<(), StoreError> {
+        for destination in destinations {
+            if self.selects(destination, event) == Some(true) {
+                self.outbox.enqueue(&NewNotification { destination, ..*alert }).await?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn raise(&self, event: AlertEvent, alert: &NewNotification<'_>, run: &str) -> Result<(), StoreError> {
+        let (destinations, is_muted) = (destinations(self.job), self.outbox.is_muted(&self.job.name).await?);
+        let name = match concerns_one_run(event) {
+            true if !is_muted => return self.enqueue(event, alert, &destinations).await,
+            true => format!("{}/{run}", alert.event),
+            false => incident_name(alert.job, alert.target),
+        };
+        for destination in &destinations {
+            let is_wanted = self.selects(destination, event) == Some(true);
+            self.outbox.raise(&name, &NewNotification { destination, ..*alert }, is_wanted, is_muted).await?;
+        }
+        Ok(())
+    }
+
+    /// Sends a recovery to the destinations that got the problem and to the job's current ones, unless a mute has hidden
+    /// the whole incident.
+    async fn recover(&self, recovery: &NewNotification<'_>) -> Result<(), StoreError> {
+        let name = incident_name(recovery.job, recovery.target);
+        let mut rows = self.outbox.incident_rows(Some(&name)).await?;
+        if rows.is_empty() || rows.iter().any(|row| row.since_sent.is_some()) {
+            let mut others = destinations(self.job);
+            others.retain(|destination| rows.iter().all(|row| row.destination != *destination));
+            self.enqueue(AlertEvent::Recovery, recovery, &others).await?;
+        }
+        while let Some(row) = rows.pop() {
+            let recovery = NewNotification { destination: &row.destination, ..*recovery };
+            let is_wanted =
+                row.since_sent.map_or(Some(false), |_| self.selects(&row.destination, AlertEvent::Recovery));
+            let Some(is_wanted) = is_wanted else {
+                self.outbox.defer_recovery(&row, &recovery).await?;
+                continue;
+            };
+            if !self.outbox.settle(&row, &recovery, is_wanted).await? {
+                // Another host has just sent a reminder or a held alert.
+                rows = self.outbox.incident_rows(Some(&name)).await?;
+            }
+        }
+        Ok(())
     }
 }
 
@@ -30,11 +112,23 @@ impl AlertSink for OutboxSink<'_> {
     const LEASE: Duration = Duration::from_secs(10);
 
     async fn accept(&self, alert: &Alert) -> Result<bool, StoreError> {
-        let Alert { id, event, target, host, payload } = alert;
-        for destination in &self.destinations(*event) {
-            let (job, event, payload, host) =
-                (self.job.name.as_str(), event.as_str(), &payload.to_string(), host.as_deref());
-            self.outbox.enqueue(&NewNotification { id, job, target, destination, event, payload, host }).await?;
+        let notification = NewNotification {
+            id: &alert.id,
+            job: self.job.name.as_str(),
+            target: &alert.target,
+            destination: &Destination::Log,
+            event: alert.event.as_str(),
+            payload: &alert.payload.to_string(),
+            host: alert.host.as_deref(),
+        };
+        match alert.event {
+            AlertEvent::Success => self.enqueue(alert.event, &notification, &destinations(self.job)).await?,
+            AlertEvent::Recovery => self.recover(&notification).await?,
+            problem => self.raise(problem, &notification, alert.payload["id"].as_str().unwrap_or_default()).await?,
+        }
+        // The other events already have their own log entries.
+        if matches!(alert.event, AlertEvent::TooLong | AlertEvent::TooShort) {
+            self.outbox.enqueue(&notification).await?;
         }
         Ok(true)
     }

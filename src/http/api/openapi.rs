@@ -24,6 +24,8 @@ use crate::http::problem::ProblemBody;
         super::v1::jobs::show_job,
         super::v1::jobs::pause_job,
         super::v1::jobs::resume_job,
+        super::v1::mutes::mute_job,
+        super::v1::mutes::unmute_job,
         super::v1::triggers::trigger_job,
         super::v1::triggers::rerun_run,
         super::v1::backfills::backfill_job,

@@ -17,12 +17,14 @@ use super::html::layout::redirect;
 use super::paths::local_path;
 use super::state::UiState;
 use super::viewer::Viewer;
+use crate::clock::months_warning;
 use crate::http::problem::Problem;
 use crate::job::JobName;
 use crate::lock::Resource;
 use crate::operator::history::run_by_id;
 use crate::operator::pause::{self, Outcome, PauseTimes};
-use crate::operator::{Refusal, cancel, held_locks, parse_reason, timestamp};
+use crate::operator::{Refusal, cancel, held_locks, mute, parse_reason, timestamp};
+use crate::store::outbox::Mute;
 use crate::store::{Cancel, Extensions, Forced, ForcedReleaseMode, PauseRequest, RunRow, StoreError};
 use crate::trigger::RunId;
 
@@ -83,6 +85,8 @@ pub async fn perform_action(
         "take-back" => submission.cancel_request().await,
         "pause" => submission.pause().await,
         "resume" => submission.resume().await,
+        "mute" => submission.mute().await,
+        "unmute" => submission.unmute().await,
         "end-window" => submission.end_window().await,
         "withdraw" => submission.withdraw().await,
         "release" => submission.release().await,
@@ -178,6 +182,21 @@ impl Submission<'_> {
     async fn resume(&self) -> Result<Success, ActionError> {
         let name = self.job()?;
         Ok(pause::resume_job(&self.ui.store, &name).await?.ok_or_else(|| unknown_job(&name))?.into())
+    }
+
+    async fn mute(&self) -> Result<Success, ActionError> {
+        let (name, store) = (self.job()?, &self.ui.store);
+        let now = store.job(&name).await?.ok_or_else(|| unknown_job(&name))?.now;
+        let until = self.required("duration", |text| pause::end_after(text, now))?;
+        let mute = Mute { job: name.to_string(), until, by: self.by.clone(), reason: self.reason()? };
+        let warning = self.fields.get("duration").and_then(months_warning).unwrap_or_default();
+        Ok((mute::mute_job(store, &mute).await? + &warning).into())
+    }
+
+    async fn unmute(&self) -> Result<Success, ActionError> {
+        let (name, store) = (self.job()?, &self.ui.store);
+        store.job(&name).await?.ok_or_else(|| unknown_job(&name))?;
+        Ok(mute::unmute_job(store, &name).await?.into())
     }
 
     async fn end_window(&self) -> Result<Success, ActionError> {

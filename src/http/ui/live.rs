@@ -94,6 +94,9 @@ impl Topic {
         for paused in situation.paused.iter().filter(|paused| is_covered(&paused.job, None)) {
             (&paused.job, paused.from, paused.until, &paused.reason).hash(&mut hasher);
         }
+        for mute in snapshot.jobs.mutes.iter().filter(|mute| is_covered(&mute.job, None)) {
+            (&mute.job, mute.until).hash(&mut hasher);
+        }
         let windows = snapshot.jobs.pause_windows.iter();
         windows
             .filter(|it| it.job.as_deref().is_none_or(|job| is_covered(job, None)))

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Duration;
 
 use serde_json::json;
 use url::Url;
@@ -31,6 +32,8 @@ pub(crate) struct Webhook {
     pub body: Option<BodyTemplate>,
     /// Templates that replace `body` for single events.
     pub bodies: BTreeMap<AlertEvent, BodyTemplate>,
+    /// How often an open incident is repeated.
+    pub remind_every: Option<Duration>,
 }
 
 pub(crate) enum UrlSource {
@@ -52,7 +55,7 @@ impl Webhook {
 
     /// Returns a text that changes with any setting. It contains secrets and must only be hashed.
     pub(crate) fn canonical_text(&self) -> String {
-        let Self { name, url, headers, headers_file, events, body, bodies } = self;
+        let Self { name, url, headers, headers_file, events, body, bodies, remind_every } = self;
         let url = match url {
             UrlSource::Inline(url) => url.as_str().into(),
             UrlSource::File(path) => path.to_string_lossy(),
@@ -67,6 +70,7 @@ impl Webhook {
         let mut text =
             json!([name, url, headers, headers_file, events, body.as_ref().map(BodyTemplate::as_secret)]).to_string();
         text.extend(bodies.iter().map(|(event, body)| json!([event.as_str(), body.as_secret()]).to_string()));
+        text.extend(remind_every.map(|interval| format!("remind_every={}", interval.as_millis())));
         text
     }
 }

@@ -13,7 +13,7 @@ use crate::operator::history::chain::Graph;
 use crate::operator::history::line::Line;
 use crate::operator::time_zones::host_versions;
 use crate::store::cleanups::OwedCleanup;
-use crate::store::outbox::Undelivered;
+use crate::store::outbox::{Mute, Undelivered};
 use crate::store::pause_windows::PauseWindow;
 use crate::store::{Attempt, Extensions, HostTzdata, MissedRow, RunRow, SharedStore, StoreError};
 use crate::trigger::RunState;
@@ -46,6 +46,7 @@ pub(crate) struct HealthInputs {
     /// The blocked triggers that are still a problem, one for each job.
     pub blocked: Vec<MissedRow>,
     pub undelivered: Vec<Undelivered>,
+    pub mutes: Vec<Mute>,
     pub cleanups: Vec<OwedCleanup>,
     /// The jobs' own pauses and the maintenance windows, in effect or planned.
     pub pause_windows: Vec<PauseWindow>,
@@ -101,6 +102,7 @@ impl HealthInputs {
             dependencies,
             blocked,
             undelivered: extensions.outbox().undelivered().await?,
+            mutes: extensions.outbox().mutes().await?,
             cleanups: extensions.cleanups().owed().await?,
             pause_windows: extensions.pause_windows().windows().await?,
             full_disk: records.full_disk(),

@@ -59,7 +59,7 @@ fn end_at(text: &str, zone: Tz, now: Time, start: Time) -> Result<Time, String> 
     if recurs { input.at(zone, start, TimeDirection::Future) } else { next }
 }
 
-fn end_after(text: &str, start: Time) -> Result<Time, String> {
+pub(crate) fn end_after(text: &str, start: Time) -> Result<Time, String> {
     let duration = TimeDelta::from_std(parse_duration(text)?).ok();
     duration.and_then(|duration| checked_add(start, duration)).ok_or_else(|| "the duration is too long".to_owned())
 }

@@ -10,7 +10,7 @@ use crate::operator::health::{Finding, Problem, Severity};
 use crate::operator::restored::highest_seen_token;
 use crate::operator::time_zones::TzdataReport;
 use crate::operator::{millis, timestamp};
-use crate::store::outbox::Undelivered;
+use crate::store::outbox::{Mute, Undelivered};
 use crate::store::{Disagreement, HostDrain, OpenStart, PausedJob, RunRow, Silence, TokenCounter};
 
 pub(crate) fn render(report: &Report) -> Vec<Value> {
@@ -23,6 +23,7 @@ pub(crate) fn render(report: &Report) -> Vec<Value> {
         .chain(status.overdue().map(overdue_json))
         .chain(report.inputs.undelivered.iter().map(undelivered_json))
         .chain(status.paused.iter().map(paused_json))
+        .chain(report.inputs.mutes.iter().map(mute_json))
         .chain(status.drains.iter().map(drain_json))
         .chain(status.disagreements.iter().map(disagreement_json))
         .chain(restore_json(&status.counter))
@@ -107,6 +108,16 @@ fn paused_json(paused: &PausedJob) -> Value {
         "until": paused.until.map(timestamp::json),
         "by": paused.by,
         "reason": paused.reason,
+    })
+}
+
+fn mute_json(mute: &Mute) -> Value {
+    json!({
+        "kind": "mute",
+        "job": mute.job,
+        "until": timestamp::json(mute.until),
+        "by": mute.by,
+        "reason": mute.reason,
     })
 }
 

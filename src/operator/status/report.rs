@@ -57,6 +57,7 @@ impl Report {
         inputs.names.retain(|job| is_selected(job.as_str()));
         status.open.retain(|run| is_selected(&run.job));
         inputs.pause_windows.retain(|window| window.job.as_deref().is_none_or(is_selected));
+        inputs.mutes.retain(|mute| is_selected(&mute.job));
         status.paused.retain(|paused| is_selected(&paused.job));
         let repeats = Extensions::of(store).chains().repeated_times(&Vec::from_iter(&status.open)).await?;
         Ok(Self { status, inputs, problems, tzdata, repeats, drift: None })

@@ -42,8 +42,15 @@ impl<B: Backend> Outbox for B {
         notification.bind(query).bind(name).bind(is_sent).has_row().await
     }
 
-    async fn queue_heads(&self) -> Result<Vec<QueueHead>, StoreError> {
-        self.read("list the queued notifications", QUEUE_HEADS).unprepared().map(queue_head).await
+    async fn poll_outbox(&self) -> Result<(Vec<QueueHead>, bool), StoreError> {
+        let (mut heads, mut has_incidents) = (Vec::new(), false);
+        for row in &self.read("list the queued notifications", QUEUE_HEADS).unprepared().rows().await? {
+            has_incidents = column(row, "has_incidents")?;
+            if column::<Option<i64>>(row, "seq")?.is_some() {
+                heads.push(queue_head(row)?);
+            }
+        }
+        Ok((heads, has_incidents))
     }
 
     async fn lease(&self, head: &QueueHead, lease: Duration) -> Result<Option<Leased>, StoreError> {
@@ -81,7 +88,7 @@ impl<B: Backend> Outbox for B {
 
 impl<'a> NewNotification<'a> {
     /// Binds `$1` to `$7`.
-    fn bind<B: Backend>(&self, query: Query<'a, B>) -> Query<'a, B> {
+    pub(super) fn bind<B: Backend>(&self, query: Query<'a, B>) -> Query<'a, B> {
         let Self { id, job, target, destination, event, payload, host } = *self;
         query.bind(id).bind(job).bind(target).bind(destination.to_column()).bind(event).bind(payload).bind(host)
     }
@@ -158,30 +165,30 @@ const ENQUEUE: Sql = Sql::Composed(|dialect| enqueue_if(dialect, "true"));
 #[rustfmt::skip]
 const QUIET_SINCE: Sql = Sql::Same(concat!("
 SELECT h.seen_at FROM hosts h
-WHERE NOT EXISTS (SELECT 1 FROM incidents)
+WHERE NOT EXISTS (SELECT 1 FROM incidents WHERE job = '(cluster)')
   AND NOT ", host_has_restarted!("h"), "
 ORDER BY h.seen_at LIMIT 1"));
 
-const OPEN_INCIDENTS: Sql = Sql::Same("SELECT name, destination, is_dismissed FROM incidents ORDER BY name");
+const OPEN_INCIDENTS: Sql =
+    Sql::Same("SELECT name, destination, is_dismissed FROM incidents WHERE job = '(cluster)' ORDER BY name");
 
-const OPEN_INCIDENT: Sql = Sql::Composed(|dialect| {
-    change_incident(dialect, "INSERT INTO incidents (name, destination) VALUES ($8, $4) ON CONFLICT DO NOTHING", "NOT")
-});
+pub(super) const INSERT_INCIDENT: &str =
+    "INSERT INTO incidents (name, destination, job, target, alert_id, event, payload, raised_at, sent_at)
+VALUES ($8, $4, $2, $3, $1, $5, $6, cronlatch_now_v1(), cronlatch_now_v1()) ON CONFLICT DO NOTHING";
+
+const OPEN_INCIDENT: Sql = Sql::Composed(|dialect| change_incident(dialect, INSERT_INCIDENT));
 
 const CLOSE_INCIDENT: Sql =
-    Sql::Composed(|dialect| change_incident(dialect, "DELETE FROM incidents WHERE name = $8 AND destination = $4", ""));
+    Sql::Composed(|dialect| change_incident(dialect, "DELETE FROM incidents WHERE name = $8 AND destination = $4"));
 
-/// `not` is `NOT` if the change applies to an incident that is not open.
-fn change_incident(dialect: Dialect, change: &str, not: &str) -> String {
+/// Returns a row if `change` affects one. Only then, and if `$9` is true, it queues the notification.
+pub(super) fn change_incident(dialect: Dialect, change: &str) -> String {
     match dialect {
         Dialect::Postgres => {
             let enqueue = enqueue_if(dialect, "$9 AND EXISTS (SELECT FROM changed)");
             format!("WITH changed AS ({change} RETURNING name), queued AS ({enqueue}) SELECT name FROM changed")
         }
-        Dialect::Sqlite => {
-            let applies = format!("$9 AND {not} EXISTS (SELECT 1 FROM incidents WHERE name = $8 AND destination = $4)");
-            format!("{}; {change} RETURNING name", enqueue_if(dialect, &applies))
-        }
+        Dialect::Sqlite => format!("{change} RETURNING name; {}", enqueue_if(dialect, "$9 AND changes() > 0")),
     }
 }
 
@@ -212,8 +219,9 @@ const QUEUE_HEADS: Sql = Sql::Composed(|dialect| {
     format!(
         "WITH RECURSIVE {heads}
 SELECT seq, job, target, destination, event, host, tries, created_at, due_at,
-       coalesce(tried_at, created_at) AS written_at, cronlatch_now_v1() AS now
-FROM notifications WHERE seq {in_heads}"
+       coalesce(tried_at, created_at) AS written_at, cronlatch_now_v1() AS now, i.has_incidents
+FROM (SELECT EXISTS (SELECT 1 FROM incidents WHERE destination <> 'log') AS has_incidents) i
+LEFT JOIN notifications ON seq {in_heads}"
     )
 });
 

@@ -15,6 +15,7 @@ use crate::clock::{counted, human};
 use crate::operator::ClusterStatus;
 use crate::operator::drift::Drift;
 use crate::operator::health::{Finding, Kind, Severity};
+use crate::operator::mute::describe_mute;
 use crate::trigger::RunState;
 
 /// Monitoring systems typically kill a plugin after ten seconds.
@@ -93,12 +94,19 @@ impl Report {
             let since = timestamp::relative(paused.from.min(now), now);
             format!("paused: {}\n", sanitize(&format!("{}{by}, {since}{until}", paused.job)))
         });
+        let muted = self.inputs.mutes.iter().map(|mute| {
+            let text = format!("{} {}", mute.job, describe_mute(mute));
+            format!("muted: {}\n", sanitize(&text))
+        });
         let drained = self.status.drains.iter().map(|drain| {
             let text = format!("{} {}", drain.host, drain.describe());
             format!("drained: {}\n", sanitize(&text))
         });
         let not_loaded = self.drift.as_ref().and_then(Drift::warning);
-        paused.chain(drained).chain(not_loaded.map(|warning| format!("not loaded: {}\n", sanitize(&warning))))
+        paused
+            .chain(muted)
+            .chain(drained)
+            .chain(not_loaded.map(|warning| format!("not loaded: {}\n", sanitize(&warning))))
     }
 
     /// Formats performance data as the plugin guidelines require, with no whitespace within an item.

@@ -15,6 +15,7 @@ use crate::operator::pause::describe_window;
 use crate::operator::restored::{REMEDY, behind, describe_repair_wait};
 use crate::operator::run_details::state_reason_with_attempt;
 use crate::operator::time_zones::TzdataReport;
+use crate::store::outbox::Mute;
 use crate::store::pause_windows::PauseWindow;
 use crate::store::{HostDrain, OpenStart, PausedJob, RunRow, Silence, StartedBy, TokenCounter};
 use crate::trigger::RunId;
@@ -38,6 +39,9 @@ const RUNS: [Column<'static>; 7] = [
     ("ID", Overflow::Keep),
     ("REASON", Overflow::Wrap),
 ];
+
+const MUTED: [Column<'static>; 4] =
+    [("MUTED", Overflow::Keep), ("UNTIL", Overflow::Keep), ("BY", Overflow::Wrap), ("REASON", Overflow::Wrap)];
 
 const PAUSED: [Column<'static>; 5] = [
     ("PAUSED", Overflow::Keep),
@@ -81,6 +85,7 @@ pub(super) fn render(report: &Report, now: DateTime<Utc>) -> String {
         "\n".to_owned(),
         optional_table(&RUNS, runs).unwrap_or_else(|| "No runs are active or waiting.\n".to_owned()),
         section(&OVERDUE, status.overdue().map(|overdue| overdue_cells(overdue, now))),
+        section(&MUTED, report.inputs.mutes.iter().map(mute_cells)),
         section(&PAUSED, status.paused.iter().map(|paused| paused_cells(paused, now))),
         window_section(&report.inputs.pause_windows),
         section(&DRAINED, status.drains.iter().map(|drain| drain_cells(drain, now))),
@@ -94,7 +99,13 @@ fn verdict_line(Report { status, inputs, problems, .. }: &Report) -> String {
     let (severity, headline) = verdict(problems.iter().map(|problem| &problem.finding));
     let (jobs, hosts) = (counted(inputs.names.len(), "job"), counted(status.roll.live.len(), "host"));
     let paused = (!status.paused.is_empty()).then(|| format!(", {} paused", status.paused.len()));
-    format!("{}: {headline} ({jobs} on {hosts}{})\n", severity.label(), paused.unwrap_or_default())
+    let muted = (!inputs.mutes.is_empty()).then(|| format!(", {} muted", inputs.mutes.len()));
+    format!(
+        "{}: {headline} ({jobs} on {hosts}{}{})\n",
+        severity.label(),
+        paused.unwrap_or_default(),
+        muted.unwrap_or_default()
+    )
 }
 
 /// Leaves out the problems that other parts of the output state.
@@ -161,6 +172,10 @@ fn run_cells(run: &RunRow, repeats: Option<&DateTime<Utc>>, now: DateTime<Utc>) 
 fn window_section(windows: &[PauseWindow]) -> String {
     let lines: String = windows.iter().filter(|it| it.job.is_none() || !it.has_started).map(describe_window).collect();
     if lines.is_empty() { lines } else { format!("\n{lines}") }
+}
+
+fn mute_cells(mute: &Mute) -> Vec<String> {
+    vec![mute.job.clone(), timestamp::display(mute.until), mute.by.clone(), mute.reason.clone().unwrap_or_default()]
 }
 
 fn paused_cells(paused: &PausedJob, now: DateTime<Utc>) -> Vec<String> {

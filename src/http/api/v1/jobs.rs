@@ -137,7 +137,12 @@ pub async fn resume_job(
     }
 }
 
-async fn job_response(api: &ApiState, caller: Caller, name: JobName, warnings: &[String]) -> Result<Response, Problem> {
+pub(super) async fn job_response(
+    api: &ApiState,
+    caller: Caller,
+    name: JobName,
+    warnings: &[String],
+) -> Result<Response, Problem> {
     let local = api.metrics.local_job(&name);
     let job =
         read_jobs(&api.store, &[name], local.as_slice(), api.clock.now()).await?.pop().ok_or_else(Problem::internal)?;

@@ -10,6 +10,7 @@ pub(super) mod cluster;
 mod input;
 pub(super) mod jobs;
 mod lookup;
+pub(super) mod mutes;
 pub(super) mod runs;
 pub(super) mod triggers;
 mod workers;
@@ -31,6 +32,8 @@ pub(super) fn routes(api: &Arc<ApiState>) -> Router<Arc<ApiState>> {
         .route("/api/v1/jobs/{name}/trigger", post(triggers::trigger_job))
         .route("/api/v1/jobs/{name}/pause", post(jobs::pause_job))
         .route("/api/v1/jobs/{name}/resume", post(jobs::resume_job))
+        .route("/api/v1/jobs/{name}/mute", post(mutes::mute_job))
+        .route("/api/v1/jobs/{name}/unmute", post(mutes::unmute_job))
         .route("/api/v1/jobs/{name}/backfill", post(backfills::backfill_job))
         .route("/api/v1/jobs/{name}/backfill/cancel", post(backfills::cancel_backfill))
         .route("/api/v1/requests/{id}", get(triggers::show_request))

@@ -13,6 +13,7 @@ use crate::job::{JobName, TypedJob};
 use crate::operator::did_you_mean;
 use crate::operator::health::Problem;
 use crate::operator::pause::next_outside_pauses;
+use crate::store::outbox::Mute;
 use crate::store::pause_windows::PauseWindow;
 use crate::store::{PausedJob, RunRow};
 use crate::trigger::RunState;
@@ -83,6 +84,7 @@ pub struct JobSummary<'a> {
     /// The unfinished runs.
     pub open: Vec<&'a RunRow>,
     pub paused: Option<&'a PausedJob>,
+    pub mute: Option<&'a Mute>,
     /// The pause windows of all jobs.
     pub windows: &'a [PauseWindow],
     /// Most severe first.
@@ -129,6 +131,7 @@ pub struct JobIndex<'a> {
     outcomes: HashMap<&'a str, Vec<&'a RunRow>>,
     open: HashMap<&'a str, Vec<&'a RunRow>>,
     paused: HashMap<&'a str, &'a PausedJob>,
+    mutes: HashMap<&'a str, &'a Mute>,
     windows: &'a [PauseWindow],
     problems: HashMap<&'a str, Vec<&'a Problem>>,
 }
@@ -144,6 +147,7 @@ impl<'a> JobIndex<'a> {
         let situation = snapshot.map(|snapshot| &snapshot.situation);
         let open = situation.into_iter().flat_map(|situation| &situation.open);
         let paused = situation.into_iter().flat_map(|situation| &situation.paused);
+        let mutes = snapshot.into_iter().flat_map(|snapshot| &snapshot.jobs.mutes);
         let mut problems: HashMap<&str, Vec<&Problem>> = HashMap::new();
         for problem in snapshot.into_iter().flat_map(|snapshot| &snapshot.problems) {
             if let Some(job) = &problem.finding.job {
@@ -156,6 +160,7 @@ impl<'a> JobIndex<'a> {
             outcomes: group_by_job(outcomes),
             open: group_by_job(open),
             paused: paused.map(|paused| (paused.job.as_str(), paused)).collect(),
+            mutes: mutes.map(|mute| (mute.job.as_str(), mute)).collect(),
             windows: snapshot.map_or(&[], |snapshot| &snapshot.jobs.pause_windows),
             problems,
         }
@@ -187,6 +192,7 @@ impl<'a> JobIndex<'a> {
             outcomes: self.outcomes.get(name.as_str()).cloned().unwrap_or_default(),
             open: self.open.get(name.as_str()).cloned().unwrap_or_default(),
             paused: self.paused.get(name.as_str()).copied(),
+            mute: self.mutes.get(name.as_str()).copied(),
             windows: self.windows,
             problems: self.problems.get(name.as_str()).cloned().unwrap_or_default(),
         }

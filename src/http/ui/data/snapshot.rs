@@ -157,6 +157,10 @@ impl SnapshotPoller {
             self.wait_for_demand().await;
             let started = Instant::now();
             version += 1;
+            // The page that follows an action must show its effect.
+            if *self.invalidated_at.lock() >= self.latest.borrow().started {
+                jobs.next_read = None;
+            }
             let snapshot = timeout(REFRESH_TIMEOUT, Snapshot::read(store, clock, version, &mut jobs)).await;
             let snapshot = match snapshot {
                 Ok(result) => result.map_err(|error| error.to_string()),

@@ -132,6 +132,26 @@ pub fn resume(viewer: &Viewer, job: &str, back: &str) -> Markup {
     form(viewer, ("resume", ("job", job)), back, html! { button { "Resume" } })
 }
 
+pub fn mute(viewer: &Viewer, job: &str, back: &str) -> Markup {
+    let content = |submitted: Option<&Fields>| {
+        html! {
+            p.soft { "The job keeps running. A problem is alerted only if it remains when the mute ends." }
+            label {
+                "Duration"
+                input type="text" name="duration" value=[submitted.and_then(|submitted| submitted.get("duration"))]
+                    placeholder="2h" autocomplete="off" required;
+            }
+            (reason_input(false, submitted))
+            button.main { "Mute" }
+        }
+    };
+    collapsible_form(viewer, "Mute", ("mute", ("job", job)), back, content)
+}
+
+pub fn unmute(viewer: &Viewer, job: &str, back: &str) -> Markup {
+    form(viewer, ("unmute", ("job", job)), back, html! { button { "Unmute" } })
+}
+
 /// Ends the maintenance window, or withdraws the planned pauses of the same job or of all jobs.
 pub fn end_window(viewer: &Viewer, window: &PauseWindow, back: &str) -> Markup {
     let (action, label) = if window.has_started { ("end-window", "End window") } else { ("withdraw", "Withdraw") };

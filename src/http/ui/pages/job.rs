@@ -89,6 +89,8 @@ pub async fn job_page(
                     }
                     @if summary.paused.is_some() { (forms::resume(&viewer, name.as_str(), &path)) }
                     @else { (forms::pause(&viewer, name.as_str(), &path)) }
+                    @if summary.mute.is_some() { (forms::unmute(&viewer, name.as_str(), &path)) }
+                    @else { (forms::mute(&viewer, name.as_str(), &path)) }
                 }
                 (definition(&viewer, &summary, &plan, snapshot))
             }
@@ -145,6 +147,12 @@ fn job_status(
     html! {
         @if let Some(paused) = summary.paused {
             p #pause { span.state data-state="paused" { "paused" } " " (pause_details(paused, zone, now)) }
+        }
+        @if let Some(mute) = summary.mute {
+            p #mute {
+                span.state data-state="muted" { "muted" } " until " (absolute_time(mute.until, zone)) " by " (mute.by)
+                @if let Some(reason) = &mute.reason { ": " (reason) }
+            }
         }
         @if let Some(list) = problems {
             @if !planned.is_empty() {

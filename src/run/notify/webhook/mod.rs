@@ -160,7 +160,8 @@ mod tests {
         });
         let (name, headers) = ("ops".to_owned(), Headers::new());
         let (events, bodies) = Default::default();
-        let webhook = Webhook { name, url, headers, headers_file: None, events, body: None, bodies };
+        let webhook =
+            Webhook { name, url, headers, headers_file: None, events, body: None, bodies, remind_every: None };
         post(&webhook, &json!({}), Instant::now() + timeout)
     }
 

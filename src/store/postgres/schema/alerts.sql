@@ -78,12 +78,27 @@ CREATE TABLE silences (
 CREATE TRIGGER silences_queue_end AFTER UPDATE OF succeeded_at, told_for ON silences FOR EACH ROW
 WHEN (NEW.told_for < NEW.succeeded_at) EXECUTE FUNCTION cronlatch_queue_outcome_v1();
 
--- The problems of the cluster that have been reported to a destination, and whose end has not.
+-- The problems that have been reported to a destination or held back by a mute, and whose end has not been reported.
 CREATE TABLE incidents (
     -- 'host/NAME' or 'lost_commits'.
+    -- For a job, 'job/JOB/TARGET', or 'EVENT/RUN' for a held alert about one run.
     name         text    NOT NULL,
     destination  text    NOT NULL,
     -- Set when the host that is down is forgotten.
     is_dismissed boolean NOT NULL DEFAULT false,
+    -- As in `notifications`.
+    job          text    NOT NULL DEFAULT '(cluster)',
+    target       text    NOT NULL DEFAULT '',
+    -- The ID of the latest alert or reminder.
+    alert_id     text    NOT NULL DEFAULT '',
+    -- 'recovery' if that waits for a host that has the destination.
+    event        text    NOT NULL DEFAULT '',
+    raised_at    timestamptz,
+    -- When an alert or reminder was last queued. NULL if a mute has held back all of them.
+    sent_at      timestamptz,
+    -- Whether the alert waits for the end of a mute.
+    is_held      boolean NOT NULL DEFAULT false,
+    -- NULL if the destination does not select the event of a job's alert.
+    payload      text,
     PRIMARY KEY (name, destination)
 );

@@ -18,7 +18,11 @@ CREATE TABLE jobs (
     last_run_at     timestamptz,
     last_success_at timestamptz,
     -- Incremented when a pause window is applied, which tells that update from a pause or resume of the job.
-    windows_applied bigint      NOT NULL DEFAULT 0
+    windows_applied bigint      NOT NULL DEFAULT 0,
+    -- The job's problems are not alerted before this time.
+    muted_until     timestamptz,
+    muted_by        text,
+    muted_reason    text
 ) WITH (fillfactor = 50);
 
 -- Copies each pause to the history in `pauses`.
@@ -140,7 +144,9 @@ CREATE TABLE host_jobs (
     -- When the host last had a daemon, to within a day.
     seen_at         timestamptz NOT NULL,
     -- Set by `cronlatch hosts forget`.
-    forgotten       boolean     NOT NULL DEFAULT false
+    forgotten       boolean     NOT NULL DEFAULT false,
+    -- Equals schedule_digest if all of the host's files were valid, so that a missing job was removed on purpose.
+    complete_digest text
 );
 
 -- The separate pauses that make up the one in a job's row, and those that are planned.

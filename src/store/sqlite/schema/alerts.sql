@@ -112,12 +112,27 @@ WHERE EXISTS (
     SELECT 1 FROM job_definitions d JOIN hosts h ON h.instance = d.instance
     WHERE d.job = s.job AND (s.target = '' OR h.name = s.target));
 
--- The problems of the cluster that have been reported to a destination, and whose end has not.
+-- The problems that have been reported to a destination or held back by a mute, and whose end has not been reported.
 CREATE TABLE incidents (
     -- 'host/NAME' or 'lost_commits'.
+    -- For a job, 'job/JOB/TARGET', or 'EVENT/RUN' for a held alert about one run.
     name         TEXT    NOT NULL,
     destination  TEXT    NOT NULL,
     -- Set when the host that is down is forgotten.
     is_dismissed INTEGER NOT NULL DEFAULT false,
+    -- As in `notifications`.
+    job          TEXT    NOT NULL DEFAULT '(cluster)',
+    target       TEXT    NOT NULL DEFAULT '',
+    -- The ID of the latest alert or reminder.
+    alert_id     TEXT    NOT NULL DEFAULT '',
+    -- 'recovery' if that waits for a host that has the destination.
+    event        TEXT    NOT NULL DEFAULT '',
+    raised_at    TEXT    CHECK (raised_at GLOB '????-??-??T??:??:??.???Z'),
+    -- When an alert or reminder was last queued. NULL if a mute has held back all of them.
+    sent_at      TEXT    CHECK (sent_at GLOB '????-??-??T??:??:??.???Z'),
+    -- Whether the alert waits for the end of a mute.
+    is_held      INTEGER NOT NULL DEFAULT false,
+    -- NULL if the destination does not select the event of a job's alert.
+    payload      TEXT,
     PRIMARY KEY (name, destination)
 );

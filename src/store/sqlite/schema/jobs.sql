@@ -18,7 +18,11 @@ CREATE TABLE jobs (
     last_run_at     TEXT    CHECK (last_run_at GLOB '????-??-??T??:??:??.???Z'),
     last_success_at TEXT    CHECK (last_success_at GLOB '????-??-??T??:??:??.???Z'),
     -- Incremented when a pause window is applied, which tells that update from a pause or resume of the job.
-    windows_applied INTEGER NOT NULL DEFAULT 0
+    windows_applied INTEGER NOT NULL DEFAULT 0,
+    -- The job's problems are not alerted before this time.
+    muted_until     TEXT    CHECK (muted_until GLOB '????-??-??T??:??:??.???Z'),
+    muted_by        TEXT,
+    muted_reason    TEXT
 );
 
 -- Copies each pause to the history in `pauses`.
@@ -158,7 +162,9 @@ CREATE TABLE host_jobs (
     forgotten       INTEGER NOT NULL DEFAULT 0,
     -- JSON: for each job, whether it is disabled, its placement and its expected duration. It comes last, so that
     -- reading the other columns does not follow its overflow pages.
-    jobs            TEXT    NOT NULL
+    jobs            TEXT    NOT NULL,
+    -- Equals schedule_digest if all of the host's files were valid, so that a missing job was removed on purpose.
+    complete_digest TEXT
 );
 
 -- The separate pauses that make up the one in a job's row, and those that are planned.

@@ -107,6 +107,9 @@ fn row(
             td.last {
                 (last_trigger(summary, recent, time))
                 @if let Some(run) = earlier { " " small.soft.below { "before: " (state_link(run)) } }
+                @if let Some(mute) = summary.mute {
+                    " " span.state data-state="muted" title={ "until " (zoned(mute.until, zone)) } { "muted" }
+                }
                 @for problem in summary.problems.iter().filter(|problem| !is_shown(problem.kind)) {
                     @let state = match problem.kind { Kind::Overdue | Kind::Failed => problem.kind.as_str(), _ => "missed" };
                     " " span.state data-state=(state) title=(with_local_times(&problem.finding.text, zone)) { (problem.kind.as_str().replace('_', " ")) }

@@ -1,0 +1,31 @@
+//! Mutes and unmutes jobs, as the CLI, the API and the web UI do it. Both actions are safe to repeat.
+
+use super::timestamp;
+use crate::job::JobName;
+use crate::store::outbox::Mute;
+use crate::store::{Extensions, SharedStore, StoreError};
+
+/// Replaces the job's mute, and returns the message. The caller has checked that the job is registered.
+pub(crate) async fn mute_job(store: &SharedStore, mute: &Mute) -> Result<String, StoreError> {
+    if !Extensions::of(store).outbox().mute(mute).await? {
+        return Err(StoreError::Unusable(
+            "this store cannot mute a job; use one from cronlatch::store::open".to_owned(),
+        ));
+    }
+    let (job, until) = (&mute.job, timestamp::display(mute.until));
+    Ok(format!("Muted job {job} until {until}. It keeps running, and a problem that remains then is alerted.\n"))
+}
+
+/// Returns the message.
+pub(crate) async fn unmute_job(store: &SharedStore, job: &JobName) -> Result<String, StoreError> {
+    Ok(match Extensions::of(store).outbox().unmute(job).await? {
+        true => format!("Unmuted job {job}. A problem that began during the mute is alerted if it remains.\n"),
+        false => format!("Job {job} is not muted.\n"),
+    })
+}
+
+/// Completes the phrase "muted ...".
+pub(crate) fn describe_mute(mute: &Mute) -> String {
+    let reason = mute.reason.as_ref().map(|reason| format!(": {reason}")).unwrap_or_default();
+    format!("until {} by {}{reason}", timestamp::display(mute.until), mute.by)
+}

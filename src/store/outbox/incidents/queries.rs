@@ -1,0 +1,230 @@
+//! Implements [`Incidents`] for both databases.
+
+use std::time::Duration;
+
+use async_trait::async_trait;
+use chrono::{DateTime, Utc};
+
+use super::{Cause, IncidentRow, Incidents, Unrecorded};
+use crate::fleet::HostName;
+use crate::store::StoreError;
+use crate::store::backend::{Backend, Dialect, Query, Sql};
+use crate::store::outbox::queries::{INSERT_INCIDENT, change_incident};
+use crate::store::outbox::{Destination, NewNotification};
+use crate::store::rows::{Row, between, column};
+use crate::trigger::Target;
+
+const RECORD: &str = "record an incident";
+
+#[async_trait]
+impl<B: Backend> Incidents for B {
+    async fn raise(
+        &self,
+        name: &str,
+        alert: &NewNotification<'_>,
+        is_wanted: bool,
+        is_held: bool,
+    ) -> Result<(), StoreError> {
+        let query = alert.bind(self.write(RECORD, RAISE)).bind(name).bind(is_wanted && !is_held);
+        query.bind(is_wanted).bind(is_held).execute().await
+    }
+
+    async fn adopt(&self, name: &str, alert: &NewNotification<'_>) -> Result<(), StoreError> {
+        alert.bind(self.write(RECORD, Sql::Same(INSERT_INCIDENT))).bind(name).execute().await
+    }
+
+    async fn resend(&self, row: &IncidentRow, alert: &NewNotification<'_>, is_wanted: bool) -> Result<(), StoreError> {
+        row.bind(alert.bind(self.write(RECORD, RESEND)), is_wanted).execute().await
+    }
+
+    async fn defer_recovery(&self, row: &IncidentRow, recovery: &NewNotification<'_>) -> Result<(), StoreError> {
+        row.bind(recovery.bind(self.write(RECORD, DEFER_RECOVERY)), false).execute().await
+    }
+
+    async fn settle(&self, row: &IncidentRow, last: &NewNotification<'_>, is_wanted: bool) -> Result<bool, StoreError> {
+        row.bind(last.bind(self.write(RECORD, SETTLE)), is_wanted).has_row().await
+    }
+
+    async fn incident_rows(&self, name: Option<&str>) -> Result<Vec<IncidentRow>, StoreError> {
+        let query = match name {
+            Some(name) => self.read("read an incident", ROWS_OF_ONE).bind(name),
+            None => self.read("review the open incidents", ALL_ROWS),
+        };
+        query.unprepared().map(incident_row).await
+    }
+
+    async fn incident_payload(&self, row: &IncidentRow) -> Result<Option<String>, StoreError> {
+        let query = self.read("read an incident", PAYLOAD).bind(&row.name).bind(row.destination.to_column());
+        query.bind(&row.alert_id).optional(|row| column(row, "payload")).await
+    }
+
+    async fn unrecorded_incidents(&self) -> Result<Vec<Unrecorded>, StoreError> {
+        self.read("list the reported problems", UNRECORDED).map(unrecorded).await
+    }
+
+    async fn reset_reported(&self, job: &str, target: &Target) -> Result<(), StoreError> {
+        for sql in [RESET_FAILURES, RESET_OVERDUE] {
+            self.write("reset a job's alerts", sql).bind(job).bind(target).execute().await?;
+        }
+        Ok(())
+    }
+
+    async fn loaded_among(&self, jobs: &[&str]) -> Result<Vec<String>, StoreError> {
+        self.read("look up other hosts' jobs", LOADED_AMONG).bind(jobs).map(|row| column(row, "job")).await
+    }
+
+    async fn set_complete_digest(&self, host: &HostName, digest: Option<&str>) -> Result<(), StoreError> {
+        self.write("record this host's jobs", SET_COMPLETE_DIGEST).bind(host).bind(digest).execute().await
+    }
+
+    async fn incomplete_hosts(&self) -> Result<Vec<String>, StoreError> {
+        self.read("read the hosts' jobs", INCOMPLETE_HOSTS).map(|row| column(row, "name")).await
+    }
+}
+
+impl IncidentRow {
+    /// Binds `$8` to `$11`.
+    fn bind<'a, B: Backend>(&'a self, query: Query<'a, B>, is_queued: bool) -> Query<'a, B> {
+        query.bind(&self.name).bind(is_queued).bind(&self.alert_id).bind(self.is_held)
+    }
+}
+
+fn incident_row(row: &impl Row) -> Result<IncidentRow, StoreError> {
+    let now: DateTime<Utc> = column(row, "now")?;
+    // A time that was written while the clock was ahead must not postpone reminders.
+    let since = |at: DateTime<Utc>| (now - at).to_std().unwrap_or(Duration::MAX);
+    Ok(IncidentRow {
+        name: column(row, "name")?,
+        destination: Destination::from_column(column(row, "destination")?),
+        job: column(row, "job")?,
+        target: column(row, "target")?,
+        alert_id: column(row, "alert_id")?,
+        event: column(row, "event")?,
+        age: between(column::<Option<_>>(row, "raised_at")?.unwrap_or(now), now),
+        since_sent: column::<Option<_>>(row, "sent_at")?.map(since),
+        is_held: column(row, "is_held")?,
+        is_muted: column(row, "is_muted")?,
+        is_paused: column(row, "is_paused")?,
+        cause: match column::<&str>(row, "cause")? {
+            "persists" => Cause::Persists,
+            "changing" => Cause::Changing,
+            "unwatched" => Cause::Unwatched,
+            _ => Cause::Over,
+        },
+    })
+}
+
+fn unrecorded(row: &impl Row) -> Result<Unrecorded, StoreError> {
+    Ok(Unrecorded { job: column(row, "job")?, target: column(row, "target")?, event: column(row, "event")? })
+}
+
+const IS_UNCHANGED: &str = "name = $8 AND destination = $4 AND alert_id = $10 AND is_held = $11";
+
+/// Whether a problem of the job has been reported, and its end has not.
+const IS_REPORTED: &str = "(EXISTS (SELECT 1 FROM notices WHERE job = $2 AND target = $3 AND recovery_due)
+    OR EXISTS (SELECT 1 FROM silences WHERE job = $2 AND target = $3 AND told_for IS NOT NULL))";
+
+/// A problem that is reported but has no row was sent by an earlier release, so it needs its recovery even if this alert
+/// is held. An alert that the destination does not select leaves one that it does in place.
+const RAISE: Sql = Sql::Composed(|dialect| {
+    let upsert = format!(
+        "INSERT INTO incidents (name, destination, job, target, alert_id, event, payload, raised_at, sent_at, is_held)
+VALUES ($8, $4, $2, $3, $1, $5, CASE WHEN $10 THEN $6 END, cronlatch_now_v1(),
+        CASE WHEN NOT $11 OR {IS_REPORTED} THEN cronlatch_now_v1() END, $11)
+ON CONFLICT (name, destination) DO UPDATE
+SET alert_id = $1, event = $5, payload = excluded.payload, raised_at = excluded.raised_at, is_held = $11,
+    sent_at = CASE WHEN $11 THEN incidents.sent_at ELSE excluded.sent_at END
+WHERE $10 OR incidents.payload IS NULL OR incidents.event = 'recovery'"
+    );
+    change_incident(dialect, &upsert)
+});
+
+/// An earlier release sends a job's recovery without changing the row.
+const RESEND: Sql = Sql::Composed(|dialect| {
+    let update = format!(
+        "UPDATE incidents SET alert_id = $1, sent_at = cronlatch_now_v1(), is_held = false
+WHERE {IS_UNCHANGED} AND (job = '(cluster)' OR {IS_REPORTED})
+  AND NOT EXISTS (SELECT 1 FROM notifications n WHERE n.id = $10 AND n.destination = $4 AND n.ended_at IS NULL)"
+    );
+    change_incident(dialect, &update)
+});
+
+const DEFER_RECOVERY: Sql = Sql::Composed(|_| {
+    format!(
+        "UPDATE incidents SET alert_id = $1, event = $5, payload = $6, raised_at = cronlatch_now_v1(), is_held = false
+WHERE {IS_UNCHANGED}"
+    )
+});
+
+const SETTLE: Sql =
+    Sql::Composed(|dialect| change_incident(dialect, &format!("DELETE FROM incidents WHERE {IS_UNCHANGED}")));
+
+/// An interrupted report is repeated soon after its lease has expired, if at all.
+fn rows_where(dialect: Dialect, condition: &str) -> String {
+    let (clock, recently) = (dialect.clock(), dialect.plus("c.now", "-1 minute"));
+    let is_paused = paused_now!("j", "c.now");
+    format!(
+        "SELECT i.name, i.destination, i.job, i.target, i.alert_id, i.event, i.raised_at, i.sent_at, i.is_held, c.now,
+       coalesce(j.muted_until > c.now, false) AS is_muted, coalesce({is_paused}, false) AS is_paused,
+       CASE WHEN i.job = '(cluster)' THEN 'persists'
+            WHEN i.name NOT LIKE 'job/%' THEN CASE WHEN i.name IN (
+                SELECT 'too_long/' || id FROM runs WHERE state IN ('waiting', 'claimed', 'running')
+                UNION ALL SELECT 'on_stop_failed/' || run FROM cleanups) THEN 'persists' ELSE 'over' END
+            WHEN n.telling_until > {recently} OR s.telling_until > {recently} THEN 'changing'
+            WHEN n.recovery_due THEN 'persists'
+            WHEN s.told_for < s.succeeded_at THEN 'changing'
+            WHEN s.told_for IS NOT NULL THEN 'persists'
+            WHEN i.event = 'overdue' AND (s.job IS NULL OR s.watched_since > i.raised_at) THEN 'unwatched'
+            ELSE 'over' END AS cause
+FROM {clock} CROSS JOIN incidents i
+LEFT JOIN jobs j ON j.name = i.job
+LEFT JOIN notices n ON n.job = i.job AND n.target = i.target
+LEFT JOIN silences s ON s.job = i.job AND s.target = i.target
+WHERE {condition}"
+    )
+}
+
+const ALL_ROWS: Sql = Sql::Composed(|dialect| rows_where(dialect, "i.destination <> 'log'"));
+
+const ROWS_OF_ONE: Sql = Sql::Composed(|dialect| rows_where(dialect, "i.name = $1"));
+
+const PAYLOAD: Sql = Sql::Same(
+    "SELECT payload FROM incidents WHERE name = $1 AND destination = $2 AND alert_id = $3 AND payload IS NOT NULL",
+);
+
+const UNRECORDED: Sql = Sql::Same(
+    "SELECT job, target, event FROM (
+    SELECT job, target, CASE told_state WHEN 'waiting' THEN 'late' ELSE 'failure' END AS event
+    FROM notices WHERE recovery_due AND teller IS NULL
+    UNION ALL SELECT job, target, 'overdue' FROM silences WHERE told_for IS NOT NULL AND teller IS NULL
+) reported
+WHERE NOT EXISTS (SELECT 1 FROM incidents WHERE name = 'job/' || reported.job || '/' || reported.target)",
+);
+
+const RESET_FAILURES: Sql = Sql::Same(
+    "UPDATE notices SET recovery_due = false, told_state = NULL WHERE job = $1 AND target = $2 AND recovery_due",
+);
+
+/// The timer restarts, because a second alert for the same period would have the same ID.
+const RESET_OVERDUE: Sql = Sql::Same(
+    "UPDATE silences SET told_for = NULL, watched_since = cronlatch_now_v1()
+WHERE job = $1 AND target = $2 AND told_for IS NOT NULL",
+);
+
+const LOADED_AMONG: Sql = Sql::Composed(|dialect| {
+    format!(
+        "SELECT DISTINCT d.job FROM job_definitions d JOIN hosts h ON h.instance = d.instance
+WHERE d.job {} AND {} AND NOT {}",
+        dialect.in_list("$1"),
+        host_is_live!(dialect, "h"),
+        host_has_restarted!("h")
+    )
+});
+
+const SET_COMPLETE_DIGEST: Sql =
+    Sql::Same("UPDATE host_jobs SET complete_digest = $2 WHERE host = $1 AND complete_digest IS DISTINCT FROM $2");
+
+const INCOMPLETE_HOSTS: Sql = Sql::Same(
+    "SELECT name FROM hosts UNION SELECT host FROM host_jobs WHERE stopped_at IS NOT NULL AND NOT forgotten
+EXCEPT SELECT host FROM host_jobs WHERE complete_digest = schedule_digest",
+);

@@ -1,0 +1,74 @@
+//! The periods in which the problems of a job are not alerted.
+
+use async_trait::async_trait;
+use chrono::{DateTime, Utc};
+
+use crate::job::JobName;
+use crate::store::StoreError;
+use crate::store::backend::{Backend, Sql};
+use crate::store::rows::{Row, column};
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Mute {
+    pub job: String,
+    pub until: DateTime<Utc>,
+    pub by: String,
+    pub reason: Option<String>,
+}
+
+/// Every method is safe to repeat.
+#[async_trait]
+pub trait Mutes: Send + Sync {
+    /// Replaces the job's mute. Returns `false` if no daemon has ever registered the job.
+    async fn mute(&self, mute: &Mute) -> Result<bool, StoreError>;
+
+    /// Returns whether the job was muted.
+    async fn unmute(&self, job: &JobName) -> Result<bool, StoreError>;
+
+    async fn is_muted(&self, job: &JobName) -> Result<bool, StoreError>;
+
+    /// Returns the mutes in effect, ordered by job.
+    async fn mutes(&self) -> Result<Vec<Mute>, StoreError>;
+}
+
+#[async_trait]
+impl<B: Backend> Mutes for B {
+    async fn mute(&self, mute: &Mute) -> Result<bool, StoreError> {
+        let Mute { job, until, by, reason } = mute;
+        self.write("mute a job", MUTE).bind(job).bind(*until).bind(by).bind(reason.as_deref()).has_row().await
+    }
+
+    async fn unmute(&self, job: &JobName) -> Result<bool, StoreError> {
+        self.write("unmute a job", UNMUTE).bind(job).has_row().await
+    }
+
+    async fn is_muted(&self, job: &JobName) -> Result<bool, StoreError> {
+        self.read("check whether a job is muted", IS_MUTED).bind(job).has_row().await
+    }
+
+    async fn mutes(&self) -> Result<Vec<Mute>, StoreError> {
+        self.read("list the muted jobs", MUTES).map(mute).await
+    }
+}
+
+fn mute(row: &impl Row) -> Result<Mute, StoreError> {
+    Ok(Mute {
+        job: column(row, "name")?,
+        until: column(row, "muted_until")?,
+        by: column(row, "muted_by")?,
+        reason: column(row, "muted_reason")?,
+    })
+}
+
+const MUTE: Sql =
+    Sql::Same("UPDATE jobs SET muted_until = $2, muted_by = $3, muted_reason = $4 WHERE name = $1 RETURNING name");
+
+const UNMUTE: Sql =
+    Sql::Same("UPDATE jobs SET muted_until = NULL WHERE name = $1 AND muted_until > cronlatch_now_v1() RETURNING name");
+
+const IS_MUTED: Sql = Sql::Same("SELECT name FROM jobs WHERE name = $1 AND muted_until > cronlatch_now_v1()");
+
+const MUTES: Sql = Sql::Same(
+    "SELECT name, muted_until, muted_by, muted_reason FROM jobs
+WHERE muted_until > (SELECT cronlatch_now_v1()) ORDER BY name",
+);
