@@ -65,7 +65,6 @@ fn the_service_starts_reloads_and_waits_for_jobs_when_stopping() {
     let slow = &host.wait_for(&["CRONLATCH_JOB=slow", "CRONLATCH_EVENT=run.started"])[0];
     host.write("/etc/cronlatch/cronlatch.toml", "[jobs");
     assert_ne!(host.run(["systemctl", "reload", "cronlatch"]).code, 0);
-    host.must("systemctl kill --kill-who=main -s HUP cronlatch");
     assert_eq!(field(&host.wait_for(&["CRONLATCH_EVENT=daemon.reload_refused"])[0], "PRIORITY"), "3");
     assert_eq!(host.property(UNIT, "ActiveState"), "active");
 
@@ -101,12 +100,45 @@ fn a_reload_fails_only_if_the_daemon_would_refuse_it() {
 
         host.write("/etc/other.toml", &config(invalid_user));
         assert_ne!(host.run(["systemctl", "reload", unit]).code, 0, "{unit}");
-        assert_eq!(host.property(unit, "ActiveState"), "active");
+        let of_unit = format!("_SYSTEMD_UNIT={unit}");
+        host.wait_for(&["CRONLATCH_EVENT=daemon.reload_refused", &of_unit]);
+        eventually("the service goes on", WAIT_TIMEOUT, || host.property(unit, "ActiveState") == "active");
         host.must(&format!("systemctl stop {unit}"));
     }
-    eventually("the problems are in the journal", WAIT_TIMEOUT, || {
-        host.must("journalctl -o cat").matches("/etc/other.toml:").count() == 2
+    eventually("the check's problems are in the journal", WAIT_TIMEOUT, || {
+        host.must("journalctl -o cat _TRANSPORT=stdout").matches("/etc/other.toml:").count() == 2
     });
+}
+
+#[test]
+#[ignore = "needs root with containers and systemd"]
+fn a_refused_reload_fails_and_is_alerted_until_the_repair() {
+    // The webhook has no URL, so the alerts stay in the daemon's queue.
+    let alerts = "[daemon]\nnotify = ['ops']\n[notify.ops]\nurl_file = '/none'\n";
+    let config = format!("{SQLITE}{alerts}{AS_NOBODY}[jobs.a]\nschedule = []\nshell = 'true'\n");
+    let host = Host::boot("one", &config);
+    let reload = |text: &str| {
+        host.write("/etc/cronlatch/cronlatch.toml", text);
+        host.run(["systemctl", "reload", UNIT]).code
+    };
+    let wait_for_alert = |event: &str, count: usize| {
+        eventually(format!("{event} is queued"), WAIT_TIMEOUT, || {
+            let state = host.run(["cat", "/var/lib/cronlatch/alerts-one.json"]).stdout;
+            state.matches(&format!(r#""event":"{event}""#)).count() == count
+        });
+    };
+    host.must("systemctl start cronlatch");
+    assert_ne!(reload("[jobs"), 0);
+    wait_for_alert("config_invalid", 1);
+    assert_eq!(reload(&config), 0);
+    wait_for_alert("config_valid", 1);
+
+    // Without its `Type`, systemd sends no signal for the drop-in, like version 259 after a failed check.
+    let drop_in = include_str!("../../systemd/notify-reload.conf").replace("Type=notify-reload", "");
+    host.drop_in(UNIT, &drop_in.replace("/usr/bin/cronlatch", host::PROGRAM));
+    assert_eq!(reload(&config), 0);
+    assert_ne!(reload("[jobs"), 0);
+    wait_for_alert("config_invalid", 2);
 }
 
 #[test]
