@@ -5,6 +5,7 @@
 
 mod file;
 mod journal;
+mod retry;
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -14,6 +15,7 @@ use clap::Args;
 
 use self::file::RunFile;
 use self::journal::Journal;
+use self::retry::{PendingRetry, pending_retry};
 use crate::cli::database::require_settings;
 use crate::cli::lookup::find_run;
 use crate::cli::output::output_tail;
@@ -47,7 +49,7 @@ const RECENT: TimeDelta = TimeDelta::seconds(30);
   cronlatch logs a390bfce         # The output of one run")]
 pub(super) struct Logs {
     /// A run ID (or at least six hex digits from its start or end), or a job name for its active run, otherwise its
-    /// latest run
+    /// latest run. While a retry waits, a job name selects the attempt that failed
     #[arg(value_name = "RUN")]
     run: String,
     /// Keep printing new output until the run ends
@@ -69,8 +71,24 @@ impl Logs {
     pub(super) fn run(&self, path: &Path) -> Result<(), Failure> {
         let db = Database::open(path)?;
         let row = find_run(&db, &self.run)?;
+        if row.job == self.run
+            && let Some(PendingRetry { failed, retry }) = db.query(async |store| pending_retry(store, &row).await)?
+        {
+            let (attempt, id, state, next) = (failed.attempt, failed.run.short(), failed.state, retry.attempt);
+            print_notice(&format!("showing attempt {attempt} (run {id}, {state}); attempt {next} has not started"));
+            self.print_run(&db, failed)?;
+            if !self.follow {
+                return Ok(());
+            }
+            print_notice(&format!("following attempt {next} (run {})", retry.run.short()));
+            return self.print_run(&db, retry);
+        }
+        self.print_run(&db, row)
+    }
+
+    fn print_run(&self, db: &Database, row: RunRow) -> Result<(), Failure> {
         let run = row.run;
-        self.print_job_output(&db, row)?;
+        self.print_job_output(db, row)?;
         let notes = db.query(async |store| Extensions::of(store).cleanups().notes(run).await)?;
         print(&printable(&notes.cleanup_output.unwrap_or_default()))
     }
