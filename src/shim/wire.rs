@@ -19,6 +19,7 @@ use super::passwd::User;
 use super::socket::MAX_MESSAGE_LEN;
 use crate::clock::{BootInstant, human};
 use crate::job::{Job, OutputRetention, ProcessSetup};
+use crate::trigger::TerminationSignal;
 
 /// The version of the shim messages. A daemon with another version cannot adopt running shims.
 pub const VERSION: u8 = 1;
@@ -205,7 +206,7 @@ impl Ended {
             _ if self.by_itself.is_some() => Some(format!("timed out after {}", human(timeout))),
             Exit::Code(0) => None,
             Exit::Code(code) => Some(format!("exit code {code}")),
-            Exit::Signal(signal) => Some(format!("terminated by signal {signal}")),
+            Exit::Signal(signal) => Some(format!("terminated by {}", TerminationSignal(signal))),
         }
     }
 }

@@ -8,13 +8,14 @@ use crate::shim::socket::{self, Received};
 use crate::shim::supervisor::MainProcess;
 use crate::shim::wire::setup::{EXECUTING, GO, READY, RETRY};
 use crate::shim::wire::{Cause, Exit, NotStarted, Report, decode};
+use crate::trigger::TerminationSignal;
 
 impl RunLoop<'_, '_> {
     pub(super) fn on_main_exit(&mut self, exit: Exit) {
         if matches!(self.phase, Phase::Preparing(_)) {
             let status = match exit {
                 Exit::Code(code) => format!("exit code {code}"),
-                Exit::Signal(signal) => format!("signal {signal}"),
+                Exit::Signal(signal) => TerminationSignal(signal).to_string(),
             };
             let message = format!(
                 "cannot start the process: it ended during setup with {status}; check whether the job's `limits` are \
