@@ -4,14 +4,16 @@ use std::sync::LazyLock;
 
 use regex::Regex;
 
+use super::job_monitoring::{describe_destinations, describe_ping, describe_thresholds};
 use crate::clock::{counted, human};
+use crate::job::webhook::Webhooks;
 use crate::job::{Command, OnCrash, Overlap, Retries, TypedJob};
 
 const MASK: &str = "********";
 
 /// Returns the main settings of a job as labels and values, without those that are unset. The values of variables and
 /// the passwords in URLs are masked.
-pub(crate) fn describe_definition(job: &TypedJob) -> Vec<(&'static str, String)> {
+pub(crate) fn describe_definition(job: &TypedJob, webhooks: &Webhooks) -> Vec<(&'static str, String)> {
     let reruns = match job.on_crash {
         OnCrash::Rerun { max } => Some(format!("rerun, at most {}", counted(max as usize, "time"))),
         OnCrash::Record => None,
@@ -37,6 +39,9 @@ pub(crate) fn describe_definition(job: &TypedJob) -> Vec<(&'static str, String)>
         ("timeout", job.timeout.map(human)),
         ("retries", Some(describe_retries(job.retries))),
         ("on crash", reruns),
+        ("alerts", Some(describe_destinations(job, webhooks))),
+        ("thresholds", Some(describe_thresholds(job))),
+        ("ping", describe_ping(job)),
     ];
     settings.into_iter().filter_map(|(label, value)| Some((label, value?))).collect()
 }

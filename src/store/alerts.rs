@@ -4,6 +4,7 @@
 
 mod queries;
 mod series;
+mod streak;
 
 use std::time::Duration;
 
@@ -36,6 +37,22 @@ pub struct FailureSeries {
     pub failures: u64,
 }
 
+/// The failures of a job and target since its last success, as far as the history has them.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct FailureStreak {
+    pub target: Target,
+    /// Counted as for alerts: once for each scheduled time, after its retries.
+    pub failures: u64,
+    /// The scheduled time of the first failure that was counted.
+    pub since: DateTime<Utc>,
+    /// Whether the streak began before the part of the history that was read.
+    pub is_partial: bool,
+    /// Whether some of the failures are missed triggers.
+    pub has_misses: bool,
+    /// When the last successful run ended.
+    pub last_success: Option<DateTime<Utc>>,
+}
+
 /// Every method is safe to repeat.
 #[async_trait]
 pub trait AlertRecords: Send + Sync {
@@ -50,6 +67,21 @@ pub trait AlertRecords: Send + Sync {
 
     /// Whether the job's latest outcome is a failure that had ended by `at`.
     async fn was_failing(&self, job: &JobName, target: &Target, at: DateTime<Utc>) -> Result<bool, StoreError>;
+
+    /// Returns the streak if the latest outcomes are two or more failures. It reads a bounded part of the history.
+    async fn failure_streak(
+        &self,
+        _: &JobName,
+        _: &Target,
+        _now: DateTime<Utc>,
+    ) -> Result<Option<FailureStreak>, StoreError> {
+        Ok(None)
+    }
+
+    /// Returns up to `limit` of the job's targets, beginning with those that have gone longest without a success.
+    async fn least_successful_targets(&self, _: &JobName, _limit: u32) -> Result<Vec<Target>, StoreError> {
+        Ok(Vec::new())
+    }
 
     /// Returns one of [`Silences::silences`](super::Silences::silences).
     async fn silence_of(&self, job: &JobName, target: &Target) -> Result<Option<Silence>, StoreError>;

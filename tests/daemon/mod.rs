@@ -5,6 +5,7 @@
 
 pub mod accounting;
 mod after_a_failure;
+mod alert_content;
 pub mod backfill;
 mod cancel;
 mod catch_up;

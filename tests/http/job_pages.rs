@@ -309,3 +309,21 @@ fn runs_are_filtered_by_host_and_period() {
     browser.read("/runs?since=soon").has("Invalid From time");
     browser.read("/runs?since=5M").has("means months");
 }
+
+#[test]
+fn every_job_page_has_its_runbook_its_alerts_and_its_streak_however_many_jobs_fail() {
+    let jobs = Vec::from_iter((10..31).map(|number| format!("job-{number}")));
+    let keys = ["description = '<b> https://wiki.example/a.'"];
+    let stage = sqlite_with(|schedule| jobs.iter().fold(schedule, |all, job| all.job(job, NEVER, "true", &keys)));
+    for (number, job) in (0..).zip(jobs.iter().chain(&jobs)) {
+        insert_run(&stage.database, number, job, "failed", Some(1));
+    }
+    let mut browser = Browser::new(&stage.door);
+    for job in ["job-30", "job-10"] {
+        let mut read = || browser.read(&format!("/jobs/{job}")).text;
+        eventually(format!("{job} has a streak"), WAIT_TIMEOUT, || read().matches("failed 2 times since").count() == 1);
+        let page = read();
+        assert!(page.contains("&lt;b&gt; <a href=\"https://wiki.example/a\""), "{page}");
+        assert!(between(&page, "<dt>Alerts</dt>", "</dd>").contains("none"), "{page}");
+    }
+}

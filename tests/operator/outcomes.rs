@@ -106,6 +106,69 @@ impl History<'_> {
         assert!(self.monitor.run(&["runs", "gap"], 0).contains("; 2 made up"));
     }
 
+    #[track_caller]
+    fn assert_all_commands_say(&self, job: &str, expected: &str) {
+        for arguments in [&["status"][..], &["jobs", job], &["why", job]] {
+            let output = self.monitor.run(arguments, 0);
+            assert!(output.contains(expected), "{arguments:?} lacks {expected:?}: {output}");
+        }
+    }
+
+    fn repeated_failures_are_counted_without_alerts(&self) {
+        self.register("flaky", &[]);
+        for (at, state) in [(2, "failed"), (3, "succeeded"), (6, "failed"), (7, "skipped")] {
+            self.run("flaky", at, state);
+        }
+        assert!(!self.monitor.run(&["jobs", "flaky"], 0).contains("times since"));
+        self.update(self.run("flaky", 8, "failed"), "attempt = 2, signal = 11");
+        self.run("flaky", 8, "failed");
+        let expected = "failed 2 times since 2020-01-06 00:00:00Z; its last success was at 2020-01-03 00:00:00Z";
+        self.assert_all_commands_say("flaky", expected);
+        assert!(self.monitor.run(&["status"], 0).contains("killed by signal 11 (SIGSEGV). The job failed 2"));
+        assert!(self.monitor.run(&["runs", "show", "flaky"], 0).contains("11 (SIGSEGV)"));
+
+        self.database.execute(&format!(
+            "INSERT INTO trigger_ranges (job, kind, reason, range_from, range_to, count, recorded_at) \
+             VALUES ('flaky', 'missed', 'too_old', '{}', '{to}', 2, '{to}')",
+            day(4),
+            to = day(5)
+        ));
+        self.assert_all_commands_say("flaky", "failed or was missed 4 times since 2020-01-04");
+        self.rerun("flaky", 8, 9, "succeeded");
+        assert!(!self.monitor.run(&["jobs", "flaky"], 0).contains("times since"));
+    }
+
+    fn a_long_streak_is_read_only_in_part(&self) {
+        self.register("broken", &[]);
+        self.run("broken", 2, "succeeded");
+        let row = |minute: u32| {
+            let (id, at) = (Uuid::now_v7(), format!("2020-01-03T{:02}:{:02}:00.000Z", minute / 60, minute % 60));
+            format!("('{id}', 'broken', '{at}', 'schedule', 'failed', '{at}', '{at}', 'l', 1, '{at}')")
+        };
+        for rows in Vec::from_iter((0..1_010).map(row)).chunks(400) {
+            self.database.execute(&format!(
+                "INSERT INTO runs (id, job, scheduled_at, trigger, state, created_at, finished_at, resource, \
+                 start_deadline_ms, start_by) VALUES {}",
+                rows.join(", ")
+            ));
+        }
+        let expected = "failed at least 1000 times since 2020-01-03 00:10:00Z; its last success was at 2020-01-02";
+        self.assert_all_commands_say("broken", expected);
+    }
+
+    fn logs_shows_the_failed_attempt_while_its_retry_waits(&self) {
+        self.register("retried", &[]);
+        let retry = self.run("retried", 2, "claimed");
+        self.update(retry, "attempt = 2, finished_at = NULL");
+        self.update(self.run("retried", 2, "failed"), "output_tail = 'disk full'");
+        self.run("retried", 3, "skipped");
+        for (state, expected) in [("claimed", "disk full"), ("waiting", "disk full"), ("running", "")] {
+            self.update(retry, &format!("state = '{state}'"));
+            assert_eq!(self.monitor.run(&["logs", "retried"], 0).trim(), expected, "{state}");
+            assert_eq!(self.monitor.run(&["logs", &retry.to_string()], 0), "");
+        }
+    }
+
     fn a_blocked_chain_stays_a_problem(&self) {
         for (job, after) in [("left", &[][..]), ("right", &[]), ("join", &["left", "right"])] {
             self.register(job, after);
@@ -152,6 +215,9 @@ fn check_outcomes(fleet: &Fleet, database: &Database) {
     history.a_range_shows_what_was_made_up();
     history.a_blocked_chain_stays_a_problem();
     history.a_run_that_gave_up_is_reported_with_its_holder();
+    history.repeated_failures_are_counted_without_alerts();
+    history.a_long_streak_is_read_only_in_part();
+    history.logs_shows_the_failed_attempt_while_its_retry_waits();
 }
 
 #[test]

@@ -12,6 +12,7 @@ use crate::cli::table::{Column, Overflow, table, width};
 use crate::cli::wrap::wrap_line;
 use crate::cli::{Database, Failure, escape, print, print_json, print_notice, timestamp};
 use crate::job::{JobName, JobSelector};
+use crate::operator::failure_streaks;
 use crate::operator::history::line::Line;
 use crate::operator::history::{Entry, entries, newest, range_state};
 use crate::operator::job_definition::describe_definition;
@@ -69,7 +70,7 @@ impl Jobs {
         match (&selector, jobs.as_slice()) {
             (_, []) => print("No jobs found.\n"),
             (Some(JobSelector::Name(_)), [job]) => {
-                print(&format!("{}\n{}", details(job, now), recent_runs(&db, &job.name)?))
+                print(&format!("{}\n{}", details(&db, job, now)?, recent_runs(&db, &job.name)?))
             }
             _ => print(&table(&COLUMNS, &jobs.iter().map(|job| cells(job, now)).collect::<Vec<_>>(), width())),
         }
@@ -94,7 +95,7 @@ fn last_trigger(job: &ListedJob, now: DateTime<Utc>) -> Option<String> {
     Some(format!("{state} ({})", timestamp::relative(at.min(now), now)))
 }
 
-fn details(job: &ListedJob, now: DateTime<Utc>) -> String {
+fn details(db: &Database, job: &ListedJob, now: DateTime<Utc>) -> Result<String, Failure> {
     let state = [
         ("job", Some(job.name.to_string())),
         ("state", Some(job.state().to_owned())),
@@ -103,10 +104,12 @@ fn details(job: &ListedJob, now: DateTime<Utc>) -> String {
         ("last trigger", last_trigger(job, now)),
         ("next", job.next_start(now).map(|at| time_with_age(at, now))),
     ];
-    let definition = job.definition.as_deref().map(describe_definition);
+    let streaks = db.query(async |store| failure_streaks::of_job(store, &job.name, now).await)?;
+    let streaks = streaks.iter().map(|streak| ("failures", failure_streaks::describe(streak)));
+    let definition = job.definition.as_deref().map(|job| describe_definition(job, &db.config().reloadable.webhooks));
     let definition = definition.unwrap_or_else(|| vec![("definition", NOT_CONFIGURED.to_owned())]);
-    let lines = state.into_iter().filter_map(|(label, value)| Some((label, value?))).chain(definition);
-    lines.map(|(label, value)| wrap_line(&(Some(label), escape::line(&value)), width())).collect()
+    let lines = state.into_iter().filter_map(|(label, value)| Some((label, value?))).chain(streaks).chain(definition);
+    Ok(lines.map(|(label, value)| wrap_line(&(Some(label), escape::line(&value)), width())).collect())
 }
 
 fn describe_pause(pause: &PausedJob) -> String {

@@ -20,6 +20,7 @@ use crate::fleet::HostName;
 use crate::job::JobName;
 use crate::operator::history::line::Line;
 use crate::run::LiveOutputs;
+use crate::store::alerts::FailureStreak;
 use crate::store::{RunRow, SharedStore};
 
 /// Further pages are served without live updates.
@@ -48,6 +49,7 @@ pub struct PageData {
     /// The newest runs of each job on one page of the job list.
     pub(super) recent_runs: QueryCache<Vec<JobName>, Vec<RunRow>>,
     pub(super) last_triggers: QueryCache<Vec<JobName>, Vec<Line>>,
+    pub(super) failure_streaks: QueryCache<JobName, Vec<FailureStreak>>,
     pub(super) run_lists: QueryCache<RunListQuery, Vec<Line>>,
     /// Keyed by the run ID or ID suffix in the URL.
     pub(super) runs: QueryCache<String, RunLookup>,
@@ -68,6 +70,7 @@ impl PageData {
             poller: Arc::default(),
             recent_runs: QueryCache::cheap(),
             last_triggers: QueryCache::cheap(),
+            failure_streaks: QueryCache::cheap(),
             run_lists: QueryCache::cheap(),
             runs: QueryCache::cheap(),
             timelines: QueryCache::expensive(),

@@ -8,6 +8,7 @@ use super::starvation::{STREAK, is_displaced};
 use crate::job::JobName;
 use crate::job::outline::HostJobs;
 use crate::operator::ClusterStatus;
+use crate::operator::failure_streaks::FailureStreaks;
 use crate::operator::history::Entry;
 use crate::operator::history::chain::Graph;
 use crate::operator::history::line::Line;
@@ -36,6 +37,8 @@ pub(crate) struct HealthInputs {
     pub displaced: Vec<Attempt>,
     /// For each job and target, the missed run or range that is still a problem.
     pub missed: Vec<Line>,
+    /// Only adds to the messages, so it is empty unless a caller that shows them sets it.
+    pub failure_streaks: FailureStreaks,
     /// The jobs that each host registered last.
     pub host_jobs: Vec<HostJobs>,
     /// The jobs that only a stopped host has, with that host.

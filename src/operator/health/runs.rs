@@ -11,7 +11,7 @@ use crate::operator::history::Entry;
 use crate::operator::history::line::Line;
 use crate::operator::run_details::{describe_cause, describe_miss};
 use crate::operator::why::describe_missed_reason;
-use crate::operator::{ClusterStatus, timestamp};
+use crate::operator::{ClusterStatus, failure_streaks, timestamp};
 use crate::store::{Attempt, RunRow};
 use crate::trigger::{MissedReason, RunState};
 
@@ -43,15 +43,23 @@ pub(super) fn problems(
         .iter()
         .for_each(|line| jobs.entry((line.job(), line.target().as_str())).or_default().miss = Some(line));
     let mut problems = Vec::new();
-    for latest in jobs.values() {
-        problems.extend(latest.miss.map(missed).or_else(|| outcome_problem(latest.outcome?, definitions, now)));
+    for ((job, target), latest) in &jobs {
+        let streak = streak_sentence(inputs, job, target);
+        let miss = latest.miss.map(|line| missed(line, &streak));
+        problems.extend(miss.or_else(|| outcome_problem(latest.outcome?, &streak, definitions, now)));
         problems.extend(latest.open.iter().filter_map(|run| too_long(run, definitions, now)));
         problems.extend(starvation::problem(latest, definitions, now));
     }
     problems
 }
 
-fn outcome_problem(run: &RunRow, definitions: &Definitions<'_>, now: DateTime<Utc>) -> Option<Problem> {
+/// Returns a space and a sentence about repeated failures, or nothing.
+fn streak_sentence(inputs: &HealthInputs, job: &str, target: &str) -> String {
+    let streak = inputs.failure_streaks.get(job).into_iter().flatten().find(|it| it.target.as_str() == target);
+    streak.map(|streak| format!(" The job {}.", failure_streaks::describe(streak))).unwrap_or_default()
+}
+
+fn outcome_problem(run: &RunRow, streak: &str, definitions: &Definitions<'_>, now: DateTime<Utc>) -> Option<Problem> {
     let (job, target, id) = (&run.job, run.target.as_str(), run.run.short());
     let name = subject(job, target);
     let last_run = |what: &str| {
@@ -62,11 +70,13 @@ fn outcome_problem(run: &RunRow, definitions: &Definitions<'_>, now: DateTime<Ut
         RunState::Failed | RunState::Lost => {
             let verb = if run.state == RunState::Lost { "was lost" } else { "failed" };
             let next = "Pass that ID to `cronlatch logs` to see the output, and to `cronlatch rerun` to try again.";
-            Problem::new(Kind::Failed, format!("{name} {verb}"), format!("{}{}. {next}", last_run(verb), cause(run)))
+            let text = format!("{}{}.{streak} {next}", last_run(verb), cause(run));
+            Problem::new(Kind::Failed, format!("{name} {verb}"), text)
         }
         RunState::Cancelled => {
             let what = last_run("was stopped by a shutdown");
-            let text = format!("{what} and was not rerun. Check for partial work, then run `cronlatch rerun {id}`.");
+            let text =
+                format!("{what} and was not rerun.{streak} Check for partial work, then run `cronlatch rerun {id}`.");
             Problem::new(Kind::Interrupted, format!("{name} was stopped by a shutdown"), text)
         }
         RunState::Succeeded => {
@@ -87,7 +97,7 @@ fn outcome_problem(run: &RunRow, definitions: &Definitions<'_>, now: DateTime<Ut
     Some(problem.of_run(run))
 }
 
-fn missed(line: &Line) -> Problem {
+fn missed(line: &Line, streak: &str) -> Problem {
     let (job, target, at) = (line.job(), line.target().as_str(), line.counts_for());
     let (name, argument_time, at) = (subject(job, target), timestamp::argument(at), timestamp::display(at));
     let why = match &line.entry {
@@ -98,7 +108,7 @@ fn missed(line: &Line) -> Problem {
     };
     let host = if target.is_empty() { String::new() } else { format!(" --host {}", argument(target)) };
     let text = format!(
-        "Job {name} missed its trigger at {at} and has not run since: {why}. \
+        "Job {name} missed its trigger at {at} and has not run since: {why}.{streak} \
          To run it now, use `cronlatch rerun {} --scheduled-at {argument_time}{host}`.",
         argument(job)
     );

@@ -9,6 +9,7 @@ use super::ClusterStatus;
 use crate::fleet::HostName;
 use crate::job::TypedJob;
 use crate::operator::drift::Drift;
+use crate::operator::failure_streaks;
 use crate::operator::health::{self, HealthInputs, LocalFiles, Problem};
 use crate::operator::redaction::redact_health;
 use crate::operator::time_zones::TzdataReport;
@@ -44,6 +45,7 @@ impl Report {
         mut inputs: HealthInputs,
         viewpoint: Viewpoint<'_>,
     ) -> Result<Self, StoreError> {
+        inputs.failure_streaks = failure_streaks::of_failing_jobs(store, &inputs, viewpoint.selected_jobs).await?;
         let Viewpoint { local_jobs, files, selected_jobs, sees_commands } = viewpoint;
         if !sees_commands {
             redact_health(&mut inputs);

@@ -6,7 +6,7 @@ use async_trait::async_trait;
 use chrono::{DateTime, Utc};
 
 use super::series::{Entry, Outcomes, Place};
-use super::{AlertRecords, FailureSeries, Standing};
+use super::{AlertRecords, FailureSeries, FailureStreak, Standing, streak};
 use crate::job::JobName;
 use crate::store::backend::{Backend, Dialect, Sql};
 use crate::store::outcomes::{is_original, repeats};
@@ -58,6 +58,19 @@ impl<B: Backend> AlertRecords for B {
         Ok(outcomes(self, job, target, at, at).await?.was_failing(at))
     }
 
+    async fn failure_streak(
+        &self,
+        job: &JobName,
+        target: &Target,
+        now: DateTime<Utc>,
+    ) -> Result<Option<FailureStreak>, StoreError> {
+        streak::read(self, job, target, now).await
+    }
+
+    async fn least_successful_targets(&self, job: &JobName, limit: u32) -> Result<Vec<Target>, StoreError> {
+        streak::least_successful_targets(self, job, limit).await
+    }
+
     async fn silence_of(&self, job: &JobName, target: &Target) -> Result<Option<Silence>, StoreError> {
         Ok(silences::read(self, Some(job)).await?.into_iter().find(|silence| silence.target == *target))
     }
@@ -87,7 +100,7 @@ async fn outcomes(
     query.bind(scheduled_before).bind(ended_before).bind(DateTime::UNIX_EPOCH).map(entry).await.map(Outcomes::of)
 }
 
-fn entry(row: &impl Row) -> Result<Entry, StoreError> {
+pub(super) fn entry(row: &impl Row) -> Result<Entry, StoreError> {
     Ok(Entry {
         counts_for: column(row, "counts_for")?,
         scheduled_at: column(row, "entry_at")?,
@@ -164,9 +177,12 @@ LEFT JOIN notices series ON series.job = $1 AND series.target = $2 AND series.fa
     )
 });
 
+/// The most attempts, and the most ranges, that [`RECENT`] returns.
+pub(super) const MAX_RECENT: usize = 1_000;
+
 /// The inner limits bound the work for a job that is skipped repeatedly, and the outer ones for a job that keeps
 /// failing. A rerun's row is later than the time that it counts for, so no rerun of a selected time is left out.
-const RECENT: Sql = Sql::Composed(|dialect| {
+pub(super) const RECENT: Sql = Sql::Composed(|dialect| {
     let (run_columns, is_original, latest_time) =
         (run_columns(dialect), is_original(dialect, "r"), latest_time(dialect));
     let newest = |condition: &str| {
@@ -185,10 +201,10 @@ const RECENT: Sql = Sql::Composed(|dialect| {
         ORDER BY r.scheduled_at DESC LIMIT 1), $5) AS at
 ), attempts AS (
     SELECT r.origin, r.attempt, {run_columns} FROM {recent}
-    WHERE r.target = $2 AND r.state <> 'skipped' ORDER BY r.scheduled_at DESC LIMIT 1000
+    WHERE r.target = $2 AND r.state <> 'skipped' ORDER BY r.scheduled_at DESC LIMIT {MAX_RECENT}
 ), ranges AS (
     SELECT * FROM trigger_ranges WHERE job = $1 AND target = $2 AND kind = 'missed' AND range_to {since_start}
-    ORDER BY range_to DESC LIMIT 1000
+    ORDER BY range_to DESC LIMIT {MAX_RECENT}
 )
 SELECT * FROM attempts UNION ALL SELECT NULL, NULL, {RANGE_COLUMNS} FROM ranges"
     )

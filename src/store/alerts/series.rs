@@ -53,6 +53,12 @@ impl Outcomes {
         Self(entries.chunk_by(|a, b| a.counts_for == b.counts_for).filter_map(outcome).collect())
     }
 
+    /// Returns the last success, and the failures after it.
+    pub(super) fn split_at_last_success(&self) -> (Option<&Entry>, &[Entry]) {
+        let start = self.0.iter().rposition(|it| !it.has_failed()).map_or(0, |success| success + 1);
+        (self.0[..start].last(), &self.0[start..])
+    }
+
     pub(super) fn was_failing(&self, at: DateTime<Utc>) -> bool {
         self.0.iter().rfind(|it| !it.has_failed() || it.ended_at <= at).is_some_and(Entry::has_failed)
     }

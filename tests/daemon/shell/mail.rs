@@ -101,3 +101,21 @@ fn the_message_is_valid_for_any_job_name_and_output() {
         assert_eq!(String::from_utf8(output.stdout).unwrap(), expected);
     }
 }
+
+#[test]
+#[ignore = "needs Python"]
+fn the_message_has_the_summary_the_description_and_the_cluster() {
+    let folder = tempfile::tempdir().unwrap();
+    let sendmail = folder.path().join("sendmail");
+    write_script(&sendmail, PARSER);
+    let description = "Owner: Zoë, 100%s $(true)\nhttps://wiki.example/a";
+    let output = Command::new(Path::new(env!("CARGO_MANIFEST_DIR")).join("config/notify-by-mail"))
+        .arg("ops@localhost")
+        .env("SENDMAIL", &sendmail)
+        .envs([("CRONLATCH_JOB", "a"), ("CRONLATCH_TEXT", "Job a failed.")])
+        .envs([("CRONLATCH_CLUSTER", "prod"), ("CRONLATCH_DESCRIPTION", description)])
+        .output()
+        .unwrap();
+    let expected = format!("[cronlatch] a failed (prod)\nJob a failed.\n\n{description}\n\ncluster            prod\n");
+    assert!(output.stdout.starts_with(expected.as_bytes()), "{output:?}");
+}

@@ -17,6 +17,7 @@ use crate::cli::{Database, Failure, print, print_json, timestamp};
 use crate::job::instant::parse;
 use crate::job::{JobName, TypedJob};
 use crate::operator::downtime::Uptime;
+use crate::operator::failure_streaks;
 use crate::operator::history::chain::Graph;
 use crate::operator::time_zones::load_shared_rules;
 use crate::operator::why::{Finding, JobContext, Outcome, Period, Subject, local};
@@ -73,7 +74,13 @@ impl Why {
         if subject.job.is_none() && subject.context.job.is_none() && period.len() == 0 {
             return Err(unknown_job(&db, &self.job, path));
         }
-        let current = db.query(async |store| current_findings(store, &subject, since).await)?;
+        let mut current = db.query(async |store| current_findings(store, &subject, since).await)?;
+        // The JSON about a past trigger must stay what earlier releases printed.
+        if !self.json {
+            let streaks = db.query(async |store| failure_streaks::of_job(store, &name, subject.context.now).await)?;
+            let sentences = streaks.iter().map(|streak| format!("Job {name} {}.", failure_streaks::describe(streak)));
+            current.extend(sentences.map(|sentence| Finding::new("failing", sentence)));
+        }
         let answer = Answer { db: &db, subject, zone, current, is_json: self.json };
         match range {
             Some(range) => answer.print_period(&period, &range),

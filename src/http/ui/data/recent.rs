@@ -8,10 +8,12 @@ use super::runs::RunListQuery;
 use super::snapshot::SnapshotState;
 use crate::http::ui::state::UiState;
 use crate::job::JobName;
+use crate::operator::failure_streaks;
 use crate::operator::history::Entry;
 use crate::operator::history::latest::read_latest;
 use crate::operator::history::line::Line;
 use crate::store::RunRow;
+use crate::store::alerts::FailureStreak;
 
 const RECENT_RUNS: u32 = 16;
 
@@ -56,4 +58,15 @@ impl RecentRuns {
 pub async fn load_runs(ui: &UiState, latest: &SnapshotState, query: &RunListQuery) -> Option<Arc<Vec<Line>>> {
     let load = async { Ok(latest.visibility.apply(query.load(&ui.store).await?)) };
     ui.data.run_lists.get_or_load(latest, query.clone(), load).await
+}
+
+/// Returns the streaks of a job for which the snapshot has none, because too many other jobs are failing.
+pub async fn load_omitted_streaks(
+    ui: &UiState,
+    latest: &SnapshotState,
+    job: &JobName,
+) -> Option<Arc<Vec<FailureStreak>>> {
+    let snapshot = latest.snapshot.as_deref().filter(|it| !it.jobs.failure_streaks.contains_key(job.as_str()))?;
+    let load = failure_streaks::of_job(&ui.store, job, snapshot.at);
+    ui.data.failure_streaks.get_or_load(latest, job.clone(), load).await
 }

@@ -16,6 +16,7 @@ use super::reruns::{PendingRerun, withdraw_advice};
 use crate::clock::DatabaseClock;
 use crate::http::ui::viewer::Viewer;
 use crate::operator::ClusterStatus;
+use crate::operator::failure_streaks;
 use crate::operator::health::{self, HealthInputs, Problem};
 use crate::operator::held_locks::HeldLock;
 use crate::operator::history::line::read_blockers;
@@ -280,7 +281,9 @@ impl ThrottledJobs {
     async fn read(&mut self, store: &SharedStore) -> Result<Arc<HealthInputs>, StoreError> {
         let started = Instant::now();
         if self.next_read.is_none_or(|next_read| next_read <= started) {
-            self.cached = Arc::new(HealthInputs::read(store).await?);
+            let mut inputs = HealthInputs::read(store).await?;
+            inputs.failure_streaks = failure_streaks::of_failing_jobs(store, &inputs, &[]).await?;
+            self.cached = Arc::new(inputs);
             self.next_read = Some(Instant::now() + started.elapsed() * JOBS_REUSE_FACTOR);
         }
         Ok(self.cached.clone())

@@ -6,6 +6,7 @@ use chrono::{DateTime, Utc};
 use maud::{Markup, html};
 use uuid::Uuid;
 
+use super::linked_text::linked_text;
 use crate::http::ui::fields::Fields;
 use crate::http::ui::paths::link;
 use crate::http::ui::viewer::Viewer;
@@ -101,7 +102,7 @@ fn parameter_input(parameter: &Parameter, submitted: Option<&Fields>) -> Markup 
                 },
                 _ => input type="text" name=(name) value=[value] required[default.is_none()];,
             }
-            @if let Some(description) = &parameter.description { small { (description) } }
+            @if let Some(description) = &parameter.description { small { (linked_text(description)) } }
         }
     }
 }

@@ -4,6 +4,7 @@ pub mod components;
 pub mod duration_chart;
 pub mod forms;
 pub mod layout;
+pub mod linked_text;
 pub mod notes;
 pub mod output;
 pub mod problems;

@@ -16,7 +16,7 @@ use super::job_definition::definition;
 use super::runs::{run_list, state_select};
 use crate::http::problem::Problem;
 use crate::http::ui::data::jobs::{JobIndex, JobSummary};
-use crate::http::ui::data::recent::{RecentRuns, load_runs};
+use crate::http::ui::data::recent::{RecentRuns, load_omitted_streaks, load_runs};
 use crate::http::ui::data::runs::{RUNS_PER_PAGE, RunListQuery};
 use crate::http::ui::data::snapshot::SnapshotState;
 use crate::http::ui::fields::Fields;
@@ -26,8 +26,10 @@ use crate::http::ui::html::components::{
 use crate::http::ui::html::duration_chart::{duration_chart, duration_of};
 use crate::http::ui::html::forms;
 use crate::http::ui::html::layout::{NavSection, Page};
+use crate::http::ui::html::linked_text::linked_text;
 use crate::http::ui::html::notes::pause_window;
 use crate::http::ui::html::problems::ProblemList;
+use crate::http::ui::html::prose::with_local_times;
 use crate::http::ui::html::run_table::JobColumn;
 use crate::http::ui::html::triggers::{last_trigger, next_trigger};
 use crate::http::ui::live::Topic;
@@ -35,6 +37,7 @@ use crate::http::ui::paths::{add_query, job_path};
 use crate::http::ui::state::UiState;
 use crate::http::ui::viewer::Viewer;
 use crate::job::JobName;
+use crate::operator::failure_streaks;
 use crate::operator::history::Entry;
 use crate::operator::history::line::Line;
 use crate::operator::pause::planned_for;
@@ -77,11 +80,18 @@ pub async fn job_page(
     } else {
         (RecentRuns::default(), None)
     };
+    let may_be_failing = found.is_some() && !summary.problems.is_empty();
+    let streaks = if may_be_failing { load_omitted_streaks(&ui, &latest, &name).await } else { None };
     Ok(Page::new(&ui, &viewer, NavSection::Other, name.as_str()).live(Topic::Job(name.clone()).stream_url(snapshot)).render(html! {
         (outage_banner(&latest, ui.timezone, now))
         .columns {
             section #job .part.side data-part aria-label="Job details" {
-                @if let Some(description) = summary.job.and_then(|job| job.description.as_ref()) { p { (description) } }
+                @if let Some(description) = summary.job.and_then(|job| job.description.as_ref()) {
+                    p { (linked_text(description)) }
+                }
+                @for streak in streaks.iter().flat_map(|streaks| streaks.iter()) {
+                    p { "The job " (with_local_times(&failure_streaks::describe(streak), zone)) "." }
+                }
                 (job_status(&summary, &recent, problems, zone, now))
                 .acts {
                     @if summary.job.is_none_or(|job| job.enabled) {

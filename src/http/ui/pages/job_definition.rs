@@ -12,6 +12,7 @@ use crate::http::ui::html::components::job_link;
 use crate::http::ui::viewer::Viewer;
 use crate::job::{Command, OnCrash, TypedJob};
 use crate::operator::job_definition::{describe_lock, describe_overlap, describe_retries};
+use crate::operator::job_monitoring::{describe_destinations, describe_ping, describe_thresholds};
 
 /// Shows the job as this host has it configured. Dependencies include those that only other hosts have.
 pub fn definition(viewer: &Viewer, summary: &JobSummary<'_>, plan: &JobSet, snapshot: Option<&Snapshot>) -> Markup {
@@ -27,7 +28,7 @@ pub fn definition(viewer: &Viewer, summary: &JobSummary<'_>, plan: &JobSet, snap
             @if let Some(job) = summary.job { (schedule(job)) }
             (job_links("Upstream", &upstream))
             (job_links("Downstream", &downstream))
-            @if let Some(job) = summary.job { (execution(viewer, job)) }
+            @if let Some(job) = summary.job { (execution(viewer, job)) (monitoring(job, plan)) }
         }
         @if summary.job.is_none() { p.soft { "This job is not configured on this host. Other hosts may have it." } }
     }
@@ -64,6 +65,14 @@ fn execution(viewer: &Viewer, job: &TypedJob) -> Markup {
         @if let Some(timeout) = job.timeout { (fact("Timeout", html! { (human(timeout)) })) }
         (fact("Runs on", html! { (job.placement) }))
         @if viewer.sees_output { (fact("Command", html! { code.verbatim { (command(job)) } })) }
+    }
+}
+
+fn monitoring(job: &TypedJob, plan: &JobSet) -> Markup {
+    html! {
+        (fact("Alerts", html! { (describe_destinations(job, &plan.settings.webhooks)) }))
+        (fact("Thresholds", html! { (describe_thresholds(job)) }))
+        @if let Some(host) = describe_ping(job) { (fact("Ping", html! { (host) })) }
     }
 }
 

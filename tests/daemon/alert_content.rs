@@ -1,0 +1,72 @@
+//! What alerts say about a job and its cluster, and what `jobs JOB` says about its alerts.
+
+use rustix::process::Signal;
+
+use super::cluster_alerts::Hook;
+use crate::support::cli::run_cli;
+use crate::support::database::Database;
+use crate::support::fleet::Fleet;
+use crate::support::schedule::{EVERY_SECOND, NEVER, Schedule};
+use crate::support::wait::{WAIT_TIMEOUT, eventually};
+
+#[test]
+fn alerts_have_the_cluster_the_description_and_the_signal() {
+    let (mut fleet, hook) = (Fleet::new(), Hook::new());
+    let database = Database::sqlite_in(fleet.folder());
+    let seen = fleet.folder().join("seen");
+    let script = format!("echo $CRONLATCH_CLUSTER ${{#CRONLATCH_DESCRIPTION}} >{}", seen.display());
+    let command = format!("on_failure = ['sh', '-c', '{script}']");
+    // This is more than an environment variable can hold.
+    let description = format!("description = 'See https://wiki.example/a {}'", "x".repeat(140_000));
+    let keys = ["notify = ['hook']", &command, &description];
+    let schedule = Schedule::new(&fleet, &database).job("crash", EVERY_SECOND, "kill -USR1 $$", &keys);
+    let config = hook.added_to(&schedule.on("a")).replacen("[daemon]", "cluster = 'prod'\n[daemon]", 1);
+    fleet.start(&["a"], |_| config.clone());
+
+    let alert = hook.wait_for("failure", "job/crash");
+    let text = alert["text"].as_str().unwrap();
+    assert!(text.starts_with("[prod] Job crash failed on a: killed by signal 10 (SIGUSR1)"), "{text}");
+    assert!(text.contains("\nSee https://wiki.example/a x") && alert["description"].is_string(), "{text}");
+    eventually("the command runs", WAIT_TIMEOUT, || std::fs::read(&seen).is_ok_and(|text| text == b"prod 4096\n"));
+
+    assert_eq!(run_cli(&fleet.config_path("a"), &["notify", "test", "hook"]).code, 0);
+    let sample = hook.wait_for("test", "test/job");
+    assert!(sample["cluster"] == "prod" && sample["description"].is_string(), "{sample}");
+
+    // Only a restart moves the daemon to another cluster.
+    for (text, event) in [("[jobs", "config_invalid"), (&config.replace("'prod'", "'other'"), "config_valid")] {
+        fleet.configure("a", text);
+        fleet["a"].signal(Signal::HUP);
+        assert_eq!(hook.wait_for(event, "config/a")["cluster"], "prod");
+    }
+}
+
+#[test]
+fn a_job_shows_how_it_is_monitored_without_secrets() {
+    let fleet = Fleet::new();
+    let database = Database::sqlite_in(fleet.folder());
+    let keys = [
+        "notify = ['hook']",
+        "on_failure = ['echo', 'hunter2']",
+        "failures_before_notice = 3",
+        "alert_if_no_success = '2h'",
+        "expect_duration = { min = '1m', max = '1h' }",
+        "ping_url = 'https://ping.example/hunter2'",
+    ];
+    let schedule =
+        Schedule::new(&fleet, &database).job("watched", NEVER, "true", &keys).job("bare", NEVER, "true", &[]);
+    let webhook = "[notify.hook]\nurl = 'https://hook.example/hunter2'\nevents = ['overdue']\n";
+    fleet.configure("a", &format!("{}\n{webhook}", schedule.on("a")));
+    let show = |job| run_cli(&fleet.config_path("a"), &["jobs", job]).stdout;
+    let (watched, bare) = (show("watched"), show("bare"));
+    for expected in [
+        "alerts       webhook hook (except failure, ",
+        "), on_failure command\n",
+        "thresholds   3 failures in a row; no success for 2h; a run longer than 1h; a success shorter than 1m\n",
+        "ping         ping.example\n",
+    ] {
+        assert!(watched.contains(expected), "{expected:?} is missing in {watched}");
+    }
+    assert!(!watched.contains("hunter2"), "{watched}");
+    assert!(bare.contains("alerts       none"), "{bare}");
+}
