@@ -50,7 +50,7 @@ GRANT SELECT ON
     distributed_locks, forced_releases, grant_log, holds, host_drains, host_jobs, hosts, incidents, job_definitions,
     job_policies, job_progress, job_upstreams, jobs, lock_limits, lock_slots, lock_waiters, notices, notifications,
     outages, pauses, requests, restores, run_output_chunks, run_outputs, runs, scheduled_jobs, schedules_read, sign_outs,
-    silences, subscriptions, time_zone_rules, trigger_ranges
+    silences, start_watches, subscriptions, time_zone_rules, trigger_ranges
 TO cronlatch_daemon, cronlatch_reader;
 
 GRANT INSERT, UPDATE, DELETE ON

@@ -1,1 +1,77 @@
--- Late jobs.
+-- What each job and target was due to start and has not. See src/store/watches/.
+CREATE TABLE start_watches (
+    job             text        NOT NULL,
+    target          text        NOT NULL,
+    -- The job's lock, escaped to ASCII.
+    lock_key        text        NOT NULL,
+    -- JSON: the schedule, the upstream jobs and the limits.
+    rule            text        NOT NULL,
+    -- A line of JSON for each edit since settled_through: its time, and the rule that it replaced.
+    former_rules    text        NOT NULL DEFAULT '',
+    -- Every due time up to this one was followed by a start, or is excused.
+    settled_through timestamptz NOT NULL,
+    -- The first later due time, once a check has seen it, and the scheduled time of its run.
+    due_at          timestamptz,
+    due_for         timestamptz,
+    -- Earlier time does not count, because the target's host was absent.
+    counted_from    timestamptz,
+    -- When the job was found to be late, and why.
+    late_since      timestamptz,
+    cause           text        NOT NULL DEFAULT '',
+    check_at        timestamptz NOT NULL,
+    -- Every write increments it, so that a check cannot undo a concurrent edit.
+    revision        bigint      NOT NULL DEFAULT 0,
+    PRIMARY KEY (job, target)
+);
+CREATE INDEX start_watches_to_check ON start_watches (check_at);
+CREATE INDEX start_watches_by_lock ON start_watches (lock_key);
+CREATE INDEX start_watches_late ON start_watches (job, target) WHERE late_since IS NOT NULL;
+
+-- Restricted roles keep working without a new run of postgresql-roles.sql.
+DO $$
+DECLARE
+    granted record;
+BEGIN
+    FOR granted IN
+        SELECT a.privilege_type, CASE WHEN a.grantee = 0 THEN 'PUBLIC' ELSE a.grantee::regrole::text END AS grantee
+        FROM pg_class c, aclexplode(coalesce(c.relacl, acldefault('r', c.relowner))) AS a
+        WHERE c.oid = 'runs'::regclass AND a.privilege_type IN ('SELECT', 'INSERT', 'UPDATE', 'DELETE')
+    LOOP
+        EXECUTE format('GRANT %s ON start_watches TO %s', granted.privilege_type, granted.grantee);
+    END LOOP;
+END $$;
+
+-- For each monitored job of a daemon or stopped host: the time without success (quiet_ms), excluding pauses, and the state
+-- of its notifications. The `told` and `telling` columns refer to notifications that were sent or are being sent.
+CREATE OR REPLACE VIEW cronlatch_silences_v1 AS
+SELECT s.job, s.target, s.alert_after_ms, b.since, b.last_success, s.told_for,
+       floor(extract(epoch FROM c.now - b.since - coalesce(p.paused, interval '0')) * 1000)::bigint AS quiet_ms,
+       j.paused AND (j.paused_until IS NULL OR j.paused_until > c.now) AS is_paused,
+       coalesce(s.telling_until > c.now AND s.telling_until <= c.now + interval '5 minutes', false) AS is_being_told,
+       EXISTS (SELECT FROM notices n WHERE n.job = s.job AND n.target = s.target AND NOT n.recovery_due
+               AND n.told_through >= b.last_success) AS recovery_was_told,
+       EXISTS (SELECT FROM notices n WHERE n.job = s.job AND n.target = s.target
+               AND n.telling_until > c.now AND n.telling_until <= c.now + interval '5 minutes') AS recovery_is_told
+FROM silences s JOIN jobs j ON j.name = s.job
+CROSS JOIN LATERAL (SELECT cronlatch_now_v1() AS now) c
+CROSS JOIN LATERAL (
+    SELECT greatest(CASE WHEN s.succeeded_at <= c.now THEN s.succeeded_at END,
+                    CASE WHEN s.target = '' AND j.last_success_at <= c.now THEN j.last_success_at END) AS last_success
+) l
+CROSS JOIN LATERAL (
+    SELECT l.last_success, greatest(l.last_success, least(s.watched_since, c.now)) AS since
+) b
+LEFT JOIN LATERAL (
+    SELECT sum(least(coalesce(u.paused_until, c.now), c.now) - greatest(u.paused_from, b.since)) AS paused
+    FROM pauses u
+    WHERE u.job = s.job AND coalesce(u.paused_until, c.now) > b.since AND u.paused_from < c.now
+) p ON true
+WHERE EXISTS (
+    SELECT FROM job_definitions d JOIN hosts h ON h.instance = d.instance
+    WHERE d.job = s.job AND (s.target = '' OR h.name = s.target)
+) OR EXISTS (
+    SELECT 1 FROM job_progress w JOIN host_jobs h ON w.target IN ('', h.host)
+    WHERE w.job = s.job AND w.target = s.target AND w.digest <> '' AND h.stopped_at IS NOT NULL AND NOT h.forgotten
+      AND (h.schedule_digest || ' ' || s.job IN (
+          SELECT o.schedule_digest || ' ' || k.key FROM host_jobs o CROSS JOIN json_object_keys(o.jobs::json) AS k (key)
+          WHERE o.host IN (SELECT min(host) FROM host_jobs WHERE stopped_at IS NOT NULL GROUP BY schedule_digest))) IS TRUE);

@@ -1,1 +1,64 @@
--- Late jobs.
+-- What each job and target was due to start and has not. See src/store/watches/.
+CREATE TABLE start_watches (
+    job             TEXT    NOT NULL,
+    target          TEXT    NOT NULL,
+    -- The job's lock, escaped to ASCII.
+    lock_key        TEXT    NOT NULL,
+    -- JSON: the schedule, the upstream jobs and the limits.
+    rule            TEXT    NOT NULL,
+    -- A line of JSON for each edit since settled_through: its time, and the rule that it replaced.
+    former_rules    TEXT    NOT NULL DEFAULT '',
+    -- Every due time up to this one was followed by a start, or is excused.
+    settled_through TEXT    NOT NULL CHECK (settled_through GLOB '????-??-??T??:??:??.???Z'),
+    -- The first later due time, once a check has seen it, and the scheduled time of its run.
+    due_at          TEXT    CHECK (due_at GLOB '????-??-??T??:??:??.???Z'),
+    due_for         TEXT    CHECK (due_for GLOB '????-??-??T??:??:??.???Z'),
+    -- Earlier time does not count, because the target's host was absent.
+    counted_from    TEXT    CHECK (counted_from GLOB '????-??-??T??:??:??.???Z'),
+    -- When the job was found to be late, and why.
+    late_since      TEXT    CHECK (late_since GLOB '????-??-??T??:??:??.???Z'),
+    cause           TEXT    NOT NULL DEFAULT '',
+    check_at        TEXT    NOT NULL CHECK (check_at GLOB '????-??-??T??:??:??.???Z'),
+    -- Every write increments it, so that a check cannot undo a concurrent edit.
+    revision        INTEGER NOT NULL DEFAULT 0,
+    PRIMARY KEY (job, target)
+);
+CREATE INDEX start_watches_to_check ON start_watches (check_at);
+CREATE INDEX start_watches_by_lock ON start_watches (lock_key);
+CREATE INDEX start_watches_late ON start_watches (job, target) WHERE late_since IS NOT NULL;
+
+-- The jobs of a stopped host can become overdue too.
+DROP VIEW cronlatch_silences_v1;
+CREATE VIEW cronlatch_silences_v1 AS
+WITH successes AS (
+    SELECT s.*, j.paused AND (j.paused_until IS NULL OR j.paused_until > c.now) AS is_paused, c.now,
+           nullif(max(CASE WHEN s.succeeded_at <= c.now THEN s.succeeded_at ELSE '' END,
+                      CASE WHEN s.target = '' AND j.last_success_at <= c.now THEN j.last_success_at ELSE '' END), '')
+               AS last_success
+    FROM silences s JOIN jobs j ON j.name = s.job CROSS JOIN cronlatch_now_v1 c
+), begun AS (
+    SELECT b.*, max(coalesce(b.last_success, ''), min(b.watched_since, b.now)) AS since FROM successes b
+)
+SELECT s.job, s.target, s.alert_after_ms, s.since, s.last_success, s.told_for,
+       CAST(round((julianday(s.now) - julianday(s.since) - coalesce((
+           SELECT sum(julianday(min(coalesce(u.paused_until, s.now), s.now)) - julianday(max(u.paused_from, s.since)))
+           FROM pauses u
+           WHERE u.job = s.job AND coalesce(u.paused_until, s.now) > s.since AND u.paused_from < s.now), 0)
+       ) * 86400000) AS INTEGER) AS quiet_ms,
+       s.is_paused,
+       coalesce(s.telling_until > s.now AND s.telling_until <= strftime('%Y-%m-%dT%H:%M:%fZ', s.now, '5 minutes'), 0)
+           AS is_being_told,
+       EXISTS (SELECT 1 FROM notices n WHERE n.job = s.job AND n.target = s.target AND NOT n.recovery_due
+               AND n.told_through >= s.last_success) AS recovery_was_told,
+       EXISTS (SELECT 1 FROM notices n WHERE n.job = s.job AND n.target = s.target AND n.telling_until > s.now
+               AND n.telling_until <= strftime('%Y-%m-%dT%H:%M:%fZ', s.now, '5 minutes')) AS recovery_is_told
+FROM begun s
+WHERE EXISTS (
+    SELECT 1 FROM job_definitions d JOIN hosts h ON h.instance = d.instance
+    WHERE d.job = s.job AND (s.target = '' OR h.name = s.target)
+) OR EXISTS (
+    SELECT 1 FROM job_progress w JOIN host_jobs h ON w.target IN ('', h.host)
+    WHERE w.job = s.job AND w.target = s.target AND w.digest <> '' AND h.stopped_at IS NOT NULL AND NOT h.forgotten
+      AND (h.schedule_digest || ' ' || s.job IN (
+          SELECT o.schedule_digest || ' ' || k.key FROM host_jobs o CROSS JOIN json_each(o.jobs) k
+          WHERE o.host IN (SELECT min(host) FROM host_jobs WHERE stopped_at IS NOT NULL GROUP BY schedule_digest))) IS TRUE);

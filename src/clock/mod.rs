@@ -16,6 +16,7 @@ mod compat;
 mod database;
 mod human;
 mod months;
+mod periods;
 mod timer;
 mod watchdog;
 
@@ -26,5 +27,6 @@ pub use compat::*;
 pub use database::{ClockSnapshot, DatabaseClock, Expected, Sample, Trust};
 pub use human::{counted, human};
 pub(crate) use months::months_warning;
+pub(crate) use periods::{Period, Periods};
 pub use timer::Timer;
 pub use watchdog::LoopWatchdog;

@@ -167,6 +167,7 @@ fn unlimited(key: &str) -> Option<String> {
             format!("For practically no limit, use `{key} = \"100years\"`.")
         }
         "drain" => "To wait without a limit, use `drain = \"infinite\"`.".to_owned(),
+        "alert_if_late" => "For no alert, use `alert_if_late = \"never\"`.".to_owned(),
         "alert_if_no_success" => "For no alert, use `alert_if_no_success = \"never\"`.".to_owned(),
         "linger" => "Start long-running processes with `systemd-run`.".to_owned(),
         _ => return None,

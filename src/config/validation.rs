@@ -17,6 +17,7 @@ use super::raw_job::{CrashPolicy, JobTable, OverlapPolicy, RawJob};
 use super::schedule_keys::{ScheduleBuilder, ScheduleCache};
 use super::webhooks::WebhookTables;
 use crate::fleet::HostName;
+use crate::job::lateness::{AlertIfLate, Tolerances};
 use crate::job::schedule::Schedule;
 use crate::job::{
     CatchUp, Command, ExtraKeys, Job, OnCrash, OnLeaseLost, Overlap, SuccessCodes, TypedJob, host_start_delay,
@@ -88,7 +89,9 @@ impl Validator<'_> {
         // A job without scheduled times has no start delay, even if `[defaults]` sets `splay`.
         let splay = keys.schedule.splay.value().filter(|splay| !splay.is_zero() && !schedule.is_manual());
         let host_splay = splay.filter(|_| keys.placement.splays_by_host());
-        let extra = extra_keys(keys, inherited.lock_slots.get(&resource).copied(), host_splay);
+        let wait_for = keys.wait_for.value().filter(|_| overlap != Overlap::Skip);
+        let planned_delay = splay.unwrap_or_default() + wait_for.unwrap_or_default();
+        let extra = extra_keys(keys, inherited.lock_slots.get(&resource).copied(), host_splay, planned_delay);
         let validated = Job {
             name: job.name.clone(),
             description: keys.description.value(),
@@ -226,7 +229,12 @@ impl Validator<'_> {
     }
 }
 
-fn extra_keys(keys: &RawJob, lock_slots: Option<u32>, host_splay: Option<Duration>) -> ExtraKeys {
+fn extra_keys(
+    keys: &RawJob,
+    lock_slots: Option<u32>,
+    host_splay: Option<Duration>,
+    planned_delay: Duration,
+) -> ExtraKeys {
     let (has_choice, has_retries) = (!keys.placement.is_on_every_host(), keys.outcome.retries().most > 0);
     ExtraKeys {
         notify: keys.notices.webhook_names(),
@@ -243,6 +251,8 @@ fn extra_keys(keys: &RawJob, lock_slots: Option<u32>, host_splay: Option<Duratio
         no_retry_codes: keys.outcome.no_retry_codes.value().filter(|_| has_retries).unwrap_or_default(),
         prefer_hosts: keys.placement.prefer_hosts.value().filter(|_| has_choice).unwrap_or_default(),
         is_balanced: has_choice && keys.placement.is_balanced.value_or(false),
+        alert_if_late: keys.notices.alert_if_late.value().map(|it| it.map_or(AlertIfLate::Never, AlertIfLate::After)),
+        tolerances: Tolerances { planned_delay, any_duration: keys.expect_duration.value() == Some(None) },
         pass_env: keys.process.pass_env.value().unwrap_or_default(),
         linger: keys.linger.value().filter(|linger| *linger != Job::DEFAULT_LINGER),
     }

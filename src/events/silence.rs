@@ -1,4 +1,4 @@
-//! Events about jobs that have not succeeded within `alert_if_no_success`.
+//! Events about jobs that are late, or have not succeeded within `alert_if_no_success`.
 
 use std::time::Duration;
 
@@ -50,4 +50,9 @@ pub fn job_recovered(label: OverdueLabel<'_>) {
         job = label.job.as_str(), target = label.target.as_str(), last_success_at = label.last_success.map(at),
         alert_after_ms = ms(label.alert_after),
     }, "Job {} has succeeded again and is no longer overdue.", label.subject());
+}
+
+/// A job has started no run within `alert_if_late` of a due time. Only one host logs this.
+pub(crate) fn job_late(job: &str, target: &Target, due_at: DateTime<Utc>, text: &str) {
+    event!(warn, "job.late", { job = job, target = target.as_str(), due_at = at(due_at), }, "{text}");
 }

@@ -22,6 +22,8 @@ pub(crate) enum AlertEvent {
     Success,
     /// `on_stop` has failed, and the job cannot start until it succeeds.
     OnStopFailed,
+    /// The job has started no run within `alert_if_late` of a due time.
+    Late,
     /// A host has not reached the database for `alert_after`.
     DatabaseDown,
     DatabaseUp,
@@ -38,8 +40,9 @@ pub(crate) enum AlertEvent {
 
 impl AlertEvent {
     #[rustfmt::skip]
-    pub(crate) const ALL: [Self; 15] = [
+    pub(crate) const ALL: [Self; 16] = [
         Self::Failure, Self::Overdue, Self::TooLong, Self::TooShort, Self::Recovery, Self::Success, Self::OnStopFailed,
+        Self::Late,
         Self::DatabaseDown, Self::DatabaseUp, Self::DatabaseBehind, Self::DatabaseRestored,
         Self::HostDown, Self::HostUp, Self::ConfigInvalid, Self::ConfigValid,
     ];
@@ -48,6 +51,7 @@ impl AlertEvent {
         match self {
             Self::Failure => "failure",
             Self::Overdue => "overdue",
+            Self::Late => "late",
             Self::TooLong => "too_long",
             Self::TooShort => "too_short",
             Self::OnStopFailed => "on_stop_failed",

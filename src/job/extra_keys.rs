@@ -12,6 +12,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use super::lateness::{AlertIfLate, Tolerances};
 use super::{Command, GroupLimits, Job, JobName};
 use crate::fleet::HostPattern;
 
@@ -62,6 +63,10 @@ pub(crate) struct ExtraKeys {
     /// `balance = "fewest_runs"`.
     #[serde(skip_serializing_if = "Not::not")]
     pub is_balanced: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub alert_if_late: Option<AlertIfLate>,
+    #[serde(skip)]
+    pub tolerances: Tolerances,
     /// Only the names. The values are looked up when a process is started.
     #[serde(skip)]
     pub pass_env: BTreeSet<String>,

@@ -13,6 +13,7 @@ mod compat;
 mod definition;
 mod extra_keys;
 pub mod instant;
+pub(crate) mod lateness;
 mod moment;
 mod name;
 mod notifications;

@@ -4,8 +4,17 @@ use std::ops::Deref;
 
 use super::{Refusal, timestamp};
 use crate::job::{Job, JobName, TypedJob};
-use crate::store::{Cancel, CancelOutcome, CancelledStart, OpenStart, RunRow, SharedStore, StoreError};
+use crate::store::{Cancel, CancelOutcome, CancelledStart, Extensions, OpenStart, RunRow, SharedStore, StoreError};
 use crate::trigger::{RunId, Target};
+
+/// Cancels a run for an operator, so that its job does not become late for it. Retrying is safe.
+pub(crate) async fn cancel_run(store: &SharedStore, run: RunId, cancel: &Cancel) -> Result<CancelOutcome, StoreError> {
+    let outcome = store.request_cancel(run, cancel).await?;
+    if outcome == CancelOutcome::Cancelled {
+        Extensions::of(store).watches().excuse_runs(&[run], cancel).await?;
+    }
+    Ok(outcome)
+}
 
 /// Describes the outcome of a request to cancel a run.
 ///
@@ -66,6 +75,7 @@ pub(crate) async fn cancel_pending_typed(
         cancel,
     };
     if store.cancel_start(&cancelled).await? {
+        Extensions::of(store).watches().excuse_runs(&[cancelled.run], &cancelled.cancel).await?;
         return Ok(None);
     }
     store.run_of_start(name, open.at, open.request).await

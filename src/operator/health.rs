@@ -8,6 +8,7 @@
 mod chains;
 mod cluster;
 mod inputs;
+mod lateness;
 mod notifications;
 mod pauses;
 mod placement;
@@ -133,6 +134,7 @@ kinds! {
     TooLong = "too_long", Warning;
     TooShort = "too_short", Warning;
     Starved = "starved", Warning;
+    Late = "late", Warning;
     Replaced = "replaced", Warning;
     Undelivered = "undelivered", Warning;
     Disagreement = "disagreement", Warning;
@@ -171,6 +173,7 @@ pub(crate) fn problems(status: &ClusterStatus, inputs: &HealthInputs, now: DateT
     let definitions = Definitions::new(status, inputs);
     let mut of_jobs = definitions.jobs_without_host();
     of_jobs.extend(runs::problems(status, inputs, &definitions, now));
+    of_jobs.extend(lateness::problems(inputs));
     // An operator who paused or disabled a job does not expect it to run. A run that hangs still needs attention.
     let paused = paused_jobs(status);
     let is_suspended = |job: &str| paused.contains(job) || definitions.is_disabled(job);

@@ -27,6 +27,7 @@ pub(crate) mod job_definition;
 pub(crate) mod job_listing;
 pub(crate) mod job_lookup;
 pub(crate) mod job_monitoring;
+pub(crate) mod lateness;
 pub(crate) mod load_record;
 pub(crate) mod lock_listing;
 pub mod manual_run;

@@ -30,6 +30,7 @@ use super::runs::backfills::Backfills;
 use super::runs::chains::Chains;
 use super::runs::policies::Policies;
 use super::sessions::SharedSessions;
+use super::watches::Watches;
 use super::{
     Acquire, Attempt, CommandHolder, Fleet, HeldBy, HostHeartbeat, ManualRequest, MissedRow, OutcomeSubject, RunRow,
     SharedStore, Silence, StoreError, StoredStart, TimeZones,
@@ -60,6 +61,7 @@ impl<'a> Extensions<'a> {
             (self.0.queues().is_none(), "cancellation of waiting runs that a reload made obsolete"),
             (self.0.time_zones().is_none(), "shared time zone rules"),
             (self.0.health_records().is_none(), "health checks for missed and skipped triggers"),
+            (self.0.watches().is_none(), "checks for late jobs"),
             (self.0.chains().is_none(), "the history of blocked downstream jobs"),
             (self.0.cleanups().is_none(), "repeating `on_stop`, and freeing locks after a restart"),
             (self.0.pages().is_none(), "run listings through the API"),
@@ -95,6 +97,10 @@ impl<'a> Extensions<'a> {
 
     pub(crate) fn alerts(self) -> &'a dyn AlertRecords {
         self.0.alerts().unwrap_or(self.0)
+    }
+
+    pub(crate) fn watches(self) -> &'a dyn Watches {
+        self.0.watches().unwrap_or(&NoTables)
     }
 
     pub(crate) fn output(self) -> &'a dyn StoredOutput {

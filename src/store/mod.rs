@@ -99,6 +99,7 @@ mod sqlite;
 pub(crate) mod test_support;
 mod time_zones;
 mod timeline;
+pub(crate) mod watches;
 
 use std::sync::Arc;
 

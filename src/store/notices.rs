@@ -9,6 +9,7 @@ use uuid::Uuid;
 use super::alerts::AlertRecords;
 use super::backend::{Backend, Dialect, Query, Sql};
 use super::outbox::Outbox;
+use super::watches::Watches;
 use super::{RunRow, StoreError};
 use crate::job::JobName;
 use crate::trigger::{RunState, Target, Trigger};
@@ -128,6 +129,12 @@ pub trait Notices: Send + Sync {
         None
     }
 
+    /// Without these, no job is ever late.
+    #[doc(hidden)]
+    fn watches(&self) -> Option<&dyn Watches> {
+        None
+    }
+
     /// Without these, alerts follow [`Self::standing`] alone.
     #[doc(hidden)]
     fn alerts(&self) -> Option<&dyn AlertRecords> {
@@ -161,6 +168,10 @@ impl<B: Backend> Notices for B {
     }
 
     fn outbox(&self) -> Option<&dyn Outbox> {
+        Some(self)
+    }
+
+    fn watches(&self) -> Option<&dyn Watches> {
         Some(self)
     }
 

@@ -3,17 +3,15 @@
 //! A *silence* is the time that a job has gone without a success. It begins with the last success, or when the job was
 //! first registered with the setting. Time during which the job is not meant to run does not count.
 
-mod excused;
-
 use std::time::Duration;
 
 use async_trait::async_trait;
 use chrono::{DateTime, Utc};
 
-use self::excused::Excuses;
 use super::backend::{Backend, List, Sql};
 use super::notices::is_available;
 use super::rows::{self, column, millis};
+use super::watches::{Availability, Subject, Watches};
 use super::{NotificationLease, StoreError};
 use crate::job::JobName;
 use crate::trigger::Target;
@@ -43,7 +41,7 @@ pub struct Silence {
     /// The last success since watching began, if any.
     pub last_success: Option<DateTime<Utc>>,
     /// The length of the silence by the database's clock. It excludes pauses, blackouts and time outside the active
-    /// period, including those of upstream jobs.
+    /// period, including those of upstream jobs. Expected drains are excluded once a job would otherwise be overdue.
     pub quiet: Duration,
     /// Whether the job is paused now.
     pub is_paused: bool,
@@ -137,12 +135,25 @@ impl<B: Backend> Silences for B {
 /// Returns the silences of one job, or of all.
 pub(super) async fn read(backend: &impl Backend, job: Option<&JobName>) -> Result<Vec<Silence>, StoreError> {
     let query = backend.read("check for overdue jobs", SILENCES).bind(job);
-    let silences = query.map(|row| Ok((rows::alert_state(row)?, column(row, "now")?))).await?;
-    if silences.is_empty() {
-        return Ok(Vec::new());
+    let silences: Vec<(Silence, DateTime<Utc>)> =
+        query.map(|row| Ok((rows::alert_state(row)?, column(row, "now")?))).await?;
+    let subject = |silence: &Silence| Subject::new(&silence.job, &silence.target);
+    let since: Vec<_> = silences.iter().map(|(silence, _)| (subject(silence), silence.since)).collect();
+    let excuses = backend.excuses(&since).await?;
+    let measure = |hosts: &Availability| {
+        Vec::from_iter(silences.iter().map(|(silence, now)| {
+            let (subject, bounds) = (subject(silence), silence.since..*now);
+            let excuses = excuses.of(&subject);
+            let excused = excuses.periods(&bounds).union(&excuses.drains_of_chain(&subject, hosts));
+            Silence { quiet: excused.time_outside(&bounds), ..silence.clone() }
+        }))
+    };
+    // The drains are read only if they can change a verdict.
+    let measured = measure(&Availability::default());
+    match measured.iter().filter(|silence| silence.is_overdue()).map(|silence| silence.since).min() {
+        Some(since) => Ok(measure(&backend.drain_history(since).await?)),
+        None => Ok(measured),
     }
-    let excuses = Excuses::read(backend, job).await?;
-    Ok(silences.into_iter().map(|(silence, now)| Silence { quiet: excuses.quiet(&silence, now), ..silence }).collect())
 }
 
 const ANY_ALERT: Sql = Sql::Same("SELECT job FROM silences LIMIT 1");

@@ -11,7 +11,7 @@ use crate::cli::process::requester;
 use crate::cli::{Database, Failure, print, print_notice, timestamp};
 use crate::clock::counted;
 use crate::job::JobName;
-use crate::operator::cancel::describe_outcome;
+use crate::operator::cancel::{cancel_run, describe_outcome};
 use crate::operator::history::{Found, find, matches_id, newest_run, open_runs, run_by_id};
 use crate::operator::run_details::state_reason;
 use crate::operator::{backfill, cancel, parse_reason, pause};
@@ -65,7 +65,7 @@ impl Cancel {
         if let Some(rest) = rest_of_backfill(&db, &run.job)?.filter(|_| self.run == run.job) {
             print_notice(&rest);
         }
-        let reply = db.query(async |store| store.request_cancel(run.run, &cancellation).await)?;
+        let reply = db.query(async |store| cancel_run(store, run.run, &cancellation).await)?;
         if self.wait && reply == CancelOutcome::Asked {
             let name = format!("{} ({} at {})", run.run, run.job, timestamp::display(run.scheduled_at));
             let finished = db.query(async |store| wait_until_finished(store, &run).await)?;

@@ -123,9 +123,9 @@ fn sample(webhook: &str, host: &str, event: Option<AlertEvent>) -> Value {
         event @ (Failure | Recovery | Success) => ("test/job", sample_run(host, event)),
         event @ (TooLong | TooShort) => ("test/duration", sample_run(host, event)),
         OnStopFailed => ("test/on_stop", sample_run(host, Failure)),
-        Overdue => (
+        event @ (Overdue | Late) => (
             "test/job",
-            json!({"job": SAMPLE_JOB, "target": "", "state": "overdue", "last_success_at": earlier, "silent_since": earlier}),
+            json!({"job": SAMPLE_JOB, "target": "", "state": event.as_str(), "last_success_at": earlier, "silent_since": earlier}),
         ),
         DatabaseDown | DatabaseUp => ("test/database", json!({"host": host})),
         DatabaseBehind | DatabaseRestored => ("test/restore", json!({"host": null})),

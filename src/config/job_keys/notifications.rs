@@ -26,6 +26,7 @@ key_group! {
         pub notify: Field<Vec<Located<String>>> = secret_key("notify", read_webhook_names),
         pub failures_before_notice: Field<u32> = key("failures_before_notice", |value| value.integer(1..=MAX_FAILURES)),
         pub alert_if_no_success: Field<Option<Duration>> = key("alert_if_no_success", read_alert),
+        pub alert_if_late: Field<Option<Duration>> = key("alert_if_late", read_alert),
         pub ping_url: Field<PingUrl> = secret_key("ping_url", read_ping_url),
     }
 }

@@ -11,7 +11,7 @@ use super::time_zones::ZoneRules;
 use crate::clock::{Backoff, BootInstant};
 use crate::daemon::context::Context;
 use crate::daemon::database::Database;
-use crate::daemon::notifications::{record_passed_times, subscribe};
+use crate::daemon::notifications::{record_passed_times, register_watches, subscribe};
 use crate::job::outline::JobOutline;
 use crate::store::StoreError;
 use crate::{events, shim};
@@ -62,6 +62,8 @@ impl Registrar {
         extensions.health().set_host_jobs(&host.name, &new.digest, &outlines.collect()).await?;
         extensions.outbox().set_complete_digest(&host.name, new.complete_digest()).await?;
         self.db.store.watch(&new.watched(host)).await?;
+        extensions.watches().retire_watches().await?;
+        register_watches(extensions.watches(), new, host, since, |_| true).await?;
         // The arguments above take megabytes for thousands of jobs.
         shim::trim_heap();
         Ok(())

@@ -14,7 +14,7 @@ use crate::daemon::jobs::{ConfigValidity, JobRegistry, JobSet, Registrar, ZoneRu
 use crate::daemon::maintenance::OwedCleanups;
 use crate::daemon::membership::{Heartbeat, Membership};
 use crate::daemon::monitoring::{StatusReporter, SystemdNotifier, Watchdogs};
-use crate::daemon::notifications::{ClusterWatch, Deliveries, OutboxWorker, watch_jobs};
+use crate::daemon::notifications::{ClusterWatch, Deliveries, LateWatch, OutboxWorker, Watchdog};
 use crate::daemon::requests::RequestPoller;
 use crate::daemon::scheduler::Scheduler;
 use crate::daemon::slots::RunSlots;
@@ -175,7 +175,9 @@ impl Components {
     pub(super) async fn send_alerts(&self) -> Infallible {
         let (Self { ctx, db, jobs, outbox, .. }, notifier) = (self, &self.runner.notices);
         let cluster = ClusterWatch { ctx, db, jobs, notifier };
-        tokio::join!(watch_jobs(ctx, db, jobs, notifier), cluster.run(), outbox.run());
+        let watchdog = Watchdog { ctx, db, jobs, membership: &self.membership, slots: &self.slots, notifier };
+        let late = LateWatch { ctx, db, jobs, membership: &self.membership, notifier };
+        tokio::join!(watchdog.run(), late.run(), cluster.run(), outbox.run());
         std::future::pending().await
     }
 

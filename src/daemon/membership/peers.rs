@@ -36,6 +36,7 @@ pub(crate) struct Membership {
 struct View {
     live: Vec<Peer>,
     all_have_this_version: bool,
+    all_register_watches: bool,
     drains: BTreeMap<HostName, HostDrain>,
 }
 
@@ -56,6 +57,8 @@ impl Membership {
         };
         let mut view = self.view.lock();
         view.all_have_this_version = hosts.iter().all(|row| row.version == env!("CARGO_PKG_VERSION"));
+        let is_older = |row: &HostRow| ["0.1.", "0.2.", "0.3."].iter().any(|release| row.version.starts_with(release));
+        view.all_register_watches = !hosts.iter().any(is_older);
         view.live = hosts.iter().filter(|row| !row.draining).map(peer).collect();
     }
 
@@ -115,6 +118,11 @@ impl Membership {
     /// A daemon of another version may not notify the others of waiting runs.
     pub(crate) fn all_have_this_version(&self) -> bool {
         self.view.lock().all_have_this_version
+    }
+
+    /// Whether every live daemon is of release 0.4.0 or later.
+    pub(crate) fn all_register_watches(&self) -> bool {
+        self.view.lock().all_register_watches
     }
 
     pub(crate) fn is_drained(&self) -> bool {

@@ -9,7 +9,7 @@ use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep};
 
 use super::orphans::forward;
-use super::outcome::{ENDS_OVERDUE, parse_outcome};
+use super::outcome::{CHECK, ENDS_OVERDUE, parse_outcome};
 use super::sink::OutboxSink;
 use super::turn::{RETRY_PERIOD, Rank, retry_delay, wait_for_turn};
 use crate::daemon::context::Context;
@@ -256,6 +256,7 @@ impl Deliveries {
                 let reported = match parse_outcome(&job.name, head, stored) {
                     Some(event) => reporter.report_outcome(job, &head.target, &event, &sink).await?,
                     None if stored == ENDS_OVERDUE => reporter.report_end_of_silence(job, &head.target, &sink).await?,
+                    None if stored == CHECK => reporter.report_inactivity(job, &head.target, &sink).await?,
                     None => Reported::Done,
                 };
                 match reported {

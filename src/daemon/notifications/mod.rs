@@ -2,13 +2,14 @@
 //!
 //! Each daemon lists the first row of every queue. `turn.rs` decides when this host may take a row, and `delivery.rs`
 //! handles it under a lease. A row leaves its queue only after it was handled, so a crash repeats it but cannot lose it.
-//! `watchdog.rs` queues the alerts that no outcome causes: overdue jobs and runs that take too long.
+//! `watchdog.rs` and `late_watch.rs` queue the alerts that no outcome causes: overdue and late jobs, and long runs.
 //! `cluster_watch.rs` queues those about the cluster, except for the ones that `local.rs` sends without the database.
 //! `review/` follows up on the incidents that are open.
 
 mod cluster_watch;
 mod delivery;
 mod incident;
+mod late_watch;
 mod local;
 mod orphans;
 mod outcome;
@@ -32,10 +33,11 @@ use crate::store::StoreError;
 use crate::store::outbox::Outbox;
 pub(crate) use cluster_watch::ClusterWatch;
 pub(crate) use delivery::Deliveries;
+pub(crate) use late_watch::{LateWatch, register_watches};
 pub(crate) use local::LocalAlerts;
 pub(crate) use passed::record_passed_times;
 pub(super) use sink::OutboxSink;
-pub(crate) use watchdog::watch_jobs;
+pub(crate) use watchdog::Watchdog;
 
 /// How often to look for rows that other hosts have queued or left behind.
 const POLL_INTERVAL: Duration = Duration::from_secs(4);

@@ -8,10 +8,20 @@ use crate::job::JobName;
 use crate::run::{NotificationEvent, OutboxSignal};
 use crate::store::StoreError;
 use crate::store::outbox::{Destination, NewNotification, Outbox, QueueHead};
+use crate::store::watches::Subject;
 use crate::trigger::{MissedReason, Origin, RunState, Trigger};
 
 /// The payload of the row that is queued when a job has succeeded since its overdue alert.
 pub(super) const ENDS_OVERDUE: &str = r#"{"ends_overdue":true}"#;
+
+/// The payload of the row that asks a host with the job to report that it is overdue or late, if it still is.
+pub(super) const CHECK: &str = r#"{"check":true}"#;
+
+/// Queues a [`CHECK`] behind the job's outcomes, unless one is waiting.
+pub(super) async fn queue_check(outbox: &dyn Outbox, Subject { job, target }: &Subject) -> Result<(), StoreError> {
+    let (id, destination) = (&format!("check/{job}/{}", target.as_str()), &Destination::Undecided);
+    outbox.enqueue(&NewNotification { id, job, target, destination, event: "check", payload: CHECK, host: None }).await
+}
 
 /// A run has `origin`, and a missed range has `from` and `count`.
 #[derive(Default, Serialize, Deserialize)]

@@ -1,49 +1,87 @@
-//! Finds jobs that exceed `alert_if_no_success` and runs that exceed `expect_duration`. Every host checks; one notifies.
+//! Finds jobs that exceed `alert_if_no_success` and runs that take too long. Every host checks; one notifies.
 //!
 //! The outbox normally ends an overdue alert sooner. This ends it if the job has no destinations, or if a daemon of an
 //! earlier release has dropped the row.
 
 use std::collections::HashSet;
+use std::sync::Arc;
 use std::time::Duration;
 
+use tokio::time::{Instant, sleep};
+
+use super::outcome::queue_check;
 use super::sink::OutboxSink;
+use crate::clock::BootInstant;
 use crate::daemon::context::Context;
 use crate::daemon::database::Database;
 use crate::daemon::jobs::{JobRegistry, JobSet};
+use crate::daemon::membership::Membership;
+use crate::daemon::slots::RunSlots;
+use crate::job::lateness::HangLimit;
 use crate::job::{JobName, TypedJob};
+use crate::operator::lateness::hung_runs;
 use crate::run::{Alert, AlertSink, Notifier};
-use crate::store::{RunFilter, StoreError};
+use crate::store::watches::Subject;
+use crate::store::{RunFilter, SilenceAlert, StoreError};
 use crate::trigger::{RunId, RunState};
 
 /// The interval is a quarter of the shortest limit, within these bounds.
 const MIN_INTERVAL: Duration = Duration::from_secs(1);
 const MAX_INTERVAL: Duration = Duration::from_secs(30);
 
-/// Checks until dropped. The first check comes one interval after startup, to let catch-up run first. Cancel safe.
-pub(crate) async fn watch_jobs(ctx: &Context, db: &Database, jobs: &JobRegistry, notifier: &Notifier) {
-    let (mut reloads, mut reported) = (jobs.watch(), HashSet::new());
-    loop {
-        let shortest =
-            |limit: fn(&TypedJob) -> Option<Duration>| jobs.current().typed_jobs().filter_map(|job| limit(job)).min();
-        let (silence, duration) =
-            (shortest(|job| job.alert_if_no_success), shortest(|job| job.keys().expect_duration?.max));
-        let Some(shortest) = silence.into_iter().chain(duration).min() else {
-            reloads.changed().await.ok();
-            continue;
-        };
-        let interval = (shortest / 4).clamp(MIN_INTERVAL, MAX_INTERVAL);
-        tokio::time::sleep(interval.mul_f64(0.75 + fastrand::f64() / 2.0)).await;
-        let _work = ctx.handover.begin_work().await;
-        if ctx.clock.is_untrusted() || ctx.is_stopping() {
-            continue;
-        }
-        let check = Check { ctx, db, jobs: &jobs.current(), notifier };
-        if silence.is_some() {
-            db.health.observe(check.overdue_jobs().await);
-        }
-        // A database that has lost commits can show finished runs as active.
-        if duration.is_some() && !db.restore.is_behind() {
-            db.health.observe(check.long_runs(&mut reported).await);
+/// How often a host that has been busy for long looks for hung ones, if no job has a limit of its own.
+const HANG_INTERVAL: Duration = Duration::from_secs(45);
+
+/// How often the leader looks for overdue jobs if it has none to watch itself. A stopped host may have some.
+const FOREIGN_INTERVAL: Duration = Duration::from_secs(300);
+
+pub(crate) struct Watchdog<'a> {
+    pub ctx: &'a Context,
+    pub db: &'a Database,
+    pub jobs: &'a JobRegistry,
+    pub membership: &'a Membership,
+    pub slots: &'a RunSlots,
+    pub notifier: &'a Notifier,
+}
+
+impl Watchdog<'_> {
+    /// Checks until dropped. The first check comes one interval after startup, to let catch-up run first. Cancel safe.
+    pub(crate) async fn run(&self) {
+        let Self { ctx, db, jobs, membership, slots, notifier } = *self;
+        let (mut reloads, mut reported, mut foreign_checked_at) = (jobs.watch(), HashSet::new(), Instant::now());
+        let mut idle_at = None;
+        loop {
+            let shortest = |limit: fn(&TypedJob) -> Option<Duration>| {
+                jobs.current().typed_jobs().filter_map(|job| limit(job)).min()
+            };
+            let (silence, duration) =
+                (shortest(|job| job.alert_if_no_success), shortest(|job| job.keys().expect_duration?.max));
+            let shortest = silence.into_iter().chain(duration).min();
+            let interval = shortest.map_or(HANG_INTERVAL, |limit| (limit / 4).clamp(MIN_INTERVAL, MAX_INTERVAL));
+            tokio::select! {
+                () = sleep(interval.mul_f64(0.75 + fastrand::f64() / 2.0)) => {}
+                Ok(()) = reloads.changed(), if shortest.is_none() => {}
+            }
+            let _work = ctx.handover.begin_work().await;
+            if ctx.clock.is_untrusted() {
+                continue;
+            }
+            let check = Check { ctx, db, jobs: &jobs.current(), membership, notifier };
+            let watches_others = membership.is_leader()
+                && !check.jobs.settings.alerts.notify.is_empty()
+                && foreign_checked_at.elapsed() > FOREIGN_INTERVAL;
+            if (silence.is_some() || watches_others) && !ctx.is_stopping() {
+                foreign_checked_at = Instant::now();
+                db.health.observe(check.overdue_jobs().await);
+            }
+            if slots.in_use() == 0 {
+                idle_at = Some(BootInstant::now());
+            }
+            let may_have_hung_run = idle_at.is_none_or(|at| BootInstant::now().since(at) > HangLimit::MIN_USUAL);
+            // A database that has lost commits can show finished runs as active.
+            if (duration.is_some() || may_have_hung_run) && !db.restore.is_behind() {
+                db.health.observe(check.long_runs(&mut reported).await);
+            }
         }
     }
 }
@@ -52,24 +90,31 @@ struct Check<'a> {
     ctx: &'a Context,
     db: &'a Database,
     jobs: &'a JobSet,
+    membership: &'a Membership,
     notifier: &'a Notifier,
 }
 
 impl Check<'_> {
     async fn overdue_jobs(&self) -> Result<(), StoreError> {
+        let (peers, is_leader) = (self.membership.live(), self.membership.is_leader());
         for silence in self.db.store.silences().await? {
-            // A host notifies only for jobs in its own configuration, and for a per-host job only about itself.
-            if let Some(due) = silence.due().filter(|_| !silence.is_being_told)
-                && let Some(job) = JobName::new(&silence.job).ok().and_then(|name| self.jobs.enabled(&name))
-                && job.alert_if_no_success.is_some()
-                && self.ctx.host.target(job) == silence.target
-            {
-                match self.sink(job) {
+            let Some(due) = silence.due().filter(|_| !silence.is_being_told) else { continue };
+            // A live host reports its own copy of a job itself.
+            let is_unattended = peers.iter().all(|peer| peer.host.name.as_str() != silence.target.as_str());
+            let is_watched_here = |job: &&Arc<TypedJob>| {
+                job.alert_if_no_success.is_some() && (self.ctx.host.target(job) == silence.target || is_unattended)
+            };
+            match JobName::new(&silence.job).ok().and_then(|name| self.jobs.find_typed(&name)) {
+                Some(job) if job.enabled && is_watched_here(&job) => match self.sink(job) {
                     Some(sink) => self.notifier.reporter().report_silence(job, &silence, due, &sink).await?,
                     None => self.notifier.notify_overdue_typed(job, silence, due),
+                },
+                None if is_leader && is_unattended && due == SilenceAlert::Alert => {
+                    queue_check(self.db.extensions().outbox(), &Subject::new(&silence.job, &silence.target)).await?;
                 }
-                self.wake_worker();
+                _ => continue,
             }
+            self.wake_worker();
         }
         Ok(())
     }
@@ -84,7 +129,7 @@ impl Check<'_> {
             id_end: None,
             limit: u32::MAX,
         };
-        let running = self.db.store.history(&filter).await?;
+        let mut running = self.db.store.history(&filter).await?;
         *reported = running.iter().map(|run| run.run).filter(|run| reported.contains(run)).collect();
         for run in &running {
             if !reported.contains(&run.run)
@@ -95,6 +140,17 @@ impl Check<'_> {
             {
                 sink.accept(&alert).await?;
                 reported.insert(run.run);
+                self.wake_worker();
+            }
+        }
+        running.retain(|run| !reported.contains(&run.run) && run.host.as_deref() == Some(self.ctx.host.name.as_str()));
+        for hung in hung_runs(&self.db.store, &running, self.ctx.clock.now()).await? {
+            if let Ok(name) = JobName::new(&hung.run.job)
+                && let Some(job) = self.jobs.find_typed(&name).cloned().or_else(|| self.jobs.stand_in(&name))
+                && let Some(sink) = self.sink(&job)
+            {
+                sink.accept(&Alert::hung(&hung)).await?;
+                reported.insert(hung.run.run);
                 self.wake_worker();
             }
         }

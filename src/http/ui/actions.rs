@@ -21,6 +21,7 @@ use crate::clock::months_warning;
 use crate::http::problem::Problem;
 use crate::job::JobName;
 use crate::lock::Resource;
+use crate::operator::cancel::cancel_run;
 use crate::operator::history::run_by_id;
 use crate::operator::pause::{self, Outcome, PauseTimes};
 use crate::operator::{Refusal, cancel, held_locks, mute, parse_reason, timestamp};
@@ -145,7 +146,7 @@ impl Submission<'_> {
 
     async fn cancel_run(&self, run: RunId) -> Result<Success, ActionError> {
         let (row, store) = (self.run_row(run).await?, &self.ui.store);
-        let outcome = store.request_cancel(run, &Cancel { by: self.by.clone(), reason: self.reason()? }).await?;
+        let outcome = cancel_run(store, run, &Cancel { by: self.by.clone(), reason: self.reason()? }).await?;
         Ok(cancel::describe_outcome(&row, outcome)?.into())
     }
 

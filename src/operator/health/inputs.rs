@@ -9,9 +9,10 @@ use crate::job::JobName;
 use crate::job::outline::HostJobs;
 use crate::operator::ClusterStatus;
 use crate::operator::failure_streaks::FailureStreaks;
-use crate::operator::history::Entry;
 use crate::operator::history::chain::Graph;
 use crate::operator::history::line::Line;
+use crate::operator::history::{Entry, open_runs};
+use crate::operator::lateness::{HungRun, LateJob, hung_runs, late_jobs};
 use crate::operator::time_zones::host_versions;
 use crate::store::cleanups::OwedCleanup;
 use crate::store::outbox::{Mute, Undelivered};
@@ -48,6 +49,8 @@ pub(crate) struct HealthInputs {
     pub dependencies: Vec<(String, String)>,
     /// The blocked triggers that are still a problem, one for each job.
     pub blocked: Vec<MissedRow>,
+    pub late: Vec<LateJob>,
+    pub hung: Vec<HungRun>,
     pub undelivered: Vec<Undelivered>,
     pub mutes: Vec<Mute>,
     pub cleanups: Vec<OwedCleanup>,
@@ -95,6 +98,8 @@ impl HealthInputs {
         blocked.retain(|line| is_current(&line.job));
         blocked.sort_by(|a, b| a.job.cmp(&b.job));
         blocked.dedup_by(|a, b| a.job == b.job);
+        let mut late = late_jobs(store, None).await?;
+        late.retain(|late| is_current(&late.subject.job));
         Ok(Self {
             read_at,
             names,
@@ -104,6 +109,8 @@ impl HealthInputs {
             tzdata,
             dependencies,
             blocked,
+            late,
+            hung: hung_runs(store, &open_runs(store, None).await?, read_at).await?,
             undelivered: extensions.outbox().undelivered().await?,
             mutes: extensions.outbox().mutes().await?,
             cleanups: extensions.cleanups().owed().await?,

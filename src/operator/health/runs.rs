@@ -48,7 +48,7 @@ pub(super) fn problems(
         let miss = latest.miss.map(|line| missed(line, &streak));
         problems.extend(miss.or_else(|| outcome_problem(latest.outcome?, &streak, definitions, now)));
         problems.extend(latest.open.iter().filter_map(|run| too_long(run, definitions, now)));
-        problems.extend(starvation::problem(latest, definitions, now));
+        problems.extend(starvation::problem(latest, now));
     }
     problems
 }

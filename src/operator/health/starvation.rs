@@ -2,12 +2,10 @@
 
 use chrono::{DateTime, TimeDelta, Utc};
 
-use super::placement::Definitions;
 use super::runs::Latest;
 use super::{Kind, Problem, argument, subject};
 use crate::clock::counted;
 use crate::operator::run_details::describe_holder;
-use crate::operator::timestamp;
 use crate::store::{Attempt, RunRow};
 use crate::trigger::{Reason, ReasonCode, RunState, SkipReason, TriggerKind};
 
@@ -43,18 +41,18 @@ fn is_behind_waiting_run(run: &Attempt) -> bool {
     run.held.is_none() && run.row.reason.as_deref() == Some(SkipReason::AlreadyWaiting.as_str())
 }
 
-pub(super) fn problem(latest: &Latest<'_>, definitions: &Definitions<'_>, now: DateTime<Utc>) -> Option<Problem> {
+pub(super) fn problem(latest: &Latest<'_>, now: DateTime<Utc>) -> Option<Problem> {
     // A run that waited for its lock started after newer triggers were skipped, and ends their streak.
     let last_claim = latest.outcome.and_then(|run| run.claimed_at);
     let since = latest.displaced.iter().copied().filter(|run| run.row.finished_at >= last_claim);
     let active = latest.open.iter().find(|run| run.state != RunState::Waiting);
     let is_own = |run: &&Attempt| is_blocked_by_own_job(run) || active.is_some() && is_behind_waiting_run(run);
-    let (own, streak): (Vec<_>, Vec<_>) = since.partition(is_own);
+    let streak: Vec<_> = since.filter(|run| !is_own(run)).collect();
     match (streak.first(), active) {
         (Some(newest), _) if is_replaced(&newest.row) => is_lasting(&streak, now).then(|| replaced(newest, &streak)),
-        (_, Some(active)) => blocks_itself(active, &own, latest, definitions, now),
         (Some(newest), None) => is_lasting(&streak, now).then(|| starved(newest, &streak)),
-        (None, None) => None,
+        // A job with an active run is working, unless that run is hung.
+        _ => None,
     }
 }
 
@@ -93,33 +91,4 @@ fn replaced(newest: &Attempt, streak: &[&Attempt]) -> Problem {
         counted(streak.len(), "run")
     );
     Problem::new(Kind::Replaced, format!("{name} is always replaced"), text).of_job(&run.job)
-}
-
-/// A job that skips triggers during its own run is working, unless that run is far longer than usual. If the job has an
-/// `expect_duration.max`, that decides instead.
-fn blocks_itself(
-    active: &RunRow,
-    skipped: &[&Attempt],
-    latest: &Latest<'_>,
-    definitions: &Definitions<'_>,
-    now: DateTime<Utc>,
-) -> Option<Problem> {
-    let started_at = active.started_at?;
-    let success = latest.outcome.filter(|run| run.state == RunState::Succeeded);
-    let usual = success.and_then(|run| Some(run.finished_at? - run.started_at?)).unwrap_or_default();
-    let skipped: Vec<_> = skipped
-        .iter()
-        .copied()
-        .filter(|run| run.row.blocked_by == Some(active.run) || is_behind_waiting_run(run))
-        .collect();
-    let is_stuck = now - started_at >= LONG.max(usual * 2) && is_lasting(&skipped, now);
-    (is_stuck && definitions.expected_duration(active).max.is_none()).then(|| {
-        let (name, id) = (subject(&active.job, active.target.as_str()), active.run.short());
-        let text = format!(
-            "Job {name} keeps skipping triggers because its run {id}, started {}, is still running. \
-             Run `cronlatch cancel {id}` if it hangs, or set `expect_duration.max` if this is normal.",
-            timestamp::relative(started_at, now)
-        );
-        Problem::new(Kind::Starved, format!("{name} is blocked by its own run"), text).of_run(active)
-    })
 }

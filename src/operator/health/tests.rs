@@ -244,20 +244,18 @@ fn a_job_that_is_always_replaced_is_reported_while_it_runs() {
 }
 
 #[test]
-fn a_job_blocks_itself_only_with_an_unusually_long_run() {
-    let kinds = |age, usual, max: Option<u64>| {
+fn a_job_is_not_starved_by_its_own_run() {
+    let kinds = |age, max: Option<u64>| {
         let expect_duration = ExpectedDuration { min: None, max: max.map(Duration::from_secs) };
         let mut cluster = Cluster::with(JobOutline { expect_duration, ..JobOutline::default() });
         let (active, success) = (run(age, RunState::Running, None), run(9 * HOUR, RunState::Succeeded, None));
-        cluster.inputs.outcomes = vec![RunRow { finished_at: Some(ago(9 * HOUR - usual)), ..success }];
+        cluster.inputs.outcomes = vec![success];
         cluster.status.open = vec![active.clone()];
         cluster.displace(&[1, 2, 3, 4, 5], RunState::Skipped, "lock_held", &active).kinds()
     };
-    assert_eq!(kinds(600, 1, None), []);
-    assert_eq!(kinds(2 * HOUR, 1, None), [Kind::Starved]);
-    assert_eq!(kinds(2 * HOUR, 2 * HOUR, None), []);
-    assert_eq!(kinds(2 * HOUR, 1, Some(10_000)), []);
-    assert_eq!(kinds(2 * HOUR, 1, Some(60)), [Kind::TooLong]);
+    assert_eq!(kinds(600, None), []);
+    assert_eq!(kinds(2 * HOUR, Some(10_000)), []);
+    assert_eq!(kinds(2 * HOUR, Some(60)), [Kind::TooLong]);
 }
 
 #[test]

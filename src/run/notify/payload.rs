@@ -12,6 +12,7 @@ use crate::config::ReloadableSettings;
 use crate::fleet::HostName;
 use crate::job::{ALERT_FIELDS, AlertEvent, ExpectedDuration, JobName, TypedJob};
 use crate::operator::cleanups::describe_cleanup;
+use crate::operator::lateness::{HungRun, LateJob};
 use crate::operator::run_details::describe_cause;
 use crate::operator::why::{describe_missed_reason, describe_reason};
 use crate::store::cleanups::{Cleanup, OwedCleanup};
@@ -143,6 +144,28 @@ impl Alert {
         });
         let alert = Self::new(AlertEvent::OnStopFailed, target, &run.to_string(), describe_cleanup(owed), payload);
         Self { host: alert.host.filter(|_| owed.has_daemon), ..alert }
+    }
+
+    pub(crate) fn hung(hung: &HungRun) -> Self {
+        let (what, comparison) = (format!("has been running for {}", human(hung.elapsed)), hung.comparison());
+        let mut alert = Self::of_run(AlertEvent::TooLong, &hung.run, &what, Some(&comparison));
+        alert.payload["reason"] = json!(format!("{what}; {comparison}"));
+        alert.payload["duration_ms"] = json!(millis(hung.elapsed));
+        alert
+    }
+
+    pub(super) fn late(late: &LateJob, last_success: Option<DateTime<Utc>>) -> Self {
+        let (since, last_success) = (timestamp(late.due_at), last_success.map(timestamp));
+        let payload = json!({
+            "job": late.subject.job,
+            "target": late.subject.target.as_str(),
+            "state": "late",
+            "reason": late.reason(),
+            "last_success_at": last_success,
+            "silent_since": since,
+        });
+        let subject = json!([since, last_success]).to_string();
+        Self::new(AlertEvent::Late, &late.subject.target, &subject, late.sentence(), payload)
     }
 
     pub(super) fn silence(silence: &Silence, due: SilenceAlert) -> Self {

@@ -1,4 +1,4 @@
-//! Turns outcomes and overdue jobs into notifications, exactly one host at a time.
+//! Turns outcomes, overdue jobs and late jobs into notifications, exactly one host at a time.
 //!
 //! What has been reported is stored for each job and target, and changed under a lease. Daemons of release 238661b use
 //! the same lease and state, so an outcome is reported once during a rolling upgrade too.
@@ -14,8 +14,13 @@ use super::payload::{Alert, overdue_reason};
 use super::ping::{PingKind, Pings};
 use crate::events::{self, OverdueLabel};
 use crate::job::TypedJob;
-use crate::store::{Extensions, NotificationLease, OutcomeSubject, SharedStore, Silence, SilenceAlert, StoreError};
-use crate::trigger::{RunState, Target};
+use crate::operator::lateness::late_jobs;
+use crate::store::watches::Subject;
+use crate::store::{
+    Extensions, NotificationLease, NotifiedState, OutcomeSubject, SharedStore, Silence, SilenceAlert, StoreError,
+    TriggerOutcome,
+};
+use crate::trigger::{RunState, Target, TriggerKind};
 
 /// Takes over the notifications of one job.
 pub(crate) trait AlertSink: Sync {
@@ -64,6 +69,7 @@ impl Reporter {
         match decision {
             Decision::Nothing => {}
             Decision::CheckAgain => return Ok(Reported::NotYet),
+            Decision::Send(_) if self.is_missed_in_drain(job, target, event, history).await? => {}
             Decision::Send(state) | Decision::Record(state) => {
                 let lease = new_lease(job, target);
                 if !self.store.start_telling(&lease, history.told, S::LEASE).await? {
@@ -93,6 +99,62 @@ impl Reporter {
             }
         }
         Ok(Reported::Done)
+    }
+
+    /// Whether an expected drain caused a miss. If the job does not run again in time, it then becomes late or overdue.
+    async fn is_missed_in_drain(
+        &self,
+        job: &TypedJob,
+        target: &Target,
+        event: &NotificationEvent,
+        outcome: &TriggerOutcome,
+    ) -> Result<bool, StoreError> {
+        if outcome.state != RunState::Missed || job.late_after().or(job.alert_if_no_success).is_none() {
+            return Ok(false);
+        }
+        let (first, last) = match (event, &outcome.run) {
+            (&NotificationEvent::Missed { from, to, .. }, _) => (from + job.start_delay, to + job.start_delay),
+            // Neither a request nor the failure before a later attempt would be noticed in any other way.
+            (_, Some(run)) if run.attempt == 1 && run.kind != TriggerKind::Manual => match run.kind {
+                TriggerKind::After => (outcome.ended_at, outcome.ended_at),
+                _ => (run.scheduled_at + job.start_delay, run.scheduled_at + job.start_delay),
+            },
+            _ => return Ok(false),
+        };
+        let hosts = Extensions::of(&self.store).watches().drain_history(first).await?;
+        let drains = hosts.expected_drains(&Subject::new(job.name.as_str(), target));
+        Ok(drains.containing(first).is_some_and(|drain| drain.contains(&last)))
+    }
+
+    /// Reports that the job is overdue or late, if it is and no open alert covers that.
+    pub(crate) async fn report_inactivity<S: AlertSink>(
+        &self,
+        job: &TypedJob,
+        target: &Target,
+        sink: &S,
+    ) -> Result<Reported, StoreError> {
+        let (extensions, subject) = (Extensions::of(&self.store), Subject::new(job.name.as_str(), target));
+        let silence = extensions.alerts().silence_of(&job.name, target).await?;
+        if let Some(silence) = silence.filter(|silence| silence.due() == Some(SilenceAlert::Alert)) {
+            return self.report_silence(job, &silence, SilenceAlert::Alert, sink).await.map(|()| Reported::Done);
+        }
+        let Some((subject, told)) = extensions.watches().unreported(&[subject]).await?.pop() else {
+            return Ok(Reported::Done);
+        };
+        // The lease comes before the check, because it makes the database queue any later success for the recovery.
+        let lease = new_lease(job, target);
+        if !self.store.start_telling(&lease, told, S::LEASE).await? {
+            return Ok(Reported::NotYet);
+        }
+        let mut state = None;
+        if let Some(late) = late_jobs(&self.store, Some(&subject)).await?.pop()
+            && sink.accept(&Alert::late(&late, extensions.watches().last_success(&subject).await?)).await?
+        {
+            // No failure has this state, so the next one is still reported, by release 0.3.0 too.
+            extensions.alerts().keep_told_state(&job.name, target, RunState::Waiting).await?;
+            state = Some(NotifiedState { through: told.through.max(Some(late.due_at)), recovery_due: true });
+        }
+        self.store.stop_telling(&lease, state).await.map(|_| Reported::Done)
     }
 
     /// Ends the job's overdue alert if it has succeeded since.

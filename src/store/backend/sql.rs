@@ -75,6 +75,22 @@ impl Dialect {
         }
     }
 
+    /// A [table parameter](super::Parameter::Table) that begins at `$first`, as the table `i`. Each column has a name and
+    /// a PostgreSQL type.
+    pub fn table(self, first: usize, columns: &[(&str, &str)]) -> String {
+        let names = Vec::from_iter(columns.iter().map(|(name, _)| *name));
+        match self {
+            Self::Postgres => {
+                let arrays = columns.iter().zip(first..).map(|((_, kind), number)| format!("${number}::{kind}[]"));
+                format!("unnest({}) AS i ({})", Vec::from_iter(arrays).join(", "), names.join(", "))
+            }
+            Self::Sqlite => {
+                let fields = Vec::from_iter(names.iter().map(|name| format!("value ->> '{name}' AS {name}")));
+                format!("(SELECT {} FROM jsonb_each(${first}) i) i", fields.join(", "))
+            }
+        }
+    }
+
     /// A column for which SQLite must not choose an index, which the unary `+` prevents.
     pub fn unindexed(self, column: &str) -> String {
         format!("{}{column}", self.pick("", "+"))

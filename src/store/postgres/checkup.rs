@@ -10,7 +10,7 @@ use crate::store::rows::column;
 use crate::store::{Checkup, DatabaseFacts, PostgresFacts, SchemaFacts, StoreError};
 
 /// The privileges that the daemon and the CLI need on each table and view. `config/postgresql-roles.sql` grants them.
-pub(super) const PRIVILEGES: [(&str, &str); 42] = [
+pub(super) const PRIVILEGES: [(&str, &str); 43] = [
     ("cleanups", "SELECT INSERT UPDATE DELETE"),
     ("cronlatch_hold_ends_v1", "SELECT"),
     ("cronlatch_job_pauses_v1", "SELECT"),
@@ -50,6 +50,7 @@ pub(super) const PRIVILEGES: [(&str, &str); 42] = [
     ("schedules_read", "SELECT INSERT UPDATE DELETE"),
     ("sign_outs", "SELECT INSERT DELETE"),
     ("silences", "SELECT INSERT UPDATE DELETE"),
+    ("start_watches", "SELECT INSERT UPDATE DELETE"),
     ("subscriptions", "SELECT INSERT DELETE"),
     ("time_zone_rules", "SELECT INSERT"),
     ("trigger_ranges", "SELECT INSERT DELETE"),

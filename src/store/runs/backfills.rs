@@ -15,6 +15,7 @@ use uuid::Uuid;
 use crate::job::JobName;
 use crate::store::backend::{Backend, Dialect, List, Sql};
 use crate::store::rows::{Row, column};
+use crate::store::watches::Watches;
 use crate::store::{Cancel, ManualRequest, StoreError};
 use crate::trigger::{RerunOf, RunId, Target};
 
@@ -103,14 +104,10 @@ impl<B: Backend> Backfills for B {
     }
 
     async fn cancel_backfill(&self, job: &JobName, downstream: &[&str], cancel: &Cancel) -> Result<usize, StoreError> {
-        Ok(self
-            .write("cancel a backfill", CANCEL)
-            .bind(job)
-            .bind(downstream)
-            .bind(cancel.describe())
-            .rows()
-            .await?
-            .len())
+        let query = self.write("cancel a backfill", CANCEL).bind(job).bind(downstream).bind(cancel.describe());
+        let runs = query.map(|row| column(row, "id")).await?;
+        self.excuse_runs(&runs, cancel).await?;
+        Ok(runs.len())
     }
 
     async fn backfill_left(&self, job: &JobName) -> Result<usize, StoreError> {

@@ -230,7 +230,7 @@ pub async fn cancel_run(
             row
         }
     };
-    let outcome = api.store.request_cancel(row.run, &cancel).await?;
+    let outcome = crate::operator::cancel::cancel_run(&api.store, row.run, &cancel).await?;
     describe_outcome(&row, outcome).map_err(|refusal| Problem::conflict(sentence(&refusal.text)))?;
     let status = if outcome == CancelOutcome::Asked { StatusCode::ACCEPTED } else { StatusCode::OK };
     let row = run_by_id(&api.store, row.run).await?.unwrap_or(row);

@@ -17,7 +17,7 @@ LEFT JOIN forced_releases f ON f.resource = h.resource AND f.from_token = h.toke
 LEFT JOIN distributed_locks l ON l.resource = h.resource
 WHERE h.ended_at IS NULL;
 
--- For each monitored job that a daemon has loaded: the time without success (quiet_ms), excluding pauses, and the state
+-- For each monitored job of a daemon or stopped host: the time without success (quiet_ms), excluding pauses, and the state
 -- of its notifications. The `told` and `telling` columns refer to notifications that were sent or are being sent.
 CREATE OR REPLACE VIEW cronlatch_silences_v1 AS
 SELECT s.job, s.target, s.alert_after_ms, b.since, b.last_success, s.told_for,
@@ -44,7 +44,13 @@ LEFT JOIN LATERAL (
 ) p ON true
 WHERE EXISTS (
     SELECT FROM job_definitions d JOIN hosts h ON h.instance = d.instance
-    WHERE d.job = s.job AND (s.target = '' OR h.name = s.target));
+    WHERE d.job = s.job AND (s.target = '' OR h.name = s.target)
+) OR EXISTS (
+    SELECT 1 FROM job_progress w JOIN host_jobs h ON w.target IN ('', h.host)
+    WHERE w.job = s.job AND w.target = s.target AND w.digest <> '' AND h.stopped_at IS NOT NULL AND NOT h.forgotten
+      AND (h.schedule_digest || ' ' || s.job IN (
+          SELECT o.schedule_digest || ' ' || k.key FROM host_jobs o CROSS JOIN json_object_keys(o.jobs::json) AS k (key)
+          WHERE o.host IN (SELECT min(host) FROM host_jobs WHERE stopped_at IS NOT NULL GROUP BY schedule_digest))) IS TRUE);
 
 -- The cleanups that keep a lock from being granted, because their run no longer has it. One that only the run's own host
 -- has to do counts while that host has a live daemon.

@@ -176,3 +176,32 @@ CREATE TABLE pauses (
     PRIMARY KEY (job, paused_from)
 );
 CREATE INDEX pauses_by_age ON pauses (paused_until);
+
+-- What each job and target was due to start and has not. See src/store/watches/.
+CREATE TABLE start_watches (
+    job             text        NOT NULL,
+    target          text        NOT NULL,
+    -- The job's lock, escaped to ASCII.
+    lock_key        text        NOT NULL,
+    -- JSON: the schedule, the upstream jobs and the limits.
+    rule            text        NOT NULL,
+    -- A line of JSON for each edit since settled_through: its time, and the rule that it replaced.
+    former_rules    text        NOT NULL DEFAULT '',
+    -- Every due time up to this one was followed by a start, or is excused.
+    settled_through timestamptz NOT NULL,
+    -- The first later due time, once a check has seen it, and the scheduled time of its run.
+    due_at          timestamptz,
+    due_for         timestamptz,
+    -- Earlier time does not count, because the target's host was absent.
+    counted_from    timestamptz,
+    -- When the job was found to be late, and why.
+    late_since      timestamptz,
+    cause           text        NOT NULL DEFAULT '',
+    check_at        timestamptz NOT NULL,
+    -- Every write increments it, so that a check cannot undo a concurrent edit.
+    revision        bigint      NOT NULL DEFAULT 0,
+    PRIMARY KEY (job, target)
+);
+CREATE INDEX start_watches_to_check ON start_watches (check_at);
+CREATE INDEX start_watches_by_lock ON start_watches (lock_key);
+CREATE INDEX start_watches_late ON start_watches (job, target) WHERE late_since IS NOT NULL;

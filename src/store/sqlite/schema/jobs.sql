@@ -215,3 +215,32 @@ CREATE TABLE pauses (
     PRIMARY KEY (job, paused_from)
 );
 CREATE INDEX pauses_by_age ON pauses (paused_until);
+
+-- What each job and target was due to start and has not. See src/store/watches/.
+CREATE TABLE start_watches (
+    job             TEXT    NOT NULL,
+    target          TEXT    NOT NULL,
+    -- The job's lock, escaped to ASCII.
+    lock_key        TEXT    NOT NULL,
+    -- JSON: the schedule, the upstream jobs and the limits.
+    rule            TEXT    NOT NULL,
+    -- A line of JSON for each edit since settled_through: its time, and the rule that it replaced.
+    former_rules    TEXT    NOT NULL DEFAULT '',
+    -- Every due time up to this one was followed by a start, or is excused.
+    settled_through TEXT    NOT NULL CHECK (settled_through GLOB '????-??-??T??:??:??.???Z'),
+    -- The first later due time, once a check has seen it, and the scheduled time of its run.
+    due_at          TEXT    CHECK (due_at GLOB '????-??-??T??:??:??.???Z'),
+    due_for         TEXT    CHECK (due_for GLOB '????-??-??T??:??:??.???Z'),
+    -- Earlier time does not count, because the target's host was absent.
+    counted_from    TEXT    CHECK (counted_from GLOB '????-??-??T??:??:??.???Z'),
+    -- When the job was found to be late, and why.
+    late_since      TEXT    CHECK (late_since GLOB '????-??-??T??:??:??.???Z'),
+    cause           TEXT    NOT NULL DEFAULT '',
+    check_at        TEXT    NOT NULL CHECK (check_at GLOB '????-??-??T??:??:??.???Z'),
+    -- Every write increments it, so that a check cannot undo a concurrent edit.
+    revision        INTEGER NOT NULL DEFAULT 0,
+    PRIMARY KEY (job, target)
+);
+CREATE INDEX start_watches_to_check ON start_watches (check_at);
+CREATE INDEX start_watches_by_lock ON start_watches (lock_key);
+CREATE INDEX start_watches_late ON start_watches (job, target) WHERE late_since IS NOT NULL;

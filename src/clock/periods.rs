@@ -1,0 +1,51 @@
+//! Sets of points in time, such as the time in which a job was not expected to run.
+
+use std::ops::Range;
+use std::time::Duration;
+
+use chrono::{DateTime, Utc};
+
+pub(crate) type Period = Range<DateTime<Utc>>;
+
+/// The periods are sorted and do not touch, so time that was added twice counts once.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Periods(Vec<Period>);
+
+impl FromIterator<Period> for Periods {
+    fn from_iter<I: IntoIterator<Item = Period>>(periods: I) -> Self {
+        let mut periods = Vec::from_iter(periods.into_iter().filter(|period| !period.is_empty()));
+        periods.sort_by_key(|period| period.start);
+        let mut merged: Vec<Period> = Vec::new();
+        for period in periods {
+            match merged.last_mut() {
+                Some(last) if period.start <= last.end => last.end = last.end.max(period.end),
+                _ => merged.push(period),
+            }
+        }
+        Self(merged)
+    }
+}
+
+impl Periods {
+    pub(crate) fn union(&self, other: &Self) -> Self {
+        self.0.iter().chain(&other.0).cloned().collect()
+    }
+
+    pub(crate) fn intersection(&self, other: &Self) -> Self {
+        other.0.iter().flat_map(|bounds| self.clipped(bounds)).collect()
+    }
+
+    pub(crate) fn containing(&self, at: DateTime<Utc>) -> Option<&Period> {
+        self.0.iter().find(|period| period.contains(&at))
+    }
+
+    /// Returns how much of `bounds` is in none of the periods.
+    pub(crate) fn time_outside(&self, bounds: &Period) -> Duration {
+        let length = |period: Period| (period.end - period.start).to_std().unwrap_or_default();
+        length(bounds.clone()).saturating_sub(self.clipped(bounds).map(length).sum())
+    }
+
+    fn clipped(&self, bounds: &Period) -> impl Iterator<Item = Period> {
+        self.0.iter().map(|period| period.start.max(bounds.start)..period.end.min(bounds.end))
+    }
+}

@@ -1,0 +1,79 @@
+//! Explains why a job is late. Unlike the decision, this uses the records of runs that did not start.
+//!
+//! Clients without a token can read the result, so it contains no commands.
+
+use chrono::{DateTime, TimeDelta, Utc};
+
+use crate::job::JobName;
+use crate::lock::{Resource, split_slot};
+use crate::operator::health::argument;
+use crate::operator::redaction::Redact;
+use crate::operator::run_details::describe_holder;
+use crate::operator::timestamp;
+use crate::operator::why::describe_reason;
+use crate::store::watches::{Availability, Watch};
+use crate::store::{Attempt, Extensions, HeldBy, SharedStore, StoreError};
+use crate::trigger::RunState;
+
+const MAX_HOSTS: usize = 5;
+
+/// Returns sentences without a final period. Cancel safe.
+pub(super) async fn explain(
+    store: &SharedStore,
+    watch: &Watch,
+    hosts: &Availability,
+    now: DateTime<Utc>,
+) -> Result<String, StoreError> {
+    if hosts.without_host_since(&watch.subject, now).is_some() {
+        return Ok(no_host(watch, hosts));
+    }
+    let advice = format!("Check `cronlatch why {}`", argument(&watch.subject.job));
+    let Some(mut attempt) = due_attempt(store, watch).await? else {
+        return Ok(format!("No host has claimed that run. {advice}"));
+    };
+    let holder = current_holder(store, &attempt.row.resource).await?;
+    attempt.redact();
+    let Attempt { row, held, .. } = attempt;
+    let state = match row.state {
+        RunState::Waiting | RunState::Claimed => format!("is still {}", row.state),
+        RunState::Failed => "failed to start".to_owned(),
+        state => format!("was {state}"),
+    };
+    let reason = row.reason.as_deref().map(|reason| format!(": {}", describe_reason(reason))).unwrap_or_default();
+    let blocker = holder.or_else(|| Some(format!("It was blocked by {}. ", name(held?)))).unwrap_or_default();
+    Ok(format!("That run {state}{}. {blocker}{advice}", reason.trim_end_matches('.')))
+}
+
+fn no_host(watch: &Watch, hosts: &Availability) -> String {
+    let eligible = hosts.eligible_hosts(&watch.subject);
+    if eligible.is_empty() {
+        return "No host can run it, because none matches its `hosts` and `labels`".to_owned();
+    }
+    let state = |is_absent| if is_absent { "has no running daemon" } else { "is drained" };
+    let states = eligible.iter().take(MAX_HOSTS).map(|(host, is_absent)| format!("{host} {}", state(*is_absent)));
+    let advice = if eligible.iter().any(|(_, is_absent)| *is_absent) {
+        "If a host is gone for good, run `cronlatch hosts forget HOST`; `[daemon] ephemeral` does that at each clean stop"
+    } else {
+        "Run `cronlatch hosts undrain HOST`"
+    };
+    format!("No host can run it: {}. {advice}", Vec::from_iter(states).join(", "))
+}
+
+async fn due_attempt(store: &SharedStore, watch: &Watch) -> Result<Option<Attempt>, StoreError> {
+    let (Some(due), Ok(job)) = (watch.due, JobName::new(&watch.subject.job)) else { return Ok(None) };
+    let attempts = store.attempts(&job, &(due.scheduled_at..due.scheduled_at + TimeDelta::milliseconds(1))).await?;
+    let is_unstarted = |it: &Attempt| it.row.target == watch.subject.target && it.row.started_at.is_none();
+    Ok(attempts.into_iter().filter(is_unstarted).max_by_key(|it| it.row.attempt))
+}
+
+async fn current_holder(store: &SharedStore, lock: &str) -> Result<Option<String>, StoreError> {
+    let Ok(lock) = Resource::new(split_slot(lock).0) else { return Ok(None) };
+    let Some(row) = store.lock(&lock).await?.filter(|row| row.is_live()) else { return Ok(None) };
+    let held = Extensions::of(store).holders().holder_of(&lock, row.holder.token).await?;
+    let since = timestamp::display(row.holder.acquired_at);
+    Ok(held.map(|held| format!("Lock {lock} has been held since {since} by {}. ", name(held))))
+}
+
+fn name(held: HeldBy) -> String {
+    describe_holder(&HeldBy { holding: None, ..held })
+}

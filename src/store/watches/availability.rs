@@ -1,0 +1,143 @@
+//! Which hosts have a job, and when they could not run it.
+
+use std::collections::{BTreeSet, HashMap};
+use std::sync::Arc;
+
+use chrono::{DateTime, Utc};
+
+use super::Subject;
+use crate::clock::{Period, Periods};
+use crate::fleet::{HostName, Label};
+use crate::job::outline::{JobOutline, JobOutlines};
+use crate::store::StoreError;
+use crate::store::backend::{Backend, Sql};
+use crate::store::fleet::labels;
+use crate::store::health::HealthRecords;
+use crate::store::rows::{Row, column};
+
+const NO_END: DateTime<Utc> = DateTime::<Utc>::MAX_UTC;
+
+/// The hosts of the cluster: live, dead and stopped.
+#[derive(Default)]
+pub struct Availability {
+    hosts: Vec<Member>,
+}
+
+struct Member {
+    name: HostName,
+    labels: BTreeSet<Label>,
+    jobs: Arc<JobOutlines>,
+    /// Whether it has no live daemon now.
+    is_absent: bool,
+    /// Its drains and its present absence.
+    unavailable: Periods,
+    /// The part of each drain that `--expect` covers.
+    expected: Periods,
+}
+
+impl Availability {
+    /// Whether no host has the job any more, or its host has left the cluster.
+    pub(crate) fn is_removed(&self, subject: &Subject) -> bool {
+        self.definitions(subject).next().is_none()
+    }
+
+    /// Whether this is the own copy of a host that is stopped or dead.
+    pub(crate) fn is_on_absent_host(&self, subject: &Subject) -> bool {
+        self.hosts.iter().any(|host| host.is_absent && host.name.as_str() == subject.target.as_str())
+    }
+
+    /// Returns since when no host has been able to run the job, or `None` if one can at `now`.
+    pub(crate) fn without_host_since(&self, subject: &Subject, now: DateTime<Utc>) -> Option<DateTime<Utc>> {
+        self.eligible(subject)
+            .try_fold(DateTime::<Utc>::MIN_UTC, |since, host| Some(since.max(host.unavailable.containing(now)?.start)))
+    }
+
+    /// Returns the time in which an expected drain left the job without a host.
+    pub(crate) fn expected_drains(&self, subject: &Subject) -> Periods {
+        let expected = self.eligible(subject).fold(Periods::default(), |all, host| all.union(&host.expected));
+        self.eligible(subject).fold(expected, |left, host| left.intersection(&host.unavailable))
+    }
+
+    /// Returns the hosts that may run the job, each with whether it lacks a live daemon.
+    pub(crate) fn eligible_hosts(&self, subject: &Subject) -> Vec<(&HostName, bool)> {
+        self.eligible(subject).map(|host| (&host.name, host.is_absent)).collect()
+    }
+
+    fn definitions<'a>(&'a self, subject: &Subject) -> impl Iterator<Item = (&'a Member, &'a JobOutline)> {
+        let target = subject.target.as_str();
+        let hosts = self.hosts.iter().filter(move |host| target.is_empty() || host.name.as_str() == target);
+        hosts.filter_map(|host| Some((host, host.jobs.get(&subject.job)?)))
+    }
+
+    fn eligible<'a>(&'a self, subject: &Subject) -> impl Iterator<Item = &'a Member> {
+        self.definitions(subject)
+            .filter(|(host, job)| !job.disabled && job.placement.admits(&host.name, &host.labels))
+            .map(|(host, _)| host)
+    }
+}
+
+struct Drain {
+    host: HostName,
+    period: Period,
+    expected_until: DateTime<Utc>,
+}
+
+/// Reading the hosts' jobs is costly, so with `only_if_drained` the result is empty unless there was a drain.
+pub(super) async fn read(
+    backend: &impl Backend,
+    since: DateTime<Utc>,
+    only_if_drained: bool,
+) -> Result<Availability, StoreError> {
+    const OPERATION: &str = "read which hosts can run jobs";
+    let drains = backend.read(OPERATION, DRAINS).bind(since).map(drain).await?;
+    if only_if_drained && drains.is_empty() {
+        return Ok(Availability::default());
+    }
+    let mut jobs: HashMap<_, _> = backend.host_jobs().await?.0.into_iter().map(|it| (it.host, it.jobs)).collect();
+    let mut hosts = Vec::new();
+    for row in &backend.read(OPERATION, MEMBERS).rows().await? {
+        let name: HostName = column(row, "name")?;
+        let Some(jobs) = jobs.remove(&name) else { continue };
+        let absence = column::<Option<DateTime<Utc>>>(row, "absent_since")?.map(|since| since..NO_END);
+        let drains = drains.iter().filter(|drain| drain.host == name);
+        hosts.push(Member {
+            labels: labels(row.text("labels")?),
+            is_absent: absence.is_some(),
+            unavailable: drains.clone().map(|drain| drain.period.clone()).chain(absence).collect(),
+            expected: drains.map(|drain| drain.period.start..drain.period.end.min(drain.expected_until)).collect(),
+            jobs,
+            name,
+        });
+    }
+    Ok(Availability { hosts })
+}
+
+fn drain(row: &impl Row) -> Result<Drain, StoreError> {
+    Ok(Drain {
+        host: column(row, "host")?,
+        period: column(row, "drained_from")?..column::<Option<_>>(row, "drained_to")?.unwrap_or(NO_END),
+        expected_until: column(row, "expected_until")?,
+    })
+}
+
+const DRAINS: Sql = Sql::Composed(|dialect| {
+    format!(
+        "SELECT host, drained_from, drained_to, coalesce(expected_until, {}) AS expected_until
+FROM host_drains WHERE drained_to IS NULL OR drained_to > $1",
+        dialect.plus("drained_from", "1 hour")
+    )
+});
+
+/// The first row of each name counts. A starting daemon registers its jobs just before its first heartbeat, and must not
+/// seem to have left the cluster in between.
+const MEMBERS: Sql = Sql::Composed(|dialect| {
+    format!(
+        "SELECT name, labels, CASE WHEN NOT {} THEN seen_at END AS absent_since, 1 AS source, seen_at FROM hosts h
+UNION ALL
+SELECT host, labels, coalesce(stopped_at, seen_at), 2, seen_at FROM host_jobs
+WHERE NOT forgotten AND (stopped_at IS NOT NULL OR seen_at > {})
+ORDER BY name, source, seen_at DESC",
+        host_is_live!(dialect, "h"),
+        dialect.plus("cronlatch_now_v1()", "-1 minute")
+    )
+});

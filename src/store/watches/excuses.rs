@@ -1,0 +1,120 @@
+//! The time in which a job was not meant to run, which makes it neither late nor overdue.
+//!
+//! That is the time in a pause, in a blackout or outside the active period, of the job or of any job upstream of it.
+//! [`Availability`] adds the drains.
+
+use std::collections::{BTreeSet, HashMap};
+
+use chrono::{DateTime, Utc};
+
+use super::{Availability, Subject, subjects, subjects_table};
+use crate::clock::{Period, Periods};
+use crate::job::JobName;
+use crate::job::schedule::Schedule;
+use crate::store::StoreError;
+use crate::store::backend::{Backend, Sql};
+use crate::store::rows::{Row, column};
+
+/// The excuses of one job and target.
+#[derive(Default)]
+pub(crate) struct Excuses {
+    /// The job and all jobs upstream of it.
+    chain: BTreeSet<String>,
+    own_pauses: Vec<Period>,
+    upstream_pauses: Vec<Period>,
+    /// The schedules of the chain, each with the period in which it applied.
+    schedules: Vec<(Schedule, Period)>,
+}
+
+/// The excuses of several jobs.
+#[derive(Default)]
+pub struct ExcusesByJob {
+    found: HashMap<Subject, Excuses>,
+    none: Excuses,
+}
+
+impl ExcusesByJob {
+    pub(crate) fn of(&self, subject: &Subject) -> &Excuses {
+        self.found.get(subject).unwrap_or(&self.none)
+    }
+}
+
+impl Excuses {
+    pub(crate) fn own_pauses(&self) -> Periods {
+        self.own_pauses.iter().cloned().collect()
+    }
+
+    /// Returns the excused time. It is complete only within `bounds`.
+    pub(crate) fn periods(&self, bounds: &Period) -> Periods {
+        let idle = self.schedules.iter().flat_map(|(schedule, applies)| {
+            schedule.idle_periods(applies.start.max(bounds.start)..applies.end.min(bounds.end))
+        });
+        self.own_pauses.iter().chain(&self.upstream_pauses).cloned().chain(idle).collect()
+    }
+
+    /// Returns the time in which a drain kept the job, or a job upstream of it, from running.
+    pub(crate) fn drains_of_chain(&self, subject: &Subject, hosts: &Availability) -> Periods {
+        let drained = |job: &String| hosts.expected_drains(&Subject::new(job, &subject.target));
+        self.chain.iter().fold(Periods::default(), |all, job| all.union(&drained(job)))
+    }
+
+    fn add(&mut self, row: &impl Row) -> Result<(), StoreError> {
+        let bound = |name, otherwise| column::<Option<_>>(row, name).map(|at| at.unwrap_or(otherwise));
+        let period = bound("starts_at", DateTime::<Utc>::MIN_UTC)?..bound("ends_at", DateTime::<Utc>::MAX_UTC)?;
+        let member = row.text("member")?;
+        match row.text("kind")? {
+            "pause" if member == row.text("job")? => self.own_pauses.push(period),
+            "pause" => self.upstream_pauses.push(period),
+            "schedule" => {
+                // A schedule that this version cannot read excuses nothing.
+                let stored = row.text("schedule")?;
+                let schedule = JobName::new(member).ok().and_then(|name| Schedule::from_stored(stored, &name));
+                self.schedules.extend(schedule.map(|schedule| (schedule, period)));
+            }
+            _ => {
+                self.chain.insert(member.to_owned());
+            }
+        }
+        Ok(())
+    }
+}
+
+pub(super) async fn read(
+    backend: &impl Backend,
+    since: &[(Subject, DateTime<Utc>)],
+) -> Result<ExcusesByJob, StoreError> {
+    let mut excuses = ExcusesByJob::default();
+    if !since.is_empty() {
+        for row in &backend.read("read the pauses of jobs", EXCUSES).unprepared().bind(subjects(since)).rows().await? {
+            excuses.found.entry(Subject::read(row)?).or_default().add(row)?;
+        }
+    }
+    Ok(excuses)
+}
+
+/// The former schedule applies until the last edit, so that deleting a past blackout does not make a job overdue. Most
+/// schedules have no idle periods, and are not worth parsing.
+const EXCUSES: Sql = Sql::Composed(|dialect| {
+    format!(
+        "WITH RECURSIVE chain (job, target, since, member) AS (
+    SELECT i.job, i.target, i.at, i.job FROM {}
+    UNION
+    SELECT c.job, c.target, c.since, u.upstream FROM chain c JOIN job_upstreams u ON u.job = c.member
+), schedules AS (
+    SELECT c.*, p.edited_at AS starts_at, NULL AS ends_at, p.schedule
+    FROM chain c JOIN job_progress p ON p.job = c.member AND p.target = c.target
+    UNION ALL
+    SELECT c.*, NULL, p.edited_at, p.former_schedule
+    FROM chain c JOIN job_progress p ON p.job = c.member AND p.target = c.target
+)
+SELECT 'schedule' AS kind, s.* FROM schedules s WHERE schedule LIKE '%blackout%' OR schedule LIKE '%active%'
+UNION ALL
+SELECT 'pause', c.*, u.paused_from, u.paused_until, NULL
+FROM chain c JOIN pauses u ON u.job = c.member AND (u.paused_until IS NULL OR u.paused_until > c.since)
+UNION ALL
+SELECT 'pause', c.*, w.starts_at, w.ends_at, NULL FROM chain c JOIN pause_windows w ON w.job = c.member AND NOT w.is_applied
+UNION ALL
+SELECT 'member', c.*, NULL, NULL, NULL FROM chain c",
+        subjects_table(dialect, 1)
+    )
+});

@@ -1,0 +1,173 @@
+//! The records from which a job is judged to be late. `operator::lateness` decides.
+//!
+//! Each job and target has a *watch*: its rule, its earliest due time without a start, and the time of its next check.
+//! Claims and results never write it, and only the watches whose check is due are read.
+//!
+//! The types are `pub` only because [`Notices::watches`](super::Notices::watches) mentions them. They are not exported.
+
+mod availability;
+mod excuses;
+mod queries;
+mod statements;
+
+use std::collections::HashMap;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use chrono::{DateTime, Utc};
+
+pub(crate) use self::availability::Availability;
+pub(crate) use self::excuses::ExcusesByJob;
+use super::backend::{Column, Dialect, List};
+use super::rows::{Row, column};
+use super::{Cancel, NotifiedState, StoreError};
+use crate::job::lateness::StartRule;
+use crate::trigger::{RunId, Target};
+
+/// The most watches that one call registers or returns for a check.
+pub(crate) const BATCH: usize = 500;
+
+/// A job, or one host's copy of it.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct Subject {
+    pub job: String,
+    pub target: Target,
+}
+
+impl Subject {
+    pub(crate) fn new(job: &str, target: &Target) -> Self {
+        Self { job: job.to_owned(), target: target.clone() }
+    }
+
+    fn read(row: &impl Row) -> Result<Self, StoreError> {
+        Ok(Self { job: column(row, "job")?, target: column(row, "target")? })
+    }
+}
+
+/// The part of a watch that comes from the job's definition.
+#[derive(Clone, Debug)]
+pub struct Definition {
+    pub subject: Subject,
+    /// See [`lock_key`].
+    pub lock: String,
+    pub(crate) rule: StartRule,
+}
+
+/// Identifies a lock in ASCII, so that a name that the database cannot encode does not fail a registration.
+pub(crate) fn lock_key(name: &str) -> String {
+    crate::lock::split_slot(name).0.escape_default().to_string()
+}
+
+/// A time at which a run should have started.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Due {
+    pub at: DateTime<Utc>,
+    /// The scheduled time of that run, which is earlier for a retry or a downstream run.
+    pub scheduled_at: DateTime<Utc>,
+}
+
+#[derive(Clone, Debug)]
+pub struct Watch {
+    pub subject: Subject,
+    pub lock: String,
+    pub(crate) rule: StartRule,
+    /// The rules that edits have replaced, oldest first, each with the time of the edit.
+    pub(crate) former_rules: Vec<(DateTime<Utc>, StartRule)>,
+    /// Every due time up to this one was followed by a start, or is excused.
+    pub settled_through: DateTime<Utc>,
+    /// The earliest due time that is not settled. It is stored because pruning can delete its evidence.
+    pub due: Option<Due>,
+    /// Earlier time does not count, because the target's host was absent.
+    pub counted_from: Option<DateTime<Utc>>,
+    pub late_since: Option<DateTime<Utc>>,
+    /// A sentence that explains why the job is late.
+    pub cause: String,
+    pub check_at: DateTime<Utc>,
+    /// Every write increments it.
+    pub revision: i64,
+    /// The earliest retry or rerun that has not started. It is not stored.
+    pub repeat: Option<Due>,
+}
+
+/// A run whose process has started.
+#[derive(Clone, Debug)]
+pub struct StartedRun {
+    /// The time that a manual rerun repeats, or else the scheduled time.
+    pub counts_for: DateTime<Utc>,
+    pub claimed_at: Option<DateTime<Utc>>,
+    pub started_at: DateTime<Utc>,
+    pub finished_at: Option<DateTime<Utc>>,
+    pub has_succeeded: bool,
+}
+
+/// What the attempts and reruns for one scheduled time have done.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Progress {
+    pub last_start: Option<DateTime<Utc>>,
+    pub first_success: Option<DateTime<Utc>>,
+    pub is_cancelled_by_operator: bool,
+}
+
+pub type StartedRuns = HashMap<Subject, Vec<StartedRun>>;
+pub type ProgressByTime = HashMap<(Subject, DateTime<Utc>), Progress>;
+
+/// Every method is safe to repeat, and sends nothing for an empty list.
+#[async_trait]
+pub trait Watches: Send + Sync {
+    /// Creates or edits watches. This daemon loaded the definitions `known_for` ago. A new watch starts now.
+    async fn register_watches(&self, definitions: &[Definition], known_for: Duration) -> Result<(), StoreError>;
+
+    /// Deletes the watches whose watermark is retired.
+    async fn retire_watches(&self) -> Result<(), StoreError>;
+
+    /// Returns the watches whose check is due, or that have yet to notice a waiting retry or rerun.
+    async fn watches_to_check(&self) -> Result<Vec<Watch>, StoreError>;
+
+    /// Returns the watches that were late at their last check: that of one subject, or all.
+    async fn late_watches(&self, subject: Option<&Subject>) -> Result<Vec<Watch>, StoreError>;
+
+    /// Stores the results of a check, and returns the subjects whose watch had not changed since it was read.
+    async fn save_watches(&self, watches: &[Watch]) -> Result<Vec<Subject>, StoreError>;
+
+    async fn delete_watches(&self, watches: &[Watch]) -> Result<(), StoreError>;
+
+    /// Returns the definitions that have one of these job names or [lock keys](lock_key).
+    async fn definitions(&self, jobs: &[&str], locks: &[&str]) -> Result<Vec<Definition>, StoreError>;
+
+    /// Of each subject's newest `limit` started runs, returns those that had not ended by the given time.
+    async fn started_runs(&self, since: &[(Subject, DateTime<Utc>)], limit: u32) -> Result<StartedRuns, StoreError>;
+
+    /// Leaves out the times that have no run.
+    async fn progress_of(&self, times: &[(Subject, DateTime<Utc>)]) -> Result<ProgressByTime, StoreError>;
+
+    async fn excuses(&self, since: &[(Subject, DateTime<Utc>)]) -> Result<ExcusesByJob, StoreError>;
+
+    /// Reads the hosts, with their drains since a time.
+    async fn availability(&self, since: DateTime<Utc>) -> Result<Availability, StoreError>;
+
+    /// Like [`Self::availability`], but cheaper, for a caller that only needs [`Availability::expected_drains`].
+    async fn drain_history(&self, since: DateTime<Utc>) -> Result<Availability, StoreError>;
+
+    /// Returns the subjects that no open alert covers, neither their own nor a failure or overdue alert upstream.
+    async fn unreported(&self, subjects: &[Subject]) -> Result<Vec<(Subject, NotifiedState)>, StoreError>;
+
+    /// Returns when the subject's latest successful run ended.
+    async fn last_success(&self, subject: &Subject) -> Result<Option<DateTime<Utc>>, StoreError>;
+
+    /// Records that an operator has cancelled runs before their start. Their rows cannot show that, because a daemon
+    /// that drops a run writes the same state and reason.
+    async fn excuse_runs(&self, runs: &[RunId], cancel: &Cancel) -> Result<(), StoreError>;
+}
+
+/// The parameter for [`subjects_table`].
+fn subjects(rows: &[(Subject, DateTime<Utc>)]) -> [Column<'_>; 3] {
+    [
+        ("job", List::Texts(rows.iter().map(|(subject, _)| subject.job.as_str()).collect())),
+        ("target", List::Texts(rows.iter().map(|(subject, _)| subject.target.as_str()).collect())),
+        ("at", List::Times(rows.iter().map(|(_, at)| *at).collect())),
+    ]
+}
+
+fn subjects_table(dialect: Dialect, parameter: usize) -> String {
+    dialect.table(parameter, &[("job", "text"), ("target", "text"), ("at", "timestamptz")])
+}

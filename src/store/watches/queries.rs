@@ -1,0 +1,225 @@
+//! Implements [`Watches`] for both databases.
+
+use std::collections::HashSet;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use chrono::{DateTime, Utc};
+use uuid::Uuid;
+
+use super::{
+    Availability, Definition, Due, ExcusesByJob, Progress, ProgressByTime, StartedRun, StartedRuns, Subject, Watch,
+    Watches, availability, excuses, statements as sql, subjects,
+};
+use crate::store::backend::{Backend, Column, List};
+use crate::store::rows::{Row, column};
+use crate::store::{Cancel, NotifiedState, StoreError};
+use crate::trigger::RunId;
+
+const CHECK: &str = "check for late jobs";
+const REGISTER: &str = "register the checks for late jobs";
+
+/// Stands for null in a list of times.
+const NO_TIME: DateTime<Utc> = DateTime::UNIX_EPOCH;
+
+#[async_trait]
+impl<B: Backend> Watches for B {
+    async fn register_watches(&self, definitions: &[Definition], known_for: Duration) -> Result<(), StoreError> {
+        if definitions.is_empty() {
+            return Ok(());
+        }
+        let rules = Vec::from_iter(definitions.iter().map(|it| to_json(&it.rule)));
+        let [job, target] = key_columns(definitions.iter().map(|it| &it.subject));
+        let table = [
+            job,
+            target,
+            ("lock_key", List::Texts(definitions.iter().map(|it| it.lock.as_str()).collect())),
+            ("rule", List::Texts(rules.iter().map(String::as_str).collect())),
+        ];
+        self.write(REGISTER, sql::REGISTER).unprepared().bind(known_for).bind(table).execute().await
+    }
+
+    async fn retire_watches(&self) -> Result<(), StoreError> {
+        self.write(REGISTER, sql::RETIRE).unprepared().execute().await
+    }
+
+    async fn watches_to_check(&self) -> Result<Vec<Watch>, StoreError> {
+        let rows = self.read(CHECK, sql::TO_CHECK).unprepared().rows().await?;
+        let (mut watches, mut seen) = (Vec::new(), HashSet::new());
+        for row in &rows {
+            if seen.insert(Subject::read(row)?) {
+                watches.push(Watch { repeat: due(row, "repeat_at", "repeat_for")?, ..watch(row)? });
+            }
+        }
+        Ok(watches)
+    }
+
+    async fn late_watches(&self, subject: Option<&Subject>) -> Result<Vec<Watch>, StoreError> {
+        match subject {
+            Some(Subject { job, target }) => self.read(CHECK, sql::ONE_LATE).bind(job).bind(target).map(watch).await,
+            None => self.read(CHECK, sql::ALL_LATE).map(watch).await,
+        }
+    }
+
+    async fn save_watches(&self, watches: &[Watch]) -> Result<Vec<Subject>, StoreError> {
+        if watches.is_empty() {
+            return Ok(Vec::new());
+        }
+        let lines = |watch: &Watch| watch.former_rules.iter().map(|rule| to_json(rule) + "\n").collect::<String>();
+        let former_rules = Vec::from_iter(watches.iter().map(lines));
+        let times = |time: fn(&Watch) -> Option<DateTime<Utc>>| {
+            List::Times(watches.iter().map(|watch| time(watch).unwrap_or(NO_TIME)).collect())
+        };
+        let [job, target, revision] = revision_columns(watches);
+        let table = [
+            job,
+            target,
+            revision,
+            ("former_rules", List::Texts(former_rules.iter().map(String::as_str).collect())),
+            ("settled_through", times(|watch| Some(watch.settled_through))),
+            ("due_at", times(|watch| Some(watch.due?.at))),
+            ("due_for", times(|watch| Some(watch.due?.scheduled_at))),
+            ("counted_from", times(|watch| watch.counted_from)),
+            ("late_since", times(|watch| watch.late_since)),
+            ("cause", List::Texts(watches.iter().map(|watch| watch.cause.as_str()).collect())),
+            ("check_at", times(|watch| Some(watch.check_at))),
+        ];
+        self.write(CHECK, sql::SAVE).unprepared().bind(NO_TIME).bind(table).map(Subject::read).await
+    }
+
+    async fn delete_watches(&self, watches: &[Watch]) -> Result<(), StoreError> {
+        if watches.is_empty() {
+            return Ok(());
+        }
+        self.write(CHECK, sql::DELETE).unprepared().bind(revision_columns(watches)).execute().await
+    }
+
+    async fn definitions(&self, jobs: &[&str], locks: &[&str]) -> Result<Vec<Definition>, StoreError> {
+        if jobs.is_empty() && locks.is_empty() {
+            return Ok(Vec::new());
+        }
+        self.read(CHECK, sql::DEFINITIONS).unprepared().bind(jobs).bind(locks).map(definition).await
+    }
+
+    async fn started_runs(&self, since: &[(Subject, DateTime<Utc>)], limit: u32) -> Result<StartedRuns, StoreError> {
+        let mut runs = StartedRuns::new();
+        if !since.is_empty() {
+            let query = self.read(CHECK, sql::STARTED_RUNS).unprepared().bind(limit).bind(subjects(since));
+            for row in &query.rows().await? {
+                runs.entry(Subject::read(row)?).or_default().push(started_run(row)?);
+            }
+        }
+        Ok(runs)
+    }
+
+    async fn progress_of(&self, times: &[(Subject, DateTime<Utc>)]) -> Result<ProgressByTime, StoreError> {
+        if times.is_empty() {
+            return Ok(ProgressByTime::new());
+        }
+        let rows = self.read(CHECK, sql::PROGRESS).unprepared().bind(subjects(times)).rows().await?;
+        rows.iter().map(|row| Ok(((Subject::read(row)?, column(row, "at")?), progress(row)?))).collect()
+    }
+
+    async fn excuses(&self, since: &[(Subject, DateTime<Utc>)]) -> Result<ExcusesByJob, StoreError> {
+        excuses::read(self, since).await
+    }
+
+    async fn availability(&self, since: DateTime<Utc>) -> Result<Availability, StoreError> {
+        availability::read(self, since, false).await
+    }
+
+    async fn drain_history(&self, since: DateTime<Utc>) -> Result<Availability, StoreError> {
+        availability::read(self, since, true).await
+    }
+
+    async fn unreported(&self, subjects: &[Subject]) -> Result<Vec<(Subject, NotifiedState)>, StoreError> {
+        if subjects.is_empty() {
+            return Ok(Vec::new());
+        }
+        self.read(CHECK, sql::UNREPORTED)
+            .unprepared()
+            .bind(key_columns(subjects.iter()))
+            .map(|row| {
+                Ok((Subject::read(row)?, NotifiedState { through: column(row, "through")?, recovery_due: false }))
+            })
+            .await
+    }
+
+    async fn last_success(&self, subject: &Subject) -> Result<Option<DateTime<Utc>>, StoreError> {
+        let query = self.read(CHECK, sql::LAST_SUCCESS).unprepared().bind(&subject.job).bind(&subject.target);
+        Ok(query.optional(|row| column(row, "finished_at")).await?.flatten())
+    }
+
+    async fn excuse_runs(&self, runs: &[RunId], cancel: &Cancel) -> Result<(), StoreError> {
+        if runs.is_empty() {
+            return Ok(());
+        }
+        let table = [
+            ("request", List::Uuids(runs.iter().map(|_| Uuid::now_v7()).collect())),
+            ("run", List::Uuids(runs.iter().map(|run| *run.as_uuid()).collect())),
+        ];
+        let query = self.write("record a cancellation", sql::EXCUSE_RUNS).unprepared();
+        query.bind(&cancel.by).bind(cancel.reason.as_ref()).bind(table).execute().await
+    }
+}
+
+fn key_columns<'a>(subjects: impl Iterator<Item = &'a Subject>) -> [Column<'a>; 2] {
+    let (jobs, targets) = subjects.map(|subject| (subject.job.as_str(), subject.target.as_str())).unzip();
+    [("job", List::Texts(jobs)), ("target", List::Texts(targets))]
+}
+
+fn revision_columns(watches: &[Watch]) -> [Column<'_>; 3] {
+    let [job, target] = key_columns(watches.iter().map(|watch| &watch.subject));
+    [job, target, ("revision", List::Bigints(watches.iter().map(|watch| Some(watch.revision)).collect()))]
+}
+
+fn to_json(value: &impl serde::Serialize) -> String {
+    serde_json::to_string(value).expect("rules serialize to JSON")
+}
+
+/// A rule that this version cannot read is never late, and does not keep the other jobs from being checked.
+fn definition(row: &impl Row) -> Result<Definition, StoreError> {
+    let rule = serde_json::from_str(row.text("rule")?).unwrap_or_default();
+    Ok(Definition { subject: Subject::read(row)?, lock: column(row, "lock_key")?, rule })
+}
+
+fn watch(row: &impl Row) -> Result<Watch, StoreError> {
+    let Definition { subject, lock, rule } = definition(row)?;
+    Ok(Watch {
+        subject,
+        lock,
+        rule,
+        former_rules: row.text("former_rules")?.lines().filter_map(|line| serde_json::from_str(line).ok()).collect(),
+        settled_through: column(row, "settled_through")?,
+        due: due(row, "due_at", "due_for")?,
+        counted_from: column(row, "counted_from")?,
+        late_since: column(row, "late_since")?,
+        cause: column(row, "cause")?,
+        check_at: column(row, "check_at")?,
+        revision: column(row, "revision")?,
+        repeat: None,
+    })
+}
+
+fn due(row: &impl Row, at: &'static str, scheduled_at: &'static str) -> Result<Option<Due>, StoreError> {
+    let times = column::<Option<_>>(row, at)?.zip(column(row, scheduled_at)?);
+    Ok(times.map(|(at, scheduled_at)| Due { at, scheduled_at }))
+}
+
+fn started_run(row: &impl Row) -> Result<StartedRun, StoreError> {
+    Ok(StartedRun {
+        counts_for: column(row, "counts_for")?,
+        claimed_at: column(row, "claimed_at")?,
+        started_at: column(row, "started_at")?,
+        finished_at: column(row, "finished_at")?,
+        has_succeeded: column(row, "has_succeeded")?,
+    })
+}
+
+fn progress(row: &impl Row) -> Result<Progress, StoreError> {
+    Ok(Progress {
+        last_start: column(row, "last_start")?,
+        first_success: column(row, "first_success")?,
+        is_cancelled_by_operator: column(row, "is_cancelled")?,
+    })
+}
