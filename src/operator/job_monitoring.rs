@@ -1,12 +1,19 @@
 //! Describes in words how a job is monitored. It shows no command or URL, because those can contain secrets.
 
 use crate::clock::human;
+use crate::job::lateness::HangLimit;
 use crate::job::webhook::Webhooks;
 use crate::job::{AlertEvent, TypedJob};
 
 /// The events that report a problem of a job.
-const PROBLEMS: &[AlertEvent] =
-    &[AlertEvent::Failure, AlertEvent::Overdue, AlertEvent::TooLong, AlertEvent::TooShort, AlertEvent::OnStopFailed];
+const PROBLEMS: &[AlertEvent] = &[
+    AlertEvent::Failure,
+    AlertEvent::Late,
+    AlertEvent::Overdue,
+    AlertEvent::TooLong,
+    AlertEvent::TooShort,
+    AlertEvent::OnStopFailed,
+];
 
 /// Lists where the job's alerts go.
 pub(crate) fn describe_destinations(job: &TypedJob, webhooks: &Webhooks) -> String {
@@ -33,10 +40,17 @@ pub(crate) fn describe_thresholds(job: &TypedJob) -> String {
         count => format!("{count} failures in a row"),
     };
     let expected = job.keys().expect_duration.unwrap_or_default();
+    // `expect_duration.max` also applies to a job whose hung runs are left to its `timeout`.
+    let too_long = match (expected.max, job.hang_limit()) {
+        (Some(max), _) | (None, HangLimit::After(max)) => Some(format!("a run longer than {}", human(max))),
+        (None, HangLimit::Usual) => Some("a run far longer than usual".to_owned()),
+        (None, HangLimit::Never) => None,
+    };
     let thresholds = [
         Some(failures),
+        job.late_after().map(|limit| format!("no start within {} of a due time", human(limit))),
         job.alert_if_no_success.map(|limit| format!("no success for {}", human(limit))),
-        expected.max.map(|max| format!("a run longer than {}", human(max))),
+        too_long,
         expected.min.map(|min| format!("a success shorter than {}", human(min))),
     ];
     Vec::from_iter(thresholds.into_iter().flatten()).join("; ")

@@ -69,4 +69,5 @@ fn a_job_shows_how_it_is_monitored_without_secrets() {
     }
     assert!(!watched.contains("hunter2"), "{watched}");
     assert!(bare.contains("alerts       none"), "{bare}");
+    assert!(bare.contains("any failure; no start within 1h of a due time; a run far longer than usual"), "{bare}");
 }
