@@ -46,7 +46,7 @@ END $$;
 -- Job output can contain secrets, and both roles can read it.
 GRANT SELECT ON
     cleanups, cronlatch_hold_ends_v1, cronlatch_owed_cleanups_v1, cronlatch_queue_v1, cronlatch_schema,
-    cronlatch_job_pauses_v1, cronlatch_silences_v1, database_identity, former_daemons, pause_windows,
+    cronlatch_job_pauses_v1, cronlatch_silences_v1, database_identity, former_daemons, pause_windows, problem_timers,
     distributed_locks, forced_releases, grant_log, holds, host_drains, host_jobs, hosts, incidents, job_definitions,
     job_policies, job_progress, job_upstreams, jobs, lock_limits, lock_slots, lock_waiters, notices, notifications,
     outages, pauses, requests, restores, run_output_chunks, run_outputs, runs, scheduled_jobs, schedules_read, sign_outs,
@@ -61,6 +61,7 @@ TO cronlatch_daemon;
 GRANT INSERT, UPDATE ON jobs TO cronlatch_daemon;
 GRANT INSERT, DELETE ON forced_releases, job_upstreams, outages, scheduled_jobs, sign_outs, subscriptions, trigger_ranges
 TO cronlatch_daemon;
+GRANT INSERT, DELETE ON problem_timers TO cronlatch_daemon;
 GRANT INSERT ON restores, time_zone_rules TO cronlatch_daemon;
 GRANT DELETE ON former_daemons TO cronlatch_daemon;
 

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use super::database_url::DatabaseUrl;
 use super::digest::DigestBuilder;
 use super::loaded::Loaded;
-use super::overrides::{HOST_VARIABLE, URL_VARIABLE, is_overriding};
+use super::overrides::{EPHEMERAL_VARIABLE, HOST_VARIABLE, URL_VARIABLE, is_overriding};
 use super::settings::{Drain, Listen, LogFormat, Migrate, Settings};
 use crate::job::PingUrl;
 
@@ -39,6 +39,10 @@ impl Fingerprint {
         fingerprint.add("daemon.watch", [loaded.reloadable.watch]);
         fingerprint.add("daemon.notify", &loaded.reloadable.alerts.notify);
         fingerprint.add("daemon.alert_after", [loaded.reloadable.alerts.after.as_millis()]);
+        fingerprint.add("daemon.ignore_problems", &loaded.reloadable.alerts.ignored);
+        if !is_overriding(EPHEMERAL_VARIABLE) {
+            fingerprint.add("daemon.ephemeral", [loaded.reloadable.alerts.is_ephemeral]);
+        }
         fingerprint.add("http.public_url", &loaded.reloadable.public_url);
         fingerprint.add("output", [loaded.reloadable.output.canonical_text()]);
         fingerprint.add("notify", loaded.reloadable.webhooks.values().map(|webhook| webhook.canonical_text()));
@@ -139,7 +143,15 @@ mod tests {
         let mut missing: Vec<_> = settings.map(|(table, key)| format!("{table}.{key}")).collect();
         missing.retain(|key| !fingerprint.0.contains_key(key) && OVERRIDES.iter().all(|(other, _)| other != key));
         missing.sort();
-        let reloaded = ["daemon.alert_after", "daemon.notify", "daemon.timezone", "daemon.watch", "http.public_url"];
+        let reloaded = [
+            "daemon.alert_after",
+            "daemon.ephemeral",
+            "daemon.ignore_problems",
+            "daemon.notify",
+            "daemon.timezone",
+            "daemon.watch",
+            "http.public_url",
+        ];
         assert_eq!(missing, reloaded, "a reload applies these");
     }
 

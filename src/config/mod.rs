@@ -56,6 +56,8 @@ mod validation;
 mod warnings;
 mod webhooks;
 
+#[cfg(test)]
+pub(crate) use cluster_alerts::IGNORABLE_PROBLEMS;
 #[doc(hidden)]
 pub use compat::*;
 pub use database_url::{DatabaseUrl, InvalidDatabaseUrl, PostgresUrl};

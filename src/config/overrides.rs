@@ -15,6 +15,9 @@ pub(crate) const URL_VARIABLE: &str = "CRONLATCH_DATABASE_URL";
 /// Overrides `daemon.host`.
 pub(crate) const HOST_VARIABLE: &str = "CRONLATCH_HOST_NAME";
 
+/// Overrides `daemon.ephemeral`.
+pub(super) const EPHEMERAL_VARIABLE: &str = "CRONLATCH_EPHEMERAL";
+
 /// Parses a variable and adds its problems to `section`. Returns `None` if it is unset or empty.
 ///
 /// The caller then ignores the key that the variable overrides, so the file may hold a placeholder.

@@ -1,6 +1,7 @@
 //! Authentication and authorization by bearer token, Unix peer credentials and the `Host` header.
 
 use std::collections::BTreeSet;
+use std::convert::Infallible;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::panic::{AssertUnwindSafe, RefUnwindSafe};
 use std::path::{Path, PathBuf};
@@ -12,7 +13,7 @@ use axum::http::header::{AUTHORIZATION, HOST};
 use axum::http::{HeaderMap, StatusCode};
 use axum::middleware::Next;
 use axum::response::Response;
-use parking_lot::Mutex;
+use parking_lot::{Mutex, MutexGuard};
 use rustix::process::{Uid, geteuid};
 use subtle::ConstantTimeEq;
 use tokio::sync::watch;
@@ -21,9 +22,14 @@ use super::problem::Problem;
 use crate::config::{HttpScope, HttpSettings, HttpTokens, InvalidTokenFile, Listen, PublicUrl};
 use crate::daemon::JobSet;
 use crate::events;
+use crate::fleet::HostName;
 pub(super) use crate::lock::HTTP_USER;
+use crate::store::{Extensions, SharedStore};
 
 const TOKEN_FILE_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
+/// How often the file is checked without any request.
+const TOKEN_FILE_REPORT_INTERVAL: Duration = Duration::from_secs(5);
 
 /// The client end of a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -60,6 +66,8 @@ struct LoadedTokens {
     tokens: Arc<HttpTokens>,
     modified: Option<SystemTime>,
     checked_at: Instant,
+    /// Why the current contents were refused.
+    error: Option<String>,
 }
 
 impl Access {
@@ -89,6 +97,21 @@ impl Access {
     /// Returns the current contents of the token file.
     pub(super) fn tokens(&self) -> Option<Arc<HttpTokens>> {
         self.tokens.as_ref().map(TokenFile::tokens)
+    }
+
+    /// Records a refused token file in the database, for `status` and alerts. The record is repeated, because a host
+    /// that joins the cluster clears it. Cancel safe.
+    pub(super) async fn report_token_file(&self, store: &SharedStore, host: &HostName) -> Infallible {
+        let Some(file) = &self.tokens else { return std::future::pending().await };
+        let mut may_be_recorded = false;
+        loop {
+            tokio::time::sleep(TOKEN_FILE_REPORT_INTERVAL).await;
+            let error = file.current().error.clone();
+            if error.is_some() || may_be_recorded {
+                let result = Extensions::of(store).members().set_token_error(host, error.as_deref()).await;
+                may_be_recorded = error.is_some() || result.is_err();
+            }
+        }
     }
 
     /// Returns whether every client needs a token, which is the case with a token file on TCP or behind a proxy.
@@ -206,7 +229,7 @@ impl TokenFile {
     fn open(path: PathBuf) -> Result<Self, String> {
         let modified = modified_time(&path);
         let tokens = HttpTokens::read(&path).map_err(|error| token_file_error(&path, &error))?;
-        let loaded = LoadedTokens { tokens: Arc::new(tokens), modified, checked_at: Instant::now() };
+        let loaded = LoadedTokens { tokens: Arc::new(tokens), modified, checked_at: Instant::now(), error: None };
         Ok(Self { path, loaded: Mutex::new(loaded) })
     }
 
@@ -218,20 +241,28 @@ impl TokenFile {
     }
 
     fn tokens(&self) -> Arc<HttpTokens> {
+        self.current().tokens.clone()
+    }
+
+    fn current(&self) -> MutexGuard<'_, LoadedTokens> {
         let mut loaded = self.loaded.lock();
         if loaded.checked_at.elapsed() >= TOKEN_FILE_CHECK_INTERVAL {
             loaded.checked_at = Instant::now();
             let modified = modified_time(&self.path);
-            if modified != loaded.modified {
-                loaded.modified = modified;
+            let is_modified = std::mem::replace(&mut loaded.modified, modified) != modified;
+            // Correcting the permissions does not change the modification time.
+            if is_modified || loaded.error.is_some() {
                 match HttpTokens::read(&self.path) {
-                    Ok(tokens) => loaded.tokens = Arc::new(tokens),
+                    Ok(tokens) => (loaded.tokens, loaded.error) = (Arc::new(tokens), None),
                     // Keep the previous tokens so that a half-written file does not lock clients out.
-                    Err(error) => events::http_tokens_refused(&token_file_error(&self.path, &error)),
+                    Err(error) => loaded.error = Some(token_file_error(&self.path, &error)),
                 }
             }
+            if is_modified && let Some(error) = &loaded.error {
+                events::http_tokens_refused(error);
+            }
         }
-        loaded.tokens.clone()
+        loaded
     }
 }
 

@@ -173,6 +173,7 @@ impl Server {
             never = self.accept(&mount, &graceful, &tasks) => match never {},
             never = ui.data.poller.run(&ui.store, &ui.clock) => match never {},
             never = ui.auth.sign_outs.run(&ui.store) => match never {},
+            never = self.access.report_token_file(&ui.store, &ui.host) => match never {},
             reason = stop => reason,
         };
         // Event streams never end by themselves and would use up the grace period.

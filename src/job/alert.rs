@@ -36,15 +36,18 @@ pub(crate) enum AlertEvent {
     /// A host has refused a reload, or has started without some job files.
     ConfigInvalid,
     ConfigValid,
+    /// Another problem that `status` shows has lasted.
+    Problem,
+    ProblemEnded,
 }
 
 impl AlertEvent {
     #[rustfmt::skip]
-    pub(crate) const ALL: [Self; 16] = [
+    pub(crate) const ALL: [Self; 18] = [
         Self::Failure, Self::Overdue, Self::TooLong, Self::TooShort, Self::Recovery, Self::Success, Self::OnStopFailed,
         Self::Late,
         Self::DatabaseDown, Self::DatabaseUp, Self::DatabaseBehind, Self::DatabaseRestored,
-        Self::HostDown, Self::HostUp, Self::ConfigInvalid, Self::ConfigValid,
+        Self::HostDown, Self::HostUp, Self::ConfigInvalid, Self::ConfigValid, Self::Problem, Self::ProblemEnded,
     ];
 
     pub(crate) fn as_str(self) -> &'static str {
@@ -65,6 +68,8 @@ impl AlertEvent {
             Self::HostUp => "host_up",
             Self::ConfigInvalid => "config_invalid",
             Self::ConfigValid => "config_valid",
+            Self::Problem => "problem",
+            Self::ProblemEnded => "problem_ended",
         }
     }
 
@@ -79,7 +84,15 @@ impl AlertEvent {
 
     /// Whether the event ends a problem.
     pub(crate) fn is_recovery(self) -> bool {
-        matches!(self, Self::Recovery | Self::DatabaseUp | Self::DatabaseRestored | Self::HostUp | Self::ConfigValid)
+        matches!(
+            self,
+            Self::Recovery
+                | Self::DatabaseUp
+                | Self::DatabaseRestored
+                | Self::HostUp
+                | Self::ConfigValid
+                | Self::ProblemEnded
+        )
     }
 }
 

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use chrono::{DateTime, Utc};
 use serde::{Deserialize, Serialize};
 
-use super::{ExpectedDuration, Placement, TypedJob};
+use super::{ExpectedDuration, Placement, RunOn, TypedJob};
 use crate::fleet::HostName;
 
 /// Default values are not stored, so most jobs take only a few bytes.
@@ -20,6 +20,9 @@ pub struct JobOutline {
     pub(crate) disabled: bool,
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) placement: Placement,
+    /// Whether it runs on every host, and has alerts or `alert_if_no_success`.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) watched_on_each_host: bool,
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) expect_duration: ExpectedDuration,
 }
@@ -32,6 +35,8 @@ impl JobOutline {
         Self {
             disabled: !job.enabled,
             placement: job.placement.clone(),
+            watched_on_each_host: job.placement.run_on == RunOn::Every
+                && (job.has_alerts() || job.alert_if_no_success.is_some()),
             expect_duration: job.keys().expect_duration.unwrap_or_default(),
         }
     }

@@ -5,8 +5,10 @@
 //!
 //! Pauses, blackouts and drains are intentional and are not problems, unless they leave a job without a host.
 
+mod alerting;
 mod chains;
 mod cluster;
+mod hosts;
 mod inputs;
 mod lateness;
 mod notifications;
@@ -22,6 +24,9 @@ use std::collections::HashSet;
 
 use chrono::{DateTime, Utc};
 
+use self::alerting::Alerting::{self, After, OwnEvent, Ping, StatusOnly, ThroughJobs};
+use self::alerting::Delay::{AlertAfter, Hours};
+pub(crate) use self::alerting::{Survey, Surveyor};
 pub(crate) use self::inputs::HealthInputs;
 use self::placement::Definitions;
 use super::ClusterStatus;
@@ -30,6 +35,7 @@ use super::history::failed_upstream;
 use super::history::line::Line;
 use super::time_zones::mismatches;
 use crate::clock::counted;
+use crate::fleet::HostName;
 use crate::job::TypedJob;
 use crate::store::RunRow;
 use crate::trigger::{RunId, RunState};
@@ -96,7 +102,7 @@ impl Finding {
 }
 
 macro_rules! kinds {
-    ($($variant:ident = $name:literal, $severity:ident;)+) => {
+    ($($variant:ident = $name:literal, $severity:ident, $alerting:expr;)+) => {
         /// The kinds of problem, in the order in which they are listed: by severity, and causes before their effects.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
         pub(crate) enum Kind { $($variant),+ }
@@ -112,36 +118,45 @@ macro_rules! kinds {
             fn severity(self) -> Severity {
                 match self { $(Self::$variant => Severity::$severity),+ }
             }
+
+            fn alerting(self) -> Alerting {
+                match self { $(Self::$variant => $alerting),+ }
+            }
         }
     };
 }
 
+// Each kind has its name, its severity, and how it is alerted.
 kinds! {
-    DiskFull = "disk_full", Critical;
-    NoDaemon = "no_daemon", Critical;
-    AllDrained = "all_drained", Critical;
-    DatabaseBehind = "database_behind", Critical;
-    OnStopFailed = "on_stop_failed", Critical;
-    Overdue = "overdue", Critical;
-    StartsHeld = "starts_held", Warning;
-    DeadHost = "dead_host", Warning;
-    OnStopPending = "on_stop_pending", Warning;
-    ClockSkew = "clock_skew", Warning;
-    NoHost = "no_host", Warning;
-    Failed = "failed", Warning;
-    Interrupted = "interrupted", Warning;
-    Missed = "missed", Warning;
-    TooLong = "too_long", Warning;
-    TooShort = "too_short", Warning;
-    Starved = "starved", Warning;
-    Late = "late", Warning;
-    Replaced = "replaced", Warning;
-    Undelivered = "undelivered", Warning;
-    Disagreement = "disagreement", Warning;
-    InvalidConfig = "invalid_config", Warning;
-    OutdatedTzdata = "outdated_tzdata", Warning;
-    UpstreamFailed = "upstream_failed", Warning;
-    PauseWithoutJob = "pause_without_job", Warning;
+    DiskFull = "disk_full", Critical, OwnEvent;
+    NoDaemon = "no_daemon", Critical, Ping;
+    AllDrained = "all_drained", Critical, ThroughJobs;
+    DatabaseBehind = "database_behind", Critical, OwnEvent;
+    OnStopFailed = "on_stop_failed", Critical, OwnEvent;
+    Overdue = "overdue", Critical, OwnEvent;
+    StartsHeld = "starts_held", Warning, ThroughJobs;
+    DeadHost = "dead_host", Warning, After(AlertAfter(1));
+    StoppedHost = "stopped_host", Warning, After(AlertAfter(5));
+    DuplicateHost = "duplicate_host", Warning, After(AlertAfter(5));
+    OnStopPending = "on_stop_pending", Warning, After(AlertAfter(5));
+    ClockSkew = "clock_skew", Warning, StatusOnly;
+    NoHost = "no_host", Warning, ThroughJobs;
+    Failed = "failed", Warning, OwnEvent;
+    Interrupted = "interrupted", Warning, OwnEvent;
+    Missed = "missed", Warning, OwnEvent;
+    TooLong = "too_long", Warning, OwnEvent;
+    TooShort = "too_short", Warning, OwnEvent;
+    Starved = "starved", Warning, ThroughJobs;
+    Late = "late", Warning, OwnEvent;
+    Replaced = "replaced", Warning, After(Hours(1));
+    Undelivered = "undelivered", Warning, StatusOnly;
+    Disagreement = "disagreement", Warning, After(Hours(1));
+    InvalidConfig = "invalid_config", Warning, OwnEvent;
+    TokenFile = "token_file", Warning, After(AlertAfter(5));
+    OutdatedTzdata = "outdated_tzdata", Warning, StatusOnly;
+    UpstreamFailed = "upstream_failed", Warning, ThroughJobs;
+    EndlessWindow = "endless_window", Warning, After(Hours(24));
+    PauseWithoutJob = "pause_without_job", Warning, StatusOnly;
 }
 
 /// A finding and its kind.
@@ -149,12 +164,18 @@ kinds! {
 pub(crate) struct Problem {
     pub kind: Kind,
     pub finding: Finding,
+    /// The host, if the problem is about one and not about a job.
+    pub host: Option<HostName>,
 }
 
 impl Problem {
     /// `text` states the problem and what to do next.
     fn new(kind: Kind, short: impl Into<String>, text: impl Into<String>) -> Self {
-        Self { kind, finding: Finding::new(kind.severity(), short, text) }
+        Self { kind, finding: Finding::new(kind.severity(), short, text), host: None }
+    }
+
+    fn of_host(self, host: &HostName) -> Self {
+        Self { host: Some(host.clone()), ..self }
     }
 
     fn of_job(mut self, job: &str) -> Self {
@@ -193,6 +214,9 @@ pub(crate) fn problems(status: &ClusterStatus, inputs: &HealthInputs, now: DateT
         of_jobs.push(Problem::new(kind, format!("on_stop of {job} {state}"), describe_cleanup(owed)).of_job(job));
     }
     of_jobs.extend(pauses::problems(inputs));
+    of_jobs.extend(pauses::endless_window(inputs, pauses::FORGOTTEN_AFTER, now));
+    let idle = pauses::with_downstream(paused.clone(), inputs);
+    of_jobs.extend(hosts::problems(status, inputs, |job| idle.contains(job) || muted.contains(job), now));
     of_jobs.extend(notifications::problems(&inputs.undelivered, now));
     of_jobs.retain(|problem| problem.finding.job.as_deref().is_none_or(|job| !muted.contains(job)));
     with(cluster::problems(status, inputs.full_disk.as_deref(), now), of_jobs)

@@ -2,13 +2,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use chrono::{DateTime, Utc};
 use serde::Serialize;
 use utoipa::ToSchema;
 
 use super::time_zones::host_versions;
 use super::timestamp;
 use crate::fleet::{HostName, HostRow, InstanceId};
-use crate::store::{HostDrain, SharedStore, StoreError};
+use crate::store::members::AbsentHost;
+use crate::store::{Extensions, HostDrain, SharedStore, StoreError};
 
 /// The state of one host name. `newest` is its most recently seen daemon.
 pub(crate) struct HostState {
@@ -18,9 +20,26 @@ pub(crate) struct HostState {
     pub tzdata: Option<String>,
     pub running: u64,
     pub drain: Option<HostDrain>,
+    pub absent: Option<AbsentHost>,
 }
 
-/// Returns every host that has a registered daemon or is drained. Cancel safe.
+impl HostState {
+    pub(crate) fn is_stopped(&self) -> bool {
+        self.absent.as_ref().is_some_and(|host| !host.has_died)
+    }
+
+    pub(crate) fn seen_at(&self) -> Option<DateTime<Utc>> {
+        self.newest.as_ref().map(|host| host.seen_at).or(self.absent.as_ref().map(|host| host.since))
+    }
+}
+
+/// Returns the JSON list. Unless `all` is set, it has only the hosts that have a registered daemon or are drained,
+/// because its readers take any other that is not alive for a problem.
+pub(crate) fn hosts_json(hosts: &[HostState], all: bool) -> Vec<HostJson> {
+    hosts.iter().filter(|host| all || host.newest.is_some() || host.drain.is_some()).map(HostJson::from).collect()
+}
+
+/// Returns every host that belongs to the cluster or is drained. Cancel safe.
 pub(crate) async fn read_hosts(store: &SharedStore) -> Result<Vec<HostState>, StoreError> {
     let alive: BTreeSet<InstanceId> = store.hosts().await?.into_iter().map(|host| host.instance).collect();
     let daemons = store.known_hosts().await?;
@@ -33,7 +52,9 @@ pub(crate) async fn read_hosts(store: &SharedStore) -> Result<Vec<HostState>, St
             newest.insert(daemon.name.clone(), daemon);
         }
     }
-    let names: BTreeSet<HostName> = newest.keys().chain(drains.keys()).cloned().collect();
+    let absent = Extensions::of(store).members().absent_hosts().await?;
+    let mut absent = BTreeMap::from_iter(absent.into_iter().map(|host| (host.name.clone(), host)));
+    let names: BTreeSet<HostName> = newest.keys().chain(drains.keys()).chain(absent.keys()).cloned().collect();
     let versions = host_versions(store).await?;
     let known = |name: HostName| HostState {
         tzdata: newest.get(&name).and_then(|host| versions.version_of(host.instance)),
@@ -41,18 +62,21 @@ pub(crate) async fn read_hosts(store: &SharedStore) -> Result<Vec<HostState>, St
         newest: newest.remove(&name),
         running: active.remove(name.as_str()).unwrap_or_default(),
         drain: drains.remove(&name),
+        absent: absent.remove(&name),
         name,
     };
     Ok(names.into_iter().map(known).collect())
 }
 
-/// A host that has a registered daemon or is drained.
+/// A host of the cluster.
 #[derive(Debug, Serialize, ToSchema)]
 #[schema(as = Host)]
 pub(crate) struct HostJson {
     host: String,
     alive: bool,
     stopping: bool,
+    /// When its daemon was stopped, if it has none.
+    stopped_at: Option<String>,
     seen_at: Option<String>,
     /// The number of runs in progress.
     running: u64,
@@ -71,6 +95,7 @@ impl From<&HostState> for HostJson {
             host: state.name.to_string(),
             alive: state.is_alive,
             stopping: newest.is_some_and(|host| state.is_alive && host.draining),
+            stopped_at: state.seen_at().filter(|_| state.is_stopped()).map(timestamp::json),
             seen_at: newest.map(|host| timestamp::json(host.seen_at)),
             running: state.running,
             version: newest.map(|host| host.version.clone()),

@@ -21,10 +21,12 @@ use super::cleanups::Cleanups;
 use super::health::HealthRecords;
 use super::holders::{Holders, PastHold};
 use super::manual::Submissions;
+use super::members::Members;
 use super::outbox::Outbox;
 use super::output::{OutputWrite, StoredOutput};
 use super::pages::HistoryPages;
 use super::pause_windows::PauseWindows;
+use super::problems::ProblemRecords;
 use super::queues::{CommandTurn, HeldInTurn, Limits, LockQueues, Place, Waiter};
 use super::runs::backfills::Backfills;
 use super::runs::chains::Chains;
@@ -133,6 +135,14 @@ impl<'a> Extensions<'a> {
 
     pub(crate) fn health(self) -> &'a dyn HealthRecords {
         self.0.health_records().unwrap_or(self.0)
+    }
+
+    pub(crate) fn members(self) -> &'a dyn Members {
+        self.health().members().unwrap_or(&NoTables)
+    }
+
+    pub(crate) fn problems(self) -> &'a dyn ProblemRecords {
+        self.health().problems().unwrap_or(&NoTables)
     }
 
     pub(crate) fn holders(self) -> &'a dyn Holders {

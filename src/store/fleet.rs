@@ -101,10 +101,14 @@ impl<B: Backend> Hosts for B {
 }
 
 /// Also deletes the crashed daemons that this one replaced, which would otherwise count as dead again.
-const LEAVE: Sql = Sql::Same(
-    "DELETE FROM hosts
-WHERE instance = $1 OR seen_at < (SELECT own.started_at FROM hosts own WHERE own.instance = $1 AND own.name = hosts.name)",
-);
+const LEAVE: Sql = Sql::Composed(|dialect| {
+    let stop = "UPDATE host_jobs
+SET stopped_at = cronlatch_now_v1(), seen_at = cronlatch_now_v1(), has_died = false, labels = h.labels
+FROM hosts h WHERE h.instance = $1 AND h.name = host_jobs.host";
+    let delete = "DELETE FROM hosts
+WHERE instance = $1 OR seen_at < (SELECT own.started_at FROM hosts own WHERE own.instance = $1 AND own.name = hosts.name)";
+    dialect.pick(format!("WITH stopped AS ({stop}) {delete}"), format!("{stop}; {delete}"))
+});
 
 pub(super) const LIVE_HOSTS: Sql = Sql::Composed(|dialect| {
     format!("SELECT {HOST_COLUMNS} FROM hosts WHERE {} ORDER BY instance", host_is_live!(dialect, "hosts"))

@@ -5,7 +5,9 @@ use chrono::{DateTime, Utc};
 
 use super::backend::{Backend, Dialect, Sql};
 use super::daemons::{self, DaemonRecords};
+use super::members::Members;
 use super::outcomes::{is_continued, is_decisive, is_original, is_unexcused};
+use super::problems::ProblemRecords;
 use super::rows::{self, ATTEMPT_COLUMNS, RUN_COLUMNS};
 use super::{Attempt, MissedRow, StoreError};
 use crate::fleet::HostName;
@@ -18,7 +20,7 @@ pub trait HealthRecords: Send + Sync {
     /// Replaces the jobs that are recorded for a host. Idempotent.
     async fn set_host_jobs(&self, host: &HostName, digest: &str, jobs: &JobOutlines) -> Result<(), StoreError>;
 
-    /// Returns the recorded jobs of each host, and the database's time. A host without a daemon is kept for a week.
+    /// Returns the recorded jobs of each host, and the database's time. A forgotten host is kept for a week.
     async fn host_jobs(&self) -> Result<(Vec<HostJobs>, DateTime<Utc>), StoreError>;
 
     /// Returns the runs from which the latest outcome is chosen, the misses of earlier times that were recorded after it,
@@ -39,6 +41,14 @@ pub trait HealthRecords: Send + Sync {
     /// Returns when current and former daemons ran.
     async fn daemon_records(&self) -> Result<DaemonRecords, StoreError> {
         Ok(DaemonRecords::default())
+    }
+
+    fn members(&self) -> Option<&dyn Members> {
+        None
+    }
+
+    fn problems(&self) -> Option<&dyn ProblemRecords> {
+        None
     }
 
     /// Returns a phrase that names the database's disk, if this host can see that it is full.
@@ -78,6 +88,14 @@ impl<B: Backend> HealthRecords for B {
         daemons::read(self).await
     }
 
+    fn members(&self) -> Option<&dyn Members> {
+        Some(self)
+    }
+
+    fn problems(&self) -> Option<&dyn ProblemRecords> {
+        Some(self)
+    }
+
     fn full_disk(&self) -> Option<String> {
         self.describe_full_disk()
     }
@@ -90,11 +108,15 @@ SET schedule_digest = excluded.schedule_digest, jobs = excluded.jobs, seen_at = 
 );
 
 /// Returns the jobs once for each digest, because most hosts have the same. There is always a row with the time.
+/// A later release records more about the same jobs, so the longest text is chosen.
 const HOST_JOBS: Sql = Sql::Composed(|dialect| {
     let clock = dialect.clock();
     format!(
-        "SELECT c.now, j.host, j.schedule_digest, j.seen_at, j.forgotten,
-       CASE WHEN j.host IN (SELECT min(host) FROM host_jobs GROUP BY schedule_digest) THEN j.jobs END AS jobs
+        "WITH ranked AS (
+    SELECT host, row_number() OVER (PARTITION BY schedule_digest ORDER BY octet_length(jobs) DESC) AS place FROM host_jobs
+)
+SELECT c.now, j.host, j.schedule_digest, coalesce(j.stopped_at, j.seen_at) AS seen_at, j.forgotten,
+       CASE WHEN j.host IN (SELECT host FROM ranked WHERE place = 1) THEN j.jobs END AS jobs
 FROM {clock} LEFT JOIN host_jobs j ON true"
     )
 });
@@ -223,9 +245,9 @@ WITH host AS MATERIALIZED (
     DELETE FROM hosts
     WHERE name = (SELECT name FROM host) AND NOT ", host_is_live!(postgres, "hosts"), "
 ), jobs AS (
-    UPDATE host_jobs SET forgotten = true WHERE host = (SELECT name FROM host)
+    UPDATE host_jobs SET forgotten = true, stopped_at = NULL WHERE host = (SELECT name FROM host)
 ), dismissed AS (
-    UPDATE incidents SET is_dismissed = true WHERE name = 'host/' || (SELECT name FROM host)
+    UPDATE incidents SET is_dismissed = true WHERE name IN ('host/' || $1, 'config/' || $1) AND EXISTS (SELECT FROM host)
 ), cleanups AS (
     DELETE FROM cleanups WHERE host = (SELECT name FROM host) AND (is_for_own_host OR target <> '')
 ), drain AS (
@@ -237,8 +259,8 @@ SELECT name FROM host"),
 DELETE FROM hosts WHERE name = $1 AND NOT EXISTS (
     SELECT 1 FROM hosts h WHERE h.name = $1
     AND ", host_is_live!(sqlite, "h"), ");
-UPDATE host_jobs SET forgotten = true WHERE host = $1 AND $1 NOT IN (SELECT name FROM hosts);
-UPDATE incidents SET is_dismissed = true WHERE name = 'host/' || $1 AND $1 NOT IN (SELECT name FROM hosts);
+UPDATE host_jobs SET forgotten = true, stopped_at = NULL WHERE host = $1 AND $1 NOT IN (SELECT name FROM hosts);
+UPDATE incidents SET is_dismissed = true WHERE name IN ('host/' || $1, 'config/' || $1) AND $1 NOT IN (SELECT name FROM hosts);
 DELETE FROM cleanups WHERE host = $1 AND (is_for_own_host OR target <> '') AND $1 NOT IN (SELECT name FROM hosts);
 UPDATE host_drains SET drained_to = max(drained_from, cronlatch_now_v1())
 WHERE host = $1 AND drained_to IS NULL AND $1 NOT IN (SELECT name FROM hosts);

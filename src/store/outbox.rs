@@ -130,9 +130,6 @@ pub trait Outbox: Incidents + Mutes {
     /// Appends a notification to its queue, unless the table has one with the same ID and destination.
     async fn enqueue(&self, notification: &NewNotification<'_>) -> Result<(), StoreError>;
 
-    /// Returns the time of the oldest heartbeat of a daemon without a successor, or `None` if an incident is open.
-    async fn quiet_since(&self) -> Result<Option<DateTime<Utc>>, StoreError>;
-
     /// Returns the open incidents of the cluster, ordered by name.
     async fn open_incidents(&self) -> Result<Vec<OpenIncident>, StoreError>;
 

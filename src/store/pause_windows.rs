@@ -90,7 +90,7 @@ impl<B: Backend> PauseWindows for B {
     async fn plan(&self, job: Option<&JobName>, from: DateTime<Utc>, pause: &PauseRequest) -> Result<(), StoreError> {
         self.write("prune pauses", PRUNE).execute().await?;
         let query = || {
-            let query = self.write("plan a pause", PLAN).bind(job.map_or("", JobName::as_str)).bind(from);
+            let query = self.write_and_notify("plan a pause", PLAN).bind(job.map_or("", JobName::as_str)).bind(from);
             query.bind(pause.until).bind(&pause.by).bind(pause.reason.as_ref())
         };
         let is_stored = around_registrations(self, query).await?;
@@ -98,11 +98,15 @@ impl<B: Backend> PauseWindows for B {
     }
 
     async fn end_shared(&self, keep: Option<DateTime<Utc>>) -> Result<(), StoreError> {
-        around_registrations(self, || self.write("end a maintenance window", END_SHARED).bind(keep)).await.map(drop)
+        around_registrations(self, || self.write_and_notify("end a maintenance window", END_SHARED).bind(keep))
+            .await
+            .map(drop)
     }
 
     async fn withdraw(&self, job: Option<&str>) -> Result<(), StoreError> {
-        around_registrations(self, || self.write("withdraw a planned pause", WITHDRAW).bind(job)).await.map(drop)
+        around_registrations(self, || self.write_and_notify("withdraw a planned pause", WITHDRAW).bind(job))
+            .await
+            .map(drop)
     }
 
     async fn apply_due(&self) -> Result<BTreeMap<String, u64>, StoreError> {

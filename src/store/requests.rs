@@ -4,6 +4,7 @@ use async_trait::async_trait;
 use uuid::Uuid;
 
 use super::{HostDrain, OpenStart, StoreError};
+use crate::clock::Period;
 use crate::fleet::InstanceId;
 use crate::trigger::reason::{Attribution, Summary};
 use crate::trigger::{RequestOutcome, RunId, RunState};
@@ -81,6 +82,9 @@ pub struct PendingRequests {
     pub runs_are_stuck: bool,
 }
 
+/// The requests, and the maintenance windows that have an end.
+pub(super) type Polled = (PendingRequests, Vec<Period>);
+
 /// A cancellation request that the run's host has not yet acknowledged.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OpenCancel {
@@ -104,6 +108,12 @@ pub trait Requests: Send + Sync {
     /// Polls, in one read-only statement, for everything that a daemon must act on. With `check_stuck`, also checks
     /// whether recovery is needed. A request that cannot be decoded is skipped, so that it does not hide the others.
     async fn asked_for(&self, instance: InstanceId, check_stuck: bool) -> Result<PendingRequests, StoreError>;
+
+    /// Like [`Self::asked_for`], with the maintenance windows from the same statement.
+    #[doc(hidden)]
+    async fn poll_with_windows(&self, instance: InstanceId, check_stuck: bool) -> Result<Polled, StoreError> {
+        Ok((self.asked_for(instance, check_stuck).await?, Vec::new()))
+    }
 
     /// Starts listening for notifications of new requests. Returns `None` if the caller must rely on polling: on
     /// SQLite, behind a pooler, or wherever else notifications are not delivered.
@@ -137,6 +147,12 @@ pub trait Listener: Send + std::fmt::Debug {
     ///
     /// Not cancel safe: if the future is dropped, drop the listener too.
     async fn asked_for(&mut self, instance: InstanceId, check_stuck: bool) -> Result<PendingRequests, StoreError>;
+
+    /// Like [`Self::asked_for`], with the maintenance windows from the same statement.
+    #[doc(hidden)]
+    async fn poll_with_windows(&mut self, instance: InstanceId, check_stuck: bool) -> Result<Polled, StoreError> {
+        Ok((self.asked_for(instance, check_stuck).await?, Vec::new()))
+    }
 }
 
 /// The kind of notification that a [`Listener`] received.
@@ -168,6 +184,7 @@ pub(super) enum Kind {
     Cancel,
     Start,
     Drain,
+    Window,
     Waiting,
     Stuck,
 }
@@ -178,6 +195,7 @@ impl Kind {
             "cancel" => Some(Self::Cancel),
             "start" => Some(Self::Start),
             "drain" => Some(Self::Drain),
+            "window" => Some(Self::Window),
             "waiting" => Some(Self::Waiting),
             "stuck" => Some(Self::Stuck),
             _ => None,

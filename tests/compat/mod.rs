@@ -16,4 +16,5 @@ mod release;
 mod rolling_upgrade;
 mod scenario;
 mod slots;
+mod stopped_hosts;
 mod stored_data;

@@ -16,33 +16,33 @@ use crate::support::schedule::{EVERY_SECOND, NEVER, Schedule};
 use crate::support::wait::{WAIT_TIMEOUT, eventually, eventually_some, stays};
 
 /// Long enough for each host to check twice.
-const TWO_CHECKS: Duration = Duration::from_millis(2_500);
+pub(crate) const TWO_CHECKS: Duration = Duration::from_millis(2_500);
 
 /// The webhook `hook`, which receives the daemon's alerts.
-pub(super) struct Hook(Receiver);
+pub(crate) struct Hook(Receiver);
 
 impl Hook {
-    pub(super) fn new() -> Self {
+    pub(crate) fn new() -> Self {
         Self(Receiver::start(|_, _| 200))
     }
 
-    pub(super) fn added_to(&self, config: &str) -> String {
+    pub(crate) fn added_to(&self, config: &str) -> String {
         let config = config.replacen("[daemon]\n", "[daemon]\nnotify = ['hook']\nalert_after = '1s'\n", 1);
         format!("{config}\n[notify.hook]\nurl = '{}/alerts'\n", self.0.url)
     }
 
-    fn alerts(&self) -> Vec<Value> {
+    pub(crate) fn alerts(&self) -> Vec<Value> {
         self.0.accepted().iter().map(Request::json).collect()
     }
 
     /// The events of one incident, in order.
-    pub(super) fn events(&self, incident: &str) -> Vec<String> {
+    pub(crate) fn events(&self, incident: &str) -> Vec<String> {
         let alerts = self.alerts().into_iter().filter(|alert| alert["incident"] == incident);
         alerts.map(|alert| alert["event"].as_str().unwrap().to_owned()).collect()
     }
 
     #[track_caller]
-    pub(super) fn wait_for(&self, event: &str, incident: &str) -> Value {
+    pub(crate) fn wait_for(&self, event: &str, incident: &str) -> Value {
         let is_wanted = |alert: &Value| alert["event"] == event && alert["incident"] == incident;
         eventually_some(format!("{event} of {incident}"), WAIT_TIMEOUT, || self.alerts().into_iter().find(is_wanted))
     }

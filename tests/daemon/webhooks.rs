@@ -126,6 +126,7 @@ fn a_sample_has_the_fields_of_its_event() {
         ("database_behind", "database_restored", false),
         ("host_down", "host_up", true),
         ("config_invalid", "config_valid", true),
+        ("problem", "problem_ended", true),
     ] {
         let (problem, end) = (sample(problem), sample(end));
         let fields: Vec<_> = problem.as_object().unwrap().keys().collect();

@@ -282,6 +282,24 @@ fn a_job_removed_while_the_daemon_was_down_has_no_warnings_or_series() {
 }
 
 #[test]
+fn a_stopped_host_is_shown_with_its_drain() {
+    let mut stage = Fixture::sqlite();
+    let schedule = super::fixtures::idle(&stage.fleet, &stage.database);
+    stage.fleet.start(&["web-2"], |host| schedule.on(host));
+    stage.fleet.wait_until_up();
+    stage.fleet["web-2"].signal(rustix::process::Signal::TERM);
+    stage.fleet["web-2"].wait_exit(WAIT_TIMEOUT);
+    let mut browser = Browser::new(&stage.door);
+    eventually("the page shows the host", WAIT_TIMEOUT, || browser.read("/").text.contains("Shut down"));
+    let count = |path| stage.door.ask("GET", path, None).json().as_array().unwrap().len();
+    assert_eq!(["/api/v1/hosts", "/api/v1/hosts?all=true"].map(count), [1, 2]);
+    let drain = ["hosts", "drain", "web-2", "--reason", "new disks"];
+    assert_eq!(crate::support::cli::run_cli(&stage.fleet.config_path("web-1"), &drain).code, 0);
+    eventually("the page shows the drain", WAIT_TIMEOUT, || browser.read("/").text.contains("drained, stopped"));
+    browser.read("/").has("new disks").has("No problems");
+}
+
+#[test]
 fn the_blocked_trigger_count_states_the_period_it_covers() {
     let stage = Fixture::sqlite();
     stage.database.query(

@@ -33,6 +33,7 @@ fn the_variables_replace_the_keys_of_the_file() {
         (&[(URL, "mysql://u:hunter2@h/d")], "CRONLATCH_DATABASE_URL: This is not a PostgreSQL or SQLite URL"),
         (&[(URL, "postgres://u:hunter2@h/d?sslmode=on")], "CRONLATCH_DATABASE_URL: `sslmode`"),
         (&[(URL, "sqlite:///a.db"), (HOST, "a b")], "CRONLATCH_HOST_NAME: "),
+        (&[(URL, "sqlite:///a.db"), ("CRONLATCH_EPHEMERAL", "yes")], "CRONLATCH_EPHEMERAL: "),
     ] {
         let output = check(environment);
         assert!(output.code == 78 && output.stdout.contains(expected), "{output:?}");

@@ -1,5 +1,6 @@
 //! Pruning of jobs that run on every host: only the watermarks of departed hosts are deleted.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use cronlatch::store::{Claimed, JobRegistration, ProgressQuery, RunResult};
@@ -11,6 +12,7 @@ use super::pruning::{day, keep};
 
 on_both_databases!(
     watermarks_of_long_absent_hosts_are_pruned,
+    stopped_and_dead_hosts_stay_until_they_are_forgotten,
     a_watermark_registered_by_a_returning_host_is_kept,
     definitions_are_kept_for_a_starting_daemon_and_pruned_for_a_dead_one,
     a_pruned_trigger_is_forgotten_for_every_target,
@@ -51,6 +53,33 @@ async fn watermarks_of_long_absent_hosts_are_pruned(db: &TestDb) {
         stays.store.prune(&keep(10)).await.unwrap();
         assert_eq!(remaining().await, expected, "day {number}");
     }
+}
+
+async fn stopped_and_dead_hosts_stay_until_they_are_forgotten(db: &TestDb) {
+    let hosts = ["dies", "stops"].map(|name| Host::new(db, name));
+    let (store, records) = (&hosts[0].store, hosts[0].store.health_records().unwrap());
+    db.freeze_clock(day(0)).await;
+    for host in &hosts {
+        store.register(host.instance, &[per_host_job(host, "rotate")], Duration::ZERO).await.unwrap();
+        records.set_host_jobs(&host.name, "digest", &BTreeMap::new()).await.unwrap();
+        host.beat().await;
+    }
+    store.leave(hosts[1].instance).await.unwrap();
+    let queries = [ProgressQuery { job: job("rotate"), target: Target::from_column("stops") }];
+    for number in [100, 200] {
+        db.freeze_clock(day(number)).await;
+        store.prune(&keep(10)).await.unwrap();
+        assert_eq!(records.members().unwrap().absent_copies().await.unwrap().len(), 2);
+        assert_eq!(db.sql("SELECT host FROM host_jobs WHERE has_died").await, ["dies"]);
+        let watermark = store.progress(&queries).await.unwrap()[0].caught_up_through;
+        assert_eq!(watermark, day(number - 10), "it must not keep the job's old runs from being pruned");
+    }
+    for host in &hosts {
+        assert!(records.forget_host(&host.name).await.unwrap());
+    }
+    db.freeze_clock(day(300)).await;
+    store.prune(&keep(10)).await.unwrap();
+    assert_eq!([db.count("host_jobs", "true").await, db.count("job_progress", "true").await], [0, 0]);
 }
 
 async fn a_watermark_registered_by_a_returning_host_is_kept(db: &TestDb) {

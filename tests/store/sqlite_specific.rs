@@ -87,8 +87,9 @@ async fn every_table_rejects_timestamps_in_other_formats(db: &TestDb) {
          INSERT INTO job_policies VALUES ('j', 'd', '', 'r', 1, 0, 0, 1, NULL, 0, 0, '{now}', 0);
          INSERT INTO cleanups VALUES ('r', 'j', '', 'h', 'l', 'l', 1, 0, 0, '', 'lost', 0, NULL, '{now}', '{now}');
          INSERT INTO pause_windows VALUES ('w', 0, '{now}', '{now}', NULL, NULL, 1);
+         INSERT INTO host_drains (host, made_by, drained_from) VALUES ('h', 'by', '{now}');
          INSERT INTO sign_outs VALUES ('s', '{now}');
-         INSERT INTO host_jobs VALUES ('h', 'd', '{now}', 0, '');
+         INSERT INTO host_jobs (host, schedule_digest, seen_at, forgotten, jobs) VALUES ('h', 'd', '{now}', 0, '');
          INSERT INTO holds (resource, owner, token, acquired_at) VALUES ('r', 'o', 1, '{now}')"
     ))
     .await;

@@ -13,11 +13,14 @@ use crate::cli::table::{Column, Overflow, table, width};
 use crate::cli::{Database, Failure, print, print_json, timestamp};
 use crate::fleet::{HostName, HostRow};
 use crate::job::RunOn;
-use crate::operator::host_listing::{HostJson, HostState, read_hosts};
+use crate::operator::host_listing::{HostState, hosts_json, read_hosts};
+use crate::operator::pause::parse_duration;
 use crate::operator::{did_you_mean, parse_reason};
 use crate::store::{DrainRequest, Drained, Extensions};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
+
+const MAX_EXPECTED: Duration = Duration::from_secs(365 * 86_400);
 
 const COLUMNS: [Column<'static>; 6] = [
     ("HOST", Overflow::Keep),
@@ -41,6 +44,9 @@ pub(super) struct Hosts {
     /// Print a JSON array instead of a table
     #[arg(long)]
     json: bool,
+    /// With `--json`, include the hosts that are stopped or long dead, as the table does
+    #[arg(long)]
+    all: bool,
 }
 
 #[derive(Subcommand, Debug)]
@@ -69,6 +75,9 @@ struct Drain {
     /// Reason for the drain, shown in `hosts`, `status` and the web UI
     #[arg(long, value_name = "TEXT", value_parser = parse_reason)]
     reason: Option<String>,
+    /// How long from now the host's absence causes no alerts. Default: the first hour of the drain
+    #[arg(long, value_name = "DURATION", value_parser = parse_expected)]
+    expect: Option<Duration>,
     /// Wait until the host has no active runs
     #[arg(long)]
     wait: bool,
@@ -88,7 +97,7 @@ impl Hosts {
     fn list(&self, db: &Database) -> Result<(), Failure> {
         let known = db.query_checked(read_hosts)?;
         if self.json {
-            return print_json(&known.iter().map(|host| json!(HostJson::from(host))).collect::<Vec<_>>());
+            return print_json(&hosts_json(&known, self.all).iter().map(|host| json!(host)).collect::<Vec<_>>());
         }
         if known.is_empty() {
             return print("No hosts are registered.\n");
@@ -106,7 +115,11 @@ impl Drain {
         };
         let draining = DrainRequest { host: self.host.clone(), by: requester(), reason: self.reason.clone() };
         let drained = db.query(async |store| store.drain(&draining).await)?;
+        if let Some(time) = self.expect {
+            db.query(async |store| Extensions::of(store).members().expect_drain(&self.host, time).await)?;
+        }
         print(&drained_message(&self.host, drained))?;
+        self.report_excuse(db)?;
         let stranded = jobs_without_fallback(db, host, &known);
         if !stranded.is_empty() {
             let jobs = stranded.join(", ");
@@ -117,6 +130,16 @@ impl Drain {
             print(&active_runs_message(running))?;
         }
         if self.wait { self.wait(db, running) } else { Ok(()) }
+    }
+
+    fn report_excuse(&self, db: &Database) -> Result<(), Failure> {
+        let excuses = db.query(async |store| Extensions::of(store).members().host_excuses().await)?;
+        let drains = excuses.iter().filter(|excuse| excuse.host.as_ref() == Some(&self.host));
+        let Some(until) = drains.map(|drain| drain.period.end).max() else { return Ok(()) };
+        print(&format!(
+            "Alerts about its absence resume at {}. Use `--expect` to change that.\n",
+            timestamp::display(until)
+        ))
     }
 
     fn wait(&self, db: &Database, mut running: u64) -> Result<(), Failure> {
@@ -135,6 +158,11 @@ impl Drain {
         let active = db.query(async |store| store.under_way().await)?;
         Ok(active.get(self.host.as_str()).copied().unwrap_or_default())
     }
+}
+
+fn parse_expected(text: &str) -> Result<Duration, String> {
+    let time = parse_duration(text)?;
+    (time <= MAX_EXPECTED).then_some(time).ok_or_else(|| "expected at most 365d; forget the host instead".to_owned())
 }
 
 fn undrain(db: &Database, host: &HostName) -> Result<(), Failure> {
@@ -182,9 +210,11 @@ impl HostState {
     fn state(&self) -> &'static str {
         match (&self.newest, &self.drain) {
             (_, Some(_)) if self.is_alive => "drained",
+            (_, Some(_)) if self.is_stopped() => "drained, stopped",
             (_, Some(_)) => "drained, down",
             (Some(host), None) if self.is_alive && host.draining => "stopping",
             _ if self.is_alive => "alive",
+            _ if self.is_stopped() => "stopped",
             _ => "down",
         }
     }
@@ -197,7 +227,7 @@ impl HostState {
         vec![
             self.name.to_string(),
             self.state().to_owned(),
-            self.newest.as_ref().map(|host| timestamp::relative(host.seen_at.min(now), now)).unwrap_or_default(),
+            self.seen_at().map(|at| timestamp::relative(at.min(now), now)).unwrap_or_default(),
             self.running.to_string(),
             drained.unwrap_or_default(),
             self.newest.as_ref().map(|host| host.version.clone()).unwrap_or_default(),

@@ -130,6 +130,7 @@ fn sample(webhook: &str, host: &str, event: Option<AlertEvent>) -> Value {
         DatabaseDown | DatabaseUp => ("test/database", json!({"host": host})),
         DatabaseBehind | DatabaseRestored => ("test/restore", json!({"host": null})),
         HostDown | HostUp => ("test/host", json!({"host": host})),
+        Problem | ProblemEnded => ("test/problem", json!({"host": host})),
         ConfigInvalid | ConfigValid => ("test/config", json!({"host": host})),
     };
     sample["notification_id"] = json!(Uuid::now_v7());

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::path::Path;
+use std::time::Duration;
 
 use chrono::{DateTime, Utc};
 use clap::{ArgGroup, Args};
@@ -18,6 +19,10 @@ use crate::store::{Extensions, PauseRequest};
 
 /// For more owed runs than this, only the command for their period is printed.
 const MAX_LISTED_RUNS: usize = 20;
+
+/// Every daemon polls within this time. The next step of a script may stop the database, and a daemon that does not know
+/// of the window would report that.
+const ANNOUNCEMENT_TIME: Duration = Duration::from_millis(1_500);
 
 #[derive(Args, Debug)]
 #[command(after_help = "Examples:
@@ -108,6 +113,9 @@ impl Plan {
         let earlier = db.query(async |store| Extensions::of(store).pause_windows().windows().await)?;
         let outcome = db.query(async |store| pause::pause_all(store, self.from, &self.request).await)?;
         let Outcome::Done((window, closed)) = outcome else { return Err(self.over("the jobs")) };
+        if window.until.is_some() && !db.config().reloadable.alerts.notify.is_empty() {
+            db.sleep(ANNOUNCEMENT_TIME);
+        }
         if !window.has_started {
             print(&pause::describe_window(&window))?;
             print_notice("`cronlatch resume --planned --window` withdraws the planned windows");

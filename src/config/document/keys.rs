@@ -41,6 +41,8 @@ pub static DAEMON: Keys = Keys {
         "watch",
         "notify",
         "alert_after",
+        "ignore_problems",
+        "ephemeral",
     ],
 };
 

@@ -256,10 +256,13 @@ mod tests {
             events.map(AlertEvent::as_str).collect::<Vec<_>>().join(" ")
         };
         assert_eq!(wanted(""), wanted("events = ['failure', 'recovery']"));
-        let problems =
-            "failure overdue too_long too_short on_stop_failed database_down database_behind host_down config_invalid";
+        let problems = "failure overdue too_long too_short on_stop_failed database_down database_behind host_down \
+             config_invalid problem";
         assert_eq!(wanted("events = ['failure']"), problems);
-        assert_eq!(wanted("events = ['recovery']"), "recovery database_up database_restored host_up config_valid");
+        assert_eq!(
+            wanted("events = ['recovery']"),
+            "recovery database_up database_restored host_up config_valid problem_ended"
+        );
         assert_eq!(wanted("events = ['success', 'overdue', 'success']"), "overdue success");
     }
 

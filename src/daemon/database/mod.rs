@@ -11,7 +11,10 @@ mod token_record;
 
 use std::sync::Arc;
 
+use parking_lot::Mutex;
+
 use super::context::Context;
+use crate::clock::Period;
 use crate::store::{Extensions, Outage, SharedStore, StoreError};
 pub(crate) use health::DatabaseHealth;
 use restore_guard::RestoreGuard;
@@ -22,6 +25,8 @@ pub(crate) struct Database {
     pub store: SharedStore,
     pub health: DatabaseHealth,
     pub restore: RestoreGuard,
+    /// The maintenance windows with an end, as of the last poll for requests. They excuse an outage.
+    pub maintenance_windows: Mutex<Option<Vec<Period>>>,
     ctx: Arc<Context>,
 }
 
@@ -30,7 +35,7 @@ impl Database {
         let health = DatabaseHealth::default();
         let record = TokenRecord::new(ctx.options.state_dir.clone(), ctx.options.database.clone());
         let restore = RestoreGuard::new(store.clone(), health.clone(), ctx.clock.clone(), record);
-        Self { store, health, restore, ctx }
+        Self { store, health, restore, maintenance_windows: Mutex::default(), ctx }
     }
 
     pub(crate) fn extensions(&self) -> Extensions<'_> {

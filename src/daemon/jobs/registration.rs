@@ -12,6 +12,7 @@ use crate::clock::{Backoff, BootInstant};
 use crate::daemon::context::Context;
 use crate::daemon::database::Database;
 use crate::daemon::notifications::{record_passed_times, register_watches, subscribe};
+use crate::job::JobName;
 use crate::job::outline::JobOutline;
 use crate::store::StoreError;
 use crate::{events, shim};
@@ -58,6 +59,11 @@ impl Registrar {
         extensions.queues().set_limits(*instance, &new.settings.lock_slots).await?;
         subscribe(extensions.outbox(), new).await?;
         record_passed_times(extensions.alerts(), new, host, self.ctx.clock.now(), known_for).await?;
+        // A job that is missing because of an invalid file was not removed.
+        if new.complete_digest().is_some() {
+            let names = Vec::from_iter(new.names().map(JobName::as_str));
+            extensions.members().remove_absent_copies(&host.name, &names).await?;
+        }
         let outlines = new.names().filter_map(|name| Some((name.to_string(), JobOutline::of(new.find_typed(name)?))));
         extensions.health().set_host_jobs(&host.name, &new.digest, &outlines.collect()).await?;
         extensions.outbox().set_complete_digest(&host.name, new.complete_digest()).await?;

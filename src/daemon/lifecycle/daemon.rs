@@ -203,7 +203,14 @@ async fn send_local_alerts(status: Arc<StatusReporter>) {
 
 async fn leave_cluster(Components { ctx, db, jobs, runner, .. }: &Components, deadline: Instant) {
     OfflineRecorder { db, jobs, runner }.flush(deadline).await;
-    if let Err(error) = timeout_at(deadline, db.store.leave(ctx.instance)).await {
+    let leave = async {
+        db.store.leave(ctx.instance).await?;
+        if jobs.current().settings.alerts.is_ephemeral {
+            db.extensions().health().forget_host(&ctx.host.name).await?;
+        }
+        Ok::<(), StoreError>(())
+    };
+    if let Err(error) = timeout_at(deadline, leave).await {
         tracing::debug!("Cannot record this daemon's shutdown in the database: {error}");
     }
 }

@@ -161,8 +161,11 @@ impl Heartbeat {
         let created_at = live.iter().find(|host| host.instance == self.ctx.instance).map(|host| host.started_at);
         let previous = *self.row_created_at.lock();
         // A database that is behind must not be written to. Its repair registers the jobs.
-        if previous.is_some() && previous != created_at && !self.db.restore.is_behind() {
-            self.registrar.register_after_restore().await?;
+        if previous != created_at && !self.db.restore.is_behind() {
+            if previous.is_some() {
+                self.registrar.register_after_restore().await?;
+            }
+            self.db.extensions().members().join(self.ctx.instance).await?;
         }
         *self.row_created_at.lock() = created_at;
         Ok(())

@@ -17,14 +17,17 @@ use tokio::time::{Instant, sleep};
 
 use super::incident::{ClusterAlert, Incident};
 use super::turn::retry_delay;
-use crate::clock::human;
+use crate::clock::{Period, Periods, human};
 use crate::config::ReloadableSettings;
+use crate::daemon::database::Database;
 use crate::daemon::monitoring::StatusReporter;
 use crate::events;
 use crate::fleet::HostName;
 use crate::job::CLUSTER;
 use crate::run::webhook::post_webhook;
 use crate::run::{payload_to_send, with_disk_timeout};
+use crate::store::StoreError;
+use crate::store::outbox::{Destination, OpenIncident};
 
 const INTERVAL: Duration = Duration::from_millis(500);
 
@@ -34,12 +37,36 @@ struct State {
     /// For each open incident, the webhooks that were told, and what.
     open: BTreeMap<String, BTreeMap<String, String>>,
     queue: Vec<Queued>,
+    /// The maintenance windows with an end, for a daemon that starts during an outage.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    windows: Vec<Period>,
+    /// The webhooks for which the database has a record of the open `config_invalid`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    shared: Vec<String>,
     /// For each open incident, when each webhook with `remind_every` last got it.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     sent_at: BTreeMap<String, BTreeMap<String, DateTime<Utc>>>,
 }
 
 impl State {
+    /// Compares a shared incident with the database at startup. If it was ended by `hosts forget`, files that are still
+    /// invalid need a new alert. If the state file was lost, the incident still needs its recovery.
+    fn reconcile(&mut self, incident: &str, recorded: &[OpenIncident]) {
+        let rows = recorded.iter().filter(|row| row.name == incident && !row.is_dismissed);
+        let webhooks = Vec::from_iter(rows.filter_map(|row| match &row.destination {
+            Destination::Webhook(name) => Some(name.clone()),
+            _ => None,
+        }));
+        if self.shared.is_empty() {
+            for webhook in &webhooks {
+                self.open.entry(incident.to_owned()).or_default().entry(webhook.clone()).or_default();
+            }
+            self.shared = webhooks;
+        } else if webhooks.is_empty() {
+            self.open.remove(incident);
+        }
+    }
+
     /// Queues the reminders that are due, unless a webhook has undelivered alerts. Returns whether the state has changed.
     fn remind(&mut self, incident: Incident<'_>, reason: &str, settings: &ReloadableSettings) -> bool {
         let (now, mut has_changed) = (Utc::now(), false);
@@ -106,16 +133,22 @@ impl LocalAlerts {
     /// Watches the daemon and sends its alerts. Cancel safe, but an alert that is being sent is repeated later.
     pub(crate) async fn run(&self, status: &StatusReporter) -> Infallible {
         let (host, mut reloads) = (self.host.as_str(), status.jobs.watch());
+        let mut has_rejoined = false;
         loop {
             let jobs = reloads.borrow_and_update().clone();
             let settings = &jobs.settings;
             self.set(Incident::Config(host), status.config_validity.problem().as_deref(), settings).await;
+            let (windows, now) =
+                (Periods::from_iter(self.maintenance_windows(&status.db).await), status.ctx.clock.now());
             match status.db.health.trouble() {
-                Some((lasted, error)) if lasted >= settings.alerts.after => {
+                Some((lasted, error)) if windows.time_outside(&(now - lasted..now)) >= settings.alerts.after => {
                     let reason = format!("calls have failed for {}. The last error: {error}", human(lasted));
                     self.set(Incident::Database(host), Some(&reason), settings).await;
                 }
-                None if status.db.health.has_written() => self.set(Incident::Database(host), None, settings).await,
+                None if status.db.health.has_written() => {
+                    self.set(Incident::Database(host), None, settings).await;
+                    has_rejoined |= status.db.health.on_error(self.share(&status.db, has_rejoined).await).is_some();
+                }
                 _ => {}
             }
             self.deliver(settings, |_| true).await;
@@ -125,6 +158,33 @@ impl LocalAlerts {
                 _ = reloads.changed() => self.state.lock().queue.iter_mut().for_each(|alert| alert.due_at = None),
             }
         }
+    }
+
+    /// Returns the windows that this daemon has read, or else those that its predecessor saved.
+    async fn maintenance_windows(&self, db: &Database) -> Vec<Period> {
+        let (polled, saved) = (db.maintenance_windows.lock().clone(), self.state.lock().windows.clone());
+        let Some(windows) = polled.filter(|windows| *windows != saved) else { return saved };
+        self.state.lock().windows.clone_from(&windows);
+        self.save().await;
+        windows
+    }
+
+    /// Records an open `config_invalid` in the database, so that the other hosts can end it if this one is forgotten.
+    async fn share(&self, db: &Database, has_rejoined: bool) -> Result<(), StoreError> {
+        let name = Incident::Config(self.host.as_str()).name();
+        if !has_rejoined {
+            let recorded = db.extensions().outbox().open_incidents().await?;
+            self.state.lock().reconcile(&name, &recorded);
+        }
+        let shared = self.state.lock().shared.clone();
+        let told = Vec::from_iter(self.state.lock().open.get(&name).into_iter().flat_map(BTreeMap::keys).cloned());
+        if told != shared {
+            let destinations = Vec::from_iter(told.iter().cloned().map(Destination::Webhook));
+            db.extensions().problems().share_incident(&name, &destinations).await?;
+            self.state.lock().shared = told;
+            self.save().await;
+        }
+        Ok(())
     }
 
     /// Tries once to report that a daemon cannot start with its files.
@@ -147,7 +207,7 @@ impl LocalAlerts {
     /// Queues a problem for the webhooks that have not had it, and a recovery for all that have. Returns whether there
     /// were any.
     fn queue_news(&self, incident: Incident<'_>, reason: Option<&str>, settings: &ReloadableSettings) -> bool {
-        let State { open, queue, sent_at } = &mut *self.state.lock();
+        let State { open, queue, sent_at, .. } = &mut *self.state.lock();
         let names: Vec<String> = match reason {
             Some(reason) => {
                 // Invalid files do more harm after a restart, but an outage is the same however long it lasts.

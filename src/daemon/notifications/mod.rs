@@ -9,6 +9,7 @@
 mod cluster_watch;
 mod delivery;
 mod incident;
+mod lasting;
 mod late_watch;
 mod local;
 mod orphans;

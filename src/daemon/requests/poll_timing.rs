@@ -112,13 +112,17 @@ impl<'a> RequestListener<'a> {
         let (instance, check_stuck) = (self.ctx.instance, self.check_stuck_at.has_passed());
         let mut pending = None;
         if let Some(connection) = &mut self.connection {
-            pending =
-                connection.asked_for(instance, check_stuck).await.inspect_err(|error| self.disconnect(error)).ok();
+            pending = connection
+                .poll_with_windows(instance, check_stuck)
+                .await
+                .inspect_err(|error| self.disconnect(error))
+                .ok();
         }
-        let pending = match pending {
+        let (pending, windows) = match pending {
             Some(pending) => pending,
-            None => self.db.store.asked_for(instance, check_stuck).await?,
+            None => self.db.store.poll_with_windows(instance, check_stuck).await?,
         };
+        *self.db.maintenance_windows.lock() = Some(windows);
         if check_stuck {
             // About once per heartbeat, at a different time on each host.
             self.check_stuck_at = BootInstant::now() + self.ctx.options.heartbeat.mul_f64(1.0 + fastrand::f64() / 4.0);

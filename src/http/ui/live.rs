@@ -115,6 +115,7 @@ impl Topic {
             situation.disagreements.iter().for_each(|found| found.job.hash(&mut hasher));
             situation.roll.live.iter().for_each(|host| (host.instance, host.draining).hash(&mut hasher));
             situation.roll.gone.iter().for_each(|host| host.instance.hash(&mut hasher));
+            snapshot.jobs.absent.iter().for_each(|host| host.name.hash(&mut hasher));
             snapshot.locks.iter().for_each(|held| held.row.holder.token.get().hash(&mut hasher));
             snapshot.jobs.names.len().hash(&mut hasher);
         }

@@ -4,7 +4,7 @@ use chrono::{DateTime, Utc};
 
 use super::{Kind, Problem, argument};
 use crate::fleet::HostRow;
-use crate::operator::{ClusterStatus, HostRoster, describe_clock_offset, overdue, restored, timestamp};
+use crate::operator::{ClusterStatus, describe_clock_offset, overdue, restored};
 
 pub(super) fn problems(status: &ClusterStatus, full_disk: Option<&str>, now: DateTime<Utc>) -> Vec<Problem> {
     // No heartbeat can be written to a full disk, so it is unknown which daemons are running. One that is
@@ -14,7 +14,7 @@ pub(super) fn problems(status: &ClusterStatus, full_disk: Option<&str>, now: Dat
             let text = format!("Nothing can be claimed or recorded: {cause}. Free some space; daemons then resume.");
             vec![Problem::new(Kind::DiskFull, "the database's disk is full", text)]
         }
-        None => host_problems(status, now),
+        None => host_problems(status),
     };
     if let Some(behind) = restored::behind_with_fix(&status.counter) {
         let text = format!("The database needs repair: {behind}.");
@@ -42,8 +42,8 @@ pub(super) fn takes_runs(status: &ClusterStatus, host: &HostRow) -> bool {
     !host.draining && !status.drains.iter().any(|drain| drain.host == host.name)
 }
 
-fn host_problems(status: &ClusterStatus, now: DateTime<Utc>) -> Vec<Problem> {
-    let HostRoster { live, gone } = &status.roll;
+fn host_problems(status: &ClusterStatus) -> Vec<Problem> {
+    let live = &status.roll.live;
     let mut problems = Vec::new();
     if live.is_empty() {
         let text = "No daemon is running, so no jobs will run. Start one with `systemctl start cronlatch`.";
@@ -52,15 +52,6 @@ fn host_problems(status: &ClusterStatus, now: DateTime<Utc>) -> Vec<Problem> {
         let text = "Every live host is drained or stopping, so no new runs will start. \
                     To undrain one, run `cronlatch hosts undrain HOST`.";
         problems.push(Problem::new(Kind::AllDrained, "every host is drained", text));
-    }
-    for HostRow { name, seen_at, .. } in gone {
-        let text = format!(
-            "The daemon on {name} stopped sending heartbeats. It was last seen {}. \
-             Restart it, or run `cronlatch hosts forget {}` if the host is gone for good.",
-            timestamp::relative(now.min(*seen_at), now),
-            argument(name.as_str())
-        );
-        problems.push(Problem::new(Kind::DeadHost, format!("{name} is dead"), text));
     }
     for host in live.iter().filter(|host| host.clock_offset_ms.is_some_and(|ms| ms.abs() >= 1_000)) {
         let offset = describe_clock_offset(host.clock_offset_ms);

@@ -1,10 +1,13 @@
 //! Reads the inputs of health whose size depends on the number of jobs.
 
+use std::collections::BTreeSet;
+
 use chrono::{DateTime, Utc};
 
 use super::chains::read_blocked;
 use super::placement::jobs_of_stopped_hosts;
 use super::starvation::{STREAK, is_displaced};
+use crate::fleet::HostName;
 use crate::job::JobName;
 use crate::job::outline::HostJobs;
 use crate::operator::ClusterStatus;
@@ -15,6 +18,7 @@ use crate::operator::history::{Entry, open_runs};
 use crate::operator::lateness::{HungRun, LateJob, hung_runs, late_jobs};
 use crate::operator::time_zones::host_versions;
 use crate::store::cleanups::OwedCleanup;
+use crate::store::members::{AbsentHost, HostExcuse};
 use crate::store::outbox::{Mute, Undelivered};
 use crate::store::pause_windows::PauseWindow;
 use crate::store::{Attempt, Extensions, HostTzdata, MissedRow, RunRow, SharedStore, StoreError};
@@ -44,6 +48,13 @@ pub(crate) struct HealthInputs {
     pub host_jobs: Vec<HostJobs>,
     /// The jobs that only a stopped host has, with that host.
     pub left_behind: Vec<(JobName, HostJobs)>,
+    /// The hosts that have no daemon, live or dead, and were not forgotten.
+    pub absent: Vec<AbsentHost>,
+    /// Each of those with each every-host job that was not removed from it.
+    pub absent_copies: BTreeSet<(HostName, String)>,
+    pub host_excuses: Vec<HostExcuse>,
+    /// Why hosts refuse their token files.
+    pub token_errors: Vec<(HostName, String)>,
     pub tzdata: Vec<HostTzdata>,
     /// Pairs of a job and one of its upstream jobs.
     pub dependencies: Vec<(String, String)>,
@@ -91,6 +102,9 @@ impl HealthInputs {
         names.retain(|name| is_current(name.as_str()));
         let ranges = records.latest_missed_ranges().await?.into_iter().filter(|range| is_current(&range.job));
         let missed = ranges.map(|range| Line::from(Entry::Range(range))).collect();
+        let members = extensions.members();
+        let absent = members.absent_hosts().await?;
+        let absent_copies = if absent.is_empty() { Vec::new() } else { members.absent_copies().await? };
         let tzdata = host_versions(store).await?.hosts;
         let graph = Graph::read(store).await?;
         let dependencies = graph.pairs().filter(|(job, _)| is_current(job)).collect();
@@ -106,6 +120,10 @@ impl HealthInputs {
             missed,
             host_jobs,
             left_behind,
+            absent,
+            absent_copies: absent_copies.into_iter().collect(),
+            host_excuses: members.host_excuses().await?,
+            token_errors: members.token_errors().await?,
             tzdata,
             dependencies,
             blocked,
@@ -120,7 +138,7 @@ impl HealthInputs {
         })
     }
 
-    async fn with_runs(mut self, store: &SharedStore, mut runs: Vec<Attempt>) -> Result<Self, StoreError> {
+    pub(super) async fn with_runs(mut self, store: &SharedStore, mut runs: Vec<Attempt>) -> Result<Self, StoreError> {
         runs.retain(|run| self.has_job(&run.row.job));
         let outcomes: Vec<_>;
         (self.displaced, outcomes) = runs.into_iter().partition(|run| is_displaced(&run.row));

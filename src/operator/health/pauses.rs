@@ -1,6 +1,40 @@
-//! The pauses of jobs that were renamed or removed.
+//! The pauses of jobs that were renamed or removed, and maintenance windows that were not ended.
+
+use std::collections::HashSet;
+
+use chrono::{DateTime, TimeDelta, Utc};
 
 use super::{HealthInputs, Kind, Problem, argument};
+use crate::operator::timestamp;
+
+/// A maintenance window without an end is planned work until it is this old.
+pub(super) const FORGOTTEN_AFTER: TimeDelta = TimeDelta::days(1);
+
+pub(super) fn endless_window(inputs: &HealthInputs, min_age: TimeDelta, now: DateTime<Utc>) -> Option<Problem> {
+    let mut endless = inputs.pause_windows.iter().filter(|it| it.job.is_none() && it.until.is_none() && it.has_started);
+    let window = endless.find(|window| now.max(window.from) - window.from >= min_age)?;
+    let text = format!(
+        "A maintenance window without an end has paused all jobs since {}. \
+         Run `cronlatch resume --window`, or give it an end with `cronlatch pause --all --for DURATION`.",
+        timestamp::display(window.from)
+    );
+    Some(Problem::new(Kind::EndlessWindow, "a maintenance window has no end", text))
+}
+
+/// Adds the jobs that are downstream of `jobs`.
+pub(super) fn with_downstream<'a>(mut jobs: HashSet<&'a str>, inputs: &'a HealthInputs) -> HashSet<&'a str> {
+    loop {
+        let before = jobs.len();
+        for (job, upstream) in &inputs.dependencies {
+            if jobs.contains(upstream.as_str()) {
+                jobs.insert(job);
+            }
+        }
+        if jobs.len() == before {
+            return jobs;
+        }
+    }
+}
 
 pub(super) fn problems(inputs: &HealthInputs) -> Vec<Problem> {
     let mut jobs = Vec::from_iter(inputs.pause_windows.iter().filter_map(|window| window.job.as_deref()));

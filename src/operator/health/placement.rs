@@ -107,8 +107,11 @@ impl<'a> Definitions<'a> {
     fn explain(&self, job: &str) -> Option<String> {
         let (_, outline) = self.outlines(job).find(|(_, outline)| !outline.disabled)?;
         let eligible = self.daemons.iter().filter(|daemon| daemon.is_eligible(job));
-        let eligible: Vec<_> =
+        let mut eligible: Vec<_> =
             eligible.filter_map(|daemon| Some(format!("{} is {}", daemon.row.name, daemon.obstacle?))).collect();
+        for host in self.inputs.absent.iter().filter(|host| outline.placement.admits(&host.name, &host.labels)) {
+            eligible.push(format!("{} is {}", host.name, host.state()));
+        }
         Some(match eligible.as_slice() {
             [] => format!(
                 "It requires {}. Start such a host with this job, change the job's `hosts` or `labels`, or disable it.",

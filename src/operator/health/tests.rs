@@ -12,6 +12,8 @@ use crate::job::{ExpectedDuration, JobName, Placement, RunOn};
 use crate::lock::FencingToken;
 use crate::operator::HostRoster;
 use crate::operator::history::Entry;
+use crate::store::members::AbsentHost;
+use crate::store::pause_windows::PauseWindow;
 use crate::store::{Attempt, HeldBy, MissedRow, PausedJob, TokenCounter};
 use crate::trigger::{Origin, RangeKind, Target, TriggerKind};
 
@@ -156,6 +158,71 @@ fn a_job_needs_an_eligible_host_unless_it_is_suspended_or_an_older_daemon_may_ru
     assert_eq!(cluster.kinds(), [Kind::DeadHost, Kind::NoHost]);
     cluster.status.paused.push(PausedJob { job: "job".to_owned(), from: ago(0), until: None, by: None, reason: None });
     assert_eq!(cluster.kinds(), [Kind::DeadHost]);
+}
+
+#[test]
+fn every_delayed_alert_but_that_of_a_dead_host_can_be_turned_off() {
+    let delayed = Kind::ALL.iter().filter(|kind| kind.is_delayed() && **kind != Kind::DeadHost);
+    assert_eq!(Vec::from_iter(delayed.map(|kind| kind.as_str())), crate::config::IGNORABLE_PROBLEMS);
+}
+
+#[test]
+fn a_stopped_host_is_a_problem_only_while_a_watched_job_needs_it() {
+    let watched = JobOutline { watched_on_each_host: true, ..JobOutline::default() };
+    let beside = |live: JobOutline| {
+        let (mut cluster, own) = (Cluster::with(live), host_jobs("b", watched.clone()));
+        let name = own.host.clone();
+        cluster.inputs.absent.push(AbsentHost { name, since: ago(60), labels: [].into(), has_died: false });
+        cluster.inputs.host_jobs.push(HostJobs { schedule_digest: "old".to_owned(), ..own });
+        cluster
+    };
+    assert_eq!(beside(watched.clone()).kinds(), [Kind::StoppedHost]);
+    assert_eq!(beside(JobOutline::default()).kinds(), []);
+    assert_eq!(beside(JobOutline { disabled: true, ..watched.clone() }).kinds(), []);
+
+    let mut cluster = beside(watched.clone());
+    cluster.inputs.host_jobs[0].jobs = Arc::default();
+    assert_eq!(cluster.kinds(), [], "the job was removed");
+    cluster.inputs.absent_copies.insert((HostName::new("b").unwrap(), "job".to_owned()));
+    assert_eq!(cluster.kinds(), [Kind::StoppedHost], "only that host ever had the job");
+    cluster.inputs.dependencies.push(("job".to_owned(), "up".to_owned()));
+    cluster.status.paused.push(PausedJob { job: "up".to_owned(), from: ago(0), until: None, by: None, reason: None });
+    assert_eq!(cluster.kinds(), []);
+    cluster.inputs.absent[0].has_died = true;
+    assert_eq!(cluster.kinds(), [Kind::DeadHost]);
+}
+
+#[test]
+fn a_name_is_duplicated_only_by_daemons_that_run_side_by_side() {
+    let beside = |seen, draining| {
+        let mut cluster = Cluster::new();
+        let older = HostRow { started_at: ago(HOUR), seen_at: ago(seen), draining, ..host("a", "new") };
+        cluster.status.roll.live = vec![older, HostRow { started_at: ago(5), seen_at: ago(0), ..host("a", "new") }];
+        cluster.kinds()
+    };
+    assert_eq!(beside(1, false), [Kind::DuplicateHost]);
+    assert_eq!(beside(6, false), [], "a crashed predecessor");
+    assert_eq!(beside(-HOUR, false), [], "the same after a clock step");
+    assert_eq!(beside(1, true), [], "a predecessor that is shutting down");
+}
+
+#[test]
+fn a_window_is_a_problem_after_a_day_without_an_end() {
+    let kinds = |hours: i64, until| {
+        let (mut cluster, from) = (Cluster::new(), ago(hours * HOUR));
+        cluster.inputs.pause_windows.push(PauseWindow {
+            job: None,
+            from,
+            until,
+            by: None,
+            reason: None,
+            has_started: true,
+        });
+        cluster.kinds()
+    };
+    assert_eq!(kinds(23, None), []);
+    assert_eq!(kinds(24, None), [Kind::EndlessWindow]);
+    assert_eq!(kinds(24, Some(ago(-HOUR))), []);
 }
 
 #[test]

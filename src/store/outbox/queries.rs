@@ -23,10 +23,6 @@ impl<B: Backend> Outbox for B {
         notification.bind(self.write("queue a notification", ENQUEUE)).execute().await
     }
 
-    async fn quiet_since(&self) -> Result<Option<DateTime<Utc>>, StoreError> {
-        self.read("check the other hosts", QUIET_SINCE).optional(|row| column(row, "seen_at")).await
-    }
-
     async fn open_incidents(&self) -> Result<Vec<OpenIncident>, StoreError> {
         self.read("list the open incidents", OPEN_INCIDENTS).map(open_incident).await
     }
@@ -161,13 +157,6 @@ ON CONFLICT (id, destination) DO NOTHING"
 }
 
 const ENQUEUE: Sql = Sql::Composed(|dialect| enqueue_if(dialect, "true"));
-
-#[rustfmt::skip]
-const QUIET_SINCE: Sql = Sql::Same(concat!("
-SELECT h.seen_at FROM hosts h
-WHERE NOT EXISTS (SELECT 1 FROM incidents WHERE job = '(cluster)')
-  AND NOT ", host_has_restarted!("h"), "
-ORDER BY h.seen_at LIMIT 1"));
 
 const OPEN_INCIDENTS: Sql =
     Sql::Same("SELECT name, destination, is_dismissed FROM incidents WHERE job = '(cluster)' ORDER BY name");

@@ -10,7 +10,7 @@ use crate::store::rows::column;
 use crate::store::{Checkup, DatabaseFacts, PostgresFacts, SchemaFacts, StoreError};
 
 /// The privileges that the daemon and the CLI need on each table and view. `config/postgresql-roles.sql` grants them.
-pub(super) const PRIVILEGES: [(&str, &str); 43] = [
+pub(super) const PRIVILEGES: [(&str, &str); 44] = [
     ("cleanups", "SELECT INSERT UPDATE DELETE"),
     ("cronlatch_hold_ends_v1", "SELECT"),
     ("cronlatch_job_pauses_v1", "SELECT"),
@@ -41,6 +41,7 @@ pub(super) const PRIVILEGES: [(&str, &str); 43] = [
     ("outages", "SELECT INSERT DELETE"),
     ("pause_windows", "SELECT INSERT UPDATE DELETE"),
     ("pauses", "SELECT INSERT UPDATE DELETE"),
+    ("problem_timers", "SELECT INSERT DELETE"),
     ("requests", "SELECT INSERT UPDATE DELETE"),
     ("restores", "SELECT INSERT"),
     ("run_output_chunks", "SELECT INSERT UPDATE DELETE"),

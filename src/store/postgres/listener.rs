@@ -23,6 +23,7 @@ use super::endpoint::Session;
 use super::{Endpoint, PostgresStore, Statement, run_first, sql};
 use crate::fleet::InstanceId;
 use crate::store::pool::{Call, classify, server_changed};
+use crate::store::requests::Polled;
 use crate::store::{Listener, Notified, PendingRequests, StoreError, rows};
 
 const OPERATION: &str = "listen for requests";
@@ -240,6 +241,10 @@ impl Listener for PostgresListener {
     }
 
     async fn asked_for(&mut self, instance: InstanceId, for_stuck: bool) -> Result<PendingRequests, StoreError> {
+        Ok(self.poll_with_windows(instance, for_stuck).await?.0)
+    }
+
+    async fn poll_with_windows(&mut self, instance: InstanceId, for_stuck: bool) -> Result<Polled, StoreError> {
         if self.server != self.endpoint.current_server().0 {
             return Err(server_changed(OPERATION));
         }

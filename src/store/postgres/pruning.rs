@@ -4,7 +4,7 @@
 use super::{PostgresStore, Statement, sql};
 use crate::job::JobName;
 use crate::store::rows::{column, malformed, millis};
-use crate::store::{Pruned, Retention, StoreError, daemons};
+use crate::store::{Pruned, Retention, StoreError, daemons, members};
 use crate::trigger::MissedReason;
 
 /// The number of jobs checked in one step. Must match the limit in `PRUNE_JOBS`.
@@ -12,6 +12,7 @@ const JOBS_PER_STEP: usize = 50;
 
 impl PostgresStore {
     pub(super) async fn prune_one_step(&self, retention: &Retention) -> Result<Pruned, StoreError> {
+        members::keep_absent_hosts(self, retention).await?;
         let (keep, horizon) = (millis(retention.keep), millis(retention.horizon));
         let mut runs = self.prune_runs(self.query(sql::PRUNE_BY_AGE).bind(keep).bind(horizon)).await?;
         for query in

@@ -8,6 +8,7 @@ use super::{PostgresStore, Statement, sql};
 use crate::fleet::{HostName, InstanceId};
 use crate::job::JobName;
 use crate::store::manual::{StoredStart, Submissions, parameters_json, stored_start};
+use crate::store::requests::Polled;
 use crate::store::rows::{self, column, millis};
 use crate::store::{
     Cancel, CancelOutcome, CancelledStart, Listener, ManualRequest, MissedStart, Notified, OpenCancel, OpenStart,
@@ -37,6 +38,10 @@ impl Requests for PostgresStore {
     }
 
     async fn asked_for(&self, instance: InstanceId, for_stuck: bool) -> Result<PendingRequests, StoreError> {
+        Ok(self.poll_with_windows(instance, for_stuck).await?.0)
+    }
+
+    async fn poll_with_windows(&self, instance: InstanceId, for_stuck: bool) -> Result<Polled, StoreError> {
         let query = self.query(sql::PENDING_REQUESTS).bind(*instance.as_uuid()).bind(for_stuck);
         rows::pending_requests(&self.fetch_all("check for requests", query).await?)
     }

@@ -10,6 +10,7 @@ use tokio::time::Instant;
 
 use super::{PostgresStore, Statement, sequences, sql};
 use crate::lock::FencingToken;
+use crate::store::members::MARK_RESTORED;
 use crate::store::pool::Call;
 use crate::store::rows::{self, column};
 use crate::store::{Audit, Receipt, Restore, RestoreGap, Restored, Restores, StoreError, TokenCounter};
@@ -135,6 +136,7 @@ impl RestoreTransaction<'_> {
         for row in self.all(query(sql::RESTORE_REQUESTS).bind(at)).await? {
             restored.starts += u64::from(column::<String>(&row, "kind")? == "start");
         }
+        self.all(query(MARK_RESTORED).bind(at)).await?;
         let gone = self.all(query(sql::RESTORE_HOSTS).bind(at)).await?.len();
         restored.hosts = u64::try_from(gone).unwrap_or(u64::MAX);
         self.all(query(sql::RESTORE_DEFINITIONS)).await?;

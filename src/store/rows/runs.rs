@@ -1,6 +1,7 @@
 //! Decodes runs, ranges of triggers without runs, and operator requests.
 
 use super::{Row, between, blocker, column, holding, host_drain, invalid};
+use crate::clock::Period;
 use crate::store::requests::{Kind, add, asked};
 use crate::store::{
     Attempt, HeldBy, LostRun, MissedRow, OpenCancel, OpenStart, OverdueRun, PendingRequests, RangeAt, RunRow,
@@ -137,18 +138,20 @@ pub fn range_at(row: &impl Row) -> Result<RangeAt, StoreError> {
 }
 
 /// Decodes the rows of `PENDING_REQUESTS`, skipping unreadable requests.
-pub fn pending_requests(rows: &[impl Row]) -> Result<PendingRequests, StoreError> {
-    let mut pending = PendingRequests::default();
+pub fn pending_requests(rows: &[impl Row]) -> Result<(PendingRequests, Vec<Period>), StoreError> {
+    let (mut pending, mut windows) = (PendingRequests::default(), Vec::new());
     for row in rows {
         match column::<Kind>(row, "what")? {
             Kind::Cancel => add(&mut pending.cancels, open_cancel(row)),
             Kind::Start => add(&mut pending.starts, open_start(row)),
             Kind::Drain => add(&mut pending.drains, host_drain(row)),
+            Kind::Window => windows.push(row.time("drained_from")?..row.time("drained_to")?),
             Kind::Waiting => pending.runs_wait = true,
             Kind::Stuck => pending.runs_are_stuck = true,
         }
     }
-    Ok(pending)
+    windows.sort_by_key(|window| window.start);
+    Ok((pending, windows))
 }
 
 pub fn open_cancel(row: &impl Row) -> Result<OpenCancel, StoreError> {

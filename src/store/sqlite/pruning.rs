@@ -9,13 +9,14 @@ use super::encoding::{failures, json};
 use super::{SqliteStore, Statement, sql};
 use crate::job::JobName;
 use crate::store::rows::{self, Row, column, malformed, millis};
-use crate::store::{Pruned, Retention, StoreError, daemons};
+use crate::store::{Pruned, Retention, StoreError, daemons, members};
 
 /// The number of jobs checked in one step. Must match the limit in `PRUNE_JOBS`.
 const JOBS_PER_STEP: usize = 50;
 
 impl SqliteStore {
     pub(super) async fn prune_one_step(&self, retention: &Retention) -> Result<Pruned, StoreError> {
+        members::keep_absent_hosts(self, retention).await?;
         let (keep, horizon) = (millis(retention.keep), millis(retention.horizon));
         let oldest = self.oldest_kept(keep).await?;
         let candidates = sqlx::query(sql::PRUNABLE_BY_AGE).bind(oldest).bind(keep).bind(horizon);

@@ -9,6 +9,7 @@ use super::{SqliteStore, Statement, sql};
 use crate::fleet::{HostName, InstanceId};
 use crate::job::JobName;
 use crate::store::manual::{StoredStart, Submissions, parameters_json, stored_start};
+use crate::store::requests::Polled;
 use crate::store::rows::{self, Row, column, millis};
 use crate::store::{
     Cancel, CancelOutcome, CancelledStart, Listener, ManualRequest, MissedStart, OpenCancel, OpenStart,
@@ -48,13 +49,17 @@ impl Requests for SqliteStore {
     }
 
     async fn asked_for(&self, instance: InstanceId, for_stuck: bool) -> Result<PendingRequests, StoreError> {
+        Ok(self.poll_with_windows(instance, for_stuck).await?.0)
+    }
+
+    async fn poll_with_windows(&self, instance: InstanceId, for_stuck: bool) -> Result<Polled, StoreError> {
         let query = sqlx::query(sql::PENDING_REQUESTS).bind(instance.to_string());
-        let mut pending = rows::pending_requests(&self.fetch_all("check for requests", query).await?)?;
+        let (mut pending, windows) = rows::pending_requests(&self.fetch_all("check for requests", query).await?)?;
         if for_stuck {
             let stuck = self.find_stuck_runs("check for stuck runs").await?;
             pending.runs_are_stuck |= stuck.lost || stuck.overdue || stuck.has_cleanups;
         }
-        Ok(pending)
+        Ok((pending, windows))
     }
 
     async fn listen(&self) -> Result<Option<Box<dyn Listener>>, StoreError> {

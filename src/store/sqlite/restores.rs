@@ -8,6 +8,7 @@ use super::encoding::{saturating_add, timestamp};
 use super::transaction::Transaction;
 use super::{SqliteStore, sql};
 use crate::lock::{FencingToken, PublicOwner};
+use crate::store::members::MARK_RESTORED;
 use crate::store::rows::{self, Row, between, column};
 use crate::store::{Acquire, Holder, Restore, RestoreGap, Restored, Restores, StoreError, TokenCounter};
 use crate::trigger::{RangeKind, Target};
@@ -131,6 +132,7 @@ impl Transaction {
         for row in self.all(sqlx::query(sql::RESTORE_REQUESTS).bind(at.clone())).await? {
             restored.starts += u64::from(column::<String>(&row, "kind")? == "start");
         }
+        self.all(sqlx::query(MARK_RESTORED).bind(at.clone())).await?;
         let gone = self.all(sqlx::query(sql::RESTORE_HOSTS).bind(at)).await?.len();
         restored.hosts = u64::try_from(gone).unwrap_or(u64::MAX);
         self.all(sqlx::query(sql::RESTORE_DEFINITIONS)).await.map(drop)

@@ -116,7 +116,7 @@ impl Report {
         let of_kinds = |kinds: &[Kind]| self.problems.iter().filter(|problem| kinds.contains(&problem.kind)).count();
         let values = [
             ("hosts", roll.live.len(), ";;1:"),
-            ("dead_hosts", roll.gone.len(), ";0"),
+            ("dead_hosts", of_kinds(&[Kind::DeadHost]), ";0"),
             ("jobs", self.inputs.names.len(), ""),
             ("overdue", of_kinds(&[Kind::Overdue]), ";;0"),
             ("failed", of_kinds(&[Kind::Failed, Kind::Interrupted, Kind::Missed]), ";0"),

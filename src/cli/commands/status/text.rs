@@ -15,6 +15,7 @@ use crate::operator::pause::describe_window;
 use crate::operator::restored::{REMEDY, behind, describe_repair_wait};
 use crate::operator::run_details::state_reason_with_attempt;
 use crate::operator::time_zones::TzdataReport;
+use crate::store::members::AbsentHost;
 use crate::store::outbox::Mute;
 use crate::store::pause_windows::PauseWindow;
 use crate::store::{HostDrain, OpenStart, PausedJob, RunRow, Silence, StartedBy, TokenCounter};
@@ -73,6 +74,7 @@ pub(super) fn render(report: &Report, now: DateTime<Utc>) -> String {
     // On a full disk, it is unknown which daemons are running.
     let is_disk_full = problems.iter().any(|problem| problem.kind == Kind::DiskFull);
     let dead = status.roll.gone.iter().filter(|_| !is_disk_full).map(|host| dead_host_cells(host, tzdata, now));
+    let absent = report.inputs.absent.iter().map(|host| absent_host_cells(host, now));
     let requests = status.asked.iter().map(|request| request_cells(request, now));
     let runs =
         status.open.iter().map(|run| run_cells(run, report.repeats.get(run.origin.as_str()), now)).chain(requests);
@@ -81,7 +83,7 @@ pub(super) fn render(report: &Report, now: DateTime<Utc>) -> String {
         verdict_line(report),
         problem_section(problems),
         differences::section(&status.disagreements),
-        section(&HOSTS, live.chain(dead)),
+        section(&HOSTS, live.chain(dead).chain(absent)),
         "\n".to_owned(),
         optional_table(&RUNS, runs).unwrap_or_else(|| "No runs are active or waiting.\n".to_owned()),
         section(&OVERDUE, status.overdue().map(|overdue| overdue_cells(overdue, now))),
@@ -152,6 +154,14 @@ fn dead_host_cells(host: &HostRow, tzdata: &TzdataReport, now: DateTime<Utc>) ->
     let seen = timestamp::relative(host.seen_at.min(now), now);
     let mut cells = host_cells(host, tzdata, now);
     [cells[1], cells[2], cells[3]] = [format!("DEAD, {seen}"), String::new(), String::new()];
+    cells
+}
+
+fn absent_host_cells(host: &AbsentHost, now: DateTime<Utc>) -> Vec<String> {
+    let state = if host.has_died { "DEAD" } else { "stopped" };
+    let mut cells = vec![host.name.to_string(), format!("{state}, {}", timestamp::relative(host.since.min(now), now))];
+    cells.resize(HOSTS.len() - 1, String::new());
+    cells.push(Vec::from_iter(host.labels.iter().map(crate::fleet::Label::as_str)).join(", "));
     cells
 }
 

@@ -1,6 +1,8 @@
 //! Decides whether the cluster still has the job that an incident is about.
 
-use crate::fleet::HostRow;
+use std::collections::BTreeSet;
+
+use crate::fleet::{HostName, HostRow};
 use crate::job::RunOn;
 use crate::job::outline::HostJobs;
 use crate::store::{Extensions, SharedStore, StoreError};
@@ -38,6 +40,8 @@ pub(super) struct ClusterJobs {
     daemons: Vec<HostRow>,
     /// The hosts that may lack a job only because a file is invalid.
     incomplete: Vec<String>,
+    /// Each stopped host with each every-host job that the live hosts have removed since.
+    removed: BTreeSet<(HostName, String)>,
 }
 
 impl ClusterJobs {
@@ -48,7 +52,8 @@ impl ClusterJobs {
         let (mut hosts, _) = extensions.health().host_jobs().await?;
         incomplete.extend(extensions.outbox().incomplete_hosts().await?);
         hosts.retain(|host| !host.is_forgotten);
-        Ok(Self { hosts, daemons: store.known_hosts().await?, incomplete })
+        let removed = extensions.members().removed_copies().await?.into_iter().collect();
+        Ok(Self { hosts, daemons: store.known_hosts().await?, incomplete, removed })
     }
 
     /// Returns `None` if any host has, or may have, triggers of the job for this target.
@@ -64,6 +69,9 @@ impl ClusterJobs {
 
     fn ending_on(&self, host: &HostJobs, job: &str, target: &Target) -> Option<Ending> {
         let Some(outline) = host.jobs.get(job) else { return Some(Ending::Removed) };
+        if !target.as_str().is_empty() && self.removed.contains(&(host.host.clone(), job.to_owned())) {
+            return Some(Ending::Removed);
+        }
         if outline.disabled {
             return Some(Ending::Disabled);
         }

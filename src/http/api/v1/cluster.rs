@@ -20,24 +20,25 @@ use crate::job::instant::TimeDirection;
 use crate::lock::Resource;
 use crate::operator::forecast::{DEFAULT_PERIOD, read_situation, to_json};
 use crate::operator::health::HealthInputs;
-use crate::operator::host_listing::{HostJson, read_hosts};
+use crate::operator::host_listing::{HostJson, hosts_json, read_hosts};
 use crate::operator::lock_listing::{LockJson, LockListing};
 use crate::operator::status::json;
 use crate::operator::status::report::{Report, Viewpoint};
 use crate::operator::{ClusterStatus, contention, did_you_mean};
 
 /// List the hosts.
-#[utoipa::path(get, path = "/api/v1/hosts", tag = "cluster", responses(
-    (status = 200, description = "The hosts, as in `cronlatch hosts --json`.", body = Vec<HostJson>),
-))]
+#[utoipa::path(get, path = "/api/v1/hosts", tag = "cluster",
+    params(("all" = Option<bool>, Query, description = "Include the hosts that are stopped or long dead.")),
+    responses((status = 200, description = "The hosts, as in `cronlatch hosts --json`.", body = Vec<HostJson>)),
+)]
 pub async fn list_hosts(
     State(api): State<Arc<ApiState>>,
     Extension(caller): Extension<Caller>,
     uri: Uri,
 ) -> Result<Response, Problem> {
-    Input::query(&uri, &[])?;
+    let all = Input::query(&uri, &["all"])?.text("all", str::parse::<bool>)?.unwrap_or_default();
     let hosts = read_hosts(&api.store).await?;
-    caller.json(&hosts.iter().map(HostJson::from).collect::<Vec<_>>())
+    caller.json(&hosts_json(&hosts, all))
 }
 
 /// List the locks that are held.

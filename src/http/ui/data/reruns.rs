@@ -43,7 +43,7 @@ impl PendingRerun {
 
 /// Replaces the advice to rerun, which is the last sentence of a problem's text, if that rerun is pending.
 pub fn withdraw_advice(problems: &mut [Problem], reruns: &[PendingRerun]) {
-    for Problem { kind, finding } in problems {
+    for Problem { kind, finding, .. } in problems {
         let repairs = |rerun: &&PendingRerun| match kind {
             Kind::Failed | Kind::Interrupted => finding.run == Some(rerun.of.run),
             Kind::Missed => finding.job.as_ref() == Some(&rerun.job) && finding.run == rerun.of.original(),

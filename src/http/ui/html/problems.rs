@@ -24,7 +24,7 @@ pub struct ProblemList<'a> {
 }
 
 impl ProblemList<'_> {
-    pub fn item(self, Problem { kind, finding }: &Problem) -> Markup {
+    pub fn item(self, Problem { kind, finding, .. }: &Problem) -> Markup {
         let path = finding.run.map(run_path).or_else(|| finding.job.as_deref().map(job_path));
         let output = finding.run.filter(|_| *kind != Kind::Missed);
         // The advice is the last sentence. A pending rerun has replaced it.

@@ -80,7 +80,9 @@ CREATE TABLE host_drains (
     reason       text,
     drained_from timestamptz NOT NULL,
     -- NULL until the host is undrained.
-    drained_to   timestamptz
+    drained_to   timestamptz,
+    -- The drain excuses alerts until this time, or for an hour if it is NULL.
+    expected_until timestamptz
 );
 CREATE UNIQUE INDEX host_drains_one ON host_drains (host) WHERE drained_to IS NULL;
 CREATE INDEX host_drains_by_end ON host_drains (drained_to);
@@ -116,4 +118,10 @@ CREATE TABLE time_zone_rules (
 CREATE TABLE sign_outs (
     session    uuid        PRIMARY KEY,
     expires_at timestamptz NOT NULL
+);
+
+-- When each problem began that is alerted only once it has lasted.
+CREATE TABLE problem_timers (
+    incident text        NOT NULL PRIMARY KEY,
+    since    timestamptz NOT NULL
 );

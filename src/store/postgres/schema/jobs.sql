@@ -141,10 +141,18 @@ CREATE TABLE host_jobs (
     schedule_digest text        NOT NULL,
     -- JSON: for each job, whether it is disabled, its placement and its expected duration.
     jobs            text        NOT NULL,
-    -- When the host last had a daemon, to within a day.
+    -- When the host was last a member of the cluster, to within a day.
     seen_at         timestamptz NOT NULL,
     -- Set by `cronlatch hosts forget`.
     forgotten       boolean     NOT NULL DEFAULT false,
+    -- Since when the host has had no daemon. It counts only while the host has no row in `hosts`.
+    stopped_at      timestamptz,
+    -- The labels of its last daemon, as a JSON array.
+    labels          text        NOT NULL DEFAULT '[]',
+    -- Whether that daemon died instead of stopping.
+    has_died        boolean     NOT NULL DEFAULT false,
+    -- Why the daemon refuses its token file.
+    token_error     text,
     -- Equals schedule_digest if all of the host's files were valid, so that a missing job was removed on purpose.
     complete_digest text
 );

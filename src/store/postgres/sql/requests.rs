@@ -54,6 +54,7 @@ pub const REQUEST_CANCEL: &str = "SELECT outcome, state FROM cronlatch_request_c
 /// The poll: open cancellations, manual triggers and drains, whether any run is waiting and, if `$2`, whether any run
 /// needs recovery, which also applies the pauses that are due. `what` is the kind of row.
 /// Columns that do not apply are null.
+/// A maintenance window with an end has its times in the columns of a drain.
 pub const PENDING_REQUESTS: &str = concat!(
     "
 SELECT 'cancel' AS what, c.id, c.run, c.replaced_by, c.forced, c.made_by, c.reason, NULL::text AS job, NULL::text AS host,
@@ -74,6 +75,9 @@ SELECT 'drain', NULL, NULL, NULL, NULL, d.made_by, d.reason, NULL, NULL, NULL, N
 FROM (",
     current_drains!(),
     ") d
+UNION ALL
+SELECT 'window', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, starts_at, ends_at
+FROM pause_windows WHERE job = '' AND ends_at IS NOT NULL
 UNION ALL
 SELECT 'waiting', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL
 WHERE (SELECT count(*) FROM runs r WHERE r.state = 'waiting') > 0

@@ -120,7 +120,7 @@ WHERE EXISTS (
 
 -- The problems that have been reported to a destination or held back by a mute, and whose end has not been reported.
 CREATE TABLE incidents (
-    -- 'host/NAME' or 'lost_commits'.
+    -- The `incident` field of its alerts, such as 'host/NAME'.
     -- For a job, 'job/JOB/TARGET', or 'EVENT/RUN' for a held alert about one run.
     name         TEXT    NOT NULL,
     destination  TEXT    NOT NULL,

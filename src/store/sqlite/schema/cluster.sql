@@ -88,7 +88,9 @@ CREATE TABLE host_drains (
     reason       TEXT,
     drained_from TEXT    NOT NULL CHECK (drained_from GLOB '????-??-??T??:??:??.???Z'),
     -- NULL until the host is undrained.
-    drained_to   TEXT    CHECK (drained_to GLOB '????-??-??T??:??:??.???Z')
+    drained_to   TEXT    CHECK (drained_to GLOB '????-??-??T??:??:??.???Z'),
+    -- The drain excuses alerts until this time, or for an hour if it is NULL.
+    expected_until TEXT CHECK (expected_until GLOB '????-??-??T??:??:??.???Z')
 );
 CREATE UNIQUE INDEX host_drains_one ON host_drains (host) WHERE drained_to IS NULL;
 CREATE INDEX host_drains_by_end ON host_drains (drained_to);
@@ -124,4 +126,10 @@ CREATE TABLE time_zone_rules (
 CREATE TABLE sign_outs (
     session    TEXT NOT NULL PRIMARY KEY,
     expires_at TEXT NOT NULL CHECK (expires_at GLOB '????-??-??T??:??:??.???Z')
+);
+
+-- When each problem began that is alerted only once it has lasted.
+CREATE TABLE problem_timers (
+    incident TEXT NOT NULL PRIMARY KEY,
+    since    TEXT NOT NULL CHECK (since GLOB '????-??-??T??:??:??.???Z')
 );

@@ -156,13 +156,21 @@ CREATE TABLE host_jobs (
     host            TEXT    PRIMARY KEY,
     -- As in `hosts`. Rows with the same digest have the same jobs.
     schedule_digest TEXT    NOT NULL,
-    -- When the host last had a daemon, to within a day.
+    -- When the host was last a member of the cluster, to within a day.
     seen_at         TEXT    NOT NULL CHECK (seen_at GLOB '????-??-??T??:??:??.???Z'),
     -- Set by `cronlatch hosts forget`.
     forgotten       INTEGER NOT NULL DEFAULT 0,
-    -- JSON: for each job, whether it is disabled, its placement and its expected duration. It comes last, so that
-    -- reading the other columns does not follow its overflow pages.
+    -- JSON: for each job, whether it is disabled, its placement and its expected duration. Reading the value of a
+    -- later column follows its overflow pages.
     jobs            TEXT    NOT NULL,
+    -- Since when the host has had no daemon. It counts only while the host has no row in `hosts`.
+    stopped_at      TEXT    CHECK (stopped_at GLOB '????-??-??T??:??:??.???Z'),
+    -- The labels of its last daemon, as a JSON array.
+    labels          TEXT    NOT NULL DEFAULT '[]',
+    -- Whether that daemon died instead of stopping.
+    has_died        INTEGER NOT NULL DEFAULT 0,
+    -- Why the daemon refuses its token file.
+    token_error     TEXT,
     -- Equals schedule_digest if all of the host's files were valid, so that a missing job was removed on purpose.
     complete_digest TEXT
 );

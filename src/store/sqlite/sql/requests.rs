@@ -32,6 +32,7 @@ ON CONFLICT DO NOTHING";
 
 /// The poll: open cancellations, manual triggers and drains, whether any run is waiting, and whether a pause is due to
 /// be applied, which is a task of recovery. `what` is the kind of row. Columns that do not apply are null.
+/// A maintenance window with an end has its times in the columns of a drain.
 pub const PENDING_REQUESTS: &str = concat!(
     "
 SELECT 'cancel' AS what, c.id, c.run, c.replaced_by, c.forced, c.made_by, c.reason, NULL AS job, NULL AS host,
@@ -52,6 +53,9 @@ SELECT 'drain', NULL, NULL, NULL, NULL, d.made_by, d.reason, NULL, NULL, NULL, N
 FROM (",
     current_drains!(),
     ") d
+UNION ALL
+SELECT 'window', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, starts_at, ends_at
+FROM pause_windows WHERE job = '' AND ends_at IS NOT NULL
 UNION ALL
 SELECT 'waiting', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL
 WHERE EXISTS (SELECT 1 FROM runs r WHERE r.state IN ('waiting', 'claimed', 'running') AND r.state = 'waiting')

@@ -1,9 +1,10 @@
 //! The overview sections for hosts, held locks and paused jobs.
 
+use chrono::{DateTime, Utc};
 use maud::{Markup, html};
 
 use super::view::Overview;
-use crate::fleet::{HostRow, Label};
+use crate::fleet::{HostName, HostRow, Label};
 use crate::http::ui::html::components::{elapsed_time, folded_list, job_link, pause_details, relative_time};
 use crate::http::ui::html::forms;
 use crate::http::ui::html::notes::pause_window;
@@ -15,23 +16,37 @@ use crate::store::PausedJob;
 const MAX_LOCKS: usize = 50;
 const MAX_PAUSED_JOBS: usize = 20;
 
-/// Lists live hosts and hosts that stopped sending heartbeats.
+/// Lists the live, dead, stopped and drained hosts.
 pub fn hosts_section(view: &Overview<'_>) -> Markup {
     let roster = &view.snapshot.situation.roll;
     let mut live: Vec<_> = roster.live.iter().collect();
     live.sort_by_key(|host| (&host.name, host.started_at));
+    let mut listed = Vec::from_iter(roster.live.iter().chain(&roster.gone).map(|host| &host.name));
+    let absent = Vec::from_iter(view.snapshot.jobs.absent.iter().filter(|host| !listed.contains(&&host.name)));
+    listed.extend(absent.iter().map(|host| &host.name));
+    let only_drained = view.snapshot.situation.drains.iter().filter(|drain| !listed.contains(&&drain.host));
     html! {
         section #hosts .part data-part aria-labelledby="hosts-title" {
             h2 #hosts-title { "Hosts" }
             ul.plain {
                 @for host in live { (live_host(view, host)) }
-                @for host in &roster.gone {
-                    li data-host=(host.name) {
-                        span.state data-state="dead" { "dead" } " " strong { (host.name) }
-                        p.soft { "Stopped responding; last seen " (relative_time(host.seen_at.min(view.now), view.ui.timezone, view.now)) }
-                    }
-                }
+                @for host in &roster.gone { (missing_host(view, &host.name, "dead", Some(host.seen_at))) }
+                @for host in absent { (missing_host(view, &host.name, host.state(), Some(host.since))) }
+                @for drain in only_drained { (missing_host(view, &drain.host, "stopped", None)) }
             }
+        }
+    }
+}
+
+fn missing_host(view: &Overview<'_>, name: &HostName, state: &str, seen_at: Option<DateTime<Utc>>) -> Markup {
+    let drain = view.snapshot.situation.drains.iter().find(|drain| drain.host == *name);
+    let (style, what) =
+        if state == "dead" { ("dead", "Stopped responding; last seen ") } else { ("drained", "Shut down ") };
+    html! {
+        li data-host=(name) {
+            span.state data-state=(style) { @if drain.is_some() { "drained, " } (state) } " " strong { (name) }
+            @if let Some(at) = seen_at { p.soft { (what) (relative_time(at.min(view.now), view.ui.timezone, view.now)) } }
+            @if let Some(drain) = drain { p.soft { "Accepts no new runs: " (drain.describe()) } }
         }
     }
 }

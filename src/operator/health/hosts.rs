@@ -1,0 +1,113 @@
+//! The problems of single hosts: dead, stopped with work undone, sharing a name, or refusing the token file.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use chrono::{DateTime, Utc};
+
+use super::{HealthInputs, Kind, Problem, argument};
+use crate::fleet::{HostName, HostRow};
+use crate::job::outline::{JobOutline, JobOutlines};
+use crate::operator::{ClusterStatus, timestamp};
+use crate::store::members::{AbsentHost, HostExcuse};
+
+/// A message names at most this many jobs.
+const MAX_JOBS: usize = 3;
+
+/// `is_excused` tells whether a job is not expected to run.
+pub(super) fn problems(
+    status: &ClusterStatus,
+    inputs: &HealthInputs,
+    is_excused: impl Fn(&str) -> bool,
+    now: DateTime<Utc>,
+) -> Vec<Problem> {
+    let live = &status.roll.live;
+    // On a full disk, it is unknown which daemons are running.
+    if live.is_empty() && inputs.full_disk.is_some() {
+        return Vec::new();
+    }
+    let is_expected = |host: &HostName| HostExcuse::periods(&inputs.host_excuses, host).containing(now).is_none();
+    let gone = status.roll.gone.iter().filter(|row| is_expected(&row.name));
+    let mut problems = Vec::from_iter(gone.map(|row| dead(&row.name, row.seen_at, now)));
+    let live_jobs = live_jobs(live, inputs);
+    // The web UI reads the inputs less often than the daemons.
+    for host in
+        inputs.absent.iter().filter(|host| is_expected(&host.name) && live.iter().all(|row| row.name != host.name))
+    {
+        if host.has_died {
+            problems.push(dead(&host.name, host.since, now));
+        } else if !live.is_empty() {
+            let mut jobs = watched_copies(host, &live_jobs, inputs);
+            jobs.retain(|job| !is_excused(job));
+            problems.extend((!jobs.is_empty()).then(|| stopped(host, &jobs, now)));
+        }
+    }
+    let duplicates = live.iter().filter(|row| live.iter().any(|other| are_duplicates(row, other)));
+    problems.extend(BTreeSet::from_iter(duplicates.map(|row| &row.name)).into_iter().map(duplicate));
+    for (host, error) in inputs.token_errors.iter().filter(|(host, _)| live.iter().any(|row| row.name == *host)) {
+        let text =
+            format!("The daemon on {host} refused its token file and still accepts the previous tokens. {error}");
+        problems.push(Problem::new(Kind::TokenFile, format!("{host} refused its token file"), text).of_host(host));
+    }
+    problems
+}
+
+/// Returns each distinct set of jobs that the live daemons have.
+pub(super) fn live_jobs<'a>(live: &[HostRow], inputs: &'a HealthInputs) -> Vec<&'a JobOutlines> {
+    let mut by_digest = BTreeMap::from_iter(inputs.host_jobs.iter().map(|it| (it.schedule_digest.as_str(), &*it.jobs)));
+    live.iter().filter_map(|row| by_digest.remove(row.schedule_digest.as_str())).collect()
+}
+
+/// Returns the host's every-host jobs that have alerts. The live hosts have the newer definitions, so those decide
+/// whether a job is still wanted there.
+fn watched_copies<'a>(host: &AbsentHost, live_jobs: &[&JobOutlines], inputs: &'a HealthInputs) -> Vec<&'a str> {
+    let belongs = |job: &JobOutline| !job.disabled && job.placement.admits(&host.name, &host.labels);
+    let is_watched = |(name, own): &(&String, &JobOutline)| {
+        let mut current = live_jobs.iter().filter_map(|jobs| jobs.get(*name)).peekable();
+        match current.peek() {
+            Some(_) => current.any(|job| job.watched_on_each_host && belongs(job)),
+            None => inputs.absent_copies.contains(&(host.name.clone(), (*name).clone())) && belongs(own),
+        }
+    };
+    let own = inputs.host_jobs.iter().filter(|it| it.host == host.name).flat_map(|it| it.jobs.iter());
+    own.filter(|(_, job)| job.watched_on_each_host).filter(is_watched).map(|(name, _)| name.as_str()).collect()
+}
+
+/// A crashed predecessor stays live for a while, but has sent no heartbeat since its successor started. After the
+/// clock has stepped back, its last heartbeat is in the future.
+fn are_duplicates(one: &HostRow, other: &HostRow) -> bool {
+    let runs_beside =
+        |a: &HostRow, b: &HostRow| !a.draining && a.seen_at > b.started_at && a.seen_at < b.seen_at + b.stale_after;
+    one.name == other.name && one.instance != other.instance && runs_beside(one, other) && runs_beside(other, one)
+}
+
+fn duplicate(host: &HostName) -> Problem {
+    let text = format!(
+        "Several daemons use the host name {host}, so each runs only some of the times of an every-host job. \
+         Stop all but one, or give each its own `[daemon] host`."
+    );
+    Problem::new(Kind::DuplicateHost, format!("several daemons are named {host}"), text).of_host(host)
+}
+
+fn dead(host: &HostName, seen_at: DateTime<Utc>, now: DateTime<Utc>) -> Problem {
+    let text = format!(
+        "The daemon on {host} stopped sending heartbeats. It was last seen {}. \
+         Restart it, or run `cronlatch hosts forget {}` if the host is gone for good.",
+        timestamp::relative(now.min(seen_at), now),
+        argument(host.as_str())
+    );
+    Problem::new(Kind::DeadHost, format!("{host} is dead"), text).of_host(host)
+}
+
+fn stopped(AbsentHost { name, since, .. }: &AbsentHost, jobs: &[&str], now: DateTime<Utc>) -> Problem {
+    let (named, others) = jobs.split_at(jobs.len().min(MAX_JOBS));
+    let others = if others.is_empty() { String::new() } else { format!(" and {} more", others.len()) };
+    let text = format!(
+        "The daemon on {name} was stopped {}, so these jobs do not run there: {}{others}. Start it, or run \
+         `cronlatch hosts forget {}` if the host is gone for good. On hosts that come and go, set \
+         `[daemon] ephemeral = true`.",
+        timestamp::relative(now.min(*since), now),
+        named.join(", "),
+        argument(name.as_str())
+    );
+    Problem::new(Kind::StoppedHost, format!("{name} is stopped"), text).of_host(name)
+}

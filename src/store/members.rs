@@ -1,0 +1,259 @@
+//! The hosts that belong to the cluster, whether or not they have a daemon, and the periods that excuse their absence.
+//!
+//! A host is *absent* if it has no row in `hosts`, `host_jobs.stopped_at` is set and it was not forgotten. Earlier
+//! releases neither read nor set that column. They therefore do not take an absent host for a dead one, and the hosts
+//! that stopped under them are not absent.
+//!
+//! The types are `pub` only because a hidden store trait names them.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use chrono::{DateTime, Utc};
+
+use super::backend::{Backend, Sql};
+use super::fleet::labels;
+use super::rows::{Row, column, millis};
+use super::{Retention, StoreError};
+use crate::clock::{Period, Periods};
+use crate::fleet::{HostName, InstanceId, Label};
+
+/// The shortest time for which pruning keeps a per-host watermark.
+const MIN_KEEP: Duration = Duration::from_secs(7 * 86_400);
+
+#[derive(Clone, Debug)]
+pub struct AbsentHost {
+    pub(crate) name: HostName,
+    pub(crate) since: DateTime<Utc>,
+    pub(crate) labels: BTreeSet<Label>,
+    /// Whether its last daemon was pruned as dead. Otherwise it stopped cleanly.
+    pub(crate) has_died: bool,
+}
+
+impl AbsentHost {
+    pub(crate) fn state(&self) -> &'static str {
+        if self.has_died { "dead" } else { "stopped" }
+    }
+}
+
+/// The expected part of a host's drain, or a maintenance window with an end, which covers all hosts.
+#[derive(Clone, Debug)]
+pub struct HostExcuse {
+    pub(crate) host: Option<HostName>,
+    pub(crate) period: Period,
+}
+
+impl HostExcuse {
+    pub(crate) fn periods(all: &[Self], host: &HostName) -> Periods {
+        let own = all.iter().filter(|excuse| excuse.host.as_ref().is_none_or(|own| own == host));
+        own.map(|excuse| excuse.period.clone()).collect()
+    }
+}
+
+/// Every method is safe to repeat.
+#[async_trait]
+pub trait Members: Send + Sync {
+    /// Resets what is recorded about a daemon's host. Call it after the first heartbeat, so that the host is a member
+    /// throughout.
+    async fn join(&self, instance: InstanceId) -> Result<(), StoreError>;
+
+    /// Returns the absent hosts, ordered by name.
+    async fn absent_hosts(&self) -> Result<Vec<AbsentHost>, StoreError>;
+
+    /// Returns each absent host with each every-host job that was not removed from it.
+    async fn absent_copies(&self) -> Result<Vec<(HostName, String)>, StoreError>;
+
+    /// Like [`Self::absent_copies`], for the removed jobs that still have an open incident there.
+    async fn removed_copies(&self) -> Result<Vec<(HostName, String)>, StoreError>;
+
+    /// Removes from the absent hosts the jobs that `host` had, that are not among its new `jobs` and that no other live
+    /// host has. Call it before the new jobs are recorded.
+    async fn remove_absent_copies(&self, host: &HostName, jobs: &[&str]) -> Result<(), StoreError>;
+
+    /// Lets the host's current drain excuse it for `time` from now.
+    async fn expect_drain(&self, host: &HostName, time: Duration) -> Result<(), StoreError>;
+
+    /// Returns the excuses that are planned or in effect, or that ended in the last day.
+    async fn host_excuses(&self) -> Result<Vec<HostExcuse>, StoreError>;
+
+    /// Records why the host's daemon refuses its token file, or that it no longer does.
+    async fn set_token_error(&self, host: &HostName, error: Option<&str>) -> Result<(), StoreError>;
+
+    async fn token_errors(&self) -> Result<Vec<(HostName, String)>, StoreError>;
+}
+
+#[async_trait]
+impl<B: Backend> Members for B {
+    async fn join(&self, instance: InstanceId) -> Result<(), StoreError> {
+        self.write("record this host's start", JOIN).bind(instance).execute().await
+    }
+
+    async fn absent_hosts(&self) -> Result<Vec<AbsentHost>, StoreError> {
+        self.read("list the stopped hosts", ABSENT_HOSTS).map(absent_host).await
+    }
+
+    async fn absent_copies(&self) -> Result<Vec<(HostName, String)>, StoreError> {
+        let query = self.read("list the jobs of stopped hosts", ABSENT_COPIES);
+        query.map(|row| Ok((column(row, "target")?, column(row, "job")?))).await
+    }
+
+    async fn remove_absent_copies(&self, host: &HostName, jobs: &[&str]) -> Result<(), StoreError> {
+        self.write("remove jobs from stopped hosts", REMOVE_ABSENT_COPIES).bind(host).bind(jobs).execute().await
+    }
+
+    async fn removed_copies(&self) -> Result<Vec<(HostName, String)>, StoreError> {
+        let query = self.read("list the jobs of stopped hosts", REMOVED_COPIES);
+        query.map(|row| Ok((column(row, "target")?, column(row, "job")?))).await
+    }
+
+    async fn expect_drain(&self, host: &HostName, time: Duration) -> Result<(), StoreError> {
+        self.write("record the length of a drain", EXPECT_DRAIN).bind(host).bind(time).execute().await
+    }
+
+    async fn host_excuses(&self) -> Result<Vec<HostExcuse>, StoreError> {
+        self.read("list drains and maintenance windows", EXCUSES).map(excuse).await
+    }
+
+    async fn set_token_error(&self, host: &HostName, error: Option<&str>) -> Result<(), StoreError> {
+        self.write("record the state of the token file", SET_TOKEN_ERROR).bind(host).bind(error).execute().await
+    }
+
+    async fn token_errors(&self) -> Result<Vec<(HostName, String)>, StoreError> {
+        let query = self.read("list the refused token files", TOKEN_ERRORS);
+        query.map(|row| Ok((column(row, "host")?, column(row, "token_error")?))).await
+    }
+}
+
+/// Must precede each step of pruning. It marks the records of absent hosts as recent, which every release then keeps.
+pub(super) async fn keep_absent_hosts(backend: &impl Backend, retention: &Retention) -> Result<(), StoreError> {
+    const OPERATION: &str = "prune the history";
+    for sql in [MARK_DEAD, UNMARK_LIVE, REFRESH_HOST_JOBS] {
+        backend.write(OPERATION, sql).execute().await?;
+    }
+    let keep = retention.keep.max(retention.horizon).max(MIN_KEEP);
+    backend.write(OPERATION, REFRESH_WATERMARKS).bind(-millis(keep)).execute().await
+}
+
+fn absent_host(row: &impl Row) -> Result<AbsentHost, StoreError> {
+    Ok(AbsentHost {
+        name: column(row, "host")?,
+        since: column(row, "stopped_at")?,
+        labels: labels(row.text("labels")?),
+        has_died: column(row, "has_died")?,
+    })
+}
+
+fn excuse(row: &impl Row) -> Result<HostExcuse, StoreError> {
+    let period = row.time("starts_at")?..row.time("ends_at")?;
+    Ok(HostExcuse { host: column(row, "host")?, period })
+}
+
+/// Selects the absent hosts in `host_jobs`.
+pub(super) const IS_ABSENT: &str = "stopped_at IS NOT NULL AND NOT forgotten AND host NOT IN (SELECT name FROM hosts)";
+
+/// Part of the repair after a restore at `$1`, which deletes the daemons that are not live. Pruning unmarks the others.
+pub(super) const MARK_RESTORED: &str =
+    "UPDATE host_jobs SET stopped_at = $1, has_died = false WHERE host IN (SELECT name FROM hosts)";
+
+const JOIN: Sql = Sql::Same(
+    "UPDATE host_jobs SET stopped_at = NULL, has_died = false, token_error = NULL, labels = h.labels
+FROM hosts h WHERE h.instance = $1 AND h.name = host_jobs.host",
+);
+
+const ABSENT_HOSTS: Sql = Sql::Composed(|_| {
+    format!("SELECT host, stopped_at, labels, has_died FROM host_jobs WHERE {IS_ABSENT} ORDER BY host")
+});
+
+/// Selects the active watermarks `p` of absent hosts.
+fn is_absent_copy() -> String {
+    let is_active = watermark_is_active!("p");
+    format!("p.target <> '' AND {is_active} AND p.target IN (SELECT host FROM host_jobs WHERE {IS_ABSENT})")
+}
+
+const ABSENT_COPIES: Sql =
+    Sql::Composed(|_| format!("SELECT target, job FROM job_progress p WHERE {}", is_absent_copy()));
+
+const REMOVED_COPIES: Sql = Sql::Composed(|_| {
+    format!(
+        "SELECT p.target, p.job FROM incidents i JOIN job_progress p ON p.job = i.job AND p.target = i.target
+WHERE {} AND p.target IN (SELECT host FROM host_jobs WHERE {IS_ABSENT})",
+        watermark_is_retired!("p")
+    )
+});
+
+const REMOVE_ABSENT_COPIES: Sql = Sql::Composed(|dialect| {
+    let removed = dialect.pick(
+        "SELECT json_object_keys(jobs::json) FROM host_jobs WHERE host = $1 EXCEPT SELECT unnest($2::text[])",
+        "SELECT key FROM host_jobs, json_each(jobs) WHERE host = $1 EXCEPT SELECT value FROM json_each($2)",
+    );
+    format!(
+        "UPDATE job_progress AS p SET digest = {}, removed_at = cronlatch_now_v1()
+WHERE EXISTS (SELECT 1 FROM host_jobs WHERE {IS_ABSENT}) AND p.job IN ({removed}) AND {} AND NOT EXISTS (
+    SELECT 1 FROM hosts h JOIN job_definitions d ON d.instance = h.instance WHERE d.job = p.job AND h.name <> $1 AND {})",
+        retired_digest!(),
+        is_absent_copy(),
+        host_is_live!(dialect, "h")
+    )
+});
+
+const EXPECT_DRAIN: Sql = Sql::Composed(|dialect| {
+    let until = dialect.plus_millis("cronlatch_now_v1()", "$2");
+    format!("UPDATE host_drains SET expected_until = {until} WHERE host = $1 AND drained_to IS NULL")
+});
+
+const EXCUSES: Sql = Sql::Composed(|dialect| {
+    let (least, day_ago) = (dialect.least(), dialect.plus("(SELECT cronlatch_now_v1())", "-1 day"));
+    let expected = format!("coalesce(expected_until, {})", dialect.plus("drained_from", "1 hour"));
+    format!(
+        "SELECT host, drained_from AS starts_at, {least}({expected}, coalesce(drained_to, {expected})) AS ends_at
+FROM host_drains WHERE drained_to IS NULL OR drained_to > {day_ago}
+UNION ALL SELECT NULL, starts_at, ends_at FROM pause_windows WHERE job = '' AND ends_at > {day_ago}"
+    )
+});
+
+const SET_TOKEN_ERROR: Sql =
+    Sql::Same("UPDATE host_jobs SET token_error = $2 WHERE host = $1 AND token_error IS DISTINCT FROM $2");
+
+const TOKEN_ERRORS: Sql =
+    Sql::Same("SELECT host, token_error FROM host_jobs WHERE token_error IS NOT NULL ORDER BY host");
+
+/// Pruning deletes a dead daemon after a day. This comes an hour earlier, so that no row expires between the two.
+const MARK_DEAD: Sql = Sql::Composed(|dialect| {
+    format!(
+        "UPDATE host_jobs SET stopped_at = h.seen_at, has_died = true, labels = h.labels FROM hosts h
+WHERE h.name = host_jobs.host AND h.seen_at < {} AND (stopped_at IS NULL OR stopped_at < h.seen_at)
+  AND NOT EXISTS (SELECT 1 FROM hosts n WHERE n.name = h.name AND n.seen_at > h.seen_at)",
+        dialect.plus("cronlatch_now_v1()", "-23 hours")
+    )
+});
+
+/// A daemon of an earlier release does not join, nor does one that was only frozen.
+const UNMARK_LIVE: Sql = Sql::Same(
+    "UPDATE host_jobs SET stopped_at = NULL, has_died = false
+WHERE stopped_at < (SELECT max(h.seen_at) FROM hosts h WHERE h.name = host_jobs.host)",
+);
+
+const REFRESH_HOST_JOBS: Sql = Sql::Composed(|dialect| {
+    format!(
+        "UPDATE host_jobs SET seen_at = cronlatch_now_v1() WHERE stopped_at IS NOT NULL AND NOT forgotten AND seen_at < {}",
+        dialect.plus("cronlatch_now_v1()", "-1 day")
+    )
+});
+
+/// No run of a job is pruned until all of its watermarks have passed it, so these follow the start of the history, `$1`
+/// milliseconds from now.
+const REFRESH_WATERMARKS: Sql = Sql::Composed(|dialect| {
+    format!(
+        "UPDATE job_progress SET seen_at = cronlatch_now_v1(), caught_up_through = {}(caught_up_through, {})
+WHERE (job, target) IN (
+    SELECT job, target FROM job_progress p
+    WHERE p.target <> '' AND p.seen_at < {} AND {}
+      AND p.target IN (SELECT host FROM host_jobs WHERE stopped_at IS NOT NULL AND NOT forgotten) {})",
+        dialect.greatest(),
+        dialect.plus_millis("cronlatch_now_v1()", "$1"),
+        dialect.plus("(SELECT cronlatch_now_v1())", "-1 day"),
+        watermark_is_active!("p"),
+        dialect.pick("FOR UPDATE OF p SKIP LOCKED", "")
+    )
+});
