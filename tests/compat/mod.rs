@@ -9,6 +9,7 @@ mod fixture;
 mod host_state;
 mod interface;
 mod json;
+mod late_jobs;
 mod pending_operations;
 mod pending_work;
 mod record;

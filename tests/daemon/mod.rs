@@ -31,6 +31,7 @@ mod host_choice;
 mod job_pings;
 pub mod jobs;
 mod just_reloaded;
+mod late;
 mod leaks;
 mod lease;
 mod left_behind;

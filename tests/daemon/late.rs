@@ -1,0 +1,154 @@
+//! `late`, hung runs, and `overdue` for a stopped host. The simulator covers the limits that take hours.
+
+use std::fs;
+use std::time::Duration;
+
+use chrono::{SecondsFormat, TimeDelta, Utc};
+use rustix::process::Signal;
+
+use super::cluster_alerts::Hook;
+use crate::support::cli::run_cli;
+use crate::support::database::Database;
+use crate::support::fleet::Fleet;
+use crate::support::schedule::{EVERY_SECOND, NEVER, Schedule};
+use crate::support::wait::{WAIT_TIMEOUT, eventually, stays};
+
+macro_rules! on_both_databases {
+    ($($case:ident,)+) => {
+        mod postgres {
+            $(#[test]
+            #[ignore = "needs PostgreSQL"]
+            fn $case() {
+                super::$case(super::Fleet::new(), &super::Database::postgres());
+            })+
+        }
+        mod sqlite {
+            $(#[test]
+            fn $case() {
+                let fleet = super::Fleet::new();
+                let database = super::Database::sqlite_in(fleet.folder());
+                super::$case(fleet, &database);
+            })+
+        }
+    };
+}
+
+on_both_databases! {
+    a_job_behind_a_run_is_late_only_once_that_run_is_hung,
+    the_jobs_of_a_stopped_host_stay_watched,
+    only_an_operator_can_excuse_a_cancelled_run,
+}
+
+const NOTIFY: &str = "notify = ['hook']";
+const UNTIL_RELEASED: &str = "while [ -e hold ]; do sleep 0.2; done";
+
+fn status(fleet: &Fleet) -> String {
+    run_cli(&fleet.config_path("a"), &["status", "--check"]).stdout
+}
+
+/// Waits until a job that is due has been checked three more times.
+fn wait_for_checks(database: &Database, job: &str) {
+    let revision = || {
+        let watch = database.rows("start_watches").into_iter().find(|watch| watch["job"] == job)?;
+        watch["revision"].as_i64().filter(|_| !watch["due_at"].is_null())
+    };
+    eventually(format!("{job} is due"), WAIT_TIMEOUT, || revision().is_some());
+    let first = revision().unwrap();
+    eventually(format!("{job} is checked"), WAIT_TIMEOUT, || revision() >= Some(first + 3));
+}
+
+fn a_job_behind_a_run_is_late_only_once_that_run_is_hung(mut fleet: Fleet, database: &Database) {
+    let (hook, hold) = (Hook::new(), fleet.folder().join("hold"));
+    let schedule = Schedule::new(&fleet, database)
+        .job("backup", NEVER, UNTIL_RELEASED, &[NOTIFY, "lock = 'db'", "overlap = 'wait'"])
+        .job("report", EVERY_SECOND, "true", &[NOTIFY, "lock = 'db'", "alert_if_late = '2s'"])
+        .job("shortens-the-interval", NEVER, "true", &["expect_duration.max = '1s'"]);
+    fleet.start(&["a"], |host| hook.added_to(&schedule.on(host)));
+    fleet.wait_until_up();
+    fleet.trigger("a", "backup");
+    database.wait_for_run("backup", "it succeeds", |run| run.state == "succeeded");
+    fs::write(&hold, "").unwrap();
+    fleet.trigger("a", "backup");
+    database.wait_for_run("backup", "it runs", |run| run.state == "running");
+    wait_for_checks(database, "report");
+    assert_eq!(hook.events("job/report"), [""; 0]);
+
+    let earlier = (Utc::now() - TimeDelta::hours(2)).to_rfc3339_opts(SecondsFormat::Millis, true);
+    database.execute(&format!(
+        "UPDATE runs SET scheduled_at = '{earlier}', created_at = '{earlier}', started_at = '{earlier}'
+         WHERE job = 'backup' AND state = 'running'"
+    ));
+    let hung = hook.wait_for("too_long", "too_long/backup");
+    let late = hook.wait_for("late", "job/report");
+    let holder = format!("by run {} of backup on a", hung["id"].as_str().unwrap());
+    assert!(late["text"].as_str().unwrap().contains(&holder) && late["state"] == "late", "{late}");
+    let problems = status(&fleet);
+    assert!(problems.contains("Job report is late") && problems.contains("backup is running too long"), "{problems}");
+
+    fs::remove_file(hold).unwrap();
+    hook.wait_for("recovery", "job/report");
+    assert!(!status(&fleet).contains("is late"));
+    assert_eq!(hook.events("job/report"), ["late", "recovery"]);
+    assert_eq!(fleet["a"].log().events("job.late").len(), 1);
+}
+
+fn the_jobs_of_a_stopped_host_stay_watched(mut fleet: Fleet, database: &Database) {
+    let hook = Hook::new();
+    let keys = [NOTIFY, "hosts = ['b']", "start_deadline = '3s'", "failures_before_notice = 1000"];
+    let config = |host: &str| {
+        let every = [NOTIFY, "run_on = 'every'", "alert_if_no_success = '6s'"];
+        let shared = Schedule::new(&fleet, database).job("pinned", EVERY_SECOND, "true", &keys);
+        let shared = shared.job("backup", EVERY_SECOND, "true", &every);
+        hook.added_to(&if host == "b" { shared.job("own", EVERY_SECOND, "true", &keys) } else { shared }.on(host))
+    };
+    let [a, b] = ["a", "b"].map(config);
+    fleet.start(&["b", "a"], |host| if host == "a" { a.clone() } else { b.clone() });
+    fleet.wait_until_up();
+    let on_a = fleet.config_path("a");
+    let hosts = |action| assert_eq!(run_cli(&on_a, &["hosts", action, "b"]).code, 0);
+    hosts("drain");
+    fleet["b"].signal(Signal::TERM);
+    fleet["b"].wait_exit(WAIT_TIMEOUT);
+    wait_for_checks(database, "pinned");
+    let incidents = ["job/pinned", "job/own", "job/backup/b"];
+    assert_eq!(incidents.map(|incident| hook.events(incident).len()), [0; 3], "the drain is expected");
+
+    hosts("undrain");
+    let late = hook.wait_for("late", "job/pinned");
+    assert!(late["reason"].as_str().unwrap().contains("b has no running daemon"), "{late}");
+    hook.wait_for("late", "job/own");
+    assert_eq!(hook.wait_for("overdue", "job/backup/b")["told_by"], "a");
+    assert!(status(&fleet).contains("backup on b is overdue"));
+    fleet.launch("b");
+    for incident in incidents {
+        hook.wait_for("recovery", incident);
+    }
+}
+
+/// The two downstream runs end with the same state and reason.
+fn only_an_operator_can_excuse_a_cancelled_run(mut fleet: Fleet, database: &Database) {
+    let (hook, hold) = (Hook::new(), fleet.folder().join("hold"));
+    let keys = [NOTIFY, "after = ['dump']", "lock = 'db'", "alert_if_late = '2s'"];
+    let schedule = Schedule::new(&fleet, database)
+        .job("holder", NEVER, UNTIL_RELEASED, &["lock = 'db'"])
+        .job("dump", NEVER, "true", &[])
+        .bare("cancelled", "true", &keys)
+        .bare("dropped", "exit 1", &keys);
+    fs::write(&hold, "").unwrap();
+    fleet.start(&["a"], |host| hook.added_to(&schedule.on(host)));
+    fleet.wait_until_up();
+    fleet.trigger("a", "holder");
+    database.wait_for_run("holder", "it runs", |run| run.state == "running");
+    fleet.trigger("a", "dump");
+    let waiting = database.wait_for_run("cancelled", "it waits", |run| run.state == "waiting");
+    assert_eq!(run_cli(&fleet.config_path("a"), &["cancel", &waiting.id]).code, 0);
+    database.execute(
+        "UPDATE runs SET (state, reason, finished_at) = (SELECT state, reason, finished_at FROM runs WHERE job = 'cancelled')
+         WHERE job = 'dropped'",
+    );
+    fs::remove_file(hold).unwrap();
+    hook.wait_for("late", "job/dropped");
+    stays("the cancelled run is excused", Duration::from_secs(3), || hook.events("job/cancelled").is_empty());
+    fleet.trigger("a", "dump");
+    hook.wait_for("failure", "job/dropped");
+}
