@@ -18,8 +18,8 @@ use crate::store::rows::{Row, column};
 /// The excuses of one job and target.
 #[derive(Default)]
 pub(crate) struct Excuses {
-    /// The job and all jobs upstream of it.
-    chain: BTreeSet<String>,
+    /// The upstream jobs at any depth.
+    upstream: BTreeSet<String>,
     own_pauses: Vec<Period>,
     upstream_pauses: Vec<Period>,
     /// The schedules of the chain, each with the period in which it applied.
@@ -55,7 +55,7 @@ impl Excuses {
     /// Returns the time in which a drain kept the job, or a job upstream of it, from running.
     pub(crate) fn drains_of_chain(&self, subject: &Subject, hosts: &Availability) -> Periods {
         let drained = |job: &String| hosts.expected_drains(&Subject::new(job, &subject.target));
-        self.chain.iter().fold(Periods::default(), |all, job| all.union(&drained(job)))
+        self.upstream.iter().fold(drained(&subject.job), |all, job| all.union(&drained(job)))
     }
 
     fn add(&mut self, row: &impl Row) -> Result<(), StoreError> {
@@ -72,7 +72,7 @@ impl Excuses {
                 self.schedules.extend(schedule.map(|schedule| (schedule, period)));
             }
             _ => {
-                self.chain.insert(member.to_owned());
+                self.upstream.insert(member.to_owned());
             }
         }
         Ok(())
@@ -110,11 +110,11 @@ const EXCUSES: Sql = Sql::Composed(|dialect| {
 SELECT 'schedule' AS kind, s.* FROM schedules s WHERE schedule LIKE '%blackout%' OR schedule LIKE '%active%'
 UNION ALL
 SELECT 'pause', c.*, u.paused_from, u.paused_until, NULL
-FROM chain c JOIN pauses u ON u.job = c.member AND (u.paused_until IS NULL OR u.paused_until > c.since)
+FROM chain c CROSS JOIN pauses u WHERE u.job = c.member AND (u.paused_until IS NULL OR u.paused_until > c.since)
 UNION ALL
 SELECT 'pause', c.*, w.starts_at, w.ends_at, NULL FROM chain c JOIN pause_windows w ON w.job = c.member AND NOT w.is_applied
 UNION ALL
-SELECT 'member', c.*, NULL, NULL, NULL FROM chain c",
+SELECT 'upstream', c.*, NULL, NULL, NULL FROM chain c WHERE c.member <> c.job",
         subjects_table(dialect, 1)
     )
 });
