@@ -11,13 +11,16 @@ use super::check::{self, Violation};
 use super::host::Host;
 use super::operator::Operator;
 use super::runtime::{self, Time, now, sleep_until};
-use super::scenario::{Action, Halt, SECOND, Scenario, parse_time};
+use super::scenario::{Action, Halt, SECOND, Scenario, Step, parse_time};
 use super::trace::{NEVER, Period, State, Trace};
 use crate::run::test_support::RECEIVER;
 use crate::store::test_support::{Database, Link, LinkFault, PRUNING};
 use crate::store::{Location, OpenOptions, SharedStore};
 
 const INSPECTION_INTERVAL: Time = 17 * SECOND;
+
+/// In a long scenario, the interval grows so that the steps are inspected about this many times.
+const INSPECTIONS: Time = 40;
 
 /// How long owed work and records may take after the last fault. A full catch-up scan comes at least every 13 minutes.
 const SETTLE_LIMIT: Time = 25 * 60 * SECOND;
@@ -87,14 +90,18 @@ impl Cluster {
     }
 
     pub fn begin(&self, of: &str, state: State) -> usize {
+        self.begin_until(of, state, NEVER)
+    }
+
+    pub fn begin_until(&self, of: &str, state: State, to: Time) -> usize {
         let periods = &mut self.trace.lock().periods;
-        periods.push(Period { of: of.to_owned(), state, from: now(), to: NEVER });
+        periods.push(Period { of: of.to_owned(), state, from: now(), to });
         periods.len() - 1
     }
 
     pub fn end_all(&self, of: &str, matches: impl Fn(State) -> bool) {
         let periods = &mut self.trace.lock().periods;
-        periods.iter_mut().filter(|it| it.of == of && it.to == NEVER && matches(it.state)).for_each(|it| it.to = now());
+        periods.iter_mut().filter(|it| it.of == of && it.to > now() && matches(it.state)).for_each(|it| it.to = now());
     }
 
     /// Records a period that begins now, waits for its end, and returns its index.
@@ -105,8 +112,14 @@ impl Cluster {
         index
     }
 
+    /// Forgetting a host also ends its drain.
+    pub fn note_forgotten(&self, host: &str) {
+        self.end_all(host, |state| matches!(state, State::Drained | State::DrainExpected));
+        self.begin(host, State::Forgotten);
+    }
+
     pub fn is_in(&self, of: &str, state: State) -> bool {
-        self.trace.lock().periods.iter().any(|it| it.of == of && it.state == state && it.to == NEVER)
+        self.trace.lock().periods.iter().any(|it| it.of == of && it.state == state && it.to > now())
     }
 
     async fn run(self: Arc<Self>) {
@@ -155,25 +168,24 @@ impl Cluster {
 
     async fn act(self: Arc<Self>, action: Action, operator: Arc<Operator>) {
         match &action {
-            Action::Down { host, how, lasts } => {
-                self.named(Some(host)).iter().for_each(|host| host.halt(&self, *how, now() + lasts));
+            Action::Down { host, how, lasts } => self.take_down(host, *how, *lasts).await,
+            Action::Leave { host, how } => {
+                if self.hosts.iter().any(|other| other.name != *host && other.down_until() != NEVER) {
+                    self.named(Some(host)).iter().for_each(|host| host.halt(&self, *how, NEVER));
+                }
+            }
+            Action::Reboot { host, lasts, expect } => self.reboot(&operator, host, *lasts, *expect).await,
+            Action::DatabaseUpgrade { lasts, window } => self.upgrade_database(&operator, *lasts, *window).await,
+            Action::Hang { job, lasts } => {
+                self.begin_until(job, State::Hanging, now() + lasts);
                 sleep_until(now() + lasts).await;
             }
+            Action::Wait { lasts } => sleep_until(now() + lasts).await,
             Action::Upgrade { host } => {
                 self.named(Some(host)).iter().for_each(|host| host.upgrade());
                 self.period(host, State::Upgrading, 15 * SECOND).await;
             }
-            Action::Link { host, fault, lasts } => {
-                let hosts = self.named(host.as_deref());
-                let is_cut = matches!(fault, LinkFault::Refused | LinkFault::Silent);
-                let state = if is_cut { State::Cut } else { State::Degraded };
-                hosts.iter().for_each(|host| host.change_faults(|faults| faults.push(*fault)));
-                self.period(host.as_deref().unwrap_or_default(), state, *lasts).await;
-                let remove = |faults: &mut Vec<_>| {
-                    faults.remove(faults.iter().position(|it| it == fault).unwrap());
-                };
-                hosts.iter().for_each(|host| host.change_faults(remove));
-            }
+            Action::Link { host, fault, lasts } => self.break_link(host.as_deref(), *fault, *lasts).await,
             Action::ReceiverDown { lasts } => _ = self.period("", State::ReceiverDown, *lasts).await,
             Action::Edit { skew, .. } | Action::Slots { skew, .. } => {
                 let Some(version) = self.add_version(&action) else { return };
@@ -185,6 +197,23 @@ impl Cluster {
             Action::Forecast { lasts } => operator.forecast(&self.hosts[0].first_jobs(&self), *lasts).await,
             _ => operator.act(&action).await,
         }
+    }
+
+    pub async fn take_down(self: &Arc<Self>, host: &str, how: Halt, lasts: Time) {
+        self.named(Some(host)).iter().for_each(|host| host.halt(self, how, now() + lasts));
+        sleep_until(now() + lasts).await;
+    }
+
+    pub async fn break_link(&self, host: Option<&str>, fault: LinkFault, lasts: Time) {
+        let hosts = self.named(host);
+        let is_cut = matches!(fault, LinkFault::Refused | LinkFault::Silent);
+        let state = if is_cut { State::Cut } else { State::Degraded };
+        hosts.iter().for_each(|host| host.change_faults(|faults| faults.push(fault)));
+        self.period(host.unwrap_or_default(), state, lasts).await;
+        let remove = |faults: &mut Vec<_>| {
+            faults.remove(faults.iter().position(|it| *it == fault).unwrap());
+        };
+        hosts.iter().for_each(|host| host.change_faults(remove));
     }
 
     fn add_version(&self, action: &Action) -> Option<usize> {
@@ -221,10 +250,13 @@ impl Cluster {
 
 /// Runs `status` regularly, and copies the history before any of it is pruned.
 async fn observe(cluster: Arc<Cluster>, operator: Arc<Operator>) {
+    let end = |step: &Step| if let Action::Wait { lasts } = step.action { step.at + lasts } else { step.at };
+    let interval =
+        cluster.scenario.steps.iter().map(|step| end(step) / INSPECTIONS).fold(INSPECTION_INTERVAL, Time::max);
     loop {
         tokio::select! {
             () = PRUNING.notified() => operator.read_history().await,
-            () = sleep_until(cluster.first_start().max(now()) + INSPECTION_INTERVAL) => operator.inspect().await,
+            () = sleep_until(cluster.first_start().max(now()) + interval) => operator.inspect().await,
         }
     }
 }

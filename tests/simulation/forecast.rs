@@ -67,12 +67,12 @@ fn scenario(seed: u64) -> Scenario {
     let mut steps = Vec::from_iter(action.map(|action| Step { at: PAST - 20 * SECOND, action }));
     steps.push(Step { at: PAST, action: Action::Forecast { lasts: FUTURE } });
     let hosts = ["a", "b"].map(|host| (host.to_owned(), Keys::new())).into();
-    Scenario { seed, start: "2027-03-01T00:00:00Z".to_owned(), hosts, files, steps }
+    Scenario { seed, start: "2027-03-01T00:00:00Z".to_owned(), hosts, files, steps, alerts: None }
 }
 
 #[test]
 fn the_forecast_equals_what_the_daemons_do() {
-    let (template, seeds) = (Template::new(), Vec::from_iter(seeds_or(0..16, 0..400)));
+    let (template, seeds) = (Template::new(), seeds_or("0..16", "0..400"));
     let reports = in_parallel(&seeds, |seed| template.play(&scenario(*seed)));
     let failed = seeds.iter().zip(&reports).filter(|(_, report)| !report.violations.is_empty());
     let failed: String = failed.map(|(seed, it)| describe(&it.violations) + &scenario(*seed).to_text()).collect();

@@ -8,6 +8,7 @@ use std::path::Path;
 use fastrand::Rng;
 use serde_json::{Value, json};
 
+use super::alerting::{self, DEFAULT_LIMIT, SHORT_LIMIT};
 use super::runtime::Time;
 use super::scenario::{Action, Files, Halt, Job, Keys, SECOND, Scenario, Step, format_time, parse_time};
 use super::{host, overlay};
@@ -59,8 +60,18 @@ struct Generator<'a> {
     directory: &'a Path,
 }
 
-/// `directory` is for trying whether a configuration is valid.
+/// The millions of a seed select its family. `directory` is for trying whether a configuration is valid.
 pub fn scenario(seed: u64, directory: &Path) -> Scenario {
+    match seed / 1_000_000 {
+        1 => alerting::trouble(seed, SHORT_LIMIT, directory),
+        2 => alerting::planned_work(seed, SHORT_LIMIT, directory),
+        3 => alerting::trouble(seed, DEFAULT_LIMIT, directory),
+        4 => alerting::planned_work(seed, DEFAULT_LIMIT, directory),
+        _ => with_themes(seed, directory),
+    }
+}
+
+fn with_themes(seed: u64, directory: &Path) -> Scenario {
     let mut random = Rng::with_seed(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15));
     let count = random.usize(2..=4);
     let mut themes = random.choose_multiple(THEMES, count);
@@ -90,7 +101,7 @@ pub fn scenario(seed: u64, directory: &Path) -> Scenario {
         }
     }
     let files = generator.files.clone();
-    let scenario = Scenario { seed, start: format_time(start), hosts, files, steps: generator.steps() };
+    let scenario = Scenario { seed, start: format_time(start), hosts, files, steps: generator.steps(), alerts: None };
     overlay::apply(scenario, directory)
 }
 
@@ -373,7 +384,7 @@ impl Generator<'_> {
                 let lasts = if fault == LinkFault::Slow { lasts } else { lasts.min(25 * SECOND) };
                 Action::Link { host: self.percent(40).then_some(host), fault, lasts }
             }
-            (Placement, ..4) | (FullHosts, 1) => Action::Drain { host, lasts },
+            (Placement, ..4) | (FullHosts, 1) => Action::Drain { host, lasts, expect: None },
             (Reruns, ..3) => {
                 Action::Backfill { job, since: self.pick([60, 300]) * SECOND, is_cancelled: self.percent(30) }
             }
@@ -422,6 +433,6 @@ impl Generator<'_> {
     }
 }
 
-fn chosen<const N: usize>(groups: [(bool, Value); N]) -> Keys {
+pub fn chosen<const N: usize>(groups: [(bool, Value); N]) -> Keys {
     groups.into_iter().filter(|(is_chosen, _)| *is_chosen).flat_map(|(_, group)| keys(group)).collect()
 }

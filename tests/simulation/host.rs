@@ -13,9 +13,9 @@ use super::record::Record;
 use super::runtime::{Time, now, sleep_until};
 use super::scenario::{Files, Halt, Keys, SECOND};
 use super::script::script;
-use super::trace::State;
+use super::trace::{NEVER, State};
 use crate::config::{self, Drain, Settings};
-use crate::daemon::{ControlMessage, Daemon, DaemonExit, HandoverState, JobSet, Options};
+use crate::daemon::{ConfigValidity, ControlMessage, Daemon, DaemonExit, HandoverState, JobSet, Options};
 use crate::shim::test_support::Machine;
 use crate::shim::{Executable, InheritedState};
 use crate::store::test_support::{Link, LinkFault};
@@ -45,15 +45,23 @@ struct Process {
     link: Arc<Link>,
     control: mpsc::Sender<ControlMessage>,
     reloads: mpsc::Sender<Arc<JobSet>>,
+    validity: ConfigValidity,
     is_halting: bool,
 }
 
-/// Loads the files as a host with these `[daemon]` keys would. The error lists their problems.
+/// Loads the files as a host with these `[daemon]` keys would. The error lists their unintended problems.
 pub fn load(files: &Files, daemon: &Keys, directory: &std::path::Path) -> Result<(Settings, JobSet), String> {
     let path = directory.join("cronlatch.toml");
     fs::write(&path, files.to_toml(daemon)).unwrap();
+    let invalid = directory.join("jobs.d/invalid.toml");
+    fs::create_dir_all(directory.join("jobs.d")).unwrap();
+    if files.has_invalid_file() {
+        fs::write(&invalid, "[jobs").unwrap();
+    } else if invalid.exists() {
+        fs::remove_file(&invalid).unwrap();
+    }
     let loaded = config::load(&path);
-    if !loaded.problems.is_empty() {
+    if loaded.problems.iter().any(|problem| !problem.file.ends_with("invalid.toml")) {
         return Err(loaded.problems.iter().map(|problem| format!("{problem}\n")).collect());
     }
     Ok((loaded.settings.clone().unwrap(), JobSet::from_loaded(loaded)))
@@ -62,7 +70,7 @@ pub fn load(files: &Files, daemon: &Keys, directory: &std::path::Path) -> Result
 impl Host {
     pub fn new(name: &str, keys: &Keys, parent: &std::path::Path) -> Self {
         let (mut keys, directory) = (keys.clone(), parent.join(name));
-        keys.insert("host".to_owned(), name.into());
+        keys.entry("host".to_owned()).or_insert_with(|| name.into());
         fs::create_dir(&directory).unwrap();
         Self { name: name.to_owned(), keys, directory, state: Mutex::default() }
     }
@@ -80,20 +88,41 @@ impl Host {
         (settings, Arc::new(jobs))
     }
 
+    /// Tells the daemon whether its files are valid, as `cronlatch daemon` does, and returns that.
+    fn validate(&self, cluster: &Cluster, validity: &ConfigValidity, effect: &str) -> bool {
+        let version = self.state.lock().version;
+        let is_invalid = cluster.trace.lock().versions[version].1.has_invalid_file();
+        validity.set_problem(is_invalid.then(|| effect.to_owned()));
+        cluster.end_all(&self.name, |state| state == State::InvalidFile);
+        if is_invalid {
+            cluster.begin(&self.name, State::InvalidFile);
+        }
+        !is_invalid
+    }
+
     /// Keeps a daemon running, except while the host is to be down.
     pub async fn run(self: Arc<Self>, cluster: Arc<Cluster>) {
         cluster.begin(&self.name, State::Down);
         sleep_until(now() + fastrand::i64(0..SECOND)).await;
         loop {
             while now() < self.down_until() {
+                if self.down_until() == NEVER {
+                    return;
+                }
                 sleep_until(self.down_until()).await;
             }
-            cluster.end_all(&self.name, |state| state == State::Down);
+            cluster.end_all(&self.name, |state| matches!(state, State::Down | State::Stopped | State::Forgotten));
             let (author, name) = (cluster.clone(), self.name.clone());
             let machine = Machine::new(Box::new(move |request, caller| script(&author, &name, request, caller)));
             let mut handover = None;
             while let Some(next) = self.serve(&cluster, &machine, handover.take()).await {
                 handover = Some(next);
+            }
+            if cluster.is_in(&self.name, State::Stopping) {
+                cluster.begin(&self.name, State::Stopped);
+                if self.keys.contains_key("ephemeral") {
+                    cluster.note_forgotten(&self.name);
+                }
             }
             if !machine.daemon.is_cancelled() {
                 machine.power.cancel();
@@ -129,10 +158,13 @@ impl Host {
             }
             Some(handover) => Daemon::from_handover(options, store, jobs, executable, handover),
         };
+        let daemon = daemon.unwrap();
+        let validity = daemon.config_validity();
+        self.validate(cluster, &validity, "the jobs of invalid files do not run");
         let ((control, controls), (reloads, job_sets)) = (mpsc::channel(16), mpsc::channel(16));
         let (machine, own_link) = (machine.clone(), link.clone());
-        self.state.lock().daemon = Some(Process { machine, link, control, reloads, is_halting: false });
-        let exit = daemon.unwrap().run(controls, job_sets).await.unwrap();
+        self.state.lock().daemon = Some(Process { machine, link, control, reloads, validity, is_halting: false });
+        let exit = daemon.run(controls, job_sets).await.unwrap();
         // Tasks that outlive the daemon would have ended with its process.
         own_link.faults.lock().insert(0, LinkFault::Refused);
         let process = self.state.lock().daemon.take().unwrap();
@@ -210,9 +242,10 @@ impl Host {
     pub fn install(&self, cluster: &Cluster, version: usize) {
         let mut state = self.state.lock();
         state.version = state.version.max(version);
-        let reloads = state.daemon.as_ref().filter(|process| !process.is_halting).map(|it| it.reloads.clone());
+        let Some(process) = state.daemon.as_ref().filter(|process| !process.is_halting) else { return };
+        let (reloads, validity) = (process.reloads.clone(), process.validity.clone());
         drop(state);
-        if let Some(reloads) = reloads {
+        if self.validate(cluster, &validity, "a reload was refused") {
             reloads.try_send(self.load(cluster).1).ok();
         }
     }

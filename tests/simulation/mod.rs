@@ -1,14 +1,15 @@
 //! The simulator: real daemons and a real database in virtual time, with scripted jobs and a scripted webhook.
 //!
-//! `generate` and `overlay` turn a seed into a `scenario`. `cluster` plays it on `host`s, whose processes follow a
-//! `script`, with an `operator`, in a deterministic `runtime`, and records a `trace`. `check` compares the trace with
-//! the rules. `search` runs many scenarios and shortens those that fail. See "The simulator" in
-//! `docs/internals/testing.md`.
+//! `generate`, `overlay` and `alerting` turn a seed into a `scenario`. `cluster` plays it on `host`s, whose processes
+//! follow a `script`, with an `operator` and its `procedures`, in a deterministic `runtime`, and records a `trace`.
+//! `check` compares the trace with the rules. `search` runs many scenarios and shortens those that fail. See "The
+//! simulator" in `docs/internals/testing.md`.
 //!
 //! It is a module of the unit tests, because it needs the stand-ins in the `test_support` modules of `store`, `shim`
 //! and `run`.
 #![allow(clippy::print_stdout, reason = "tests report what they covered")]
 
+mod alerting;
 mod check;
 mod cluster;
 mod forecast;
@@ -16,6 +17,7 @@ mod generate;
 mod host;
 mod operator;
 mod overlay;
+mod procedures;
 mod record;
 mod runtime;
 mod scenario;
@@ -24,7 +26,6 @@ mod search;
 mod trace;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 use std::{env, fs};
@@ -32,21 +33,25 @@ use std::{env, fs};
 use scenario::Scenario;
 use search::{Template, in_parallel};
 
-/// `FIRST..END`, or one seed.
+/// Seeds and ranges `FIRST..END`, separated by commas.
 const SEEDS_VARIABLE: &str = "CRONLATCH_SIMULATION_SEEDS";
 
 /// The URL of a PostgreSQL server, with `{database}` in place of a name. The default is SQLite.
 const POSTGRES_VARIABLE: &str = "CRONLATCH_SIMULATION_POSTGRES";
 
-const CI_SEEDS: Range<u64> = 0..100;
-const LONG_SEEDS: Range<u64> = 0..5_000;
+/// One range for each family of [`generate::scenario`].
+const CI_SEEDS: &str = "0..100,1000000..1000010,2000000..2000006";
+const LONG_SEEDS: &str = "0..5000,1000000..1000600,2000000..2000300,3000000..3000020,4000000..4000010";
 
-fn seeds_or(in_ci: Range<u64>, when_long: Range<u64>) -> Range<u64> {
-    let Ok(seeds) = env::var(SEEDS_VARIABLE) else {
-        return if env::var_os("CRONLATCH_TEST_LONG").is_some() { when_long } else { in_ci };
+fn seeds_or(in_ci: &str, when_long: &str) -> Vec<u64> {
+    let default = if env::var_os("CRONLATCH_TEST_LONG").is_some() { when_long } else { in_ci };
+    let number =
+        |text: &str| -> u64 { text.parse().unwrap_or_else(|_| panic!("{SEEDS_VARIABLE}: {text:?} is not a seed")) };
+    let range = |text: &str| match text.split_once("..") {
+        Some((first, end)) => number(first)..number(end),
+        None => number(text)..number(text) + 1,
     };
-    let number = |text: &str| text.parse().unwrap_or_else(|_| panic!("{SEEDS_VARIABLE} must be SEED or FIRST..END"));
-    seeds.split_once("..").map_or_else(|| number(&seeds)..number(&seeds) + 1, |(first, end)| number(first)..number(end))
+    env::var(SEEDS_VARIABLE).as_deref().unwrap_or(default).split(',').flat_map(range).collect()
 }
 
 fn scenario_directory() -> PathBuf {
@@ -63,7 +68,7 @@ fn describe(violations: &[check::Violation]) -> String {
 
 #[test]
 fn random_scenarios_follow_the_rules() {
-    let (template, seeds, began) = (Template::new(), Vec::from_iter(seeds_or(CI_SEEDS, LONG_SEEDS)), Instant::now());
+    let (template, seeds, began) = (Template::new(), seeds_or(CI_SEEDS, LONG_SEEDS), Instant::now());
     let reports = in_parallel(&seeds, |seed| {
         let report = search::Report { timeline: String::new(), ..template.play(&template.generate(*seed)) };
         let mut rules = BTreeSet::new();

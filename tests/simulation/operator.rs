@@ -21,8 +21,10 @@ use crate::operator::backfill::Backfill;
 use crate::operator::forecast::read_situation;
 use crate::operator::health::{self, HealthInputs};
 use crate::operator::manual_run::{Repetition, RunRequest};
+use crate::operator::mute::{mute_job, unmute_job};
 use crate::operator::pause::Outcome::Done;
 use crate::operator::{ClusterStatus, cancel, held_locks, history, pause};
+use crate::store::outbox::Mute;
 use crate::store::{
     Attempt, Cancel, DrainRequest, Extensions, ForcedReleaseMode, MissedRow, PauseRequest, RunRow, SharedStore,
 };
@@ -69,15 +71,51 @@ impl Operator {
             Action::Window { job, delay, lasts, cut_after } => {
                 self.window(job.as_deref(), *delay, *lasts, *cut_after).await
             }
-            Action::Drain { host, lasts } if !self.cluster.is_in(host, State::Drained) => {
-                let request = DrainRequest { host: HostName::new(host).unwrap(), by: USER.to_owned(), reason: None };
-                self.store.drain(&request).await.unwrap();
-                self.cluster.period(host, State::Drained, *lasts).await;
-                self.store.undrain(&request.host).await.unwrap();
+            Action::Drain { host, lasts, expect } => {
+                self.while_drained(host, *expect, sleep_until(now() + lasts)).await
             }
+            Action::Forget { host } => self.forget(host).await,
+            Action::Mute { job, lasts, ends_by_itself } => self.mute(job, *lasts, *ends_by_itself).await,
             Action::Release { job } => self.release(&name(job)).await,
             Action::Clear { job } => self.clear(job).await,
             _ => {}
+        }
+    }
+
+    /// Does nothing if the host is already drained.
+    pub async fn while_drained(&self, host: &str, expect: Option<Time>, work: impl Future<Output = ()>) {
+        if self.cluster.is_in(host, State::Drained) {
+            return;
+        }
+        let request = DrainRequest { host: HostName::new(host).unwrap(), by: USER.to_owned(), reason: None };
+        self.store.drain(&request).await.unwrap();
+        if let Some(expect) = expect {
+            let expect = Duration::from_millis(expect.unsigned_abs());
+            Extensions::of(&self.store).members().expect_drain(&request.host, expect).await.unwrap();
+        }
+        self.cluster.begin(host, State::Drained);
+        self.cluster.begin_until(host, State::DrainExpected, now() + expect.unwrap_or(3_600 * SECOND));
+        work.await;
+        self.cluster.end_all(host, |state| matches!(state, State::Drained | State::DrainExpected));
+        self.store.undrain(&request.host).await.unwrap();
+    }
+
+    async fn forget(&self, host: &str) {
+        let health = Extensions::of(&self.store).health();
+        if self.cluster.is_in(host, State::Down) && health.forget_host(&HostName::new(host).unwrap()).await.unwrap() {
+            self.cluster.note_forgotten(host);
+        }
+    }
+
+    async fn mute(&self, job: &str, lasts: Time, ends_by_itself: bool) {
+        if self.cluster.is_in(job, State::Muted) || self.store.job(&name(job)).await.unwrap().is_none() {
+            return;
+        }
+        let until = date(now() + if ends_by_itself { lasts } else { 10 * lasts });
+        mute_job(&self.store, &Mute { job: job.to_owned(), until, by: USER.to_owned(), reason: None }).await.unwrap();
+        self.cluster.period(job, State::Muted, lasts).await;
+        if !ends_by_itself {
+            unmute_job(&self.store, &name(job)).await.unwrap();
         }
     }
 
@@ -204,9 +242,12 @@ impl Operator {
     async fn cancel(&self, job: &JobName) {
         let request = Cancel { by: USER.to_owned(), reason: None };
         if let Some(open) = self.store.open_starts().await.unwrap().iter().find(|open| open.job == job.as_str()) {
-            cancel::cancel_pending(&self.store, open, job, None, request).await.unwrap();
+            if cancel::cancel_pending(&self.store, open, job, None, request).await.unwrap().is_none() {
+                let run = self.store.run_of_start(job, open.at, open.request).await.unwrap();
+                self.cluster.trace.lock().cancelled.extend(run.map(|run| run.to_string()));
+            }
         } else if let Some(run) = history::open_runs(&self.store, Some(job)).await.unwrap().pop() {
-            self.store.request_cancel(run.run, &request).await.unwrap();
+            cancel::cancel_run(&self.store, run.run, &request).await.unwrap();
             self.cluster.trace.lock().cancelled.push(run.run.to_string());
         }
     }
@@ -233,7 +274,7 @@ impl Operator {
         self.resumes.lock().push((job.to_owned(), now()));
     }
 
-    async fn window(&self, job: Option<&str>, delay: Time, lasts: Time, cut_after: Option<Time>) {
+    pub async fn window(&self, job: Option<&str>, delay: Time, lasts: Time, cut_after: Option<Time>) {
         if !self.pausing.lock().insert(job.unwrap_or_default().to_owned()) {
             return;
         }
@@ -256,6 +297,10 @@ impl Operator {
             _ if now() >= from + lasts => {}
             Some(job) => self.resume(job).await,
             None => pause::end_window(&self.store).await.unwrap(),
+        }
+        if is_stored && job.is_none() && from <= now() {
+            let period = Period { of: String::new(), state: State::Maintenance, from, to: now().min(from + lasts) };
+            self.cluster.trace.lock().periods.push(period);
         }
         let is_paused = |name: &&String| is_stored && from <= now() && job.is_none_or(|job| job == *name);
         for job in self.cluster.scenario.files.jobs.keys().filter(is_paused) {

@@ -1,4 +1,4 @@
-//! Adds `on_stop`, provable crashes and the choice of hosts to some generated scenarios.
+//! Adds `on_stop`, provable crashes, the choice of hosts and a short `alert_if_late` to some generated scenarios.
 //!
 //! It has its own random numbers, so the rest of a seed's scenario does not depend on it.
 
@@ -34,6 +34,10 @@ pub fn apply(scenario: Scenario, directory: &Path) -> Scenario {
         jobs.iter().for_each(|job| overlay.host_choice(job));
     }
     overlay.vary_crashes();
+    for job in &jobs {
+        let limit = overlay.pick(["20s", "45s"]);
+        overlay.add_keys(job, 40, json!({ "alert_if_late": limit }));
+    }
     overlay.scenario
 }
 

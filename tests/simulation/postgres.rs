@@ -7,6 +7,9 @@ use crate::support::length::is_long;
 use crate::support::output::CommandOutput;
 use crate::support::postgres::{Cluster, Setup};
 
+const CI_SEEDS: &str = "0..4,1000000,2000000";
+const LONG_SEEDS: &str = "0..250,1000000..1000040,2000000..2000020,3000000..3000002,4000000";
+
 /// The binary that contains the simulator.
 pub fn unit_tests() -> PathBuf {
     std::env::var_os("CRONLATCH_TEST_UNIT_TESTS").expect("tests/run sets this variable").into()
@@ -30,7 +33,7 @@ fn assert_passes(test: &str) {
     // Shortening replays a scenario many times, which is slow here and delays the list of failed seeds.
     command.env("CRONLATCH_SIMULATION_NO_SHORTENING", "1");
     if std::env::var_os("CRONLATCH_SIMULATION_SEEDS").is_none() {
-        command.env("CRONLATCH_SIMULATION_SEEDS", if is_long() { "0..250" } else { "0..4" });
+        command.env("CRONLATCH_SIMULATION_SEEDS", if is_long() { LONG_SEEDS } else { CI_SEEDS });
     }
     let CommandOutput { code, stdout, stderr } = command.output().unwrap().into();
     assert!(code == 0 && stdout.contains("1 passed"), "{stdout}\n{stderr}");

@@ -21,10 +21,24 @@ pub struct Scenario {
     /// Decides the delays, the IDs and how each run behaves.
     pub seed: u64,
     pub start: String,
-    /// The `[daemon]` table of each host.
+    /// The `[daemon]` table of each host. A machine that sets `host` uses the name of another.
     pub hosts: BTreeMap<String, Keys>,
     pub files: Files,
     pub steps: Vec<Step>,
+    /// If set, the webhook must get these alerts and no others.
+    pub alerts: Option<Vec<ExpectedAlert>>,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ExpectedAlert {
+    pub event: String,
+    pub incident: String,
+    /// The earliest and latest arrival, in milliseconds since the start.
+    pub between: [Time; 2],
+    /// A part of its text.
+    #[serde(default)]
+    pub says: String,
 }
 
 /// The configuration that all hosts share.
@@ -33,6 +47,11 @@ pub struct Scenario {
 pub struct Files {
     #[serde(skip_serializing_if = "Keys::is_empty")]
     pub history: Keys,
+    /// Overrides the simulator's lease timing.
+    #[serde(skip_serializing_if = "Keys::is_empty")]
+    pub lock: Keys,
+    #[serde(skip_serializing_if = "Keys::is_empty")]
+    pub webhook: Keys,
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub slots: BTreeMap<String, u32>,
     pub jobs: BTreeMap<String, Job>,
@@ -41,6 +60,7 @@ pub struct Files {
 /// A job's keys. Those that start with `_` are not written to the file:
 ///
 /// - `_absent`: the job is not in the file.
+/// - `_invalid`: the job is in a file with an error. A reload is refused, and a daemon starts without the job.
 /// - `_takes`: the longest time that a run takes, in seconds. The default is 1.
 /// - `_is_fixed`: every run takes exactly that long.
 /// - `_fails`: the percentage of runs that fail.
@@ -103,6 +123,42 @@ pub enum Action {
     },
     Drain {
         host: String,
+        lasts: Time,
+        expect: Option<Time>,
+    },
+    /// Drains a host, waits for its runs, stops it for this long, and undrains it.
+    Reboot {
+        host: String,
+        lasts: Time,
+        expect: Option<Time>,
+    },
+    /// Opens a maintenance window, waits for all runs, and stops the database for `lasts`.
+    DatabaseUpgrade {
+        lasts: Time,
+        window: Time,
+    },
+    /// `cronlatch mute`, and `unmute` unless it ends by itself.
+    Mute {
+        job: String,
+        lasts: Time,
+        ends_by_itself: bool,
+    },
+    /// The host never returns. The last host ignores this.
+    Leave {
+        host: String,
+        how: Halt,
+    },
+    /// `cronlatch hosts forget`, if the host is down.
+    Forget {
+        host: String,
+    },
+    /// The runs that start in this time do not exit before its end, unless they are stopped.
+    Hang {
+        job: String,
+        lasts: Time,
+    },
+    /// Keeps the scenario going.
+    Wait {
         lasts: Time,
     },
     /// Force-releases the lock of the job's active run.
@@ -177,14 +233,18 @@ pub fn format_time(time: Time) -> String {
 impl Scenario {
     /// Returns JSON with one line for each job and step.
     pub fn to_text(&self) -> String {
-        let Self { seed, start, hosts, files: Files { history, slots, jobs }, steps } = self;
+        let Self { seed, start, hosts, files: Files { history, lock, webhook, slots, jobs }, steps, alerts } = self;
+        let tables =
+            [("history", json!(history)), ("lock", json!(lock)), ("webhook", json!(webhook)), ("slots", json!(slots))];
+        let tables = tables.iter().filter(|(_, table)| *table != json!({}));
+        let tables: String = tables.map(|(name, table)| format!("\"{name}\": {table}, ")).collect();
+        let alerts = alerts.as_ref().map(|alerts| format!(",\n \"alerts\": {}", json!(alerts))).unwrap_or_default();
         let jobs: Vec<_> = jobs.iter().map(|(name, job)| format!("\n  {}: {}", json!(name), json!(job))).collect();
         let steps: Vec<_> = steps.iter().map(|step| format!("\n  {}", serde_json::to_string(step).unwrap())).collect();
-        let (hosts, history, slots, jobs, steps) =
-            (json!(hosts), json!(history), json!(slots), jobs.join(","), steps.join(","));
+        let (hosts, jobs, steps) = (json!(hosts), jobs.join(","), steps.join(","));
         format!(
             "{{\"seed\": {seed}, \"start\": \"{start}\", \"hosts\": {hosts},\n \
-             \"files\": {{\"history\": {history}, \"slots\": {slots}, \"jobs\": {{{jobs}}}}},\n \"steps\": [{steps}]}}\n"
+             \"files\": {{{tables}\"jobs\": {{{jobs}}}}},\n \"steps\": [{steps}]{alerts}}}\n"
         )
     }
 
@@ -214,19 +274,30 @@ impl Files {
         Some(files)
     }
 
+    pub fn lease_timing(&self) -> Keys {
+        let defaults = [("ttl", "60s"), ("heartbeat", "15s"), ("kill_grace", "5s")];
+        defaults.into_iter().map(|(key, value)| (key.to_owned(), value.into())).chain(self.lock.clone()).collect()
+    }
+
+    pub fn has_invalid_file(&self) -> bool {
+        self.jobs.values().any(|job| job.has("_invalid"))
+    }
+
     /// Returns a host's configuration file. Each job passes its definition to its runs.
     pub fn to_toml(&self, daemon: &Keys) -> String {
         let mut text = format!(
-            "[database]\nurl = 'sqlite:///unused'\n[lock]\nttl = '60s'\nheartbeat = '15s'\nkill_grace = '5s'\n\
-             [notify.hook]\nurl = 'http://receiver.invalid/alerts'\n[daemon]\nnotify = ['hook']\n{}[history]\n{}\
+            "[database]\nurl = 'sqlite:///unused'\n[lock]\n{}\
+             [notify.hook]\nurl = 'http://receiver.invalid/alerts'\n{}[daemon]\nnotify = ['hook']\n{}[history]\n{}\
              [jobs.idle]\ncommand = ['job']\nschedule = []\n",
+            lines(&self.lease_timing()),
+            lines(&self.webhook),
             lines(daemon),
             lines(&self.history)
         );
         for (lock, slots) in &self.slots {
             writeln!(text, "[locks.{lock}]\nslots = {slots}").unwrap();
         }
-        for (name, job) in self.jobs.iter().filter(|(_, job)| !job.0.contains_key("_absent")) {
+        for (name, job) in self.jobs.iter().filter(|(_, job)| !job.has("_absent") && !job.has("_invalid")) {
             let (definition, keys) = (json!(json!(job).to_string()), lines(&job.0));
             writeln!(
                 text,

@@ -12,7 +12,7 @@ use fastrand::Rng;
 use super::cluster::Cluster;
 use super::runtime::{Time, now};
 use super::scenario::{SECOND, parse_time};
-use super::trace::{Execution, NEVER, OnStop, Trace};
+use super::trace::{Execution, NEVER, OnStop, State, Trace};
 use crate::shim::test_support::{Caller, OnExit, Script};
 use crate::shim::{Exit, SpawnRequest};
 
@@ -49,7 +49,9 @@ fn job(cluster: &Arc<Cluster>, execution: Execution) -> Script {
     let (job, mut trace) = (&execution.definition, cluster.trace.lock());
     let longest = if now() > trace.healed { SECOND } else { job.number("_takes", 1) * SECOND };
     let takes = random.i64(longest / 3..=longest);
-    let duration = millis(if job.has("_is_fixed") && now() <= trace.healed { longest } else { takes });
+    let takes = if job.has("_is_fixed") && now() <= trace.healed { longest } else { takes };
+    let hangs = trace.periods.iter().filter(|it| it.of == execution.job && it.state == State::Hanging);
+    let duration = millis(hangs.map(|hang| hang.to - now()).fold(takes, Time::max));
     let (fails, ignores_term) = (random.i64(0..100) < job.number("_fails", 0), job.has("_ignores_term"));
     let exit_code = i32::from(fails) * if job.has("no_retry_codes") { random.i32(1..=2) } else { 1 };
     let index = trace.executions.len();

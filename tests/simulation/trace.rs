@@ -56,12 +56,25 @@ pub enum State {
     Stopping,
     Upgrading,
     Down,
+    /// The host is down after a clean stop.
+    Stopped,
+    /// The host is down, and was forgotten by an operator or because it is ephemeral.
+    Forgotten,
+    /// The latest load of the host's files found an error.
+    InvalidFile,
     /// The host cannot reach the database.
     Cut,
     /// The link to the database is slow or loses replies.
     Degraded,
     Drained,
+    /// The part of a drain that `--expect` covers.
+    DrainExpected,
     Paused,
+    /// A maintenance window. Each job also has a period in which it is paused.
+    Maintenance,
+    Muted,
+    /// The job's new runs last until the end of this period.
+    Hanging,
     ReceiverDown,
     Suspended,
 }

@@ -1,25 +1,24 @@
 //! Rules 5, 6 and 8 for alerts: the webhook hears of each series of failures, each overdue job and each recovery.
 
-use std::collections::BTreeSet;
-
 use serde_json::Value;
 
 use super::Check;
+use super::lateness::Bound::{self, Certain, Possible};
+use super::lateness::Subject;
 use super::model::{GRACE, Model};
 use super::outcome::{Outcome, Verdict, latest};
+use super::receiver::job_incident;
+use super::spans::Spans;
 use crate::simulation::runtime::Time;
-use crate::simulation::scenario::{Job, SECOND, parse_time};
-use crate::simulation::trace::{State, clock};
+use crate::simulation::scenario::{SECOND, parse_time};
+use crate::simulation::trace::{NEVER, State, clock};
 
 pub const CHECKS: &[Check] = &[failures, false_alerts, recoveries, false_overdue, missing_overdue];
 
 /// Returns the first delivery of each alert about the job's state.
 fn alerts<'a>(model: &Model<'a>, job: &str, target: &str) -> Vec<(Time, &'a str, &'a Value)> {
-    let mut seen = BTreeSet::new();
-    let all = model.trace.alerts.iter().filter(|(_, it)| it["job"] == job && it["target"] == target);
-    let all = all.filter(|(_, it)| seen.insert(it["notification_id"].as_str()));
-    let all = all.map(|(time, alert)| (*time, alert["event"].as_str().unwrap(), alert));
-    all.filter(|(_, event, _)| ["failure", "overdue", "recovery"].contains(event)).collect()
+    let all = model.alerts().filter(|alert| alert.incident == job_incident(job, target));
+    all.map(|alert| (alert.received, alert.event, alert.fields)).collect()
 }
 
 /// Whether alerts are expected to arrive within seconds during this time.
@@ -27,6 +26,7 @@ fn is_prompt(model: &Model<'_>, job: &str, from: Time, to: Time) -> bool {
     to < model.now
         && model.is_calm(from - 30 * SECOND, to)
         && !model.was("", State::ReceiverDown, from - 300 * SECOND, to)
+        && !model.was(job, State::Muted, from - model.time_to_notice(), to)
         && model.stable(job, from - GRACE, to).is_some()
 }
 
@@ -39,6 +39,14 @@ fn decisive<'a>(outcomes: &[Outcome<'a>]) -> Vec<Outcome<'a>> {
     outcomes.iter().enumerate().filter_map(judge).collect()
 }
 
+/// Such a time alerts as `late` or `overdue` instead, if the job does not run again in time.
+fn is_missed_in_a_drain(subject: Subject<'_>, failure: &Outcome<'_>) -> bool {
+    let (model, Outcome { time, ended, run, .. }) = (subject.model, *failure);
+    model.trace.rows.get(run).is_none_or(|row| row.state == "missed")
+        && subject.drained(Possible).touches(time, ended)
+        && model.ever(subject.job, time, ended, |job| job.late_after() != NEVER || job.has("alert_if_no_success"))
+}
+
 /// Each series of failures that is long enough is reported, whatever happened to the hosts.
 fn failures(model: &Model<'_>) {
     for (job, target) in model.subjects() {
@@ -47,6 +55,7 @@ fn failures(model: &Model<'_>) {
         for series in outcomes.split_inclusive(|outcome| outcome.verdict == Verdict::Success) {
             let began = std::mem::replace(&mut since, series[series.len() - 1].ended);
             let mut failures: Vec<_> = series.iter().filter(|it| it.verdict == Verdict::Failure).collect();
+            failures.retain(|failure| !is_missed_in_a_drain(Subject { model, job, target }, failure));
             failures.dedup_by_key(|failure| failure.time);
             let Some(first) = failures.first() else { continue };
             let Some(definition) = model.stable(job, first.ended - GRACE, model.now) else { continue };
@@ -54,7 +63,8 @@ fn failures(model: &Model<'_>) {
             let Some(last) = failures.get(needed - 1) else { continue };
             let is_delivered = last.ended < model.now - 30 * SECOND
                 && !model.was("", State::ReceiverDown, model.now - 400 * SECOND, model.now);
-            let is_open = alerts.iter().rfind(|(time, event, _)| *time <= began + GRACE && *event != "overdue");
+            let is_open =
+                alerts.iter().rfind(|(time, event, _)| *time <= began + GRACE && !["overdue", "late"].contains(event));
             // In an outage, the success before this series may be recorded after its failures. An older success sends no
             // recovery, so the alert for the previous series stands for both.
             let may_be_merged = !model.is_calm(began, began + GRACE);
@@ -70,7 +80,12 @@ fn failures(model: &Model<'_>) {
                     let is_merged = may_be_merged && *time >= last.ended && row.is_some_and(|row| row.ended() < began);
                     *event == "failure" && *time >= began && (is_of_series || is_merged)
                 });
-            if is_delivered && !is_reported {
+            // A failure that ends during a mute is never sent. A forgotten host has no incidents.
+            let end = if series[series.len() - 1].verdict == Verdict::Success { since } else { model.now };
+            let is_withheld = model.was(job, State::Muted, end - model.time_to_notice(), end)
+                && model.during(job, &[State::Muted]).touches(last.ended - SECOND, last.ended + GRACE)
+                || model.was(target, State::Forgotten, first.ended, last.ended + GRACE);
+            if is_delivered && !is_reported && !is_withheld {
                 model.report("no_failure_alert", format!("no alert for {job}@{} {target}", clock(last.time)));
             }
         }
@@ -108,6 +123,7 @@ fn recoveries(model: &Model<'_>) {
         let (outcomes, alerts) = (decisive(&model.outcomes(job, target)), alerts(model, job, target));
         for (index, (received, event, alert)) in alerts.iter().enumerate().filter(|(_, alert)| alert.1 != "recovery") {
             let since = match alert["silent_since"].as_str() {
+                _ if *event == "late" => *received,
                 Some(since) => parse_time(since) + 1,
                 None => alert["finished_at"].as_str().map_or(*received, parse_time),
             };
@@ -135,22 +151,8 @@ fn recoveries(model: &Model<'_>) {
 }
 
 /// Returns how much of this time counts toward `alert_if_no_success`.
-fn counted_time(model: &Model<'_>, name: &str, from: Time, to: Time) -> Time {
-    let (mut jobs, mut excused) = (vec![name], Vec::new());
-    while let Some(name) = jobs.pop() {
-        let job: &Job = &model.files(from, to).next().unwrap().jobs[name];
-        let (first, last) = job.active_period();
-        excused.extend([(0, first), (last, to)].into_iter().chain(job.blackout()));
-        excused.extend(model.periods(name, State::Paused).map(|pause| (pause.from, pause.to)));
-        jobs.extend(job.list("after"));
-    }
-    excused.sort_unstable();
-    let (mut counted, mut cursor) = (0, from);
-    for (start, end) in excused.into_iter().chain([(to, to)]).filter(|(start, end)| start <= end) {
-        counted += (start.min(to) - cursor).max(0);
-        cursor = cursor.max(end);
-    }
-    counted
+fn counted_time(subject: Subject<'_>, excused: Bound, from: Time, to: Time) -> Time {
+    (Spans::between(from, to) - subject.excused(excused)).length()
 }
 
 fn are_all_stable(model: &Model<'_>, from: Time, to: Time) -> bool {
@@ -163,35 +165,36 @@ fn false_overdue(model: &Model<'_>) {
         let Some(limit) = model.stable(job, since, *time).and_then(|job| job.duration("alert_if_no_success")) else {
             continue;
         };
-        let counted = counted_time(model, job, since, *time);
+        let counted =
+            counted_time(Subject { model, job, target: alert["target"].as_str().unwrap() }, Certain, since, *time);
         if are_all_stable(model, since, *time) && counted < limit - SECOND {
             model.report("false_overdue", format!("{job} is overdue at {} after {} s", clock(*time), counted / SECOND));
         }
     }
 }
 
+/// This includes the copy of a host that has stopped. That of a dead host is left to `host_down`.
 fn missing_overdue(model: &Model<'_>) {
-    for (job, target) in model.subjects() {
+    for subject @ Subject { job, target, .. } in model.defined_subjects() {
         let successes = model.rows().filter(|row| row.job == job && row.target == target && row.state == "succeeded");
         let mut successes: Vec<_> = successes.map(|row| row.ended()).chain([model.now - SECOND]).collect();
         successes.sort_unstable();
         for (since, until) in successes.windows(2).map(|pair| (pair[0], pair[1])) {
+            let until = until.min(model.during(target, &[State::Forgotten]).next(since));
             let Some(definition) = model.stable(job, since, until) else { continue };
             let Some(limit) = definition.duration("alert_if_no_success") else { continue };
-            let from = until - 60 * SECOND;
-            let is_reported =
-                |(time, event, _): &(Time, &str, _)| *event == "overdue" && (since..=until).contains(time);
-            if from > since
-                && are_all_stable(model, since, until)
-                && definition.runs_everywhere() != target.is_empty()
-                && counted_time(model, job, since, from) > limit
-                && counted_time(model, job, from, until) == until - from
-                && is_prompt(model, job, from, until)
-                && !alerts(model, job, target).iter().any(is_reported)
-            {
+            let counted = Spans::between(since, until) - subject.excused(Possible);
+            let overdue = Spans::between(counted.reaches(limit), until) & counted & model.watched();
+            let dead = subject.left_to_host_down(Possible) - model.during(target, &[State::Stopped]);
+            let reportable = overdue - dead - model.during(job, &[State::Muted]);
+            let Some((from, _)) = reportable.first_longer_than(model.time_to_notice()) else { continue };
+            let is_reported = |(time, event, _): &(Time, &str, _)| {
+                *event == "overdue" && (since..=from + model.time_to_notice()).contains(time)
+            };
+            if subject.is_defined_by(definition) && !alerts(model, job, target).iter().any(is_reported) {
                 model.report(
                     "no_overdue_alert",
-                    format!("{job} {target} had no success from {} to {}", clock(since), clock(until)),
+                    format!("{job} {target} had no success from {} to {}", clock(since), clock(from)),
                 );
             }
         }

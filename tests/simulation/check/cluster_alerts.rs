@@ -1,8 +1,9 @@
 //! `[daemon] notify`: each long outage of a host's database link is reported, and each incident is real and ends.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use super::Check;
+use super::definition::HOUR;
 use super::model::Model;
 use crate::simulation::runtime::Time;
 use crate::simulation::scenario::SECOND;
@@ -18,20 +19,32 @@ const NOTICED_WITHIN: Time = 44 * SECOND;
 
 /// Returns the first delivery of each alert about the cluster, by incident.
 fn alerts<'a>(model: &Model<'a>) -> BTreeMap<&'a str, Vec<(Time, &'a str)>> {
-    let (mut seen, mut incidents) = (BTreeSet::new(), BTreeMap::<_, Vec<_>>::new());
-    for (time, alert) in model.trace.alerts.iter().filter(|(_, alert)| alert["job"].is_null()) {
-        if seen.insert(alert["notification_id"].as_str()) {
-            let event = alert["event"].as_str().unwrap();
-            incidents.entry(alert["incident"].as_str().unwrap()).or_default().push((*time, event));
-        }
+    let mut incidents = BTreeMap::<_, Vec<_>>::new();
+    for alert in model.alerts().filter(|alert| alert.fields["job"].is_null()) {
+        incidents.entry(alert.incident).or_default().push((alert.received, alert.event));
     }
     incidents
+}
+
+/// Whether an incident other than an outage had a cause by this time.
+fn has_cause(model: &Model<'_>, incident: &str, time: Time) -> bool {
+    let (kind, subject) = incident.split_once('/').unwrap_or((incident, ""));
+    match kind {
+        "config" => model.was(subject, State::InvalidFile, 0, time),
+        "duplicate_host" => model.scenario.hosts.values().any(|it| it.get("host").is_some_and(|name| name == subject)),
+        "on_stop_pending" => model.ever(subject, 0, time, |job| job.has("on_stop")),
+        "replaced" => model.ever(subject, 0, time - HOUR, |job| job.text("overlap") == "replace"),
+        "disagreement" => model.files(time - HOUR, time).count() > 1,
+        _ => false,
+    }
 }
 
 fn incidents(model: &Model<'_>) {
     for (incident, alerts) in alerts(model) {
         let Some((kind @ ("host" | "database"), host)) = incident.split_once('/') else {
-            model.report("false_cluster_alert", format!("{incident} at {}", clock(alerts[0].0)));
+            if !has_cause(model, incident, alerts[0].0) {
+                model.report("false_cluster_alert", format!("{incident} at {}", clock(alerts[0].0)));
+            }
             continue;
         };
         for (index, (time, event)) in alerts.iter().enumerate() {
@@ -59,7 +72,8 @@ fn outages(model: &Model<'_>) {
         for cut in model.periods(host, State::Cut).filter(|cut| cut.to.min(model.now) - cut.from > NOTICED_WITHIN) {
             let due = cut.from + NOTICED_WITHIN;
             let excuses = [State::Down, State::Stopping, State::Upgrading, State::Suspended, State::ReceiverDown];
-            let is_excused = excuses.into_iter().any(|state| model.was(host, state, cut.from - LONG, due));
+            let is_excused = excuses.into_iter().any(|state| model.was(host, state, cut.from - LONG, due))
+                || model.was(host, State::Maintenance, cut.from, due);
             let all = alerts.get(format!("database/{host}").as_str()).into_iter().flatten();
             let latest = all.take_while(|(time, _)| *time <= due).last();
             if !is_excused && latest.is_none_or(|(_, event)| *event != "database_down") {

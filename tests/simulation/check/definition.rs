@@ -3,13 +3,28 @@
 use serde_json::Value;
 
 use crate::simulation::runtime::Time;
-use crate::simulation::scenario::{Job, Keys, SECOND, parse_time};
+use crate::simulation::scenario::{Files, Job, Keys, SECOND, parse_time};
+use crate::simulation::trace::NEVER;
 
 pub const HOUR: Time = 3_600 * SECOND;
-pub const WEEK: Time = 7 * 24 * HOUR;
+pub const DAY: Time = 24 * HOUR;
+pub const WEEK: Time = 7 * DAY;
 
 /// When Berlin's clocks go back, so that the hour before and the hour after have the same local times.
 const FOLD: &str = "2027-10-31T01:00:00Z";
+
+pub fn parse_duration(value: &Value) -> Option<Time> {
+    Some(match value.as_str()? {
+        "never" => NEVER,
+        text => humantime::parse_duration(text).unwrap().as_millis().try_into().unwrap(),
+    })
+}
+
+impl Files {
+    pub fn heartbeat(&self) -> Time {
+        parse_duration(&self.lease_timing()["heartbeat"]).unwrap()
+    }
+}
 
 impl Job {
     pub fn has(&self, key: &str) -> bool {
@@ -29,7 +44,7 @@ impl Job {
     }
 
     pub fn duration(&self, key: &str) -> Option<Time> {
-        Some(humantime::parse_duration(self.0.get(key)?.as_str()?).unwrap().as_millis().try_into().unwrap())
+        parse_duration(self.0.get(key)?)
     }
 
     fn time(&self, key: &str) -> Option<Time> {
@@ -37,6 +52,11 @@ impl Job {
     }
 
     pub fn is_enabled(&self) -> bool {
+        self.is_wanted() && !self.has("_invalid")
+    }
+
+    /// Whether the user means the job to run.
+    pub fn is_wanted(&self) -> bool {
         !self.has("_absent") && self.0.get("enabled") != Some(&Value::Bool(false))
     }
 
@@ -62,6 +82,27 @@ impl Job {
 
     pub fn wait_for(&self) -> Time {
         self.duration("wait_for").unwrap_or(self.start_deadline())
+    }
+
+    /// The time from a splayed start until the job is late.
+    pub fn late_after(&self) -> Time {
+        let default =
+            if self.has("alert_if_no_success") { NEVER } else { HOUR + self.duration("wait_for").unwrap_or(0) };
+        self.duration("alert_if_late").unwrap_or(default)
+    }
+
+    pub fn longest_expected(&self) -> Option<Time> {
+        parse_duration(&self.0.get("expect_duration")?["max"])
+    }
+
+    pub fn reports_hung_runs(&self) -> bool {
+        self.0.get("expect_duration").and_then(Value::as_object).is_none_or(|bounds| !bounds.is_empty())
+    }
+
+    /// The delay doubles with each attempt, and has 25% of jitter.
+    pub fn longest_retry_delay(&self, attempt: u32) -> Time {
+        let delay = self.duration("retry_delay").unwrap_or(10 * SECOND) << (attempt - 2);
+        delay.min(self.duration("retry_max_delay").unwrap_or(NEVER)) * 5 / 4
     }
 
     pub fn on_stop_timeout(&self) -> Time {

@@ -1,19 +1,28 @@
-//! Compares a trace with `docs/internals/run-rules.md` and `docs/guarantees.md`. It imports nothing from the product.
+//! Compares a trace with `docs/internals/run-rules.md`, `docs/guarantees.md` and `docs/alerts.md`. It imports nothing
+//! from the product.
 //!
 //! While hosts disagree about a job, anything that one of its definitions allows is accepted, and only what all of them
 //! require is demanded. Rules that promise promptness are checked only where no fault explains a delay.
 
+mod absent_hosts;
 mod alerts;
 mod cluster_alerts;
 mod definition;
+mod excuses;
+mod expected;
 mod forecast;
 mod history;
 mod host_choice;
+mod incidents;
+mod lateness;
 mod model;
 mod outcome;
 mod progress;
+mod receiver;
 mod restarts;
 mod safety;
+mod silence;
+mod spans;
 mod stopping;
 mod waiting;
 
@@ -57,6 +66,10 @@ pub fn all(scenario: &Scenario, trace: &Trace, now: Time) -> Vec<Violation> {
         outcome::CHECKS,
         alerts::CHECKS,
         cluster_alerts::CHECKS,
+        silence::CHECKS,
+        absent_hosts::CHECKS,
+        incidents::CHECKS,
+        expected::CHECKS,
         forecast::CHECKS,
     ];
     apply(&checks, scenario, trace, now)

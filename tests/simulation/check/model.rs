@@ -4,12 +4,16 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 
 use super::Violation;
+use super::spans::Spans;
 use crate::simulation::runtime::Time;
-use crate::simulation::scenario::{Files, Job, SECOND, Scenario};
+use crate::simulation::scenario::{Action, Files, Job, SECOND, Scenario, Step};
 use crate::simulation::trace::{Execution, NEVER, Period, Request, Row, State, Trace, clock, short};
 
 /// How long a daemon may take to start, to reconnect or to notice a change.
 pub const GRACE: Time = 12 * SECOND;
+
+pub const FAULTS: &[State] =
+    &[State::Down, State::Stopping, State::Upgrading, State::Cut, State::Degraded, State::Suspended];
 
 pub struct Model<'a> {
     pub scenario: &'a Scenario,
@@ -85,7 +89,11 @@ impl<'a> Model<'a> {
             let loaded = trace.periods.iter().filter(|period| period.state == State::Loaded(index)).map(|it| it.to);
             let replaced = loaded.chain([trace.versions.get(index + 1).map_or(NEVER, |next| next.0)]).max().unwrap();
             let mut until = replaced;
-            while let Some(fault) = model.faults().find(|it| it.from <= until + GRACE && until < it.to) {
+            while let Some(fault) = model
+                .faults()
+                .filter(|it| !model.has_left(&it.of) || it.to != NEVER)
+                .find(|it| it.from <= until + GRACE && until < it.to)
+            {
                 until = fault.to;
             }
             model.versions.push((*written, until + if until == replaced { 2 * SECOND } else { GRACE }, files));
@@ -106,7 +114,17 @@ impl<'a> Model<'a> {
     }
 
     pub fn hosts(&self) -> impl Iterator<Item = &'a str> + use<'a> {
-        self.scenario.hosts.keys().map(String::as_str)
+        self.scenario.hosts.iter().filter(|(_, daemon)| !daemon.contains_key("host")).map(|(name, _)| name.as_str())
+    }
+
+    /// Whether the host has gone down for good.
+    pub fn has_left(&self, host: &str) -> bool {
+        let leaves = |step: &Step| matches!(&step.action, Action::Leave { host: name, .. } if name == host);
+        self.scenario.steps.iter().any(leaves) && self.was(host, State::Down, self.now, self.now)
+    }
+
+    pub fn remaining_hosts(&self) -> impl Iterator<Item = &'a str> {
+        self.hosts().filter(|host| !self.has_left(host))
     }
 
     pub fn jobs(&self) -> impl Iterator<Item = &'a str> + use<'a> {
@@ -143,6 +161,21 @@ impl<'a> Model<'a> {
         self.versions.iter().filter(move |(first, last, _)| *first <= to && from <= *last).map(|version| version.2)
     }
 
+    /// Returns each definition of the job, with the first and last time at which it may have had an effect.
+    pub fn definitions(&self, job: &str) -> impl Iterator<Item = (Time, Time, &'a Job)> {
+        self.versions.iter().map(move |(first, last, files)| (*first, *last, &files.jobs[job]))
+    }
+
+    /// Returns the job's scheduled times. Of weeks in which nothing happens, it returns only the first and last ones.
+    pub fn significant_times(&self, job: &Job, from: Time, to: Time) -> Vec<Time> {
+        const EDGE: usize = 500;
+        let mut times = job.times(from, to.min(self.now));
+        if times.len() > 2 * EDGE {
+            times.drain(EDGE..times.len() - EDGE);
+        }
+        times
+    }
+
     /// Whether each definition that the job had during this time is enabled and meets the condition.
     pub fn always(&self, job: &str, from: Time, to: Time, condition: impl Fn(&Job) -> bool) -> bool {
         self.files(from, to).map(|files| &files.jobs[job]).all(|job| job.is_enabled() && condition(job))
@@ -172,14 +205,17 @@ impl<'a> Model<'a> {
         self.trace.periods.iter().filter(move |it| it.state == state && (it.of == of || it.of.is_empty()))
     }
 
+    /// When the host or job was in one of these states.
+    pub fn during(&self, of: &str, states: &[State]) -> Spans {
+        states.iter().flat_map(|state| self.periods(of, *state)).map(|period| (period.from, period.to)).collect()
+    }
+
     pub fn was(&self, of: &str, state: State, from: Time, to: Time) -> bool {
         self.periods(of, state).any(|period| period.from <= to && from <= period.to)
     }
 
     fn faults(&self) -> impl Iterator<Item = &'a Period> + use<'a> {
-        let is_fault =
-            |it: &&Period| !matches!(it.state, State::Loaded(_) | State::Drained | State::Paused | State::ReceiverDown);
-        self.trace.periods.iter().filter(is_fault)
+        self.trace.periods.iter().filter(|period| FAULTS.contains(&period.state))
     }
 
     /// Whether the host's daemon ran without any fault during this time, and had recovered from the last one.

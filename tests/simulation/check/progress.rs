@@ -51,7 +51,7 @@ fn is_recorded_later(model: &Model<'_>, name: &str) -> bool {
         let is_followed =
             |from: Time| job.times(from, model.now.min(from + EDGE)).iter().any(|it| !job.is_blacked_out(*it));
         job.has("dst_fold") && job.blackout().is_some_and(|(from, _)| !is_followed(from))
-            || !model.hosts().any(|host| model.admits(job, host))
+            || !model.remaining_hosts().any(|host| model.admits(job, host))
     })
 }
 
@@ -112,9 +112,10 @@ fn targets<'a>(model: &Model<'a>, name: &str, job: &Job, time: Time) -> Vec<&'a 
         let is_forgotten = |host| {
             let mut absences = model.periods(host, State::Suspended).chain(model.periods(host, State::Down));
             absences.any(|it| it.to - it.from > keep.max(WEEK) && it.to >= time)
+                || model.was(host, State::Forgotten, time, model.now)
         };
         let is_eligible = |host| model.always(name, time, model.now, |job| model.admits(job, host));
-        return hosts.filter(|host| is_eligible(host) && !is_forgotten(host)).collect();
+        return hosts.filter(|host| is_eligible(host) && !is_forgotten(host) && !model.has_left(host)).collect();
     }
     Vec::from_iter(hosts.next().map(|_| ""))
 }
@@ -122,8 +123,8 @@ fn targets<'a>(model: &Model<'a>, name: &str, job: &Job, time: Time) -> Vec<&'a 
 fn requests(model: &Model<'_>) {
     for request in &model.trace.requests {
         let may_run = |job: &Job| match &request.host {
-            Some(host) => model.admits(job, host),
-            None => model.hosts().any(|host| model.admits(job, host)),
+            Some(host) => model.admits(job, host) && !model.has_left(host),
+            None => model.remaining_hosts().any(|host| model.admits(job, host)),
         };
         if model.always(&request.job, request.made, model.now, may_run)
             && !model.rows().any(|row| row.origin == request.id)
@@ -136,7 +137,8 @@ fn requests(model: &Model<'_>) {
 fn open_runs(model: &Model<'_>) {
     for row in model.rows().filter(|row| row.finished.is_none() && row.created <= model.trace.healed) {
         let has_host = |job: &Job| {
-            job.runs_everywhere() != row.target.is_empty() && model.hosts().any(|host| model.may_take(job, row, host))
+            job.runs_everywhere() != row.target.is_empty()
+                && model.remaining_hosts().any(|host| model.may_take(job, row, host))
         };
         if row.state != "waiting" || model.always(&row.job, model.now, model.now, has_host) {
             model.report("stuck", format!("{} has not ended", row.name()));

@@ -1,0 +1,85 @@
+//! The times that do not count toward a job's limits, and those in which it has no host.
+
+use super::lateness::Bound::{self, Certain, Possible};
+use super::lateness::Subject;
+use super::model::{GRACE, lock_of};
+use super::spans::Spans;
+use crate::simulation::scenario::Job;
+use crate::simulation::trace::{NEVER, Row, State};
+
+impl Subject<'_> {
+    /// When planned work covered the job.
+    pub fn excused(&self, bound: Bound) -> Spans {
+        let switched_off: Spans = self.chain().iter().map(|it| it.switched_off(bound)).collect();
+        switched_off | self.drained(bound)
+    }
+
+    fn switched_off(&self, bound: Bound) -> Spans {
+        let by_definition = self.select(bound, |job| {
+            let (first, last) = if job.is_wanted() { job.active_period() } else { (0, 0) };
+            [(0, first), (last, NEVER)].into_iter().chain(job.blackout()).collect()
+        });
+        by_definition | self.model.during(self.job, &[State::Paused])
+    }
+
+    fn eligible_hosts(&self, job: &Job) -> impl Iterator<Item = &str> {
+        let hosts = self.model.hosts().filter(|host| self.target.is_empty() || *host == self.target);
+        hosts.filter(move |host| self.model.admits(job, host))
+    }
+
+    /// When only hosts within the expected time of a drain could have run the job.
+    pub fn drained(&self, bound: Bound) -> Spans {
+        let expected = |host| self.model.during(host, &[State::DrainExpected]);
+        self.select(bound, |job| self.eligible_hosts(job).map(expected).collect()) & self.without_host(bound)
+    }
+
+    /// When the host's daemon counted as stopped or dead.
+    fn absent(&self, host: &str, bound: Bound) -> Spans {
+        let model = self.model;
+        match bound {
+            Certain => model.during(host, &[State::Down, State::Cut]).shifted(3 * model.heartbeat(), 0),
+            Possible => model.impaired(host).shifted(-model.heartbeat(), GRACE),
+        }
+    }
+
+    pub fn without_host(&self, bound: Bound) -> Spans {
+        let available = |host| Spans::always() - self.absent(host, bound) - self.model.during(host, &[State::Drained]);
+        self.select(bound, |job| match job.has("_invalid") {
+            true => Spans::always(),
+            false => Spans::always() - self.eligible_hosts(job).map(available).collect(),
+        })
+    }
+
+    /// `absent_hosts` checks that `host_down` replaces `late` for a host's own copy.
+    pub fn left_to_host_down(&self, bound: Bound) -> Spans {
+        if self.target.is_empty() { Spans::default() } else { self.absent(self.target, bound) }
+    }
+
+    /// When a run that was not hung held the job's lock.
+    pub fn lock_held(&self, bound: Bound) -> Spans {
+        self.select(bound, |job| {
+            let lock = match job.has_host_lock() {
+                true => format!("{}@{}", job.text("lock"), self.target),
+                false => job.text("lock").to_owned(),
+            };
+            let is_own = |row: &Row| row.job == self.job && (row.target == self.target || !job.has_host_lock());
+            let holders = self.model.rows().filter(|row| is_own(row) || lock_of(&row.lock) == lock);
+            holders.map(|row| self.held_by(row, bound)).collect()
+        })
+    }
+
+    /// A run holds its lock at least while its process runs, and at most from its claim to its recorded end.
+    fn held_by(&self, row: &Row, bound: Bound) -> Spans {
+        let model = self.model;
+        let claimed = Spans::between(row.claimed.unwrap_or(NEVER), row.ended());
+        let Some(process) = model.execution(row) else {
+            return if bound == Possible { claimed } else { Spans::default() };
+        };
+        let holder = Subject { model, job: &row.job, target: &row.target };
+        let not_hung = holder.select(bound, |job| Spans::between(0, model.hung_at(process, job)));
+        match bound {
+            Certain => claimed & not_hung & Spans::between(0, process.end),
+            Possible => claimed & not_hung,
+        }
+    }
+}
