@@ -5,7 +5,7 @@
 //! | [`postgres`], [`sqlite`] | short | A case of `tests/store` fails, so the mutated SQL is executed. |
 //! | [`rust`] | short | The mutated Rust code exists outside comments and tests. |
 //! | [`chaos`] | long | `cronlatch selftest --chaos`, or a process test, reports the broken guarantee. |
-//! | [`rules`] | long | A saved scenario of the simulator reports the broken rule for runs. |
+//! | [`rules`] | long | A saved scenario of the simulator reports the broken rule for runs, or the product alerts on dropped triggers. |
 //! | [`batches`] | long | The case for a guard of a batch statement fails without that guard. |
 //! | [`races`] | long | The racing store test reports the invariant that a missing lock breaks. |
 //!

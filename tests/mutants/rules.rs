@@ -4,6 +4,7 @@
 //! A rule names a scenario instead of a seed, because every change of the generator gives the seeds other meanings.
 #![allow(clippy::print_stdout, reason = "the tests report what detected each mutant")]
 
+mod dropped_triggers;
 mod shared;
 mod stores;
 
@@ -43,7 +44,9 @@ fn mutants() -> impl Iterator<Item = (&'static Rule, &'static Removal)> {
 }
 
 pub fn rust_mutants() -> impl Iterator<Item = &'static RustMutant> {
-    mutants().filter_map(|(_, removal)| if let Rust(mutant) = removal { Some(mutant) } else { None })
+    mutants()
+        .filter_map(|(_, removal)| if let Rust(mutant) = removal { Some(mutant) } else { None })
+        .chain(&dropped_triggers::MUTANTS)
 }
 
 impl Removal {
@@ -56,32 +59,38 @@ impl Removal {
     }
 }
 
-impl Rule {
-    fn file(&self) -> std::path::PathBuf {
-        root().join(format!("tests/simulation/scenarios/{}.json", self.scenario))
-    }
+fn scenario_file(name: &str) -> std::path::PathBuf {
+    root().join(format!("tests/simulation/scenarios/{name}.json"))
+}
 
-    /// Plays the scenario, and returns its violations as `NAME: TEXT`.
-    fn violations(&self, simulator: &Program, server: Option<&Cluster>) -> Vec<String> {
-        let mut command = simulator.command();
-        command.args(["--ignored", "--exact", "--nocapture", "simulation::replay"]);
-        command.env("CRONLATCH_SIMULATION_REPLAY", self.file());
-        if let Some(server) = server {
-            use_server(&mut command, server);
-        }
-        let CommandOutput { stdout, stderr, .. } = command.output().unwrap().into();
-        let violations = stdout.lines().filter_map(|line| line.strip_prefix("violation "));
-        let violations: Vec<_> = violations.map(str::to_owned).collect();
-        assert!(!violations.is_empty() || stdout.contains("1 passed"), "{}: {stdout}{stderr}", self.name);
-        violations
+/// Plays a saved scenario, and returns its events and violations.
+fn replay(scenario: &str, simulator: &Program, server: Option<&Cluster>) -> String {
+    let mut command = simulator.command();
+    command.args(["--ignored", "--exact", "--nocapture", "simulation::replay"]);
+    command.env("CRONLATCH_SIMULATION_REPLAY", scenario_file(scenario));
+    if let Some(server) = server {
+        use_server(&mut command, server);
     }
+    let CommandOutput { stdout, stderr, .. } = command.output().unwrap().into();
+    assert!(!violations(&stdout).is_empty() || stdout.contains("1 passed"), "{scenario}: {stdout}{stderr}");
+    stdout
+}
+
+/// Returns the violations of a replay as `NAME: TEXT`.
+fn violations(output: &str) -> Vec<String> {
+    output.lines().filter_map(|line| line.strip_prefix("violation ")).map(str::to_owned).collect()
 }
 
 fn assert_detected(simulator: &Path, server: Option<&Cluster>, is_selected: impl Fn(&Removal) -> bool) {
     let (original, mut survivors) = (Program::patched(simulator, &[]), Vec::new());
     for (rule, removal) in mutants().filter(|(_, removal)| is_selected(removal)) {
-        assert_eq!(rule.violations(&original, server), [""; 0], "{} fails without a mutant", rule.scenario);
-        let violations = rule.violations(&Program::patched(simulator, &removal.patches()), server);
+        assert_eq!(
+            violations(&replay(rule.scenario, &original, server)),
+            [""; 0],
+            "{} fails without a mutant",
+            rule.scenario
+        );
+        let violations = violations(&replay(rule.scenario, &Program::patched(simulator, &removal.patches()), server));
         match violations.iter().find(|line| line.starts_with(&format!("{}: ", rule.violation))) {
             Some(violation) => println!("{}: {violation}", rule.name),
             None => survivors.push(format!("{}: expected {}, got {violations:?}", rule.name, rule.violation)),
@@ -93,7 +102,7 @@ fn assert_detected(simulator: &Path, server: Option<&Cluster>, is_selected: impl
 #[test]
 #[ignore = "needs --long and Python"]
 fn each_rust_mutant_is_detected() {
-    assert_detected(&build_unit_tests(), None, |removal| matches!(removal, Rust(_)));
+    assert_detected(build_unit_tests(), None, |removal| matches!(removal, Rust(_)));
 }
 
 #[test]
@@ -121,7 +130,7 @@ fn each_sql_mutant_edits_one_statement() {
 #[test]
 fn each_rule_has_its_scenario_and_each_sqlite_mutant_has_a_twin() {
     for (rule, removal) in mutants() {
-        assert!(rule.file().exists(), "{}", rule.file().display());
+        assert!(scenario_file(rule.scenario).exists(), "{}", rule.scenario);
         let is_shared = matches!(removal, Rust(mutant) if !mutant.file.starts_with("src/store/sqlite/"));
         assert!(is_shared || matches!(rule.removals, [Rust(_) | Sqlite(_), Postgres(_)]), "{}", rule.name);
     }

@@ -86,8 +86,9 @@ fn build_program() -> PathBuf {
 }
 
 /// Builds the unit tests, and with them the simulator.
-pub fn build_unit_tests() -> PathBuf {
-    build(&["test", "--lib", "--no-run"])
+pub fn build_unit_tests() -> &'static Path {
+    static BINARY: OnceLock<PathBuf> = OnceLock::new();
+    BINARY.get_or_init(|| build(&["test", "--lib", "--no-run"]))
 }
 
 /// Runs cargo on a copy of the sources with all mutants, and returns the executable.
