@@ -45,6 +45,7 @@ fn a_mistake_in_a_webhook_is_one_problem_without_secrets() {
         ("", "7:9: notify.ops.url:", "This key is required."),
         ("uri = 'https://h/hunter2'", "8:1: notify.ops.uri:", "Did you mean `url`?"),
         ("url = 'h/hunter2'", "8:1: notify.ops.url:", "Invalid URL"),
+        ("url = 'https://h/hunter2'\nremind_every = '0s'", "9:1: notify.ops.remind_every:", "1s"),
         ("url = 'ftp://h/hunter2'", "8:1: notify.ops.url:", "not an HTTP or HTTPS URL"),
         ("url = 'https://h/a#hunter2'", "8:1: notify.ops.url:", "fragment"),
         ("url = 'https://h/a hunter2'", "8:1: notify.ops.url:", "contains a space"),

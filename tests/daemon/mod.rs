@@ -28,6 +28,7 @@ mod forced_release;
 mod full_disk;
 mod host_alerts;
 mod host_choice;
+mod incidents;
 mod job_pings;
 pub mod jobs;
 mod just_reloaded;

@@ -12,6 +12,7 @@ use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 on_both!(
     a_job_is_paused_and_resumed,
+    a_job_is_muted_and_unmuted,
     a_pause_is_planned_and_withdrawn,
     a_form_requests_one_run,
     a_forced_release_requires_and_records_a_reason
@@ -34,6 +35,15 @@ fn a_job_is_paused_and_resumed(stage: &Fixture) {
     assert!(by.ends_with("@web-1") && !by.starts_with("http"), "{by}");
     browser.act("/jobs/idle", "resume", &[]).has("Resumed job idle").lacks("data-state=\"paused\"");
     browser.read("/").lacks("data-paused=");
+}
+
+fn a_job_is_muted_and_unmuted(stage: &Fixture) {
+    let mut browser = Browser::new(&stage.door);
+    browser.act("/jobs/idle", "mute", &[("duration", "soon")]).has("note refused").has("expected a duration");
+    let muted = browser.act("/jobs/idle", "mute", &[("duration", "2h"), ("reason", "<new> disks")]);
+    muted.has("Muted job idle until").has("&lt;new&gt; disks");
+    browser.read("/").has("data-state=\"muted\"");
+    browser.act("/jobs/idle", "unmute", &[]).has("Unmuted job idle").lacks("data-state=\"muted\"");
 }
 
 fn a_pause_is_planned_and_withdrawn(stage: &Fixture) {

@@ -128,6 +128,11 @@ fn a_script_triggers_follows_reruns_and_cancels_runs() {
     let cancel = format!("runs/{}/cancel", later["request"].as_str().unwrap());
     assert_eq!(expect(200, &post(door, &cancel, json!({})))["state"], "cancelled");
 
+    let muted = expect(200, &post(door, "jobs/long/mute", json!({"for": "2h", "reason": "known"})));
+    assert_eq!((&muted["muted"], &muted["muted_reason"]), (&json!(true), &json!("known")));
+    assert!(run_cli(&config, &["jobs"]).stdout.contains(", muted"));
+    assert_eq!(expect(200, &post(door, "jobs/long/unmute", json!({})))["muted"], false);
+
     let paused = expect(200, &post(door, "jobs/long/pause", json!({"reason": "new disks"})));
     assert_eq!((&paused["paused_reason"], &paused["next_at"]), (&json!("new disks"), &Value::Null));
     assert!(post(door, "jobs/long/trigger", json!({})).problem(409).contains("\"even_if_paused\": true"));
@@ -174,6 +179,11 @@ fn errors_name_the_field_and_pages_on_other_sites_cannot_act() {
     for (path, body, status, expected) in [
         ("jobs/lnog/trigger", json!({}), 404, "lnog"),
         ("jobs/lnog/pause", json!({}), 404, "lnog"),
+        ("jobs/lnog/mute", json!({"for": "1h"}), 404, "lnog"),
+        ("jobs/lnog/unmute", json!({}), 404, "lnog"),
+        ("jobs/long/mute", json!({}), 422, "`for`"),
+        ("jobs/long/mute", json!({"for": "0s"}), 422, "`for`"),
+        ("jobs/long/mute", json!({"for": "9000y"}), 422, "`for`"),
         ("jobs/lnog/resume", json!({}), 404, "lnog"),
         ("jobs/long/trigger?host=web-1", json!({}), 422, "`host`"),
         ("jobs/long/trigger", json!({"params": {}}), 422, "`params`"),

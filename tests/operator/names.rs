@@ -22,6 +22,8 @@ fn unknown_names_are_refused(database: &Database, fleet: &mut Fleet) {
         ["trigger", "tik"].as_slice(),
         &["pause", "tik"],
         &["resume", "tik"],
+        &["mute", "tik", "--for", "1h"],
+        &["unmute", "tik"],
         &["cancel", "tik"],
         &["runs", "tik"],
         &["runs", "show", "tik"],

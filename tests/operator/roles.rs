@@ -32,12 +32,14 @@ const READ_COMMANDS: [&[&str]; 12] = [
 ];
 
 /// Commands to run as the daemon role. The order matters: each depends on the state left by the previous one.
-const DAEMON_COMMANDS: [&[&str]; 13] = [
+const DAEMON_COMMANDS: [&[&str]; 15] = [
     &["trigger", "by-hand", "--wait"],
     &["trigger", "by-hand", "--at", "24h"],
     &["rerun", "by-hand", "--wait"],
     &["pause", "works", "--reason", "a test"],
     &["resume", "works"],
+    &["mute", "works", "--for", "1h"],
+    &["unmute", "works"],
     &["hosts", "drain", "a"],
     &["hosts", "undrain", "a"],
     &["run", "by-hand"],

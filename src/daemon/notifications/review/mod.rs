@@ -7,6 +7,8 @@
 mod ending;
 mod message;
 mod step;
+#[cfg(test)]
+mod tests;
 
 use std::time::Duration;
 
