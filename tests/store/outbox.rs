@@ -17,6 +17,7 @@ on_both_databases!(
     a_row_written_while_the_clock_was_ahead_is_due,
     late_and_abandoned_rows_are_reported_and_can_be_discarded,
     a_subscription_lasts_as_long_as_its_definition,
+    a_mute_covers_the_cluster_incidents_about_its_job,
 );
 
 async fn subscribed_host(db: &TestDb) -> Host {
@@ -163,4 +164,14 @@ async fn a_subscription_lasts_as_long_as_its_definition(db: &TestDb) {
     assert_eq!(after_pruning().await, 1, "the run may have the old definition");
     host.store.finish(&run, &success(), &[]).await.unwrap();
     assert_eq!(after_pruning().await, 0);
+}
+
+async fn a_mute_covers_the_cluster_incidents_about_its_job(db: &TestDb) {
+    let host = subscribed_host(db).await;
+    db.sql("UPDATE jobs SET muted_until = '2099-01-01T00:00:00.000Z'").await;
+    for (name, is_muted) in [("replaced/backup", true), ("on_stop_pending/backup", true), ("host/backup", false)] {
+        db.sql(&format!("INSERT INTO incidents (name, destination) VALUES ('{name}', 'notify.ops')")).await;
+        let rows = host.store.outbox().unwrap().incident_rows(Some(name)).await.unwrap();
+        assert_eq!(rows[0].is_muted, is_muted, "{name}");
+    }
 }

@@ -36,7 +36,7 @@ impl Message {
             }
             // Release 0.3.0 records only the names of its two incidents.
             None if row.event.is_empty() => {
-                let incident = row.name.strip_prefix("host/").map_or(Incident::LostCommits, Incident::Host);
+                let incident = Incident::parse(&row.name)?;
                 (incident.begins("run `cronlatch status` for details").payload, String::new())
             }
             None => return None,

@@ -159,7 +159,8 @@ WHERE {IS_UNCHANGED}"
 const SETTLE: Sql =
     Sql::Composed(|dialect| change_incident(dialect, &format!("DELETE FROM incidents WHERE {IS_UNCHANGED}")));
 
-/// An interrupted report is repeated soon after its lease has expired, if at all.
+/// An interrupted report is repeated soon after its lease has expired, if at all. Two of the cluster's incidents concern
+/// a job, whose mute or pause stops their reminders.
 fn rows_where(dialect: Dialect, condition: &str) -> String {
     let (clock, recently) = (dialect.clock(), dialect.plus("c.now", "-1 minute"));
     let is_paused = paused_now!("j", "c.now");
@@ -177,7 +178,10 @@ fn rows_where(dialect: Dialect, condition: &str) -> String {
             WHEN i.event = 'overdue' AND (s.job IS NULL OR s.watched_since > i.raised_at) THEN 'unwatched'
             ELSE 'over' END AS cause
 FROM {clock} CROSS JOIN incidents i
-LEFT JOIN jobs j ON j.name = i.job
+LEFT JOIN jobs j ON j.name = CASE
+    WHEN i.name LIKE 'replaced/%' THEN substr(i.name, length('replaced/') + 1)
+    WHEN i.name LIKE 'on_stop_pending/%' THEN substr(i.name, length('on_stop_pending/') + 1)
+    ELSE i.job END
 LEFT JOIN notices n ON n.job = i.job AND n.target = i.target
 LEFT JOIN silences s ON s.job = i.job AND s.target = i.target
 WHERE {condition}"
