@@ -18,6 +18,12 @@ use crate::support::wait::{WAIT_TIMEOUT, eventually, stays};
 
 const WATCHED: [&str; 2] = ["run_on = 'every'", "alert_if_no_success = '1d'"];
 
+/// No live host has this job, so none runs its `on_stop`.
+const OWED_CLEANUP: &str = r#"INSERT INTO cleanups VALUES (
+    '01a2b112-55d4-71db-ab16-c524445281ea', 'elsewhere', '', 'gone', 'lock', 'lock', 1, false, false,
+    '{"scheduled_at": "2026-01-01T00:00:00Z", "attempt": 1, "particulars": {"parameters": {}}}', 'lost', 0, NULL,
+    '2026-01-01T00:00:00.000Z', '2026-01-01T00:00:00.000Z')"#;
+
 #[track_caller]
 fn cli(fleet: &Fleet, arguments: &[&str]) -> String {
     let output = run_cli(&fleet.config_path("a"), arguments);
@@ -45,10 +51,13 @@ fn reload(fleet: &Fleet, host: &str, config: &str) {
     fleet[host].signal(Signal::HUP);
 }
 
+fn has_timer(database: &Database, incident: &str) -> bool {
+    database.rows("problem_timers").iter().any(|row| row["incident"] == incident)
+}
+
 #[track_caller]
 fn age(database: &Database, incident: &str, minutes: i64) {
-    let has_timer = || database.rows("problem_timers").iter().any(|row| row["incident"] == incident);
-    eventually(format!("{incident} is noticed"), WAIT_TIMEOUT, has_timer);
+    eventually(format!("{incident} is noticed"), WAIT_TIMEOUT, || has_timer(database, incident));
     let since = (Utc::now() - TimeDelta::minutes(minutes)).to_rfc3339_opts(SecondsFormat::Millis, true);
     database.execute(&format!("UPDATE problem_timers SET since = '{since}' WHERE incident = '{incident}'"));
 }
@@ -118,13 +127,19 @@ fn lasting_problems_are_reported_until_they_end(mut fleet: Fleet, database: &Dat
     fleet.start(&["twin"], |_| twin.clone());
     fleet.wait_until_up();
     fs::write(&tokens, "invalid\n").unwrap();
+    database.execute(OWED_CLEANUP);
     age(database, "disagreement", 61);
     age(database, "replaced/slow", 55);
     assert_eq!(hook.wait_for("problem", "duplicate_host/a")["host"], "a");
     assert_eq!(hook.wait_for("problem", "token_file/a")["reason"], "token_file");
+    hook.wait_for("problem", "on_stop_pending/elsewhere");
+    database.execute("DELETE FROM cleanups");
     let found = problems(&fleet).join(", ");
     assert!(found.contains("several daemons are named a") && found.contains("a refused its token file"), "{found}");
     assert!(hook.events("disagreement").is_empty() && hook.events("replaced/slow").is_empty());
+    cli(&fleet, &["mute", "slow", "--for", "1h"]);
+    eventually("the mute stops the timer", WAIT_TIMEOUT, || !has_timer(database, "replaced/slow"));
+    cli(&fleet, &["unmute", "slow"]);
     age(database, "replaced/slow", 61);
     reload(&fleet, "a", &config);
     hook.wait_for("problem", "disagreement");
@@ -138,7 +153,8 @@ fn lasting_problems_are_reported_until_they_end(mut fleet: Fleet, database: &Dat
     age(database, "endless_window", 24 * 60 + 1);
     hook.wait_for("problem", "endless_window");
     cli(&fleet, &["resume", "--window"]);
-    for incident in ["duplicate_host/a", "token_file/a", "disagreement", "endless_window"] {
+    for incident in ["duplicate_host/a", "token_file/a", "on_stop_pending/elsewhere", "disagreement", "endless_window"]
+    {
         hook.wait_for("problem_ended", incident);
         assert_eq!(hook.events(incident), ["problem", "problem_ended"], "{incident}");
     }
