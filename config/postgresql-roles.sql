@@ -56,7 +56,7 @@ TO cronlatch_daemon, cronlatch_reader;
 GRANT INSERT, UPDATE, DELETE ON
     cleanups, distributed_locks, holds, host_drains, host_jobs, hosts, incidents, job_policies, job_progress,
     lock_limits, lock_slots, lock_waiters, notices, notifications, pauses, requests, run_output_chunks, run_outputs, runs,
-    pause_windows, schedules_read, silences
+    pause_windows, schedules_read, silences, start_watches
 TO cronlatch_daemon;
 GRANT INSERT, UPDATE ON jobs TO cronlatch_daemon;
 GRANT INSERT, DELETE ON forced_releases, job_upstreams, outages, scheduled_jobs, sign_outs, subscriptions, trigger_ranges

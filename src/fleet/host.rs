@@ -113,6 +113,13 @@ pub struct HostRow {
 }
 
 impl HostRow {
+    /// Whether the daemon is of release 0.3.0 or earlier, which knows neither late jobs nor lasting problems.
+    pub(crate) fn predates_alert_rules(&self) -> bool {
+        ["0.1.", "0.2.", "0.3."].iter().any(|release| self.version.starts_with(release))
+    }
+}
+
+impl HostRow {
     /// Returns whether the daemon was alive at `at`, based on its start time and last heartbeat.
     pub fn was_alive_at(&self, at: DateTime<Utc>) -> bool {
         // If the last heartbeat is later than `at`, the negative difference becomes zero.

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use chrono::{DateTime, Utc};
 use serde::{Deserialize, Serialize};
@@ -25,6 +26,9 @@ pub struct JobOutline {
     pub(crate) watched_on_each_host: bool,
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) expect_duration: ExpectedDuration,
+    /// Set only if the job runs on every host.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) alert_if_no_success: Option<Duration>,
 }
 
 /// The outlines of a set of jobs, by job name.
@@ -37,6 +41,7 @@ impl JobOutline {
             placement: job.placement.clone(),
             watched_on_each_host: job.placement.run_on == RunOn::Every
                 && (job.has_alerts() || job.alert_if_no_success.is_some()),
+            alert_if_no_success: job.alert_if_no_success.filter(|_| job.placement.run_on == RunOn::Every),
             expect_duration: job.keys().expect_duration.unwrap_or_default(),
         }
     }

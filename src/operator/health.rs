@@ -215,11 +215,13 @@ pub(crate) fn problems(status: &ClusterStatus, inputs: &HealthInputs, now: DateT
     }
     of_jobs.extend(pauses::problems(inputs));
     of_jobs.extend(pauses::endless_window(inputs, pauses::FORGOTTEN_AFTER, now));
-    let idle = pauses::with_downstream(paused.clone(), inputs);
+    let disabled = inputs.dependencies.iter().map(|(_, job)| job.as_str()).filter(|job| definitions.is_disabled(job));
+    let idle = pauses::with_downstream(paused.iter().copied().chain(disabled).collect(), inputs);
     of_jobs.extend(hosts::problems(status, inputs, |job| idle.contains(job) || muted.contains(job), now));
     of_jobs.extend(notifications::problems(&inputs.undelivered, now));
-    of_jobs.retain(|problem| problem.finding.job.as_deref().is_none_or(|job| !muted.contains(job)));
-    with(cluster::problems(status, inputs.full_disk.as_deref(), now), of_jobs)
+    let mut all = with(cluster::problems(status, inputs.full_disk.as_deref(), now), of_jobs);
+    all.retain(|problem| problem.finding.job.as_deref().is_none_or(|job| !muted.contains(job)));
+    all
 }
 
 /// Returns the severity of the cluster and a headline for it.

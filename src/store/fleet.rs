@@ -102,9 +102,12 @@ impl<B: Backend> Hosts for B {
 
 /// Also deletes the crashed daemons that this one replaced, which would otherwise count as dead again.
 const LEAVE: Sql = Sql::Composed(|dialect| {
-    let stop = "UPDATE host_jobs
-SET stopped_at = cronlatch_now_v1(), seen_at = cronlatch_now_v1(), has_died = false, labels = h.labels
-FROM hosts h WHERE h.instance = $1 AND h.name = host_jobs.host";
+    let stop = format!(
+        "UPDATE host_jobs
+SET stopped_at = c.now, seen_at = c.now, has_died = false, labels = h.labels
+FROM {} CROSS JOIN hosts h WHERE h.instance = $1 AND h.name = host_jobs.host",
+        dialect.clock()
+    );
     let delete = "DELETE FROM hosts
 WHERE instance = $1 OR seen_at < (SELECT own.started_at FROM hosts own WHERE own.instance = $1 AND own.name = hosts.name)";
     dialect.pick(format!("WITH stopped AS ({stop}) {delete}"), format!("{stop}; {delete}"))

@@ -11,13 +11,15 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use chrono::{DateTime, Utc};
+use siphasher::sip::SipHasher13;
 
-use super::backend::{Backend, Sql};
+use super::backend::{Backend, Dialect, Sql};
 use super::fleet::labels;
 use super::rows::{Row, column, millis};
 use super::{Retention, StoreError};
 use crate::clock::{Period, Periods};
 use crate::fleet::{HostName, InstanceId, Label};
+use crate::job::outline::{HostJobs, JobOutlines};
 
 /// The shortest time for which pruning keeps a per-host watermark.
 const MIN_KEEP: Duration = Duration::from_secs(7 * 86_400);
@@ -61,15 +63,8 @@ pub trait Members: Send + Sync {
     /// Returns the absent hosts, ordered by name.
     async fn absent_hosts(&self) -> Result<Vec<AbsentHost>, StoreError>;
 
-    /// Returns each absent host with each every-host job that was not removed from it.
-    async fn absent_copies(&self) -> Result<Vec<(HostName, String)>, StoreError>;
-
-    /// Like [`Self::absent_copies`], for the removed jobs that still have an open incident there.
-    async fn removed_copies(&self) -> Result<Vec<(HostName, String)>, StoreError>;
-
-    /// Removes from the absent hosts the jobs that `host` had, that are not among its new `jobs` and that no other live
-    /// host has. Call it before the new jobs are recorded.
-    async fn remove_absent_copies(&self, host: &HostName, jobs: &[&str]) -> Result<(), StoreError>;
+    /// Replaces the recorded jobs of a host. Returns `false` if it has returned or its record has changed.
+    async fn edit_absent_host(&self, record: &HostJobs, jobs: &JobOutlines) -> Result<bool, StoreError>;
 
     /// Lets the host's current drain excuse it for `time` from now.
     async fn expect_drain(&self, host: &HostName, time: Duration) -> Result<(), StoreError>;
@@ -93,18 +88,12 @@ impl<B: Backend> Members for B {
         self.read("list the stopped hosts", ABSENT_HOSTS).map(absent_host).await
     }
 
-    async fn absent_copies(&self) -> Result<Vec<(HostName, String)>, StoreError> {
-        let query = self.read("list the jobs of stopped hosts", ABSENT_COPIES);
-        query.map(|row| Ok((column(row, "target")?, column(row, "job")?))).await
-    }
-
-    async fn remove_absent_copies(&self, host: &HostName, jobs: &[&str]) -> Result<(), StoreError> {
-        self.write("remove jobs from stopped hosts", REMOVE_ABSENT_COPIES).bind(host).bind(jobs).execute().await
-    }
-
-    async fn removed_copies(&self) -> Result<Vec<(HostName, String)>, StoreError> {
-        let query = self.read("list the jobs of stopped hosts", REMOVED_COPIES);
-        query.map(|row| Ok((column(row, "target")?, column(row, "job")?))).await
+    async fn edit_absent_host(&self, record: &HostJobs, jobs: &JobOutlines) -> Result<bool, StoreError> {
+        let jobs = serde_json::to_string(jobs).expect("outlines serialize to JSON");
+        // Rows with the same digest must have the same jobs.
+        let digest = format!("edited-{:016x}", SipHasher13::new().hash(jobs.as_bytes()));
+        let query = self.write("edit the jobs of a stopped host", EDIT_ABSENT_HOST).bind(&record.host);
+        query.bind(&record.schedule_digest).bind(digest).bind(jobs).has_row().await
     }
 
     async fn expect_drain(&self, host: &HostName, time: Duration) -> Result<(), StoreError> {
@@ -165,37 +154,21 @@ const ABSENT_HOSTS: Sql = Sql::Composed(|_| {
     format!("SELECT host, stopped_at, labels, has_died FROM host_jobs WHERE {IS_ABSENT} ORDER BY host")
 });
 
-/// Selects the active watermarks `p` of absent hosts.
-fn is_absent_copy() -> String {
-    let is_active = watermark_is_active!("p");
-    format!("p.target <> '' AND {is_active} AND p.target IN (SELECT host FROM host_jobs WHERE {IS_ABSENT})")
+/// A host that has just registered is about to send its first heartbeat.
+const EDIT_ABSENT_HOST: Sql = Sql::Composed(|dialect| {
+    format!(
+        "UPDATE host_jobs SET schedule_digest = $3, jobs = $4, complete_digest = CASE WHEN complete_digest = $2 THEN $3 END
+WHERE host = $1 AND schedule_digest = $2 AND {IS_ABSENT} AND (seen_at <= stopped_at OR seen_at < {})
+RETURNING host",
+        dialect.plus("cronlatch_now_v1()", "-1 minute")
+    )
+});
+
+/// The end of the time that a row of `host_drains` excuses.
+pub(super) fn drain_excuses_until(dialect: Dialect) -> String {
+    let expected = format!("coalesce(expected_until, {})", dialect.plus("drained_from", "1 hour"));
+    format!("{}({expected}, coalesce(drained_to, {expected}))", dialect.least())
 }
-
-const ABSENT_COPIES: Sql =
-    Sql::Composed(|_| format!("SELECT target, job FROM job_progress p WHERE {}", is_absent_copy()));
-
-const REMOVED_COPIES: Sql = Sql::Composed(|_| {
-    format!(
-        "SELECT p.target, p.job FROM incidents i JOIN job_progress p ON p.job = i.job AND p.target = i.target
-WHERE {} AND p.target IN (SELECT host FROM host_jobs WHERE {IS_ABSENT})",
-        watermark_is_retired!("p")
-    )
-});
-
-const REMOVE_ABSENT_COPIES: Sql = Sql::Composed(|dialect| {
-    let removed = dialect.pick(
-        "SELECT json_object_keys(jobs::json) FROM host_jobs WHERE host = $1 EXCEPT SELECT unnest($2::text[])",
-        "SELECT key FROM host_jobs, json_each(jobs) WHERE host = $1 EXCEPT SELECT value FROM json_each($2)",
-    );
-    format!(
-        "UPDATE job_progress AS p SET digest = {}, removed_at = cronlatch_now_v1()
-WHERE EXISTS (SELECT 1 FROM host_jobs WHERE {IS_ABSENT}) AND p.job IN ({removed}) AND {} AND NOT EXISTS (
-    SELECT 1 FROM hosts h JOIN job_definitions d ON d.instance = h.instance WHERE d.job = p.job AND h.name <> $1 AND {})",
-        retired_digest!(),
-        is_absent_copy(),
-        host_is_live!(dialect, "h")
-    )
-});
 
 const EXPECT_DRAIN: Sql = Sql::Composed(|dialect| {
     let until = dialect.plus_millis("cronlatch_now_v1()", "$2");
@@ -203,10 +176,9 @@ const EXPECT_DRAIN: Sql = Sql::Composed(|dialect| {
 });
 
 const EXCUSES: Sql = Sql::Composed(|dialect| {
-    let (least, day_ago) = (dialect.least(), dialect.plus("(SELECT cronlatch_now_v1())", "-1 day"));
-    let expected = format!("coalesce(expected_until, {})", dialect.plus("drained_from", "1 hour"));
+    let (ends_at, day_ago) = (drain_excuses_until(dialect), dialect.plus("(SELECT cronlatch_now_v1())", "-1 day"));
     format!(
-        "SELECT host, drained_from AS starts_at, {least}({expected}, coalesce(drained_to, {expected})) AS ends_at
+        "SELECT host, drained_from AS starts_at, {ends_at} AS ends_at
 FROM host_drains WHERE drained_to IS NULL OR drained_to > {day_ago}
 UNION ALL SELECT NULL, starts_at, ends_at FROM pause_windows WHERE job = '' AND ends_at > {day_ago}"
     )

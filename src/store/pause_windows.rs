@@ -159,13 +159,17 @@ const WINDOWS: Sql = open_windows!("(job = '' OR NOT is_shared)");
 
 const HOLDING: Sql = open_windows!("job = $1 AND is_shared AND starts_at <= cronlatch_now_v1()");
 
-/// The ended copy of a window that continues shows that its job was resumed.
-const PRUNE: Sql = Sql::Same(
-    "DELETE FROM pause_windows
-WHERE is_applied AND ends_at <= cronlatch_now_v1() AND NOT EXISTS (
+/// The ended copy of a window that continues shows that its job was resumed. An original stays for a day, in which it
+/// excuses the hosts that were down.
+const PRUNE: Sql = Sql::Composed(|dialect| {
+    format!(
+        "DELETE FROM pause_windows
+WHERE is_applied AND ends_at <= cronlatch_now_v1() AND (job <> '' OR ends_at < {}) AND NOT EXISTS (
     SELECT 1 FROM pause_windows o
     WHERE o.job = '' AND o.starts_at = pause_windows.starts_at AND (o.ends_at IS NULL OR o.ends_at > cronlatch_now_v1()))",
-);
+        dialect.plus("cronlatch_now_v1()", "-1 day")
+    )
+});
 
 #[rustfmt::skip]
 const PLAN: Sql = Sql::Same(concat!("

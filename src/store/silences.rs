@@ -41,7 +41,7 @@ pub struct Silence {
     /// The last success since watching began, if any.
     pub last_success: Option<DateTime<Utc>>,
     /// The length of the silence by the database's clock. It excludes pauses, blackouts and time outside the active
-    /// period, including those of upstream jobs. Expected drains are excluded once a job would otherwise be overdue.
+    /// period, including those of upstream jobs. Expected drains are excluded where they decide whether the job is overdue.
     pub quiet: Duration,
     /// Whether the job is paused now.
     pub is_paused: bool,
@@ -150,7 +150,8 @@ pub(super) async fn read(backend: &impl Backend, job: Option<&JobName>) -> Resul
     };
     // The drains are read only if they can change a verdict.
     let measured = measure(&Availability::default());
-    match measured.iter().filter(|silence| silence.is_overdue()).map(|silence| silence.since).min() {
+    let is_unconfirmed = |silence: &&Silence| silence.is_overdue() && silence.told_for != Some(silence.since);
+    match measured.iter().filter(is_unconfirmed).map(|silence| silence.since).min() {
         Some(since) => Ok(measure(&backend.drain_history(since).await?)),
         None => Ok(measured),
     }

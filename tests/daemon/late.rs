@@ -36,6 +36,7 @@ macro_rules! on_both_databases {
 on_both_databases! {
     a_job_behind_a_run_is_late_only_once_that_run_is_hung,
     the_jobs_of_a_stopped_host_stay_watched,
+    a_stopped_host_follows_a_deployment,
     only_an_operator_can_excuse_a_cancelled_run,
 }
 
@@ -123,6 +124,32 @@ fn the_jobs_of_a_stopped_host_stay_watched(mut fleet: Fleet, database: &Database
     for incident in incidents {
         hook.wait_for("recovery", incident);
     }
+}
+
+fn a_stopped_host_follows_a_deployment(mut fleet: Fleet, database: &Database) {
+    let hook = Hook::new();
+    let (every, watched) = ("run_on = 'every'", "alert_if_no_success = '1s'");
+    let before = Schedule::new(&fleet, database)
+        .job("removed", EVERY_SECOND, "false", &[NOTIFY])
+        .job("disabled", NEVER, "true", &[NOTIFY, every, watched])
+        .job("moved", NEVER, "true", &[NOTIFY, every, watched])
+        .job("unwatched", NEVER, "true", &[NOTIFY, every, watched]);
+    let after = Schedule::new(&fleet, database)
+        .job("disabled", NEVER, "true", &[NOTIFY, every, watched, "enabled = false"])
+        .bare("downstream", "true", &[NOTIFY, every, watched, "after = ['disabled']"])
+        .job("moved", NEVER, "true", &[NOTIFY, every, watched, "hosts = ['a']"])
+        .job("unwatched", NEVER, "true", &[NOTIFY, every]);
+    fleet.start(&["a", "b"], |host| hook.added_to(&before.on(host)));
+    let incidents = ["job/removed", "job/disabled/b", "job/moved/b", "job/unwatched/b"];
+    eventually("all incidents are open", WAIT_TIMEOUT, || incidents.iter().all(|it| !hook.events(it).is_empty()));
+    fleet.drain(WAIT_TIMEOUT);
+    fleet.start(&["a"], |host| hook.added_to(&after.on(host)));
+    for incident in incidents {
+        assert_eq!(hook.wait_for("recovery", incident)["reason"], incident.split('/').nth(1).unwrap());
+    }
+    assert!(status(&fleet).contains("moved on a is overdue"));
+    assert_eq!(run_cli(&fleet.config_path("a"), &["mute", "moved", "--for", "1h"]).code, 0);
+    stays("nothing else is overdue", Duration::from_millis(1_500), || !status(&fleet).contains("is overdue"));
 }
 
 /// The two downstream runs end with the same state and reason.

@@ -69,7 +69,15 @@ async fn stopped_and_dead_hosts_stay_until_they_are_forgotten(db: &TestDb) {
     for number in [100, 200] {
         db.freeze_clock(day(number)).await;
         store.prune(&keep(10)).await.unwrap();
-        assert_eq!(records.members().unwrap().absent_copies().await.unwrap().len(), 2);
+        assert_eq!(records.members().unwrap().absent_hosts().await.unwrap().len(), 2);
+        assert_eq!(
+            db.count(
+                "job_progress",
+                "target IN (SELECT host FROM host_jobs WHERE stopped_at IS NOT NULL AND NOT forgotten)"
+            )
+            .await,
+            2
+        );
         assert_eq!(db.sql("SELECT host FROM host_jobs WHERE has_died").await, ["dies"]);
         let watermark = store.progress(&queries).await.unwrap()[0].caught_up_through;
         assert_eq!(watermark, day(number - 10), "it must not keep the job's old runs from being pruned");

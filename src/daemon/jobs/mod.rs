@@ -3,6 +3,7 @@
 //! A `job_set` is one reading of the configuration. The `registry` holds the current one, and `registration` applies
 //! reloads and records the jobs in the database. `time_zones` keeps their schedules on the cluster's rules.
 
+mod absent_hosts;
 mod definition_history;
 mod job_set;
 mod registration;

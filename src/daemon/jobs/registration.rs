@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use tokio::sync::mpsc;
 
+use super::absent_hosts::Deployment;
 use super::job_set::JobSet;
 use super::registry::JobRegistry;
 use super::time_zones::ZoneRules;
@@ -59,20 +60,34 @@ impl Registrar {
         extensions.queues().set_limits(*instance, &new.settings.lock_slots).await?;
         subscribe(extensions.outbox(), new).await?;
         record_passed_times(extensions.alerts(), new, host, self.ctx.clock.now(), known_for).await?;
-        // A job that is missing because of an invalid file was not removed.
-        if new.complete_digest().is_some() {
-            let names = Vec::from_iter(new.names().map(JobName::as_str));
-            extensions.members().remove_absent_copies(&host.name, &names).await?;
-        }
-        let outlines = new.names().filter_map(|name| Some((name.to_string(), JobOutline::of(new.find_typed(name)?))));
-        extensions.health().set_host_jobs(&host.name, &new.digest, &outlines.collect()).await?;
-        extensions.outbox().set_complete_digest(&host.name, new.complete_digest()).await?;
+        self.record_outlines(new).await?;
         self.db.store.watch(&new.watched(host)).await?;
         extensions.watches().retire_watches().await?;
         register_watches(extensions.watches(), new, host, since, |_| true).await?;
         // The arguments above take megabytes for thousands of jobs.
         shim::trim_heap();
         Ok(())
+    }
+
+    async fn record_outlines(&self, jobs: &JobSet) -> Result<(), StoreError> {
+        let (extensions, host) = (self.db.extensions(), &self.ctx.host.name);
+        let outline = |name: &JobName| Some((name.to_string(), JobOutline::of(jobs.find_typed(name)?)));
+        let outlines = jobs.names().filter_map(outline).collect();
+        // A job that is missing because of an invalid file was not removed.
+        let deployment = match jobs.complete_digest() {
+            Some(_) => Deployment::read(&self.db.store, host, &outlines).await?,
+            None => None,
+        };
+        // It is applied first, because a repeated registration no longer finds the former jobs.
+        if let Some(deployment) = &deployment {
+            deployment.apply().await?;
+        }
+        extensions.health().set_host_jobs(host, &jobs.digest, &outlines).await?;
+        // Of several hosts that register at once, only the last one now sees that all agree.
+        if let Some(deployment) = &deployment {
+            deployment.apply().await?;
+        }
+        extensions.outbox().set_complete_digest(host, jobs.complete_digest()).await
     }
 
     /// Registers all jobs again, because the database was restored or has forgotten this daemon.

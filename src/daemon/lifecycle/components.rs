@@ -174,7 +174,7 @@ impl Components {
     /// Queues and delivers the alerts that go through the database, until dropped. Cancel safe.
     pub(super) async fn send_alerts(&self) -> Infallible {
         let (Self { ctx, db, jobs, outbox, .. }, notifier) = (self, &self.runner.notices);
-        let cluster = ClusterWatch { ctx, db, jobs, notifier };
+        let cluster = ClusterWatch { ctx, db, jobs, membership: &self.membership, notifier };
         let watchdog = Watchdog { ctx, db, jobs, membership: &self.membership, slots: &self.slots, notifier };
         let late = LateWatch { ctx, db, jobs, membership: &self.membership, notifier };
         tokio::join!(watchdog.run(), late.run(), cluster.run(), outbox.run());

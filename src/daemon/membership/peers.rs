@@ -57,8 +57,7 @@ impl Membership {
         };
         let mut view = self.view.lock();
         view.all_have_this_version = hosts.iter().all(|row| row.version == env!("CARGO_PKG_VERSION"));
-        let is_older = |row: &HostRow| ["0.1.", "0.2.", "0.3."].iter().any(|release| row.version.starts_with(release));
-        view.all_register_watches = !hosts.iter().any(is_older);
+        view.all_register_watches = !hosts.iter().any(HostRow::predates_alert_rules);
         view.live = hosts.iter().filter(|row| !row.draining).map(peer).collect();
     }
 
@@ -113,6 +112,13 @@ impl Membership {
     /// one that keeps restarting would never get to it. Two daemons can lead for a moment, so that must be harmless.
     pub(crate) fn is_leader(&self) -> bool {
         self.live().iter().map(|peer| peer.instance).min() == Some(self.ctx.instance)
+    }
+
+    /// Whether this daemon does the recurring work for all that have the jobs with this digest. That is the oldest of
+    /// them or, while versions differ, each one.
+    pub(crate) fn acts_for(&self, digest: &str) -> bool {
+        let is_older = |peer: &Peer| peer.schedule_digest == digest && peer.instance < self.ctx.instance;
+        !self.all_register_watches() || !self.live().iter().any(is_older)
     }
 
     /// A daemon of another version may not notify the others of waiting runs.

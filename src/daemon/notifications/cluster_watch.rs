@@ -12,6 +12,7 @@ use crate::clock::{BootInstant, human};
 use crate::daemon::context::Context;
 use crate::daemon::database::Database;
 use crate::daemon::jobs::JobRegistry;
+use crate::daemon::membership::Membership;
 use crate::events;
 use crate::fleet::HostRow;
 use crate::job::{AlertEvent, CLUSTER, Overlap};
@@ -35,6 +36,7 @@ pub(crate) struct ClusterWatch<'a> {
     pub ctx: &'a Context,
     pub db: &'a Database,
     pub jobs: &'a JobRegistry,
+    pub membership: &'a Membership,
     pub notifier: &'a Notifier,
 }
 
@@ -42,8 +44,10 @@ pub(crate) struct ClusterWatch<'a> {
 #[derive(Default)]
 struct Memory {
     surveyor: Surveyor,
-    /// The evidence on which all lasting problems have been alerted.
+    /// The evidence on which all lasting problems have been alerted, or left to another daemon.
     settled: Option<Evidence>,
+    /// When this daemon left a pending problem to an older one.
+    deferred_at: Option<BootInstant>,
     polled_at: Option<DateTime<Utc>>,
 }
 
@@ -113,7 +117,10 @@ impl ClusterWatch<'_> {
             (memory.surveyor, memory.settled) = Default::default();
             return Ok(Polled { has_changed, quiet_for });
         }
-        memory.settled.take_if(|settled| *settled != evidence);
+        let is_responsible = self.membership.acts_for(&jobs.digest);
+        // The older daemon may have other destinations, or none.
+        let has_waited = |at| is_responsible || BootInstant::now().since(at) > jobs.settings.alerts.after * 5;
+        memory.settled.take_if(|settled| *settled != evidence || memory.deferred_at.is_some_and(has_waited));
         // After an outage, a problem would seem to have ended until the other hosts have sent a heartbeat.
         let watched_for = watched_for.filter(|time| *time >= self.ctx.options.heartbeat);
         if let Some(watched_for) = watched_for
@@ -126,7 +133,8 @@ impl ClusterWatch<'_> {
             for alert in &decision.alerts {
                 has_changed |= self.record(alert, &open).await?;
             }
-            memory.settled = decision.is_settled.then_some(evidence);
+            memory.deferred_at = (!decision.is_settled && !is_responsible).then(BootInstant::now);
+            memory.settled = (decision.is_settled || !is_responsible).then_some(evidence);
         }
         Ok(Polled { has_changed, quiet_for: quiet_for.filter(|_| memory.settled.is_some() && !has_incident) })
     }

@@ -223,6 +223,8 @@ impl Deliveries {
                 let delay = if head.tries > 0 { delay.max(started_at.elapsed()) } else { delay };
                 write(|| outbox.postpone(head, delay, Some(&reason))).await
             }
+            // A closed row would keep the next check from being queued.
+            None if leased.payload == CHECK => write(|| outbox.delete(head)).await,
             None => {
                 events::notice_abandoned(&head.job, &head.destination.to_column(), head.tries + 1, &reason);
                 write(|| outbox.close(head, Some(&reason))).await

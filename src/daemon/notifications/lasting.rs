@@ -108,7 +108,8 @@ impl Check<'_> {
 
     fn decide(&self, survey: &Survey, timers: &BTreeMap<String, DateTime<Utc>>, excuses: &[HostExcuse]) -> Decision {
         let (existing, active) = (by_incident(&survey.existing), by_incident(&survey.active));
-        let is_mixed = survey.live.iter().any(lacks_problem_events);
+        // An older daemon would deliver `problem_ended` with the template for a problem, which pages.
+        let is_mixed = survey.live.iter().any(HostRow::predates_alert_rules);
         // No sign shows the success that ends a series of replaced runs, or an upgrade.
         let is_settled = !is_mixed && survey.existing.iter().all(|problem| problem.kind != Kind::Replaced);
         let mut decision = Decision { alerts: Vec::new(), is_settled };
@@ -152,9 +153,4 @@ fn end_of(incident: Incident<'_>, survey: &Survey) -> Option<ClusterAlert> {
         }
         _ => None,
     }
-}
-
-/// Such a daemon would deliver `problem_ended` with the template for a problem, which pages instead of resolving.
-fn lacks_problem_events(daemon: &HostRow) -> bool {
-    ["0.1.", "0.2.", "0.3."].iter().any(|release| daemon.version.starts_with(release))
 }

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use chrono::Utc;
 use tokio::time::sleep;
 
 use super::outcome::queue_check;
@@ -34,11 +35,17 @@ pub(crate) async fn register_watches(
     loaded_at: BootInstant,
     is_selected: impl Fn(&TypedJob) -> bool,
 ) -> Result<(), StoreError> {
+    let subject = |job: &TypedJob| Subject::new(job.name.as_str(), &host.target(job));
     let mut jobs: Vec<_> = jobs.names().filter_map(|name| jobs.find_typed(name)).collect();
     jobs.retain(|job| host.accounts_for(job) && is_selected(job));
+    if jobs.iter().any(|job| !job.enabled) {
+        // A job that is disabled here stays watched while another host may run it.
+        let hosts = records.availability(Utc::now()).await?;
+        jobs.retain(|job| job.enabled || hosts.eligible_hosts(&subject(job)).is_empty());
+    }
     for batch in jobs.chunks(BATCH) {
         let definitions = Vec::from_iter(batch.iter().map(|job| Definition {
-            subject: Subject::new(job.name.as_str(), &host.target(job)),
+            subject: subject(job),
             lock: lock_key(job.resource_on(&host.name).as_str()),
             rule: StartRule::of(job),
         }));
@@ -97,11 +104,11 @@ impl LateWatch<'_> {
     async fn refresh(&self, last: &mut Refreshed) -> Result<(), StoreError> {
         let (jobs, peers, now) = (self.jobs.current(), self.membership.live(), BootInstant::now());
         let others = peers.iter().filter(|peer| peer.instance != self.ctx.instance);
-        let (same, different): (Vec<_>, Vec<_>) = others.partition(|peer| peer.schedule_digest == jobs.digest);
-        let other_digests: BTreeSet<_> = different.iter().map(|peer| peer.schedule_digest.clone()).collect();
+        let different = others.filter(|peer| peer.schedule_digest != jobs.digest);
+        let other_digests: BTreeSet<_> = different.map(|peer| peer.schedule_digest.clone()).collect();
         if !last.other_digests.is_subset(&other_digests) || now.since(last.at) > REFRESH_INTERVAL {
-            let is_oldest = same.iter().all(|peer| peer.instance > self.ctx.instance);
-            let is_selected = |job: &TypedJob| is_oldest || job.placement.run_on == RunOn::Every;
+            let is_responsible = self.membership.acts_for(&jobs.digest);
+            let is_selected = |job: &TypedJob| is_responsible || job.placement.run_on == RunOn::Every;
             let _work = self.ctx.handover.begin_work().await;
             register_watches(self.db.extensions().watches(), &jobs, &self.ctx.host, now, is_selected).await?;
             // This may have overwritten the registration of a reload, and then has to be repeated.

@@ -29,7 +29,7 @@ use crate::trigger::{RunId, RunState};
 const MIN_INTERVAL: Duration = Duration::from_secs(1);
 const MAX_INTERVAL: Duration = Duration::from_secs(30);
 
-/// How often a host that has been busy for long looks for hung ones, if no job has a limit of its own.
+/// How often a host that has been busy for long looks for hung runs, if no job has a limit of its own.
 const HANG_INTERVAL: Duration = Duration::from_secs(45);
 
 /// How often the leader looks for overdue jobs if it has none to watch itself. A stopped host may have some.

@@ -116,10 +116,7 @@ impl Surveyor {
         if existing.iter().any(|problem| matches!(problem.kind, Kind::StoppedHost | Kind::Replaced)) {
             status.paused = store.paused_jobs().await?;
         }
-        let mut active = delayed_problems(&status, &inputs, now);
-        active.retain(|problem| {
-            inputs.mutes.iter().all(|mute| problem.finding.job.as_deref() != Some(mute.job.as_str()))
-        });
+        let active = delayed_problems(&status, &inputs, now);
         Ok(Survey { existing, active, live: status.roll.live, absent: inputs.absent })
     }
 
@@ -138,7 +135,6 @@ impl Surveyor {
         let mut definitions =
             HealthInputs { host_jobs: extensions.health().host_jobs().await?.0, ..Default::default() };
         if !absent.is_empty() {
-            definitions.absent_copies.extend(extensions.members().absent_copies().await?);
             definitions.dependencies.extend(Graph::read(store).await?.pairs());
         }
         *self = Self { live, absent, definitions, disagreements: store.disagreements().await? };

@@ -65,7 +65,7 @@ fn watched_copies<'a>(host: &AbsentHost, live_jobs: &[&JobOutlines], inputs: &'a
         let mut current = live_jobs.iter().filter_map(|jobs| jobs.get(*name)).peekable();
         match current.peek() {
             Some(_) => current.any(|job| job.watched_on_each_host && belongs(job)),
-            None => inputs.absent_copies.contains(&(host.name.clone(), (*name).clone())) && belongs(own),
+            None => belongs(own),
         }
     };
     let own = inputs.host_jobs.iter().filter(|it| it.host == host.name).flat_map(|it| it.jobs.iter());

@@ -1,7 +1,5 @@
 //! Reads the inputs of health whose size depends on the number of jobs.
 
-use std::collections::BTreeSet;
-
 use chrono::{DateTime, Utc};
 
 use super::chains::read_blocked;
@@ -50,8 +48,6 @@ pub(crate) struct HealthInputs {
     pub left_behind: Vec<(JobName, HostJobs)>,
     /// The hosts that have no daemon, live or dead, and were not forgotten.
     pub absent: Vec<AbsentHost>,
-    /// Each of those with each every-host job that was not removed from it.
-    pub absent_copies: BTreeSet<(HostName, String)>,
     pub host_excuses: Vec<HostExcuse>,
     /// Why hosts refuse their token files.
     pub token_errors: Vec<(HostName, String)>,
@@ -104,7 +100,6 @@ impl HealthInputs {
         let missed = ranges.map(|range| Line::from(Entry::Range(range))).collect();
         let members = extensions.members();
         let absent = members.absent_hosts().await?;
-        let absent_copies = if absent.is_empty() { Vec::new() } else { members.absent_copies().await? };
         let tzdata = host_versions(store).await?.hosts;
         let graph = Graph::read(store).await?;
         let dependencies = graph.pairs().filter(|(job, _)| is_current(job)).collect();
@@ -121,7 +116,6 @@ impl HealthInputs {
             host_jobs,
             left_behind,
             absent,
-            absent_copies: absent_copies.into_iter().collect(),
             host_excuses: members.host_excuses().await?,
             token_errors: members.token_errors().await?,
             tzdata,

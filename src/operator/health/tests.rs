@@ -182,8 +182,6 @@ fn a_stopped_host_is_a_problem_only_while_a_watched_job_needs_it() {
 
     let mut cluster = beside(watched.clone());
     cluster.inputs.host_jobs[0].jobs = Arc::default();
-    assert_eq!(cluster.kinds(), [], "the job was removed");
-    cluster.inputs.absent_copies.insert((HostName::new("b").unwrap(), "job".to_owned()));
     assert_eq!(cluster.kinds(), [Kind::StoppedHost], "only that host ever had the job");
     cluster.inputs.dependencies.push(("job".to_owned(), "up".to_owned()));
     cluster.status.paused.push(PausedJob { job: "up".to_owned(), from: ago(0), until: None, by: None, reason: None });

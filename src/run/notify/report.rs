@@ -13,6 +13,7 @@ use super::decision::{Decision, decide};
 use super::payload::{Alert, overdue_reason};
 use super::ping::{PingKind, Pings};
 use crate::events::{self, OverdueLabel};
+use crate::fleet::HostRow;
 use crate::job::TypedJob;
 use crate::operator::lateness::late_jobs;
 use crate::store::watches::Subject;
@@ -123,7 +124,11 @@ impl Reporter {
         };
         let hosts = Extensions::of(&self.store).watches().drain_history(first).await?;
         let drains = hosts.expected_drains(&Subject::new(job.name.as_str(), target));
-        Ok(drains.containing(first).is_some_and(|drain| drain.contains(&last)))
+        if !drains.containing(first).is_some_and(|drain| drain.contains(&last)) {
+            return Ok(false);
+        }
+        // Beside an older daemon, no job becomes late.
+        Ok(!self.store.hosts().await?.iter().any(HostRow::predates_alert_rules))
     }
 
     /// Reports that the job is overdue or late, if it is and no open alert covers that.

@@ -8,11 +8,13 @@ use chrono::{DateTime, Utc};
 use super::Subject;
 use crate::clock::{Period, Periods};
 use crate::fleet::{HostName, Label};
+use crate::job::RunOn;
 use crate::job::outline::{JobOutline, JobOutlines};
 use crate::store::StoreError;
 use crate::store::backend::{Backend, Sql};
 use crate::store::fleet::labels;
 use crate::store::health::HealthRecords;
+use crate::store::members::drain_excuses_until;
 use crate::store::rows::{Row, column};
 
 const NO_END: DateTime<Utc> = DateTime::<Utc>::MAX_UTC;
@@ -36,9 +38,14 @@ struct Member {
 }
 
 impl Availability {
-    /// Whether no host has the job any more, or its host has left the cluster.
+    /// Whether no host has triggers of the job for this target any more.
     pub(crate) fn is_removed(&self, subject: &Subject) -> bool {
-        self.definitions(subject).next().is_none()
+        let is_copy = !subject.target.as_str().is_empty();
+        !self.definitions(subject).any(|(host, job)| match job.placement.run_on {
+            _ if job.disabled => false,
+            RunOn::One => !is_copy,
+            RunOn::Every => is_copy && job.placement.admits(&host.name, &host.labels),
+        })
     }
 
     /// Whether this is the own copy of a host that is stopped or dead.
@@ -104,7 +111,7 @@ pub(super) async fn read(
             labels: labels(row.text("labels")?),
             is_absent: absence.is_some(),
             unavailable: drains.clone().map(|drain| drain.period.clone()).chain(absence).collect(),
-            expected: drains.map(|drain| drain.period.start..drain.period.end.min(drain.expected_until)).collect(),
+            expected: drains.map(|drain| drain.period.start..drain.expected_until).collect(),
             jobs,
             name,
         });
@@ -122,9 +129,9 @@ fn drain(row: &impl Row) -> Result<Drain, StoreError> {
 
 const DRAINS: Sql = Sql::Composed(|dialect| {
     format!(
-        "SELECT host, drained_from, drained_to, coalesce(expected_until, {}) AS expected_until
+        "SELECT host, drained_from, drained_to, {} AS expected_until
 FROM host_drains WHERE drained_to IS NULL OR drained_to > $1",
-        dialect.plus("drained_from", "1 hour")
+        drain_excuses_until(dialect)
     )
 });
 

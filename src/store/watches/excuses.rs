@@ -93,7 +93,8 @@ pub(super) async fn read(
 }
 
 /// The former schedule applies until the last edit, so that deleting a past blackout does not make a job overdue. Most
-/// schedules have no idle periods, and are not worth parsing.
+/// schedules have no idle periods, and are not worth parsing. An upstream job without a stored schedule is disabled,
+/// which counts as a pause.
 const EXCUSES: Sql = Sql::Composed(|dialect| {
     format!(
         "WITH RECURSIVE chain (job, target, since, member) AS (
@@ -113,6 +114,12 @@ SELECT 'pause', c.*, u.paused_from, u.paused_until, NULL
 FROM chain c CROSS JOIN pauses u WHERE u.job = c.member AND (u.paused_until IS NULL OR u.paused_until > c.since)
 UNION ALL
 SELECT 'pause', c.*, w.starts_at, w.ends_at, NULL FROM chain c JOIN pause_windows w ON w.job = c.member AND NOT w.is_applied
+UNION ALL
+SELECT 'pause', c.*, CASE WHEN p.schedule IS NOT NULL THEN p.former_since END,
+       CASE WHEN p.schedule IS NOT NULL THEN p.edited_at END, NULL
+FROM chain c JOIN job_progress p ON p.job = c.member AND p.target = c.target
+WHERE c.member <> c.job AND p.schedule_of = p.digest
+  AND (p.schedule IS NULL OR p.former_schedule IS NULL AND p.edited_at IS NOT NULL)
 UNION ALL
 SELECT 'upstream', c.*, NULL, NULL, NULL FROM chain c WHERE c.member <> c.job",
         subjects_table(dialect, 1)

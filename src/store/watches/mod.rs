@@ -117,7 +117,7 @@ pub trait Watches: Send + Sync {
     /// Creates or edits watches. This daemon loaded the definitions `known_for` ago. A new watch starts now.
     async fn register_watches(&self, definitions: &[Definition], known_for: Duration) -> Result<(), StoreError>;
 
-    /// Deletes the watches whose watermark is retired.
+    /// Deletes the watches of forgotten hosts, and those without an active watermark.
     async fn retire_watches(&self) -> Result<(), StoreError>;
 
     /// Returns the watches whose check is due, or that have yet to notice a waiting retry or rerun.

@@ -49,8 +49,14 @@ fn unlocked(dialect: Dialect, columns: &str, source: &str, condition: &str) -> S
 }
 
 pub(super) const RETIRE: Sql = Sql::Composed(|dialect| {
-    let retired = unlocked(dialect, "k.job, k.target", "job_progress i", watermark_is_retired!("i"));
-    format!("DELETE FROM start_watches WHERE (job, target) IN ({retired})")
+    format!(
+        "DELETE FROM start_watches WHERE (job, target) IN (
+    SELECT k.job, k.target FROM start_watches k
+    WHERE k.target IN (SELECT host FROM host_jobs WHERE forgotten)
+       OR NOT EXISTS (SELECT 1 FROM job_progress p WHERE p.job = k.job AND p.target = k.target AND {}) {})",
+        watermark_is_active!("p"),
+        dialect.pick("FOR UPDATE OF k SKIP LOCKED", "")
+    )
 });
 
 pub(super) const DELETE: Sql = Sql::Composed(|dialect| {

@@ -1,10 +1,9 @@
 //! Decides whether the cluster still has the job that an incident is about.
 
-use std::collections::BTreeSet;
-
-use crate::fleet::{HostName, HostRow};
+use crate::fleet::HostRow;
 use crate::job::RunOn;
 use crate::job::outline::HostJobs;
+use crate::store::members::AbsentHost;
 use crate::store::{Extensions, SharedStore, StoreError};
 use crate::trigger::Target;
 
@@ -40,8 +39,7 @@ pub(super) struct ClusterJobs {
     daemons: Vec<HostRow>,
     /// The hosts that may lack a job only because a file is invalid.
     incomplete: Vec<String>,
-    /// Each stopped host with each every-host job that the live hosts have removed since.
-    removed: BTreeSet<(HostName, String)>,
+    absent: Vec<AbsentHost>,
 }
 
 impl ClusterJobs {
@@ -52,8 +50,8 @@ impl ClusterJobs {
         let (mut hosts, _) = extensions.health().host_jobs().await?;
         incomplete.extend(extensions.outbox().incomplete_hosts().await?);
         hosts.retain(|host| !host.is_forgotten);
-        let removed = extensions.members().removed_copies().await?.into_iter().collect();
-        Ok(Self { hosts, daemons: store.known_hosts().await?, incomplete, removed })
+        let absent = extensions.members().absent_hosts().await?;
+        Ok(Self { hosts, daemons: store.known_hosts().await?, incomplete, absent })
     }
 
     /// Returns `None` if any host has, or may have, triggers of the job for this target.
@@ -69,14 +67,13 @@ impl ClusterJobs {
 
     fn ending_on(&self, host: &HostJobs, job: &str, target: &Target) -> Option<Ending> {
         let Some(outline) = host.jobs.get(job) else { return Some(Ending::Removed) };
-        if !target.as_str().is_empty() && self.removed.contains(&(host.host.clone(), job.to_owned())) {
-            return Some(Ending::Removed);
-        }
         if outline.disabled {
             return Some(Ending::Disabled);
         }
         let daemon = self.daemons.iter().filter(|row| row.name == host.host).max_by_key(|row| row.started_at);
-        let is_excluded = daemon.is_some_and(|row| !outline.placement.admits(&row.name, &row.labels));
+        let absent = self.absent.iter().find(|it| it.name == host.host);
+        let labels = daemon.map(|row| &row.labels).or(absent.map(|it| &it.labels));
+        let is_excluded = labels.is_some_and(|labels| !outline.placement.admits(&host.host, labels));
         let has_moved = match outline.placement.run_on {
             RunOn::One => !target.as_str().is_empty(),
             RunOn::Every => target.as_str().is_empty() || is_excluded,

@@ -95,7 +95,10 @@ impl Review<'_> {
         let (jobs, peers) = (jobs.current(), membership.live());
         let names = rows.iter().map(|row| row.job.as_str()).collect();
         let view = View { jobs: &jobs, peers: &peers, orphans: &find_orphans(self.outbox(), &jobs, names).await? };
-        let needs_cluster = rows.iter().any(|row| view.may_have_ended(row));
+        // An incident of a stopped host can last, so only one daemon keeps reading the cluster's jobs for it.
+        let is_responsible = membership.acts_for(&jobs.digest);
+        let needs_cluster =
+            rows.iter().any(|row| view.may_have_ended(row) && (is_responsible || row.cause != Cause::Persists));
         let cluster = if needs_cluster { Some(ClusterJobs::read(&db.store).await?) } else { None };
         for row in &rows {
             let cluster = cluster.as_ref().filter(|_| view.may_have_ended(row));

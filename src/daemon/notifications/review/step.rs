@@ -76,17 +76,18 @@ impl View<'_> {
             // An earlier release has sent the recovery, but only to the job's own destinations.
             Cause::Over if is_own_destination => Some(Step::Discard),
             Cause::Over => Some(Step::End(Ending::Resolved)),
-            Cause::Persists if self.ignores_success(row) => Some(Step::End(Ending::Unwatched)),
+            Cause::Persists if self.is_unwatched(row) => Some(Step::End(Ending::Unwatched)),
             Cause::Persists if row.is_muted || row.is_paused => None,
             Cause::Persists if row.is_held => Some(Step::Release),
             Cause::Persists => self.is_reminder_due(row, is_own_destination).then_some(Step::Remind),
         }
     }
 
-    /// Whether the job has lost its alerts on all hosts, so that no success would close the incident.
-    fn ignores_success(&self, row: &IncidentRow) -> bool {
+    /// Whether all hosts have turned off the alert. Without any alerts, no success would close the incident.
+    fn is_unwatched(&self, row: &IncidentRow) -> bool {
+        let is_late = row.event == AlertEvent::Late.as_str();
         row.event != AlertEvent::Overdue.as_str()
-            && self.job(row).is_some_and(|job| !job.has_alerts())
+            && self.job(row).is_some_and(|job| !job.has_alerts() || is_late && job.late_after().is_none())
             && self.peers.iter().all(|peer| peer.schedule_digest == self.jobs.digest)
     }
 
