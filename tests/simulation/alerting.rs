@@ -38,6 +38,14 @@ pub fn trouble(seed: u64, limit: Time, directory: &Path) -> Scenario {
     if generator.percent(30) {
         generator.scenario.files.webhook = keys(json!({ "remind_every": text(limit) }));
     }
+    if generator.percent(25) {
+        generator.scenario.files.history = keys(json!({ "keep": "2m", "keep_runs": 1 }));
+    }
+    let daemon = chosen([
+        (generator.percent(25), json!({ "max_running_jobs": 1 })),
+        (generator.percent(25), json!({ "drain": "infinite" })),
+    ]);
+    generator.scenario.hosts.values_mut().for_each(|host| host.extend(daemon.clone()));
     generator.add(0, Action::Wait { lasts: if limit == SHORT_LIMIT { 4 * limit } else { 3 * limit } });
     generator.scenario
 }
@@ -46,6 +54,11 @@ pub fn trouble(seed: u64, limit: Time, directory: &Path) -> Scenario {
 pub fn planned_work(seed: u64, limit: Time, directory: &Path) -> Scenario {
     let mut generator = Generator::new(seed, limit, directory);
     generator.add_jobs(Generator::healthy_keys);
+    // A downstream run does not catch up after a drain of its only host. In a daily chain, that loss must alert.
+    let jobs = &mut generator.scenario.files.jobs;
+    if jobs.values().any(|job| job.has("offset")) {
+        jobs.values_mut().filter(|job| job.has("after")).for_each(|job| drop(job.0.remove("hosts")));
+    }
     let mut at = generator.random.i64(limit / 4..limit);
     while at < 2 * limit + 120 * SECOND {
         at += generator.add_planned_work(at) + generator.random.i64(60 * SECOND..=60 * SECOND + limit / 4);
@@ -177,7 +190,7 @@ impl<'a> Generator<'a> {
     fn add_fault(&mut self, at: Time) {
         let (job, host, lasts) = (self.some_job(), self.some_host(), self.some_duration());
         let how = self.pick([Halt::Stop, Halt::Stop, Halt::Crash]);
-        match self.random.u8(..14) {
+        match self.random.u8(..19) {
             ..4 => self.add(at, Action::Hang { job, lasts: lasts + self.limit / 2 }),
             4..7 => {
                 self.add(at, Action::Leave { host: host.clone(), how });
@@ -197,6 +210,13 @@ impl<'a> Generator<'a> {
                 self.add(at, Action::Link { host, fault: LinkFault::Refused, lasts });
             }
             12 => self.add(at, Action::Drain { host, lasts, expect: Some(self.limit / 4) }),
+            13 => self.add(at + self.limit, Action::ReceiverDown { lasts: 45 * SECOND }),
+            14 => self.add(at + self.limit, Action::Upgrade { host }),
+            15 | 16 => {
+                let change =
+                    self.pick([json!({ "lock": "other" }), json!({ "run_on": "every" }), json!({ "hosts": [host] })]);
+                self.edit(at + self.limit / 2, &job, change);
+            }
             _ => self.move_schedule(at + self.limit / 2, &job),
         }
     }
@@ -253,7 +273,12 @@ impl<'a> Generator<'a> {
             0 => self.add(at, Action::Upgrade { host }),
             1 => self.move_schedule(at, job),
             2 => self.edit(at, job, json!({ "_absent": true })),
-            3 => self.edit(at, job, json!({ "description": "Edited" })),
+            3 if !self.scenario.files.jobs.contains_key("new") => {
+                let mut added = self.scenario.files.jobs[job].clone();
+                added.0.insert("_absent".to_owned(), true.into());
+                self.scenario.files.jobs.insert("new".to_owned(), added);
+                self.edit(at, "new", json!({ "_absent": null }));
+            }
             4 | 5 if !is_needed => {
                 self.add(at, Action::Leave { host: host.clone(), how: Halt::Stop });
                 if !self.scenario.hosts[&host].contains_key("ephemeral") {

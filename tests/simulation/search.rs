@@ -148,7 +148,10 @@ fn reductions(scenario: &Scenario) -> Vec<Scenario> {
     };
     (0..scenario.steps.len()).rev().for_each(|step| add(&|it| drop(it.steps.remove(step))));
     scenario.files.jobs.keys().rev().for_each(|job| add(&|it| drop(it.files.jobs.remove(job))));
-    scenario.hosts.keys().skip(1).rev().for_each(|host| add(&|it| drop(it.hosts.remove(host))));
+    // A job that lost its host would no longer be healthy.
+    if scenario.alerts.is_none() {
+        scenario.hosts.keys().skip(1).rev().for_each(|host| add(&|it| drop(it.hosts.remove(host))));
+    }
     scenario.files.history.keys().for_each(|key| add(&|it| drop(it.files.history.remove(key))));
     scenario.files.slots.keys().for_each(|lock| add(&|it| it.files.slots.retain(|name, _| name != lock)));
     for (name, job) in &scenario.files.jobs {

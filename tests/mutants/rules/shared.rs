@@ -207,4 +207,34 @@ pub static RULES: &[Rule] = &[
             "MUTATED || !pattern.matches(&peer.host.name)",
         )],
     },
+    Rule {
+        name: "a late job is alerted",
+        scenario: "schedule_is_edited_during_a_wait",
+        violation: "silent_job",
+        removals: &[rust(
+            "src/daemon/notifications/late_watch.rs",
+            "membership.is_leader()",
+            "!MUTATED && membership.is_leader()",
+        )],
+    },
+    Rule {
+        name: "time behind a healthy run does not count",
+        scenario: "backup_skips_a_frequent_and_a_daily_job",
+        violation: "false_late",
+        removals: &[rust(
+            "src/operator/lateness/mod.rs",
+            "holds.of(watch)",
+            "if MUTATED { Periods::default() } else { holds.of(watch) }",
+        )],
+    },
+    Rule {
+        name: "an expected drain is quiet",
+        scenario: "drain_reboot_and_undrain",
+        violation: "unexpected_alert",
+        removals: &[rust(
+            "src/operator/lateness/mod.rs",
+            "hosts.expected_drains(subject)",
+            "if MUTATED { Periods::default() } else { hosts.expected_drains(subject) }",
+        )],
+    },
 ];

@@ -102,6 +102,7 @@ impl Subject<'_> {
         let excused = self.excused(bound.opposite()) | self.left_to_host_down(bound.opposite());
         let (held, without_host) = (self.lock_held(bound.opposite()), self.without_host(bound));
         let paused = self.model.during(self.job, &[State::Paused]);
+        let endings = if bound == Certain { unwatched.clone() | self.recoveries() } else { Spans::default() };
         let (mut late, mut answered) = (Spans::default(), 0);
         for Due { earliest, latest, cancelled } in self.due_times(bound) {
             let is_paused = || bound.pick(paused.touches(earliest, latest), paused.contains(earliest));
@@ -109,7 +110,7 @@ impl Subject<'_> {
             if latest < answered || unwatched.contains(earliest) || is_paused() {
                 continue;
             }
-            let end = self.next_start(earliest).min(bound.pick(unwatched.next(earliest), NEVER));
+            let end = self.next_start(earliest).min(endings.next(earliest));
             let waiting = Spans::between(bound.pick(latest, earliest - SECOND), end.min(cancelled));
             let held = held.clone() & waiting.clone();
             let counted = waiting - excused.clone() - (Spans::between(0, held.reaches(DAY)) & held);
@@ -128,6 +129,12 @@ impl Subject<'_> {
             }
         }
         late
+    }
+
+    /// A success ends the lateness of its job, even if the run began before the due time.
+    fn recoveries(&self) -> Spans {
+        let (late, successes) = (self.late(Possible), self.rows().filter(|row| row.state == "succeeded"));
+        successes.map(Row::ended).filter(|time| late.contains(*time)).map(|time| (time, time + 1)).collect()
     }
 
     fn next_start(&self, time: Time) -> Time {

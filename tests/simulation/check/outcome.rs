@@ -92,6 +92,7 @@ impl<'a> Model<'a> {
             && self.hosts().all(is_connected)
             && self.hosts().any(|host| (target.is_empty() || host == target) && self.is_healthy(host, time, time))
             && !self.was(job, State::Paused, time - SECOND, time)
+            && !self.was(job, State::Muted, time, time)
             && !self.is_in_flux(job, time)
     }
 }

@@ -1,7 +1,7 @@
 //! What must happen once the faults have ended: every due time, request, retry and downstream run gets its turn.
 
 use super::Check;
-use super::definition::WEEK;
+use super::definition::{DAY, WEEK};
 use super::model::{GRACE, Model};
 use crate::simulation::runtime::Time;
 use crate::simulation::scenario::{Job, SECOND};
@@ -44,13 +44,14 @@ fn due_times(model: &Model<'_>) {
     }
 }
 
-/// A blackout, with a pause that it overlaps, is recorded once a time follows it, which `dst_fold` can delay by an hour.
-/// A time that no host is eligible for stays open for one that may come.
+/// A blackout, with a pause that it overlaps, is recorded once a time follows it, which `dst_fold` can delay by an hour
+/// and a daily schedule by a day. A time that no host is eligible for stays open for one that may come.
 fn is_recorded_later(model: &Model<'_>, name: &str) -> bool {
     model.ever(name, model.now, model.now, |job| {
         let is_followed =
             |from: Time| job.times(from, model.now.min(from + EDGE)).iter().any(|it| !job.is_blacked_out(*it));
-        job.has("dst_fold") && job.blackout().is_some_and(|(from, _)| !is_followed(from))
+        (job.has("dst_fold") || job.duration("every") == Some(DAY))
+            && job.blackout().is_some_and(|(from, _)| !is_followed(from))
             || !model.remaining_hosts().any(|host| model.admits(job, host))
     })
 }
