@@ -60,6 +60,10 @@ pub trait Members: Send + Sync {
     /// throughout.
     async fn join(&self, instance: InstanceId) -> Result<(), StoreError>;
 
+    /// Retires the watermarks of a host that is forgotten and has been away for longer than `away`, so that its own copies
+    /// of jobs count as new when it registers them.
+    async fn retire_if_forgotten(&self, host: &HostName, away: Duration) -> Result<(), StoreError>;
+
     /// Returns the absent hosts, ordered by name.
     async fn absent_hosts(&self) -> Result<Vec<AbsentHost>, StoreError>;
 
@@ -82,6 +86,10 @@ pub trait Members: Send + Sync {
 impl<B: Backend> Members for B {
     async fn join(&self, instance: InstanceId) -> Result<(), StoreError> {
         self.write("record this host's start", JOIN).bind(instance).execute().await
+    }
+
+    async fn retire_if_forgotten(&self, host: &HostName, away: Duration) -> Result<(), StoreError> {
+        self.write("record this host's start", RETIRE_IF_FORGOTTEN).bind(host).bind(-millis(away)).execute().await
     }
 
     async fn absent_hosts(&self) -> Result<Vec<AbsentHost>, StoreError> {
@@ -149,6 +157,17 @@ const JOIN: Sql = Sql::Same(
     "UPDATE host_jobs SET stopped_at = NULL, has_died = false, token_error = NULL, labels = h.labels
 FROM hosts h WHERE h.instance = $1 AND h.name = host_jobs.host",
 );
+
+/// The record of a forgotten host can be pruned before its watermarks.
+const RETIRE_IF_FORGOTTEN: Sql = Sql::Composed(|dialect| {
+    format!(
+        "UPDATE job_progress SET digest = {}, removed_at = NULL
+WHERE target = $1 AND target <> '' AND $1 NOT IN (SELECT name FROM hosts)
+  AND NOT EXISTS (SELECT 1 FROM host_jobs WHERE host = $1 AND (NOT forgotten OR seen_at > {}))",
+        retired_digest!(),
+        dialect.plus_millis("cronlatch_now_v1()", "$2")
+    )
+});
 
 const ABSENT_HOSTS: Sql = Sql::Composed(|_| {
     format!("SELECT host, stopped_at, labels, has_died FROM host_jobs WHERE {IS_ABSENT} ORDER BY host")

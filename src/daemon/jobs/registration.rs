@@ -51,6 +51,11 @@ impl Registrar {
         let Context { host, instance, .. } = &*self.ctx;
         self.zones.synchronize().await?;
         let extensions = self.db.extensions();
+        if new.settings.alerts.is_ephemeral {
+            // After a restart the host catches up, but a new machine with a former one's name has missed nothing.
+            extensions.members().retire_if_forgotten(&host.name, new.settings.alerts.after * 5).await?;
+            extensions.watches().retire_watches().await?;
+        }
         // These come first, so that a definition is never in force without its policy.
         self.register_policies(new).await?;
         let known_for = BootInstant::now().since(since);
