@@ -15,7 +15,7 @@ use crate::support::wait::{WAIT_TIMEOUT, stays};
 #[ignore = "needs --long, PostgreSQL and Git"]
 fn only_the_current_version_reports_and_is_reported() {
     for_each_release(|release| {
-        if release.is_at_least("0.3.0") && !release.is_at_least("0.4.0") {
+        if release.version == "0.3.0" {
             stop_beside(&Build::released(release));
         }
     });

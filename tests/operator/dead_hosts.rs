@@ -30,7 +30,7 @@ fn check_dead_host_reports(database: &Database, fleet: &mut Fleet) {
     let status = run_cli(&config, &["status"]);
     let line = status.stdout.lines().find(|line| line.starts_with("b ")).unwrap_or_else(|| panic!("{status:?}"));
     assert!(status.code == 0 && line.contains("DEAD, ") && line.contains(" ago"), "{line}");
-    assert!(!status.stdout.lines().any(|line| line.starts_with("c ")), "{status:?}");
+    assert!(status.stdout.lines().any(|line| line.starts_with("c ") && line.contains("stopped, ")), "{status:?}");
     let finding = dead_in_doctor();
     assert_eq!(finding["status"], "warn");
     assert!(
