@@ -18,10 +18,10 @@ groups:
             Other hosts take over its jobs, but jobs restricted to this host do not run. Check `cronlatch hosts` on any
             host and `journalctl -u cronlatch` on this one.
 
-      # Covers jobs that set `alert_if_no_success`. Time spent paused does not count. For other jobs, set a threshold on
+      # Covers jobs that set `alert_if_no_success` and are not muted or paused. For other jobs, set a threshold on
       # time() - max by (job_name) (cronlatch_last_success_timestamp_seconds{job_name="backup"})
       - alert: CronlatchJobOverdue
-        expr: max by (job_name) (cronlatch_job_overdue) == 1
+        expr: max by (job_name) (cronlatch_job_problem{kind="overdue"}) == 1
         labels: { severity: page }
         annotations:
           summary: "Job {{ $labels.job_name }} has not succeeded within its `alert_if_no_success` period."

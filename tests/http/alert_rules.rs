@@ -53,7 +53,7 @@ fn every_rule_is_quiet_at_first_and_fires_after_its_problem_starts() {
     // The series is healthy until minute 40, and the rule must fire by the given minute.
     let rules = [
         ("CronlatchDown", r#"up{job="cronlatch"}"#, "1x40 0x40", 46),
-        ("CronlatchJobOverdue", r#"cronlatch_job_overdue{job_name="a"}"#, "0x40 1x40", 41),
+        ("CronlatchJobOverdue", r#"cronlatch_job_problem{job_name="a",kind="overdue"}"#, "0x40 1x40", 41),
         ("CronlatchRunLost", LAST_LOST, "_x41 2460x40", 41),
         ("CronlatchLockLost", "cronlatch_lock_losses_total", "0x40 1x40", 41),
         ("CronlatchJobFailing", r#"cronlatch_job_problem{job_name="a",kind="failed"}"#, "_x41 1x40", 46),
