@@ -113,11 +113,7 @@ pub static RULES: &[Rule] = &[
         name: "excused time does not make a job overdue",
         scenario: "excused_time_is_not_overdue",
         violation: "false_overdue",
-        removals: &[rust(
-            "src/store/silences/excused.rs",
-            "Some(schedule) => periods.extend(",
-            "Some(_) if MUTATED => {} Some(schedule) => periods.extend(",
-        )],
+        removals: &[rust("src/store/watches/excuses.rs", ".chain(idle)", ".chain(idle.filter(|_| !MUTATED))")],
     },
     Rule {
         name: "the lease reserves time for `on_stop`",

@@ -150,9 +150,9 @@ fn recoveries(model: &Model<'_>) {
     }
 }
 
-/// Returns how much of this time counts toward `alert_if_no_success`.
-fn counted_time(subject: Subject<'_>, excused: Bound, from: Time, to: Time) -> Time {
-    (Spans::between(from, to) - subject.excused(excused)).length()
+/// Returns the times that count toward `alert_if_no_success`. A drain that holds up an upstream job does not.
+fn counted_time(subject: Subject<'_>, excused: Bound, from: Time, to: Time) -> Spans {
+    Spans::between(from, to) - subject.chain().iter().map(|it| it.excused(excused)).collect()
 }
 
 fn are_all_stable(model: &Model<'_>, from: Time, to: Time) -> bool {
@@ -166,7 +166,8 @@ fn false_overdue(model: &Model<'_>) {
             continue;
         };
         let counted =
-            counted_time(Subject { model, job, target: alert["target"].as_str().unwrap() }, Certain, since, *time);
+            counted_time(Subject { model, job, target: alert["target"].as_str().unwrap() }, Certain, since, *time)
+                .length();
         if are_all_stable(model, since, *time) && counted < limit - SECOND {
             model.report("false_overdue", format!("{job} is overdue at {} after {} s", clock(*time), counted / SECOND));
         }
@@ -183,7 +184,7 @@ fn missing_overdue(model: &Model<'_>) {
             let until = until.min(model.during(target, &[State::Forgotten]).next(since));
             let Some(definition) = model.stable(job, since, until) else { continue };
             let Some(limit) = definition.duration("alert_if_no_success") else { continue };
-            let counted = Spans::between(since, until) - subject.excused(Possible);
+            let counted = counted_time(subject, Possible, since, until);
             let overdue = Spans::between(counted.reaches(limit), until) & counted & model.watched();
             let dead = subject.left_to_host_down(Possible) - model.during(target, &[State::Stopped]);
             let reportable = overdue - dead - model.during(job, &[State::Muted]);
