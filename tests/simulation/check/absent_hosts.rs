@@ -32,7 +32,7 @@ fn excused(model: &Model<'_>, host: &str) -> Spans {
 fn missing_host_down(model: &Model<'_>) {
     let after = alert_after(model).max().unwrap();
     for host in model.hosts() {
-        let joined = (Spans::always() - model.impaired(host)).shifted(GRACE, 0).next(0);
+        let joined = model.connected(host).shifted(GRACE, 0).next(0);
         let member = Spans::between(joined, model.now) - model.during(host, &[State::Forgotten]);
         let silent = (member & model.watched()) - excused(model, host) - model.open(&format!("host/{host}"));
         // A stopped host stays so until its next daemon reaches the database.

@@ -63,7 +63,7 @@ fn removals(model: &Model<'_>) {
         require_closed(model, &job_incident(subject.job, subject.target), removed);
     }
     for host in model.hosts() {
-        let connected = Spans::always() - model.impaired(host);
+        let connected = model.connected(host);
         require_closed(model, &format!("host/{host}"), connected | model.during(host, &[State::Forgotten]));
     }
 }

@@ -9,7 +9,7 @@ use serde_json::Value;
 use super::model::{FAULTS, GRACE, Model};
 use super::spans::Spans;
 use crate::simulation::runtime::Time;
-use crate::simulation::scenario::SECOND;
+use crate::simulation::scenario::{SECOND, parse_time};
 use crate::simulation::trace::{NEVER, State};
 
 /// The longest time between two checks of hosts and incidents, unless the heartbeat is longer.
@@ -87,11 +87,15 @@ impl<'a> Model<'a> {
         self.during(host, FAULTS)
     }
 
+    pub fn connected(&self, host: &str) -> Spans {
+        Spans::between(parse_time(&self.scenario.start), NEVER) - self.impaired(host)
+    }
+
     /// When a daemon was in a position to notice a problem and to deliver its alert.
     pub fn watched(&self) -> Spans {
         let (mut watched, mut interruptions) = (Spans::default(), Vec::new());
         for host in self.hosts() {
-            watched = watched | (Spans::always() - self.impaired(host));
+            watched = watched | self.connected(host);
             // Any daemon may be the one that checks. It is replaced once it has missed three heartbeats and another's
             // next heartbeat has shown that. After its return, it gives the others two heartbeats to return too.
             let absent = self.during(host, &[State::Down, State::Cut]);
