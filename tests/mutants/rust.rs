@@ -120,7 +120,7 @@ fn read(tree: &Path, file: &str) -> String {
 
 /// Returns the tokens of a file up to its unit tests, without comments.
 fn production_code(source: &str) -> String {
-    let code = source.split("#[cfg(test)]\nmod tests").next().unwrap();
+    let code = source.split("#[cfg(test)]\nmod tests {").next().unwrap();
     let lines: Vec<_> = code.lines().filter(|line| !line.trim_start().starts_with("//")).collect();
     syn::parse_file(code).unwrap();
     lines.join("\n").parse::<proc_macro2::TokenStream>().unwrap().to_string()
