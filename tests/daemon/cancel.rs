@@ -190,7 +190,8 @@ fn a_waiting_run_is_cancelled_without_a_daemon() {
     assert!(answer.code == 0 && answer.stdout.contains("Cancelled waiting run"), "{answer:?}");
     let ended = database.wait_for_run("patient", "ends", |run| run.id == waiting.id);
     assert_eq!(ended.state, "cancelled");
-    assert!(database.rows("requests").is_empty());
+    let requests = database.rows("requests");
+    assert!(requests.len() == 1 && !requests[0]["done_at"].is_null(), "nothing is left to a daemon: {requests:?}");
 }
 
 #[test]

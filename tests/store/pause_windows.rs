@@ -124,7 +124,11 @@ async fn ending_a_window_keeps_the_own_pauses(db: &TestDb) {
     assert!(stage.paused().await.is_empty());
     stage.go_to(22).await;
     stage.run("pause backup --from 1h");
-    assert_eq!(db.count("pause_windows", "true").await, 1, "the ended windows are pruned");
+    assert_eq!(db.count("pause_windows", "job <> ''").await, 1, "the jobs' ended copies are pruned");
+    assert_eq!(db.count("pause_windows", "job = ''").await, 2, "a window excuses hosts for a day");
+    stage.go_to(22 + 24 * 60).await;
+    stage.run("pause new --from 1h");
+    assert_eq!(db.count("pause_windows", "job = ''").await, 0, "the ended windows are pruned");
 }
 
 async fn a_resumed_job_leaves_the_window_and_a_new_job_joins_it(db: &TestDb) {

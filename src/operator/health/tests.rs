@@ -12,6 +12,7 @@ use crate::job::{ExpectedDuration, JobName, Placement, RunOn};
 use crate::lock::FencingToken;
 use crate::operator::HostRoster;
 use crate::operator::history::Entry;
+use crate::operator::lateness::HungRun;
 use crate::store::members::AbsentHost;
 use crate::store::pause_windows::PauseWindow;
 use crate::store::{Attempt, HeldBy, MissedRow, PausedJob, TokenCounter};
@@ -355,8 +356,10 @@ fn a_downstream_job_that_hangs_is_reported() {
         problems(&cluster.status, &cluster.inputs, ago(0)).into_iter().map(|problem| problem.finding.text).collect()
     };
     assert!(texts(&cluster).contains("an earlier run was still waiting"));
-    cluster.status.open = vec![hung];
-    assert!(texts(&cluster).contains("is still running"));
+    cluster.status.open = vec![hung.clone()];
+    cluster.inputs.hung.push(HungRun { run: hung, elapsed: Duration::from_secs(30 * 3_600), longest_success: None });
+    assert_eq!(cluster.kinds(), [Kind::TooLong]);
+    assert!(texts(&cluster).contains("has been running for"));
 }
 
 #[test]

@@ -24,7 +24,7 @@ const RECENT_HOLDS: u32 = 500;
 pub(crate) struct HungRun {
     pub run: RunRow,
     pub elapsed: Duration,
-    longest_success: Option<Duration>,
+    pub longest_success: Option<Duration>,
 }
 
 impl HungRun {

@@ -64,7 +64,8 @@ impl Scenario<'_> {
     pub(super) fn leave_an_incident_open(&mut self) {
         self.alert("host_down");
         eventually("the incident is open for the log and the webhook", WAIT_TIMEOUT, || {
-            self.database.rows("incidents").len() == 2
+            let incidents = self.database.rows("incidents");
+            incidents.iter().filter(|row| row["name"].as_str().unwrap().starts_with("host/")).count() == 2
         });
     }
 
