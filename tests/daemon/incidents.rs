@@ -236,6 +236,19 @@ fn the_daemons_webhooks_stand_in_for_a_dead_host(mut stage: Stage) {
 }
 
 #[test]
+fn a_renamed_webhook_gets_the_end_of_an_incident() {
+    let mut stage = Stage::new(|fleet| Database::sqlite_in(fleet.folder()));
+    stage.start("a", &[("job", &[TEAM])]);
+    stage.open_incident("a", "job");
+    stage.expect("team", "job/job", &["failure"]);
+    stage.configure("a", &[("job", &["notify = ['renamed']", "enabled = false"])]);
+    let config = fs::read_to_string(stage.fleet.config_path("a")).unwrap();
+    stage.fleet.configure("a", &config.replace("[notify.team]", "[notify.renamed]"));
+    stage.fleet["a"].signal(Signal::HUP);
+    assert_eq!(stage.expect("team", "job/job", &["failure", "recovery"])["reason"], "disabled");
+}
+
+#[test]
 fn a_restart_without_the_job_closes_its_incident_unless_a_file_is_invalid() {
     let mut stage = Stage::new(|fleet| Database::sqlite_in(fleet.folder()));
     stage.webhook_keys = REMIND;

@@ -1,6 +1,7 @@
 //! The notifications that the review makes from a row of `incidents`.
 
 use serde_json::{Value, json};
+use siphasher::sip128::SipHasher13;
 use uuid::Uuid;
 
 use super::ending::Ending;
@@ -18,8 +19,12 @@ pub(super) struct Message {
 
 impl Message {
     /// Gives the fields a new ID.
-    fn new(mut fields: Value) -> Self {
-        let id = Uuid::now_v7().to_string();
+    fn new(fields: Value) -> Self {
+        Self::with_id(Uuid::now_v7(), fields)
+    }
+
+    fn with_id(id: Uuid, mut fields: Value) -> Self {
+        let id = id.to_string();
         fields["notification_id"] = json!(id);
         Self { id, event: fields["event"].as_str().unwrap_or_default().to_owned(), payload: fields.to_string() }
     }
@@ -47,13 +52,19 @@ impl Message {
 
     pub(super) fn ending(row: &IncidentRow, ending: Ending) -> Self {
         let (reason, words) = ending.describe();
-        Self::new(json!({
-            "event": AlertEvent::Recovery.as_str(),
-            "job": row.job,
-            "target": row.target.as_str(),
-            "reason": reason,
-            "text": format!("The incident of job {} is closed: {words}.", subject(&row.job, &row.target)),
-        }))
+        // Every host gives it the same ID, so that the outbox drops a second copy.
+        let hash = SipHasher13::new().hash(format!("end of {} {}", row.name, row.alert_id).as_bytes());
+        let id = uuid::Builder::from_custom_bytes(hash.as_bytes()).into_uuid();
+        Self::with_id(
+            id,
+            json!({
+                "event": AlertEvent::Recovery.as_str(),
+                "job": row.job,
+                "target": row.target.as_str(),
+                "reason": reason,
+                "text": format!("The incident of job {} is closed: {words}.", subject(&row.job, &row.target)),
+            }),
+        )
     }
 
     /// Takes the place of an alert that was not recorded.

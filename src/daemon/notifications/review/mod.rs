@@ -24,7 +24,7 @@ use super::sink::{destinations, incident_name, selects};
 use super::turn::RETRY_PERIOD;
 use crate::job::{AlertEvent, JobName};
 use crate::store::StoreError;
-use crate::store::outbox::{Cause, IncidentRow, Outbox};
+use crate::store::outbox::{Cause, Destination, IncidentRow, Outbox};
 
 /// The interval is a quarter of `alert_after` or of the shortest `remind_every`, within these bounds.
 const MIN_INTERVAL: Duration = Duration::from_secs(1);
@@ -159,7 +159,26 @@ impl Review<'_> {
         }
         match row.since_sent.map_or(Some(false), |_| self.selects(row, AlertEvent::Recovery)) {
             Some(is_wanted) => self.outbox().settle(row, &recovery.for_row(row), is_wanted).await.map(drop),
-            None => self.outbox().defer_recovery(row, &recovery.for_row(row)).await,
+            None => {
+                self.send_to_new_webhooks(row, &recovery).await?;
+                self.outbox().defer_recovery(row, &recovery.for_row(row)).await
+            }
         }
+    }
+
+    /// A webhook that this host does not know may have been renamed. Its recovery therefore also goes to those of the job
+    /// that have no part in the incident, as it would after a success.
+    async fn send_to_new_webhooks(&self, row: &IncidentRow, recovery: &Message) -> Result<(), StoreError> {
+        let job = JobName::new(&row.job).ok().and_then(|name| self.deliveries.definition(&name));
+        let (Some(job), Destination::Webhook(_)) = (job, &row.destination) else { return Ok(()) };
+        let rows = self.outbox().incident_rows(Some(&incident_name(&row.job, &row.target))).await?;
+        let jobs = self.deliveries.jobs.current();
+        for destination in job.keys().notify.iter().cloned().map(Destination::Webhook) {
+            let is_wanted = selects(&destination, AlertEvent::Recovery, None, &jobs.settings.webhooks) == Some(true);
+            if is_wanted && rows.iter().all(|row| row.destination != destination) {
+                self.outbox().enqueue(&recovery.addressed(&row.job, &row.target, &destination)).await?;
+            }
+        }
+        Ok(())
     }
 }
