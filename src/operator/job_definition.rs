@@ -7,7 +7,7 @@ use regex::Regex;
 use super::job_monitoring::{describe_destinations, describe_ping, describe_thresholds};
 use crate::clock::{counted, human};
 use crate::job::webhook::Webhooks;
-use crate::job::{Command, OnCrash, Overlap, Retries, TypedJob};
+use crate::job::{Command, OnCrash, Overlap, Placement, Retries, RunOn, TypedJob};
 
 const MASK: &str = "********";
 
@@ -33,7 +33,7 @@ pub(crate) fn describe_definition(job: &TypedJob, webhooks: &Webhooks) -> Vec<(&
         ("directory", job.directory.as_ref().map(|path| path.display().to_string())),
         ("env", join(variables, " ")),
         ("env file", job.process.env_file.as_ref().map(|path| path.display().to_string())),
-        ("runs on", Some(job.placement.to_string())),
+        ("runs on", Some(describe_placement(&job.placement))),
         ("lock", Some(describe_lock(job))),
         ("overlap", Some(describe_overlap(job.overlap))),
         ("timeout", job.timeout.map(human)),
@@ -64,6 +64,14 @@ pub(crate) fn describe_lock(job: &TypedJob) -> String {
     let slots = if job.lock_slots() > 1 { format!(" ({} slots)", job.lock_slots()) } else { String::new() };
     let remarks: String = job.lock_remarks().map(|remark| format!(", {remark}")).collect();
     format!("{}{slots}{remarks}", job.resource)
+}
+
+pub(crate) fn describe_placement(placement: &Placement) -> String {
+    match placement.run_on {
+        RunOn::One => placement.to_string(),
+        RunOn::Every if placement.hosts.is_empty() && placement.labels.is_empty() => "every host".to_owned(),
+        RunOn::Every => format!("{placement}, once on each"),
+    }
 }
 
 pub(crate) fn describe_overlap(overlap: Overlap) -> String {

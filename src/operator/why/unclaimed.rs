@@ -205,5 +205,5 @@ fn no_eligible_host_finding(evidence: &Evidence, job: Option<&TypedJob>) -> Opti
     let requirements = placement_requirements(job)?;
     let placement = &job?.placement;
     let none = !evidence.hosts.iter().any(|host| placement.admits(&host.name, &host.labels));
-    none.then(|| Finding::new("no_host", format!("No known host is eligible to run it.{requirements}")))
+    none.then(|| Finding::new("no_host", format!("No host with a daemon is eligible to run it.{requirements}")))
 }

@@ -11,7 +11,7 @@ use crate::http::ui::data::snapshot::Snapshot;
 use crate::http::ui::html::components::job_link;
 use crate::http::ui::viewer::Viewer;
 use crate::job::{Command, OnCrash, TypedJob};
-use crate::operator::job_definition::{describe_lock, describe_overlap, describe_retries};
+use crate::operator::job_definition::{describe_lock, describe_overlap, describe_placement, describe_retries};
 use crate::operator::job_monitoring::{describe_destinations, describe_ping, describe_thresholds};
 
 /// Shows the job as this host has it configured. Dependencies include those that only other hosts have.
@@ -63,7 +63,7 @@ fn execution(viewer: &Viewer, job: &TypedJob) -> Markup {
             (fact("After a crash", html! { "rerun, at most " (counted(max as usize, "time")) }))
         }
         @if let Some(timeout) = job.timeout { (fact("Timeout", html! { (human(timeout)) })) }
-        (fact("Runs on", html! { (job.placement) }))
+        (fact("Runs on", html! { (describe_placement(&job.placement)) }))
         @if viewer.sees_output { (fact("Command", html! { code.verbatim { (command(job)) } })) }
     }
 }
