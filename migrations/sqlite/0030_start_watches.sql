@@ -56,9 +56,13 @@ FROM begun s
 WHERE EXISTS (
     SELECT 1 FROM job_definitions d JOIN hosts h ON h.instance = d.instance
     WHERE d.job = s.job AND (s.target = '' OR h.name = s.target)
+      AND h.name NOT IN (SELECT host FROM host_jobs WHERE schedule_digest LIKE 'amended-%')
 ) OR EXISTS (
     SELECT 1 FROM job_progress w JOIN host_jobs h ON w.target IN ('', h.host)
-    WHERE w.job = s.job AND w.target = s.target AND w.digest <> '' AND h.stopped_at IS NOT NULL AND NOT h.forgotten
+    WHERE w.job = s.job AND w.target = s.target AND w.digest <> '' AND NOT h.forgotten
+      AND (h.stopped_at IS NOT NULL OR h.schedule_digest LIKE 'amended-%')
       AND (h.schedule_digest || ' ' || s.job IN (
           SELECT o.schedule_digest || ' ' || k.key FROM host_jobs o CROSS JOIN json_each(o.jobs) k
-          WHERE o.host IN (SELECT min(host) FROM host_jobs WHERE stopped_at IS NOT NULL GROUP BY schedule_digest))) IS TRUE);
+          WHERE o.host IN (
+              SELECT min(host) FROM host_jobs WHERE stopped_at IS NOT NULL OR schedule_digest LIKE 'amended-%'
+              GROUP BY schedule_digest))) IS TRUE);

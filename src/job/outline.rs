@@ -9,9 +9,13 @@ use std::time::Duration;
 
 use chrono::{DateTime, Utc};
 use serde::{Deserialize, Serialize};
+use siphasher::sip::SipHasher13;
 
 use super::{ExpectedDuration, Placement, RunOn, TypedJob};
-use crate::fleet::HostName;
+use crate::fleet::{HostName, HostRow};
+
+/// Starts the digest of an [amended](HostJobs::is_amended) record. The view `cronlatch_silences_v1` also tests for it.
+pub(crate) const AMENDED: &str = "amended-";
 
 /// Default values are not stored, so most jobs take only a few bytes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -29,6 +33,9 @@ pub struct JobOutline {
     /// Set only if the job runs on every host.
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) alert_if_no_success: Option<Duration>,
+    /// Whether the host lost the job when it started with an invalid file. The job cannot run there, but is still wanted.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) not_loaded: bool,
 }
 
 /// The outlines of a set of jobs, by job name.
@@ -43,6 +50,7 @@ impl JobOutline {
                 && (job.has_alerts() || job.alert_if_no_success.is_some()),
             alert_if_no_success: job.alert_if_no_success.filter(|_| job.placement.run_on == RunOn::Every),
             expect_duration: job.keys().expect_duration.unwrap_or_default(),
+            not_loaded: false,
         }
     }
 }
@@ -56,6 +64,26 @@ pub struct HostJobs {
     /// When the host last had a daemon, to within a day.
     pub(crate) seen_at: DateTime<Utc>,
     pub(crate) is_forgotten: bool,
+}
+
+impl HostJobs {
+    /// Whether these are the jobs that the host should have, rather than those that it loaded. They differ if it has an
+    /// invalid file, or has missed a deployment.
+    pub(crate) fn is_amended(&self) -> bool {
+        self.schedule_digest.starts_with(AMENDED)
+    }
+
+    /// Finds the jobs of a daemon. If it has recorded none, those of a host with the same digest serve.
+    pub(crate) fn of_daemon<'a>(records: &'a [Self], daemon: &HostRow) -> Option<&'a Self> {
+        let amended = records.iter().find(|record| record.host == daemon.name && record.is_amended());
+        amended.or_else(|| records.iter().find(|record| record.schedule_digest == daemon.schedule_digest))
+    }
+}
+
+/// Records with the same digest must have the same jobs, so an amended one cannot keep its daemon's digest.
+pub(crate) fn amended_digest(jobs: &JobOutlines) -> String {
+    let jobs = serde_json::to_vec(jobs).expect("outlines serialize to JSON");
+    format!("{AMENDED}{:016x}", SipHasher13::new().hash(&jobs))
 }
 
 fn is_default<T: Default + PartialEq>(value: &T) -> bool {

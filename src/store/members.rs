@@ -11,7 +11,6 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use chrono::{DateTime, Utc};
-use siphasher::sip::SipHasher13;
 
 use super::backend::{Backend, Dialect, Sql};
 use super::fleet::labels;
@@ -19,7 +18,7 @@ use super::rows::{Row, column, millis};
 use super::{Retention, StoreError};
 use crate::clock::{Period, Periods};
 use crate::fleet::{HostName, InstanceId, Label};
-use crate::job::outline::{HostJobs, JobOutlines};
+use crate::job::outline::{AMENDED, HostJobs, JobOutlines, amended_digest};
 
 /// The shortest time for which pruning keeps a per-host watermark.
 const MIN_KEEP: Duration = Duration::from_secs(7 * 86_400);
@@ -67,8 +66,11 @@ pub trait Members: Send + Sync {
     /// Returns the absent hosts, ordered by name.
     async fn absent_hosts(&self) -> Result<Vec<AbsentHost>, StoreError>;
 
-    /// Replaces the recorded jobs of a host. Returns `false` if it has returned or its record has changed.
+    /// Replaces the recorded jobs of a stopped or dead host. Returns `false` if it has returned or its record has changed.
     async fn edit_absent_host(&self, record: &HostJobs, jobs: &JobOutlines) -> Result<bool, StoreError>;
+
+    /// Returns whether the host's record is [amended](HostJobs::is_amended).
+    async fn has_amended_jobs(&self, host: &HostName) -> Result<bool, StoreError>;
 
     /// Lets the host's current drain excuse it for `time` from now.
     async fn expect_drain(&self, host: &HostName, time: Duration) -> Result<(), StoreError>;
@@ -97,11 +99,14 @@ impl<B: Backend> Members for B {
     }
 
     async fn edit_absent_host(&self, record: &HostJobs, jobs: &JobOutlines) -> Result<bool, StoreError> {
+        let digest = amended_digest(jobs);
         let jobs = serde_json::to_string(jobs).expect("outlines serialize to JSON");
-        // Rows with the same digest must have the same jobs.
-        let digest = format!("edited-{:016x}", SipHasher13::new().hash(jobs.as_bytes()));
         let query = self.write("edit the jobs of a stopped host", EDIT_ABSENT_HOST).bind(&record.host);
         query.bind(&record.schedule_digest).bind(digest).bind(jobs).has_row().await
+    }
+
+    async fn has_amended_jobs(&self, host: &HostName) -> Result<bool, StoreError> {
+        self.read("check this host's recorded jobs", HAS_AMENDED_JOBS).bind(host).has_row().await
     }
 
     async fn expect_drain(&self, host: &HostName, time: Duration) -> Result<(), StoreError> {
@@ -122,9 +127,13 @@ impl<B: Backend> Members for B {
     }
 }
 
-/// Must precede each step of pruning. It marks the records of absent hosts as recent, which every release then keeps.
+/// Must precede each step of pruning. At the start of a round it marks the records of absent hosts as recent, which every
+/// release then keeps.
 pub(super) async fn keep_absent_hosts(backend: &impl Backend, retention: &Retention) -> Result<(), StoreError> {
     const OPERATION: &str = "prune the history";
+    if retention.after.is_some() {
+        return Ok(());
+    }
     for sql in [MARK_DEAD, UNMARK_LIVE, REFRESH_HOST_JOBS] {
         backend.write(OPERATION, sql).execute().await?;
     }
@@ -177,11 +186,17 @@ const ABSENT_HOSTS: Sql = Sql::Composed(|_| {
 const EDIT_ABSENT_HOST: Sql = Sql::Composed(|dialect| {
     format!(
         "UPDATE host_jobs SET schedule_digest = $3, jobs = $4, complete_digest = CASE WHEN complete_digest = $2 THEN $3 END
-WHERE host = $1 AND schedule_digest = $2 AND {IS_ABSENT} AND (seen_at <= stopped_at OR seen_at < {})
+WHERE host = $1 AND schedule_digest = $2 AND NOT forgotten
+  AND NOT EXISTS (SELECT 1 FROM hosts h WHERE h.name = $1 AND {})
+  AND (seen_at <= stopped_at OR seen_at <= (SELECT max(h.seen_at) FROM hosts h WHERE h.name = $1) OR seen_at < {})
 RETURNING host",
+        host_is_live!(dialect, "h"),
         dialect.plus("cronlatch_now_v1()", "-1 minute")
     )
 });
+
+const HAS_AMENDED_JOBS: Sql =
+    Sql::Composed(|_| format!("SELECT host FROM host_jobs WHERE host = $1 AND schedule_digest LIKE '{AMENDED}%'"));
 
 /// The end of the time that a row of `host_drains` excuses.
 pub(super) fn drain_excuses_until(dialect: Dialect) -> String {
@@ -209,13 +224,13 @@ const SET_TOKEN_ERROR: Sql =
 const TOKEN_ERRORS: Sql =
     Sql::Same("SELECT host, token_error FROM host_jobs WHERE token_error IS NOT NULL ORDER BY host");
 
-/// Pruning deletes a dead daemon after a day. This comes an hour earlier, so that no row expires between the two.
+/// Pruning deletes a dead daemon after a day. This comes much earlier, so that no row expires unmarked during a round.
 const MARK_DEAD: Sql = Sql::Composed(|dialect| {
     format!(
         "UPDATE host_jobs SET stopped_at = h.seen_at, has_died = true, labels = h.labels FROM hosts h
 WHERE h.name = host_jobs.host AND h.seen_at < {} AND (stopped_at IS NULL OR stopped_at < h.seen_at)
   AND NOT EXISTS (SELECT 1 FROM hosts n WHERE n.name = h.name AND n.seen_at > h.seen_at)",
-        dialect.plus("cronlatch_now_v1()", "-23 hours")
+        dialect.plus("cronlatch_now_v1()", "-12 hours")
     )
 });
 

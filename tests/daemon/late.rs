@@ -37,6 +37,8 @@ on_both_databases! {
     a_job_behind_a_run_is_late_only_once_that_run_is_hung,
     the_jobs_of_a_stopped_host_stay_watched,
     a_stopped_host_follows_a_deployment,
+    a_frozen_host_follows_a_deployment_until_it_returns,
+    the_jobs_of_an_invalid_file_stay_watched,
     only_an_operator_can_excuse_a_cancelled_run,
 }
 
@@ -150,6 +152,58 @@ fn a_stopped_host_follows_a_deployment(mut fleet: Fleet, database: &Database) {
     assert!(status(&fleet).contains("moved on a is overdue"));
     assert_eq!(run_cli(&fleet.config_path("a"), &["mute", "moved", "--for", "1h"]).code, 0);
     stays("nothing else is overdue", Duration::from_millis(1_500), || !status(&fleet).contains("is overdue"));
+}
+
+fn a_frozen_host_follows_a_deployment_until_it_returns(mut fleet: Fleet, database: &Database) {
+    let hook = Hook::new();
+    let schedule = |enabled| {
+        let keys = [NOTIFY, "run_on = 'every'", "alert_if_no_success = '1s'", enabled];
+        Schedule::new(&fleet, database).job("backup", NEVER, "true", &keys)
+    };
+    let [before, after] = ["enabled = true", "enabled = false"].map(schedule);
+    fleet.start(&["a", "b"], |host| hook.added_to(&before.on(host)));
+    hook.wait_for("overdue", "job/backup/b");
+    database.stop_between_writes(fleet["b"].pid());
+    hook.wait_for("host_down", "host/b");
+    fs::write(fleet.config_path("a"), hook.added_to(&after.on("a"))).unwrap();
+    fleet["a"].signal(Signal::HUP);
+    assert_eq!(hook.wait_for("recovery", "job/backup/b")["reason"], "disabled");
+    fleet["b"].signal(Signal::CONT);
+    eventually("the job that b still has is watched again", WAIT_TIMEOUT, || {
+        hook.events("job/backup/b").ends_with(&["recovery".to_owned(), "overdue".to_owned()])
+    });
+}
+
+fn the_jobs_of_an_invalid_file_stay_watched(mut fleet: Fleet, database: &Database) {
+    let hook = Hook::new();
+    let schedule = Schedule::new(&fleet, database).job(
+        "shortens-the-interval",
+        EVERY_SECOND,
+        "true",
+        &["expect_duration.max = '8s'", "alert_if_late = '8s'"],
+    );
+    let job = |name, keys| format!("[jobs.{name}]\nevery = '1s'\nuser = '@daemon'\nshell = 'true'\n{NOTIFY}\n{keys}\n");
+    let jobs = job("report", "start_deadline = '3s'") + &job("backup", "run_on = 'every'\nalert_if_no_success = '6s'");
+    let file = fleet.config_path("a").with_file_name("jobs.d").join("team.toml");
+    fs::create_dir_all(file.parent().unwrap()).unwrap();
+    fs::write(&file, &jobs).unwrap();
+    fleet.start(&["a"], |host| hook.added_to(&schedule.on(host)));
+    database.wait_for_run("report", "it succeeds", |run| run.state == "succeeded");
+    fleet.drain(WAIT_TIMEOUT);
+    fs::write(&file, "[jobs").unwrap();
+    fleet.launch("a");
+    let late = hook.wait_for("late", "job/report");
+    assert!(late["reason"].as_str().unwrap().contains("a has an invalid file"), "{late}");
+    hook.wait_for("overdue", "job/backup/a");
+    let problems = status(&fleet);
+    for problem in ["report is late", "backup on a is overdue", "Host a has an invalid file"] {
+        assert!(problems.contains(problem), "{problems}");
+    }
+
+    fs::write(&file, job("report", "start_deadline = '1m'")).unwrap();
+    fleet["a"].signal(Signal::HUP);
+    assert_eq!(hook.wait_for("recovery", "job/report")["state"], "succeeded");
+    assert_eq!(hook.wait_for("recovery", "job/backup/a")["reason"], "removed");
 }
 
 /// The two downstream runs end with the same state and reason.

@@ -1,13 +1,14 @@
-//! Applies a deployment to the recorded jobs of the hosts that are stopped.
+//! Applies a deployment to the recorded jobs of the hosts that are stopped or dead.
 //!
 //! Such a host still counts as having its jobs. Once the running hosts have removed, disabled or moved one of them, the
-//! stopped host must not keep it alive. Only health and alerts read these records, and a host that returns replaces them.
+//! absent host must not keep it alive. Only health and alerts read these records, and a host that returns replaces them.
 
 use std::sync::Arc;
 
 use crate::fleet::HostName;
 use crate::job::outline::{JobOutline, JobOutlines};
 use crate::job::{JobName, RunOn};
+use crate::operator::HostRoster;
 use crate::store::members::AbsentHost;
 use crate::store::{Extensions, SharedStore, StoreError, WatchedJob};
 use crate::trigger::Target;
@@ -29,6 +30,14 @@ impl<'a> Deployment<'a> {
         after: &'a JobOutlines,
     ) -> Result<Option<Self>, StoreError> {
         let mut absent = Extensions::of(store).members().absent_hosts().await?;
+        // A daemon of an earlier release would not restore its record if it was only disconnected.
+        let dead = HostRoster::read(store).await?.gone.into_iter().filter(|row| !row.predates_alert_rules());
+        absent.extend(dead.map(|row| AbsentHost {
+            name: row.name,
+            since: row.seen_at,
+            labels: row.labels,
+            has_died: true,
+        }));
         absent.retain(|other| other.name != *host);
         if absent.is_empty() {
             return Ok(None);
@@ -67,7 +76,8 @@ fn agreed_changes<'a>(
     after: &'a JobOutlines,
     others: &[&JobOutlines],
 ) -> Vec<(&'a String, Option<&'a JobOutline>)> {
-    let changed = before.keys().filter(|name| before.get(*name) != after.get(*name));
+    let is_known = |name: &&String| !after.get(*name).is_some_and(|job| job.not_loaded);
+    let changed = before.keys().filter(is_known).filter(|name| before.get(*name) != after.get(*name));
     let is_agreed =
         |name: &&String| others.iter().filter_map(|jobs| jobs.get(*name)).all(|it| Some(it) == after.get(*name));
     changed.filter(is_agreed).map(|name| (name, after.get(name))).collect()
@@ -93,5 +103,7 @@ mod tests {
         let applies = |after, other| !agreed_changes(&enabled, after, &[other]).is_empty();
         assert!(applies(&disabled, &disabled) && applies(&disabled, &none) && applies(&none, &none));
         assert!(!applies(&disabled, &enabled) && !applies(&none, &enabled) && !applies(&enabled, &none));
+        let lost = JobOutlines::from([("job".to_owned(), JobOutline { not_loaded: true, ..JobOutline::default() })]);
+        assert!(agreed_changes(&enabled, &lost, &[]).is_empty(), "an invalid file is no deployment");
     }
 }

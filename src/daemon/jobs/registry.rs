@@ -24,6 +24,8 @@ pub(crate) struct JobRegistry {
     current: watch::Sender<Arc<JobSet>>,
     /// The last set that was recorded in the database. Catch-up uses it, or it would mistake an edit for missed triggers.
     registered: Mutex<Arc<JobSet>>,
+    /// Held while a set is being recorded for health and alerts.
+    pub(super) recording: tokio::sync::Mutex<()>,
     definitions: Mutex<Definitions>,
     /// The pauses as of the last heartbeat, for offline runs.
     pauses: Mutex<Vec<PausedJob>>,
@@ -37,6 +39,7 @@ impl JobRegistry {
             current: watch::Sender::new(jobs.clone()),
             registered: Mutex::new(jobs),
             definitions: Mutex::new(Definitions::new(DateTime::UNIX_EPOCH)),
+            recording: tokio::sync::Mutex::default(),
             pauses: Mutex::default(),
             pause_windows: Mutex::default(),
         }

@@ -22,9 +22,12 @@ const LARGE_STEP: u64 = 1_000;
 pub(crate) async fn prune_history(ctx: &Context, db: &Database, jobs: &JobRegistry, membership: &Membership) {
     let (mut resume_after, mut interval) = (None, INTERVAL);
     loop {
+        let slept_at = ctx.clock.now();
         tokio::time::sleep(std::mem::replace(&mut interval, INTERVAL).mul_f64(0.75 + fastrand::f64() / 2.0)).await;
         let _work = ctx.handover.begin_work().await;
-        let (after, jobs) = (resume_after.take(), jobs.current());
+        // Only the first step of a round protects the records of absent hosts, so a round starts over after a suspend.
+        let is_continuous = ctx.clock.now() < slept_at + INTERVAL;
+        let (after, jobs) = (resume_after.take().filter(|_| is_continuous), jobs.current());
         if !membership.is_leader() || db.restore.is_behind() {
             continue;
         }

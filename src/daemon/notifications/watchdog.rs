@@ -70,7 +70,8 @@ impl Watchdog<'_> {
             let watches_others = membership.is_leader()
                 && !check.jobs.settings.alerts.notify.is_empty()
                 && foreign_checked_at.elapsed() > FOREIGN_INTERVAL;
-            if (silence.is_some() || watches_others) && !ctx.is_stopping() {
+            let may_lack_jobs = check.jobs.complete_digest().is_none();
+            if (silence.is_some() || watches_others || may_lack_jobs) && !ctx.is_stopping() {
                 foreign_checked_at = Instant::now();
                 db.health.observe(check.overdue_jobs().await);
             }
@@ -101,6 +102,8 @@ impl Check<'_> {
             let Some(due) = silence.due().filter(|_| !silence.is_being_told) else { continue };
             // A live host reports its own copy of a job itself.
             let is_unattended = peers.iter().all(|peer| peer.host.name.as_str() != silence.target.as_str());
+            let may_be_in_invalid_file = self.jobs.complete_digest().is_none()
+                && ["", self.ctx.host.name.as_str()].contains(&silence.target.as_str());
             let is_watched_here = |job: &&Arc<TypedJob>| {
                 job.alert_if_no_success.is_some() && (self.ctx.host.target(job) == silence.target || is_unattended)
             };
@@ -109,7 +112,7 @@ impl Check<'_> {
                     Some(sink) => self.notifier.reporter().report_silence(job, &silence, due, &sink).await?,
                     None => self.notifier.notify_overdue_typed(job, silence, due),
                 },
-                None if is_leader && is_unattended && due == SilenceAlert::Alert => {
+                None if (is_leader && is_unattended || may_be_in_invalid_file) && due == SilenceAlert::Alert => {
                     queue_check(self.db.extensions().outbox(), &Subject::new(&silence.job, &silence.target)).await?;
                 }
                 _ => continue,

@@ -6,7 +6,7 @@ use chrono::{DateTime, Utc};
 
 use super::{HealthInputs, Kind, Problem, argument};
 use crate::fleet::{HostName, HostRow};
-use crate::job::outline::{JobOutline, JobOutlines};
+use crate::job::outline::{HostJobs, JobOutline, JobOutlines};
 use crate::operator::{ClusterStatus, timestamp};
 use crate::store::members::{AbsentHost, HostExcuse};
 
@@ -53,8 +53,8 @@ pub(super) fn problems(
 
 /// Returns each distinct set of jobs that the live daemons have.
 pub(super) fn live_jobs<'a>(live: &[HostRow], inputs: &'a HealthInputs) -> Vec<&'a JobOutlines> {
-    let mut by_digest = BTreeMap::from_iter(inputs.host_jobs.iter().map(|it| (it.schedule_digest.as_str(), &*it.jobs)));
-    live.iter().filter_map(|row| by_digest.remove(row.schedule_digest.as_str())).collect()
+    let records = live.iter().filter_map(|row| HostJobs::of_daemon(&inputs.host_jobs, row));
+    BTreeMap::from_iter(records.map(|it| (&it.schedule_digest, &*it.jobs))).into_values().collect()
 }
 
 /// Returns the host's every-host jobs that have alerts. The live hosts have the newer definitions, so those decide

@@ -3,7 +3,7 @@
 use chrono::{DateTime, Utc};
 
 use super::chains::read_blocked;
-use super::placement::jobs_of_stopped_hosts;
+use super::placement::{jobs_not_loaded, jobs_of_stopped_hosts};
 use super::starvation::{STREAK, is_displaced};
 use crate::fleet::HostName;
 use crate::job::JobName;
@@ -92,7 +92,10 @@ impl HealthInputs {
         let records = extensions.health();
         let (mut names, mut former) = (store.job_names().await?, store.former_jobs().await?);
         let (host_jobs, read_at) = records.host_jobs().await?;
-        let left_behind = jobs_of_stopped_hosts(&former, &host_jobs, &store.known_hosts().await?);
+        let known = store.known_hosts().await?;
+        let not_loaded = jobs_not_loaded(&host_jobs, &known);
+        former.retain(|name| !not_loaded.contains(name.as_str()));
+        let left_behind = jobs_of_stopped_hosts(&former, &host_jobs, &known);
         former.retain(|name| left_behind.binary_search_by(|(job, _)| job.cmp(name)).is_err());
         let is_current = |job: &str| former.binary_search_by(|name| name.as_str().cmp(job)).is_err();
         names.retain(|name| is_current(name.as_str()));

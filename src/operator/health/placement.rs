@@ -3,7 +3,7 @@
 //! A daemon of release 238661b registers no outlines. Its jobs are known if a newer daemon has the same schedule digest.
 //! Otherwise it is assumed to run any job, so that an upgrade causes no false alarm.
 
-use std::collections::HashMap;
+use std::collections::HashSet;
 
 use super::cluster::takes_runs;
 use super::{HealthInputs, Kind, Problem, argument};
@@ -32,6 +32,12 @@ pub(super) fn jobs_of_stopped_hosts(
     former.iter().filter_map(last_host).collect()
 }
 
+/// Returns the jobs that a known daemon lacks only because it has an invalid file.
+pub(super) fn jobs_not_loaded<'a>(host_jobs: &'a [HostJobs], known: &[HostRow]) -> HashSet<&'a str> {
+    let amended = host_jobs.iter().filter(|it| it.is_amended() && known.iter().any(|daemon| daemon.name == it.host));
+    amended.flat_map(|it| it.jobs.iter()).filter(|(_, job)| job.not_loaded).map(|(name, _)| name.as_str()).collect()
+}
+
 struct Daemon<'a> {
     row: &'a HostRow,
     /// Why it starts no runs, if it does not.
@@ -44,6 +50,10 @@ impl Daemon<'_> {
         let outline = self.jobs.and_then(|jobs| jobs.get(job));
         outline.is_some_and(|job| !job.disabled && job.placement.admits(&self.row.name, &self.row.labels))
     }
+
+    fn has_loaded(&self, job: &str) -> bool {
+        self.jobs.and_then(|jobs| jobs.get(job)).is_some_and(|job| !job.not_loaded)
+    }
 }
 
 /// The live daemons, then the dead ones, each with its jobs.
@@ -54,9 +64,8 @@ pub(super) struct Definitions<'a> {
 
 impl<'a> Definitions<'a> {
     pub(super) fn new(status: &'a ClusterStatus, inputs: &'a HealthInputs) -> Self {
-        let by_digest: HashMap<_, _> = inputs.host_jobs.iter().map(|it| (&it.schedule_digest, &*it.jobs)).collect();
-        let daemon =
-            |row: &'a HostRow, obstacle| Daemon { row, obstacle, jobs: by_digest.get(&row.schedule_digest).copied() };
+        let jobs = |row| HostJobs::of_daemon(&inputs.host_jobs, row).map(|record| &*record.jobs);
+        let daemon = |row: &'a HostRow, obstacle| Daemon { row, obstacle, jobs: jobs(row) };
         let live = status.roll.live.iter().map(|row| match takes_runs(status, row) {
             true => daemon(row, None),
             false => daemon(row, Some(if row.draining { "stopping" } else { "drained" })),
@@ -86,7 +95,9 @@ impl<'a> Definitions<'a> {
         if available.is_empty() {
             return Vec::new();
         }
-        let may_run = |job: &str| available.iter().any(|daemon| daemon.jobs.is_none() || daemon.is_eligible(job));
+        let may_run = |job: &str| {
+            available.iter().any(|daemon| daemon.jobs.is_none() || daemon.is_eligible(job) && daemon.has_loaded(job))
+        };
         let stranded = self.inputs.names.iter().map(JobName::as_str).filter(|job| !may_run(job));
         let left_behind = self.inputs.left_behind.iter().map(|(job, HostJobs { host, .. })| {
             let why = format!(
@@ -107,6 +118,10 @@ impl<'a> Definitions<'a> {
     fn explain(&self, job: &str) -> Option<String> {
         let (_, outline) = self.outlines(job).find(|(_, outline)| !outline.disabled)?;
         let eligible = self.daemons.iter().filter(|daemon| daemon.is_eligible(job));
+        if let Some(daemon) = eligible.clone().find(|daemon| !daemon.has_loaded(job)) {
+            let host = &daemon.row.name;
+            return Some(format!("Host {host} has an invalid file and did not load it. Run `cronlatch check` there."));
+        }
         let mut eligible: Vec<_> =
             eligible.filter_map(|daemon| Some(format!("{} is {}", daemon.row.name, daemon.obstacle?))).collect();
         for host in self.inputs.absent.iter().filter(|host| outline.placement.admits(&host.name, &host.labels)) {

@@ -45,6 +45,11 @@ pub(super) async fn explain(
 }
 
 fn no_host(watch: &Watch, hosts: &Availability) -> String {
+    if let Some(host) = hosts.host_with_invalid_file(&watch.subject) {
+        return format!(
+            "No host can run it: {host} has an invalid file and did not load it. Run `cronlatch check` there"
+        );
+    }
     let eligible = hosts.eligible_hosts(&watch.subject);
     if eligible.is_empty() {
         return "No host can run it, because none matches its `hosts` and `labels`".to_owned();
@@ -71,9 +76,15 @@ async fn current_holder(store: &SharedStore, lock: &str) -> Result<Option<String
     let Some(row) = store.lock(&lock).await?.filter(|row| row.is_live()) else { return Ok(None) };
     let held = Extensions::of(store).holders().holder_of(&lock, row.holder.token).await?;
     let since = timestamp::display(row.holder.acquired_at);
-    Ok(held.map(|held| format!("Lock {lock} has been held since {since} by {}. ", name(held))))
+    Ok(held.map(|held| format!("Lock {lock} was taken at {since} by {}. ", name(held))))
 }
 
 fn name(held: HeldBy) -> String {
-    describe_holder(&HeldBy { holding: None, ..held })
+    match (&held.holding, &held.host) {
+        (Some(command), Some(host)) => {
+            let pid = command.pid.map(|pid| format!(" (pid {pid})")).unwrap_or_default();
+            format!("{} on {host}{pid}", command.user)
+        }
+        _ => describe_holder(&HeldBy { holding: None, ..held }),
+    }
 }

@@ -37,6 +37,12 @@ struct Member {
     expected: Periods,
 }
 
+impl Member {
+    fn has_loaded(&self, subject: &Subject) -> bool {
+        self.jobs.get(&subject.job).is_some_and(|job| !job.not_loaded)
+    }
+}
+
 impl Availability {
     /// Whether no host has triggers of the job for this target any more.
     pub(crate) fn is_removed(&self, subject: &Subject) -> bool {
@@ -56,6 +62,7 @@ impl Availability {
     /// Returns since when no host has been able to run the job, or `None` if one can at `now`.
     pub(crate) fn without_host_since(&self, subject: &Subject, now: DateTime<Utc>) -> Option<DateTime<Utc>> {
         self.eligible(subject)
+            .filter(|host| host.has_loaded(subject))
             .try_fold(DateTime::<Utc>::MIN_UTC, |since, host| Some(since.max(host.unavailable.containing(now)?.start)))
     }
 
@@ -68,6 +75,11 @@ impl Availability {
     /// Returns the hosts that may run the job, each with whether it lacks a live daemon.
     pub(crate) fn eligible_hosts(&self, subject: &Subject) -> Vec<(&HostName, bool)> {
         self.eligible(subject).map(|host| (&host.name, host.is_absent)).collect()
+    }
+
+    /// Returns a host that may run the job, but lacks it because of an invalid file.
+    pub(crate) fn host_with_invalid_file(&self, subject: &Subject) -> Option<&HostName> {
+        self.eligible(subject).find(|host| !host.has_loaded(subject)).map(|host| &host.name)
     }
 
     fn definitions<'a>(&'a self, subject: &Subject) -> impl Iterator<Item = (&'a Member, &'a JobOutline)> {

@@ -12,12 +12,9 @@ use crate::simulation::trace::{State, clock};
 
 pub const CHECKS: &[Check] = &[late_jobs, false_late, hung_runs, false_too_long];
 
-/// When the receiver had an open incident for the job, for an upstream job, or for the invalid file that defines it.
+/// When the receiver had an open incident for the job or for an upstream job.
 fn reported(subject: Subject<'_>) -> Spans {
-    let model = subject.model;
-    let of_jobs: Spans = subject.chain().iter().map(|it| model.open(&job_incident(it.job, it.target))).collect();
-    let of_files: Spans = model.hosts().map(|host| model.open(&format!("config/{host}"))).collect();
-    of_jobs | (of_files & subject.when(Possible, |job| job.has("_invalid")))
+    subject.chain().iter().map(|it| subject.model.open(&job_incident(it.job, it.target))).collect()
 }
 
 /// While a job is late, the receiver has an open incident for it and `status` shows a problem.

@@ -137,7 +137,8 @@ CREATE TABLE job_upstreams (
 -- outlives its daemon.
 CREATE TABLE host_jobs (
     host            text        PRIMARY KEY,
-    -- As in `hosts`. Rows with the same digest have the same jobs.
+    -- As in `hosts`, or starting with 'amended-' if the host should have other jobs than it loaded. Rows with the same
+    -- digest have the same jobs.
     schedule_digest text        NOT NULL,
     -- JSON: for each job, whether it is disabled, its placement and its expected duration.
     jobs            text        NOT NULL,

@@ -154,7 +154,8 @@ CREATE TABLE job_upstreams (
 -- outlives its daemon.
 CREATE TABLE host_jobs (
     host            TEXT    PRIMARY KEY,
-    -- As in `hosts`. Rows with the same digest have the same jobs.
+    -- As in `hosts`, or starting with 'amended-' if the host should have other jobs than it loaded. Rows with the same
+    -- digest have the same jobs.
     schedule_digest TEXT    NOT NULL,
     -- When the host was last a member of the cluster, to within a day.
     seen_at         TEXT    NOT NULL CHECK (seen_at GLOB '????-??-??T??:??:??.???Z'),
