@@ -69,9 +69,6 @@ pub trait Members: Send + Sync {
     /// Replaces the recorded jobs of a stopped or dead host. Returns `false` if it has returned or its record has changed.
     async fn edit_absent_host(&self, record: &HostJobs, jobs: &JobOutlines) -> Result<bool, StoreError>;
 
-    /// Returns whether the host's record is [amended](HostJobs::is_amended).
-    async fn has_amended_jobs(&self, host: &HostName) -> Result<bool, StoreError>;
-
     /// Lets the host's current drain excuse it for `time` from now.
     async fn expect_drain(&self, host: &HostName, time: Duration) -> Result<(), StoreError>;
 
@@ -103,10 +100,6 @@ impl<B: Backend> Members for B {
         let jobs = serde_json::to_string(jobs).expect("outlines serialize to JSON");
         let query = self.write("edit the jobs of a stopped host", EDIT_ABSENT_HOST).bind(&record.host);
         query.bind(&record.schedule_digest).bind(digest).bind(jobs).has_row().await
-    }
-
-    async fn has_amended_jobs(&self, host: &HostName) -> Result<bool, StoreError> {
-        self.read("check this host's recorded jobs", HAS_AMENDED_JOBS).bind(host).has_row().await
     }
 
     async fn expect_drain(&self, host: &HostName, time: Duration) -> Result<(), StoreError> {
@@ -195,9 +188,6 @@ RETURNING host",
     )
 });
 
-const HAS_AMENDED_JOBS: Sql =
-    Sql::Composed(|_| format!("SELECT host FROM host_jobs WHERE host = $1 AND schedule_digest LIKE '{AMENDED}%'"));
-
 /// The end of the time that a row of `host_drains` excuses.
 pub(super) fn drain_excuses_until(dialect: Dialect) -> String {
     let expected = format!("coalesce(expected_until, {})", dialect.plus("drained_from", "1 hour"));
@@ -255,7 +245,9 @@ const REFRESH_WATERMARKS: Sql = Sql::Composed(|dialect| {
 WHERE (job, target) IN (
     SELECT job, target FROM job_progress p
     WHERE p.target <> '' AND p.seen_at < {} AND {}
-      AND p.target IN (SELECT host FROM host_jobs WHERE stopped_at IS NOT NULL AND NOT forgotten) {})",
+      AND p.target IN (
+          SELECT host FROM host_jobs WHERE (stopped_at IS NOT NULL OR schedule_digest LIKE '{AMENDED}%') AND NOT forgotten)
+    {})",
         dialect.greatest(),
         dialect.plus_millis("cronlatch_now_v1()", "$1"),
         dialect.plus("(SELECT cronlatch_now_v1())", "-1 day"),

@@ -3,10 +3,10 @@
 //! Such a host still counts as having its jobs. Once the running hosts have removed, disabled or moved one of them, the
 //! absent host must not keep it alive. Only health and alerts read these records, and a host that returns replaces them.
 
-use std::sync::Arc;
+use chrono::{DateTime, Utc};
 
-use crate::fleet::HostName;
-use crate::job::outline::{JobOutline, JobOutlines};
+use crate::fleet::{HostName, HostRow};
+use crate::job::outline::{HostJobs, JobOutline, JobOutlines};
 use crate::job::{JobName, RunOn};
 use crate::operator::HostRoster;
 use crate::store::members::AbsentHost;
@@ -14,45 +14,51 @@ use crate::store::{Extensions, SharedStore, StoreError, WatchedJob};
 use crate::trigger::Target;
 
 /// One host's change of its jobs.
-pub(super) struct Deployment<'a> {
-    store: &'a SharedStore,
-    host: &'a HostName,
-    absent: Vec<AbsentHost>,
-    before: Arc<JobOutlines>,
-    after: &'a JobOutlines,
+#[derive(Debug)]
+pub(super) struct Deployment {
+    host: HostName,
+    at: DateTime<Utc>,
+    /// The former outlines of the jobs that changed.
+    pub before: JobOutlines,
 }
 
-impl<'a> Deployment<'a> {
-    /// Call it before `after` is recorded. Returns `None` if no other host is absent or nothing has changed.
-    pub(super) async fn read(
-        store: &'a SharedStore,
-        host: &'a HostName,
-        after: &'a JobOutlines,
-    ) -> Result<Option<Self>, StoreError> {
-        let mut absent = Extensions::of(store).members().absent_hosts().await?;
-        // A daemon of an earlier release would not restore its record if it was only disconnected.
-        let dead = HostRoster::read(store).await?.gone.into_iter().filter(|row| !row.predates_alert_rules());
-        absent.extend(dead.map(|row| AbsentHost {
-            name: row.name,
-            since: row.seen_at,
-            labels: row.labels,
-            has_died: true,
-        }));
-        absent.retain(|other| other.name != *host);
-        if absent.is_empty() {
-            return Ok(None);
-        }
-        let own = Extensions::of(store).health().host_jobs().await?.0.into_iter().find(|it| it.host == *host);
-        Ok(own.filter(|own| *own.jobs != *after).map(|own| Self { store, host, absent, before: own.jobs, after }))
+impl Deployment {
+    /// Returns `None` if nothing has changed. Breaking or repairing a file is no change.
+    pub(super) fn new(former: &HostJobs, after: &JobOutlines, at: DateTime<Utc>) -> Option<Self> {
+        let loaded = |job: &JobOutline| JobOutline { not_loaded: false, ..job.clone() };
+        let changed = former.jobs.iter().filter(|(name, job)| after.get(*name).map(loaded) != Some(loaded(job)));
+        let before: JobOutlines = changed.map(|(name, job)| (name.clone(), loaded(job))).collect();
+        (!before.is_empty()).then(|| Self { host: former.host.clone(), at, before })
     }
 
-    /// Applies the changes with which no other live host disagrees. Safe to repeat.
-    pub(super) async fn apply(&self) -> Result<(), StoreError> {
-        let extensions = Extensions::of(self.store);
-        let (live, (recorded, _)) = (self.store.hosts().await?, extensions.health().host_jobs().await?);
-        let others = recorded.iter().filter(|it| it.host != *self.host && live.iter().any(|row| row.name == it.host));
-        let changes = agreed_changes(&self.before, self.after, &Vec::from_iter(others.map(|it| &*it.jobs)));
-        for host in &self.absent {
+    /// Whether it is known by now which daemons were running at the time. One that had just died still counted as live.
+    pub(super) fn is_settled(&self, live: &[HostRow]) -> bool {
+        live.iter().all(|row| row.seen_at > self.at)
+    }
+
+    /// Returns the other hosts that have had no daemon since the deployment.
+    async fn absent_hosts(&self, store: &SharedStore, dead: Vec<HostRow>) -> Result<Vec<AbsentHost>, StoreError> {
+        let mut absent = Extensions::of(store).members().absent_hosts().await?;
+        // A daemon of an earlier release would not restore its record if it was only disconnected.
+        for row in dead.into_iter().filter(|row| !row.predates_alert_rules()) {
+            absent.push(AbsentHost { name: row.name, since: row.seen_at, labels: row.labels, has_died: true });
+        }
+        absent.retain(|other| other.name != self.host && other.since <= self.at);
+        Ok(absent)
+    }
+
+    /// Applies the changes with which no other live host disagrees. `after` is what this host has now. Safe to repeat.
+    pub(super) async fn apply(&self, store: &SharedStore, after: &JobOutlines) -> Result<(), StoreError> {
+        let HostRoster { live, gone } = HostRoster::read(store).await?;
+        let absent = self.absent_hosts(store, gone).await?;
+        if absent.is_empty() {
+            return Ok(());
+        }
+        let extensions = Extensions::of(store);
+        let (recorded, _) = extensions.health().host_jobs().await?;
+        let others = recorded.iter().filter(|it| it.host != self.host && live.iter().any(|row| row.name == it.host));
+        let changes = agreed_changes(&self.before, after, &Vec::from_iter(others.map(|it| &*it.jobs)));
+        for host in &absent {
             let Some(record) = recorded.iter().find(|it| it.host == host.name) else { continue };
             let (mut jobs, mut timers) = (JobOutlines::clone(&record.jobs), Vec::new());
             for &(name, outline) in changes.iter().filter(|(name, _)| record.jobs.contains_key(*name)) {
@@ -63,7 +69,7 @@ impl<'a> Deployment<'a> {
                 timers.extend(overdue_timer(host, name, outline));
             }
             if jobs != *record.jobs && extensions.members().edit_absent_host(record, &jobs).await? {
-                self.store.watch(&timers).await?;
+                store.watch(&timers).await?;
             }
         }
         Ok(())
@@ -105,5 +111,9 @@ mod tests {
         assert!(!applies(&disabled, &enabled) && !applies(&none, &enabled) && !applies(&enabled, &none));
         let lost = JobOutlines::from([("job".to_owned(), JobOutline { not_loaded: true, ..JobOutline::default() })]);
         assert!(agreed_changes(&enabled, &lost, &[]).is_empty(), "an invalid file is no deployment");
+        let (host, seen_at) = (HostName::new("a").unwrap(), DateTime::UNIX_EPOCH);
+        let former = HostJobs { host, schedule_digest: String::new(), jobs: lost.into(), seen_at, is_forgotten: false };
+        assert!(Deployment::new(&former, &enabled, seen_at).is_none(), "nor is its repair");
+        assert!(Deployment::new(&former, &disabled, seen_at).is_some());
     }
 }

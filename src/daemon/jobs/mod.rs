@@ -5,6 +5,7 @@
 
 mod absent_hosts;
 mod definition_history;
+mod host_record;
 mod job_set;
 mod registration;
 mod registry;

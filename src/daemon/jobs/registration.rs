@@ -5,16 +5,13 @@ use std::time::Duration;
 
 use tokio::sync::mpsc;
 
-use super::absent_hosts::Deployment;
 use super::job_set::JobSet;
 use super::registry::JobRegistry;
 use super::time_zones::ZoneRules;
 use crate::clock::{Backoff, BootInstant};
 use crate::daemon::context::Context;
 use crate::daemon::database::Database;
-use crate::daemon::notifications::{record_passed_times, register_watches, subscribe};
-use crate::job::JobName;
-use crate::job::outline::{JobOutline, JobOutlines, amended_digest};
+use crate::daemon::notifications::{record_passed_times, subscribe};
 use crate::store::StoreError;
 use crate::{events, shim};
 
@@ -65,64 +62,10 @@ impl Registrar {
         extensions.queues().set_limits(*instance, &new.settings.lock_slots).await?;
         subscribe(extensions.outbox(), new).await?;
         record_passed_times(extensions.alerts(), new, host, self.ctx.clock.now(), known_for).await?;
-        let _recording = self.jobs.recording.lock().await;
-        self.record_for_alerts(new, since).await
-    }
-
-    /// Undoes the edits that other hosts made to this one's record while it seemed dead. Returns `false` if that has to
-    /// wait for a reload.
-    pub(crate) async fn restore_record(&self) -> Result<bool, StoreError> {
-        let Ok(_recording) = self.jobs.recording.try_lock() else { return Ok(false) };
-        let jobs = self.jobs.current();
-        if jobs.digest != self.jobs.registered_digest() {
-            return Ok(false);
-        }
-        self.record_for_alerts(&jobs, BootInstant::now()).await?;
-        Ok(true)
-    }
-
-    /// Records what health and alerts need to know about the jobs. It does not affect what runs.
-    async fn record_for_alerts(&self, jobs: &JobSet, since: BootInstant) -> Result<(), StoreError> {
-        let (watches, host) = (self.db.extensions().watches(), &self.ctx.host);
-        self.record_outlines(jobs).await?;
-        self.db.store.watch(&jobs.watched(host)).await?;
-        watches.retire_watches().await?;
-        register_watches(watches, jobs, host, since, |_| true).await?;
-        // The arguments of a registration take megabytes for thousands of jobs.
+        self.record_for_alerts(new, since).await?;
+        // The arguments above take megabytes for thousands of jobs.
         shim::trim_heap();
         Ok(())
-    }
-
-    /// Returns the digest and the outlines to record. A job that is missing beside an invalid file was not removed, so it
-    /// keeps its former outline.
-    async fn outlines(&self, jobs: &JobSet) -> Result<(String, JobOutlines), StoreError> {
-        let outline = |name: &JobName| Some((name.to_string(), JobOutline::of(jobs.find_typed(name)?)));
-        let mut outlines: JobOutlines = jobs.names().filter_map(outline).collect();
-        if jobs.complete_digest().is_none() {
-            let (records, _) = self.db.extensions().health().host_jobs().await?;
-            let own = records.iter().filter(|record| record.host == self.ctx.host.name);
-            for (name, former) in own.flat_map(|record| record.jobs.iter()) {
-                outlines.entry(name.clone()).or_insert_with(|| JobOutline { not_loaded: true, ..former.clone() });
-            }
-        }
-        let digest = if outlines.len() > jobs.len() { amended_digest(&outlines) } else { jobs.digest.clone() };
-        Ok((digest, outlines))
-    }
-
-    async fn record_outlines(&self, jobs: &JobSet) -> Result<(), StoreError> {
-        let (extensions, host) = (self.db.extensions(), &self.ctx.host.name);
-        let (digest, outlines) = self.outlines(jobs).await?;
-        let deployment = Deployment::read(&self.db.store, host, &outlines).await?;
-        // It is applied first, because a repeated registration no longer finds the former jobs.
-        if let Some(deployment) = &deployment {
-            deployment.apply().await?;
-        }
-        extensions.health().set_host_jobs(host, &digest, &outlines).await?;
-        // Of several hosts that register at once, only the last one now sees that all agree.
-        if let Some(deployment) = &deployment {
-            deployment.apply().await?;
-        }
-        extensions.outbox().set_complete_digest(host, jobs.complete_digest()).await
     }
 
     /// Registers all jobs again, because the database was restored or has forgotten this daemon.

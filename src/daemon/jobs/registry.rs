@@ -10,6 +10,7 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 
 use super::definition_history::{DefinitionHistory, Definitions, DefinitionsSnapshot};
+use super::host_record::RecordUpkeep;
 use super::job_set::JobSet;
 use crate::daemon::context::Context;
 use crate::job::{Job, JobName, OnCrash, TypedJob};
@@ -24,12 +25,11 @@ pub(crate) struct JobRegistry {
     current: watch::Sender<Arc<JobSet>>,
     /// The last set that was recorded in the database. Catch-up uses it, or it would mistake an edit for missed triggers.
     registered: Mutex<Arc<JobSet>>,
-    /// Held while a set is being recorded for health and alerts.
-    pub(super) recording: tokio::sync::Mutex<()>,
     definitions: Mutex<Definitions>,
     /// The pauses as of the last heartbeat, for offline runs.
     pauses: Mutex<Vec<PausedJob>>,
     pause_windows: Mutex<Vec<PauseWindow>>,
+    pub(crate) upkeep: RecordUpkeep,
 }
 
 impl JobRegistry {
@@ -39,9 +39,9 @@ impl JobRegistry {
             current: watch::Sender::new(jobs.clone()),
             registered: Mutex::new(jobs),
             definitions: Mutex::new(Definitions::new(DateTime::UNIX_EPOCH)),
-            recording: tokio::sync::Mutex::default(),
             pauses: Mutex::default(),
             pause_windows: Mutex::default(),
+            upkeep: RecordUpkeep::default(),
         }
     }
 

@@ -121,6 +121,7 @@ async fn run_background_tasks(
         zones.poll(),
         index_history(ctx, db),
         registrar.apply_reloads(reloads, || status.systemd.ready()),
+        registrar.maintain_record(),
         db.health.log_reminders(),
     );
     pending().await

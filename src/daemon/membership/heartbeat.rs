@@ -10,7 +10,6 @@ use futures_util::FutureExt;
 use tokio::sync::Mutex;
 use tokio::time::sleep;
 
-use super::comeback::Comeback;
 use super::peers::Membership;
 use super::warnings::FleetWarnings;
 use crate::clock::{LoopWatchdog, Trust};
@@ -40,7 +39,6 @@ pub(crate) struct Heartbeat {
     slots: Arc<RunSlots>,
     /// Locked during each heartbeat.
     warnings: Mutex<FleetWarnings>,
-    comeback: Mutex<Comeback>,
     /// When this daemon's row in `hosts` was created, as of the last heartbeat.
     row_created_at: parking_lot::Mutex<Option<DateTime<Utc>>>,
 }
@@ -55,17 +53,7 @@ pub(crate) struct HeartbeatReply {
 impl Heartbeat {
     pub(crate) fn new(registrar: Registrar, membership: Arc<Membership>, slots: Arc<RunSlots>) -> Self {
         let Registrar { ctx, db, jobs, .. } = registrar.clone();
-        Self {
-            ctx,
-            db,
-            jobs,
-            registrar,
-            membership,
-            slots,
-            warnings: Mutex::default(),
-            comeback: Mutex::default(),
-            row_created_at: None.into(),
-        }
+        Self { ctx, db, jobs, registrar, membership, slots, warnings: Mutex::default(), row_created_at: None.into() }
     }
 
     /// Sends heartbeats until dropped. Cancel safe.
@@ -144,17 +132,15 @@ impl Heartbeat {
         };
         let fleet = db.extensions().beat(&beat, &tzdata::host_data().version_in_use().to_string()).await?;
         db.health.record_heartbeat();
+        if let Some(own) = fleet.live.iter().find(|host| host.instance == ctx.instance) {
+            self.jobs.upkeep.on_heartbeat(own);
+        }
         let longest_ttl = jobs.longest_ttl(ctx.options.heartbeat);
         if let Trust::Stepped(step_ms) = ctx.clock.sample(fleet.sample, longest_ttl) {
             events::clock_stepped(step_ms, longest_ttl);
         }
         db.restore.check_counter(&fleet.counter, token_floor, self.registrar.register_after_restore()).await?;
         self.register_if_forgotten(&fleet.live).await?;
-        if let Some(own) = fleet.live.iter().find(|host| host.instance == ctx.instance)
-            && !db.restore.is_behind()
-        {
-            self.comeback.lock().await.on_heartbeat(own, &self.registrar).await?;
-        }
         db.record_outages().await?;
         if self.jobs.current().jobs().any(|job| job.may_run_offline() && ctx.host.may_run(job)) {
             self.jobs.set_pause_windows(db.extensions().pause_windows().windows().await?);

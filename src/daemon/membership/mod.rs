@@ -1,7 +1,6 @@
 //! This daemon's view of the cluster. The `heartbeat` announces the daemon and refreshes the list of `peers`;
 //! `warnings` logs problems that the list reveals.
 
-mod comeback;
 mod heartbeat;
 mod peers;
 mod warnings;

@@ -96,6 +96,10 @@ impl LateWatch<'_> {
 
     fn interval(&self) -> Duration {
         let jobs = self.jobs.current();
+        // The limits of the jobs in an invalid file are unknown here.
+        if jobs.complete_digest().is_none() {
+            return self.ctx.options.heartbeat;
+        }
         let shortest = jobs.typed_jobs().filter_map(|job| Some(job.late_after()?.min(job.start_deadline))).min();
         shortest.map_or(MAX_INTERVAL, |limit| MAX_INTERVAL.min(limit / 4)).max(self.ctx.options.heartbeat)
     }

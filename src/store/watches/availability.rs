@@ -69,7 +69,8 @@ impl Availability {
     /// Returns the time in which an expected drain left the job without a host.
     pub(crate) fn expected_drains(&self, subject: &Subject) -> Periods {
         let expected = self.eligible(subject).fold(Periods::default(), |all, host| all.union(&host.expected));
-        self.eligible(subject).fold(expected, |left, host| left.intersection(&host.unavailable))
+        let able = self.eligible(subject).filter(|host| host.has_loaded(subject));
+        able.fold(expected, |left, host| left.intersection(&host.unavailable))
     }
 
     /// Returns the hosts that may run the job, each with whether it lacks a live daemon.

@@ -104,14 +104,14 @@ impl Review<'_> {
             let cluster = cluster.as_ref().filter(|_| view.may_have_ended(row));
             if let Some(step) = view.step(row, cluster.and_then(|cluster| cluster.ending(&row.job, &row.target))) {
                 let _work = ctx.handover.begin_work().await;
-                self.take(step, row).await?;
+                self.take(step, row, &rows).await?;
                 notifier.outbox_signal().inspect(|signal| signal.wakeup.notify_one());
             }
         }
         Ok(!rows.is_empty())
     }
 
-    async fn take(&self, step: Step, row: &IncidentRow) -> Result<(), StoreError> {
+    async fn take(&self, step: Step, row: &IncidentRow, all: &[IncidentRow]) -> Result<(), StoreError> {
         match step {
             Step::Remind => self.remind(row).await,
             Step::Release => {
@@ -120,7 +120,7 @@ impl Review<'_> {
                 self.outbox().resend(row, &Message::stored(row, payload).for_row(row), is_wanted).await
             }
             Step::ReleaseOnce => self.settle(row, true).await,
-            Step::End(ending) => self.end(row, ending).await,
+            Step::End(ending) => self.end(row, ending, all).await,
             Step::Recover => match self.selects(row, AlertEvent::Recovery) {
                 None if row.age < RETRY_PERIOD => Ok(()),
                 is_wanted => self.settle(row, is_wanted == Some(true)).await,
@@ -152,7 +152,7 @@ impl Review<'_> {
         self.outbox().resend(row, &message.for_row(row), is_wanted).await
     }
 
-    async fn end(&self, row: &IncidentRow, ending: Ending) -> Result<(), StoreError> {
+    async fn end(&self, row: &IncidentRow, ending: Ending, all: &[IncidentRow]) -> Result<(), StoreError> {
         let recovery = Message::ending(row, ending);
         if matches!(row.cause, Cause::Persists | Cause::Changing) {
             self.outbox().reset_reported(&row.job, &row.target).await?;
@@ -160,7 +160,7 @@ impl Review<'_> {
         match row.since_sent.map_or(Some(false), |_| self.selects(row, AlertEvent::Recovery)) {
             Some(is_wanted) => self.outbox().settle(row, &recovery.for_row(row), is_wanted).await.map(drop),
             None => {
-                self.send_to_new_webhooks(row, &recovery).await?;
+                self.send_to_new_webhooks(row, &recovery, all).await?;
                 self.outbox().defer_recovery(row, &recovery.for_row(row)).await
             }
         }
@@ -168,14 +168,18 @@ impl Review<'_> {
 
     /// A webhook that this host does not know may have been renamed. Its recovery therefore also goes to those of the job
     /// that have no part in the incident, as it would after a success.
-    async fn send_to_new_webhooks(&self, row: &IncidentRow, recovery: &Message) -> Result<(), StoreError> {
+    async fn send_to_new_webhooks(
+        &self,
+        row: &IncidentRow,
+        recovery: &Message,
+        all: &[IncidentRow],
+    ) -> Result<(), StoreError> {
         let job = JobName::new(&row.job).ok().and_then(|name| self.deliveries.definition(&name));
         let (Some(job), Destination::Webhook(_)) = (job, &row.destination) else { return Ok(()) };
-        let rows = self.outbox().incident_rows(Some(&incident_name(&row.job, &row.target))).await?;
         let jobs = self.deliveries.jobs.current();
         for destination in job.keys().notify.iter().cloned().map(Destination::Webhook) {
             let is_wanted = selects(&destination, AlertEvent::Recovery, None, &jobs.settings.webhooks) == Some(true);
-            if is_wanted && rows.iter().all(|row| row.destination != destination) {
+            if is_wanted && !all.iter().any(|other| other.name == row.name && other.destination == destination) {
                 self.outbox().enqueue(&recovery.addressed(&row.job, &row.target, &destination)).await?;
             }
         }
