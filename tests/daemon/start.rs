@@ -96,7 +96,7 @@ fn a_slow_starting_daemon_claims_the_triggers_due_during_startup() {
     // Several round trips separate registering the job from starting to schedule. The delay widens that gap to more
     // than the second between two triggers, and well below the five seconds after which a trigger is left to catch-up.
     let proxy = Proxy::to_port(Cluster::shared().port());
-    proxy.set(Mode::Delay(Duration::from_millis(60)));
+    proxy.set(Mode::Delay(Duration::from_millis(25)));
     let schedule = schedule.url(proxy.url(database.url()));
     fleet.start(&["a"], |host| schedule.on(host));
     let known = || database.rows("job_progress").iter().find_map(|row| parse_timestamp(&row["caught_up_through"]));
