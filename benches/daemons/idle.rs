@@ -10,8 +10,8 @@ use crate::support::schedule::Schedule;
 use crate::{IS_SMOKE_TEST, server};
 
 const JOBS: usize = if IS_SMOKE_TEST { 100 } else { 10_000 };
-/// Long enough for all deferred startup work to finish.
-const WARM_UP: Duration = Duration::from_secs(if IS_SMOKE_TEST { 1 } else { 40 });
+/// Long enough for all deferred startup work to finish, including the first check for late jobs.
+const WARM_UP: Duration = Duration::from_secs(if IS_SMOKE_TEST { 1 } else { 130 });
 const MEASUREMENT_TIME: Duration = Duration::from_secs(if IS_SMOKE_TEST { 1 } else { 90 });
 const HEARTBEAT: Duration = Duration::from_secs(30);
 
@@ -42,7 +42,8 @@ pub fn measure() {
     figure(&format!("idle, {JOBS} jobs: resident memory"), resident(pid), "MB", Bound::AtMost(40.0));
     server::explain(&database);
     let per_heartbeat = statements / MEASUREMENT_TIME.as_secs_f64() * HEARTBEAT.as_secs_f64();
-    figure(&format!("idle, {JOBS} jobs: statements a heartbeat"), per_heartbeat, "", Bound::AtMost(2.0));
+    // The heartbeat, the poll for requests, and at most one for the checks that send alerts.
+    figure(&format!("idle, {JOBS} jobs: statements a heartbeat"), per_heartbeat, "", Bound::AtMost(3.0));
 }
 
 /// The CPU time that a process has used, in seconds.
