@@ -50,7 +50,7 @@ GRANT SELECT ON
     distributed_locks, forced_releases, grant_log, holds, host_drains, host_jobs, hosts, incidents, job_definitions,
     job_policies, job_progress, job_upstreams, jobs, lock_limits, lock_slots, lock_waiters, notices, notifications,
     outages, pauses, requests, restores, run_output_chunks, run_outputs, runs, scheduled_jobs, schedules_read, sign_outs,
-    silences, start_watches, subscriptions, time_zone_rules, trigger_ranges
+    former_schedules, silences, start_watches, subscriptions, time_zone_rules, trigger_ranges
 TO cronlatch_daemon, cronlatch_reader;
 
 GRANT INSERT, UPDATE, DELETE ON
@@ -61,7 +61,7 @@ TO cronlatch_daemon;
 GRANT INSERT, UPDATE ON jobs TO cronlatch_daemon;
 GRANT INSERT, DELETE ON forced_releases, job_upstreams, outages, scheduled_jobs, sign_outs, subscriptions, trigger_ranges
 TO cronlatch_daemon;
-GRANT INSERT, DELETE ON problem_timers TO cronlatch_daemon;
+GRANT INSERT, DELETE ON former_schedules, problem_timers TO cronlatch_daemon;
 GRANT INSERT ON restores, time_zone_rules TO cronlatch_daemon;
 GRANT DELETE ON former_daemons TO cronlatch_daemon;
 

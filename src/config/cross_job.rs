@@ -3,6 +3,7 @@
 mod collisions;
 mod inheritance;
 mod joins;
+mod same_host;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
@@ -44,6 +45,8 @@ struct Entry {
     lock: Option<Located<Resource>>,
     runs_offline: bool,
     has_cluster_lock: bool,
+    is_on_same_host: bool,
+    only_host: Option<String>,
     /// `None` if the value is invalid.
     parameters: Option<Vec<RawParameter>>,
     /// False if the parameters come from `[defaults]`.
@@ -68,6 +71,8 @@ impl JobIndex {
             lock: keys.lock.located().cloned(),
             runs_offline: keys.placement.runs_offline(),
             has_cluster_lock: keys.placement.has_cluster_lock(),
+            is_on_same_host: keys.placement.follows_host(true),
+            only_host: keys.placement.only_host(),
             parameters: (!parameters.is_invalid()).then(|| parameters.value_or(Vec::new())),
             has_own_parameters: !job.keys.process.parameters.is_absent(),
         };
@@ -86,6 +91,7 @@ impl JobIndex {
         problems.extend(self.cycles());
         problems.extend(self.lock_conflicts());
         problems.extend(self.inheritance_problems());
+        problems.extend(self.same_host_problems());
         for (job, entry, upstream) in self.edges() {
             if upstream.value == *job {
                 let message = format!("Job {job} cannot run after itself.");

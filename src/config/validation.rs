@@ -200,7 +200,10 @@ impl Validator<'_> {
         let (own, keys) = (&self.job.keys, self.keys);
         self.problems.extend(own.outcome.validate(&keys.outcome));
         self.problems.extend(own.on_stop.validate(&keys.on_stop));
-        self.problems.extend(own.placement.validate_choice(&keys.placement, &own.outcome.retries_elsewhere));
+        // An invalid `after` has its own problem.
+        let is_downstream = !keys.schedule.upstream().is_empty() || keys.schedule.trigger.is_invalid();
+        let retries_elsewhere = &own.outcome.retries_elsewhere;
+        self.problems.extend(own.placement.validate_choice(&keys.placement, retries_elsewhere, is_downstream));
         self.problems.extend(own.output.validate(&keys.output));
         self.problems.extend(own.notices.validate(&keys.notices));
         self.problems.extend(own.placement.validate(&keys.placement));
@@ -235,7 +238,8 @@ fn extra_keys(
     host_splay: Option<Duration>,
     planned_delay: Duration,
 ) -> ExtraKeys {
-    let (has_choice, has_retries) = (!keys.placement.is_on_every_host(), keys.outcome.retries().most > 0);
+    let same_host = keys.placement.follows_host(!keys.schedule.upstream().is_empty());
+    let (has_choice, has_retries) = (!keys.placement.is_on_every_host() && !same_host, keys.outcome.retries().most > 0);
     ExtraKeys {
         notify: keys.notices.webhook_names(),
         expect_duration: keys.expect_duration.value().flatten(),
@@ -246,6 +250,8 @@ fn extra_keys(
         exclusive: keys.is_exclusive.value_or(false),
         host_splay,
         on_stop: keys.on_stop.command.value().flatten(),
+        on_stop_local: keys.on_stop.is_local(),
+        same_host,
         group_limits: keys.process.group_limits(),
         retries_elsewhere: has_choice && has_retries && keys.outcome.retries_elsewhere.value_or(false),
         no_retry_codes: keys.outcome.no_retry_codes.value().filter(|_| has_retries).unwrap_or_default(),

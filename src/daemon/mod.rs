@@ -49,7 +49,7 @@ mod requests;
 mod scheduler;
 mod slots;
 #[cfg(test)]
-mod test_support;
+pub(crate) mod test_support;
 mod wakeups;
 
 #[doc(hidden)]

@@ -1,6 +1,6 @@
 //! Fixtures for the daemon's unit tests.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -12,12 +12,9 @@ use super::jobs::JobSet;
 use super::options::Options;
 use crate::clock::{BootInstant, DatabaseClock, Sample};
 use crate::fleet::{HostName, HostRow, InstanceId};
-use crate::job::schedule::Schedule;
-use crate::job::{
-    CatchUp, Command, Job, JobName, OnCrash, OnLeaseLost, OutputTo, Overlap, Placement, ProcessSetup, Retries,
-    SuccessCodes, TypedJob,
-};
-use crate::lock::{LeaseTiming, Resource};
+pub(super) use crate::job::test_support::{job, typed};
+use crate::job::{Job, JobName};
+use crate::lock::Resource;
 use crate::store::{self, Location, OpenOptions, StoreError};
 
 /// Returns the time `ms` milliseconds after the start of a test, which is on a full hour by the database clock.
@@ -98,42 +95,6 @@ pub(super) fn job_set(jobs: impl IntoIterator<Item = Job>) -> Arc<JobSet> {
     Arc::new(JobSet::new(jobs.into_iter().map(|job| (Arc::new(job), String::new())), String::new()))
 }
 
-pub(super) fn typed(job: Job) -> Arc<TypedJob> {
-    Arc::new(TypedJob::decode(job).unwrap())
-}
-
 pub(super) fn named_job(name: &str, schedule: &str) -> Job {
     Job { name: JobName::new(name).unwrap(), resource: Resource::new(format!("job:{name}")).unwrap(), ..job(schedule) }
-}
-
-/// Returns a job in UTC with default settings.
-pub(super) fn job(schedule: &str) -> Job {
-    Job {
-        name: JobName::new("job").expect("a name"),
-        description: None,
-        parameters: Vec::new(),
-        enabled: true,
-        schedule: Schedule::parse(schedule, chrono_tz::UTC).expect("a schedule"),
-        start_delay: Duration::ZERO,
-        after: Vec::new(),
-        placement: Placement::default(),
-        command: Command::Shell("true".to_owned()),
-        resource: Resource::new("job:job").expect("a resource"),
-        timing: LeaseTiming::new(Duration::from_secs(180), Duration::from_secs(30), Duration::from_secs(15)).unwrap(),
-        overlap: Overlap::Skip,
-        timeout: None,
-        env: BTreeMap::new(),
-        directory: None,
-        process: ProcessSetup::default(),
-        success_codes: SuccessCodes::default(),
-        retries: Retries::default(),
-        on_lease_lost: OnLeaseLost::default(),
-        output: OutputTo::default(),
-        notices: None,
-        alert_if_no_success: None,
-        on_crash: OnCrash::Record,
-        start_deadline: Duration::from_secs(60),
-        catch_up: CatchUp::Latest,
-        catch_up_max_age: Duration::from_secs(300),
-    }
 }

@@ -12,12 +12,40 @@ pub(crate) struct Wakeups {
     pub catch_up: CatchUpRequests,
     /// A run that waits in the database may be able to start.
     pub waiting_runs: Notify,
-    /// This host saw a waiting run whose deadline has passed, so recovery should run at once.
-    pub expired_run: Notify,
+    pub decisions: DecisionRequests,
     /// The database has runs that need recovery. Every host sees this, so recovery runs after a random delay.
     pub stuck_runs: Notify,
     /// A cleanup may be owed.
     pub cleanups: Notify,
+}
+
+/// This host saw waiting runs that need a decision stored, so recovery should run at once.
+#[derive(Debug, Default)]
+pub(crate) struct DecisionRequests {
+    jobs: Mutex<BTreeSet<JobName>>,
+    added: Notify,
+}
+
+impl DecisionRequests {
+    /// Requests a decision on all waiting runs of a job.
+    pub(crate) fn request(&self, job: &JobName) {
+        self.jobs.lock().insert(job.clone());
+        self.added.notify_one();
+    }
+
+    /// Requests a decision on the runs whose deadline has passed, which every pass of recovery makes.
+    pub(crate) fn request_expired(&self) {
+        self.added.notify_one();
+    }
+
+    /// Cancel safe.
+    pub(crate) async fn requested(&self) {
+        self.added.notified().await;
+    }
+
+    pub(crate) fn take(&self) -> BTreeSet<JobName> {
+        std::mem::take(&mut self.jobs.lock())
+    }
 }
 
 /// The jobs that need a catch-up scan because one of their triggers may have no run.

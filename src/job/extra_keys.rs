@@ -65,6 +65,12 @@ pub(crate) struct ExtraKeys {
     pub is_balanced: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub alert_if_late: Option<AlertIfLate>,
+    /// `on_stop_local`, if the job has `on_stop`.
+    #[serde(skip_serializing_if = "Not::not")]
+    pub on_stop_local: bool,
+    /// `same_host`, in a downstream job that runs on one host.
+    #[serde(skip_serializing_if = "Not::not")]
+    pub same_host: bool,
     #[serde(skip)]
     pub tolerances: Tolerances,
     /// Only the names. The values are looked up when a process is started.

@@ -26,6 +26,8 @@ mod policy;
 mod process;
 pub mod schedule;
 mod selector;
+#[cfg(test)]
+pub(crate) mod test_support;
 mod typed;
 pub(crate) mod tzdata;
 pub(crate) mod webhook;

@@ -17,16 +17,16 @@ use self::survey::{BATCH, is_pruned_record};
 pub(crate) use self::survey::{DueTime, Standing, survey};
 use super::history::chain::{Graph, Outcome, Records};
 use super::manual_run::{RunRequest, TypedLocalJob};
-use super::pause::planned_for;
+use super::same_host::upstream_hosts;
 use super::why::rerun_with;
 use super::{Refusal, timestamp};
 use crate::clock::counted;
 use crate::fleet::HostName;
 use crate::job::JobName;
-use crate::store::{Cancel, Extensions, JobRow, SharedStore, StoreError};
-use crate::trigger::{ManualDetails, RerunOf, Target};
+use crate::store::{BackfillRun, Cancel, Extensions, JobRow, SharedStore, StoreError};
+use crate::trigger::{ManualDetails, RerunOf};
 
-/// The most runs that one backfill queues. Every daemon reads all waiting runs once a second.
+/// The most runs that one backfill queues.
 pub(crate) const MAX_RUNS: usize = 1_000;
 
 /// An operator's request to make up for a period.
@@ -35,7 +35,7 @@ pub(crate) struct Backfill {
     pub job: JobName,
     /// The part that is still in the future is ignored.
     pub period: Range<DateTime<Utc>>,
-    /// Restricts a job that runs on every host to one of them.
+    /// The host for all runs. Of a job that runs on every host, only its times are selected.
     pub host: Option<HostName>,
     pub includes_unrecorded: bool,
     pub includes_succeeded: bool,
@@ -94,30 +94,26 @@ impl Backfill {
         }
         let graph = Graph::read(store).await?;
         let found = survey(store, &graph, job, &period).await?;
-        let times = match found.and_then(|times| self.select(times)) {
+        let mut times = match found.and_then(|times| self.select(times)) {
             Ok(times) => times,
             Err(refusal) => return Ok(Err(refusal)),
         };
+        let selected = Vec::from_iter(times.iter().filter(|(_, is_selected)| *is_selected).map(|(time, _)| time.at));
+        let upstream = upstream_hosts(store, job, &selected).await?;
+        for (time, _) in times.iter_mut().filter(|(time, _)| time.host.is_none()) {
+            time.host = self.host.as_ref().or(upstream.get(&time.at)).cloned();
+        }
         let mut plan = Plan { warnings: self.left_out(&graph, &times), times };
         plan.warnings.extend(self.unstarted_downstream(store, &graph, &plan).await?);
-        let windows = Extensions::of(store).pause_windows().windows().await?;
-        let is_exposed = !self.even_if_paused && plan.selected().next().is_some();
-        plan.warnings.extend(planned_for(&windows, job.as_str()).next().filter(|_| is_exposed).map(|pause| {
-            let from = timestamp::display(pause.from);
-            format!("A pause is planned from {from}. It will close the runs that are still waiting then.")
-        }));
         Ok(Ok(plan))
     }
 
     fn select(&self, mut times: Vec<DueTime>) -> Result<Vec<(DueTime, bool)>, Refusal> {
         let job = &self.job;
         if let Some(host) = self.host.as_ref().filter(|_| !times.is_empty()) {
-            times.retain(|time| time.target == Target::of_host(host));
+            times.retain(|time| time.host.as_ref().is_none_or(|own| own == host));
             if times.is_empty() {
-                return Err(Refusal::invalid(format!(
-                    "job {job} has no scheduled times of its own on host {host}; a host can be chosen only for a job \
-                     that runs on every host"
-                )));
+                return Err(Refusal::invalid(format!("job {job} has no scheduled times of its own on host {host}")));
             }
         }
         let times: Vec<_> = times.into_iter().map(|time| (time.clone(), self.includes(time.standing))).collect();
@@ -224,18 +220,18 @@ impl Backfill {
         Ok(())
     }
 
-    /// Returns, by target, why its selected times cannot run. Cancel safe.
+    /// Returns, by target and host, why the selected times cannot run. Cancel safe.
     async fn refusals(
         &self,
         store: &SharedStore,
         row: &JobRow,
         local: Option<TypedLocalJob<'_>>,
         plan: &Plan,
-    ) -> Result<BTreeMap<String, Refusal>, StoreError> {
+    ) -> Result<BTreeMap<Placement, Refusal>, StoreError> {
         let mut refusals = BTreeMap::new();
-        for target in BTreeSet::from_iter(plan.selected().map(|time| time.target.as_str())) {
-            let refusal = self.check(store, row, local, target).await?.err();
-            refusals.extend(refusal.map(|refusal| (target.to_owned(), refusal)));
+        for placement in BTreeSet::from_iter(plan.selected().map(placement)) {
+            let refusal = self.check(store, row, local, &placement).await?.err();
+            refusals.extend(refusal.map(|refusal| (placement, refusal)));
         }
         Ok(refusals)
     }
@@ -250,23 +246,24 @@ impl Backfill {
         plan: &mut Plan,
     ) -> Result<Result<(), Refusal>, StoreError> {
         let refusals = self.refusals(store, row, local, plan).await?;
-        if plan.selected().all(|time| refusals.contains_key(time.target.as_str())) {
+        if plan.selected().all(|time| refusals.contains_key(&placement(time))) {
             return Ok(refusals.into_values().next().map_or(Ok(()), Err));
         }
         plan.warnings.extend(refusals.values().map(|refusal| format!("Leaving out one host: {}", refusal.text)));
 
         let rerun = |time: &DueTime| {
             let of = time.run.map_or(RerunOf::without_run(time.at), |run| RerunOf { run, scheduled_at: time.at });
-            (of, time.target.clone())
+            BackfillRun { of, target: time.target.clone(), host: time.host.clone() }
         };
-        let reruns =
-            Vec::from_iter(plan.selected().filter(|time| !refusals.contains_key(time.target.as_str())).map(rerun));
-        let request = self.request(row, "").record(Uuid::nil(), None);
-        let queued =
-            Extensions::of(store).backfills()?.queue_backfill(&request, &reruns, self.includes_succeeded).await?;
+        let reruns = Vec::from_iter(plan.selected().filter(|time| !refusals.contains_key(&placement(time))).map(rerun));
+        let request = self.request(row, None).record(Uuid::nil(), None);
+        let queued = Extensions::of(store)
+            .backfills()?
+            .queue_backfill_on_hosts(&request, &reruns, self.includes_succeeded)
+            .await?;
         for (time, is_selected) in plan.times.iter_mut().filter(|(_, is_selected)| *is_selected) {
-            *is_selected = queued.iter().any(|(at, target)| *at == time.at && *target == time.target);
-            if !*is_selected && !refusals.contains_key(time.target.as_str()) {
+            *is_selected = queued.iter().any(|(at, host)| *at == time.at && *host == time.host);
+            if !*is_selected && !refusals.contains_key(&placement(time)) {
                 // Another command was faster.
                 time.standing = Standing::Open;
             }
@@ -274,10 +271,10 @@ impl Backfill {
         Ok(Ok(()))
     }
 
-    fn request(&self, row: &JobRow, target: &str) -> RunRequest {
+    fn request(&self, row: &JobRow, host: Option<HostName>) -> RunRequest {
         RunRequest {
             job: self.job.clone(),
-            host: HostName::new(target).ok(),
+            host,
             by: self.by.clone(),
             reason: self.reason.clone(),
             even_if_paused: self.even_if_paused,
@@ -286,16 +283,16 @@ impl Backfill {
         }
     }
 
-    /// Applies the checks of a single rerun to one target. Cancel safe.
+    /// Applies the checks of a single rerun to one target and host. Cancel safe.
     async fn check(
         &self,
         store: &SharedStore,
         row: &JobRow,
         local: Option<TypedLocalJob<'_>>,
-        target: &str,
+        (target, host): &Placement,
     ) -> Result<Result<(), Refusal>, StoreError> {
         let runs_on_every_host = row.hosts.iter().any(|host| host.own_triggers);
-        Ok(self.request(row, target).targets(store, row, local).await?.and_then(|_| {
+        Ok(self.request(row, host.clone()).targets(store, row, local).await?.and_then(|_| {
             match runs_on_every_host == target.is_empty() {
                 true => Err(Refusal::invalid(format!(
                     "cannot backfill times from before `run_on` of job {} changed; rerun each with `--scheduled-at`",
@@ -305,6 +302,13 @@ impl Backfill {
             }
         }))
     }
+}
+
+/// The target of a run, and the only host that may take it.
+type Placement = (String, Option<HostName>);
+
+fn placement(time: &DueTime) -> Placement {
+    (time.target.as_str().to_owned(), time.host.clone())
 }
 
 /// Cancels what has not started of a job's backfills, downstream runs included. Returns the number of runs.

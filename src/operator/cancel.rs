@@ -2,6 +2,7 @@
 
 use std::ops::Deref;
 
+use super::history::open_runs;
 use super::{Refusal, timestamp};
 use crate::job::{Job, JobName, TypedJob};
 use crate::store::{Cancel, CancelOutcome, CancelledStart, Extensions, OpenStart, RunRow, SharedStore, StoreError};
@@ -14,6 +15,49 @@ pub(crate) async fn cancel_run(store: &SharedStore, run: RunId, cancel: &Cancel)
         Extensions::of(store).watches().excuse_runs(&[run], cancel).await?;
     }
     Ok(outcome)
+}
+
+/// What [`cancel_all`] has stopped.
+#[derive(Debug, Default)]
+pub(crate) struct CancelledRuns {
+    /// The waiting runs and the requests that were due, which have ended.
+    pub waiting: usize,
+    /// The active runs, whose hosts still have to stop them.
+    pub active: Vec<RunRow>,
+}
+
+/// Cancels every active and waiting run of a job, and its requests that are due. `job` is its local definition. Retrying
+/// is safe.
+pub(crate) async fn cancel_all(
+    store: &SharedStore,
+    (name, job): (&JobName, Option<&TypedJob>),
+    cancel: &Cancel,
+) -> Result<CancelledRuns, StoreError> {
+    /// A run can start, or queue its retry, between the steps of a pass. The limit is for a job that keeps getting new runs.
+    const MAX_PASSES: usize = 5;
+    let (extensions, mut cancelled) = (Extensions::of(store), CancelledRuns::default());
+    let now = extensions.pause_windows().now().await?;
+    for open in store.open_starts().await?.iter().filter(|open| open.job == name.as_str() && open.at <= now) {
+        cancelled.waiting += usize::from(cancel_pending_typed(store, open, name, job, cancel.clone()).await?.is_none());
+    }
+    for _ in 0..MAX_PASSES {
+        let waiting = extensions.waits().cancel_waiting(name, cancel).await?;
+        extensions.watches().excuse_runs(&waiting, cancel).await?;
+        cancelled.waiting += waiting.len();
+        let mut open = open_runs(store, Some(name)).await?;
+        open.retain(|run| cancelled.active.iter().all(|asked| asked.run != run.run));
+        if open.is_empty() {
+            break;
+        }
+        for run in open {
+            match cancel_run(store, run.run, cancel).await? {
+                CancelOutcome::Asked => cancelled.active.push(run),
+                CancelOutcome::Cancelled => cancelled.waiting += 1,
+                CancelOutcome::Over(_) | CancelOutcome::Unknown => {}
+            }
+        }
+    }
+    Ok(cancelled)
 }
 
 /// Describes the outcome of a request to cancel a run.
@@ -82,7 +126,7 @@ pub(crate) async fn cancel_pending_typed(
 }
 
 /// Returns whether any host has registered the job with per-host triggers.
-async fn runs_on_every_host(store: &SharedStore, name: &JobName) -> Result<bool, StoreError> {
+pub(super) async fn runs_on_every_host(store: &SharedStore, name: &JobName) -> Result<bool, StoreError> {
     let row = store.job(name).await?;
     Ok(row.is_some_and(|row| row.hosts.iter().any(|host| host.own_triggers)))
 }

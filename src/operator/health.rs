@@ -297,7 +297,7 @@ fn subject(job: &str, target: &str) -> String {
 }
 
 /// Quotes a name for a suggested command, so that pasting it into a shell passes exactly that name.
-pub(super) fn argument(name: &str) -> Cow<'_, str> {
+pub(crate) fn argument(name: &str) -> Cow<'_, str> {
     if name.chars().all(|c| c.is_alphanumeric() || "-_.:/".contains(c)) {
         return name.into();
     }

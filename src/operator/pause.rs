@@ -7,14 +7,15 @@ use std::time::Duration;
 
 use chrono::{DateTime, TimeDelta, Utc};
 
-pub(crate) use self::actions::{Outcome, end_window, pause_all, pause_job, resume_job};
+pub(crate) use self::actions::{Outcome, end_window, pause_all, pause_job, resume_job, until_idle};
 pub(crate) use self::period::{InvalidTime, PauseTimes, end_after};
 use super::backfill::period_options;
 use super::timestamp;
 use super::why::rerun_with;
 use crate::job::{Job, JobName};
-use crate::store::PausedJob;
 use crate::store::pause_windows::PauseWindow;
+use crate::store::waits::InProgress;
+use crate::store::{Extensions, PausedJob, SharedStore, StoreError};
 use crate::trigger::RunId;
 
 /// Describes a pause. If `until` is `None`, the message ends with "until" and the `resume_hint`.
@@ -91,12 +92,25 @@ pub fn still_running(runs: u64) -> String {
     }
 }
 
-/// Like [`still_running`], followed by a line with the command that stops the runs.
-pub(crate) fn continuing(job: &JobName, runs: u64) -> String {
-    if runs == 0 {
-        return String::new();
-    }
-    format!("{}To stop a run, use `cronlatch cancel {job}`.\n", still_running(runs))
+/// Reports what continues during the pause, followed by a line with the command that stops it. Cancel safe.
+pub(crate) async fn continuing(store: &SharedStore, job: &JobName) -> Result<String, StoreError> {
+    Ok(describe_continuing(job, &Extensions::of(store).waits().in_progress(&[job.as_str()]).await?))
+}
+
+/// Like [`continuing`], from a list that may include other jobs.
+pub(crate) fn describe_continuing(job: &JobName, runs: &[InProgress]) -> String {
+    let count = |is_waiting| runs.iter().filter(|it| it.trigger.job == *job && it.is_waiting == is_waiting).count();
+    let retries = match count(true) {
+        0 => String::new(),
+        1 => "1 retry is waiting and will still start.\n".to_owned(),
+        many => format!("{many} retries are waiting and will still start.\n"),
+    };
+    let stop = match count(false) + count(true) {
+        0 => String::new(),
+        1 => format!("To stop a run, use `cronlatch cancel {job}`.\n"),
+        _ => format!("To stop them, use `cronlatch cancel {job} --all`.\n"),
+    };
+    still_running(count(false) as u64) + &retries + &stop
 }
 
 /// Reports how many waiting runs were recorded as missed because of the pause.

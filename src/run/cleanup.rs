@@ -7,7 +7,7 @@ use super::{RunIdentity, spawn_request_typed};
 use crate::clock::BootInstant;
 use crate::events;
 use crate::fleet::HostName;
-use crate::job::{OnLeaseLost, RunOn, TypedJob};
+use crate::job::{ExtraKeys, OnLeaseLost, RunOn, TypedJob};
 use crate::lock::{FencingToken, Resource};
 use crate::shim::{OnStopFailure, Spawner};
 use crate::store::cleanups::{Cleanup, CleanupDetails, OwedCleanup};
@@ -21,7 +21,8 @@ impl RunIdentity<'_> {
     pub(crate) fn cleanup(&self, resource: &Resource, token: FencingToken) -> Cleanup {
         let Self { job, run, scheduled_at, attempt, host, particulars, .. } = *self;
         let target = if job.placement.run_on == RunOn::Every { Target::of_host(host) } else { Target::fleet() };
-        let details = CleanupDetails { scheduled_at, attempt, particulars: particulars.clone() };
+        let is_local = ExtraKeys::decode(job).is_ok_and(|keys| keys.on_stop_local);
+        let details = CleanupDetails { scheduled_at, attempt, particulars: particulars.clone(), is_local };
         Cleanup { run, job: job.name.clone(), target, host: host.clone(), resource: resource.clone(), token, details }
     }
 }
@@ -64,7 +65,7 @@ pub(crate) async fn run_owed_cleanup(
     host: &HostName,
     from: BootInstant,
 ) -> (String, Result<(), String>) {
-    let CleanupDetails { scheduled_at, attempt, ref particulars } = cleanup.details;
+    let CleanupDetails { scheduled_at, attempt, ref particulars, .. } = cleanup.details;
     let lock = Some((&cleanup.resource, cleanup.token));
     let identity = RunIdentity { job, run: cleanup.run, scheduled_at, attempt, host: &cleanup.host, lock, particulars };
     let (output, result) = match spawn_request_typed(job, &identity).on_stop(reason, Some(host.as_str()), from) {

@@ -39,6 +39,9 @@ pub struct CleanupDetails {
     pub scheduled_at: DateTime<Utc>,
     pub attempt: u32,
     pub particulars: ManualDetails,
+    /// Whether the job had `on_stop_local`, so that no other host can end the run's work.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_local: bool,
 }
 
 #[derive(Clone, Debug)]

@@ -32,6 +32,7 @@ use super::runs::backfills::Backfills;
 use super::runs::chains::Chains;
 use super::runs::policies::Policies;
 use super::sessions::SharedSessions;
+use super::waits::Waits;
 use super::watches::Watches;
 use super::{
     Acquire, Attempt, CommandHolder, Fleet, HeldBy, HostHeartbeat, ManualRequest, MissedRow, OutcomeSubject, RunRow,
@@ -59,8 +60,7 @@ impl<'a> Extensions<'a> {
             (self.0.outbox().is_none(), "webhooks and notification retries"),
             (self.0.stored_output().is_none(), "stored output"),
             (self.0.queues().is_none(), "lock queues and slots"),
-            // `Jobs::all_hosts_have` cannot be detected, but only the built-in stores have either.
-            (self.0.queues().is_none(), "cancellation of waiting runs that a reload made obsolete"),
+            (self.queues().waits().is_none(), "catching up or ending waiting runs after a drain or a reload"),
             (self.0.time_zones().is_none(), "shared time zone rules"),
             (self.0.health_records().is_none(), "health checks for missed and skipped triggers"),
             (self.0.watches().is_none(), "checks for late jobs"),
@@ -131,6 +131,10 @@ impl<'a> Extensions<'a> {
 
     pub(crate) fn queues(self) -> &'a dyn LockQueues {
         self.0.queues().unwrap_or(&NoTables)
+    }
+
+    pub(crate) fn waits(self) -> &'a dyn Waits {
+        self.queues().waits().unwrap_or(self.0)
     }
 
     pub(crate) fn health(self) -> &'a dyn HealthRecords {

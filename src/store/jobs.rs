@@ -150,7 +150,8 @@ pub trait Jobs: Send + Sync {
     /// compared only if the daemons' schedule digests differ.
     async fn disagreements(&self) -> Result<Vec<Disagreement>, StoreError>;
 
-    /// Pauses a job or changes the end of its pause. Waiting runs are recorded as missed; active runs continue.
+    /// Pauses a job or changes the end of its pause. Waiting runs are recorded as missed; active runs and
+    /// retries continue.
     /// Idempotent.
     async fn pause(&self, job: &JobName, request: &PauseRequest) -> Result<Paused, StoreError>;
 

@@ -93,6 +93,7 @@ mod rows;
 #[macro_use]
 mod runs;
 mod sandbox;
+pub(crate) mod schedules;
 mod schema;
 mod sessions;
 mod silences;
@@ -101,6 +102,7 @@ mod sqlite;
 pub(crate) mod test_support;
 mod time_zones;
 mod timeline;
+pub(crate) mod waits;
 pub(crate) mod watches;
 
 use std::sync::Arc;
@@ -140,7 +142,7 @@ pub use results::{
     DownstreamJob, Finished, LockAtEnd, LostRun, OverdueRun, Recorded, Recovered, Retried, RunKey, RunResult,
 };
 pub use runs::Runs;
-pub(crate) use runs::backfills::RegisteredSchedule;
+pub(crate) use runs::backfills::BackfillRun;
 pub use sandbox::{Sandbox, Server};
 pub use schema::{Migrated, SCHEMA_VERSION, Schema};
 pub use silences::{Silence, SilenceAlert, Silences, WatchedJob};

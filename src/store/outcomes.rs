@@ -6,8 +6,8 @@ use chrono::{DateTime, Utc};
 
 use super::backend::Dialect;
 use super::{MissedRow, RunRow};
-use crate::trigger::outcome::{Record, Verdict};
-use crate::trigger::{MissedReason, Reason, ReasonCode, RunState, TriggerKind};
+use crate::trigger::outcome::{EXCUSES, Record, Verdict};
+use crate::trigger::{Reason, ReasonCode, RunState, TriggerKind};
 
 impl RunRow {
     pub(crate) fn reason_code(&self) -> Option<ReasonCode> {
@@ -45,8 +45,7 @@ impl MissedRow {
 
 /// Whether a missed run or range has a reason that makes it a [`Verdict::Problem`].
 pub(super) fn is_unexcused(row: &str) -> String {
-    let excused = MissedReason::ALL.iter().filter(|reason| !reason.is_failure());
-    let excused: Vec<_> = excused.map(|reason| format!("'{reason}'")).collect();
+    let excused = EXCUSES.map(|reason| format!("'{reason}'"));
     format!("coalesce({row}.reason, '') NOT IN ({})", excused.join(", "))
 }
 
@@ -64,7 +63,7 @@ pub(super) fn is_decisive(run: &str) -> String {
 macro_rules! sqlite_rank {
     ($state:literal, $reason:literal) => {
         concat!("CASE ", $state, " WHEN 'succeeded' THEN 2 WHEN 'cancelled' THEN coalesce(", $reason, ", '') LIKE 'drained%'
-    WHEN 'missed' THEN coalesce(", $reason, ", '') NOT IN ('superseded', 'paused', 'blackout')
+    WHEN 'missed' THEN coalesce(", $reason, ", '') NOT IN ('superseded', 'paused', 'blackout', 'disabled')
     ELSE ", $state, " IN ('failed', 'lost') END")
     };
 }

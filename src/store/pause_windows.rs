@@ -5,6 +5,9 @@
 //! started or changed gives the row the end and reason of the part that ends last. Any daemon or command may do that, at
 //! any later time, with the same result. Until then, claims and the view `cronlatch_job_pauses_v1` allow for the window.
 //!
+//! A pause that begins as a window *holds* owed work until its end, whereas `pause JOB` closes it. The history in `pauses`
+//! tells the two apart.
+//!
 //! Database triggers keep the parts in step with [`Jobs::pause`](super::Jobs::pause) and
 //! [`Jobs::resume`](super::Jobs::resume), and copy the shared windows to new jobs.
 //!
@@ -18,7 +21,7 @@ use chrono::{DateTime, Utc};
 
 use super::backend::{Backend, Query, Sql};
 use super::rows::{Row, column};
-use super::{PauseRequest, StoreError};
+use super::{PauseRequest, StoreError, waits};
 use crate::job::JobName;
 
 /// A job's own pause or a shared window.
@@ -51,6 +54,13 @@ pub trait PauseWindows: Send + Sync {
     /// Returns the shared windows in effect from which the job has not been resumed.
     async fn holding(&self, job: &JobName) -> Result<Vec<PauseWindow>, StoreError>;
 
+    /// Returns the job and start of each pause since this time that is only a window or a planned pause.
+    async fn holding_pauses(
+        &self,
+        jobs: &[&str],
+        since: DateTime<Utc>,
+    ) -> Result<Vec<(String, DateTime<Utc>)>, StoreError>;
+
     /// Returns the origins of the runs and requests that no pause stops, because of `--even-if-paused`.
     async fn overrides(&self) -> Result<HashSet<String>, StoreError>;
 
@@ -79,6 +89,15 @@ impl<B: Backend> PauseWindows for B {
 
     async fn holding(&self, job: &JobName) -> Result<Vec<PauseWindow>, StoreError> {
         self.read("list a job's maintenance windows", HOLDING).bind(job).map(window).await
+    }
+
+    async fn holding_pauses(
+        &self,
+        jobs: &[&str],
+        since: DateTime<Utc>,
+    ) -> Result<Vec<(String, DateTime<Utc>)>, StoreError> {
+        let query = self.read("read the pauses of jobs", HOLDING_PAUSES).unprepared().bind(jobs).bind(since);
+        query.map(|row| Ok((column(row, "job")?, column(row, "paused_from")?))).await
     }
 
     async fn overrides(&self) -> Result<HashSet<String>, StoreError> {
@@ -112,7 +131,7 @@ impl<B: Backend> PauseWindows for B {
     async fn apply_due(&self) -> Result<BTreeMap<String, u64>, StoreError> {
         let mut closed = BTreeMap::new();
         for job in self.read("list due pauses", DUE).map(|row| column::<String>(row, "job")).await? {
-            let runs = self.apply_pause_window(&job).await?;
+            let runs = self.apply_pause_window(&job).await? + waits::apply_pause(self, &job).await?;
             *closed.entry(job).or_default() += runs;
         }
         Ok(closed)
@@ -158,6 +177,11 @@ FROM pause_windows WHERE (ends_at IS NULL OR ends_at > cronlatch_now_v1()) AND "
 const WINDOWS: Sql = open_windows!("(job = '' OR NOT is_shared)");
 
 const HOLDING: Sql = open_windows!("job = $1 AND is_shared AND starts_at <= cronlatch_now_v1()");
+
+const HOLDING_PAUSES: Sql = Sql::Composed(|dialect| {
+    let jobs = dialect.in_list("$1");
+    format!("SELECT job, paused_from FROM pauses WHERE job {jobs} AND paused_from >= $2 AND holds_from = paused_from")
+});
 
 /// The ended copy of a window that continues shows that its job was resumed. An original stays for a day, in which it
 /// excuses the hosts that were down.

@@ -1,8 +1,9 @@
 //! The queue and the slots of a lock, which decide whose turn it is.
 //!
-//! Waiting runs and commands are served in the order in which they joined. A waiter confirms its place about once a
-//! second. One that has not done so for [`PRESENCE`] keeps its place but is passed over, so a dead command or a run that
-//! no host can start blocks nobody. [`Locks::acquire`](super::Locks::acquire) and [`Holds::hold`](super::Holds::hold)
+//! Waiting runs and commands are served in the order in which they joined. A command confirms its place about once a
+//! second, and each host those of the first [`confirmed_places`] runs that it could start. A waiter that has not been
+//! confirmed for [`PRESENCE`] keeps its place but is passed over, so a dead command or a run that no host can start
+//! blocks nobody. [`Locks::acquire`](super::Locks::acquire) and [`Holds::hold`](super::Holds::hold)
 //! ignore the queue, as the lock contract requires.
 //!
 //! A lock with several slots is several ordinary locks (see `lock/slots.rs`). A slot is granted only while the number
@@ -16,6 +17,7 @@ use chrono::{DateTime, Utc};
 use uuid::Uuid;
 
 use super::rows::{self, Row, column};
+use super::waits::Waits;
 use super::{Acquire, Acquired, CommandHolder, StoreError};
 use crate::fleet::InstanceId;
 use crate::lock::Resource;
@@ -26,6 +28,12 @@ pub(crate) const PRESENCE: Duration = Duration::from_secs(3);
 
 /// Waiters beyond a lock's slots are counted only up to this number.
 pub(super) const NEAR_THE_FRONT: u32 = 8;
+
+/// How many places a host confirms in the queue of a lock with this many slots: enough to reserve every slot, also just
+/// after it has taken some.
+pub(crate) fn confirmed_places(slots: u32) -> usize {
+    slots as usize + 2
+}
 
 /// What the queue made of an attempt to take a waiting run.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -93,7 +101,7 @@ pub struct Waiter {
     pub lock: String,
     pub since: DateTime<Utc>,
     pub who: Waiting,
-    /// Counted from 1. `None` for a run that no host can start at the moment.
+    /// Counted from 1. `None` for a run near the front that no host can start at the moment.
     pub position: Option<usize>,
 }
 
@@ -116,6 +124,10 @@ pub struct Limits {
 /// [`Runs::take_slot`](super::Runs::take_slot) take the turns of runs.
 #[async_trait]
 pub trait LockQueues: Send + Sync {
+    fn waits(&self) -> Option<&dyn Waits> {
+        None
+    }
+
     /// Like [`Holds::hold`](super::Holds::hold), but only if it is the command's turn. Repeat it after an error.
     async fn hold_in_turn(
         &self,
@@ -150,7 +162,7 @@ pub trait LockQueues: Send + Sync {
 
 /// Decodes the rows of `cronlatch_queue_v1`, which must be in order, and numbers them.
 pub(super) fn waiters(rows: &[impl Row]) -> Result<Vec<Waiter>, StoreError> {
-    let mut lengths = BTreeMap::<String, usize>::new();
+    let mut lengths = BTreeMap::<String, (usize, usize)>::new();
     let mut waiters = Vec::with_capacity(rows.len());
     for row in rows {
         let (lock, is_present) = (column::<String>(row, "lock")?, column::<bool>(row, "is_present")?);
@@ -162,7 +174,11 @@ pub(super) fn waiters(rows: &[impl Row]) -> Result<Vec<Waiter>, StoreError> {
                 Waiting::Run { run, job, scheduled_at: column(row, "scheduled_at")? }
             }
         };
-        let length = lengths.entry(lock.clone()).or_default();
+        let (length, confirmed_runs) = lengths.entry(lock.clone()).or_default();
+        // No host confirms the runs behind those that it has confirmed enough of.
+        let slots = u32::try_from(row.integer("slots")?).unwrap_or(1);
+        let is_present = is_present || *confirmed_runs >= confirmed_places(slots);
+        *confirmed_runs += usize::from(is_present && matches!(who, Waiting::Run { .. }));
         *length += usize::from(is_present);
         waiters.push(Waiter { lock, since: column(row, "since")?, who, position: is_present.then_some(*length) });
     }

@@ -13,8 +13,8 @@
 //! | (new) | Queued by catch-up, by the jobs in `after`, or as the rerun of a lost run | `waiting` |
 //! | (new) | No host could run it | `missed` |
 //! | `waiting` | A host acquires the lock | `claimed` |
-//! | `waiting` | The wait for the lock times out, or a newer trigger replaces it | `skipped` |
-//! | `waiting` | The job is paused, or no host claims it in time | `missed` |
+//! | `waiting` | It is still blocked when its wait times out, or a newer trigger replaces it | `skipped` |
+//! | `waiting` | The job is paused, an edit rules the run out, or no host claims it in time | `missed` |
 //! | `claimed` | The job starts | `running` |
 //! | `claimed` | The host requeues it without starting it | `waiting` |
 //! | `claimed`, `running` | The job exits, times out or cannot start | `succeeded` or `failed` |
@@ -31,7 +31,7 @@ mod rank;
 pub(crate) mod reason;
 mod signal;
 mod state;
-mod waiting;
+pub(crate) mod waiting;
 
 #[doc(hidden)]
 pub use compat::*;

@@ -6,7 +6,11 @@
 
 use chrono::{DateTime, Utc};
 
-use super::{MissedReason, Origin, RangeKind, Reason, ReasonCode, RunState};
+use super::{Origin, RangeKind, Reason, ReasonCode, RunState};
+
+/// The reasons for a miss that the user's own setting has caused.
+pub(crate) const EXCUSES: [ReasonCode; 4] =
+    [ReasonCode::Superseded, ReasonCode::Paused, ReasonCode::Blackout, ReasonCode::Disabled];
 
 /// What one record says about its trigger.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -16,8 +20,8 @@ pub(crate) enum Verdict {
     Succeeded,
     /// The job failed, was interrupted or did not run, and nobody asked for that. It causes a warning and an alert.
     Problem,
-    /// An operator or the user's own setting stopped the job: a cancellation, `overlap`, a pause, a blackout, or a
-    /// catch-up that ran a later trigger instead. It neither causes nor clears a problem.
+    /// An operator or the user's own setting stopped the job: a cancellation, `overlap`, a pause, a blackout,
+    /// `enabled = false`, or a catch-up that ran a later trigger instead. It neither causes nor clears a problem.
     Excused,
 }
 
@@ -32,7 +36,7 @@ impl Verdict {
             RunState::Failed | RunState::Lost => true,
             RunState::Skipped => false,
             RunState::Cancelled => reason.is_some_and(|reason| Reason::parse(reason).begins_with(ReasonCode::Drained)),
-            RunState::Missed => reason.and_then(MissedReason::from_column).is_none_or(MissedReason::is_failure),
+            RunState::Missed => reason.is_none_or(|reason| !EXCUSES.iter().any(|excuse| excuse.as_str() == reason)),
         };
         if is_problem { Self::Problem } else { Self::Excused }
     }
@@ -97,6 +101,7 @@ fn latest<'a, T: Copy>(items: &[T], record: impl Fn(T) -> Record<'a>, counts: fn
 mod tests {
     use super::Verdict::{Excused, Open, Problem, Succeeded};
     use super::*;
+    use crate::trigger::MissedReason;
 
     /// The time that a run counts for, the time in its row, its attempt and its verdict.
     type Run = (i64, i64, u32, Verdict);
@@ -134,5 +139,6 @@ mod tests {
         let reasons = MissedReason::ALL.iter().map(|reason| reason.as_str()).chain(["a later release's reason"]);
         let excused: Vec<_> = reasons.filter(|it| Verdict::of(RunState::Missed, Some(it)) == Excused).collect();
         assert_eq!(excused, ["superseded", "paused", "blackout"]);
+        assert!(MissedReason::ALL.iter().all(|reason| reason.is_failure() != excused.contains(&reason.as_str())));
     }
 }

@@ -274,3 +274,28 @@ fn a_join_is_checked_against_the_schedules_at_the_start_of_its_chains() {
                     time, or make one of them run after the other.";
     assert_eq!(found, [expected]);
 }
+
+#[test]
+fn same_host_needs_one_host_to_follow() {
+    const DAILY: &str = "schedule = '@daily'";
+    const ON_A: &str = "schedule = '@daily'\nhosts = 'a'";
+    const FOLLOWS: &str = "after = 'up'\nsame_host = true";
+    const JOINS: &str = "after = ['up', 'other']\nsame_host = true";
+    let problems = |list: &[(&str, &str)]| problems_of(&format!("{HEAD}{}", jobs(list)));
+    for valid in [
+        &[("up", DAILY), ("down", FOLLOWS)][..],
+        &[("up", DAILY), ("other", FOLLOWS), ("down", JOINS)],
+        &[("up", ON_A), ("other", ON_A), ("down", JOINS)],
+        &[("up", DAILY), ("down", "after = 'up'\n[defaults]\nsame_host = true")],
+    ] {
+        assert_eq!(problems(valid), [""; 0], "{valid:?}");
+    }
+    for (invalid, expected) in [
+        (&[("up", "schedule = '@daily'\nsame_host = true")][..], "no effect without `after`"),
+        (&[("up", DAILY), ("down", &format!("{FOLLOWS}\nprefer_hosts = 'a'"))], "without `same_host = false`"),
+        (&[("up", DAILY), ("other", DAILY), ("down", JOINS)], "up and other may run on different hosts"),
+    ] {
+        let problems = problems(invalid);
+        assert!(matches!(&problems[..], [only] if only.contains(expected)), "{invalid:?}: {problems:?}");
+    }
+}

@@ -69,3 +69,13 @@ fn check_suggests_a_remedy_for_work_that_outlives_the_job() {
 fn check_warns_about_several_preferred_hosts_in_one_string() {
     assert!(warnings(&job("prefer_hosts = 'a,b'")).concat().contains(r#"a list: ["a", "b"]"#));
 }
+
+#[test]
+fn on_stop_local_needs_on_stop_except_as_a_default() {
+    let problems = problems_of(&job("on_stop_local = true"));
+    assert!(matches!(&problems[..], [only] if only.contains("no effect without `on_stop`")), "{problems:?}");
+    for keys in ["on_stop = 'true'\non_stop_local = true", "on_stop_local = false", "[defaults]\non_stop_local = true"]
+    {
+        assert_eq!(problems_of(&job(keys)), [""; 0], "{keys}");
+    }
+}

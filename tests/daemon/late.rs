@@ -13,26 +13,6 @@ use crate::support::fleet::Fleet;
 use crate::support::schedule::{EVERY_SECOND, NEVER, Schedule};
 use crate::support::wait::{WAIT_TIMEOUT, eventually, stays};
 
-macro_rules! on_both_databases {
-    ($($case:ident,)+) => {
-        mod postgres {
-            $(#[test]
-            #[ignore = "needs PostgreSQL"]
-            fn $case() {
-                super::$case(super::Fleet::new(), &super::Database::postgres());
-            })+
-        }
-        mod sqlite {
-            $(#[test]
-            fn $case() {
-                let fleet = super::Fleet::new();
-                let database = super::Database::sqlite_in(fleet.folder());
-                super::$case(fleet, &database);
-            })+
-        }
-    };
-}
-
 on_both_databases! {
     a_job_behind_a_run_is_late_only_once_that_run_is_hung,
     the_jobs_of_a_stopped_host_stay_watched,

@@ -3,6 +3,27 @@
 //! Each file covers one behaviour. Jobs record what they do in a ledger, and the tests read the database with their own
 //! SQL. `tests/fleet.rs` is the long-running test with three daemons.
 
+/// Defines a test on each database for functions that take a fleet and a database.
+macro_rules! on_both_databases {
+    ($($case:ident,)+) => {
+        mod postgres {
+            $(#[test]
+            #[ignore = "needs PostgreSQL"]
+            fn $case() {
+                super::$case(super::Fleet::new(), &super::Database::postgres());
+            })+
+        }
+        mod sqlite {
+            $(#[test]
+            fn $case() {
+                let fleet = super::Fleet::new();
+                let database = super::Database::sqlite_in(fleet.folder());
+                super::$case(fleet, &database);
+            })+
+        }
+    };
+}
+
 pub mod accounting;
 mod after_a_failure;
 mod alert_content;
@@ -67,6 +88,7 @@ mod retrying;
 mod revalidation;
 mod run_command;
 mod run_slots;
+mod same_host;
 mod service_manager;
 mod shell;
 mod splay;
@@ -78,6 +100,7 @@ mod stored_output;
 mod time_zones;
 mod upgrade;
 mod upgrade_refused;
+mod waiting;
 mod watching;
 mod webhook_recipes;
 mod webhook_tls;

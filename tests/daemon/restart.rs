@@ -67,5 +67,5 @@ fn a_queued_rerun_follows_an_edit_and_does_not_replace_catch_up() {
     fleet.start(&["a"], |host| base.clone().job("edited", NEVER, line, &[]).on(host));
     database.wait_for_run("kept", "is caught up", |run| run.scheduled_at == at);
     let rerun = database.wait_for_run("edited", "is settled", |run| run.attempt == 2 && run.is_final());
-    assert_eq!(rerun.state, "cancelled");
+    assert_eq!((rerun.state.as_str(), rerun.reason.as_deref()), ("missed", Some("edited")));
 }

@@ -130,7 +130,7 @@ fn a_full_host_skips_a_trigger_whose_lock_is_held() {
 
 #[test]
 #[ignore = "needs PostgreSQL"]
-fn a_waiting_run_is_cancelled_when_its_time_leaves_the_schedule() {
+fn a_waiting_run_still_starts_when_its_time_leaves_the_schedule() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
     let base = Schedule::new(&fleet, &database).job("long", NEVER, &first_run_holds(&fleet, "long"), &["lock = \"x\""]);
@@ -141,10 +141,10 @@ fn a_waiting_run_is_cancelled_when_its_time_leaves_the_schedule() {
     fleet.configure("a", &with(EVERY_SECOND).on("a"));
     fleet["a"].signal(Signal::HUP);
     let waiting = database.wait_for_run("patient", "waits", |run| run.state == "waiting");
-    fleet.configure("a", &with(NEVER).on("a"));
-    fleet["a"].signal(Signal::HUP);
+    reload(&fleet, &with(NEVER).on("a"));
+    finish_first_runs(&fleet);
     let ended = database.wait_for_run("patient", "ends", |run| run.id == waiting.id && run.is_final());
-    assert_eq!(ended.reason.unwrap(), "cancelled by a: the job's schedule no longer includes this time");
+    assert_eq!(ended.state, "succeeded");
 }
 
 #[test]

@@ -183,6 +183,7 @@ fn with_jobs(schedule: Schedule, service: &Service, timing: Timing) -> Schedule 
     if let Some(on_stop) = job.on_stop {
         let on_stop = format!("echo $CRONLATCH_RUN_ID $CRONLATCH_STOP_REASON $CRONLATCH_STOP_HOST >>stops\n{on_stop}");
         keys.push(format!("on_stop = {on_stop:?}\non_stop_timeout = '{}s'", timing.on_stop_timeout.as_secs()));
+        keys.push(format!("on_stop_local = {}", job.on_stop_local));
     }
     schedule
         .timing(timing.ttl.as_millis().try_into().unwrap(), 1_200, 500)

@@ -30,6 +30,8 @@ pub struct Job {
     pub command: Option<Vec<String>>,
     pub on_stop: Option<String>,
     #[serde(default)]
+    pub on_stop_local: bool,
+    #[serde(default)]
     pub env: BTreeMap<String, String>,
 }
 

@@ -152,7 +152,7 @@ impl Cluster {
             if now() > limit || open.is_empty() {
                 return;
             }
-            operator.clear_impossible_cleanups().await;
+            operator.answer_cleanup_alerts().await;
         }
     }
 

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use super::alerting::{self, DEFAULT_LIMIT, SHORT_LIMIT};
 use super::runtime::Time;
 use super::scenario::{Action, Files, Halt, Job, Keys, SECOND, Scenario, Step, format_time, parse_time};
-use super::{host, overlay};
+use super::{host, overlay, overload};
 use crate::store::test_support::LinkFault;
 
 /// Both are 90 seconds before the clocks change in Berlin.
@@ -67,6 +67,7 @@ pub fn scenario(seed: u64, directory: &Path) -> Scenario {
         2 => alerting::planned_work(seed, SHORT_LIMIT, directory),
         3 => alerting::trouble(seed, DEFAULT_LIMIT, directory),
         4 => alerting::planned_work(seed, DEFAULT_LIMIT, directory),
+        5 => overload::scenario(seed, directory),
         _ => with_themes(seed, directory),
     }
 }
@@ -386,9 +387,12 @@ impl Generator<'_> {
             }
             (Placement, ..4) | (FullHosts, 1) => Action::Drain { host, lasts, expect: None },
             (Reruns, ..3) => {
-                Action::Backfill { job, since: self.pick([60, 300]) * SECOND, is_cancelled: self.percent(30) }
+                let since = self.pick([60, 300]) * SECOND;
+                Action::Backfill { job, since, is_cancelled: self.percent(30), host: None }
             }
-            (Reruns, ..7) => Action::RerunTimes { job, skip: self.pick([0, 1, 1]), count: self.pick([1, 1, 3]) },
+            (Reruns, ..7) => {
+                Action::RerunTimes { job, skip: self.pick([0, 1, 1]), count: self.pick([1, 1, 3]), host: None }
+            }
             (Reruns, _) => Action::RerunLatest { job },
             (Pauses, _) | (Overdue, ..9) | (FullHosts, ..5) => {
                 Action::Pause { job, lasts, ends_by_itself: self.percent(30) }

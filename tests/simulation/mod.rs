@@ -1,6 +1,6 @@
 //! The simulator: real daemons and a real database in virtual time, with scripted jobs and a scripted webhook.
 //!
-//! `generate`, `overlay` and `alerting` turn a seed into a `scenario`. `cluster` plays it on `host`s, whose processes
+//! `generate`, `overlay`, `alerting` and `overload` turn a seed into a `scenario`. `cluster` plays it on `host`s, whose processes
 //! follow a `script`, with an `operator` and its `procedures`, in a deterministic `runtime`, and records a `trace`.
 //! `check` compares the trace with the rules. `search` runs many scenarios and shortens those that fail. See "The
 //! simulator" in `docs/internals/testing.md`.
@@ -17,6 +17,7 @@ mod generate;
 mod host;
 mod operator;
 mod overlay;
+mod overload;
 mod procedures;
 mod record;
 mod runtime;
@@ -41,7 +42,7 @@ const POSTGRES_VARIABLE: &str = "CRONLATCH_SIMULATION_POSTGRES";
 
 /// One range for each family of [`generate::scenario`].
 const CI_SEEDS: &str = "0..100,1000000..1000010,2000000..2000006";
-const LONG_SEEDS: &str = "0..5000,1000000..1000600,2000000..2000300,3000000..3000020,4000000..4000010";
+const LONG_SEEDS: &str = "0..5000,1000000..1000600,2000000..2000300,3000000..3000020,4000000..4000010,5000000..5000100";
 
 fn seeds_or(in_ci: &str, when_long: &str) -> Vec<u64> {
     let default = if env::var_os("CRONLATCH_TEST_LONG").is_some() { when_long } else { in_ci };

@@ -6,18 +6,20 @@ use std::time::Duration;
 
 use chrono::{DateTime, TimeDelta, Utc};
 use parking_lot::Mutex;
+use serde_json::Value;
 use tokio::task::unconstrained;
 
 use super::cluster::Cluster;
 use super::runtime::{Time, now, sleep_until};
 use super::scenario::{Action, SECOND};
-use super::trace::{Inspection, Period, Prediction, Range, Request, Row, State};
+use super::trace::{Inspection, NEVER, Period, Prediction, Range, Request, Row, State, Trace};
 use crate::contention::forecast::{ExpectedRun, Outcome, Pace, Question, Stop, forecast};
 use crate::daemon::JobSet;
 use crate::fleet::HostName;
 use crate::job::JobName;
 use crate::lock::Resource;
 use crate::operator::backfill::Backfill;
+use crate::operator::cleanups::forget_host;
 use crate::operator::forecast::read_situation;
 use crate::operator::health::{self, HealthInputs};
 use crate::operator::manual_run::{Repetition, RunRequest};
@@ -63,10 +65,16 @@ impl Operator {
                 self.submit(RunRequest { at, even_if_paused: *even_if_paused, ..request }, false).await;
                 sleep_until(now() + delay).await;
             }
-            Action::RerunTimes { job, skip, count } => self.rerun_times(job, *skip, *count).await,
-            Action::Backfill { job, since, is_cancelled } => self.backfill(&name(job), *since, *is_cancelled).await,
+            Action::RerunTimes { job, skip, count, host } => {
+                self.rerun_times(job, *skip, *count, host.as_deref()).await
+            }
+            Action::Backfill { job, since, is_cancelled, host } => {
+                self.backfill(&name(job), *since, *is_cancelled, host.as_deref()).await
+            }
             Action::RerunLatest { job } => self.rerun_latest(&name(job)).await,
             Action::Cancel { job } => self.cancel(&name(job)).await,
+            Action::CancelAll { job } => unconstrained(self.cancel_all(&name(job))).await,
+            Action::PauseAndWait { job } => self.pause_and_wait(job).await,
             Action::Pause { job, lasts, ends_by_itself } => self.pause(job, *lasts, *ends_by_itself).await,
             Action::Window { job, delay, lasts, cut_after } => {
                 self.window(job.as_deref(), *delay, *lasts, *cut_after).await
@@ -101,8 +109,9 @@ impl Operator {
     }
 
     async fn forget(&self, host: &str) {
-        let health = Extensions::of(&self.store).health();
-        if self.cluster.is_in(host, State::Down) && health.forget_host(&HostName::new(host).unwrap()).await.unwrap() {
+        if self.cluster.is_in(host, State::Down)
+            && forget_host(&self.store, &HostName::new(host).unwrap()).await.unwrap()
+        {
             self.cluster.note_forgotten(host);
         }
     }
@@ -141,7 +150,7 @@ impl Operator {
         self.submit(request(job, host, particulars), is_of_latest).await;
     }
 
-    async fn rerun_times(&self, job: &str, skip: usize, count: usize) {
+    async fn rerun_times(&self, job: &str, skip: usize, count: usize, host: Option<&str>) {
         self.read_history().await;
         let mut times: Vec<_> = {
             let trace = self.cluster.trace.lock();
@@ -152,7 +161,8 @@ impl Operator {
         };
         times.sort();
         for (time, target) in times.into_iter().rev().skip(skip).take(count).rev() {
-            if let Ok(rerun) = Repetition::of_time(&self.store, &name(job), date(time), Some(&target)).await.unwrap() {
+            let host = host.filter(|_| target.is_empty()).unwrap_or(&target);
+            if let Ok(rerun) = Repetition::of_time(&self.store, &name(job), date(time), Some(host)).await.unwrap() {
                 self.rerun(rerun, false).await;
             }
             sleep_until(now() + 200).await;
@@ -163,9 +173,9 @@ impl Operator {
         }
     }
 
-    async fn backfill(&self, job: &JobName, since: Time, is_cancelled: bool) {
+    async fn backfill(&self, job: &JobName, since: Time, is_cancelled: bool, host: Option<&str>) {
         for _ in 0..2 {
-            unconstrained(self.queue_backfill(job, since)).await;
+            unconstrained(self.queue_backfill(job, since, host)).await;
             sleep_until(now() + 3 * SECOND).await;
         }
         if is_cancelled {
@@ -188,19 +198,19 @@ impl Operator {
         }
     }
 
-    async fn queue_backfill(&self, job: &JobName, since: Time) {
+    async fn queue_backfill(&self, job: &JobName, since: Time, host: Option<&str>) {
         let Some(row) = self.store.job(job).await.unwrap() else { return };
         let backfill = Backfill {
             job: job.clone(),
             period: date(now() - since)..date(now()),
-            host: None,
+            host: host.map(|host| HostName::new(host).unwrap()),
             includes_unrecorded: false,
             includes_succeeded: false,
             even_if_paused: false,
             by: "backfill".to_owned(),
             reason: None,
         };
-        let mut plan = backfill.plan(&self.store, &row).await.unwrap().unwrap();
+        let Ok(mut plan) = backfill.plan(&self.store, &row).await.unwrap() else { return };
         if backfill.queue(&self.store, &row, None, &mut plan).await.unwrap().is_err() {
             return;
         }
@@ -210,12 +220,13 @@ impl Operator {
             if let Some(of) = started_by.and_then(|it| it.particulars.rerun_of)
                 && !requests.iter().any(|it| it.id == run.origin.as_str())
             {
+                let planned = plan.times.iter().find(|(it, _)| (it.at, &it.target) == (of.scheduled_at, &run.target));
                 requests.push(Request {
                     id: run.origin.as_str().to_owned(),
                     job: run.job,
                     made: now(),
                     at: run.scheduled_at.timestamp_millis(),
-                    host: Some(run.target.as_str().to_owned()).filter(|host| !host.is_empty()),
+                    host: planned.and_then(|(time, _)| Some(time.host.as_ref()?.to_string())),
                     day: None,
                     even_if_paused: false,
                     repeats: Some(of.scheduled_at.timestamp_millis()),
@@ -252,6 +263,45 @@ impl Operator {
         }
     }
 
+    async fn cancel_all(&self, job: &JobName) {
+        let request = Cancel { by: USER.to_owned(), reason: None };
+        let (open, pending) =
+            (history::open_runs(&self.store, Some(job)).await.unwrap(), self.store.open_starts().await.unwrap());
+        let cancelled = cancel::cancel_all(&self.store, (job, None), &request).await.unwrap();
+        let mut runs = Vec::from_iter(open.iter().chain(&cancelled.active).map(|run| run.run));
+        for start in pending.iter().filter(|start| start.job == job.as_str()) {
+            runs.extend(self.store.run_of_start(job, start.at, start.request).await.unwrap());
+        }
+        let mut trace = self.cluster.trace.lock();
+        trace.cancelled.extend(runs.iter().map(ToString::to_string));
+        trace.emptied.push((now(), job.to_string()));
+    }
+
+    async fn pause_and_wait(&self, job: &str) {
+        if !self.pausing.lock().insert(job.to_owned()) {
+            return;
+        }
+        let request = PauseRequest { by: USER.to_owned(), reason: None, until: None };
+        if let Done(_) = pause::pause_job(&self.store, &name(job), None, &request, date(now()), "").await.unwrap() {
+            let (began, states) = (now(), [State::Paused, State::Closed]);
+            states.into_iter().for_each(|state| _ = self.cluster.begin(job, state));
+            // The operator gives up on a run whose host has gone.
+            let jobs = [job];
+            let waiting = tokio::time::timeout(Duration::from_secs(120), pause::until_idle(&self.store, &jobs, |_| ()));
+            if waiting.await.is_ok_and(|result| result.is_ok()) {
+                self.cluster.trace.lock().awaited.push((began..now(), job.to_owned()));
+            }
+            sleep_until(now() + SECOND).await;
+            let periods = |trace: &mut Trace| {
+                let own = trace.periods.iter_mut().filter(|it| it.of == job && it.from == began && it.to == NEVER);
+                own.filter(|it| states.contains(&it.state)).for_each(|it| it.to = now());
+            };
+            periods(&mut self.cluster.trace.lock());
+            self.resume(job).await;
+        }
+        self.pausing.lock().remove(job);
+    }
+
     async fn pause(&self, job: &str, lasts: Time, ends_by_itself: bool) {
         if !self.pausing.lock().insert(job.to_owned()) {
             return;
@@ -265,6 +315,8 @@ impl Operator {
                 Some(until) => self.cluster.trace.lock().periods[index].to = until.timestamp_millis(),
                 None => self.resume(job).await,
             }
+            let periods = &mut self.cluster.trace.lock().periods;
+            periods.push(Period { state: State::Closed, ..periods[index].clone() });
         }
         self.pausing.lock().remove(job);
     }
@@ -302,6 +354,7 @@ impl Operator {
             let period = Period { of: String::new(), state: State::Maintenance, from, to: now().min(from + lasts) };
             self.cluster.trace.lock().periods.push(period);
         }
+        let state = if job.is_some() && start.is_none() { State::Closed } else { State::Held };
         let is_paused = |name: &&String| is_stored && from <= now() && job.is_none_or(|job| job == *name);
         for job in self.cluster.scenario.files.jobs.keys().filter(is_paused) {
             let resumed = self.resumes.lock().iter().find(|(name, at)| name == job && *at >= from).map(|(_, at)| *at);
@@ -309,7 +362,7 @@ impl Operator {
             let period = Period { of: job.clone(), state: State::Paused, from, to };
             let mut trace = self.cluster.trace.lock();
             trace.planned_pauses.extend(start.map(|_| period.clone()));
-            trace.periods.push(period);
+            trace.periods.extend([Period { state, ..period.clone() }, period]);
         }
         self.pausing.lock().remove(job.unwrap_or_default());
     }
@@ -324,11 +377,14 @@ impl Operator {
         }
     }
 
-    /// Clears the cleanups that no daemon can run, because their job has lost its `on_stop`, as `status` advises.
-    pub async fn clear_impossible_cleanups(&self) {
+    /// Acts on the `on_stop_failed` alerts that have arrived. If the job has lost its `on_stop`, only `locks clear` helps.
+    pub async fn answer_cleanup_alerts(&self) {
         let jobs = self.cluster.trace.lock().versions.last().unwrap().1.jobs.clone();
         for (name, _) in jobs.iter().filter(|(_, job)| !job.is_enabled() || !job.has("on_stop")) {
-            self.clear(name).await;
+            let is_alerted = |(_, alert): &(Time, Value)| alert["event"] == "on_stop_failed" && alert["job"] == **name;
+            if self.cluster.trace.lock().alerts.iter().any(is_alerted) {
+                self.clear(name).await;
+            }
         }
     }
 

@@ -1,4 +1,5 @@
-//! Adds `on_stop`, provable crashes, the choice of hosts and a short `alert_if_late` to some generated scenarios.
+//! Adds `on_stop`, provable crashes, the choice of hosts, more options of commands and a short `alert_if_late` to some
+//! generated scenarios.
 //!
 //! It has its own random numbers, so the rest of a seed's scenario does not depend on it.
 
@@ -38,6 +39,8 @@ pub fn apply(scenario: Scenario, directory: &Path) -> Scenario {
         let limit = overlay.pick(["20s", "45s"]);
         overlay.add_keys(job, 40, json!({ "alert_if_late": limit }));
     }
+    jobs.iter().for_each(|job| _ = overlay.add_keys(job, 35, json!({ "same_host": true })));
+    overlay.vary_commands();
     overlay.scenario
 }
 
@@ -76,7 +79,7 @@ impl Overlay<'_> {
         }
         let (fails, takes) = (self.pick([30, 70, 100]), self.pick([12, 25, 60]));
         self.add_keys(job, 50, json!({ "_stop_fails": fails }));
-        self.add_keys(job, 50, json!({ "_is_local": true }));
+        self.add_keys(job, 50, json!({ "on_stop_local": true }));
         self.add_keys(job, 70, json!({ "_takes": takes }));
         self.add_keys(job, 30, json!({ "timeout": "10s" }));
         self.add_keys(job, 20, json!({ "retries": 1, "retry_delay": "2s" }));
@@ -95,7 +98,10 @@ impl Overlay<'_> {
             5 | 6 => Action::Link { host: Some(host), fault: LinkFault::Silent, lasts },
             7 => Action::Cancel { job },
             8 => Action::Release { job },
-            9 => Action::Edit { job, keys: keys(json!({ "on_stop": null, "on_stop_timeout": null })), skew: 0 },
+            9 => {
+                let keys = keys(json!({ "on_stop": null, "on_stop_timeout": null, "on_stop_local": null }));
+                Action::Edit { job, keys, skew: 0 }
+            }
             _ => Action::Clear { job },
         }
     }
@@ -110,6 +116,20 @@ impl Overlay<'_> {
             }
             if *how == Halt::KillDaemon && has_offline_job {
                 *how = Halt::KillUnit;
+            }
+        }
+    }
+
+    fn vary_commands(&mut self) {
+        for index in 0..self.scenario.steps.len() {
+            let (is_varied, chosen) = (self.percent(35), self.some_host());
+            let action = &mut self.scenario.steps[index].action;
+            match action {
+                _ if !is_varied => {}
+                Action::RerunTimes { host, .. } | Action::Backfill { host, .. } => *host = Some(chosen),
+                Action::Cancel { job } => *action = Action::CancelAll { job: job.clone() },
+                Action::Pause { job, ends_by_itself: false, .. } => *action = Action::PauseAndWait { job: job.clone() },
+                _ => {}
             }
         }
     }

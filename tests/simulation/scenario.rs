@@ -65,7 +65,6 @@ pub struct Files {
 /// - `_is_fixed`: every run takes exactly that long.
 /// - `_fails`: the percentage of runs that fail.
 /// - `_ignores_term`: the job has to be killed.
-/// - `_is_local`: only an `on_stop` on the run's own host ends its external work, as with a container.
 /// - `_stop_fails`: the percentage of `on_stop` commands that fail or hang.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Job(pub Keys);
@@ -93,12 +92,16 @@ pub enum Action {
         job: String,
         skip: usize,
         count: usize,
+        /// `--host`.
+        host: Option<String>,
     },
     /// `cronlatch rerun JOB --since`, twice in a row, and perhaps `cancel --backfill` a moment later.
     Backfill {
         job: String,
         since: Time,
         is_cancelled: bool,
+        /// `--host`.
+        host: Option<String>,
     },
     /// `cronlatch rerun JOB`.
     RerunLatest {
@@ -106,6 +109,14 @@ pub enum Action {
     },
     /// Cancels the job's pending request or, if it has none, its newest open run.
     Cancel {
+        job: String,
+    },
+    /// `cronlatch cancel JOB --all`.
+    CancelAll {
+        job: String,
+    },
+    /// `cronlatch pause JOB --wait`, and `resume` as soon as that returns.
+    PauseAndWait {
         job: String,
     },
     Pause {

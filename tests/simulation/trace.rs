@@ -23,6 +23,10 @@ pub struct Trace {
     pub requests: Vec<Request>,
     /// The runs that an operator cancelled or evicted.
     pub cancelled: Vec<String>,
+    /// When `cancel --all` was run, and for which job.
+    pub emptied: Vec<(Time, String)>,
+    /// From the start of each `pause --wait` to its return, with the job.
+    pub awaited: Vec<(std::ops::Range<Time>, String)>,
     /// The latest state of every run by its ID, including those that were pruned.
     pub rows: BTreeMap<String, Row>,
     pub ranges: Vec<Range>,
@@ -69,7 +73,12 @@ pub enum State {
     Drained,
     /// The part of a drain that `--expect` covers.
     DrainExpected,
+    /// The job is paused in any way. It also has a period in one of the next two states.
     Paused,
+    /// `pause JOB`, which closes the job's waiting runs.
+    Closed,
+    /// A maintenance window or a planned pause, which holds owed work.
+    Held,
     /// A maintenance window. Each job also has a period in which it is paused.
     Maintenance,
     Muted,

@@ -15,6 +15,7 @@ on_both_databases!(
     concurrent_backfills_queue_each_time_once,
     on_time_triggers_queue_behind_a_backfill_until_an_hour_after_it,
     a_job_that_shares_the_lock_is_not_skipped,
+    a_trigger_that_its_own_job_blocks_is_skipped_beside_a_backfill,
     a_trigger_is_not_skipped_after_run_on_changes,
     an_on_time_downstream_run_outlasts_the_backfills_downstream_runs,
     cancelling_leaves_started_runs_and_held_up_triggers,
@@ -113,6 +114,7 @@ async fn on_time_triggers_queue_behind_a_backfill_until_an_hour_after_it(db: &Te
     succeed(&host, &retry).await;
     let (second, age) = take_next(&host, "up", "job:up").await.unwrap();
     assert_eq!(age, 20);
+    db.freeze_clock(noon() + MINUTE).await;
     succeed(&host, &second).await;
 
     take_next(&host, "up", "job:up").await.unwrap();
@@ -121,6 +123,16 @@ async fn on_time_triggers_queue_behind_a_backfill_until_an_hour_after_it(db: &Te
     assert_eq!(claim_now(WhenHeld::Skip).await, "waiting|backfill");
     db.freeze_clock(noon() + 61 * MINUTE).await;
     assert_eq!(claim_now(WhenHeld::Skip).await, "skipped|lock_held");
+}
+
+async fn a_trigger_that_its_own_job_blocks_is_skipped_beside_a_backfill(db: &TestDb) {
+    let shares = "schedule = '* * * * *'\nlock = 'db'";
+    let host = host_with(db, &[("up", shares), ("slow", shares)]).await;
+    let trigger = |at| Claim { claimant: host.claimant("db"), ..host.claim("slow", at) };
+    host.run(&trigger(ago(1))).await;
+    backfill(&host, &[30], false).await;
+    host.store.claim(&trigger(noon())).await.unwrap();
+    assert_eq!(states(db, "slow").await, ["claimed|", "skipped|lock_held"]);
 }
 
 async fn a_job_that_shares_the_lock_is_not_skipped(db: &TestDb) {

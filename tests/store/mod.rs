@@ -109,6 +109,7 @@ mod taking;
 mod targets;
 mod timeline;
 mod waiting_policy;
+mod waiting_retries;
 
 mod disagreeing;
 mod fleet;

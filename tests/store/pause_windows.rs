@@ -163,9 +163,10 @@ async fn a_planned_pause_blocks_claims_from_its_start(db: &TestDb) {
     assert_eq!(stage.paused().await, ["backup 12 plan", "report-a 12 plan"]);
     assert!(store.asked_for(host.instance, false).await.unwrap().runs_are_stuck, "a daemon is told to apply it");
     stage.run("resume report-b");
-    assert_eq!(row(store, waiting.run).await.state, RunState::Missed);
+    assert_eq!(row(store, waiting.run).await.state, RunState::Waiting, "an owed run is held");
     assert!(!store.asked_for(host.instance, false).await.unwrap().runs_are_stuck);
     stage.go_to(12).await;
+    host.take(waiting.run, "job:backup").await;
     host.run(&host.claim("report-a", minute(12))).await;
 }
 

@@ -84,13 +84,14 @@ async fn every_table_rejects_timestamps_in_other_formats(db: &TestDb) {
          INSERT INTO notifications (job, target, event, payload, created_at, due_at) VALUES ('j', '', 'e', '', '{now}', '{now}');
          INSERT INTO run_outputs VALUES ('r', 0, 0, 0, 0, 0, '{now}');
          INSERT INTO lock_waiters (waiter, lock, since, seen_at, slots) VALUES ('w', 'l', '{now}', '{now}', 1);
-         INSERT INTO job_policies VALUES ('j', 'd', '', 'r', 1, 0, 0, 1, NULL, 0, 0, '{now}', 0);
+         INSERT INTO job_policies VALUES ('j', 'd', '', 'r', 1, 0, 0, 1, NULL, 0, 0, '{now}', 0, 0);
          INSERT INTO cleanups VALUES ('r', 'j', '', 'h', 'l', 'l', 1, 0, 0, '', 'lost', 0, NULL, '{now}', '{now}');
          INSERT INTO pause_windows VALUES ('w', 0, '{now}', '{now}', NULL, NULL, 1);
          INSERT INTO host_drains (host, made_by, drained_from) VALUES ('h', 'by', '{now}');
          INSERT INTO incidents (name, destination) VALUES ('n', 'log');
          INSERT INTO start_watches (job, target, lock_key, rule, settled_through, check_at)
          VALUES ('j', '', 'l', '', '{now}', '{now}');
+         INSERT INTO former_schedules VALUES ('j', '', NULL, '{now}', '{now}');
          INSERT INTO sign_outs VALUES ('s', '{now}');
          INSERT INTO host_jobs (host, schedule_digest, seen_at, forgotten, jobs) VALUES ('h', 'd', '{now}', 0, '');
          INSERT INTO holds (resource, owner, token, acquired_at) VALUES ('r', 'o', 1, '{now}')"

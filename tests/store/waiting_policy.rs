@@ -121,7 +121,7 @@ pub(super) fn rerun_request(scheduled_at: DateTime<Utc>) -> ManualRequest {
 }
 
 /// Stores a request and returns its claim.
-async fn submit(host: &Host, request: &ManualRequest) -> Claim {
+pub(super) async fn submit(host: &Host, request: &ManualRequest) -> Claim {
     let mut claim = host.claim("up", host.store.request_start(request).await.unwrap());
     claim.trigger.origin = Origin::from_column(request.request.to_string());
     Claim { kind: TriggerKind::Manual, ..claim }
@@ -371,12 +371,12 @@ async fn a_trigger_from_a_pause_does_not_start_after_it(db: &TestDb) {
 
 async fn a_pause_closes_runs_and_requests_but_not_retries(db: &TestDb) {
     let host = host_with(db, &[UP]).await;
+    let owed = host.run(&host.claim("up", ago(8))).await;
+    host.store.give_back(&owed, "draining").await.unwrap();
     let failed = host.run(&host.claim("up", ago(9))).await;
     let retry = next_attempt(&failed);
     host.store.retry(&failed, &failure(), retry.run, Duration::ZERO).await.unwrap();
     host.store.give_back(&retry, "draining").await.unwrap();
-    let owed = host.run(&host.claim("up", ago(8))).await;
-    host.store.give_back(&owed, "draining").await.unwrap();
     let rerun = rerun_request(ago(20));
     let later = ManualRequest { at: Some(noon() + MINUTE), ..request() };
     for request in [&rerun, &request(), &later, &ManualRequest { even_if_paused: true, ..request() }] {

@@ -1,4 +1,4 @@
-//! `cronlatch cancel`: cancels a run, or withdraws a manual trigger that no host has claimed.
+//! `cronlatch cancel`: cancels one or all runs of a job, or withdraws a manual trigger that no host has claimed.
 
 use std::path::Path;
 use std::time::Duration;
@@ -11,7 +11,8 @@ use crate::cli::process::requester;
 use crate::cli::{Database, Failure, print, print_notice, timestamp};
 use crate::clock::counted;
 use crate::job::JobName;
-use crate::operator::cancel::{cancel_run, describe_outcome};
+use crate::operator::cancel::{CancelledRuns, cancel_run, describe_outcome};
+use crate::operator::health::argument;
 use crate::operator::history::{Found, find, matches_id, newest_run, open_runs, run_by_id};
 use crate::operator::run_details::state_reason;
 use crate::operator::{backfill, cancel, parse_reason, pause};
@@ -24,6 +25,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(250);
 #[command(after_help = "Examples:
   cronlatch cancel backup                            # Cancel a job's current run
   cronlatch cancel a390bfce --reason \"hangs\" --wait  # Cancel one run and wait for it to end
+  cronlatch cancel backup --all                      # Cancel its active and waiting runs
   cronlatch cancel backup --backfill                 # Cancel the rest of `rerun --since`")]
 pub(super) struct Cancel {
     /// A job name or an ID. A job name cancels its active run, otherwise its waiting run, otherwise its pending
@@ -33,9 +35,12 @@ pub(super) struct Cancel {
     /// Reason for the cancellation, recorded in the history
     #[arg(long, value_name = "TEXT", value_parser = parse_reason)]
     reason: Option<String>,
-    /// Wait until the run has ended
+    /// Wait until the cancelled runs have ended
     #[arg(long)]
     wait: bool,
+    /// Cancel every active and waiting run of the job RUN, and its requests that are due
+    #[arg(long, conflicts_with = "backfill")]
+    all: bool,
     /// Cancel the runs of the job RUN that `rerun --since` has queued and that have not started, and those of its downstream jobs
     #[arg(long, conflicts_with = "wait")]
     backfill: bool,
@@ -47,6 +52,9 @@ impl Cancel {
         let cancellation = Cancellation { by: requester(), reason: self.reason.clone() };
         if self.backfill {
             return self.cancel_backfill(&db, &cancellation, path);
+        }
+        if self.all {
+            return self.cancel_all(&db, &cancellation, path);
         }
         let run = match self.find_target(&db)? {
             CancelTarget::Run(run) => *run,
@@ -67,25 +75,43 @@ impl Cancel {
         }
         let reply = db.query(async |store| cancel_run(store, run.run, &cancellation).await)?;
         if self.wait && reply == CancelOutcome::Asked {
-            let name = format!("{} ({} at {})", run.run, run.job, timestamp::display(run.scheduled_at));
-            let finished = db.query(async |store| wait_until_finished(store, &run).await)?;
-            let outcome =
-                finished.as_ref().map_or_else(|| "it is no longer in the history".to_owned(), describe_final_state);
-            return print(&format!("Run {name} has ended: {outcome}.\n"));
+            return report_end(&db, &run);
         }
         print(&format!("{}\n", describe_outcome(&run, reply)?))
     }
 
-    fn cancel_backfill(&self, db: &Database, cancellation: &Cancellation, path: &Path) -> Result<(), Failure> {
+    /// Reads the argument as the name of a registered job.
+    fn job(&self, db: &Database, path: &Path) -> Result<JobName, Failure> {
         let job = JobName::new(self.run.as_str()).map_err(|error| Failure::usage(error.to_string()))?;
-        let row = db.query_checked(async |store| store.job(&job).await)?;
-        let row = row.ok_or_else(|| unregistered_job(db, &job, path))?;
+        db.query_checked(async |store| store.job(&job).await)?.ok_or_else(|| unregistered_job(db, &job, path))?;
+        Ok(job)
+    }
+
+    fn cancel_all(&self, db: &Database, cancellation: &Cancellation, path: &Path) -> Result<(), Failure> {
+        let job = self.job(db, path)?;
+        let local = db.config().typed_job(&job);
+        let CancelledRuns { waiting, active } =
+            db.query(async |store| cancel::cancel_all(store, (&job, local), cancellation).await)?;
+        if waiting == 0 && active.is_empty() {
+            return Err(Failure::nothing_to_do(format!("nothing to cancel: job {job} has no active or waiting run")));
+        }
+        if waiting > 0 {
+            print(&format!("Cancelled {} of job {job}.\n", counted(waiting, "waiting run")))?;
+        }
+        active.iter().try_for_each(|run| match self.wait {
+            true => report_end(db, run),
+            false => print(&format!("{}\n", describe_outcome(run, CancelOutcome::Asked)?)),
+        })
+    }
+
+    fn cancel_backfill(&self, db: &Database, cancellation: &Cancellation, path: &Path) -> Result<(), Failure> {
+        let job = self.job(db, path)?;
         match db.query(async |store| backfill::cancel(store, &job, cancellation).await)? {
             0 => Err(Failure::nothing_to_do(format!("nothing to cancel: job {job} has no queued backfill runs"))),
             count => print(&format!(
                 "Cancelled {} of the backfill of job {job}.\n{}",
                 counted(count, "queued run"),
-                pause::continuing(&job, row.under_way)
+                db.query(async |store| pause::continuing(store, &job).await)?
             )),
         }
     }
@@ -110,6 +136,11 @@ impl Cancel {
             && let Some(rest) = rest_of_backfill(db, input)?
         {
             return Err(Failure::usage(format!("{rest}, or give the ID of one run")));
+        }
+        if let Found::Many(runs) = &found
+            && runs.iter().all(|run| run.job == input)
+        {
+            print_notice(&format!("`cronlatch cancel {} --all` cancels all runs of the job", argument(input)));
         }
         let run = single_run(found, input, || no_run_or_job(db, input))?;
         Ok(CancelTarget::Run(Box::new(run)))
@@ -153,6 +184,14 @@ async fn find_job_runs(store: &SharedStore, input: &str) -> Result<JobRuns, Stor
         return Ok(JobRuns::Open(open.into()));
     }
     Ok(if newest_run(store, &job).await?.is_some() { JobRuns::AllFinished } else { JobRuns::Unknown })
+}
+
+/// Waits until a cancelled run has finished, and prints how.
+fn report_end(db: &Database, run: &RunRow) -> Result<(), Failure> {
+    let name = format!("{} ({} at {})", run.run, run.job, timestamp::display(run.scheduled_at));
+    let finished = db.query(async |store| wait_until_finished(store, run).await)?;
+    let outcome = finished.as_ref().map_or_else(|| "it is no longer in the history".to_owned(), describe_final_state);
+    print(&format!("Run {name} has ended: {outcome}.\n"))
 }
 
 /// Waits until the run has finished. Returns `None` if it was pruned in the meantime.

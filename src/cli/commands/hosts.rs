@@ -13,6 +13,7 @@ use crate::cli::table::{Column, Overflow, table, width};
 use crate::cli::{Database, Failure, print, print_json, timestamp};
 use crate::fleet::{HostName, HostRow};
 use crate::job::RunOn;
+use crate::operator::cleanups::forget_host;
 use crate::operator::host_listing::{HostState, hosts_json, read_hosts};
 use crate::operator::pause::parse_duration;
 use crate::operator::{did_you_mean, parse_reason};
@@ -193,7 +194,7 @@ fn forget(db: &Database, host: &HostName) -> Result<(), Failure> {
         let stopped = recorded.iter().filter(|recorded| !recorded.is_forgotten).map(|recorded| &recorded.host);
         return Err(unknown_host(host, known.iter().map(|known| &known.name).chain(stopped)));
     }
-    let is_forgotten = db.query(async |store| Extensions::of(store).health().forget_host(host).await)?;
+    let is_forgotten = db.query(async |store| forget_host(store, host).await)?;
     if !is_forgotten {
         return Err(Failure::nothing_to_do(format!(
             "cannot forget host {host} because it is alive; stop its daemon first, \

@@ -10,11 +10,12 @@ use clap::{ArgGroup, Args};
 use crate::cli::lookup::unregistered_job;
 use crate::cli::process::requester;
 use crate::cli::{Database, Failure, print, print_notice, timestamp};
+use crate::clock::counted;
 use crate::job::{JobName, JobSelector, instant};
-use crate::operator::health::HealthInputs;
+use crate::operator::health::{HealthInputs, argument};
 use crate::operator::job_lookup::JobLookup;
-use crate::operator::parse_reason;
 use crate::operator::pause::{self, InvalidTime, Outcome, PauseTimes};
+use crate::operator::{self, parse_reason};
 use crate::store::{Extensions, PauseRequest};
 
 /// For more owed runs than this, only the command for their period is printed.
@@ -28,6 +29,7 @@ const ANNOUNCEMENT_TIME: Duration = Duration::from_millis(1_500);
 #[command(after_help = "Examples:
   cronlatch pause backup --reason \"disk is full\"  # Until `cronlatch resume backup`
   cronlatch pause backup \"report-*\" --for 2h      # Several jobs, for two hours
+  cronlatch pause --all --for 2h --wait           # Open a window, and wait until nothing runs
   cronlatch pause --all --from 22:00 --for 2h     # Plan a maintenance window")]
 #[command(group = ArgGroup::new("jobs").required(true).args(["selectors", "all"]))]
 pub(super) struct Pause {
@@ -50,6 +52,9 @@ pub(super) struct Pause {
     /// Resume automatically this long after the start, such as 2h
     #[arg(long = "for", id = "for_", value_name = "DURATION", value_parser = check_duration)]
     duration: Option<String>,
+    /// Return only when the runs in progress have ended, including their retries
+    #[arg(long, conflicts_with = "from")]
+    wait: bool,
 }
 
 fn check_time(text: &str) -> Result<String, String> {
@@ -72,23 +77,34 @@ impl Pause {
         let db = Database::open(path)?;
         let jobs = select_jobs(&db, &self.selectors, &[], path)?;
         let plan = self.plan(&db)?;
-        if self.all {
-            return plan.pause_all(&db);
+        let paused = if self.all { plan.pause_all(&db)? } else { plan.pause_each(&db, jobs)? };
+        if let Some(passed) = self.times().passed_start(db.timezone(), plan.now) {
+            warn(&format!("{} To start it now, run `{}`.", passed.describe(), self.command_until(passed.until)));
         }
-        jobs.iter().try_for_each(|job| plan.pause(&db, job))?;
-        if plan.from.is_some() {
-            print_notice("`cronlatch resume --planned JOB` withdraws a planned pause");
+        if self.wait {
+            wait_for_runs(&db, &paused)?;
         }
-        let health = db.query(HealthInputs::read)?;
-        jobs.iter().filter_map(|job| health.pause_without_job(job.as_str())).for_each(|text| warn(&text));
         Ok(())
+    }
+
+    fn times(&self) -> PauseTimes<'_> {
+        PauseTimes { from: self.from.as_deref(), until: self.until.as_deref(), duration: self.duration.as_deref() }
+    }
+
+    /// Returns the command that pauses the same jobs from now on.
+    fn command_until(&self, until: Option<DateTime<Utc>>) -> String {
+        let mut words = vec!["cronlatch pause".to_owned()];
+        words.extend(self.all.then(|| "--all".to_owned()));
+        words.extend(self.selectors.iter().map(|selector| argument(&selector.to_string()).to_string()));
+        words.extend(until.map(|until| format!("--until {}", operator::timestamp::argument(until))));
+        words.extend(self.reason.as_ref().map(|reason| format!("--reason={}", argument(reason))));
+        words.join(" ")
     }
 
     fn plan(&self, db: &Database) -> Result<Plan, Failure> {
         let now = db.query_checked(async |store| Extensions::of(store).pause_windows().now().await)?;
-        let times =
-            PauseTimes { from: self.from.as_deref(), until: self.until.as_deref(), duration: self.duration.as_deref() };
-        let (from, until) = times
+        let (from, until) = self
+            .times()
             .resolve(db.timezone(), now)
             .map_err(|InvalidTime { field, error }| Failure::usage(format!("invalid `--{field}` value: {error}")))?;
         Ok(Plan { from, request: PauseRequest { by: requester(), reason: self.reason.clone(), until }, now })
@@ -99,7 +115,25 @@ fn warn(text: &str) {
     print_notice(&format!("warning: {text}"));
 }
 
+fn wait_for_runs(db: &Database, jobs: &[JobName]) -> Result<(), Failure> {
+    let jobs = Vec::from_iter(jobs.iter().map(JobName::as_str));
+    let announce = |count| print_notice(&format!("waiting for {} to end", counted(count, "run")));
+    db.query(async |store| pause::until_idle(store, &jobs, announce).await)?;
+    print("No run from before the pause is in progress.\n")
+}
+
 impl Plan {
+    /// Returns the jobs.
+    fn pause_each(&self, db: &Database, jobs: Vec<JobName>) -> Result<Vec<JobName>, Failure> {
+        jobs.iter().try_for_each(|job| self.pause(db, job))?;
+        if self.from.is_some() {
+            print_notice("`cronlatch resume --planned JOB` withdraws a planned pause");
+        }
+        let health = db.query(HealthInputs::read)?;
+        jobs.iter().filter_map(|job| health.pause_without_job(job.as_str())).for_each(|text| warn(&text));
+        Ok(jobs)
+    }
+
     fn pause(&self, db: &Database, job: &JobName) -> Result<(), Failure> {
         let hint = format!("you run `cronlatch resume {job}`");
         match db.query(async |store| pause::pause_job(store, job, self.from, &self.request, self.now, &hint).await)? {
@@ -109,7 +143,8 @@ impl Plan {
         }
     }
 
-    fn pause_all(&self, db: &Database) -> Result<(), Failure> {
+    /// Returns the jobs that are paused now.
+    fn pause_all(&self, db: &Database) -> Result<Vec<JobName>, Failure> {
         let earlier = db.query(async |store| Extensions::of(store).pause_windows().windows().await)?;
         let outcome = db.query(async |store| pause::pause_all(store, self.from, &self.request).await)?;
         let Outcome::Done((window, closed)) = outcome else { return Err(self.over("the jobs")) };
@@ -119,7 +154,7 @@ impl Plan {
         if !window.has_started {
             print(&pause::describe_window(&window))?;
             print_notice("`cronlatch resume --planned --window` withdraws the planned windows");
-            return Ok(());
+            return Ok(Vec::new());
         }
         for replaced in earlier.iter().filter(|it| it.has_started && it.job.is_none()) {
             print(&format!("This replaces the maintenance window that was in effect {}.\n", pause::terms(replaced)))?;
@@ -129,13 +164,14 @@ impl Plan {
             print("No host has loaded any jobs. Those that are loaded during the window will be paused.\n")?;
         }
         let windows = db.query(async |store| Extensions::of(store).pause_windows().windows().await)?;
+        let names = Vec::from_iter(jobs.iter().map(JobName::as_str));
+        let in_progress = db.query(async |store| Extensions::of(store).waits().in_progress(&names).await)?;
         for job in &jobs {
-            let running = db.query(async |store| store.job(job).await)?.map_or(0, |row| row.under_way);
             let own = windows.iter().filter(|it| it.has_started && it.job.as_deref() == Some(job.as_str()));
             let lines = [
                 pause::paused(job, window.from, window.until, self.now, "you run `cronlatch resume --window`"),
                 own.map(|own| format!("It also keeps its own pause {}.\n", pause::terms(own))).collect(),
-                pause::continuing(job, running),
+                pause::describe_continuing(job, &in_progress),
                 pause::recorded_as_missed(closed.get(job.as_str()).copied().unwrap_or_default()),
                 self.owed_runs(db, job)?,
             ];
@@ -144,7 +180,7 @@ impl Plan {
         if window.until.is_some() {
             print_notice("`cronlatch resume --window` ends the window early and keeps the jobs' own pauses");
         }
-        Ok(())
+        Ok(jobs)
     }
 
     fn owed_runs(&self, db: &Database, job: &JobName) -> Result<String, Failure> {

@@ -1,9 +1,9 @@
-//! The `on_stop` and `on_stop_timeout` keys.
+//! The `on_stop`, `on_stop_timeout` and `on_stop_local` keys.
 
 use std::time::Duration;
 
 use super::notifications::{NotifyCommand, read_notify_command};
-use crate::config::document::{Field, key, key_group};
+use crate::config::document::{Field, Value, key, key_group};
 use crate::config::duration;
 use crate::config::problem::Problem;
 use crate::job::JobName;
@@ -17,14 +17,23 @@ key_group! {
     pub struct RawOnStop {
         pub command: Field<NotifyCommand> = key("on_stop", read_notify_command),
         pub timeout: Field<Duration> = key("on_stop_timeout", |value| value.duration(MIN_TIMEOUT)),
+        pub is_local: Field<bool> = key("on_stop_local", Value::boolean),
     }
 }
 
 impl RawOnStop {
-    /// Rejects `on_stop_timeout` in a job without `on_stop`.
-    pub fn validate(&self, keys: &Self) -> Option<Problem> {
+    /// Rejects the other keys in a job without `on_stop`.
+    pub fn validate(&self, keys: &Self) -> Vec<Problem> {
         let has_command = keys.command.is_invalid() || keys.command.value().flatten().is_some();
-        self.timeout.ineffective_without("on_stop_timeout", "`on_stop`").filter(|_| !has_command)
+        let is_local =
+            self.is_local.ineffective_without("on_stop_local", "`on_stop`").filter(|_| self.is_local.value_or(false));
+        let ineffective = [self.timeout.ineffective_without("on_stop_timeout", "`on_stop`"), is_local];
+        ineffective.into_iter().flatten().filter(|_| !has_command).collect()
+    }
+
+    /// In `[defaults]`, the key applies only to jobs with `on_stop`.
+    pub fn is_local(&self) -> bool {
+        self.command.value().flatten().is_some() && self.is_local.value_or(false)
     }
 
     /// Makes the time limit part of the job's lease.

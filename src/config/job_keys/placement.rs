@@ -31,6 +31,7 @@ key_group! {
         pub prefer_hosts: Field<Vec<HostPattern>> =
             key("prefer_hosts", |value| value.one_or_more(read_pattern).map(values)),
         pub is_balanced: Field<bool> = key("balance", |value| value.keyword(&BALANCE)),
+        pub same_host: Field<bool> = key("same_host", Value::boolean),
     }
 }
 
@@ -51,15 +52,35 @@ impl RawPlacement {
         })
     }
 
-    /// Rejects the keys that choose a host in a job that runs on every host.
-    pub fn validate_choice(&self, keys: &Self, retries_elsewhere: &Field<bool>) -> Vec<Problem> {
+    /// Rejects the keys that choose a host in a job that has no choice, and `same_host` where it cannot apply.
+    pub fn validate_choice(&self, keys: &Self, retries_elsewhere: &Field<bool>, is_downstream: bool) -> Vec<Problem> {
         const ONE: &str = "`run_on = \"one\"`";
-        let ineffective = [
-            self.prefer_hosts.ineffective_without("prefer_hosts", ONE),
-            self.is_balanced.ineffective_without("balance", ONE),
-            retries_elsewhere.ineffective_without("retry_on", ONE),
-        ];
-        ineffective.into_iter().flatten().filter(|_| keys.is_on_every_host()).collect()
+        let mut problems = Vec::new();
+        if keys.is_on_every_host() || keys.follows_host(is_downstream) {
+            let required = if keys.is_on_every_host() { ONE } else { "`same_host = false`" };
+            problems.extend(self.prefer_hosts.ineffective_without("prefer_hosts", required));
+            problems.extend(self.is_balanced.ineffective_without("balance", required));
+            problems.extend(retries_elsewhere.ineffective_without("retry_on", required));
+        }
+        if self.same_host.value_or(false) && !keys.follows_host(is_downstream) {
+            problems
+                .extend(self.same_host.ineffective_without("same_host", if is_downstream { ONE } else { "`after`" }));
+        }
+        problems
+    }
+
+    /// Whether the job runs on the host of its upstream run. In `[defaults]`, `same_host` applies only to downstream jobs
+    /// that run on one host.
+    pub fn follows_host(&self, is_downstream: bool) -> bool {
+        is_downstream && !self.is_on_every_host() && self.same_host.value_or(false)
+    }
+
+    /// Returns the name in `hosts` if only one host can match.
+    pub fn only_host(&self) -> Option<String> {
+        match self.hosts.value()?.as_slice() {
+            [pattern] => HostName::new(pattern.as_str()).ok().map(|host| host.to_string()),
+            _ => None,
+        }
     }
 
     pub fn is_on_every_host(&self) -> bool {

@@ -39,10 +39,13 @@ fn advice(job: &Job, words: &[&str]) -> Option<(String, String)> {
     let mut texts = job.env.values().map(String::as_str).chain(words.iter().copied());
     let remedy = match program {
         "docker" | "podman" if has(&["exec"]) => {
-            "Set `on_stop` to a command that ends the process in the container.".to_owned()
+            "Set `on_stop` to a command that ends the process in the container, with `on_stop_local = true`.".to_owned()
         }
         "docker" | "podman" if has(&["run"]) && !has(&["-d", "--detach"]) => {
-            format!("Label the container with `$CRONLATCH_RUN_ID`, and remove it in `on_stop` with `{program} rm -f`.")
+            format!(
+                "Label the container with `$CRONLATCH_RUN_ID`, remove it in `on_stop` with `{program} rm -f`, and set \
+                 `on_stop_local = true`."
+            )
         }
         "ssh" if !has(&["-tt"]) && !arguments.iter().any(|word| word.contains("RequestTTY=force")) => {
             "Use `ssh -tt`, or set `on_stop` to a command that ends the remote process.".to_owned()

@@ -19,14 +19,11 @@ use crate::events::{self, Contention, ContentionDetails, LockSettings, LockWait,
 use crate::fleet::HostName;
 use crate::job::TypedJob;
 use crate::lock::Resource;
-use crate::store::{Attempt, BlockedOutcome, Claim, Holder, StoreError, WaitingRun};
+use crate::store::{Attempt, BlockedOutcome, Claim, Holder, StoreError};
 use crate::trigger::{MissedReason, RunId, RunState, SkipReason, Trigger};
 
 /// How many runs one query looks up.
-const BATCH: usize = 20;
-
-/// A list of waiting runs of this length may have been truncated.
-const LIST_LIMIT: usize = 1_000;
+const BATCH: usize = 500;
 
 /// The runs that this host has logged as waiting for their lock.
 #[derive(Debug, Default)]
@@ -95,18 +92,19 @@ impl BlockedRuns {
         self.0.lock().is_empty()
     }
 
+    /// Whether a tracked run is not among these.
+    pub(super) fn has_others_than(&self, listed: &HashSet<RunId>) -> bool {
+        self.0.lock().keys().any(|run| !listed.contains(run))
+    }
+
     /// Looks up the tracked runs that are missing from `waiting`, and logs how their wait ended.
     pub(super) async fn log_ended(
         &self,
         db: &Database,
         host: &HostName,
-        waiting: &[WaitingRun],
+        waiting: &HashSet<RunId>,
     ) -> Result<(), StoreError> {
-        if self.is_empty() || waiting.len() >= LIST_LIMIT {
-            return Ok(());
-        }
-        let listed: HashSet<RunId> = waiting.iter().map(|waiting| waiting.run).collect();
-        let unlisted: Vec<_> = self.0.lock().keys().filter(|run| !listed.contains(run)).take(BATCH).copied().collect();
+        let unlisted: Vec<_> = self.0.lock().keys().filter(|run| !waiting.contains(run)).take(BATCH).copied().collect();
         if unlisted.is_empty() {
             return Ok(());
         }

@@ -16,6 +16,7 @@ mod held_locks;
 mod host_choice;
 mod inheritance;
 mod manual;
+mod queue_heads;
 mod standby;
 mod waiting;
 

@@ -1,6 +1,9 @@
 //! Takes runs that wait in the database: blocked and requeued runs, catch-up runs, reruns and downstream jobs.
 //!
-//! Each poll also confirms the place in its lock's queue of every run that this host could start if it had the lock.
+//! Each poll takes the runs that [`decide`] allows to start, and asks recovery to store any other decision. It also
+//! confirms the places of the first few runs in each lock's queue that this host could start if it had the lock.
+
+mod attempts;
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::pin::Pin;
@@ -8,42 +11,42 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use chrono::{DateTime, TimeDelta, Utc};
 use futures_util::future::join_all;
 
-use super::admission::{Admission, Admitted};
+use self::attempts::Attempt;
+use super::admission::Admission;
 use super::blocked::BlockedRuns;
-use super::claim::{assignment, new_claim};
 use super::executor::Execute;
 use super::host_choice::HostChoice;
+use super::queue_heads::{QueueHeads, Survey};
 use crate::clock::BootInstant;
 use crate::daemon::context::Context;
 use crate::daemon::database::Database;
-use crate::daemon::jobs::{JobRegistry, ZoneRules, accepts_parameters};
+use crate::daemon::jobs::{JobRegistry, JobSet};
 use crate::daemon::membership::Membership;
 use crate::daemon::slots::{RunSlots, Slot};
 use crate::job::{JobName, Overlap, TypedJob};
-use crate::lock::FencingToken;
-use crate::run::{Assignment, GrantedTo, StopLevel, TypedAssignment};
-use crate::store::queues::{Place, Turn};
-use crate::store::{BlockedOutcome, Cancel, Claim, Grant, StoreError, Taken, WaitingRun};
-use crate::trigger::{Origin, RunId};
+use crate::lock::Resource;
+use crate::run::StopLevel;
+use crate::store::StoreError;
+use crate::store::queues::{Place, Turn, confirmed_places};
+use crate::trigger::waiting::{Decision, HoldCause, WaitFacts, decide};
+use crate::trigger::{RunId, TriggerKind};
 
 /// The polling interval while this host expects a change. Otherwise it polls when woken: by the request poller, each
 /// second while any run waits, and by a run that ends here meanwhile, and by the release of a lock that it waits for.
 const INTERVAL: Duration = Duration::from_secs(1);
 
+/// The shortest time between two counts of all waiting runs. It is below [`INTERVAL`], so that each regular poll may count.
+const COUNT_INTERVAL: Duration = Duration::from_millis(500);
+
 /// How long a poll relies on one reading of the held locks.
 const HELD_LIFETIME: Duration = Duration::from_millis(200);
-
-/// Allows for the error in this host's estimate of the database clock.
-const CLOCK_ERROR: TimeDelta = TimeDelta::seconds(1);
 
 pub(crate) struct WaitingRuns {
     pub ctx: Arc<Context>,
     pub db: Arc<Database>,
     pub jobs: Arc<JobRegistry>,
-    pub zones: Arc<ZoneRules>,
     pub membership: Arc<Membership>,
     pub slots: Arc<RunSlots>,
     pub admission: Arc<Admission>,
@@ -62,7 +65,10 @@ struct PollState {
     queued: Option<Pin<Box<dyn Future<Output = Slot> + Send>>>,
     /// A slot for the next attempt of this poll.
     spare: Option<Slot>,
-    /// The runs that the last poll left in the queue of a lock.
+    heads: QueueHeads,
+    /// When all waiting runs were last counted.
+    counted_at: Option<BootInstant>,
+    /// The runs whose places the last poll confirmed.
     places: Vec<Place>,
     /// The listed runs for which the database has seen a held lock. Only an attempt tells it that.
     seen_blocked: HashSet<RunId>,
@@ -74,16 +80,26 @@ struct PollState {
     held: Option<(BootInstant, HashMap<JobName, usize>)>,
 }
 
-struct Attempt {
-    waiting: WaitingRun,
-    job: Arc<TypedJob>,
-    claim: Claim,
-    /// `None` on a full host, if the attempt only puts the run into the queue of its held lock.
-    slot: Option<Slot>,
-    token_floor: FencingToken,
-    first_sent: BootInstant,
-    /// An unanswered call may still be in flight, so a later error settles nothing.
-    is_in_doubt: bool,
+/// What one poll has learned about the locks so far.
+#[derive(Default)]
+struct Round {
+    places: Vec<Place>,
+    /// For each lock, how many of those runs are ready and so reserve it.
+    reserving: HashMap<Resource, usize>,
+    /// The locks that admit no run with this limit.
+    full_locks: HashSet<(Resource, u32)>,
+}
+
+impl Round {
+    fn keep(&mut self, place: Place, is_ready: bool) {
+        *self.reserving.entry(place.lock.clone()).or_default() += usize::from(is_ready);
+        self.places.push(place);
+    }
+
+    /// Whether the runs so far reserve every slot of the lock, so that a later one can neither get it nor be passed.
+    fn has_enough(&self, lock: &Resource, job: &TypedJob) -> bool {
+        self.reserving.get(lock).is_some_and(|count| *count >= confirmed_places(job.lock_slots()))
+    }
 }
 
 impl WaitingRuns {
@@ -149,68 +165,147 @@ impl WaitingRuns {
         if self.is_winding_down() || !self.db.restore.may_claim() {
             return Ok(());
         }
-        let waiting = self.db.store.waiting(&self.ctx.host.name).await?;
-        self.waiting_runs.store(waiting.len(), Ordering::Relaxed);
-        (state.listed, state.held) = (waiting.iter().map(|it| it.trigger.job.clone()).collect(), None);
+        let jobs = self.jobs.current();
+        let scope = state.heads.scope(&self.ctx.host.name, &jobs);
+        let listed = self.db.extensions().waits().list(scope).await?;
+        let mut survey = state.heads.begin(scope, &jobs);
+        let ids: HashSet<RunId> = listed.iter().map(|run| run.run).collect();
+        state.seen_blocked.retain(|run| ids.contains(run));
+        state.yielding.retain(|run, _| ids.contains(run));
+        let own = Vec::from_iter(listed.iter().filter(|run| run.is_for(&self.ctx.host.name)));
+        (state.listed, state.held) = (own.iter().map(|run| run.trigger.job.clone()).collect(), None);
         self.admission.set_waiting_jobs(state.listed.clone());
-        state.seen_blocked = waiting.iter().map(|it| it.run).filter(|run| state.seen_blocked.contains(run)).collect();
-        state.yielding.retain(|run, _| waiting.iter().any(|it| it.run == *run));
-        self.blocked.log_ended(&self.db, &self.ctx.host.name, &waiting).await?;
-        self.cancel_obsolete(&waiting).await?;
-        if self.membership.is_drained() || !self.admission.can_spawn() {
+        if !survey.is_truncated(&listed) {
+            self.waiting_runs.store(own.iter().filter(|run| run.is_next()).count(), Ordering::Relaxed);
+        }
+        let runs = Vec::from_iter(listed.iter().map(|run| (run, self.startable(&jobs, run, survey.is_full()))));
+        let mut result = Ok(());
+        if !self.membership.is_drained() && self.admission.can_spawn() {
+            result = self.take_in_order(runs, &earlier_places, &mut survey, state).await;
+            if state.heads.end(&survey) && result.is_ok() && !self.is_winding_down() {
+                self.ctx.wakeups.waiting_runs.notify_one();
+            }
+        }
+        result?;
+        if survey.is_truncated(&listed) || self.blocked.has_others_than(&ids) {
+            self.count_unlisted(&own, state).await?;
+        }
+        Ok(())
+    }
+
+    /// Returns the job if this host may try to take the run. Requests any decision that has to be stored.
+    fn startable(&self, jobs: &JobSet, run: &WaitFacts, is_full_list: bool) -> Option<Arc<TypedJob>> {
+        let (decision, requests) = (decide(run, self.jobs.definition(jobs, run), None), &self.ctx.wakeups.decisions);
+        match decision {
+            // Until its wait has ended, it keeps the job's next trigger from waiting.
+            Decision::Hold(HoldCause::Deadline, _) => requests.request_expired(),
+            _ if decision.needs_write() => requests.request(&run.trigger.job),
+            // Only all runs of the job show whether too many are waiting behind this one.
+            _ if is_full_list && run.is_owed && run.kind == TriggerKind::After => requests.request(&run.trigger.job),
+            _ => {}
+        }
+        let host = &self.ctx.host;
+        let job = jobs.enabled(&run.trigger.job).filter(|_| decision == Decision::Start && run.is_for(&host.name))?;
+        (host.may_run(job) && run.has_valid_parameters(job)).then(|| job.clone())
+    }
+
+    /// Keeps the number of waiting runs, and the log of their ends, up to date although the list omits some.
+    async fn count_unlisted(&self, listed: &[&WaitFacts], state: &mut PollState) -> Result<(), StoreError> {
+        if state.counted_at.is_some_and(|at| !(at + COUNT_INTERVAL).has_passed()) {
             return Ok(());
         }
-        let (mut result, mut places, mut full_locks) = (Ok(()), Vec::new(), HashSet::new());
+        state.counted_at = Some(BootInstant::now());
+        let all = self.db.extensions().waits().waiting_ids(&self.ctx.host.name).await?;
+        let unqueued = listed.iter().filter(|run| !run.is_queued && run.is_next()).count();
+        self.waiting_runs.store(unqueued + all.iter().filter(|(_, is_queued)| *is_queued).count(), Ordering::Relaxed);
+        self.blocked.log_ended(&self.db, &self.ctx.host.name, &all.into_iter().map(|(run, _)| run).collect()).await
+    }
+
+    /// Tries the runs that come with a job, and confirms the places of the first ones that are refused.
+    async fn take_in_order(
+        &self,
+        runs: Vec<(&WaitFacts, Option<Arc<TypedJob>>)>,
+        earlier_places: &[Place],
+        survey: &mut Survey,
+        state: &mut PollState,
+    ) -> Result<(), StoreError> {
+        let (mut result, mut round) = (Ok(()), Round::default());
         let mut confirm_at = BootInstant::now() + INTERVAL / 2;
-        for run in waiting.into_iter().take_while(|_| !self.is_winding_down()) {
+        for (run, job) in runs.into_iter().take_while(|_| !self.is_winding_down()) {
             // The places must not lapse during a long poll.
             if confirm_at.has_passed() {
-                self.keep_places(&earlier_places).await?;
+                self.keep_places(earlier_places).await?;
                 confirm_at = BootInstant::now() + INTERVAL;
             }
-            let id = run.run;
-            let Some(attempt) = self.prepare(run, state).await else {
-                state.yielding.remove(&id);
+            let takes = job.map(|job| (job.resource_on(&self.ctx.host.name), job));
+            survey.count(run, takes.as_ref().map(|(lock, job)| (lock, job.lock_slots())));
+            let Some((lock, job)) = takes else {
+                state.yielding.remove(&run.run);
                 continue;
             };
-            let Attempt { claim, job, .. } = &attempt;
-            let place = Place { run: claim.run, lock: claim.claimant.resource.clone(), slots: job.lock_limit() };
-            if self.yields(&attempt, state).await {
-                places.extend(state.seen_blocked.contains(&place.run).then_some(place));
-                state.spare = attempt.slot;
-                continue;
-            }
-            // An attempt of a replacing run also requests the cancellation of the holder.
-            let needs_attempt = !state.seen_blocked.contains(&place.run) || matches!(job.overlap, Overlap::Replace(_));
-            let is_only_kept = attempt.slot.is_none() && state.seen_blocked.contains(&place.run);
-            if is_only_kept || full_locks.contains(&(place.lock.clone(), place.slots)) && !needs_attempt {
-                state.spare = attempt.slot;
-                places.push(place);
-                continue;
-            }
-            let may_reserve = attempt.slot.is_some() || is_exclusive(job);
-            let turn = self.send(attempt, &mut state.in_doubt, &mut state.spare).await;
-            if matches!(turn, Ok(Turn::Full | Turn::Behind | Turn::Granted(_))) {
-                state.seen_blocked.insert(place.run);
-                state.yielding.remove(&place.run);
-            }
-            match turn {
-                // This host could not start the run, so it must not reserve the lock for it.
-                Ok(_) if !may_reserve => {}
-                Ok(Turn::Full) => {
-                    full_locks.insert((place.lock.clone(), place.slots));
-                    places.push(place);
-                }
-                Ok(Turn::Behind) | Err(StoreError::Busy { .. }) => places.push(place),
-                Ok(Turn::Granted(_) | Turn::Absent) => {}
+            match self.consider(run, job, &lock, &mut round, state).await {
+                Ok(true) => survey.granted(&lock),
+                Ok(false) => {}
                 // One error may concern only its run; a second one points to the database.
                 Err(error) if result.is_err() => return Err(error),
                 Err(error) => result = Err(error),
             }
         }
         // A trigger must not wait for the spare slot during the next call.
-        (state.places, state.spare) = (places, None);
+        (state.places, state.spare) = (round.places, None);
         self.keep_places(&state.places).await.and(result)
+    }
+
+    /// Takes one run, or keeps its place. Returns whether it was granted.
+    async fn consider(
+        &self,
+        run: &WaitFacts,
+        job: Arc<TypedJob>,
+        lock: &Resource,
+        round: &mut Round,
+        state: &mut PollState,
+    ) -> Result<bool, StoreError> {
+        let entry = run.queues.iter().find(|entry| entry.lock == *lock).filter(|_| run.is_queued);
+        if entry.is_some() && round.has_enough(lock, &job) {
+            return Ok(false);
+        }
+        let is_ready = entry.is_some_and(|entry| entry.is_ready);
+        let Some(attempt) = self.prepare(run.into(), job.clone(), state).await else {
+            state.yielding.remove(&run.run);
+            return Ok(false);
+        };
+        let place = Place { run: run.run, lock: lock.clone(), slots: job.lock_limit() };
+        let is_seen = state.seen_blocked.contains(&run.run);
+        let yields = run.required_host.is_none() && self.yields(&attempt, state).await;
+        // An attempt of a replacing run also requests the cancellation of the holder.
+        let needs_attempt = entry.is_none() || !is_seen || matches!(job.overlap, Overlap::Replace(_));
+        let is_full = round.full_locks.contains(&(lock.clone(), place.slots));
+        if yields || attempt.slot.is_none() && is_seen || is_full && !needs_attempt {
+            state.spare = attempt.slot;
+            if is_seen {
+                round.keep(place, is_ready);
+            }
+            return Ok(false);
+        }
+        let may_reserve = attempt.slot.is_some() || is_exclusive(&job);
+        let turn = self.send(attempt, &mut state.in_doubt, &mut state.spare).await;
+        if matches!(turn, Ok(Turn::Full | Turn::Behind | Turn::Granted(_))) {
+            state.seen_blocked.insert(run.run);
+            state.yielding.remove(&run.run);
+        }
+        match turn {
+            Ok(Turn::Granted(_)) => return Ok(true),
+            // This host could not start the run, so it must not reserve the lock for it.
+            Ok(_) if !may_reserve => {}
+            Ok(Turn::Full) => {
+                round.full_locks.insert((lock.clone(), place.slots));
+                round.keep(place, is_ready);
+            }
+            Ok(Turn::Behind) | Err(StoreError::Busy { .. }) => round.keep(place, is_ready),
+            Ok(Turn::Absent) => {}
+            Err(error) => return Err(error),
+        }
+        Ok(false)
     }
 
     /// Whether this host still leaves a run to others. While the run keeps its place in the queue of a held lock, the
@@ -250,124 +345,6 @@ impl WaitingRuns {
 
     fn is_winding_down(&self) -> bool {
         self.ctx.is_stopping() || self.ctx.is_quiescing()
-    }
-
-    /// Returns an attempt if the run has not expired, this host may run its job, and a slot is free or the lock is
-    /// held. For a held lock on a full host, it does so only once unless the run is exclusive.
-    async fn prepare(&self, waiting: WaitingRun, state: &mut PollState) -> Option<Attempt> {
-        if waiting.wait_until <= self.ctx.clock.now() {
-            // Until recovery ends it, it keeps the job's next trigger from waiting.
-            self.ctx.wakeups.expired_run.notify_one();
-            return None;
-        }
-        let may_run = |job: &&Arc<TypedJob>| {
-            self.jobs.why_obsolete(&waiting).is_none()
-                && self.ctx.host.may_run(job)
-                && (waiting.trigger.origin == Origin::schedule() || accepts_parameters(job, &waiting.particulars))
-        };
-        let job = self.jobs.current().enabled(&waiting.trigger.job).filter(may_run).cloned()?;
-        // A grant could not be used, and would keep the offline run from getting its lock.
-        if self.executor.awaits_adoption(&job.resource_on(&self.ctx.host.name)) {
-            return None;
-        }
-        let slot = state.spare.take().or_else(|| self.slots.try_acquire());
-        if slot.is_none() {
-            let place = self.slots.enqueue();
-            state.queued.get_or_insert_with(|| Box::pin(place));
-            if state.seen_blocked.contains(&waiting.run) && !is_exclusive(&job)
-                || self.held_slots(&job, state).await == 0
-            {
-                return None;
-            }
-        }
-        let claim = new_claim(&self.ctx, &job, waiting.trigger.clone(), waiting.kind);
-        let claim = Claim { run: waiting.run, attempt: waiting.attempt, ..claim };
-        let (token_floor, first_sent) = (self.db.restore.highest_token(), BootInstant::now());
-        Some(Attempt { waiting, job, claim, slot, token_floor, first_sent, is_in_doubt: false })
-    }
-
-    /// Tries to take a run. An unanswered attempt goes to `in_doubt`. The slot of a refused one goes to `spare`, so that
-    /// the runs behind it do not lose their place in the queue.
-    async fn send(
-        &self,
-        mut attempt: Attempt,
-        in_doubt: &mut Vec<Attempt>,
-        spare: &mut Option<Slot>,
-    ) -> Result<Turn, StoreError> {
-        attempt.claim.claimant.expected_now = self.ctx.clock.expected();
-        let Attempt { claim, job, .. } = &attempt;
-        let result = match self.db.store.take_slot(claim.run, &claim.claimant, job.requested_slots()).await {
-            Ok((Taken::Granted(grant), turn, earlier)) => {
-                if let Turn::Granted(slot) = &turn {
-                    attempt.claim.claimant.resource = slot.clone();
-                }
-                self.start(attempt, grant, earlier.queued_at);
-                return Ok(turn);
-            }
-            Err(error) if attempt.is_in_doubt || error.may_have_committed() => {
-                in_doubt.push(Attempt { is_in_doubt: true, ..attempt });
-                return Err(error);
-            }
-            // The run waited to replace another, and a newer trigger has overtaken it.
-            Ok((Taken::Skipped(reason, holder), ..)) => {
-                self.blocked.log(&self.db, claim, job, Some(&holder), BlockedOutcome::Skipped(reason)).await;
-                Ok(Turn::Absent)
-            }
-            // The run was waiting for a host, and this is the first attempt to find its lock held.
-            Ok((Taken::Held(holder), turn, earlier)) if !earlier.has_blocker => {
-                let waits = BlockedOutcome::Waiting { until: attempt.waiting.wait_until };
-                self.blocked.log(&self.db, claim, job, Some(&holder), waits).await;
-                Ok(turn)
-            }
-            Ok((Taken::Held(_) | Taken::NotNow | Taken::Gone, turn, _)) => Ok(turn),
-            Err(error) => Err(error),
-        };
-        *spare = attempt.slot;
-        result
-    }
-
-    fn start(
-        &self,
-        Attempt { waiting, job, claim, slot, token_floor, .. }: Attempt,
-        grant: Grant,
-        queued_at: Option<DateTime<Utc>>,
-    ) {
-        self.blocked.forget(claim.run);
-        let WaitingRun { retries, particulars, .. } = waiting;
-        let assignment = Assignment { retries, particulars, ..assignment(&self.ctx, &self.jobs, &job, &claim) };
-        let executor = self.executor.clone();
-        self.ctx.tasks.spawn(async move {
-            if executor.verify(&assignment, &grant, token_floor).await {
-                let admitted = slot.map_or(Admitted::LockHeld, Admitted::WithSlot);
-                executor
-                    .run(TypedAssignment::new(assignment, &job), grant, admitted, GrantedTo::Waiter(queued_at))
-                    .await;
-            }
-        });
-    }
-
-    /// Cancels obsolete runs, which would otherwise block newer triggers from waiting. While hosts disagree about a job,
-    /// its runs are left to the hosts whose definition still wants them.
-    async fn cancel_obsolete(&self, waiting: &[WaitingRun]) -> Result<(), StoreError> {
-        for run in waiting.iter().filter(|run| self.jobs.why_obsolete(run).is_some()) {
-            let (jobs, name) = (self.jobs.current(), &run.trigger.job);
-            let (Some(job), Some(digest)) = (jobs.enabled(name), jobs.digest_of(name)) else { continue };
-            // A run scheduled since this host loaded the job comes from another definition, even if the database does not
-            // show one: its host may not have registered it yet, or may look dead after an outage.
-            if run.trigger.scheduled_at > self.jobs.history(name).since + CLOCK_ERROR {
-                continue;
-            }
-            // Another host may have scheduled the run by time zone rules that this one has not read yet.
-            if self.zones.has_final_triggers(job, run.trigger.scheduled_at).await
-                && self.db.store.all_hosts_have(name, digest).await?
-                && Arc::ptr_eq(&jobs, &self.jobs.current())
-                && let Some(why) = self.jobs.why_obsolete(run)
-            {
-                let cancel = Cancel { by: self.ctx.host.name.to_string(), reason: Some(why.to_owned()) };
-                self.db.store.request_cancel(run.run, &cancel).await?;
-            }
-        }
-        Ok(())
     }
 }
 

@@ -1,7 +1,7 @@
 //! When each job's definition took effect on this host.
 //!
-//! Catch-up evaluates the time before an edit with the definition that applied then. This history is kept in memory
-//! only. Nothing is recorded for a period whose definition is unknown, because a false record is worse than none.
+//! Catch-up evaluates the time before an edit with the definition that applied then. This history is kept in memory,
+//! and is more exact than the database's, in which an edit counts from its registration. Nothing is recorded for a period whose definition is unknown, because a false record is worse than none.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -93,6 +93,10 @@ impl Definitions {
 
     pub(super) fn history(&self, job: &JobName) -> DefinitionHistory {
         self.edited.get(job).cloned().unwrap_or_else(|| DefinitionHistory::since(self.started_at))
+    }
+
+    pub(super) fn loaded_at(&self, job: &JobName) -> DateTime<Utc> {
+        self.edited.get(job).map_or(self.started_at, |history| history.since)
     }
 
     pub(super) fn record_reload(&mut self, old: &JobSet, new: &JobSet, at: DateTime<Utc>) {

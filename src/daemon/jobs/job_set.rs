@@ -1,6 +1,6 @@
 //! An immutable set of jobs, as loaded from the configuration.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use crate::daemon::host::Host;
 use crate::events;
 use crate::job::{Job, JobName, TypedJob, UndecodableJob};
 use crate::store::{DownstreamJob, JobRegistration, WatchedJob};
-use crate::trigger::RunId;
+use crate::trigger::{RunId, WaitPolicy};
 
 /// The jobs of one reading of the configuration.
 #[derive(Clone, Debug, Default)]
@@ -164,6 +164,18 @@ impl JobSet {
             reruns_left: job.max_reruns(),
         };
         self.downstream.get(&job.name).into_iter().flatten().map(downstream).collect()
+    }
+
+    /// Returns the longest backlog that a job upstream of this one, at any depth, may have.
+    pub(crate) fn upstream_backlog(&self, job: &Job) -> u32 {
+        let (mut pending, mut seen, mut longest) = (Vec::from_iter(&job.after), BTreeSet::new(), 0);
+        while let Some(name) = pending.pop() {
+            if let Some(upstream) = self.enabled(name).filter(|_| seen.insert(name)) {
+                longest = longest.max(WaitPolicy::of(upstream).max_backlog);
+                pending.extend(&upstream.after);
+            }
+        }
+        longest
     }
 
     /// Describes the jobs for the database. An edited job reports the longer of its old and new splay, because a trigger

@@ -55,6 +55,7 @@ impl Registrar {
         }
         // These come first, so that a definition is never in force without its policy.
         self.register_policies(new).await?;
+        extensions.policies().keep_schedules(&new.definitions(), BootInstant::now().since(since)).await?;
         let known_for = BootInstant::now().since(since);
         self.db.store.register(*instance, &new.registrations(host, old), known_for).await?;
         extensions.policies().register_host_delays(&host.name, &new.definitions()).await?;

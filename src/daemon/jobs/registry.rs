@@ -13,11 +13,12 @@ use super::definition_history::{DefinitionHistory, Definitions, DefinitionsSnaps
 use super::host_record::RecordUpkeep;
 use super::job_set::JobSet;
 use crate::daemon::context::Context;
-use crate::job::{Job, JobName, OnCrash, TypedJob};
+use crate::job::{Job, JobName, TypedJob};
 use crate::operator::pause::planned_for;
+use crate::store::PausedJob;
 use crate::store::pause_windows::PauseWindow;
-use crate::store::{PausedJob, WaitingRun};
-use crate::trigger::{ManualDetails, Origin, TriggerKind};
+use crate::trigger::ManualDetails;
+use crate::trigger::waiting::{Definition, WaitFacts};
 
 #[derive(Debug)]
 pub(crate) struct JobRegistry {
@@ -135,20 +136,13 @@ impl JobRegistry {
         self.current().enabled(&job.name).is_some_and(|now| Arc::ptr_eq(now, job) || execution(now) == execution(job))
     }
 
-    /// Returns why a run that waits in the database must not start under its job's current definition.
-    pub(crate) fn why_obsolete(&self, waiting: &WaitingRun) -> Option<&'static str> {
-        let (jobs, host, trigger) = (self.current(), &self.ctx.host, &waiting.trigger);
-        let job = jobs.enabled(&trigger.job).filter(|job| host.may_run(job))?;
-        match waiting.kind {
-            TriggerKind::Rerun if job.on_crash == OnCrash::Record => Some("the job no longer has on_crash = \"rerun\""),
-            TriggerKind::Schedule | TriggerKind::CatchUp
-                if trigger.origin == Origin::schedule()
-                    && !(job.schedule.has_trigger_at(trigger.scheduled_at) && trigger.target == host.target(job)) =>
-            {
-                Some("the job's schedule no longer includes this time")
-            }
-            _ => None,
-        }
+    /// Returns what the decision on a waiting run needs of its job, if that is enabled among `jobs`. It assumes that all
+    /// hosts have the same definition.
+    pub(crate) fn definition<'a>(&self, jobs: &'a JobSet, run: &WaitFacts) -> Option<Definition<'a>> {
+        let job = jobs.enabled(&run.trigger.job)?;
+        let loaded_at = self.definitions.lock().loaded_at(&job.name);
+        let upstream_backlog = run.on_time_runs_ahead.map_or(0, |_| jobs.upstream_backlog(job));
+        Some(Definition { job, loaded_at, is_agreed: true, upstream_backlog })
     }
 }
 

@@ -104,19 +104,8 @@ impl Components {
             notifier,
             choice
         }));
-        let waiting = wire!(WaitingRuns {
-            ctx,
-            db,
-            jobs,
-            zones,
-            membership,
-            slots,
-            admission,
-            blocked,
-            executor,
-            waiting_runs,
-            choice
-        });
+        let waiting =
+            wire!(WaitingRuns { ctx, db, jobs, membership, slots, admission, blocked, executor, waiting_runs, choice });
         let dispatcher = Dispatcher::new(
             ctx.clone(),
             db.clone(),

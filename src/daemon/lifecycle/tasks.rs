@@ -100,7 +100,15 @@ async fn run_background_tasks(
     let (zones, mutexes, offline_runs, notifier) =
         (&registrar.zones, &parts.claimer.mutexes, &runner.alone, &runner.notices);
     let (requests, (manual_sender, manual_requests)) = (parts.request_poller(), watch::channel(Vec::new()));
-    let recovery = Recovery { ctx, db, jobs, slots: &parts.slots, notifier, blocked: &parts.claimer.blocked };
+    let recovery = Recovery {
+        ctx,
+        db,
+        jobs,
+        membership: &parts.membership,
+        slots: &parts.slots,
+        notifier,
+        blocked: &parts.claimer.blocked,
+    };
     let catch_up = CatchUp { ctx, db, jobs, zones, membership, mutexes, offline_runs, notifier };
     let offline_recorder = OfflineRecorder { db, jobs, runner };
     let predecessors = Predecessors { ctx, db, jobs, runner };

@@ -1,7 +1,8 @@
 //! Runs the `on_stop` of runs that did not complete it, and alerts about failures.
 //!
 //! The run's own host does so if it has a daemon, because only it can reach a local container engine. Otherwise any
-//! eligible host does, under the lock, and the run's host repeats it when it returns.
+//! eligible host does, under the lock, and the run's host repeats it when it returns. With `on_stop_local`, no other
+//! host does, and the lock stays blocked until then.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -106,8 +107,9 @@ impl OwedCleanups {
         {
             return Ok(());
         }
+        let is_local = owed.cleanup.details.is_local || job.is_some_and(|job| job.keys().on_stop_local);
         let may_stand_in =
-            |job: &TypedJob| !owed.has_daemon && !self.ctx.is_stopping() && self.membership.may_take(job);
+            |job: &TypedJob| !is_local && !owed.has_daemon && !self.ctx.is_stopping() && self.membership.may_take(job);
         // The lost daemon counts as live for three heartbeats.
         let patience = UNTRIED_AFTER
             + self.ctx.options.heartbeat * 3
@@ -121,6 +123,13 @@ impl OwedCleanups {
                 return Ok(());
             }
             None if is_own => format!("the job or its `on_stop` was removed on {host}; restore it and reload"),
+            None if owed.error.is_none()
+                && is_local
+                && !owed.has_daemon
+                && (progress.first_seen + UNTRIED_AFTER).has_passed() =>
+            {
+                format!("only {host} can run it, and that has no daemon")
+            }
             None if owed.error.is_none() && (progress.first_seen + patience).has_passed() => {
                 "no daemon has run it".to_owned()
             }

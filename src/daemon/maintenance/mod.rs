@@ -6,6 +6,7 @@ mod offline_runs;
 mod predecessors;
 mod pruning;
 mod recovery;
+mod waits;
 
 pub(crate) use catch_up::CatchUp;
 pub use catch_up::unknown_triggers;

@@ -1,4 +1,5 @@
-//! Ends runs that no host will end: those whose lock has expired with their host, and those that have waited too long.
+//! Ends runs that no host will end: those whose lock has expired with their host, and waiting runs that must not wait
+//! any longer.
 //!
 //! A lock also expires during an outage, while its host holds a result that it cannot write. No run is marked as lost
 //! until such results have had time to arrive.
@@ -8,17 +9,22 @@ use std::time::Duration;
 
 use futures_util::future::OptionFuture;
 
+use super::waits::WaitDecisions;
 use crate::clock::BootInstant;
 use crate::daemon::context::Context;
 use crate::daemon::database::Database;
 use crate::daemon::dispatch::BlockedRuns;
 use crate::daemon::holders::holder_name;
 use crate::daemon::jobs::JobRegistry;
+use crate::daemon::membership::Membership;
 use crate::daemon::slots::RunSlots;
 use crate::events::{self, AfterLoss, Evicted, RunLabel};
-use crate::job::OnCrash;
+use crate::job::{JobName, OnCrash};
 use crate::run::{NotificationEvent, Notifier};
-use crate::store::{LostRun, OverdueRun};
+use crate::store::waits::{Applied, Scope};
+use crate::store::{LostRun, OverdueRun, Recovered};
+use crate::trigger::outcome::Verdict;
+use crate::trigger::waiting::DropCause;
 use crate::trigger::{RunState, SkipReason, Trigger};
 
 /// How long one pass waits for this host's own results, and the shortest time until a deferred pass is repeated.
@@ -28,6 +34,7 @@ pub(crate) struct Recovery<'a> {
     pub ctx: &'a Context,
     pub db: &'a Database,
     pub jobs: &'a JobRegistry,
+    pub membership: &'a Membership,
     pub slots: &'a RunSlots,
     pub notifier: &'a Notifier,
     pub blocked: &'a BlockedRuns,
@@ -47,23 +54,44 @@ impl Recovery<'_> {
             };
             tokio::select! {
                 () = stuck => {}
-                () = ctx.wakeups.expired_run.notified() => {}
+                () = ctx.wakeups.decisions.requested() => {}
                 Some(()) = OptionFuture::from(deferred_until.map(BootInstant::reached)) => {}
             }
             db.health.until_reachable().await;
             let _work = ctx.handover.begin_work().await;
             deferred_until = self.results_pending_until().await;
             // Outages are recorded first, because that extends the deadlines of the runs that waited through them.
-            if db.deadlines_are_reliable()
-                && db.health.on_error(db.record_outages().await).is_some()
-                && let Some(recovered) = db.health.observe(match deferred_until {
-                    Some(_) => db.store.close_overdue().await,
-                    None => db.store.recover(ctx.clock.expected()).await,
-                })
-            {
-                recovered.lost.iter().for_each(|lost| self.report_lost(lost));
-                self.report_overdue(&recovered.overdue).await;
+            if db.deadlines_are_reliable() && db.health.on_error(db.record_outages().await).is_some() {
+                if deferred_until.is_none() {
+                    self.recover_lost().await;
+                }
+                self.decide_on_waits().await;
             }
+        }
+    }
+
+    async fn recover_lost(&self) {
+        let recovered = self.db.extensions().waits().recover_lost(self.ctx.clock.expected()).await;
+        if let Some(Recovered { lost, overdue }) = self.db.health.observe(recovered) {
+            lost.iter().for_each(|lost| self.report_lost(lost));
+            self.report_overdue(&overdue).await;
+        }
+    }
+
+    /// A request that fails is not kept, because the next poll makes it again.
+    async fn decide_on_waits(&self) {
+        let Self { ctx, db, jobs, membership, .. } = *self;
+        let (decisions, requested) = (WaitDecisions { ctx, db, jobs, membership }, ctx.wakeups.decisions.take());
+        let requested = Vec::from_iter(requested.iter().map(JobName::as_str));
+        let of_jobs = (!requested.is_empty()).then_some(Scope::Jobs(&requested));
+        for scope in of_jobs.into_iter().chain([Scope::Expired]) {
+            let Some(Applied { dropped, revised }) = db.health.observe(decisions.decide(scope).await) else { return };
+            if revised > 0 || !dropped.is_empty() {
+                ctx.wakeups.waiting_runs.notify_one();
+            }
+            // The host that logged the wait of a paused run logs its end.
+            let unpaused = dropped.into_iter().filter(|(_, cause)| *cause != DropCause::Paused);
+            self.report_overdue(&Vec::from_iter(unpaused.map(|(run, _)| run))).await;
         }
     }
 
@@ -97,7 +125,7 @@ impl Recovery<'_> {
     async fn report_overdue(&self, runs: &[OverdueRun]) {
         for OverdueRun { run, trigger, state, reason, .. } in runs {
             self.blocked.forget(*run);
-            if *state == RunState::Missed {
+            if Verdict::of(*state, Some(reason)) == Verdict::Problem {
                 self.notify(trigger, RunState::Missed, reason);
             }
         }

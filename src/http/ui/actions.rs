@@ -171,7 +171,7 @@ impl Submission<'_> {
         let (from, until) = times.resolve(self.ui.timezone, now).map_err(|it| invalid_field(it.field, &it.error))?;
         let request = PauseRequest { by: self.by.clone(), reason: self.reason()?, until };
         match pause::pause_job(store, &name, from, &request, now, "it is resumed").await? {
-            Outcome::Done(text) => Ok((text + &times.warnings().join(" ")).into()),
+            Outcome::Done(text) => Ok((text + &times.warnings(self.ui.timezone, now).join(" ")).into()),
             Outcome::Over => {
                 let now = timestamp::utc(now);
                 Err(Refusal::invalid(format!("the pause would end in the past; the database time is {now}")).into())

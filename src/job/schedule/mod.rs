@@ -39,6 +39,7 @@ mod describe;
 mod dst;
 mod error;
 mod expression;
+mod history;
 mod interval;
 mod local_times;
 mod options;
@@ -75,6 +76,7 @@ pub use count::{TriggerCounts, TriggerSpan};
 pub(crate) use describe::join_list;
 pub use error::{FieldProblem, InvalidSchedule};
 pub use expression::{Field, MAX_BYTES};
+pub(crate) use history::{FormerPeriod, ScheduleHistory};
 pub(crate) use local_times::{LocalBounds, LocalTimes};
 pub use options::{FoldRule, GapRule, ParseOptions};
 pub use source::InvalidEvery;
@@ -242,6 +244,12 @@ impl Schedule {
         earlier.followed_by(count::count_triggers(&self.source, &self.zone, &self.blackouts, interval))
     }
 
+    /// Returns the scheduled times within a period, in order.
+    pub(crate) fn times_within(&self, within: Range<DateTime<Utc>>) -> impl Iterator<Item = DateTime<Utc>> {
+        let first = self.next_after(within.start - TimeDelta::nanoseconds(1));
+        std::iter::successors(first, |at| self.next_after(*at)).take_while(move |at| *at < within.end)
+    }
+
     /// Returns the time of a schedule that was created by [`at`](Self::at), unless it is blacked out or inactive.
     pub(crate) fn only_time(&self) -> Option<DateTime<Utc>> {
         matches!(self.source, Source::At(_)).then(|| self.next_after(interval::MIN_TIME)).flatten()
@@ -250,10 +258,20 @@ impl Schedule {
     /// Returns the parts of `within` that are outside the active period or in a blackout. They may overlap or be empty.
     pub(crate) fn idle_periods(&self, within: Range<DateTime<Utc>>) -> Vec<Range<DateTime<Utc>>> {
         let (start, end) = (within.start, within.end);
-        let mut periods = Vec::new();
+        let mut periods = self.blackout_periods(within);
         periods.extend(self.active.from.map(|from| start..from.min(end)));
         periods.extend(self.active.until.map(|until| until.max(start)..end));
-        let mut next = Some(start);
+        periods
+    }
+
+    /// Returns when the blackout ends that contains `at`. Another one may follow at once.
+    pub(crate) fn blackout_end(&self, at: DateTime<Utc>) -> Option<DateTime<Utc>> {
+        self.blackouts.end_at(at)
+    }
+
+    /// Returns the parts of `within` that are in a blackout.
+    pub(crate) fn blackout_periods(&self, within: Range<DateTime<Utc>>) -> Vec<Range<DateTime<Utc>>> {
+        let (mut periods, mut next, end) = (Vec::new(), Some(within.start), within.end);
         while let Some(at) = next.filter(|at| *at < end && periods.len() < MAX_IDLE_WINDOWS) {
             let window_end = self.blackouts.end_at(at);
             periods.extend(window_end.map(|until| at..until.min(end)));

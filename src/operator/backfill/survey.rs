@@ -5,11 +5,12 @@ use std::ops::Range;
 
 use chrono::{DateTime, TimeDelta, Utc};
 
+use crate::fleet::HostName;
 use crate::job::JobName;
-use crate::job::schedule::Schedule;
 use crate::operator::Refusal;
 use crate::operator::history::chain::{Graph, Outcome, Records};
-use crate::store::{Extensions, RegisteredSchedule, RunRow, SharedStore, StoreError};
+use crate::store::schedules::RegisteredSchedule;
+use crate::store::{Extensions, RunRow, SharedStore, StoreError};
 use crate::trigger::{MissedReason, RangeKind, ReasonCode, RunId, RunState, Target};
 
 /// Enough for a month of a job that runs every minute.
@@ -54,6 +55,8 @@ impl Standing {
 pub(crate) struct DueTime {
     pub at: DateTime<Utc>,
     pub target: Target,
+    /// The only host that may take a rerun. The survey sets it only to a target.
+    pub host: Option<HostName>,
     pub standing: Standing,
     /// The run that gives the standing.
     pub run: Option<RunId>,
@@ -68,9 +71,9 @@ pub(crate) async fn survey(
     period: &Range<DateTime<Utc>>,
 ) -> Result<Result<Vec<DueTime>, Refusal>, StoreError> {
     let jobs = Vec::from_iter(&graph.ancestors([job.as_str()]) | &BTreeSet::from([job.as_str()]));
-    let registered = Extensions::of(store).backfills()?.registered_schedules(&jobs).await?;
-    let schedules: Vec<_> = registered.iter().filter_map(|row| Some((row, schedule_of(row)?))).collect();
-    let times = scheduled_times(store, &jobs, &schedules, period).await?;
+    let mut registered = Extensions::of(store).policies().schedules(&jobs).await?;
+    registered.retain(|row| row.is_active);
+    let times = scheduled_times(store, &jobs, &registered, period).await?;
     if times.len() > MAX_TIMES {
         return Ok(Err(Refusal::invalid(format!(
             "job {job} has more than {MAX_TIMES} scheduled times in this period; choose a shorter one"
@@ -79,7 +82,7 @@ pub(crate) async fn survey(
 
     let targets = registered.iter().filter(|row| row.job == *job).map(|row| row.target.as_str()).collect();
     let paused = Extensions::of(store).backfills()?.paused_times(job).await?;
-    let mut judge = Judge { job: job.as_str(), graph, targets, paused, schedules: &schedules, pruned_through: None };
+    let mut judge = Judge { job: job.as_str(), graph, targets, paused, schedules: &registered, pruned_through: None };
     let mut found = Vec::new();
     for batch in times.chunks(BATCH) {
         let within = batch[0]..batch[batch.len() - 1] + TimeDelta::milliseconds(1);
@@ -93,15 +96,11 @@ pub(crate) async fn survey(
     Ok(Ok(found))
 }
 
-fn schedule_of(row: &RegisteredSchedule) -> Option<Schedule> {
-    Schedule::from_stored(row.stored.as_deref()?, &row.job).filter(|schedule| !schedule.is_manual())
-}
-
 /// Returns the sorted times of `jobs`. If there are more than [`MAX_TIMES`], it returns only enough to show that.
 async fn scheduled_times(
     store: &SharedStore,
     jobs: &[&str],
-    schedules: &[(&RegisteredSchedule, Schedule)],
+    schedules: &[RegisteredSchedule],
     period: &Range<DateTime<Utc>>,
 ) -> Result<Vec<DateTime<Utc>>, StoreError> {
     let limit = MAX_TIMES + 1;
@@ -113,10 +112,11 @@ async fn scheduled_times(
             break;
         }
     }
-    for (_, schedule) in schedules {
-        let first = schedule.next_after(period.start - TimeDelta::seconds(1));
-        let due = std::iter::successors(first, |at| schedule.next_after(*at)).take_while(|at| *at < period.end);
-        times.extend(due.filter(|at| *at >= period.start).take(limit));
+    for RegisteredSchedule { history, caught_up_through, .. } in schedules {
+        times.extend(history.current().into_iter().flat_map(|it| it.times_within(period.clone())).take(limit));
+        // Those of an earlier schedule have no record before catch-up reaches them.
+        let unsettled = history.former_times(period.start.max(*caught_up_through)..period.end);
+        times.extend(unsettled.filter(|at| at > caught_up_through).take(limit));
     }
     Ok(times.into_iter().collect())
 }
@@ -127,7 +127,7 @@ struct Judge<'a> {
     graph: &'a Graph,
     /// The targets that the job has now.
     targets: BTreeSet<&'a str>,
-    schedules: &'a [(&'a RegisteredSchedule, Schedule)],
+    schedules: &'a [RegisteredSchedule],
     paused: Vec<(Target, Range<DateTime<Utc>>)>,
     pruned_through: Option<DateTime<Utc>>,
 }
@@ -154,7 +154,8 @@ impl Judge<'_> {
                 Outcome::Unrun(range) => Standing::Unsuccessful(range.kind.as_str()),
                 Outcome::Absent => self.without_record(records, at, target),
             };
-            DueTime { at, target: Target::from_column(target), standing, run: outcome.run().map(|run| run.run) }
+            let (host, run) = (HostName::new(target).ok(), outcome.run().map(|run| run.run));
+            DueTime { at, target: Target::from_column(target), host, standing, run }
         };
         targets.into_iter().map(due_time).collect()
     }
@@ -165,8 +166,9 @@ impl Judge<'_> {
 
     fn without_record(&self, records: &Records, at: DateTime<Utc>, target: &str) -> Standing {
         let causes = self.graph.causes(records, self.job, at);
-        let is_pending =
-            |(row, _): &(&RegisteredSchedule, _)| row.target.as_str() == target && row.caught_up_through < at;
+        let is_pending = |row: &RegisteredSchedule| {
+            row.target.as_str() == target && row.caught_up_through < at && row.history.was_due(at)
+        };
         if self.is_pruned(at) {
             Standing::Unknown
         } else if causes.iter().flatten().any(|cause| cause.target == target) {

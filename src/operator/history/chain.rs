@@ -8,8 +8,8 @@ use std::ops::Range;
 
 use chrono::{DateTime, TimeDelta, Utc};
 
+use crate::job::Job;
 use crate::job::schedule::Schedule;
-use crate::job::{Job, JobName};
 use crate::store::{Extensions, MissedRow, OpenStart, RunRow, SharedStore, StoreError};
 use crate::trigger::outcome::{Verdict, last_ended};
 use crate::trigger::{MissedReason, RangeKind, RunState};
@@ -214,11 +214,8 @@ impl Records {
         jobs: &[&str],
         within: &Range<DateTime<Utc>>,
     ) -> Result<Self, StoreError> {
-        let parse = |(range, stored): (MissedRow, Option<String>)| {
-            let job = JobName::new(range.job.as_str()).ok();
-            UnrunRange { schedule: stored.zip(job).and_then(|(text, job)| Schedule::from_stored(&text, &job)), range }
-        };
-        let ranges = Extensions::of(store).chains().unrun_ranges(jobs, within).await?.into_iter().map(parse).collect();
+        let ranges = Extensions::of(store).chains().unrun_ranges(jobs, within).await?;
+        let ranges = ranges.into_iter().map(|(range, schedule)| UnrunRange { range, schedule }).collect();
         // Requests are read before runs, so that a rerun that is claimed in between is seen.
         Ok(Self { runs: BTreeMap::new(), ranges, requests: store.open_starts().await? })
     }

@@ -7,21 +7,25 @@ use chrono::{DateTime, TimeDelta, Utc};
 use crate::fleet::HostName;
 use crate::job::JobName;
 use crate::operator::backfill::{Standing, period_options, survey};
+use crate::operator::cancel::runs_on_every_host;
 use crate::operator::history::chain::{Graph, Outcome, Records};
 use crate::operator::history::latest::{Latest, read_latest};
 use crate::operator::history::line::Line;
+use crate::operator::same_host::upstream_hosts;
 use crate::operator::why::{blocked_finding, rerun_command, rerun_with};
 use crate::operator::{Refusal, timestamp};
 use crate::store::{RunRow, SharedStore, StoreError};
-use crate::trigger::{ManualDetails, RerunOf};
+use crate::trigger::{ManualDetails, RerunOf, Target};
 
 /// The inputs of a manual trigger that repeats an earlier one.
 #[derive(Clone, Debug)]
 pub(crate) struct Repetition {
     pub job: JobName,
-    /// The host of a per-host trigger.
+    /// The only host that may take it: that of a per-host trigger, the one that was chosen, or with `same_host` that of the
+    /// upstream run.
     pub host: Option<HostName>,
     pub particulars: ManualDetails,
+    target: Target,
     scheduled_at: DateTime<Utc>,
 }
 
@@ -42,7 +46,7 @@ impl Repetition {
         }
         let original = store.started_by(&row.origin).await?.map(|by| by.particulars).unwrap_or_default();
         let scheduled_at = original.rerun_of.map_or(row.scheduled_at, |of| of.scheduled_at);
-        Ok(Self::new(job, row.target.as_str(), RerunOf { run: row.run, scheduled_at }, original))
+        Self::new(store, job, row.target.as_str(), RerunOf { run: row.run, scheduled_at }, original).await
     }
 
     /// Repeats the job's latest trigger, even if it was missed or blocked. Returns `None` if it has none. Cancel safe.
@@ -50,28 +54,61 @@ impl Repetition {
         store: &SharedStore,
         job: &JobName,
     ) -> Result<Option<Result<Self, Refusal>>, StoreError> {
-        let Some(state) = store.job_standing(job).await? else { return Ok(None) };
-        let latest = read_latest(store, std::slice::from_ref(job), state.now).await?.remove(job.as_str());
-        let Latest { run, trigger } = latest.unwrap_or_default();
-        // An open run is chosen, and refused, unless a later trigger has ended.
-        let is_open = |line: &Line| line.run().is_some_and(|run| !run.state.is_final());
-        let Some(line) = trigger.into_iter().chain(run.filter(is_open)).max_by_key(Line::counts_for) else {
-            return Ok(None);
-        };
+        let Some(line) = latest_line(store, job).await? else { return Ok(None) };
         match line.run() {
             Some(run) => Self::of_run(store, run).await.map(Some),
             None => Self::of_time(store, job, line.counts_for(), Some(line.target().as_str())).await.map(Some),
         }
     }
 
-    /// Repeats the job's trigger for a scheduled time, even if it was missed, paused or pruned and has no run. `target`
-    /// is needed if the job had triggers on several hosts. Cancel safe.
-    pub(crate) async fn of_time(
+    /// Repeats the job's trigger for a scheduled time, even if it was missed, paused or pruned and has no run. `host`
+    /// selects the trigger if the job had one on each host, and otherwise where it runs. Cancel safe.
+    pub(crate) async fn of_time(store: &SharedStore, job: &JobName, at: DateTime<Utc>, host: Option<&str>) -> Planned {
+        let Some(chosen) = host.and_then(|host| HostName::new(host).ok()) else {
+            return Self::of_target(store, job, at, host).await;
+        };
+        let records = Records::read_at(store, &[job.as_str()], at).await?;
+        let is_for_fleet = match records.targets(job.as_str(), at) {
+            targets if targets.is_empty() => !runs_on_every_host(store, job).await?,
+            targets => targets.contains("") && !targets.contains(chosen.as_str()),
+        };
+        let repetition = Self::of_target(store, job, at, if is_for_fleet { Some("") } else { host }).await?;
+        Ok(repetition.and_then(|repetition| repetition.on_host(chosen)))
+    }
+
+    /// Makes the rerun take place on this host. A per-host trigger can only be repeated on its own.
+    pub(crate) fn on_host(self, host: HostName) -> Result<Self, Refusal> {
+        if !self.is_for(&host) {
+            let (job, command) = (&self.job, rerun_command(self.job.as_str(), self.scheduled_at, host.as_str()));
+            return Err(Refusal::invalid(format!(
+                "cannot rerun this run on {host}: job {job} runs on every host, and the run belongs to {}; to repeat \
+                 the run of {host}, use `{command}`",
+                self.target.as_str()
+            )));
+        }
+        Ok(Self { host: Some(host), ..self })
+    }
+
+    /// Repeats the job's latest trigger on this host or, if each host has its own, the latest of this host. Returns `None`
+    /// if the job has none. Cancel safe.
+    pub(crate) async fn of_latest_on(
         store: &SharedStore,
         job: &JobName,
-        at: DateTime<Utc>,
-        target: Option<&str>,
-    ) -> Planned {
+        host: &HostName,
+    ) -> Result<Option<Result<Self, Refusal>>, StoreError> {
+        let Some(line) = latest_line(store, job).await? else { return Ok(None) };
+        let is_other_hosts = !["", host.as_str()].contains(&line.target().as_str());
+        Ok(Some(match line.run().filter(|_| !is_other_hosts) {
+            Some(run) => Self::of_run(store, run).await?.and_then(|repetition| repetition.on_host(host.clone())),
+            None => Self::of_time(store, job, line.counts_for(), Some(host.as_str())).await?,
+        }))
+    }
+
+    fn is_for(&self, host: &HostName) -> bool {
+        ["", host.as_str()].contains(&self.target.as_str())
+    }
+
+    async fn of_target(store: &SharedStore, job: &JobName, at: DateTime<Utc>, target: Option<&str>) -> Planned {
         let (name, graph) = (job.as_str(), Graph::read(store).await?);
         let jobs = Vec::from_iter(&graph.ancestors([name]) | &BTreeSet::from([name]));
         let records = Records::read_at(store, &jobs, at).await?;
@@ -84,11 +121,11 @@ impl Repetition {
             (None, []) => "",
             (None, hosts) => return refuse(&format!("it was due on {}; choose one with `--host`", hosts.join(", "))),
         };
-        let without_run = || Self::new(job.clone(), chosen, RerunOf::without_run(at), ManualDetails::default());
+        let without_run = || Self::new(store, job.clone(), chosen, RerunOf::without_run(at), ManualDetails::default());
         match records.outcome(name, at, chosen) {
             Outcome::Succeeded(run) | Outcome::Active(run) | Outcome::Ended(run) => Self::of_run(store, run).await,
             Outcome::Requested => refuse("a rerun has already been requested; wait for it to finish"),
-            Outcome::Unrun(_) => Ok(without_run()),
+            Outcome::Unrun(_) => without_run().await,
             Outcome::Absent => {
                 let mut blocked = graph.causes(&records, name, at);
                 blocked.retain(|causes| causes.iter().all(|cause| target.is_none_or(|it| it == cause.target)));
@@ -98,12 +135,12 @@ impl Repetition {
                 }
                 let pruned_through = store.job_standing(job).await?.and_then(|state| state.pruned_through);
                 if pruned_through.is_some_and(|through| through >= at) {
-                    return Ok(without_run());
+                    return without_run().await;
                 }
                 let due = survey(store, &graph, job, &(at..at + TimeDelta::milliseconds(1))).await?.unwrap_or_default();
                 match due.iter().find(|time| time.target.as_str() == chosen).map(|time| time.standing) {
                     // The trigger fell in a pause that has no record yet.
-                    Some(Standing::Unsuccessful(_)) => return Ok(without_run()),
+                    Some(Standing::Unsuccessful(_)) => return without_run().await,
                     Some(Standing::Unrecorded) => {
                         let command = rerun_with(name, &format!("{} --include-unrecorded", period_options(at, at)));
                         return refuse(&format!(
@@ -112,7 +149,8 @@ impl Repetition {
                     }
                     _ => {}
                 }
-                let host = target.map(|host| format!(" on host {host}")).unwrap_or_default();
+                let host =
+                    target.filter(|it| !it.is_empty()).map(|host| format!(" on host {host}")).unwrap_or_default();
                 refuse(&format!(
                     "no trigger is recorded for this time{host}; `cronlatch runs` lists the scheduled times"
                 ))
@@ -120,15 +158,14 @@ impl Repetition {
         }
     }
 
-    fn new(job: JobName, target: &str, of: RerunOf, original: ManualDetails) -> Result<Self, Refusal> {
-        let host = (!target.is_empty()).then(|| HostName::new(target)).transpose();
-        let host = host.map_err(|error| Refusal::invalid(error.to_string()))?;
-        Ok(Self {
-            job,
-            host,
-            particulars: ManualDetails { rerun_of: Some(of), ..original },
-            scheduled_at: of.scheduled_at,
-        })
+    async fn new(store: &SharedStore, job: JobName, target: &str, of: RerunOf, original: ManualDetails) -> Planned {
+        let host = match (!target.is_empty()).then(|| HostName::new(target)) {
+            Some(Ok(host)) => Some(host),
+            Some(Err(error)) => return Ok(Err(Refusal::invalid(error.to_string()))),
+            None => upstream_hosts(store, &job, &[of.scheduled_at]).await?.remove(&of.scheduled_at),
+        };
+        let (particulars, target) = (ManualDetails { rerun_of: Some(of), ..original }, Target::from_column(target));
+        Ok(Ok(Self { job, host, particulars, target, scheduled_at: of.scheduled_at }))
     }
 
     /// Returns a sentence for each downstream job that a success of the rerun will not start. Cancel safe.
@@ -138,7 +175,7 @@ impl Repetition {
         if downstream.is_empty() {
             return Ok(Vec::new());
         }
-        let (at, target) = (self.scheduled_at, self.host.as_ref().map_or("", HostName::as_str));
+        let (at, target) = (self.scheduled_at, self.target.as_str());
         let (records, time) = (Records::read_at(store, &downstream, at).await?, timestamp::display(at));
         let warning = |job: &&str| match records.outcome(job, at, target).run() {
             Some(RunRow { run, state, .. }) => Some(format!(
@@ -155,6 +192,15 @@ impl Repetition {
         };
         Ok(downstream.iter().filter_map(warning).collect())
     }
+}
+
+/// Returns the job's latest trigger. An open run is chosen, and later refused, unless a later trigger has ended.
+async fn latest_line(store: &SharedStore, job: &JobName) -> Result<Option<Line>, StoreError> {
+    let Some(state) = store.job_standing(job).await? else { return Ok(None) };
+    let latest = read_latest(store, std::slice::from_ref(job), state.now).await?.remove(job.as_str());
+    let Latest { run, trigger } = latest.unwrap_or_default();
+    let is_open = |line: &Line| line.run().is_some_and(|run| !run.state.is_final());
+    Ok(trigger.into_iter().chain(run.filter(is_open)).max_by_key(Line::counts_for))
 }
 
 fn unfinished_message(row: &RunRow, unfinished: &RunRow) -> String {

@@ -3,6 +3,7 @@
 //! Each action first applies the [windows](crate::store::pause_windows) that are due, because no daemon may have yet.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use chrono::{DateTime, Utc};
 
@@ -10,6 +11,8 @@ use super::{continuing, describe_window, paused, planned_for, recorded_as_missed
 use crate::job::JobName;
 use crate::store::pause_windows::PauseWindow;
 use crate::store::{Extensions, PauseRequest, Paused, Resumed, SharedStore, StoreError};
+
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// The result of a request to pause.
 #[derive(Debug)]
@@ -33,7 +36,9 @@ pub(crate) async fn pause_job(
 ) -> Result<Outcome<String>, StoreError> {
     let windows = Extensions::of(store).pause_windows();
     windows.apply_due().await?;
-    let Some(row) = store.job(job).await? else { return Ok(Outcome::Unknown) };
+    if store.job(job).await?.is_none() {
+        return Ok(Outcome::Unknown);
+    }
     if let Some(from) = from {
         windows.plan(Some(job), from, request).await?;
         return Ok(Outcome::Done(describe_window(&planned(Some(job), from, request))));
@@ -49,7 +54,7 @@ pub(crate) async fn pause_job(
     for window in windows.holding(job).await?.iter().filter(outlasts) {
         text += &format!("A maintenance window keeps it paused {}.\n", terms(window));
     }
-    Ok(Outcome::Done(text + &continuing(job, row.under_way) + &recorded_as_missed(closed)))
+    Ok(Outcome::Done(text + &continuing(store, job).await? + &recorded_as_missed(closed)))
 }
 
 /// Plans a maintenance window, or starts one in place of the one in effect. Returns the window, and how many waiting
@@ -73,6 +78,22 @@ pub(crate) async fn pause_all(
         windows.apply_due().await?;
     }
     Ok(Outcome::Done((window, closed)))
+}
+
+/// Waits for the triggers of these jobs that are in progress now, and calls `announce` with their number if there are any.
+/// Later ones do not count, because the pause may end meanwhile. Cancel safe.
+pub(crate) async fn until_idle(store: &SharedStore, jobs: &[&str], announce: impl Fn(usize)) -> Result<(), StoreError> {
+    let waits = Extensions::of(store).waits();
+    let mut left = waits.in_progress(jobs).await?;
+    if !left.is_empty() {
+        announce(left.len());
+    }
+    while !left.is_empty() {
+        tokio::time::sleep(POLL_INTERVAL).await;
+        let current = waits.in_progress(jobs).await?;
+        left.retain(|run| current.iter().any(|it| it.trigger == run.trigger));
+    }
+    Ok(())
 }
 
 fn planned(job: Option<&JobName>, from: DateTime<Utc>, request: &PauseRequest) -> PauseWindow {

@@ -6,6 +6,7 @@ use chrono_tz::Tz;
 use super::parse_duration;
 use crate::clock::months_warning;
 use crate::job::instant::{self, TimeDirection, checked_add};
+use crate::job::tzdata::local_time;
 use crate::operator::timestamp;
 
 /// The values of `from`, `until` and `for`.
@@ -23,6 +24,22 @@ pub(crate) struct InvalidTime {
 }
 
 type Time = DateTime<Utc>;
+
+/// Today's reading of a start such as `22:00`, which contains the present although a later day's was planned.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct PassedStart {
+    start: Time,
+    planned: Time,
+    /// The end that it would have had.
+    pub until: Option<Time>,
+}
+
+impl PassedStart {
+    pub(crate) fn describe(&self) -> String {
+        let (start, planned) = (timestamp::display(self.start), timestamp::display(self.planned));
+        format!("Nothing is paused now: {start} has passed, so the pause starts at {planned}.")
+    }
+}
 
 impl PauseTimes<'_> {
     /// Returns the start, if it lies in the future, and the end. A duration counts from the start.
@@ -46,8 +63,27 @@ impl PauseTimes<'_> {
         Ok((from.filter(|from| *from > now), until))
     }
 
-    pub(crate) fn warnings(self) -> Vec<String> {
-        [self.from, self.until, self.duration].into_iter().flatten().filter_map(months_warning).collect()
+    /// Finds out whether `from` has only just passed today, so that the pause would be in effect if it had started then.
+    pub(crate) fn passed_start(self, zone: Tz, now: Time) -> Option<PassedStart> {
+        let text = self.from.filter(|text| parse_duration(text).is_err())?;
+        let at = |direction| instant::parse(text).and_then(|input| input.at(zone, now, direction)).ok();
+        let (start, planned) = (at(TimeDirection::Past)?, at(TimeDirection::Future).filter(|at| *at > now)?);
+        let until = match (self.until, self.duration) {
+            (Some(text), _) => Some(end_at(text, zone, now, start).ok()?),
+            (None, Some(text)) => Some(end_after(text, start).ok()?),
+            (None, None) => None,
+        };
+        // Just after midnight, the start of a late window is still today's for the operator.
+        let is_today = local_time(start, zone).date_naive() == local_time(now, zone).date_naive();
+        let has_just_passed = start <= now && (is_today || now - start < TimeDelta::hours(1));
+        (has_just_passed && until.is_none_or(|until| until > now)).then_some(PassedStart { start, planned, until })
+    }
+
+    /// Returns the warnings for the API and the web UI.
+    pub(crate) fn warnings(self, zone: Tz, now: Time) -> Vec<String> {
+        let passed =
+            self.passed_start(zone, now).map(|it| format!("{} To start it now, leave out `from`.", it.describe()));
+        [self.from, self.until, self.duration].into_iter().flatten().filter_map(months_warning).chain(passed).collect()
     }
 }
 
@@ -90,6 +126,30 @@ mod tests {
     fn a_start_that_has_passed_means_now() {
         assert_eq!(resolve("now", None, None).unwrap(), ["", ""]);
         assert_eq!(resolve("today 11:00", None, Some("2h")).unwrap(), ["", "1 13:00"]);
+    }
+
+    #[test]
+    fn a_start_that_has_just_passed_is_noticed() {
+        let passed = |now: &str, from, until, duration| {
+            let now = format!("2026-12-01T{now}:00Z").parse().unwrap();
+            let passed = PauseTimes { from: Some(from), until, duration }.passed_start(Tz::UTC, now)?;
+            Some(passed.until.map(|at| at.format("%-d %H:%M").to_string()).unwrap_or_default())
+        };
+        assert_eq!(passed("22:03", "22:00", None, Some("2h")).unwrap(), "2 00:00");
+        assert_eq!(passed("22:03", "22:00", Some("23:00"), None).unwrap(), "1 23:00");
+        assert_eq!(passed("22:03", "22:00", None, None).unwrap(), "");
+        assert_eq!(passed("00:05", "23:30", Some("02:00"), None).unwrap(), "1 02:00");
+        for (now, from, until, duration) in [
+            ("21:59", "22:00", None, Some("48h")),
+            ("12:00", "22:00", Some("tomorrow 06:00"), None),
+            ("22:03", "20:00", None, Some("2h")),
+            ("22:03", "20:00", Some("22:00"), None),
+            ("22:03", "5m", None, Some("2h")),
+            ("22:03", "tomorrow 22:00", None, Some("2h")),
+            ("22:03", "today 22:00", None, Some("2h")),
+        ] {
+            assert_eq!(passed(now, from, until, duration), None, "{from} at {now}");
+        }
     }
 
     #[test]

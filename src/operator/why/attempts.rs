@@ -10,7 +10,9 @@ use crate::job::TypedJob;
 use crate::operator::run_details::{abnormal_exit, describe_holder, run_duration};
 use crate::operator::timestamp::{self, elapsed};
 use crate::store::{Attempt, HeldBy};
-use crate::trigger::{MissedReason, Origin, Reason, ReasonCode, RunState, SkipReason, Trigger, TriggerKind, rank};
+use crate::trigger::{
+    MissedReason, Origin, Reason, ReasonCode, RunState, SkipReason, Target, Trigger, TriggerKind, rank,
+};
 
 pub(super) fn finding(evidence: &Evidence, attempt: &Attempt, job: Option<&TypedJob>) -> Finding {
     let row = &attempt.row;
@@ -27,12 +29,7 @@ pub(super) fn finding(evidence: &Evidence, attempt: &Attempt, job: Option<&Typed
         RunState::Skipped => ("skipped", describe_skipped(attempt)),
         RunState::Missed => ("missed", describe_missed(evidence, attempt) + &describe_blocker(attempt)),
     };
-    let prefix = match (row.target.as_str(), row.attempt) {
-        ("", ..=1) => String::new(),
-        ("", attempt) => format!("Attempt {attempt}: "),
-        (host, ..=1) => format!("For host {host}: "),
-        (host, attempt) => format!("For host {host}, attempt {attempt}: "),
-    };
+    let prefix = prefix(&row.target, row.attempt);
     let held = attempt.held.as_ref();
     let remaining_ms = held.and_then(|held| held.left).map(|left| u64::try_from(left.as_millis()).unwrap_or(u64::MAX));
     let holding = held.and_then(|held| held.holding.as_ref());
@@ -55,6 +52,16 @@ pub(super) fn finding(evidence: &Evidence, attempt: &Attempt, job: Option<&Typed
         .with("forced_by", held.and_then(|held| held.forced_by.clone()))
         .with("held_since", held.and_then(|held| held.since).map(timestamp::json))
         .with("remaining_ms", remaining_ms)
+}
+
+/// Names the host and the attempt, unless a trigger has only one of each.
+pub(super) fn prefix(target: &Target, attempt: u32) -> String {
+    match (target.as_str(), attempt) {
+        ("", ..=1) => String::new(),
+        ("", attempt) => format!("Attempt {attempt}: "),
+        (host, ..=1) => format!("For host {host}: "),
+        (host, attempt) => format!("For host {host}, attempt {attempt}: "),
+    }
 }
 
 fn describe_unclaimed(attempt: &Attempt) -> String {
@@ -126,6 +133,7 @@ fn phrase_for(code: ReasonCode) -> Option<&'static str> {
             "the history of this time was pruned before an upstream job was rerun, so it is unknown whether the job \
              still has to run; if it does, rerun it"
         }
+        ReasonCode::Disabled => "the job was disabled or removed while the run waited for its lock",
         ReasonCode::Drained => "its daemon was shut down",
         ReasonCode::Replaced => "it was replaced by a newer trigger of the job",
         ReasonCode::Restored => {

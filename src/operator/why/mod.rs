@@ -11,6 +11,7 @@ mod period;
 mod queue;
 mod unclaimed;
 mod upstream;
+mod waits;
 
 use chrono::{DateTime, SubsecRound, Utc};
 use chrono_tz::Tz;
@@ -21,10 +22,11 @@ use crate::job::{JobName, tzdata};
 pub use attempts::describe_reason;
 pub use evidence::{Evidence, JobContext};
 pub(crate) use outcome::Outcome;
-pub(crate) use period::{Exception, Period, Streak, Subject};
+pub(crate) use period::{Exception, Period, Streak, Subject, read_schedules};
 pub(crate) use queue::queue_finding;
 pub use unclaimed::describe_missed_reason;
 pub(crate) use upstream::{ChainEvidence, blocked_finding, rerun_command, rerun_with};
+pub(crate) use waits::WaitEvidence;
 
 /// One part of the explanation of a trigger.
 #[derive(Clone, Debug)]

@@ -11,7 +11,7 @@ use chrono::{DateTime, TimeDelta, Utc};
 use super::outcome::{Cause, ON_TIME_WITHIN, Outcome};
 use super::unclaimed::pause_at;
 use super::{ChainEvidence, Finding, JobContext, daemons};
-use crate::job::schedule::Schedule;
+use crate::job::schedule::ScheduleHistory;
 use crate::job::{JobName, RunOn, TypedJob};
 use crate::operator::downtime::{Uptime, splay};
 use crate::operator::history::chain::Graph;
@@ -38,6 +38,8 @@ pub(crate) struct Subject<'a> {
     pub context: JobContext,
     pub graph: Graph,
     pub uptime: Uptime,
+    /// The registered schedules, which say what was due before the last edit.
+    pub schedules: ScheduleHistory,
 }
 
 /// The triggers of a period, by scheduled time. Each has at least one cause.
@@ -62,7 +64,20 @@ pub(crate) struct Streak {
     pub count: usize,
 }
 
+/// Reads the schedules of a job. With `run_on = "every"`, those of the host that registered an edit last. Cancel safe.
+pub(crate) async fn read_schedules(store: &SharedStore, job: &JobName) -> Result<ScheduleHistory, StoreError> {
+    let targets = Extensions::of(store).policies().schedules(&[job.as_str()]).await?;
+    let latest = targets.into_iter().max_by_key(|row| (row.is_active, row.history.edited_at()));
+    Ok(latest.map(|row| row.history).unwrap_or_default())
+}
+
 impl Subject<'_> {
+    /// Returns the job with the schedule that it had at a time before the last edit. Otherwise returns `None`.
+    pub(crate) fn before_edit(&self, at: DateTime<Utc>) -> Option<TypedJob> {
+        let job = self.job.filter(|_| self.schedules.edited_at().is_some_and(|edited_at| at <= edited_at))?;
+        Some(job.with_schedule(self.schedules.at(at)?.clone()))
+    }
+
     /// Classifies the triggers of the schedule and those on record. Cancel safe.
     pub(crate) async fn survey(
         &self,
@@ -71,7 +86,9 @@ impl Subject<'_> {
     ) -> Result<Period, StoreError> {
         let mut period = Period::default();
         let schedule = self.job.filter(|job| job.enabled).map(|job| &job.schedule);
-        period.0.extend(schedule.into_iter().flat_map(|it| times(it, within.clone())).map(|at| (at, Vec::new())));
+        let since_edit = self.schedules.edited_at().map_or(within.start, |at| within.start.max(at + MILLISECOND));
+        let current = schedule.into_iter().flat_map(|it| it.times_within(since_edit..within.end));
+        period.0.extend(self.schedules.former_times(within.clone()).chain(current).map(|at| (at, Vec::new())));
         self.add_runs(store, within, &mut period).await?;
         self.add_ranges(store, within, &mut period).await?;
         self.add_blocked(store, within, &mut period).await?;
@@ -153,12 +170,12 @@ impl Subject<'_> {
     ) -> Result<(), StoreError> {
         for (range, stored) in Extensions::of(store).chains().unrun_ranges(&[self.name.as_str()], within).await? {
             let overlap = range.from.max(within.start)..(range.to + MILLISECOND).min(within.end);
-            let stored = stored.and_then(|text| Schedule::from_stored(&text, self.name));
-            let schedule = self.job.map(|job| &job.schedule).or(stored.as_ref());
+            let is_current = self.schedules.edited_at().is_none_or(|at| at < range.from);
+            let schedule = self.job.filter(|_| is_current).map(|job| &job.schedule).or(stored.as_ref());
             // The ends are triggers even if the schedule has changed since.
             let ends = [range.from, range.to].into_iter().filter(|end| range.count > 0 && within.contains(end));
             let cause = Cause::of_range(&range);
-            for at in schedule.into_iter().flat_map(|it| times(it, overlap.clone())).chain(ends) {
+            for at in schedule.into_iter().flat_map(|it| it.times_within(overlap.clone())).chain(ends) {
                 let causes = period.0.entry(at).or_default();
                 // A range can span triggers that have runs.
                 if causes.iter().all(|other| other.target != cause.target) {
@@ -218,11 +235,6 @@ impl Subject<'_> {
         }
         Ok(())
     }
-}
-
-fn times(schedule: &Schedule, within: Range<DateTime<Utc>>) -> impl Iterator<Item = DateTime<Utc>> {
-    let first = schedule.next_after(within.start - TimeDelta::nanoseconds(1));
-    std::iter::successors(first, |at| schedule.next_after(*at)).take_while(move |at| *at < within.end)
 }
 
 fn outcome(causes: &[Cause]) -> Outcome {

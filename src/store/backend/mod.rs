@@ -20,7 +20,10 @@ pub(super) use self::parameter::{Column, List, Parameter};
 pub(super) use self::sql::{Dialect, Sql};
 use super::output::OutputWrite;
 use super::rows::{self, Row};
-use super::{Fleet, HostHeartbeat, LockUse, StoreError};
+use super::waits::Blocked;
+use super::{Fleet, HostHeartbeat, LockUse, LostRun, StoreError};
+use crate::clock::Expected;
+use crate::trigger::waiting::WaitFacts;
 
 pub(super) type Decoder<R, T> = fn(&R) -> Result<T, StoreError>;
 
@@ -58,9 +61,19 @@ pub(super) trait Backend: Sized + Send + Sync {
     /// Implements [`StoredOutput::write_output`](super::output::StoredOutput::write_output).
     fn store_output(&self, writes: &[OutputWrite]) -> impl Future<Output = Result<(), StoreError>> + Send;
 
-    /// Applies a job's earliest due [window](super::pause_windows), and returns the number of runs that it closed.
+    /// Applies a job's earliest due [window](super::pause_windows), and returns the number of requests that it closed.
     fn apply_pause_window(&self, _job: &str) -> impl Future<Output = Result<u64, StoreError>> + Send {
         async { Ok(0) }
+    }
+
+    /// Marks the runs without a live lock as lost. See [`Runs::recover`](super::Runs::recover).
+    fn mark_lost_runs(&self, _: Option<Expected>) -> impl Future<Output = Result<Vec<LostRun>, StoreError>> + Send {
+        async { Ok(Vec::new()) }
+    }
+
+    /// Implements [`Waits::blocked`](super::waits::Waits::blocked), with the code that decides on claims.
+    fn find_blocker(&self, _: &WaitFacts) -> impl Future<Output = Result<Option<Blocked>, StoreError>> + Send {
+        async { Ok(None) }
     }
 
     /// Implements [`HealthRecords::full_disk`](super::health::HealthRecords::full_disk).

@@ -6,9 +6,13 @@ use tokio_stream::StreamExt;
 
 use super::jobs::closed;
 use super::{PostgresStore, Statement, sql};
+use crate::clock::Expected;
+use crate::store::LostRun;
 use crate::store::backend::{self, Access, Backend, Decoder, Dialect, List, Parameter};
 use crate::store::output::OutputWrite;
+use crate::store::waits::Blocked;
 use crate::store::{Fleet, HostHeartbeat, StoreError};
+use crate::trigger::waiting::WaitFacts;
 
 impl Backend for PostgresStore {
     type Row = PgRow;
@@ -53,6 +57,14 @@ impl Backend for PostgresStore {
 
     async fn store_output(&self, writes: &[OutputWrite]) -> Result<(), StoreError> {
         self.send_output(writes).await
+    }
+
+    async fn mark_lost_runs(&self, expected_now: Option<Expected>) -> Result<Vec<LostRun>, StoreError> {
+        self.lose_runs(expected_now).await
+    }
+
+    async fn find_blocker(&self, run: &WaitFacts) -> Result<Option<Blocked>, StoreError> {
+        self.ask_for_turn(run).await
     }
 
     async fn apply_pause_window(&self, job: &str) -> Result<u64, StoreError> {

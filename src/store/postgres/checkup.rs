@@ -10,7 +10,7 @@ use crate::store::rows::column;
 use crate::store::{Checkup, DatabaseFacts, PostgresFacts, SchemaFacts, StoreError};
 
 /// The privileges that the daemon and the CLI need on each table and view. `config/postgresql-roles.sql` grants them.
-pub(super) const PRIVILEGES: [(&str, &str); 44] = [
+pub(super) const PRIVILEGES: [(&str, &str); 45] = [
     ("cleanups", "SELECT INSERT UPDATE DELETE"),
     ("cronlatch_hold_ends_v1", "SELECT"),
     ("cronlatch_job_pauses_v1", "SELECT"),
@@ -23,6 +23,7 @@ pub(super) const PRIVILEGES: [(&str, &str); 44] = [
     ("forced_releases", "SELECT INSERT DELETE"),
     ("former_daemons", "SELECT DELETE"),
     ("grant_log", "SELECT"),
+    ("former_schedules", "SELECT INSERT DELETE"),
     ("holds", "SELECT INSERT UPDATE DELETE"),
     ("host_drains", "SELECT INSERT UPDATE DELETE"),
     ("host_jobs", "SELECT INSERT UPDATE DELETE"),

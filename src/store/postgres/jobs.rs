@@ -11,7 +11,7 @@ use crate::job::JobName;
 use crate::store::rows::{self, column, millis};
 use crate::store::{
     CatchUpPlan, Disagreement, JobProgress, JobRegistration, JobRow, Jobs, PauseRequest, Paused, PausedJob,
-    ProgressQuery, Resumed, StoreError,
+    ProgressQuery, Resumed, StoreError, waits,
 };
 
 #[async_trait]
@@ -44,16 +44,20 @@ impl Jobs for PostgresStore {
             self.query(sql::PAUSE).bind(job.as_str()).bind(&pausing.by).bind(&pausing.reason).bind(pausing.until);
         let row = self.fetch_one("pause a job", query).await?;
         Ok(match column(&row, "outcome")? {
-            "paused" => Paused::Paused { from: column(&row, "paused_from")?, closed: closed(&row)? },
+            "paused" => {
+                let closed = closed(&row)? + waits::apply_pause(self, job.as_str()).await?;
+                Paused::Paused { from: column(&row, "paused_from")?, closed }
+            }
             "over" => Paused::Over,
             _ => Paused::Unknown,
         })
     }
 
     async fn resume(&self, job: &JobName) -> Result<Resumed, StoreError> {
+        let runs = waits::apply_pause(self, job.as_str()).await?;
         let row = self.fetch_one("resume a job", self.query(sql::RESUME).bind(job.as_str())).await?;
         Ok(match column(&row, "outcome")? {
-            "resumed" => Resumed::Resumed { from: column(&row, "paused_from")?, closed: closed(&row)? },
+            "resumed" => Resumed::Resumed { from: column(&row, "paused_from")?, closed: runs + closed(&row)? },
             "not_paused" => Resumed::NotPaused,
             _ => Resumed::Unknown,
         })
@@ -125,7 +129,7 @@ impl Jobs for PostgresStore {
     }
 }
 
-/// Reads the number of waiting runs that were closed.
+/// Reads the number of requests that were closed.
 pub(super) fn closed(row: &PgRow) -> Result<u64, StoreError> {
     u64::try_from(column::<i64>(row, "closed")?).map_err(|error| rows::invalid("closed", error))
 }

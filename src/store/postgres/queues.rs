@@ -12,10 +12,15 @@ use crate::fleet::InstanceId;
 use crate::lock::Resource;
 use crate::store::queues::{self, CommandTurn, HeldInTurn, Limits, LockQueues, NEAR_THE_FRONT, Place, Waiter};
 use crate::store::rows::{Row, column};
+use crate::store::waits::Waits;
 use crate::store::{Acquire, CommandHolder, StoreError};
 
 #[async_trait]
 impl LockQueues for PostgresStore {
+    fn waits(&self) -> Option<&dyn Waits> {
+        Some(self)
+    }
+
     async fn hold_in_turn(
         &self,
         acquire: &Acquire,

@@ -1,33 +1,37 @@
-//! Marks runs without a live lock as lost, and closes waiting runs whose deadline has passed.
+//! Marks runs without a live lock as lost, and finds what blocks a waiting run.
 
 use chrono::{DateTime, TimeDelta, Utc};
 use tokio::time::Instant;
 use uuid::Uuid;
 
+use super::claims::saturating_i32;
 use super::{PostgresStore, sql};
 use crate::clock::{BootInstant, Expected};
-use crate::store::rows::{self, column, try_get};
-use crate::store::{LostRun, Recovered, StoreError};
+use crate::store::rows::{self, Row, column, try_get};
+use crate::store::waits::Blocked;
+use crate::store::{LostRun, StoreError};
 use crate::trigger::RunId;
+use crate::trigger::waiting::WaitFacts;
 
 impl PostgresStore {
     /// Finds lost runs and marks each in its own call. Partial results take precedence over a later error, because no
     /// other host would report those runs. The next pass encounters the error again.
-    pub(super) async fn recover_runs(&self, expected: Option<Expected>) -> Result<Recovered, StoreError> {
-        let (found, until) = self.recoverable(expected).await?;
-        let mut recovered = Recovered::default();
-        let lost = self.mark_all_lost(found, until, &mut recovered.lost).await;
-        let failed = match self.fetch_map("recover runs", self.query(sql::OVERDUE), rows::overdue_run).await {
-            Ok(overdue) => {
-                recovered.overdue = overdue;
-                lost.err()
-            }
-            Err(error) => Some(error),
-        };
-        match failed {
-            Some(error) if recovered == Recovered::default() => Err(error),
-            _ => Ok(recovered),
+    pub(super) async fn lose_runs(&self, expected: Option<Expected>) -> Result<Vec<LostRun>, StoreError> {
+        let _wake = self.wake_on_drop();
+        let ((found, until), mut lost) = (self.recoverable(expected).await?, Vec::new());
+        match self.mark_all_lost(found, until, &mut lost).await {
+            Err(error) if lost.is_empty() => Err(error),
+            _ => Ok(lost),
         }
+    }
+
+    pub(super) async fn ask_for_turn(&self, run: &WaitFacts) -> Result<Option<Blocked>, StoreError> {
+        let (lock, slots) = run.lock();
+        let query = self.query(sql::BLOCKER).bind(*run.run.as_uuid()).bind(lock.as_str()).bind(saturating_i32(slots));
+        let rows = self.fetch_all("find what blocks a run", query).await?;
+        let Some(row) = rows.first() else { return Ok(None) };
+        let holder = (!row.is_null("owner")?).then(|| rows::holder(row)).transpose()?;
+        Ok(Some(Blocked::new(holder, column(row, "backfill_until")?)))
     }
 
     /// Returns the runs without a live lock and the deadline for this pass. Returns no runs if the database clock is

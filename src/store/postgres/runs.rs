@@ -22,7 +22,7 @@ use crate::store::rows::{self, Row, column, millis};
 use crate::store::runs::policies::{Policies, current_downstream};
 use crate::store::{
     Claim, Claimant, Claimed, DownstreamJob, Finished, MissedRow, Pruned, Recorded, Recovered, Retention, Retried,
-    RunFilter, RunKey, RunResult, RunRow, Runs, StoreError, Taken, WaitingRun,
+    RunFilter, RunKey, RunResult, RunRow, Runs, StoreError, Taken, WaitingRun, waits,
 };
 use crate::trigger::{RunId, Trigger, requeue_is_owed};
 
@@ -170,7 +170,7 @@ impl Runs for PostgresStore {
     }
 
     async fn waiting(&self, host: &HostName) -> Result<Vec<WaitingRun>, StoreError> {
-        self.fetch_map("list waiting runs", self.query(sql::WAITING).bind(host.as_str()), rows::waiting_run).await
+        waits::claimable(self, host).await
     }
 
     async fn take(&self, run: RunId, claimant: &Claimant) -> Result<Taken, StoreError> {
@@ -233,14 +233,11 @@ impl Runs for PostgresStore {
     }
 
     async fn recover(&self, expected_now: Option<Expected>) -> Result<Recovered, StoreError> {
-        let _wake = self.wake_on_drop();
-        self.recover_runs(expected_now).await
+        waits::recover(self, expected_now).await
     }
 
     async fn close_overdue(&self) -> Result<Recovered, StoreError> {
-        let _wake = self.wake_on_drop();
-        let overdue = self.fetch_map("recover runs", self.query(sql::OVERDUE), rows::overdue_run).await?;
-        Ok(Recovered { overdue, ..Recovered::default() })
+        Ok(Recovered { lost: Vec::new(), overdue: waits::close_overdue(self).await? })
     }
 
     async fn missed(&self, filter: &RunFilter) -> Result<Vec<MissedRow>, StoreError> {

@@ -86,6 +86,11 @@ const MIGRATIONS: &[Migration] = &[
     Migration { version: 28, min_reader: 2, sql: include_str!("../../../migrations/postgres/0028_stopped_hosts.sql") },
     Migration { version: 29, min_reader: 2, sql: include_str!("../../../migrations/postgres/0029_job_incidents.sql") },
     Migration { version: 30, min_reader: 2, sql: include_str!("../../../migrations/postgres/0030_start_watches.sql") },
+    Migration {
+        version: 31,
+        min_reader: 2,
+        sql: include_str!("../../../migrations/postgres/0031_waiting_decisions.sql"),
+    },
 ];
 
 #[async_trait]

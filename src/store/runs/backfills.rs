@@ -12,27 +12,25 @@ use async_trait::async_trait;
 use chrono::{DateTime, Utc};
 use uuid::Uuid;
 
+use crate::fleet::HostName;
 use crate::job::JobName;
 use crate::store::backend::{Backend, Dialect, List, Sql};
-use crate::store::rows::{Row, column};
+use crate::store::rows::column;
 use crate::store::watches::Watches;
 use crate::store::{Cancel, ManualRequest, StoreError};
 use crate::trigger::{RerunOf, RunId, Target};
 
-/// A job's registered schedule for one target.
+/// One rerun of a backfill.
 #[derive(Clone, Debug)]
-pub struct RegisteredSchedule {
-    pub job: JobName,
+pub struct BackfillRun {
+    pub of: RerunOf,
     pub target: Target,
-    pub stored: Option<String>,
-    /// Later times may still be claimed or caught up.
-    pub caught_up_through: DateTime<Utc>,
+    /// The only host that may take it. It must be set if the target is a host.
+    pub host: Option<HostName>,
 }
 
 #[async_trait]
 pub trait Backfills: Send + Sync {
-    async fn registered_schedules(&self, jobs: &[&str]) -> Result<Vec<RegisteredSchedule>, StoreError>;
-
     /// Returns each target of a job with the scheduled times that have fallen due during one of its pauses. Those never
     /// start by themselves, but get their record only minutes later.
     async fn paused_times(&self, job: &JobName) -> Result<Vec<(Target, Range<DateTime<Utc>>)>, StoreError>;
@@ -46,14 +44,30 @@ pub trait Backfills: Send + Sync {
     ) -> Result<Vec<DateTime<Utc>>, StoreError>;
 
     /// Queues `reruns` in their order and in one transaction, with the job, user, reason and `even_if_paused` of
-    /// `request`. Returns their times and targets. It leaves out those that have an open run or request or, unless
+    /// `request`. Returns their times and hosts. It leaves out those that have an open run or request or, unless
     /// `repeats_successes`, a success, so concurrent calls queue nothing twice.
+    async fn queue_backfill_on_hosts(
+        &self,
+        request: &ManualRequest,
+        reruns: &[BackfillRun],
+        repeats_successes: bool,
+    ) -> Result<Vec<(DateTime<Utc>, Option<HostName>)>, StoreError>;
+
+    /// Like [`Self::queue_backfill_on_hosts`], for runs that any host of their target may take.
     async fn queue_backfill(
         &self,
         request: &ManualRequest,
         reruns: &[(RerunOf, Target)],
         repeats_successes: bool,
-    ) -> Result<Vec<(DateTime<Utc>, Target)>, StoreError>;
+    ) -> Result<Vec<(DateTime<Utc>, Target)>, StoreError> {
+        let on_its_target = |(of, target): &(RerunOf, Target)| {
+            let host = HostName::new(target.as_str()).ok();
+            BackfillRun { of: *of, target: target.clone(), host }
+        };
+        let reruns = Vec::from_iter(reruns.iter().map(on_its_target));
+        let queued = self.queue_backfill_on_hosts(request, &reruns, repeats_successes).await?;
+        Ok(queued.into_iter().map(|(at, host)| (at, host.as_ref().map_or(Target::fleet(), Target::of_host))).collect())
+    }
 
     /// Cancels the runs that have not started of a job's backfills, and those that any backfill has caused for the job
     /// or its `downstream` jobs. Returns their number.
@@ -65,10 +79,6 @@ pub trait Backfills: Send + Sync {
 
 #[async_trait]
 impl<B: Backend> Backfills for B {
-    async fn registered_schedules(&self, jobs: &[&str]) -> Result<Vec<RegisteredSchedule>, StoreError> {
-        self.read("read schedules", SCHEDULES).bind(jobs).map(registered_schedule).await
-    }
-
     async fn paused_times(&self, job: &JobName) -> Result<Vec<(Target, Range<DateTime<Utc>>)>, StoreError> {
         let query = self.read("list recent pauses", PAUSED_TIMES).bind(job);
         query.map(|row| Ok((column(row, "target")?, column(row, "paused_from")?..column(row, "paused_until")?))).await
@@ -84,23 +94,24 @@ impl<B: Backend> Backfills for B {
         query.bind(period.start).bind(period.end).bind(limit).map(|row| column(row, "scheduled_at")).await
     }
 
-    async fn queue_backfill(
+    async fn queue_backfill_on_hosts(
         &self,
         request: &ManualRequest,
-        reruns: &[(RerunOf, Target)],
+        reruns: &[BackfillRun],
         repeats_successes: bool,
-    ) -> Result<Vec<(DateTime<Utc>, Target)>, StoreError> {
+    ) -> Result<Vec<(DateTime<Utc>, Option<HostName>)>, StoreError> {
         let ManualRequest { job, by, reason, even_if_paused, .. } = request;
         let columns = [
             ("request", List::Uuids(reruns.iter().map(|_| Uuid::now_v7()).collect())),
             ("run", List::Uuids(reruns.iter().map(|_| *RunId::generate().as_uuid()).collect())),
-            ("rerun_at", List::Times(reruns.iter().map(|(of, _)| of.scheduled_at).collect())),
-            ("target", List::Texts(reruns.iter().map(|(_, target)| target.as_str()).collect())),
-            ("rerun_of", List::Uuids(reruns.iter().map(|(of, _)| *of.run.as_uuid()).collect())),
+            ("rerun_at", List::Times(reruns.iter().map(|run| run.of.scheduled_at).collect())),
+            ("target", List::Texts(reruns.iter().map(|run| run.target.as_str()).collect())),
+            ("rerun_of", List::Uuids(reruns.iter().map(|run| *run.of.run.as_uuid()).collect())),
+            ("host", List::Texts(reruns.iter().map(|run| run.host.as_ref().map_or("", HostName::as_str)).collect())),
         ];
         let query = self.write_and_notify("queue a backfill", QUEUE).bind(job).bind(by).bind(reason.as_ref());
         let query = query.bind(*even_if_paused).bind(repeats_successes).bind(columns);
-        query.map(|row| Ok((column(row, "rerun_at")?, column(row, "target")?))).await
+        query.map(|row| Ok((column(row, "rerun_at")?, column(row, "host")?))).await
     }
 
     async fn cancel_backfill(&self, job: &JobName, downstream: &[&str], cancel: &Cancel) -> Result<usize, StoreError> {
@@ -114,23 +125,6 @@ impl<B: Backend> Backfills for B {
         Ok(self.read("count the rest of a backfill", LEFT).bind(job).bind(Vec::<&str>::new()).rows().await?.len())
     }
 }
-
-fn registered_schedule(row: &impl Row) -> Result<RegisteredSchedule, StoreError> {
-    Ok(RegisteredSchedule {
-        job: column(row, "job")?,
-        target: column(row, "target")?,
-        stored: column(row, "schedule")?,
-        caught_up_through: column(row, "caught_up_through")?,
-    })
-}
-
-const SCHEDULES: Sql = Sql::Composed(|dialect| {
-    format!(
-        "SELECT job, target, schedule, caught_up_through FROM job_progress p WHERE job {} AND {}",
-        dialect.in_list("$1"),
-        watermark_is_active!("p")
-    )
-});
 
 /// With `splay`, a time near the end of a pause is due only after it, and runs.
 const PAUSED_TIMES: Sql = Sql::Composed(|dialect| {
@@ -155,31 +149,29 @@ const SCHEDULED_RUNS: Sql = Sql::Composed(|dialect| {
     )
 });
 
-/// See `cronlatch_backfill_v1` in `postgres/functions`.
+/// See `cronlatch_backfill_v2` in `postgres/functions`.
 const QUEUE: Sql = Sql::Composed(|dialect| {
     match dialect {
-    Dialect::Postgres => "SELECT rerun_at, coalesce(host, '') AS target
-                          FROM cronlatch_backfill_v1($1, $2, $3, $4, $5, $6, $7, $8, $9, $10)"
-        .to_owned(),
+    Dialect::Postgres => "SELECT * FROM cronlatch_backfill_v2($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11)".to_owned(),
     Dialect::Sqlite => format!(
         "INSERT INTO requests (id, kind, job, host, made_by, made_at, reason, even_if_paused, rerun_of, rerun_at, done_at,
                                outcome, is_backfill)
-         SELECT i.request, 'start', $1, nullif(i.target, ''), $2, {made_at}, $3, $4, i.rerun_of, i.rerun_at,
+         SELECT i.request, 'start', $1, nullif(i.host, ''), $2, {made_at}, $3, $4, i.rerun_of, i.rerun_at,
                 c.now, 'claimed', true
          FROM cronlatch_now_v1 c CROSS JOIN {reruns}
          WHERE NOT EXISTS ({blocking_runs}) AND NOT EXISTS (
              SELECT 1 FROM requests q
              WHERE q.rerun_at = i.rerun_at AND q.job = $1 AND q.done_at IS NULL AND i.target IN ('', q.host))
-         RETURNING rerun_at, coalesce(host, '') AS target;
+         RETURNING rerun_at, host;
          INSERT INTO runs (id, job, scheduled_at, target, origin, trigger, state, reason, created_at, wait_until, resource,
                            start_deadline_ms, start_by, reruns_left, owed, backlog)
          SELECT i.run, $1, q.made_at, i.target, q.id, 'manual', 'waiting', 'rerun', q.done_at, {until},
-                coalesce(p.resource, 'job:' || $1) || iif(q.host IS NULL OR p.cluster_lock, '', '@' || q.host),
+                coalesce(p.resource, 'job:' || $1) || iif(i.target = '' OR p.cluster_lock, '', '@' || i.target),
                 coalesce(p.start_deadline_ms, 300000), {until}, coalesce(p.reruns_left, 0), true, true
          FROM {reruns} CROSS JOIN requests q ON q.id = i.request
          LEFT JOIN (SELECT y.* FROM jobs j JOIN job_policies y ON y.job = j.name AND y.digest = j.digest
                     WHERE j.name = $1 LIMIT 1) p",
-        reruns = json_table!("$6", [request, run, rerun_at, target, rerun_of]),
+        reruns = json_table!("$6", [request, run, rerun_at, target, rerun_of, host]),
         made_at = dialect.plus_millis("c.now", "(i.row_index + 1 - json_array_length($6))"),
         until = dialect.plus_millis("q.done_at", "coalesce(p.owed_wait_ms, 604800000)"),
         blocking_runs = sqlite_runs_for!(

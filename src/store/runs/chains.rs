@@ -10,11 +10,12 @@ use async_trait::async_trait;
 use chrono::{DateTime, Utc};
 
 use crate::job::JobName;
+use crate::job::schedule::Schedule;
 use crate::store::backend::{Backend, Dialect, List, Sql};
 use crate::store::health::IS_COVERED;
 use crate::store::outcomes::{is_original, repeats};
 use crate::store::rows::{self, RUN_COLUMNS, Row, column};
-use crate::store::{MissedRow, RunRow, StoreError};
+use crate::store::{MissedRow, RunRow, StoreError, schedules};
 use crate::trigger::{Origin, Target};
 
 /// One entry in the `after` setting of a job.
@@ -47,13 +48,13 @@ pub trait Chains: Send + Sync {
         limit: u32,
     ) -> Result<Vec<(String, DateTime<Utc>)>, StoreError>;
 
-    /// Returns the latest 1,000 missed or paused ranges of `jobs` that overlap `within`, newest first, each with the
-    /// stored schedule of its job.
+    /// Returns the latest 1,000 missed or paused ranges of `jobs` that overlap `within`, newest first, each with its
+    /// schedule if that is known.
     async fn unrun_ranges(
         &self,
         jobs: &[&str],
         within: &Range<DateTime<Utc>>,
-    ) -> Result<Vec<(MissedRow, Option<String>)>, StoreError>;
+    ) -> Result<Vec<(MissedRow, Option<Schedule>)>, StoreError>;
 
     /// Returns the runs for each job and scheduled time, with that time and without output. A manual rerun counts for
     /// the time that it repeats, not for the time in its own row.
@@ -99,10 +100,19 @@ impl<B: Backend> Chains for B {
         &self,
         jobs: &[&str],
         within: &Range<DateTime<Utc>>,
-    ) -> Result<Vec<(MissedRow, Option<String>)>, StoreError> {
+    ) -> Result<Vec<(MissedRow, Option<Schedule>)>, StoreError> {
         let query = self.read("list missed triggers", UNRUN_RANGES).unprepared();
-        let query = query.bind(jobs).bind(within.start).bind(within.end);
-        query.map(|row| Ok((rows::missed_row(row)?, column(row, "schedule")?))).await
+        let ranges = query.bind(jobs).bind(within.start).bind(within.end).map(rows::missed_row).await?;
+        let registered = if ranges.is_empty() { Vec::new() } else { schedules::read(self, jobs, false).await? };
+        let schedule_of = |range: &MissedRow| {
+            let row = registered.iter().find(|row| row.job.as_str() == range.job && row.target == range.target)?;
+            row.history.of_range(range.from, range.to, range.count).cloned()
+        };
+        let with_schedule = |range| {
+            let schedule = schedule_of(&range);
+            (range, schedule)
+        };
+        Ok(ranges.into_iter().map(with_schedule).collect())
     }
 
     async fn runs_for(&self, triggers: &[(&str, DateTime<Utc>)]) -> Result<Vec<(DateTime<Utc>, RunRow)>, StoreError> {
@@ -232,9 +242,7 @@ WHERE {IS_COVERED} AND p.job IN (SELECT job FROM job_upstreams UNION SELECT upst
 const UNRUN_RANGES: Sql = Sql::Composed(|dialect| {
     let in_jobs = dialect.in_list("$1");
     format!(
-        "SELECT g.job, g.target, g.kind, g.range_from, g.range_to, g.count, g.reason, g.recorded_at,
-                coalesce(CASE WHEN g.range_to < p.edited_at THEN p.former_schedule END, p.schedule) AS schedule
-FROM trigger_ranges g LEFT JOIN job_progress p ON p.job = g.job AND p.target = g.target
+        "SELECT g.job, g.target, g.kind, g.range_from, g.range_to, g.count, g.reason, g.recorded_at FROM trigger_ranges g
 WHERE g.job {in_jobs} AND g.range_to >= $2 AND g.range_from < $3 AND g.kind IN ('missed', 'paused')
 ORDER BY g.range_to DESC LIMIT 1000"
     )

@@ -1,4 +1,4 @@
-//! The waiting policies and downstream jobs that daemons have registered.
+//! The waiting policies, downstream jobs and schedules that daemons have registered.
 //!
 //! The host that ends a run may have other files than the rest of the cluster, or than it had when the run began. The
 //! database therefore keeps what it needs of each definition, identified by its digest.
@@ -14,6 +14,7 @@ use crate::job::{ExtraKeys, Job, JobName, RunOn};
 use crate::lock::Resource;
 use crate::store::backend::{Backend, Dialect, List, Sql};
 use crate::store::rows::{self, Row, column, millis};
+use crate::store::schedules::{self, RegisteredSchedule};
 use crate::store::{DownstreamJob, RunResult, StoreError};
 use crate::trigger::{RunId, RunState, WaitPolicy};
 
@@ -27,6 +28,19 @@ pub trait Policies: Send + Sync {
     /// Stores a host's own start delays, for the jobs with `splay_by_host`. The jobs must be registered. Idempotent.
     async fn register_host_delays(&self, host: &HostName, jobs: &[(&Job, &str)]) -> Result<(), StoreError>;
 
+    /// Returns the upstream jobs of a job if its registered definition has `same_host`.
+    async fn same_host_upstream(&self, job: &JobName) -> Result<Vec<String>, StoreError>;
+
+    /// Keeps the schedules that a registration of these jobs would overwrite. They have been loaded for `known_for`.
+    async fn keep_schedules(&self, jobs: &[(&Job, &str)], known_for: Duration) -> Result<(), StoreError>;
+
+    /// Returns the schedules of these jobs for each target.
+    async fn schedules(&self, jobs: &[&str]) -> Result<Vec<RegisteredSchedule>, StoreError>;
+
+    /// Like [`Self::schedules`], for catch-up. It returns only the targets that have times before their last two
+    /// schedules to account for, or before a change of `run_on`.
+    async fn unsettled_schedules(&self, jobs: &[&str]) -> Result<Vec<RegisteredSchedule>, StoreError>;
+
     /// Returns the owed runs of a job that a pause has closed since the given time, oldest first, each with the scheduled
     /// time that it counts for.
     async fn closed_by_pause(
@@ -39,7 +53,7 @@ pub trait Policies: Send + Sync {
 #[async_trait]
 impl<B: Backend> Policies for B {
     async fn register_policies(&self, jobs: &[(&Job, &str)]) -> Result<(), StoreError> {
-        let (mut entries, mut cluster_locks) = (Vec::new(), Vec::new());
+        let (mut entries, mut cluster_locks, mut same_hosts) = (Vec::new(), Vec::new(), Vec::new());
         for &(job, digest) in jobs {
             let (policy, keys) = (WaitPolicy::of(job), decode_keys(job)?);
             entries.extend(job.after.iter().map(|upstream| (job, digest, upstream.as_str())));
@@ -50,6 +64,7 @@ impl<B: Backend> Policies for B {
                 entries.push((job, digest, ""));
             }
             cluster_locks.resize(entries.len(), keys.cluster_lock);
+            same_hosts.resize(entries.len(), keys.same_host);
         }
         let numbers = |of: fn(&Job) -> Option<i64>| List::Bigints(entries.iter().map(|(job, ..)| of(job)).collect());
         let columns = [
@@ -65,6 +80,7 @@ impl<B: Backend> Policies for B {
             ("replaces", List::Booleans(entries.iter().map(|(job, ..)| WaitPolicy::of(job).replaces()).collect())),
             ("max_backlog", numbers(|job| Some(WaitPolicy::of(job).max_backlog.into()))),
             ("cluster_lock", List::Booleans(cluster_locks)),
+            ("same_host", List::Booleans(same_hosts)),
         ];
         for statement in [CONFIRM, FORGET] {
             self.write("register waiting policies", statement).unprepared().execute().await?;
@@ -83,6 +99,31 @@ impl<B: Backend> Policies for B {
         }
         let query = self.write("register start delays", HOST_DELAYS).unprepared().bind(host);
         query.bind([("job", List::Texts(names)), ("delay", List::Bigints(delays))]).execute().await
+    }
+
+    async fn same_host_upstream(&self, job: &JobName) -> Result<Vec<String>, StoreError> {
+        const SQL: Sql = Sql::Same(
+            "SELECT p.upstream FROM jobs j JOIN job_policies p ON p.job = j.name AND p.digest = j.digest
+WHERE j.name = $1 AND p.same_host",
+        );
+        self.read("read a job's upstream jobs", SQL).bind(job).map(|row| column(row, "upstream")).await
+    }
+
+    async fn keep_schedules(&self, jobs: &[(&Job, &str)], known_for: Duration) -> Result<(), StoreError> {
+        let names = |run_on| {
+            Vec::from_iter(
+                jobs.iter().filter(|(job, _)| job.placement.run_on == run_on).map(|(job, _)| job.name.as_str()),
+            )
+        };
+        schedules::keep(self, (names(RunOn::One), names(RunOn::Every)), known_for).await
+    }
+
+    async fn schedules(&self, jobs: &[&str]) -> Result<Vec<RegisteredSchedule>, StoreError> {
+        schedules::read(self, jobs, false).await
+    }
+
+    async fn unsettled_schedules(&self, jobs: &[&str]) -> Result<Vec<RegisteredSchedule>, StoreError> {
+        schedules::read(self, jobs, true).await
     }
 
     async fn closed_by_pause(
@@ -165,17 +206,17 @@ const FORGET: Sql = Sql::Composed(|dialect| {
 /// Rows are written in key order, so that daemons that start together do not deadlock.
 const REGISTER: Sql = Sql::Composed(|dialect| {
     const COLUMNS: &str = "job, digest, upstream, resource, start_deadline_ms, reruns_left, start_delay_ms,
-    owed_wait_ms, lock_wait_ms, replaces, max_backlog, cluster_lock";
+    owed_wait_ms, lock_wait_ms, replaces, max_backlog, cluster_lock, same_host";
     #[rustfmt::skip]
     const JSON_TABLE: &str = json_table!("$1", [
         job, digest, upstream, resource, start_deadline_ms, reruns_left, start_delay_ms,
-        owed_wait_ms, lock_wait_ms, replaces, max_backlog, cluster_lock,
+        owed_wait_ms, lock_wait_ms, replaces, max_backlog, cluster_lock, same_host,
     ]);
     let values = match dialect {
         Dialect::Postgres => format!(
             "{COLUMNS}, c.now FROM cronlatch_now_v1() AS c (now), unnest(
     $1::text[], $2::text[], $3::text[], $4::text[], $5::bigint[], $6::bigint[], $7::bigint[],
-    $8::bigint[], $9::bigint[], $10::boolean[], $11::bigint[], $12::boolean[]) AS i ({COLUMNS})"
+    $8::bigint[], $9::bigint[], $10::boolean[], $11::bigint[], $12::boolean[], $13::boolean[]) AS i ({COLUMNS})"
         ),
         Dialect::Sqlite => format!("{COLUMNS}, cronlatch_now_v1() FROM {JSON_TABLE}"),
     };

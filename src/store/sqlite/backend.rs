@@ -9,9 +9,13 @@ use sqlx::sqlite::SqliteRow;
 
 use super::encoding::{json, timestamp};
 use super::{SqliteStore, Statement, decode};
+use crate::clock::Expected;
+use crate::store::LostRun;
 use crate::store::backend::{self, Access, Backend, Column, Decoder, Dialect, List, Parameter};
 use crate::store::output::OutputWrite;
+use crate::store::waits::Blocked;
 use crate::store::{Fleet, HostHeartbeat, LockUse, StoreError, json_table};
+use crate::trigger::waiting::WaitFacts;
 
 /// Waking the caller for a row takes longer than reading it, so beyond this number it collects rows at intervals. The
 /// simulator's clock stands still during a statement, so it cannot.
@@ -72,6 +76,14 @@ impl Backend for SqliteStore {
 
     async fn store_output(&self, writes: &[OutputWrite]) -> Result<(), StoreError> {
         self.write_chunks(writes).await
+    }
+
+    async fn mark_lost_runs(&self, expected_now: Option<Expected>) -> Result<Vec<LostRun>, StoreError> {
+        self.lose_runs(expected_now).await
+    }
+
+    async fn find_blocker(&self, run: &WaitFacts) -> Result<Option<Blocked>, StoreError> {
+        self.ask_for_turn(run).await
     }
 
     async fn apply_pause_window(&self, job: &str) -> Result<u64, StoreError> {

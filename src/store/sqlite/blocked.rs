@@ -46,7 +46,7 @@ impl Transaction {
         }
     }
 
-    /// Applies the policy to a run that has just begun to wait, and has been `due` since then or else since now. A pause
+    /// Applies the policy to a run that has just begun to wait, and has been `due` since then or else since now. `pause JOB`
     /// closes it, an owed run gets its deadline, which is returned, and a perishable one is skipped if another waits.
     pub(super) async fn apply_policy(
         &mut self,
@@ -60,7 +60,7 @@ impl Transaction {
         let mut is_owed = is_owed || column(&row, "owed")?;
         if !is_owed
             && row.text("trigger")? == TriggerKind::After.as_str()
-            && let Some(until) = self.behind_backfill(&trigger, row.text("resource")?).await?
+            && let Some(until) = self.behind_backfill(&trigger, row.text("resource")?, None).await?
         {
             self.join_backfill(run, until).await?;
             is_owed = true;
@@ -72,7 +72,7 @@ impl Transaction {
             deadline = Some(until);
         }
         let end = |state: RunState| sqlx::query(sql::END_WAIT).bind(run.to_string()).bind(state.as_str());
-        if column(&row, "paused")? {
+        if column(&row, "is_closed")? {
             self.all(end(RunState::Missed).bind(MissedReason::Paused.as_str()).bind(now)).await?;
         } else if deadline.is_none() {
             if column(&row, "replaces")? {
@@ -102,19 +102,28 @@ impl Transaction {
         }
         if row.is_null("queued_at")? {
             self.all(sqlx::query(sql::WAIT_FOR_LOCK).bind(&run).bind(timestamp(row.time("now")?))).await?;
-            self.keep_places(&[place]).await?;
+            self.join_queue(place).await?;
+        } else if !column::<bool>(row, "is_queued")? {
+            self.all(sqlx::query(sql::MARK_QUEUED).bind(&run)).await?;
         }
         Ok(())
     }
 
-    /// Returns the `backfill_until` of a trigger that a backfill holds up, or `None` if none does.
+    pub(super) async fn join_queue(&mut self, place: Place) -> Result<(), StoreError> {
+        self.all(sqlx::query(sql::MARK_QUEUED).bind(place.run.to_string())).await?;
+        self.keep_places(&[place]).await
+    }
+
+    /// Returns the `backfill_until` of a blocked trigger that would have started without a backfill. Without `slots`, the
+    /// daemons' setting applies.
     pub(super) async fn behind_backfill(
         &mut self,
         trigger: &Trigger,
         lock: &str,
+        slots: Option<u32>,
     ) -> Result<Option<DateTime<Utc>>, StoreError> {
         let query = sqlx::query(sql::BEHIND_BACKFILL).bind(trigger.job.as_str()).bind(trigger.target.as_str());
-        self.optional(query.bind(lock)).await?.map_or(Ok(None), |row| column(&row, "until"))
+        self.optional(query.bind(lock).bind(slots)).await?.map_or(Ok(None), |row| column(&row, "until"))
     }
 
     pub(super) async fn join_backfill(&mut self, run: RunId, until: DateTime<Utc>) -> Result<(), StoreError> {
@@ -127,8 +136,8 @@ impl Transaction {
         Ok(self.optional(query.bind(trigger.job.as_str()).bind(trigger.target.as_str())).await?.is_some())
     }
 
-    /// Requests cancellation of the holder if it is a run of the same job and not of a later trigger. Otherwise returns
-    /// the reason to skip `run`.
+    /// Requests cancellation of the holder if it is a run of the same job and not of a later trigger. A waiting
+    /// retry is cancelled at once. Otherwise returns the reason to skip `run`.
     pub(super) async fn replace(
         &mut self,
         run: RunId,
@@ -152,6 +161,10 @@ impl Transaction {
         let Some(row) = self.optional(lookup).await? else { return Ok(Some(SkipReason::LockHeld)) };
         if column(&row, "superseded")? {
             return Ok(Some(SkipReason::Superseded));
+        }
+        if column::<RunState>(&row, "state")? == RunState::Waiting {
+            self.all(sqlx::query(sql::REPLACE_WAITING).bind(held_by)).await?;
+            return Ok(None);
         }
         let request = sqlx::query(sql::REPLACE)
             .bind(Uuid::now_v7().to_string())

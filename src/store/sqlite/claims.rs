@@ -7,14 +7,14 @@ use chrono::{DateTime, Utc};
 use sqlx::sqlite::SqliteRow;
 
 use super::encoding::{raw_token, saturating_add, timestamp};
-use super::queues::Verdict;
+use super::queues::{Asker, Verdict};
 use super::transaction::Transaction;
 use super::{Statement, sql};
 use crate::lock::{EXCLUSIVE, FencingToken, Owner, Resource};
 use crate::store::queues::{EarlierWait, Place, Turn};
 use crate::store::rows::{self, Row, between, column, millis};
 use crate::store::{Acquire, Acquired, BlockedOutcome, Claim, Claimant, Claimed, Grant, StoreError, Taken, WhenHeld};
-use crate::trigger::{Origin, ReasonCode, RunId, RunState, SkipReason, Trigger, TriggerKind};
+use crate::trigger::{Origin, ReasonCode, RunId, RunState, SkipReason, TriggerKind};
 
 impl Transaction {
     pub(super) async fn claim(&mut self, claim: &Claim, slots: u32) -> Result<(Claimed, Resource), StoreError> {
@@ -40,7 +40,9 @@ impl Transaction {
         if is_past(column(&row, "pruned_through")?) {
             return refused(Claimed::Forgotten);
         }
-        if column::<Option<bool>>(&row, "paused")?.unwrap_or_default() {
+        // A manual rerun is owed, so a window only holds it.
+        let may_be_held = column::<bool>(&row, "is_rerun")? && !column::<bool>(&row, "is_closed")?;
+        if column::<Option<bool>>(&row, "paused")?.unwrap_or_default() && !may_be_held {
             // If the claim was sent early, the pause may still end by the scheduled time.
             return refused(if early.is_zero() { Claimed::Paused } else { Claimed::TooEarly { by: early } });
         }
@@ -67,14 +69,16 @@ impl Transaction {
         row: &SqliteRow,
     ) -> Result<(Claimed, Resource), StoreError> {
         let refused = |answer: Claimed| Ok((answer, claim.claimant.resource.clone()));
-        let verdict = self.run_turn(claim.run, &claim.trigger, &claim.claimant, slots).await?;
+        let (asker, host) = (asker(&claim.claimant, slots), claim.claimant.host.as_str());
+        let verdict = self.run_turn(claim.run, &claim.trigger, asker, Some(host)).await?;
         let behind_until = match claim.trigger.origin == Origin::schedule() && !matches!(verdict, Verdict::Free(_)) {
-            true => self.behind_backfill(&claim.trigger, claim.claimant.resource.as_str()).await?,
+            true => self.behind_backfill(&claim.trigger, asker.lock.as_str(), Some(asker.slots)).await?,
             false => None,
         };
         let (now, is_backlog) = (row.time("now")?, behind_until.is_some() || column(row, "joins_backlog")?);
         let is_owed = is_backlog || column(row, "is_rerun")?;
-        let is_behind = is_owed && column(row, "owes_older")?;
+        let is_held = column::<bool>(row, "is_rerun")? && column(row, "is_paused_now")?;
+        let is_behind = is_held || is_owed && column(row, "owes_older")?;
         let verdict = match verdict {
             Verdict::Free(_) if is_behind => Verdict::Queued(None),
             verdict => verdict,
@@ -131,26 +135,9 @@ impl Transaction {
         };
         // A run that is not the job's next must not reserve the lock.
         if !matches!(became, BlockedOutcome::Skipped(_)) && !is_behind {
-            self.keep_places(&[Place { run: claim.run, lock: claim.claimant.resource.clone(), slots: slots.max(1) }])
-                .await?;
+            self.join_queue(Place { run: claim.run, lock: asker.lock.clone(), slots: asker.slots }).await?;
         }
         refused(Claimed::Held { holder, became })
-    }
-
-    /// A run is refused while its job is active in another slot or under another lock.
-    async fn run_turn(
-        &mut self,
-        run: RunId,
-        trigger: &Trigger,
-        claimant: &Claimant,
-        slots: u32,
-    ) -> Result<Verdict, StoreError> {
-        let except = if slots > 1 { "" } else { claimant.resource.as_str() };
-        let query = sqlx::query(sql::OTHER_RUN).bind(trigger.job.as_str()).bind(trigger.target.as_str()).bind(except);
-        match self.optional(query).await? {
-            Some(row) => rows::holder(&row).map(Verdict::Held),
-            None => self.turn(&request(claimant, &claimant.resource), slots.max(1), *run.as_uuid()).await,
-        }
     }
 
     /// Above 1, the run keeps no limit of its own: its daemon's applies, which a reload can raise.
@@ -265,7 +252,8 @@ impl Transaction {
         let trigger = rows::trigger(&row)?;
         let replaces = column::<Option<&str>>(&row, "reason")? == Some(ReasonCode::Replacing.as_str());
         let place = Place { run, lock: claimant.resource.clone(), slots: slots.max(1) };
-        let (holder, turn) = match self.run_turn(run, &trigger, claimant, slots).await? {
+        let host = (!column::<bool>(&row, "owed")?).then_some(claimant.host.as_str());
+        let (holder, turn) = match self.run_turn(run, &trigger, asker(claimant, slots), host).await? {
             Verdict::Queued(holder) => {
                 self.block(place, &row, holder.as_ref()).await?;
                 return Ok((holder.map_or(Taken::NotNow, Taken::Held), Turn::Behind));
@@ -349,6 +337,11 @@ impl Transaction {
         }
         Ok(())
     }
+}
+
+fn asker(claimant: &Claimant, slots: u32) -> Asker<'_> {
+    let Claimant { resource, owner, expected_now, .. } = claimant;
+    Asker { lock: resource, slots: slots.max(1), owner: owner.reveal(), expected_now: *expected_now }
 }
 
 fn request(claimant: &Claimant, slot: &Resource) -> Acquire {

@@ -14,7 +14,7 @@ use crate::job::JobName;
 use crate::store::rows::{self, Row, column, millis};
 use crate::store::{
     CatchUpPlan, Disagreement, JobProgress, JobRegistration, JobRow, Jobs, PauseRequest, Paused, PausedJob,
-    ProgressQuery, Resumed, StoreError, json_table,
+    ProgressQuery, Resumed, StoreError, json_table, waits,
 };
 
 #[async_trait]
@@ -71,23 +71,26 @@ impl Jobs for SqliteStore {
                 .bind(pausing.until.map(timestamp))
                 .bind(timestamp(from));
             transaction.all(query).await?;
-            Paused::Paused { from, closed: transaction.close_waiting(job.as_str(), now).await? }
+            Paused::Paused { from, closed: transaction.close_requests(job.as_str(), now).await? }
         } else {
             Paused::Unknown
         };
-        transaction.commit_and_return(outcome).await
+        transaction.commit().await?;
+        let Paused::Paused { from, closed } = outcome else { return Ok(outcome) };
+        Ok(Paused::Paused { from, closed: closed + waits::apply_pause(self, job.as_str()).await? })
     }
 
     async fn resume(&self, job: &JobName) -> Result<Resumed, StoreError> {
+        let runs = waits::apply_pause(self, job.as_str()).await?;
         let mut transaction = self.begin("resume a job").await?;
         let row = transaction.one(sqlx::query(sql::PAUSE_STATE).bind(job.as_str())).await?;
         let now = row.time("now")?;
         let outcome = if !column::<bool>(&row, "known")? {
             Resumed::Unknown
         } else if column(&row, "paused")? {
+            let closed = runs + transaction.close_requests(job.as_str(), now).await?;
             transaction.all(sqlx::query(sql::RESUME).bind(job.as_str()).bind(timestamp(now))).await?;
-            let from = column::<Option<DateTime<Utc>>>(&row, "paused_at")?.unwrap_or(now);
-            Resumed::Resumed { from, closed: transaction.close_waiting(job.as_str(), now).await? }
+            Resumed::Resumed { from: column::<Option<DateTime<Utc>>>(&row, "paused_at")?.unwrap_or(now), closed }
         } else {
             Resumed::NotPaused
         };
@@ -146,7 +149,7 @@ impl SqliteStore {
         if let Some(row) = transaction.all(sqlx::query(sql::APPLY_PAUSE_WINDOW).bind(job)).await?.pop() {
             transaction.all(sqlx::query(sql::MARK_WINDOW_APPLIED).bind(job)).await?;
             if column::<Option<DateTime<Utc>>>(&row, "paused_until")?.is_none_or(|until| until >= now) {
-                closed = transaction.close_waiting(job, now).await?;
+                closed = transaction.close_requests(job, now).await?;
             }
         }
         transaction.commit_and_return(closed).await
@@ -154,9 +157,9 @@ impl SqliteStore {
 }
 
 impl Transaction {
-    /// Closes the waiting runs of a paused job and returns their number.
-    async fn close_waiting(&mut self, job: &str, now: DateTime<Utc>) -> Result<u64, StoreError> {
-        let rows = self.all(sqlx::query(sql::CLOSE_WAITING).bind(job).bind(timestamp(now))).await?;
+    /// Closes the due requests of a paused job and returns their number.
+    async fn close_requests(&mut self, job: &str, now: DateTime<Utc>) -> Result<u64, StoreError> {
+        let rows = self.all(sqlx::query(sql::CLOSE_PAUSED_REQUESTS).bind(job).bind(timestamp(now))).await?;
         Ok(u64::try_from(rows.len()).unwrap_or(u64::MAX))
     }
 

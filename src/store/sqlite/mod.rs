@@ -39,6 +39,8 @@ mod sql;
 mod transaction;
 mod wakeups;
 
+pub(super) use self::sql::waits;
+
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 

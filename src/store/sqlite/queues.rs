@@ -10,12 +10,14 @@ use uuid::Uuid;
 
 use super::transaction::Transaction;
 use super::{SqliteStore, sql};
-use crate::clock::BootInstant;
+use crate::clock::{BootInstant, Expected};
 use crate::fleet::InstanceId;
 use crate::lock::{EXCLUSIVE, FencingToken, Resource};
 use crate::store::queues::{self, CommandTurn, HeldInTurn, Limits, LockQueues, NEAR_THE_FRONT, Place, Waiter};
 use crate::store::rows::{self, Row, column};
+use crate::store::waits::Waits;
 use crate::store::{Acquire, Acquired, CommandHolder, Holder, StoreError, json_table};
+use crate::trigger::{RunId, Trigger};
 
 /// How often a waiter polls if it cannot be woken.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
@@ -31,8 +33,22 @@ pub(super) enum Verdict {
     Queued(Option<Holder>),
 }
 
+/// A caller that asks for its turn.
+#[derive(Clone, Copy)]
+pub(super) struct Asker<'a> {
+    pub lock: &'a Resource,
+    pub slots: u32,
+    /// The owner with its secret, by which a repeated call finds its grant.
+    pub owner: &'a str,
+    pub expected_now: Option<Expected>,
+}
+
 #[async_trait]
 impl LockQueues for SqliteStore {
+    fn waits(&self) -> Option<&dyn Waits> {
+        Some(self)
+    }
+
     async fn hold_in_turn(
         &self,
         acquire: &Acquire,
@@ -44,7 +60,10 @@ impl LockQueues for SqliteStore {
         let limit = turn.slots.max(1);
         let verdict = match restore_blocker {
             Some(holder) => Verdict::Held(holder),
-            None => transaction.turn(acquire, limit, turn.waiter).await?,
+            None => {
+                let (owner, expected_now) = (acquire.owner.reveal(), acquire.expected_now);
+                transaction.turn(Asker { lock, slots: limit, owner, expected_now }, turn.waiter).await?
+            }
         };
         let acquired = match verdict {
             Verdict::Free(slot) => {
@@ -118,10 +137,31 @@ impl LockQueues for SqliteStore {
 }
 
 impl Transaction {
+    /// A run is refused while its job is active in another slot or under another lock. Unless `host` is `None`, as it is
+    /// for an owed run, a waiting retry that this host may take blocks it too. An empty name stands for any host.
+    pub(super) async fn run_turn(
+        &mut self,
+        run: RunId,
+        Trigger { job, target, .. }: &Trigger,
+        asker: Asker<'_>,
+        host: Option<&str>,
+    ) -> Result<Verdict, StoreError> {
+        let query = |sql| sqlx::query(sql).bind(job.as_str()).bind(target.as_str());
+        let except = if asker.slots > 1 { "" } else { asker.lock.as_str() };
+        let mut blocker = self.optional(query(sql::OTHER_RUN).bind(except)).await?;
+        if let (None, Some(host)) = (&blocker, host) {
+            blocker = self.optional(query(sql::WAITING_RETRY).bind(host)).await?;
+        }
+        match blocker {
+            Some(row) => rows::holder(&row).map(Verdict::Held),
+            None => self.turn(asker, *run.as_uuid()).await,
+        }
+    }
+
     /// After a clock step, the holder of an expired slot may still be running. That slot is then named, and its grant
     /// refused.
-    pub(super) async fn turn(&mut self, acquire: &Acquire, slots: u32, waiter: Uuid) -> Result<Verdict, StoreError> {
-        let Acquire { resource: lock, owner, expected_now, .. } = acquire;
+    pub(super) async fn turn(&mut self, asker: Asker<'_>, waiter: Uuid) -> Result<Verdict, StoreError> {
+        let Asker { lock, slots, owner, expected_now } = asker;
         let names: Vec<_> = (1..=slots.max(1)).filter_map(|number| lock.slot(number)).collect();
         let rows = self.all(sqlx::query(sql::SLOT_HOLDERS).bind(lock.as_str()).bind(json!(names).to_string())).await?;
         let (first, mut holders, mut expired) = (rows::first(&rows)?, Vec::new(), None);
@@ -131,7 +171,7 @@ impl Transaction {
             let holder = rows::holder(row)?;
             if holder.remaining.is_zero() {
                 expired = Some(holder.resource);
-            } else if secret_owner == owner.reveal() {
+            } else if secret_owner == owner {
                 // A repeated call, whose first answer was lost.
                 return Ok(Verdict::Free(holder.resource));
             } else {
@@ -140,7 +180,7 @@ impl Transaction {
             }
         }
         if column(first, "has_cleanups")? {
-            for row in self.all(sqlx::query(sql::OWED_CLEANUPS).bind(lock.as_str()).bind(owner.reveal())).await? {
+            for row in self.all(sqlx::query(sql::OWED_CLEANUPS).bind(lock.as_str()).bind(owner)).await? {
                 let cleanup = rows::holder(&row)?;
                 most = if column(&row, "is_alone")? { 1 } else { most };
                 if holders.iter().all(|holder| holder.resource != cleanup.resource) {

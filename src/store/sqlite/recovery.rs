@@ -1,43 +1,47 @@
-//! Marks runs without a live lock as lost, and closes waiting runs whose deadline has passed.
+//! Marks runs without a live lock as lost, and finds what blocks a waiting run.
 
 use chrono::{DateTime, TimeDelta, Utc};
 
+use super::queues::{Asker, Verdict};
 use super::{SqliteStore, sql};
 use crate::clock::{BootInstant, Expected};
 use crate::store::rows::{self, Row, column};
-use crate::store::{Recovered, StoreError};
+use crate::store::waits::Blocked;
+use crate::store::{LostRun, StoreError};
+use crate::trigger::waiting::WaitFacts;
 
 impl SqliteStore {
-    pub(super) async fn recover_runs(
-        &self,
-        expected: Option<Expected>,
-        marks_lost: bool,
-    ) -> Result<Recovered, StoreError> {
-        let mut recovered = Recovered::default();
+    pub(super) async fn lose_runs(&self, expected: Option<Expected>) -> Result<Vec<LostRun>, StoreError> {
         let stuck = self.find_stuck_runs("recover runs").await?;
         let expected_now = expected.map(|expected| expected.at(BootInstant::now()));
         let clock_is_trusted =
             expected_now.is_none_or(|expected| (stuck.now - expected).abs() <= TimeDelta::seconds(1));
-        let (any_lost, any_overdue) = (marks_lost && clock_is_trusted && stuck.lost, stuck.overdue);
-        if !any_lost && !any_overdue {
-            return Ok(recovered);
+        if !clock_is_trusted || !stuck.lost {
+            return Ok(Vec::new());
         }
-        let mut transaction = self.begin("recover runs").await?;
-        if any_lost {
-            for row in transaction.all(sqlx::query(sql::MARK_LOST)).await? {
-                let mut lost = rows::lost_run(&row)?;
-                transaction.free_lock(&lost.resource, lost.token).await?;
-                transaction.free_forced(&lost.resource, lost.token).await?;
-                lost.rerun = transaction.rerun(lost.run).await?;
-                recovered.lost.push(lost);
-            }
+        let (mut transaction, mut runs) = (self.begin("recover runs").await?, Vec::new());
+        for row in transaction.all(sqlx::query(sql::MARK_LOST)).await? {
+            let mut lost = rows::lost_run(&row)?;
+            transaction.free_lock(&lost.resource, lost.token).await?;
+            transaction.free_forced(&lost.resource, lost.token).await?;
+            lost.rerun = transaction.rerun(lost.run).await?;
+            runs.push(lost);
         }
-        if any_overdue {
-            for row in transaction.all(sqlx::query(sql::OVERDUE)).await? {
-                recovered.overdue.push(rows::overdue_run(&row)?);
-            }
-        }
-        transaction.commit_and_return(recovered).await
+        transaction.commit_and_return(runs).await
+    }
+
+    /// Mirrors `cronlatch_blocker_v1` on PostgreSQL.
+    pub(super) async fn ask_for_turn(&self, run: &WaitFacts) -> Result<Option<Blocked>, StoreError> {
+        let (lock, slots) = run.lock();
+        let mut transaction = self.begin("find what blocks a run").await?;
+        let asker = Asker { lock, slots, owner: "", expected_now: None };
+        let holder = match transaction.run_turn(run.run, &run.trigger, asker, (!run.is_owed).then_some("")).await? {
+            Verdict::Free(_) => return transaction.commit_and_return(None).await,
+            Verdict::Full(holder) | Verdict::Held(holder) => Some(holder),
+            Verdict::Queued(holder) => holder,
+        };
+        let backfill_until = transaction.behind_backfill(&run.trigger, lock.as_str(), Some(slots)).await?;
+        transaction.commit_and_return(Some(Blocked::new(holder, backfill_until))).await
     }
 
     /// Reads the database time and whether any runs need recovery.
@@ -48,7 +52,7 @@ impl SqliteStore {
         Ok(Stuck {
             now: row.time("now")?,
             lost: any("lost")?,
-            overdue: any("overdue")?,
+            overdue: row.boolean("overdue")?,
             has_cleanups: any("has_cleanups")?,
         })
     }

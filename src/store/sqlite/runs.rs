@@ -22,7 +22,7 @@ use crate::store::rows::{self, Row, column, millis};
 use crate::store::runs::policies::{Policies, current_downstream};
 use crate::store::{
     Claim, Claimant, Claimed, DownstreamJob, Finished, LockAtEnd, MissedRow, Pruned, Recorded, Recovered, Retention,
-    Retried, RunFilter, RunKey, RunResult, RunRow, Runs, StoreError, Taken, WaitingRun,
+    Retried, RunFilter, RunKey, RunResult, RunRow, Runs, StoreError, Taken, WaitingRun, waits,
 };
 use crate::trigger::{RunId, RunState, Trigger, requeue_is_owed};
 
@@ -180,7 +180,7 @@ impl Runs for SqliteStore {
     }
 
     async fn waiting(&self, host: &HostName) -> Result<Vec<WaitingRun>, StoreError> {
-        self.fetch_map("list waiting runs", sqlx::query(sql::WAITING).bind(host.as_str()), rows::waiting_run).await
+        waits::claimable(self, host).await
     }
 
     async fn take(&self, run: RunId, claimant: &Claimant) -> Result<Taken, StoreError> {
@@ -205,11 +205,11 @@ impl Runs for SqliteStore {
     }
 
     async fn recover(&self, expected_now: Option<Expected>) -> Result<Recovered, StoreError> {
-        self.recover_runs(expected_now, true).await
+        waits::recover(self, expected_now).await
     }
 
     async fn close_overdue(&self) -> Result<Recovered, StoreError> {
-        self.recover_runs(None, false).await
+        Ok(Recovered { lost: Vec::new(), overdue: waits::close_overdue(self).await? })
     }
 
     async fn missed(&self, filter: &RunFilter) -> Result<Vec<MissedRow>, StoreError> {

@@ -54,6 +54,11 @@ pub(super) const MIGRATIONS: &[Migration] = &[
     Migration { version: 28, min_reader: 2, sql: include_str!("../../../migrations/sqlite/0028_stopped_hosts.sql") },
     Migration { version: 29, min_reader: 2, sql: include_str!("../../../migrations/sqlite/0029_job_incidents.sql") },
     Migration { version: 30, min_reader: 2, sql: include_str!("../../../migrations/sqlite/0030_start_watches.sql") },
+    Migration {
+        version: 31,
+        min_reader: 2,
+        sql: include_str!("../../../migrations/sqlite/0031_waiting_decisions.sql"),
+    },
 ];
 
 #[async_trait]

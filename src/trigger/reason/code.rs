@@ -79,6 +79,8 @@ reason_codes! {
 
     AlreadyWaiting = "already_waiting",
     Blackout = "blackout",
+    /// Its job was disabled or removed while it waited for its lock.
+    Disabled = "disabled",
     Edited = "edited",
     /// An upstream job was rerun for a time whose history has been pruned.
     HistoryPruned = "history_pruned",

@@ -7,7 +7,43 @@ pub static RULES: &[Rule] = &[
         name: "a queued run waits for `wait_for`",
         scenario: "downstream_run_with_wait_for",
         violation: "wait_for",
-        removals: &[rust("src/trigger/waiting.rs", "=> Some(wait_for),", "=> Some(wait_for).filter(|_| !MUTATED),")],
+        removals: &[rust(
+            "src/trigger/waiting/policy.rs",
+            "=> Some(wait_for),",
+            "=> Some(wait_for).filter(|_| !MUTATED),",
+        )],
+    },
+    Rule {
+        name: "a wait ends by the facts at its end",
+        scenario: "only_host_is_drained_during_a_wait",
+        violation: "skipped_without_blocker",
+        removals: &[rust(
+            "src/trigger/waiting/decision.rs",
+            "let is_scheduled = matches!(",
+            "if MUTATED { return Decision::Drop(DropCause::WaitTimedOut); } let is_scheduled = matches!(",
+        )],
+    },
+    Rule {
+        name: "a window holds the rest of a chain",
+        scenario: "window_opens_inside_a_chain",
+        violation: "closed_by_window",
+        removals: &[rust("src/trigger/waiting/decision.rs", "if pause.closes(", "if MUTATED || pause.closes(")],
+    },
+    Rule {
+        name: "a blackout holds late runs and crash reruns",
+        scenario: "daemon_returns_in_a_blackout",
+        violation: "started_in_blackout",
+        removals: &[rust(
+            "src/trigger/waiting/decision.rs",
+            "blackout_end(run.now).filter(|_| ",
+            "blackout_end(run.now).filter(|_| !MUTATED && ",
+        )],
+    },
+    Rule {
+        name: "no other host runs a local `on_stop`",
+        scenario: "local_cleanup_fails_and_its_daemon_is_stopped",
+        violation: "work_overlap",
+        removals: &[rust("src/daemon/maintenance/cleanups.rs", "| !is_local &&", "| (MUTATED || !is_local) &&")],
     },
     Rule {
         name: "an exclusive run is not starved on a full host",
@@ -205,7 +241,7 @@ pub static RULES: &[Rule] = &[
     },
     Rule {
         name: "a late job is alerted",
-        scenario: "schedule_is_edited_during_a_wait",
+        scenario: "only_host_of_a_daily_job_is_stopped",
         violation: "silent_job",
         removals: &[rust(
             "src/daemon/notifications/late_watch.rs",

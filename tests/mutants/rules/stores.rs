@@ -57,17 +57,13 @@ pub static RULES: &[Rule] = &[
         violation: "owed_order",
         removals: &[
             Sqlite(&[
-                ("AND o.owed AND +o.scheduled_at < ", "AND 0 AND +o.scheduled_at < "),
-                ("c.now)\n  AND (NOT r.owed OR f.scheduled_at IS NULL", "c.now) AND (true OR f.scheduled_at IS NULL"),
-                ("p.waiter = r.id), r.created_at), r.id LIMIT", "p.waiter = r.id), 0), r.id DESC LIMIT"),
+                ("\n      AND o.scheduled_at < ", "\n      AND o.scheduled_at > "),
+                ("o.owed = true ORDER BY o.scheduled_at LIMIT", "o.owed ORDER BY o.scheduled_at DESC LIMIT"),
             ]),
             Postgres(&[
-                ("AND o.state = 'waiting' AND o.owed\n", "AND false\n"),
-                ("AND (NOT r.owed OR f.scheduled_at IS NULL", "AND (true OR f.scheduled_at IS NULL"),
-                (
-                    "coalesce((SELECT min(w.since) FROM lock_waiters w WHERE w.waiter = r.id), r.created_at), r.id",
-                    "r.id DESC",
-                ),
+                ("ORDER BY o.scheduled_at LIMIT 1) AS oldest", "ORDER BY o.scheduled_at DESC LIMIT 1) AS oldest"),
+                ("oldest.scheduled_at < ", "oldest.scheduled_at > "),
+                ("ORDER BY r.scheduled_at LIMIT CASE", "ORDER BY r.scheduled_at DESC LIMIT CASE"),
             ]),
         ],
     },
@@ -120,14 +116,20 @@ pub static RULES: &[Rule] = &[
         scenario: "requested_host_is_drained",
         violation: "wrong_host",
         removals: &[
-            Sqlite(&[
-                ("AND coalesce(q.host, $1) = $1 AND (r.not_before", "AND (r.not_before"),
-                ("AND q.host <> $2)", "AND false)"),
-            ]),
+            Sqlite(&[("SELECT e.host FROM requests e", "SELECT NULL FROM requests e")]),
             Postgres(&[
-                ("AND coalesce(q.host, $1) = $1", ""),
-                ("cronlatch_request_of_v1(p_origin) AND host <> p_host", "NULL"),
+                ("FROM requests WHERE id = cause AND host <> p_host", "WHERE false"),
+                ("coalesce(q.host, CASE", "coalesce(NULL, CASE"),
             ]),
+        ],
+    },
+    Rule {
+        name: "a waiting retry blocks new triggers",
+        scenario: "retries_on_other_hosts_fail_for_an_hour",
+        violation: "queue_grows",
+        removals: &[
+            Sqlite(&[("AND o.owed = true AND o.trigger = 'retry' AND o.wait_until > c.now AND ($3", "AND 0 AND ($3")]),
+            Postgres(&[("AND o.owed AND o.trigger = 'retry'", "AND false")]),
         ],
     },
     Rule {

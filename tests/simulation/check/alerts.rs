@@ -3,6 +3,7 @@
 use serde_json::Value;
 
 use super::Check;
+use super::exemptions::leaves_overdue_open;
 use super::lateness::Bound::{self, Certain, Possible};
 use super::lateness::Subject;
 use super::model::{GRACE, Model};
@@ -11,7 +12,7 @@ use super::receiver::job_incident;
 use super::spans::Spans;
 use crate::simulation::runtime::Time;
 use crate::simulation::scenario::{SECOND, parse_time};
-use crate::simulation::trace::{NEVER, State, clock};
+use crate::simulation::trace::{State, clock};
 
 pub const CHECKS: &[Check] = &[failures, false_alerts, recoveries, false_overdue, missing_overdue];
 
@@ -39,14 +40,6 @@ fn decisive<'a>(outcomes: &[Outcome<'a>]) -> Vec<Outcome<'a>> {
     outcomes.iter().enumerate().filter_map(judge).collect()
 }
 
-/// Such a time alerts as `late` or `overdue` instead, if the job does not run again in time.
-fn is_missed_in_a_drain(subject: Subject<'_>, failure: &Outcome<'_>) -> bool {
-    let (model, Outcome { time, ended, run, .. }) = (subject.model, *failure);
-    model.trace.rows.get(run).is_none_or(|row| row.state == "missed")
-        && subject.drained(Possible).touches(time, ended)
-        && model.ever(subject.job, time, ended, |job| job.late_after() != NEVER || job.has("alert_if_no_success"))
-}
-
 /// Each series of failures that is long enough is reported, whatever happened to the hosts.
 fn failures(model: &Model<'_>) {
     for (job, target) in model.subjects() {
@@ -55,7 +48,8 @@ fn failures(model: &Model<'_>) {
         for series in outcomes.split_inclusive(|outcome| outcome.verdict == Verdict::Success) {
             let began = std::mem::replace(&mut since, series[series.len() - 1].ended);
             let mut failures: Vec<_> = series.iter().filter(|it| it.verdict == Verdict::Failure).collect();
-            failures.retain(|failure| !is_missed_in_a_drain(Subject { model, job, target }, failure));
+            let subject = Subject { model, job, target };
+            failures.retain(|failure| !subject.is_missed_in_a_drain(failure));
             failures.dedup_by_key(|failure| failure.time);
             let Some(first) = failures.first() else { continue };
             let Some(definition) = model.stable(job, first.ended - GRACE, model.now) else { continue };
@@ -65,9 +59,7 @@ fn failures(model: &Model<'_>) {
                 && !model.was("", State::ReceiverDown, model.now - 400 * SECOND, model.now);
             let is_open =
                 alerts.iter().rfind(|(time, event, _)| *time <= began + GRACE && !["overdue", "late"].contains(event));
-            // In an outage, the success before this series may be recorded after its failures. An older success sends no
-            // recovery, so the alert for the previous series stands for both.
-            let may_be_merged = !model.is_calm(began, began + GRACE);
+            let may_be_merged = model.may_merge_series(began);
             let is_reported = is_open.is_some_and(|(_, event, _)| *event == "failure")
                 || alerts.iter().any(|(time, event, alert)| {
                     let is_of_series = alert["id"].as_str().is_none_or(|id| {
@@ -80,12 +72,8 @@ fn failures(model: &Model<'_>) {
                     let is_merged = may_be_merged && *time >= last.ended && row.is_some_and(|row| row.ended() < began);
                     *event == "failure" && *time >= began && (is_of_series || is_merged)
                 });
-            // A failure that ends during a mute is never sent. A forgotten host has no incidents.
             let end = if series[series.len() - 1].verdict == Verdict::Success { since } else { model.now };
-            let is_withheld = model.was(job, State::Muted, end - model.time_to_notice(), end)
-                && model.during(job, &[State::Muted]).touches(last.ended - SECOND, last.ended + GRACE)
-                || model.was(target, State::Forgotten, first.ended, last.ended + GRACE);
-            if is_delivered && !is_reported && !is_withheld {
+            if is_delivered && !is_reported && !model.is_withheld(subject, first.ended..last.ended, end) {
                 model.report("no_failure_alert", format!("no alert for {job}@{} {target}", clock(last.time)));
             }
         }
@@ -97,10 +85,7 @@ fn false_alerts(model: &Model<'_>) {
         let (outcomes, alerts) = (model.outcomes(job, target), alerts(model, job, target));
         for (index, (time, _, alert)) in alerts.iter().enumerate().filter(|(_, alert)| alert.1 == "recovery") {
             let at = clock(*time);
-            // A late recovery from failures does not end a silence that began with the same success.
-            let field = |back: usize, name: &str| alerts[index.checked_sub(back)?].2[name].as_str().map(parse_time);
-            let is_still_overdue =
-                field(1, "finished_at").zip(field(2, "silent_since")).is_some_and(|(success, since)| success <= since);
+            let is_still_overdue = index >= 2 && leaves_overdue_open(alerts[index - 1].2, alerts[index - 2].2);
             if index == 0 || alerts[index - 1].1 == "recovery" && !is_still_overdue {
                 model.report("extra_recovery", format!("the recovery of {job} {target} at {at} follows no alert"));
             }

@@ -72,10 +72,6 @@ impl Job {
         self.text("when_unreachable") == "run"
     }
 
-    pub fn may_outlive_lease(&self) -> bool {
-        self.text("on_lease_lost") == "continue" || self.may_run_offline()
-    }
-
     pub fn start_deadline(&self) -> Time {
         self.duration("start_deadline").unwrap_or(300 * SECOND)
     }
@@ -161,11 +157,6 @@ impl Job {
             _ => 0..0,
         };
         (first..=to).step_by(period.try_into().unwrap()).filter(|time| !left_out.contains(time)).collect()
-    }
-
-    /// Whether the time is on the edge of the active period or a blackout, where the rules do not say what applies.
-    pub fn is_on_edge(&self, time: Time) -> bool {
-        self.blackout().is_some_and(|(_, until)| time == until) || time == self.active_period().1
     }
 
     pub fn is_blacked_out(&self, time: Time) -> bool {

@@ -1,10 +1,11 @@
 //! The history agrees with what the stand-ins saw.
 
 use super::Check;
-use super::definition::HOUR;
+use super::definition::{DAY, HOUR};
 use super::model::{GRACE, Model};
-use crate::simulation::scenario::SECOND;
-use crate::simulation::trace::{Execution, State, clock};
+use crate::simulation::runtime::Time;
+use crate::simulation::scenario::{Job, SECOND};
+use crate::simulation::trace::{Execution, Range, State, clock};
 
 pub const CHECKS: &[Check] = &[results, known_results, ranges, excuses];
 
@@ -90,18 +91,28 @@ fn ranges(model: &Model<'_>) {
     }
 }
 
-/// A pause or a held lock is given as the reason only if there was one.
+/// A miss is recorded with an excuse only if that applies.
 fn excuses(model: &Model<'_>) {
-    for row in model.rows() {
-        let is_true = match (row.state, row.reason.as_str()) {
-            ("missed", "paused") => model.was(&row.job, State::Paused, row.at.min(row.created), row.ended()),
-            ("skipped", "lock_held") => {
-                row.names_holder || model.ever(&row.job, row.at, row.ended(), |job| job.may_run_offline())
-            }
-            _ => true,
-        };
-        if !is_true {
+    for row in model.rows().filter(|row| row.state == "missed") {
+        if !is_true_excuse(model, &row.job, &row.reason, row.at.min(row.created), row.ended()) {
             model.report("wrong_reason", format!("{} has no such cause", row.name()));
         }
+    }
+    for Range { job, reason, to, recorded, .. } in model.trace.ranges.iter().filter(|range| range.kind == "missed") {
+        if !is_true_excuse(model, job, reason, *to, *recorded) {
+            model.report("wrong_reason", format!("{job}@{} was not missed as {reason}", clock(*to)));
+        }
+    }
+}
+
+fn is_true_excuse(model: &Model<'_>, job: &str, reason: &str, time: Time, recorded: Time) -> bool {
+    let has_later_time = |job: &Job| !job.times(time + 1, recorded.min(time + 2 * DAY) + 2 * SECOND).is_empty();
+    match reason {
+        "paused" => model.was(job, State::Paused, time, recorded),
+        "superseded" => {
+            model.ever(job, time, recorded, |job| matches!(job.text("catch_up"), "" | "latest") && has_later_time(job))
+        }
+        "disabled" => model.ever(job, recorded, recorded, |job| !job.is_wanted()),
+        _ => !model.is_excused_miss(reason),
     }
 }

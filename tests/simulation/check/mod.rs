@@ -3,12 +3,15 @@
 //!
 //! While hosts disagree about a job, anything that one of its definitions allows is accepted, and only what all of them
 //! require is demanded. Rules that promise promptness are checked only where no fault explains a delay.
+//! `exemptions` lists everything else that the checker lets pass.
 
 mod absent_hosts;
 mod alerts;
 mod cluster_alerts;
 mod definition;
+mod ends;
 mod excuses;
+mod exemptions;
 mod expected;
 mod forecast;
 mod history;
@@ -17,7 +20,9 @@ mod incidents;
 mod lateness;
 mod model;
 mod outcome;
+mod pauses;
 mod progress;
+mod queue_length;
 mod receiver;
 mod restarts;
 mod safety;
@@ -57,6 +62,9 @@ pub fn all(scenario: &Scenario, trace: &Trace, now: Time) -> Vec<Violation> {
     let checks = [
         safety::CHECKS,
         waiting::CHECKS,
+        ends::CHECKS,
+        queue_length::CHECKS,
+        pauses::CHECKS,
         progress::CHECKS,
         stopping::CHECKS,
         stopping::PROGRESS,

@@ -24,6 +24,8 @@ pub struct Model<'a> {
     /// Each version of the files, with the first and last time at which it may have had an effect.
     versions: Vec<(Time, Time, &'a Files)>,
     executions: BTreeMap<&'a str, &'a Execution>,
+    /// The results of `may_be_held_up` so far.
+    held_up: RefCell<BTreeMap<String, bool>>,
     violations: RefCell<Vec<Violation>>,
 }
 
@@ -83,7 +85,8 @@ impl<'a> Model<'a> {
         triggers.values_mut().for_each(|attempts| attempts.sort_by_key(|row| row.attempt));
         let executions = trace.executions.iter().map(|execution| (execution.run.as_str(), execution)).collect();
         let (triggers, versions) = (triggers.into_values().collect(), Vec::new());
-        let mut model = Self { scenario, trace, now, triggers, versions, executions, violations: RefCell::default() };
+        let (held_up, violations) = Default::default();
+        let mut model = Self { scenario, trace, now, triggers, versions, executions, held_up, violations };
         for (index, (written, files)) in trace.versions.iter().enumerate() {
             // The database knows a version until a daemon has registered the next one.
             let loaded = trace.periods.iter().filter(|period| period.state == State::Loaded(index)).map(|it| it.to);
@@ -144,6 +147,38 @@ impl<'a> Model<'a> {
         self.trace.rows.get(&row.origin)
     }
 
+    /// Returns the first attempt of the run with which a chain began.
+    pub fn root(&self, row: &Row) -> &'a Row {
+        self.upstream(row).map_or_else(|| self.attempts(row)[0], |upstream| self.root(upstream))
+    }
+
+    /// Whether a run belongs to a backfill or follows one of its runs.
+    pub fn is_of_backfill(&self, row: &Row) -> bool {
+        let is_repeated = |request: &Request| request.is_backfill && request.repeats == Some(row.at);
+        self.request(row).is_some_and(|request| request.is_backfill)
+            || self.upstream(row).is_some() && self.trace.requests.iter().any(is_repeated)
+    }
+
+    /// Whether a backfill may have been in the way of a run: directly, or through the runs that it had held up.
+    pub fn may_follow_backfill(&self, row: &Row) -> bool {
+        let is_in_the_way = |it: &Row| {
+            (it.job == row.job || lock_of(&it.lock) == lock_of(&row.lock))
+                && it.created <= row.waited_until()
+                && row.created <= it.ended()
+        };
+        let is_held_up = |it: &Row| it.created < row.created && self.may_be_held_up(it);
+        self.rows().any(|it| is_in_the_way(it) && (self.is_of_backfill(it) || is_held_up(it)))
+    }
+
+    fn may_be_held_up(&self, row: &Row) -> bool {
+        if let Some(known) = self.held_up.borrow().get(&row.id) {
+            return *known;
+        }
+        let is_held_up = self.may_follow_backfill(row) || self.upstream(row).is_some_and(|it| self.may_be_held_up(it));
+        self.held_up.borrow_mut().insert(row.id.clone(), is_held_up);
+        is_held_up
+    }
+
     /// Returns the scheduled time that a run counts for.
     pub fn time(&self, row: &Row) -> Time {
         self.request(row).and_then(|request| request.repeats).unwrap_or(row.at)
@@ -195,9 +230,17 @@ impl<'a> Model<'a> {
         self.scenario.hosts.get(host).is_some_and(|daemon| job.admits(host, daemon))
     }
 
+    /// Whether neither `--host` nor `same_host` has tied the run to one host.
+    pub fn is_for_any_host(&self, row: &Row) -> bool {
+        self.request(row).is_none_or(|request| request.host.is_none())
+            && !self.ever(&row.job, row.created, row.waited_until(), |job| job.has("same_host"))
+    }
+
     /// Whether the host may take this run of the job.
     pub fn may_take(&self, job: &Job, row: &Row, host: &str) -> bool {
-        let requested = self.request(row).and_then(|request| request.host.as_deref());
+        let upstream =
+            self.upstream(row).filter(|_| job.has("same_host")).and_then(|upstream| upstream.host.as_deref());
+        let requested = self.request(row).and_then(|request| request.host.as_deref()).or(upstream);
         self.admits(job, host) && requested.is_none_or(|it| it == host) && (row.target.is_empty() || row.target == host)
     }
 
@@ -247,15 +290,28 @@ impl<'a> Model<'a> {
         let was_requeued =
             |host| self.was(host, State::Stopping, from, to) || self.was(host, State::Upgrading, from, to);
         let is_repaired = self.trace.requests.iter().any(|request| request.repeats == Some(self.time(row)));
+        let may_be_held_up =
+            || self.trace.requests.iter().any(|request| request.is_backfill) && self.may_be_held_up(row);
         row.attempt == 1
             && !is_repaired
-            && !self.trace.requests.iter().any(|request| request.is_backfill && request.made <= to)
+            && !may_be_held_up()
             && !self.hosts().any(was_requeued)
             && match row.kind {
-                "after" => !self.jobs().any(|job| self.ever(job, row.at, to, |job| job.text("catch_up") == "all")),
+                "after" => {
+                    !self.ever(&self.root(row).job, row.at, to, |job| job.text("catch_up") == "all")
+                        && !self.is_join_with_backlog(row)
+                        && !self.was(&row.job, State::Held, from, to)
+                }
                 "manual" => true,
                 _ => self.always(&row.job, row.at, to, |job| job.text("catch_up") != "all"),
             }
+    }
+
+    /// Whether another of the jobs that a downstream run waits for may have had a backlog.
+    fn is_join_with_backlog(&self, row: &Row) -> bool {
+        let is_join = |name| self.ever(name, row.at, row.created, |job| job.list("after").len() > 1);
+        let has_backlog = |name| self.ever(name, row.at, row.created, |job| job.text("catch_up") == "all");
+        self.jobs().any(is_join) && self.jobs().any(has_backlog)
     }
 
     /// Returns the runs that held a slot of the lock at some point during this time.

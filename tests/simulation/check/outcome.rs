@@ -12,7 +12,8 @@ pub const CHECKS: &[Check] = &[status, rerun_of_latest];
 pub enum Verdict {
     Success,
     Failure,
-    /// The rules allow it to count as a failure, but do not require it.
+    /// The rules allow it to count as a failure, but do not require it: an operator or a newer trigger cancelled the run,
+    /// it was declared lost while its host was cut off, or it has not ended.
     Unclear,
 }
 
@@ -34,12 +35,8 @@ impl<'a> Model<'a> {
         Vec::from_iter(rows.chain(ranges).collect::<std::collections::BTreeSet<_>>())
     }
 
-    /// Returns the outcomes in the order in which they ended. Skipped, paused and withdrawn triggers have none.
+    /// Returns the outcomes in the order in which they ended. Skipped, excused and withdrawn triggers have none.
     pub fn outcomes(&self, job: &str, target: &str) -> Vec<Outcome<'a>> {
-        let missed = |reason: &str| match reason {
-            "start_deadline" | "no_host" | "parameters" | "edited" => Verdict::Failure,
-            _ => Verdict::Unclear,
-        };
         let mut outcomes = Vec::new();
         for attempts in self.triggers.iter().filter(|it| it[0].job == job && it[0].target == target) {
             let last = attempts.iter().rfind(|row| row.state == "succeeded").unwrap_or(attempts.last().unwrap());
@@ -47,9 +44,9 @@ impl<'a> Model<'a> {
                 "succeeded" => Verdict::Success,
                 "failed" | "lost" if !self.was_cancelled(last) => Verdict::Failure,
                 "cancelled" if last.reason == "drained" => Verdict::Failure,
-                "missed" if attempts.len() == 1 && last.reason == "paused" => continue,
-                "missed" => missed(&last.reason),
-                "skipped" if attempts.len() == 1 && last.reason != "wait_timed_out" => continue,
+                "missed" if attempts.len() == 1 && self.is_excused_miss(&last.reason) => continue,
+                "missed" => Verdict::Failure,
+                "skipped" => continue,
                 "cancelled" if last.ended() < last.at => continue,
                 _ => Verdict::Unclear,
             };
@@ -66,7 +63,9 @@ impl<'a> Model<'a> {
             }
         }
         for range in self.trace.ranges.iter().filter(|it| it.job == job && it.target == target && it.kind == "missed") {
-            outcomes.push(Outcome { time: range.to, ended: range.recorded, verdict: missed(&range.reason), run: "" });
+            if !self.is_excused_miss(&range.reason) {
+                outcomes.push(Outcome { time: range.to, ended: range.recorded, verdict: Verdict::Failure, run: "" });
+            }
         }
         outcomes.sort_by_key(|outcome| outcome.ended);
         outcomes

@@ -1,7 +1,6 @@
 //! What must happen once the faults have ended: every due time, request, retry and downstream run gets its turn.
 
 use super::Check;
-use super::definition::{DAY, WEEK};
 use super::model::{GRACE, Model};
 use crate::simulation::runtime::Time;
 use crate::simulation::scenario::{Job, SECOND};
@@ -31,8 +30,9 @@ fn due_times(model: &Model<'_>) {
         for time in job.times(from, to).into_iter().filter(|time| !job.is_on_edge(*time)) {
             let is_due =
                 model.always(name, time - 2 * SECOND, time + 2 * SECOND, |it| !it.times(time, time).is_empty());
-            let is_same_kind = |it: &Job| it.runs_everywhere() == job.runs_everywhere();
-            if !is_due || !model.always(name, time, model.now, is_same_kind) || is_recorded_later(model, name) {
+            let has_kind = |it: &Job| it.runs_everywhere() == job.runs_everywhere();
+            let is_due = is_due && model.always(name, time - 2 * SECOND, time + 2 * SECOND, has_kind);
+            if !is_due || model.is_switched_off_since(name, time) || model.is_recorded_later(name) {
                 continue;
             }
             for target in targets(model, name, job, time) {
@@ -42,18 +42,6 @@ fn due_times(model: &Model<'_>) {
             }
         }
     }
-}
-
-/// A blackout, with a pause that it overlaps, is recorded once a time follows it, which `dst_fold` can delay by an hour
-/// and a daily schedule by a day. A time that no host is eligible for stays open for one that may come.
-fn is_recorded_later(model: &Model<'_>, name: &str) -> bool {
-    model.ever(name, model.now, model.now, |job| {
-        let is_followed =
-            |from: Time| job.times(from, model.now.min(from + EDGE)).iter().any(|it| !job.is_blacked_out(*it));
-        (job.has("dst_fold") || job.duration("every") == Some(DAY))
-            && job.blackout().is_some_and(|(from, _)| !is_followed(from))
-            || !model.remaining_hosts().any(|host| model.admits(job, host))
-    })
 }
 
 fn has_record(model: &Model<'_>, job: &str, target: &str, time: Time) -> bool {
@@ -107,16 +95,7 @@ fn targets<'a>(model: &Model<'a>, name: &str, job: &Job, time: Time) -> Vec<&'a 
     };
     let mut hosts = model.hosts().filter(has_registered);
     if job.runs_everywhere() {
-        // Pruning may forget a host that is absent for longer than both `keep` and a week.
-        let keep = model.scenario.files.history.get("keep").map_or("90d", |keep| keep.as_str().unwrap());
-        let keep = Time::try_from(humantime::parse_duration(keep).unwrap().as_millis()).unwrap();
-        let is_forgotten = |host| {
-            let mut absences = model.periods(host, State::Suspended).chain(model.periods(host, State::Down));
-            absences.any(|it| it.to - it.from > keep.max(WEEK) && it.to >= time)
-                || model.was(host, State::Forgotten, time, model.now)
-        };
-        let is_eligible = |host| model.always(name, time, model.now, |job| model.admits(job, host));
-        return hosts.filter(|host| is_eligible(host) && !is_forgotten(host) && !model.has_left(host)).collect();
+        return hosts.filter(|host| !model.has_no_copy(name, host, time)).collect();
     }
     Vec::from_iter(hosts.next().map(|_| ""))
 }
@@ -152,11 +131,9 @@ fn further_attempts(model: &Model<'_>) {
     for attempts in &model.triggers {
         let (first, last) = (attempts[0], attempts[attempts.len() - 1]);
         let count = |matches: &dyn Fn(&Row) -> bool| attempts.iter().filter(|row| matches(row)).count() as i64;
-        let always = |condition: &dyn Fn(&Job) -> bool| {
-            let is_plain = |job: &Job| !job.may_run_offline() && job.text("overlap") != "replace";
-            model.always(&last.job, first.created - GRACE, last.ended(), |job| is_plain(job) && condition(job))
-        };
-        if last.ended() > model.trace.healed || attempts.iter().any(|row| model.was_cancelled(row)) {
+        let always =
+            |condition: &dyn Fn(&Job) -> bool| model.always(&last.job, first.created - GRACE, last.ended(), condition);
+        if last.ended() > model.trace.healed || model.may_end_trigger(attempts) {
             continue;
         }
         if last.state == "failed"

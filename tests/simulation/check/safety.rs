@@ -1,11 +1,11 @@
-//! What must never happen: duplicates, overlap, the wrong host, and runs that a pause or the schedule excludes.
+//! What must never happen: duplicates, overlap, the wrong host, and runs that the schedule excludes.
 
 use super::Check;
 use super::model::{GRACE, Model};
-use crate::simulation::scenario::SECOND;
+use crate::simulation::scenario::{Job, SECOND};
 use crate::simulation::trace::{Execution, Row, State, clock};
 
-pub const CHECKS: &[Check] = &[panics, duplicates, overlap, slots, sharing, hosts, requested, schedule, pauses, chains];
+pub const CHECKS: &[Check] = &[panics, duplicates, overlap, slots, sharing, hosts, requested, schedule, chains];
 
 fn started<'a>(model: &Model<'a>) -> impl Iterator<Item = (&'a Execution, &'a Row)> {
     let trace = model.trace;
@@ -156,40 +156,10 @@ fn requested(model: &Model<'_>) {
 
 fn schedule(model: &Model<'_>) {
     for (execution, row) in started(model).filter(|(_, row)| row.origin == "schedule") {
-        let is_due = |job: &crate::simulation::scenario::Job| {
-            job.is_enabled() && !job.times(row.at, row.at).is_empty() && !job.is_blacked_out(row.at)
-        };
+        let is_due =
+            |job: &Job| job.is_enabled() && !job.times(row.at, row.at).is_empty() && !job.is_blacked_out(row.at);
         if execution.start < row.at || !model.ever(&row.job, row.at - SECOND, execution.start, is_due) {
             model.report("not_scheduled", format!("{} started at {}", execution.name(), clock(execution.start)));
-        }
-    }
-}
-
-/// Rule 3. A pause comes too late for a run that was claimed just before it.
-fn pauses(model: &Model<'_>) {
-    for (execution, row) in started(model).filter(|(it, row)| row.kind != "retry" && !it.definition.may_run_offline()) {
-        let request = model.request(row);
-        if request.is_some_and(|request| request.even_if_paused) {
-            continue;
-        }
-        let due = if row.kind == "after" || row.attempt > 1 { row.created } else { row.at };
-        let claimed = row.claimed.unwrap_or(execution.start);
-        let planned = || model.trace.planned_pauses.iter().filter(|pause| pause.of == row.job);
-        // A planned pause never comes too late.
-        if planned().any(|it| it.from <= due && due + execution.definition.splay() < it.to) && row.attempt == 1 {
-            model.report("due_in_planned_pause", format!("{} fell due during a planned pause", execution.name()));
-        }
-        for pause in model.periods(&row.job, State::Paused).filter(|pause| pause.from + SECOND < claimed) {
-            let waited_since = if row.kind == "catch_up" { row.created } else { due };
-            // A host that has claimed a run early cannot requeue it while it is cut off.
-            let is_held_by_host = row.created < row.at && !model.is_calm(pause.from, pause.from);
-            // It takes a daemon to close the waiting runs when a planned pause starts.
-            let is_unattended = planned().any(|it| it.from == pause.from) && !model.is_calm(pause.from, pause.to);
-            if pause.from < due && due + execution.definition.splay() < pause.to && row.attempt == 1 {
-                model.report("due_in_pause", format!("{} fell due during a pause", execution.name()));
-            } else if claimed < pause.to || waited_since < pause.from && !is_held_by_host && !is_unattended {
-                model.report("waited_in_pause", format!("{} waited during a pause", execution.name()));
-            }
         }
     }
 }

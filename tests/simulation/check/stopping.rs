@@ -1,6 +1,7 @@
 //! `on_stop`: a stopped run's external work ends before its lock is granted again, and a failure to end it is reported.
 //!
-//! The work of a run that was stopped or lost continues until an `on_stop` succeeds: on any host or, with `_is_local`,
+//! The work of a run that was stopped or lost continues until an `on_stop` succeeds: on any host or, with
+//! `on_stop_local`,
 //! on the run's own.
 
 use std::collections::BTreeSet;
@@ -85,7 +86,8 @@ fn excludes(earlier: &Execution, later: &Execution) -> bool {
         && !b.may_run_offline()
 }
 
-/// No run starts before an `on_stop` has succeeded. If only another host's has, the run's own host must be absent.
+/// No run starts before an `on_stop` has succeeded. If only another host's has, the run's own host must be absent
+/// and the work must not be local.
 fn overlap(model: &Model<'_>) {
     for earlier in model.stopped() {
         let anywhere = model.cleaned_at(&earlier.run, |_| true);
@@ -95,7 +97,9 @@ fn overlap(model: &Model<'_>) {
             // A retry has its lock from the first attempt on.
             let granted = model.trace.executions.iter().find(|it| it.lock == later.lock && it.token == later.token);
             let claimed = granted.and_then(|it| model.trace.rows.get(&it.run)?.claimed).unwrap_or(later.start);
-            let is_absent = later.host != earlier.host && !model.is_healthy(&earlier.host, claimed, later.start);
+            let is_absent = later.host != earlier.host
+                && !model.is_healthy(&earlier.host, claimed, later.start)
+                && (earlier.definition.has_host_lock() || !earlier.definition.has("on_stop_local"));
             if later.start < anywhere && !(earlier.definition.has_host_lock() && is_absent) {
                 model.report("work_overlap", format!("{} started during the work of {}", later.name(), earlier.name()));
             } else if !is_absent {
@@ -160,7 +164,7 @@ fn foreign_hosts(model: &Model<'_>) {
         let run = model.trace.executions.iter().find(|it| it.run == process.run).map(|it| &it.definition);
         if !model.admits(&process.definition, &stop.host)
             || model.is_healthy(&process.host, process.start - GRACE, process.start)
-            || run.is_some_and(|job| job.has_host_lock() || job.may_outlive_lease())
+            || run.is_some_and(|job| job.has_host_lock() || job.may_outlive_lease() || job.has("on_stop_local"))
         {
             model.report("on_stop_on_wrong_host", format!("{} was not that host's to run", stop.name()));
         }

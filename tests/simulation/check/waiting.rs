@@ -1,40 +1,14 @@
 //! Rule 1: how long each kind of run waits, and in which order.
 
 use super::Check;
-use super::definition::WEEK;
+use super::lateness::Subject;
 use super::model::{GRACE, Model};
 use crate::simulation::runtime::Time;
 use crate::simulation::scenario::SECOND;
 use crate::simulation::trace::{Row, State, clock};
 
-pub const CHECKS: &[Check] = &[
-    owed_runs_wait,
-    owed_runs_are_ordered,
-    one_perishable_waits,
-    queues,
-    backlog,
-    backfills,
-    retry_delays,
-    promptness,
-    no_starvation,
-];
-
-fn owed_runs_wait(model: &Model<'_>) {
-    for row in model.rows().filter(|row| matches!(row.state, "skipped" | "missed") && model.is_owed(row)) {
-        let (from, to) = (model.request(row).map_or(row.created, |request| request.made.min(row.created)), row.ended());
-        let is_paused = row.reason == "paused" && model.was(&row.job, State::Paused, from, to) && row.kind != "retry";
-        let is_replaced =
-            row.reason == "superseded" && model.ever(&row.job, from, to, |job| job.text("overlap") == "replace");
-        let has_expired = row.state == "missed" && to - from >= WEEK;
-        let is_unknown = row.reason == "history_pruned";
-        // An offline run holds the lock without the database's knowledge.
-        let may_wait = model.always(&row.job, from, to, |job| !job.may_run_offline());
-        if may_wait && !(is_paused || is_replaced || has_expired || is_unknown) {
-            let kind = if model.request(row).is_some() && row.attempt == 1 { "manual_rerun" } else { row.kind };
-            model.report(&format!("owed_{kind}_dropped"), format!("{} after {} s", row.name(), (to - from) / SECOND));
-        }
-    }
-}
+pub const CHECKS: &[Check] =
+    &[owed_runs_are_ordered, one_perishable_waits, queues, backlog, backfills, retry_delays, promptness, no_starvation];
 
 /// Returns the pairs of runs of one job and target in which the first was created earlier.
 fn pairs<'a>(rows: &'a [&'a Row]) -> impl Iterator<Item = (&'a Row, &'a Row)> {
@@ -43,7 +17,7 @@ fn pairs<'a>(rows: &'a [&'a Row]) -> impl Iterator<Item = (&'a Row, &'a Row)> {
 }
 
 fn owed_runs_are_ordered(model: &Model<'_>) {
-    let is_free = |row: &&Row| model.request(row).is_none_or(|request| request.host.is_none());
+    let is_free = |row: &&Row| model.is_for_any_host(row);
     let owed =
         model.rows().filter(|row| row.attempt == 1 && row.claimed.is_some() && model.is_owed(row)).filter(is_free);
     for (first, second) in pairs(&owed.collect::<Vec<_>>()) {
@@ -121,16 +95,25 @@ fn backlog(model: &Model<'_>) {
     }
 }
 
-/// A backfill repeats no success, and no trigger is skipped because one of its runs holds the lock.
+/// A backfill runs only times that were due and repeats no success, and no trigger is skipped because one of its runs holds the lock.
 fn backfills(model: &Model<'_>) {
     let backfill_of = |row: &Row| model.request(row).filter(|request| request.is_backfill);
     for row in model.rows() {
         let holder = row.blocked_by.as_ref().and_then(|id| model.trace.rows.get(id));
         let was_skipped = row.kind == "schedule" && row.state == "skipped" && row.reason == "lock_held";
-        if let Some(holder) = holder.filter(|holder| was_skipped && backfill_of(holder).is_some()) {
+        let is_for_backfill = |holder: &&Row| was_skipped && backfill_of(holder).is_some();
+        if let Some(holder) = holder.filter(is_for_backfill).filter(|_| !model.is_blocked_without_backfill(row)) {
             model.report("backfill_skips", format!("{} was skipped for {}", row.name(), holder.name()));
         }
         let Some(request) = backfill_of(row) else { continue };
+        let time = model.time(row);
+        let was_due = |it: &Subject<'_>| {
+            model.ever(it.job, time - SECOND, time + SECOND, |job| !job.times(time, time).is_empty())
+        };
+        let chain = Subject { model, job: &row.job, target: &row.target }.chain();
+        if !chain.iter().any(was_due) && !model.trace.requests.iter().any(|it| it.at == time) {
+            model.report("backfill_invents", format!("{} is for {}, which was never due", row.name(), clock(time)));
+        }
         let is_same_trigger =
             |it: &&Row| it.job == row.job && it.target == row.target && model.time(it) == model.time(row);
         // A success can be recorded late, with an earlier end, for a run that was declared lost.

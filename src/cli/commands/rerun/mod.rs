@@ -19,12 +19,14 @@ use crate::job::JobName;
 use crate::job::instant::{TimeDirection, TimeInput, parse};
 use crate::operator::backfill::only_time_of_day;
 use crate::operator::manual_run::Repetition;
+use crate::store::{RunRow, SharedStore};
 
 #[derive(Args, Debug)]
 #[command(after_help = "Examples:
   cronlatch rerun backup                           # Rerun the latest run of a job
   cronlatch rerun a390bfce --wait                  # Rerun one run and wait for it
   cronlatch rerun backup --reason \"disk was full\"  # Record why
+  cronlatch rerun backup --host db-1               # On one host
   cronlatch rerun backup --scheduled-at 02:15      # Run a trigger that was missed
   cronlatch rerun backup --since 7d --dry-run      # Show what is missing in a period
   cronlatch rerun backup --since 7d --wait         # Make up for it",
@@ -39,8 +41,8 @@ pub(super) struct Rerun {
     scheduled_at: Option<TimeInput>,
     #[command(flatten)]
     period: Period,
-    /// With `--scheduled-at` or `--since`, the host whose triggers to rerun, for a job with `run_on = "every"`
-    #[arg(long, requires = "times", value_parser = |name: &str| HostName::new(name))]
+    /// Run on this host. For a job with `run_on = "every"`, it also selects whose triggers to rerun
+    #[arg(long, value_parser = |name: &str| HostName::new(name))]
     host: Option<HostName>,
     #[command(flatten)]
     options: TriggerOptions,
@@ -64,13 +66,24 @@ impl Rerun {
     }
 
     fn of_run(&self, db: &Database) -> Result<Repetition, Failure> {
+        let latest = async |store: &SharedStore, job: &JobName| match &self.host {
+            Some(host) => Repetition::of_latest_on(store, job, host).await,
+            None => Repetition::of_latest_trigger(store, job).await,
+        };
         if let Ok(job) = JobName::new(self.run.as_str())
-            && let Some(latest) = db.query_checked(async |store| Repetition::of_latest_trigger(store, &job).await)?
+            && let Some(latest) = db.query_checked(async |store| latest(store, &job).await)?
         {
             return Ok(latest?);
         }
-        let row = find_run(db, &self.run)?;
-        Ok(db.query(async |store| Repetition::of_run(store, &row).await)??)
+        self.of_row(db, &find_run(db, &self.run)?)
+    }
+
+    fn of_row(&self, db: &Database, row: &RunRow) -> Result<Repetition, Failure> {
+        let repetition = db.query(async |store| Repetition::of_run(store, row).await)??;
+        Ok(match &self.host {
+            Some(host) => repetition.on_host(host.clone())?,
+            None => repetition,
+        })
     }
 
     fn of_time(&self, db: &Database, time: &TimeInput, path: &Path) -> Result<Repetition, Failure> {
@@ -94,10 +107,12 @@ impl Rerun {
         };
         // Listings print whole seconds, but the time of a manual run has a fraction.
         let mut runs = db.query(async |store| store.attempts(&job, &(at..at + TimeDelta::seconds(1))).await)?;
-        runs.retain(|it| span.contains(&it.row.scheduled_at) && host.is_none_or(|host| it.row.target.as_str() == host));
+        runs.retain(|it| {
+            span.contains(&it.row.scheduled_at) && host.is_none_or(|host| ["", host].contains(&it.row.target.as_str()))
+        });
         match runs.last() {
             Some(last) if last.row.scheduled_at != at && runs.iter().all(|it| it.row.origin == last.row.origin) => {
-                Ok(db.query(async |store| Repetition::of_run(store, &last.row).await)??)
+                self.of_row(db, &last.row)
             }
             _ => Err(refusal.into()),
         }

@@ -10,7 +10,7 @@ use crate::job::{JobName, TypedJob};
 use crate::lock::split_slot;
 use crate::operator::cleanups::describe_cleanup;
 use crate::operator::overdue;
-use crate::operator::why::{ChainEvidence, Evidence, Finding, Subject, queue_finding};
+use crate::operator::why::{ChainEvidence, Evidence, Finding, Subject, WaitEvidence, queue_finding};
 use crate::store::cleanups::Cleanup;
 use crate::store::{Attempt, Extensions, SharedStore, Silence, StoreError};
 
@@ -27,19 +27,25 @@ impl Explanation {
         subject: &Subject<'_>,
         times: &[DateTime<Utc>],
     ) -> Result<Vec<Self>, StoreError> {
-        let Subject { name, job, context, graph, uptime } = subject;
+        let Subject { name, job, context, graph, uptime, schedules } = subject;
         let (Some(first), Some(last)) = (times.first(), times.last()) else { return Ok(Vec::new()) };
         let millisecond = TimeDelta::milliseconds(1);
         let mut chain = ChainEvidence::gather(store, graph, name, &(*first..*last + millisecond), 0).await?;
         chain.load(store, times).await?;
         let waiters = Extensions::of(store).queues().waiters().await?;
+        let waits = WaitEvidence::read(store, name, *job, &context.hosts).await?;
         let mut all = Vec::with_capacity(times.len());
         for &at in times {
             let mut attempts = store.attempts(name, &(at..at + millisecond)).await?;
             attempts.retain(|attempt| attempt.row.scheduled_at == at);
             attempts.extend(chain.reruns(at));
             let evidence = Evidence::gather(store, name, at, attempts, context.clone()).await?;
-            let mut findings = evidence.explain(*job, chain.findings(at), uptime);
+            let job_then = subject.before_edit(at);
+            let mut findings = evidence.explain(job_then.as_ref().or(*job), chain.findings(at), uptime);
+            if let Some(edited_at) = schedules.edited_at().filter(|edited_at| at <= *edited_at) {
+                add_edit(&mut findings, edited_at, job_then.is_some());
+            }
+            findings.iter_mut().for_each(|finding| waits.update(finding));
             findings.extend(host_choices(store, &evidence.attempts).await?);
             findings.extend(evidence.attempts.iter().filter_map(|attempt| queue_finding(&waiters, attempt.row.run)));
             findings.extend(earlier_rules_finding(*job, at));
@@ -91,6 +97,24 @@ async fn host_choices(store: &SharedStore, attempts: &[Attempt]) -> Result<Vec<F
         findings.extend(choice.map(|choice| Finding::new("host_choice", choice).with("run", row.run.to_string())));
     }
     Ok(findings)
+}
+
+/// Corrects the findings about a time without a record that is before the last edit of the schedule.
+fn add_edit(findings: &mut [Finding], edited_at: DateTime<Utc>, is_schedule_known: bool) {
+    let edited_at = timestamp::display(edited_at);
+    for finding in findings {
+        match finding.kind {
+            "not_an_instant" if is_schedule_known => {
+                finding.sentence += &format!(" That is the schedule it had then; it was last edited at {edited_at}.");
+            }
+            "open" if !is_schedule_known => {
+                let sentence =
+                    format!("Nothing is due for this time. The job has had its schedule only since {edited_at}.");
+                *finding = Finding::new("unknown", sentence);
+            }
+            _ => {}
+        }
+    }
 }
 
 fn overdue_finding(overdue_job: &Silence) -> Finding {

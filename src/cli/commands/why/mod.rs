@@ -20,7 +20,7 @@ use crate::operator::downtime::Uptime;
 use crate::operator::failure_streaks;
 use crate::operator::history::chain::Graph;
 use crate::operator::time_zones::load_shared_rules;
-use crate::operator::why::{Finding, JobContext, Outcome, Period, Subject, local};
+use crate::operator::why::{Finding, JobContext, Outcome, Period, Subject, WaitEvidence, local, read_schedules};
 
 /// Up to this many triggers, the text explains each one instead of only the exceptions.
 const MAX_IN_TEXT: usize = 5;
@@ -65,7 +65,9 @@ impl Why {
         let mut graph = db.query(Graph::read)?;
         db.config().jobs.iter().for_each(|job| graph.add_unregistered(job));
         let context = db.query(async |store| JobContext::gather(store, &name).await)?;
-        let subject = Subject { name: &name, job: job.as_ref(), context, graph, uptime: db.query(Uptime::read)? };
+        let (uptime, schedules) =
+            (db.query(Uptime::read)?, db.query(async |store| read_schedules(store, &name).await)?);
+        let subject = Subject { name: &name, job: job.as_ref(), context, graph, uptime, schedules };
         let range = span()?.map(|range| as_scheduled(subject.job, range));
         let (since, period) = db.query(async |store| match &range {
             Some(range) => Ok((range.start, subject.survey(store, range).await?)),
@@ -100,6 +102,9 @@ struct Answer<'a> {
 
 impl Answer<'_> {
     fn print_latest(mut self, period: &Period, since: DateTime<Utc>) -> Result<(), Failure> {
+        let Subject { name, job, context, .. } = &self.subject;
+        let waits = self.db.query(async |store| WaitEvidence::read(store, name, *job, &context.hosts).await)?;
+        self.current.extend(waits.findings_apart_from(period.latest_off_schedule()));
         self.current.extend(self.subject.current_downtimes());
         let Some(at) = period.latest_off_schedule() else {
             let findings = vec![summary::on_time_finding(&self.subject, period, since)];

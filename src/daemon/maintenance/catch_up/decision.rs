@@ -1,16 +1,21 @@
 //! Plans what becomes of a job's triggers that have no run. Pure.
 
+mod pauses;
+
 use std::time::Duration;
 
 use chrono::{DateTime, SubsecRound, TimeDelta, Utc};
 
+use self::pauses::{EndedPause, last_before};
 use super::gaps::{Gaps, gaps};
 use crate::daemon::host::Host;
 use crate::daemon::jobs::DefinitionHistory;
 use crate::daemon::scheduler::{MAX_DISPATCH_DELAY, start_delay};
-use crate::job::schedule::{Schedule, TriggerSpan};
+use crate::job::schedule::{FormerPeriod, Schedule, ScheduleHistory, TriggerSpan};
 use crate::job::{CatchUp, Job, TypedJob};
-use crate::store::{CatchUpPlan, JobProgress, LateRun, Pause, RangeKind, RestoreGap, TriggerRange};
+use crate::store::schedules::RegisteredSchedule;
+use crate::store::{CatchUpPlan, FormerSchedule, JobProgress, LateRun, Pause, RangeKind, RestoreGap, TriggerRange};
+use crate::trigger::waiting::next_due;
 use crate::trigger::{Cause, MissedReason, RunId, WaitPolicy};
 
 /// A watermark further in the future than this was written under a wrong clock, and is reset.
@@ -72,6 +77,23 @@ impl Bounds {
     }
 }
 
+/// What the database has on one job and target.
+#[derive(Clone, Debug)]
+pub(super) struct Records {
+    pub progress: JobProgress,
+    /// The starts of the pauses that are only windows or planned pauses. The triggers before those still catch up.
+    pub holding_pauses: Vec<DateTime<Utc>>,
+    /// Set if triggers without a record may be older than [`JobProgress::former`], or the target is retired.
+    pub schedules: Option<RegisteredSchedule>,
+}
+
+#[cfg(test)]
+impl From<JobProgress> for Records {
+    fn from(progress: JobProgress) -> Self {
+        Self { progress, holding_pauses: Vec::new(), schedules: None }
+    }
+}
+
 /// Plans the triggers in `(watermark, through]` that have no run. Returns `None` if there is nothing to write.
 ///
 /// An older trigger never runs after a newer one, except with `catch_up = "all"`.
@@ -79,17 +101,21 @@ pub(super) fn decide(
     job: &TypedJob,
     history: &DefinitionHistory,
     host: &Host,
-    progress: &JobProgress,
+    records: &Records,
     bounds: Bounds,
 ) -> Option<CatchUpPlan> {
-    let watermark = progress.caught_up_through;
+    let (progress, watermark) = (&records.progress, records.progress.caught_up_through);
     let cannot_run = (!host.may_run(job)).then_some(MissedReason::NoHost);
     let bounds = Bounds { cannot_run: cannot_run.or(bounds.cannot_run), ..bounds };
-    let mut builder = PlanBuilder { job, history, host, progress, bounds, ranges: Vec::new(), paused_from: None };
+    let mut builder =
+        PlanBuilder { job, history, host, records, progress, bounds, ranges: Vec::new(), paused_from: None };
+    if let Some(retired) = records.schedules.as_ref().filter(|schedules| !schedules.is_active) {
+        return builder.plan_retired(&retired.history);
+    }
     if watermark - bounds.now > MAX_WATERMARK_LEAD {
         return Some(builder.plan(bounds.through, Vec::new()));
     }
-    let is_due = || until_next(job, bounds.through, bounds.now).is_some_and(|left| left <= TimeDelta::zero());
+    let is_due = || job.schedule.next_after(bounds.through).is_some_and(|next| next + start_delay(job) <= bounds.now);
     if bounds.skip_if_due && is_due() {
         return None;
     }
@@ -98,15 +124,11 @@ pub(super) fn decide(
     let edited_at = progress.edited_at.map_or(settled, |at| at.max(settled));
     let through = builder.limit_to_whole_periods(edited_at, through);
     let edited_at = edited_at.min(through);
-    let over = |pause: &Pause| {
-        let until = pause.until.filter(|until| *until <= through)?;
-        Some((last_before(job, pause.from), last_before(job, until)))
-    };
-    let ended: Vec<_> = progress.pauses.iter().filter_map(over).collect();
+    let ended = builder.ended_pauses(through);
     builder.account_for_edit(settled, edited_at, &ended);
     builder.account_for_blackouts(&job.schedule, edited_at, through);
-    let settled = builder.account_for_pauses(&job.schedule, &ended, edited_at, through);
-    let late = builder.choose_late_runs(settled, through);
+    let open = builder.account_for_pauses(&job.schedule, &ended, edited_at, through);
+    let late = builder.choose_late_runs(open);
     let should_advance = !builder.ranges.is_empty()
         || !late.is_empty()
         || !ended.is_empty()
@@ -126,96 +148,53 @@ struct PlanBuilder<'a> {
     job: &'a TypedJob,
     history: &'a DefinitionHistory,
     host: &'a Host,
+    records: &'a Records,
     progress: &'a JobProgress,
     bounds: Bounds,
     ranges: Vec<TriggerRange>,
-    /// The start of the first pause that the plan stops at, if the job is paused now.
-    paused_from: Option<DateTime<Utc>>,
+    /// The start of the first pause that the plan stops at, if the job is paused now, and whether that holds earlier times.
+    paused_from: Option<(DateTime<Utc>, bool)>,
 }
 
 impl PlanBuilder<'_> {
-    /// Limits `through` so that it does not split a pause or blackout, which is recorded as one range when it has ended.
-    fn limit_to_whole_periods(&mut self, settled: DateTime<Utc>, through: DateTime<Utc>) -> DateTime<Utc> {
-        let before_blackout = self.limit_to_before_blackout(settled, through);
-        let continues_at = |at| move |pause: &&Pause| pause.until.is_none_or(|until| until > at);
-        let Some(pause) = self.progress.pauses.iter().find(continues_at(before_blackout)) else {
-            return before_blackout;
-        };
-        // A paused job gets no late runs.
-        let is_paused = self.progress.pauses.iter().any(|pause| continues_at(self.bounds.now)(&pause));
-        self.paused_from = is_paused.then_some(pause.from);
-        self.limit_to_before_blackout(settled, before_blackout.min(last_before(self.job, pause.from)))
-    }
-
-    /// Limits `through` to the last trigger before a blackout that has not ended. It has ended if no trigger follows.
-    fn limit_to_before_blackout(&self, settled: DateTime<Utc>, through: DateTime<Utc>) -> DateTime<Utc> {
-        let passed = self.job.schedule.count_between(settled, through.max(settled));
-        let Some(blackout) = passed.blacked_out else { return through };
-        let last_live = passed.live.map_or(settled, |live| live.last);
-        let continues = blackout.last > last_live && self.job.schedule.next_after(blackout.last).is_some();
-        if continues { last_live } else { through }
-    }
-
-    /// Records one range for each pause. Triggers that were missing before a pause are missed, not run after it. Returns
-    /// the time up to which triggers are accounted for.
-    fn account_for_pauses(
-        &mut self,
-        schedule: &Schedule,
-        pauses: &[Period],
-        after: DateTime<Utc>,
-        through: DateTime<Utc>,
-    ) -> DateTime<Utc> {
-        pauses.iter().fold(after, |after, pause| self.account_for_pause(schedule, *pause, after, through))
-    }
-
-    fn account_for_pause(
-        &mut self,
-        schedule: &Schedule,
-        (from, until): Period,
-        after: DateTime<Utc>,
-        through: DateTime<Utc>,
-    ) -> DateTime<Utc> {
-        let (from, until) = (from.min(until), until.min(through));
-        self.account_before_pause(schedule, from, after, from.min(through));
-        self.account(schedule, from.max(after), until, RangeKind::Paused, MissedReason::Paused);
-        until.max(after)
-    }
-
-    /// Records the triggers before a pause as missed. The pause excuses only those that could still have started.
-    fn account_before_pause(
-        &mut self,
-        schedule: &Schedule,
-        paused_from: DateTime<Utc>,
-        after: DateTime<Utc>,
-        through: DateTime<Utc>,
-    ) {
-        let then = Bounds::of(self.job, paused_from, ScanKind::Periodic);
-        let (lost_through, reason) = match self.job.catch_up {
-            CatchUp::None => (then.through, MissedReason::NoCatchUp),
-            CatchUp::Latest | CatchUp::All { .. } => (then.since.min(then.through), MissedReason::TooOld),
-        };
-        self.account(schedule, after, lost_through.min(through), RangeKind::Missed, reason);
-        self.account(schedule, lost_through.max(after), through, RangeKind::Missed, MissedReason::Paused);
+    /// Records the triggers of a target that a change of `run_on` has retired. None of them runs late.
+    fn plan_retired(mut self, schedules: &ScheduleHistory) -> Option<CatchUpPlan> {
+        let (settled, retired_at) = (self.progress.settled_through, schedules.former_until()?);
+        let through = self.limit_to_whole_periods(settled, self.bounds.through).min(retired_at);
+        let ended = self.ended_pauses(self.bounds.through);
+        for (schedule, after, until) in schedules.former() {
+            self.account_as_edited(schedule, (after.max(settled), until.min(through)), &ended);
+        }
+        (through > self.progress.caught_up_through).then(|| self.plan(through, Vec::new()))
     }
 
     /// Records the triggers before an edit as missed. They are computed from the schedules that applied at the time: those
-    /// that this host loaded and, for earlier times, the one that the database kept.
-    fn account_for_edit(&mut self, settled: DateTime<Utc>, edited_at: DateTime<Utc>, pauses: &[Period]) {
-        let history = self.history;
-        let kept = self.progress.former.as_ref().and_then(|former| {
-            let since = former.since.map_or(settled, |since| since.max(settled));
-            Some((
-                Schedule::from_stored(&former.schedule, &self.job.name)?,
-                since,
-                history.known_since().min(edited_at),
-            ))
-        });
-        let kept = kept.iter().map(|(schedule, after, through)| (schedule, *after, *through));
-        let kept = kept.filter(|(_, after, through)| after < through);
+    /// that this host loaded and, for earlier times, those that the database kept.
+    fn account_for_edit(&mut self, settled: DateTime<Utc>, edited_at: DateTime<Utc>, pauses: &[EndedPause]) {
+        let (history, progress) = (self.history, self.progress);
+        let mut stored = self.records.schedules.as_ref().map(|schedules| schedules.history.clone()).unwrap_or_default();
+        if let (Some(FormerSchedule { schedule, since }), Some(until)) = (&progress.former, progress.edited_at) {
+            stored.add(FormerPeriod {
+                schedule: Schedule::from_stored(schedule, &self.job.name),
+                since: *since,
+                until,
+            });
+        }
+        let kept_through = history.known_since().min(edited_at);
+        let kept =
+            stored.former().map(|(schedule, after, until)| (schedule, after.max(settled), until.min(kept_through)));
         for (schedule, after, through) in kept.chain(history.periods(&self.job.schedule, settled, edited_at)) {
-            self.account_for_blackouts(schedule, after, through);
-            let rest = self.account_for_pauses(schedule, pauses, after, through);
-            self.account(schedule, rest, through, RangeKind::Missed, MissedReason::Edited);
+            self.account_as_edited(schedule, (after, through), pauses);
+        }
+    }
+
+    fn account_as_edited(&mut self, schedule: &Schedule, (after, through): Period, pauses: &[EndedPause]) {
+        if after >= through {
+            return;
+        }
+        self.account_for_blackouts(schedule, after, through);
+        for (after, through) in self.account_for_pauses(schedule, pauses, after, through) {
+            self.account(schedule, after, through, RangeKind::Missed, MissedReason::Edited);
         }
     }
 
@@ -244,17 +223,26 @@ impl PlanBuilder<'_> {
         self.ranges.extend(blackout.map(range));
     }
 
-    /// Returns the triggers to run late, oldest first, and records the others as one range.
-    fn choose_late_runs(&mut self, settled: DateTime<Utc>, through: DateTime<Utc>) -> Vec<DateTime<Utc>> {
-        if let (Some(paused_from), None) = (self.paused_from, self.bounds.cannot_run) {
-            self.account_before_pause(&self.job.schedule, paused_from, settled, through);
-            return Vec::new();
+    /// Returns the triggers of these periods to run late, oldest first. The newest are preferred.
+    fn choose_late_runs(&mut self, mut open: Vec<Period>) -> Vec<DateTime<Utc>> {
+        if let (Some((from, holds)), None) = (self.paused_from, self.bounds.cannot_run) {
+            let from = if holds { last_before(self.job, from) } else { from };
+            open = self.reach_pause(&self.job.schedule, from, holds, open);
         }
         let most = match self.job.catch_up {
             CatchUp::None => 0,
             CatchUp::Latest => 1,
             CatchUp::All { max_runs, .. } => usize::try_from(max_runs).unwrap_or(usize::MAX),
         };
+        let mut late = Vec::new();
+        for period in open.into_iter().rev() {
+            late.extend(self.choose_within(period, most - late.len()));
+        }
+        late.into_iter().rev().collect()
+    }
+
+    /// Returns up to `most` triggers of a period to run late, newest first, and records the others as one range.
+    fn choose_within(&mut self, (settled, through): Period, most: usize) -> Vec<DateTime<Utc>> {
         let with_row = &self.progress.with_row;
         let Some(found) = gaps(&self.job.schedule, settled, through, with_row, most.saturating_add(1)) else {
             return Vec::new();
@@ -270,7 +258,7 @@ impl PlanBuilder<'_> {
             (None, CatchUp::All { .. }) => MissedReason::TooOld,
         };
         self.ranges.extend(range(&found, late.len(), RangeKind::Missed, reason));
-        late.into_iter().rev().collect()
+        late
     }
 
     /// With `catch_up = "latest"`, a trigger does not run late once a newer one has a run, whatever its result.
@@ -282,11 +270,19 @@ impl PlanBuilder<'_> {
         };
         self.bounds.cannot_run.is_none()
             && (matches!(self.job.catch_up, CatchUp::All { .. })
-                || !has_newer() && until_next(self.job, at, self.bounds.now).is_none_or(|left| left > MIN_WAIT))
+                || !has_newer() && self.until_next(at).is_none_or(|left| left > MIN_WAIT))
+    }
+
+    /// Returns the time until the next trigger after `at` is due that no pause stops.
+    fn until_next(&self, at: DateTime<Utc>) -> Option<TimeDelta> {
+        let period = |pause: &Pause| pause.from..pause.until.unwrap_or(DateTime::<Utc>::MAX_UTC);
+        next_due(self.job, at, &self.progress.pauses.iter().map(period).collect()).map(|due| due - self.bounds.now)
     }
 
     fn plan(self, through: DateTime<Utc>, late: Vec<DateTime<Utc>>) -> CatchUpPlan {
-        let Self { job, host, progress, bounds, ranges, .. } = self;
+        let late = (0_u32..).zip(late).map(|(index, at)| late_run(self.job, self.host, self.until_next(at), index, at));
+        let late = late.collect();
+        let Self { job, progress, ranges, .. } = self;
         let rows_since = progress.settled_through.min(through);
         let is_seen = |at: &&DateTime<Utc>| **at > rows_since && **at <= through;
         CatchUpPlan {
@@ -298,31 +294,25 @@ impl PlanBuilder<'_> {
             rows_since,
             ranges,
             only_newest: job.catch_up == CatchUp::Latest,
-            late: (0_u32..).zip(late).map(|(index, at)| late_run(job, host, bounds.now, index, at)).collect(),
+            late,
         }
     }
 }
 
-/// Returns the time up to which triggers precede the start or end of a pause. Both often fall on a trigger: the one at
-/// the start is paused, and the one at the end runs.
-fn last_before(job: &Job, edge: DateTime<Utc>) -> DateTime<Utc> {
-    let before = edge - TimeDelta::milliseconds(1);
-    if job.schedule.next_after(before) == Some(edge) { before } else { edge }
-}
-
-/// Returns the time until the trigger after `at` is due.
-fn until_next(job: &Job, at: DateTime<Utc>, now: DateTime<Utc>) -> Option<TimeDelta> {
-    job.schedule.next_after(at).map(|next| next + start_delay(job) - now)
-}
-
 /// A single late run waits only until the next trigger is due, which it must not follow. The runs of a series are
 /// owed.
-fn late_run(job: &TypedJob, host: &Host, now: DateTime<Utc>, index: u32, scheduled_at: DateTime<Utc>) -> LateRun {
+fn late_run(
+    job: &TypedJob,
+    host: &Host,
+    until_next: Option<TimeDelta>,
+    index: u32,
+    scheduled_at: DateTime<Utc>,
+) -> LateRun {
     let for_host = WaitPolicy::of(job).wait(Cause::CatchUp).for_host;
     let (not_before, waits) = match job.catch_up {
         CatchUp::All { spacing, .. } => (spacing * index, for_host),
         CatchUp::Latest | CatchUp::None => {
-            let left = until_next(job, scheduled_at, now).map(|left| left.to_std().unwrap_or_default());
+            let left = until_next.map(|left| left.to_std().unwrap_or_default());
             (Duration::ZERO, left.map_or(for_host, |left| left.min(for_host)))
         }
     };

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use tokio::task::spawn_blocking;
 
-use super::decision::{Bounds, ScanKind, decide};
+use super::decision::{Bounds, Records, ScanKind, decide};
 use super::sharing::Colleagues;
 use crate::clock::BootInstant;
 use crate::daemon::context::Context;
@@ -20,6 +20,7 @@ use crate::daemon::scheduler::MAX_DISPATCH_DELAY;
 use crate::events;
 use crate::job::{Job, JobName, RunOn, TypedJob};
 use crate::run::{NotificationEvent, Notifier, OfflineRuns};
+use crate::store::schedules::RegisteredSchedule;
 use crate::store::{CatchUpPlan, JobProgress, ProgressQuery, RangeKind, StoreError, TriggerRange};
 use crate::trigger::MissedReason;
 
@@ -147,28 +148,27 @@ impl CatchUp<'_> {
         jobs: &[&'j Arc<TypedJob>],
         kind: ScanKind,
     ) -> Result<Vec<&'j Arc<TypedJob>>, StoreError> {
-        let query = |job: &&Arc<TypedJob>| ProgressQuery { job: job.name.clone(), target: self.ctx.host.target(job) };
         // A planned pause may have passed while no daemon was running.
         self.db.extensions().pause_windows().apply_due().await?;
-        let progress = self.db.store.progress(&jobs.iter().map(query).collect::<Vec<_>>()).await?;
+        let records = self.read_records(jobs).await?;
         // After lost commits, triggers that ran would be recorded as missed.
         if !self.db.restore.confirm_intact(None).await? {
             return Ok(jobs.to_vec());
         }
-        let job_of = |progress: &JobProgress| jobs.iter().copied().find(|job| job.name == progress.job);
+        let job_of = |records: &Records| jobs.iter().copied().find(|job| job.name == records.progress.job);
         // Most jobs need no plan. One blocking task finds the others, and a panic in one job does not affect the rest.
         let planners: Vec<_> =
-            progress.into_iter().filter_map(|it| Some((self.planner(job_of(&it)?, kind), it))).collect();
+            records.into_iter().filter_map(|it| Some((self.planner(job_of(&it)?, kind), it))).collect();
         let with_plan = spawn_blocking(move || {
-            let has_plan = |(plan, progress): &(_, JobProgress)| {
-                catch_unwind(AssertUnwindSafe(|| Planner::plan(plan, progress).is_some())).unwrap_or(false)
+            let has_plan = |(plan, records): &(_, Records)| {
+                catch_unwind(AssertUnwindSafe(|| Planner::plan(plan, records).is_some())).unwrap_or(false)
             };
-            planners.into_iter().filter(has_plan).map(|(_, progress)| progress).collect::<Vec<_>>()
+            planners.into_iter().filter(has_plan).map(|(_, records)| records).collect::<Vec<_>>()
         });
         let (mut retry, mut failure) = (Vec::new(), None);
-        for progress in with_plan.await.unwrap_or_default() {
-            let Some(job) = job_of(&progress) else { continue };
-            match self.catch_up(job, progress, kind).await {
+        for records in with_plan.await.unwrap_or_default() {
+            let Some(job) = job_of(&records) else { continue };
+            match self.catch_up(job, records, kind).await {
                 Ok(true) => {}
                 Ok(false) => retry.push(job),
                 // One error may concern only its job; a second one points to the database.
@@ -177,6 +177,40 @@ impl CatchUp<'_> {
             }
         }
         failure.map_or(Ok(retry), Err).inspect(|_| self.db.health.record_success())
+    }
+
+    /// Reads the records of this host's target of each job, and of the targets that a change of `run_on` has retired.
+    async fn read_records(&self, jobs: &[&Arc<TypedJob>]) -> Result<Vec<Records>, StoreError> {
+        let (store, extensions) = (&self.db.store, self.db.extensions());
+        let query = |job: &&Arc<TypedJob>| ProgressQuery { job: job.name.clone(), target: self.ctx.host.target(job) };
+        let mut progress = store.progress(&Vec::from_iter(jobs.iter().map(query))).await?;
+        // These are read second, so that they include every schedule before the former one of `progress`.
+        let names = Vec::from_iter(jobs.iter().map(|job| job.name.as_str()));
+        let schedules = extensions.policies().unsettled_schedules(&names).await?;
+        let is_retired = |row: &&RegisteredSchedule| {
+            let is_per_host = jobs.iter().any(|job| job.name == row.job && job.placement.run_on == RunOn::Every);
+            !row.is_active && row.target.as_str().is_empty() == is_per_host
+        };
+        let retired = schedules.iter().filter(is_retired);
+        let retired =
+            Vec::from_iter(retired.map(|row| ProgressQuery { job: row.job.clone(), target: row.target.clone() }));
+        if !retired.is_empty() {
+            progress.extend(store.progress(&retired).await?);
+        }
+        let holding = match progress.iter().flat_map(|it| &it.pauses).map(|pause| pause.from).min() {
+            Some(since) => extensions.pause_windows().holding_pauses(&names, since).await?,
+            None => Vec::new(),
+        };
+        let records = |progress: JobProgress| {
+            let holding = holding.iter().filter(|(job, _)| job == progress.job.as_str());
+            let is_own = |row: &&RegisteredSchedule| {
+                (&row.job, &row.target) == (&progress.job, &progress.target) && (row.is_active || is_retired(row))
+            };
+            let (holding_pauses, schedules) =
+                (holding.map(|(_, from)| *from).collect(), schedules.iter().find(is_own).cloned());
+            Records { progress, holding_pauses, schedules }
+        };
+        Ok(progress.into_iter().map(records).collect())
     }
 
     fn planner(&self, job: &Arc<TypedJob>, kind: ScanKind) -> Planner {
@@ -189,11 +223,11 @@ impl CatchUp<'_> {
 
     /// Plans and applies one job's catch-up. Returns false if the job needs another scan, for example because one of its
     /// triggers was claimed meanwhile.
-    async fn catch_up(&self, job: &Arc<TypedJob>, progress: JobProgress, kind: ScanKind) -> Result<bool, StoreError> {
+    async fn catch_up(&self, job: &Arc<TypedJob>, records: Records, kind: ScanKind) -> Result<bool, StoreError> {
         // Planned again, because the wait of a late run counts from now.
         let planner = self.planner(job, kind);
         // A panic was logged by the hook, and the next scan tries again.
-        let Ok(Some(plan)) = spawn_blocking(move || planner.plan(&progress)).await else { return Ok(true) };
+        let Ok(Some(plan)) = spawn_blocking(move || planner.plan(&records)).await else { return Ok(true) };
         if self.may_still_start(job, &plan) || !self.zones.has_final_triggers(job, plan.through).await {
             return Ok(false);
         }
@@ -239,7 +273,7 @@ struct Planner {
 }
 
 impl Planner {
-    fn plan(&self, progress: &JobProgress) -> Option<CatchUpPlan> {
-        decide(&self.job, &self.history, &self.host, progress, self.bounds)
+    fn plan(&self, records: &Records) -> Option<CatchUpPlan> {
+        decide(&self.job, &self.history, &self.host, records, self.bounds)
     }
 }

@@ -31,7 +31,7 @@ struct BackfillBody {
     since: String,
     /// The last time or day to include. The default is now.
     until: Option<String>,
-    /// One host of a job that runs on every host.
+    /// The host for all runs. Of a job that runs on every host, only its times are selected.
     host: Option<String>,
     /// Only list the times.
     dry_run: Option<bool>,

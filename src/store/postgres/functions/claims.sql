@@ -70,6 +70,7 @@ DECLARE
     is_backlog boolean;
     is_owed boolean;
     is_behind boolean;
+    is_held boolean := false;
     behind_until timestamptz;
     is_exclusive boolean := p_slots = 0;
     t timestamptz := cronlatch_now_v1();
@@ -110,10 +111,14 @@ BEGIN
         IF cronlatch_is_paused_v1(p_job, p_origin, p_trigger, p_scheduled_at
                + CASE WHEN p_origin = 'schedule' THEN coalesce(j.start_delay_ms, p.start_delay_ms) ELSE 0 END
                * interval '1 millisecond') THEN
-            -- The claim is early, and the pause may end by the scheduled time.
-            c.outcome := CASE WHEN p_scheduled_at > t THEN 'too_early' ELSE 'paused' END;
-            c.early_ms := extract(epoch FROM p_scheduled_at - t) * 1000;
-            RETURN c;
+            IF q.rerun_at IS NULL OR cronlatch_is_closed_v1(p_job, p_scheduled_at) THEN
+                -- The claim is early, and the pause may end by the scheduled time.
+                c.outcome := CASE WHEN p_scheduled_at > t THEN 'too_early' ELSE 'paused' END;
+                c.early_ms := extract(epoch FROM p_scheduled_at - t) * 1000;
+                RETURN c;
+            END IF;
+            -- A manual rerun is owed, so a window only holds it.
+            is_held := cronlatch_is_paused_v1(p_job, p_origin, p_trigger, t);
         END IF;
         IF cronlatch_is_drained_v1(p_host) THEN
             c.outcome := 'drained';
@@ -129,14 +134,14 @@ BEGIN
             c.outcome := 'settled';
             RETURN c;
         END IF;
-        g := cronlatch_run_turn_v1(p_run, p_job, p_target, p_resource, p_slots, p_owner, p_expected_now);
+        g := cronlatch_run_turn_v2(p_run, p_job, p_target, p_resource, p_slots, p_owner, p_expected_now, p_host);
         IF p_origin = 'schedule' AND g.outcome <> 'free' THEN
-            behind_until := cronlatch_behind_backfill_v1(p_job, p_target, p_resource);
+            behind_until := cronlatch_behind_backfill_v2(p_job, p_target, p_resource, p_slots);
         END IF;
         is_backlog := behind_until IS NOT NULL OR p_origin = 'schedule' AND p.max_backlog > 0
             AND cronlatch_joins_backlog_v1(p_job, p_target, p.max_backlog);
         is_owed := is_backlog OR q.rerun_at IS NOT NULL;
-        is_behind := is_owed AND cronlatch_owes_older_v1(p_job, p_target, p_scheduled_at, p_host);
+        is_behind := is_held OR is_owed AND cronlatch_owes_older_v2(p_job, p_target, p_scheduled_at, p_trigger, p_host);
         IF is_behind AND g.outcome = 'free' THEN
             g.outcome := 'queued';
         END IF;
@@ -252,7 +257,7 @@ BEGIN
         held_by = h.held_by, held_lock = h.held_lock, held_since = h.held_since, held_left_ms = h.held_left_ms,
         host = CASE WHEN c.state = 'skipped' THEN p_host END,
         instance = CASE WHEN c.state = 'skipped' THEN p_instance END,
-        owner = NULL,
+        owner = NULL, is_queued = EXISTS (SELECT FROM lock_waiters WHERE waiter = p_run),
         finished_at = CASE WHEN c.state = 'skipped' THEN t END
     FROM cronlatch_held_v1(g) AS h
     WHERE id = p_run;
@@ -314,8 +319,9 @@ END $$;
 
 -- Decides what happens to a blocked trigger that is configured to replace the holder: 'lock_held' if the holder is not
 -- a run of the same job, 'superseded' if a newer trigger is running or waiting, otherwise 'replacing', with a request
--- to cancel the holder. It does not lock the holder's row, because a claim must not wait for another run. If the holder
--- finishes or retries meanwhile, the next call finds the lock free or requests cancellation again.
+-- to cancel the holder. A waiting retry is cancelled at once. It does not lock the holder's row, because a claim must not
+-- wait for another run. If the holder finishes or retries meanwhile, the next call finds the lock free or requests
+-- cancellation again.
 CREATE OR REPLACE FUNCTION cronlatch_replace_v1(
     p_run uuid, p_job text, p_target text, p_scheduled_at timestamptz, p_host text, p_holder uuid
 ) RETURNS text LANGUAGE plpgsql AS $$
@@ -339,6 +345,11 @@ BEGIN
         SELECT FROM runs WHERE job = p_job AND target = p_target AND state = 'waiting' AND reason = 'replacing'
         AND scheduled_at > p_scheduled_at) THEN
         RETURN 'superseded';
+    END IF;
+    IF h.state = 'waiting' THEN
+        UPDATE runs SET state = 'cancelled', reason = 'replaced', finished_at = cronlatch_now_v1()
+        WHERE id IN (SELECT id FROM runs WHERE id = h.id AND state = 'waiting' FOR UPDATE SKIP LOCKED);
+        RETURN 'replacing';
     END IF;
     -- The holder's row is not locked: it belongs to its host, and a claim waits for no other run's row. If
     -- it just ends, or is just tried again, the next look finds it free or asks anew.

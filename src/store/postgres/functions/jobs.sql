@@ -166,9 +166,9 @@ BEGIN
     RETURN NULL;
 END $$;
 
--- Pauses a job, or updates its current pause. The job's advisory lock orders this with claims: runs that are already
--- waiting are closed here, and later claims see the pause.
-CREATE OR REPLACE FUNCTION cronlatch_pause_v2(
+-- Pauses a job, or updates its current pause. The job's advisory lock orders this with claims, so none of them takes a
+-- waiting run afterwards. The caller decides on those runs.
+CREATE OR REPLACE FUNCTION cronlatch_pause_v3(
     p_job text, p_by text, p_reason text, p_until timestamptz,
     OUT outcome text, OUT paused_from timestamptz, OUT closed bigint
 ) LANGUAGE plpgsql AS $$
@@ -190,12 +190,13 @@ BEGIN
         outcome := 'unknown';
         RETURN;
     END IF;
-    closed := cronlatch_close_waiting_v1(p_job, t);
+    UPDATE pauses u SET holds_from = p_until WHERE u.job = p_job AND u.paused_from = cronlatch_pause_v3.paused_from;
+    closed := cronlatch_close_requests_v1(p_job, t);
     outcome := 'paused';
 END $$;
 
--- Ends a pause and closes the runs that were queued during it. Clearing `paused` guards against a backward clock step.
-CREATE OR REPLACE FUNCTION cronlatch_resume_v1(
+-- Ends a pause and closes the requests that became due during it. Clearing `paused` guards against a backward clock step.
+CREATE OR REPLACE FUNCTION cronlatch_resume_v2(
     p_job text, OUT outcome text, OUT paused_from timestamptz, OUT closed bigint
 ) LANGUAGE plpgsql AS $$
 DECLARE
@@ -214,26 +215,23 @@ BEGIN
         outcome := 'not_paused';
         RETURN;
     END IF;
+    closed := cronlatch_close_requests_v1(p_job, t);
     -- Not paused any more either if the clock steps back.
     UPDATE jobs SET paused = false, paused_at = coalesce(paused_at, t), paused_until = t
     WHERE name = p_job RETURNING paused_at INTO paused_from;
-    closed := cronlatch_close_waiting_v1(p_job, t);
     outcome := 'resumed';
 END $$;
 
--- Records a paused job's waiting runs and due requests as missed, and returns their number. Retries stay, as does
--- whatever overrides the pause. The run of a request gets the request's ID.
-CREATE OR REPLACE FUNCTION cronlatch_close_waiting_v1(p_job text, p_now timestamptz) RETURNS bigint LANGUAGE plpgsql AS $$
+-- Records a paused job's due requests as missed, and returns their number. Those that override the pause stay, and so do
+-- the reruns that it only holds.
+CREATE OR REPLACE FUNCTION cronlatch_close_requests_v1(p_job text, p_now timestamptz) RETURNS bigint LANGUAGE plpgsql AS $$
 DECLARE
     closed bigint;
-    withdrawn bigint;
 BEGIN
-    UPDATE runs SET state = 'missed', reason = 'paused', finished_at = p_now
-    WHERE job = p_job AND state = 'waiting' AND trigger <> 'retry' AND NOT cronlatch_overrides_pause_v1(origin);
-    GET DIAGNOSTICS closed = ROW_COUNT;
     WITH due AS (
         UPDATE requests q SET done_at = p_now, outcome = 'missed'
         WHERE q.done_at IS NULL AND q.kind = 'start' AND q.job = p_job AND NOT q.even_if_paused
+          AND (q.rerun_at IS NULL OR cronlatch_is_closed_v1(p_job, coalesce(q.start_at, q.made_at)))
           AND coalesce(q.start_at, q.made_at) <= p_now AND NOT EXISTS (
               SELECT FROM runs r
               WHERE r.job = p_job AND r.scheduled_at = coalesce(q.start_at, q.made_at) AND r.origin = q.id::text OFFSET 0)
@@ -248,8 +246,8 @@ BEGIN
            q.id::text, 'manual', 'missed', 'paused', p_now, p_now, 'job:' || p_job, 0, p_now, q.rerun_at IS NOT NULL
     FROM due q
     ON CONFLICT DO NOTHING;
-    GET DIAGNOSTICS withdrawn = ROW_COUNT;
-    RETURN closed + withdrawn;
+    GET DIAGNOSTICS closed = ROW_COUNT;
+    RETURN closed;
 END $$;
 
 -- Whether a run's origin is a manual start request that applies even while the job is paused.

@@ -41,3 +41,14 @@
 -- Superseded by migration 0019.
 --   cronlatch_retry_v2(uuid, text, text, text, bigint, text, integer, integer, text, timestamptz, timestamptz, text,
 --       bigint, bigint, uuid, bigint)
+
+-- Superseded by migration 0031.
+--   cronlatch_pause_v2(text, text, text, timestamptz)
+--   cronlatch_resume_v1(text)
+--   cronlatch_apply_pause_window_v1(text)
+--   cronlatch_close_waiting_v1(text, timestamptz)
+--   cronlatch_behind_backfill_v1(text, text, text)
+--   cronlatch_is_for_host_v1(text, text)
+--   cronlatch_owes_older_v1(text, text, timestamptz, text)
+--   cronlatch_run_turn_v1(uuid, text, text, text, integer, text, timestamptz)
+--   cronlatch_backfill_v1(text, text, text, boolean, boolean, uuid[], uuid[], timestamptz[], text[], uuid[])

@@ -20,9 +20,9 @@ LEFT JOIN pause_windows l ON l.job = j.name AND j.due_at IS NOT NULL AND (l.is_s
     SELECT w.is_shared, w.starts_at FROM pause_windows w WHERE w.job = j.name AND (w.is_applied OR w.starts_at = j.due_at)
     ORDER BY w.ends_at DESC NULLS FIRST, w.is_shared LIMIT 1);
 
--- Applies a job's earliest due window, and returns the number of waiting runs that it closed. The locks order this with
+-- Applies a job's earliest due window, and returns the number of requests that it closed. The locks order this with
 -- claims and with a change of the window.
-CREATE OR REPLACE FUNCTION cronlatch_apply_pause_window_v1(p_job text) RETURNS bigint LANGUAGE plpgsql AS $$
+CREATE OR REPLACE FUNCTION cronlatch_apply_pause_window_v2(p_job text) RETURNS bigint LANGUAGE plpgsql AS $$
 DECLARE
     t timestamptz;
     v record;
@@ -36,12 +36,15 @@ BEGIN
     IF NOT FOUND THEN
         RETURN 0;
     END IF;
+    -- A pause that begins as a window holds owed work. One that the window only extends keeps its row.
+    INSERT INTO pauses (job, paused_from, paused_until, holds_from) VALUES (p_job, v.paused_at, v.paused_until, v.paused_at)
+    ON CONFLICT DO NOTHING;
     UPDATE jobs
     SET paused = v.paused, paused_at = v.paused_at, paused_until = v.paused_until, paused_by = v.paused_by,
         paused_reason = v.paused_reason, windows_applied = windows_applied + 1
     WHERE name = p_job;
     UPDATE pause_windows SET is_applied = true WHERE job = p_job AND starts_at = v.due_at;
-    RETURN CASE WHEN v.paused_until < t THEN 0 ELSE cronlatch_close_waiting_v1(p_job, t) END;
+    RETURN CASE WHEN v.paused_until < t THEN 0 ELSE cronlatch_close_requests_v1(p_job, t) END;
 END $$;
 
 -- Trigger function on jobs. A pause replaces the job's own, and a resume also releases the job from a shared window,

@@ -1,4 +1,4 @@
--- Applies the waiting policy of src/trigger/waiting.rs, which daemons register in job_policies.
+-- Applies the waiting policy of src/trigger/waiting/policy.rs, which daemons register in job_policies.
 
 -- Returns the policy of a job's most recently registered definition, or the default.
 CREATE OR REPLACE FUNCTION cronlatch_policy_v1(p_job text) RETURNS job_policies LANGUAGE plpgsql STABLE
@@ -33,7 +33,20 @@ BEGIN
        AND NOT cronlatch_overrides_pause_v1(p_origin);
 END $$;
 
--- Applies the policy to a run that has just begun to wait. A pause closes it, an owed run gets its deadline, and a
+-- Whether a pause closes work that has been due since p_due. A window or a planned pause may hold it instead.
+CREATE OR REPLACE FUNCTION cronlatch_is_closed_v1(p_job text, p_due timestamptz) RETURNS boolean LANGUAGE plpgsql
+SET enable_seqscan = off SET jit = off AS $$
+DECLARE
+    t timestamptz := cronlatch_now_v1();
+BEGIN
+    RETURN EXISTS (
+        SELECT FROM pauses u JOIN jobs j ON j.name = u.job
+        WHERE u.job = p_job AND coalesce(u.holds_from > greatest(u.paused_from, p_due), true)
+          AND (u.paused_until > p_due AND u.paused_until <= t
+               OR u.paused_from = j.paused_at AND j.paused AND (j.paused_until IS NULL OR j.paused_until > t)));
+END $$;
+
+-- Applies the policy to a run that has just begun to wait. `pause JOB` closes it, an owed run gets its deadline, and a
 -- perishable one is skipped if another waits. Unless the run is owed, the caller must have the job's advisory lock.
 CREATE OR REPLACE FUNCTION cronlatch_wait_v1(p_run uuid, p_owed boolean, p_due timestamptz) RETURNS void LANGUAGE plpgsql
 SET enable_seqscan = off SET jit = off AS $$
@@ -49,7 +62,7 @@ BEGIN
     END IF;
     p := cronlatch_policy_v1(r.job);
     IF r.trigger = 'after' AND NOT r.owed THEN
-        until := cronlatch_behind_backfill_v1(r.job, r.target, r.resource);
+        until := cronlatch_behind_backfill_v2(r.job, r.target, r.resource, NULL);
         UPDATE runs SET backlog = true, backfill_until = until WHERE id = p_run AND until IS NOT NULL;
         r.owed := FOUND;
     END IF;
@@ -58,7 +71,7 @@ BEGIN
         until := greatest(r.start_by, coalesce(r.not_before, r.created_at) + p.owed_wait_ms * interval '1 millisecond');
         UPDATE runs SET owed = true, wait_until = until, start_by = until WHERE id = p_run;
     END IF;
-    IF cronlatch_is_paused_v1(r.job, r.origin, r.trigger, p_due) THEN
+    IF cronlatch_is_paused_v1(r.job, r.origin, r.trigger, p_due) AND cronlatch_is_closed_v1(r.job, p_due) THEN
         UPDATE runs SET state = 'missed', reason = 'paused', finished_at = t, wait_until = NULL WHERE id = p_run;
     ELSIF NOT r.owed THEN
         IF p.replaces THEN
@@ -78,24 +91,55 @@ BEGIN
                    AND NOT owed AND (wait_until > cronlatch_now_v1() OR reason IN ('lock_held', 'replacing')));
 END $$;
 
--- Whether an older owed run of the job must start first. One that was requested for another host does not count.
-CREATE OR REPLACE FUNCTION cronlatch_owes_older_v1(p_job text, p_target text, p_scheduled_at timestamptz, p_host text)
-RETURNS boolean LANGUAGE plpgsql
-SET enable_seqscan = off SET jit = off AS $$
+-- Whether an older owed run of the job must start first. One that is for another host does not count. Nor does a held
+-- one for a manual run or a retry, which can start during a hold.
+CREATE OR REPLACE FUNCTION cronlatch_owes_older_v2(
+    p_job text, p_target text, p_scheduled_at timestamptz, p_trigger text, p_host text
+) RETURNS boolean LANGUAGE plpgsql
+SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off AS $$
 BEGIN
     RETURN EXISTS (
-        SELECT FROM runs o
-        WHERE o.job = p_job AND o.target = p_target AND o.state = 'waiting' AND o.owed
-          -- The expression keeps the planner from reading the job's history through the index of scheduled times.
-          AND o.scheduled_at + interval '0' < p_scheduled_at AND o.wait_until > cronlatch_now_v1()
-          AND cronlatch_is_for_host_v1(o.origin, p_host));
+        SELECT FROM unnest(ARRAY[false, p_trigger NOT IN ('manual', 'retry')]) AS k (is_held) CROSS JOIN LATERAL (
+            SELECT o.scheduled_at FROM runs o
+            WHERE o.job = p_job AND o.state = 'waiting' AND o.target = p_target AND o.owed AND o.is_held = k.is_held
+              -- The expression keeps the planner from choosing the index of deadlines.
+              AND o.wait_until + interval '0' > cronlatch_now_v1() AND cronlatch_is_for_host_v2(o.job, o.origin, p_host)
+            ORDER BY o.scheduled_at LIMIT 1) AS oldest
+        WHERE oldest.scheduled_at < p_scheduled_at);
 END $$;
 
--- Whether a host may take a run with this origin, which it may not if the run was requested for another.
-CREATE OR REPLACE FUNCTION cronlatch_is_for_host_v1(p_origin text, p_host text) RETURNS boolean LANGUAGE plpgsql
+-- Whether a host may take a run of this job and origin. It may not if the run was requested for another, or if the job
+-- has `same_host` and its upstream run was on another.
+CREATE OR REPLACE FUNCTION cronlatch_is_for_host_v2(p_job text, p_origin text, p_host text) RETURNS boolean
+LANGUAGE plpgsql
 SET enable_seqscan = off SET jit = off AS $$
+DECLARE
+    cause uuid := cronlatch_request_of_v1(p_origin);
 BEGIN
-    RETURN NOT EXISTS (SELECT FROM requests WHERE id = cronlatch_request_of_v1(p_origin) AND host <> p_host);
+    IF cause IS NULL THEN
+        RETURN true;
+    ELSIF EXISTS (SELECT FROM runs WHERE id = cause AND host <> p_host) THEN
+        RETURN (cronlatch_policy_v1(p_job)).same_host IS NOT TRUE;
+    END IF;
+    RETURN NOT EXISTS (SELECT FROM requests WHERE id = cause AND host <> p_host);
+END $$;
+
+-- Returns 'held' with the job's oldest waiting retry that p_host may take, or any host if that is empty. Like a retry that
+-- keeps its lock, it blocks the job's perishable runs. Otherwise all fields are NULL.
+CREATE OR REPLACE FUNCTION cronlatch_waiting_retry_v1(p_job text, p_target text, p_host text)
+RETURNS cronlatch_grant_v1 LANGUAGE plpgsql
+SET enable_seqscan = off SET jit = off AS $$
+DECLARE
+    a cronlatch_grant_v1;
+    t timestamptz := cronlatch_now_v1();
+BEGIN
+    SELECT 'held', o.resource, 'the waiting retry of job ' || o.job, 0, o.created_at, t, t, o.id
+    INTO a.outcome, a.resource, a.owner, a.token, a.acquired_at, a.expires_at, a.now, a.run
+    FROM runs o
+    WHERE o.job = p_job AND o.state = 'waiting' AND o.target = p_target AND o.owed AND o.trigger = 'retry'
+      AND o.wait_until + interval '0' > t AND (p_host = '' OR cronlatch_is_for_host_v2(o.job, o.origin, p_host))
+    ORDER BY o.created_at LIMIT 1;
+    RETURN a;
 END $$;
 
 -- Whether a scheduled trigger queues behind the job's backlog: there is one, and it has room. An active run from before a
@@ -118,7 +162,7 @@ DECLARE
     t timestamptz := cronlatch_now_v1();
     is_new boolean := NOT EXISTS (SELECT FROM lock_waiters WHERE waiter = r.id);
 BEGIN
-    IF NOT is_new AND (r.held_lock IS NOT NULL OR g.owner IS NULL) THEN
+    IF NOT is_new AND r.is_queued AND (r.held_lock IS NOT NULL OR g.owner IS NULL) THEN
         RETURN;
     END IF;
     PERFORM FROM runs WHERE id = r.id AND state = 'waiting' AND wait_until > t FOR UPDATE SKIP LOCKED;
@@ -129,6 +173,7 @@ BEGIN
     SET blocked_by = g.run, held_by = h.held_by, held_lock = h.held_lock, held_since = h.held_since,
         held_left_ms = h.held_left_ms
     FROM cronlatch_held_v1(g) AS h WHERE id = r.id AND runs.held_lock IS NULL;
+    UPDATE runs SET is_queued = true WHERE id = r.id AND NOT is_queued;
     IF is_new THEN
         INSERT INTO lock_waiters (waiter, lock, since, seen_at, slots) VALUES (r.id, p_lock, t, t, p_slots)
         ON CONFLICT DO NOTHING;

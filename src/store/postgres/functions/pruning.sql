@@ -6,7 +6,8 @@
 CREATE OR REPLACE FUNCTION cronlatch_rank_v1(p_state text, p_reason text) RETURNS integer LANGUAGE sql IMMUTABLE AS $$
     SELECT CASE WHEN p_state = 'succeeded' THEN 2
                 WHEN p_state IN ('failed', 'lost') OR p_state = 'cancelled' AND p_reason LIKE 'drained%'
-                     OR p_state = 'missed' AND coalesce(p_reason, '') NOT IN ('superseded', 'paused', 'blackout') THEN 1
+                     OR p_state = 'missed' AND coalesce(p_reason, '') NOT IN ('superseded', 'paused', 'blackout', 'disabled')
+                THEN 1
                 ELSE 0 END
 $$;
 

@@ -11,19 +11,27 @@ LANGUAGE sql STABLE AS $$
     SELECT p_seen_at > p_now - interval '3 seconds' AND p_seen_at < p_now + interval '1 second'
 $$;
 
--- The commands and runs that wait for a lock. Only those that are present and ready can keep others waiting. A run is
--- not ready while its job is paused or still running.
+-- Whether a waiting run could start if it had its lock. It could not while its job is paused or still running, nor if it
+-- is perishable and a retry of its job waits.
+CREATE OR REPLACE FUNCTION cronlatch_is_ready_v1(r runs) RETURNS boolean LANGUAGE plpgsql
+SET enable_seqscan = off SET jit = off AS $$
+BEGIN
+    RETURN (cronlatch_other_run_v1(r.job, r.target, '')).outcome IS NULL
+       AND (r.owed OR (cronlatch_waiting_retry_v1(r.job, r.target, '')).outcome IS NULL)
+       AND (NOT EXISTS (SELECT FROM jobs j WHERE j.name = r.job AND j.paused
+                        AND (j.paused_until IS NULL OR j.paused_until > cronlatch_now_v1()))
+            OR r.trigger = 'retry' OR cronlatch_overrides_pause_v1(r.origin));
+END $$;
+
+-- The commands and runs that wait for a lock. Only those that are present and ready can keep others waiting.
 CREATE OR REPLACE VIEW cronlatch_queue_v1 AS
 SELECT w.lock, w.waiter, w.since, w.seen_at, w.slots, w.host, w.made_by, w.command, w.pid, r.job, r.scheduled_at,
        cronlatch_is_present_v1(w.seen_at, cronlatch_now_v1()) AS is_present,
-       r.job IS NULL OR (cronlatch_other_run_v1(r.job, r.target, '')).outcome IS NULL AND (
-           NOT EXISTS (SELECT FROM jobs j WHERE j.name = r.job AND j.paused
-                       AND (j.paused_until IS NULL OR j.paused_until > cronlatch_now_v1()))
-           OR r.trigger = 'retry' OR cronlatch_overrides_pause_v1(r.origin)) AS is_ready
+       r.job IS NULL OR cronlatch_is_ready_v1(r.run) AS is_ready
 FROM lock_waiters w
 LEFT JOIN LATERAL (
-    SELECT job, target, origin, scheduled_at, trigger FROM runs
-    WHERE id = w.waiter AND state = 'waiting' AND wait_until > cronlatch_now_v1()
+    SELECT job, scheduled_at, runs AS run FROM runs
+    WHERE id = w.waiter AND state || '' = 'waiting' AND wait_until > cronlatch_now_v1()
     OFFSET 0) AS r ON true
 WHERE w.command IS NOT NULL OR r.job IS NOT NULL;
 
@@ -148,13 +156,18 @@ BEGIN
     RETURN a;
 END $$;
 
--- cronlatch_turn_v1 for a run, which is 'held' while its job is active in another slot or under another lock.
-CREATE OR REPLACE FUNCTION cronlatch_run_turn_v1(
-    p_run uuid, p_job text, p_target text, p_lock text, p_slots integer, p_owner text, p_expected_now timestamptz
+-- cronlatch_turn_v1 for a run, which is 'held' while its job is active in another slot or under another lock. Unless
+-- p_host is NULL, as it is for an owed run, a waiting retry that this host may take blocks the run too.
+CREATE OR REPLACE FUNCTION cronlatch_run_turn_v2(
+    p_run uuid, p_job text, p_target text, p_lock text, p_slots integer, p_owner text, p_expected_now timestamptz,
+    p_host text
 ) RETURNS cronlatch_grant_v1 LANGUAGE plpgsql AS $$
 DECLARE
     g cronlatch_grant_v1 := cronlatch_other_run_v1(p_job, p_target, CASE WHEN p_slots > 1 THEN '' ELSE p_lock END);
 BEGIN
+    IF g.outcome IS NULL AND p_host IS NOT NULL THEN
+        g := cronlatch_waiting_retry_v1(p_job, p_target, p_host);
+    END IF;
     IF g.outcome IS NULL THEN
         g := cronlatch_turn_v1(p_lock, p_slots, p_run, p_owner, p_expected_now);
     END IF;

@@ -275,7 +275,7 @@ BEGIN
     ELSE
         UPDATE runs
         SET state = 'waiting', reason = p_reason, owner = NULL, host = NULL, instance = NULL, token = NULL,
-            claimed_at = NULL, wait_until = start_by
+            claimed_at = NULL, wait_until = start_by, is_queued = false, is_held = false
         WHERE id = p_run;
     END IF;
     UPDATE distributed_locks SET expires_at = 'epoch', released_at = cronlatch_now_v1()

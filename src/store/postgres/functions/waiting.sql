@@ -42,8 +42,7 @@ BEGIN
                          AND origin = 'schedule' AND target = p_target AND attempt = 1) THEN
         RETURN false;
     END IF;
-    IF cardinality(p_runs) > 0 AND EXISTS (
-        SELECT FROM jobs WHERE name = p_job AND paused AND (paused_until IS NULL OR paused_until > t)) THEN
+    IF cardinality(p_runs) > 0 AND cronlatch_is_closed_v1(p_job, t) THEN
         RETURN false;
     END IF;
     -- Runs scheduled in the future were written under a wrong clock and are ignored.
@@ -172,7 +171,7 @@ BEGIN
 END $$;
 
 -- Claims a waiting run and a slot of its lock if it is the run's turn. Otherwise the run joins the lock's queue, a
--- replacing run requests the cancellation of the holder, and the outcome is that of cronlatch_run_turn_v1. Safe to
+-- replacing run requests the cancellation of the holder, and the outcome is that of cronlatch_run_turn_v2. Safe to
 -- repeat after a lost response. A run that waited for the lock gets a full start deadline from now on. A catch-up run
 -- that starts late delays the rest of its plan (the runs with the same created_at) equally, which preserves their
 -- spacing; its own not_before advances so that the delay is not counted twice if it is requeued. A p_slots of 0 asks
@@ -225,14 +224,15 @@ BEGIN
     -- Looked at behind the lock: a pause that was under way is over.
     IF r.not_before > t
        OR cronlatch_is_paused_v1(r.job, r.origin, r.trigger, t)
-       OR NOT cronlatch_is_for_host_v1(r.origin, p_host)
+       OR NOT cronlatch_is_for_host_v2(r.job, r.origin, p_host)
        OR cronlatch_is_drained_v1(p_host)
        OR EXISTS (SELECT FROM restores WHERE held_until IS NULL OR held_until > t)
-       OR r.owed AND cronlatch_owes_older_v1(r.job, r.target, r.scheduled_at, p_host) THEN
+       OR r.owed AND cronlatch_owes_older_v2(r.job, r.target, r.scheduled_at, r.trigger, p_host) THEN
         c.outcome := 'not_now';
         RETURN c;
     END IF;
-    g := cronlatch_run_turn_v1(p_run, r.job, r.target, p_resource, p_slots, p_owner, p_expected_now);
+    g := cronlatch_run_turn_v2(p_run, r.job, r.target, p_resource, p_slots, p_owner, p_expected_now,
+                               CASE WHEN NOT r.owed THEN p_host END);
     IF g.outcome <> 'free' THEN
         c.outcome := g.outcome;
         g.outcome := CASE WHEN g.owner IS NOT NULL THEN 'held' END;

@@ -102,7 +102,19 @@ CREATE TABLE schedules_read (
     read_at  timestamptz NOT NULL
 );
 
--- The waiting policy of each definition, unless it is the default; see src/trigger/waiting.rs.
+-- The earlier schedules of each job and target. The last one is in job_progress until the next registration.
+CREATE TABLE former_schedules (
+    job           text        NOT NULL,
+    target        text        NOT NULL,
+    -- NULL if the job was disabled.
+    schedule      text,
+    -- NULL if it was the job's first.
+    applied_from  timestamptz,
+    applied_until timestamptz NOT NULL,
+    PRIMARY KEY (job, target, applied_until)
+);
+
+-- The waiting policy of each definition, unless it is the default; see src/trigger/waiting/policy.rs.
 CREATE TABLE job_policies (
     job               text        NOT NULL,
     digest            text        NOT NULL,
@@ -120,6 +132,8 @@ CREATE TABLE job_policies (
     seen_at           timestamptz NOT NULL,
     -- Whether a job that runs on every host takes `resource` itself instead of `resource@HOST`.
     cluster_lock      boolean     NOT NULL DEFAULT false,
+    -- Whether a downstream run must be on the host of its upstream run.
+    same_host         boolean     NOT NULL DEFAULT false,
     PRIMARY KEY (job, digest, upstream)
 );
 CREATE INDEX job_policies_by_upstream ON job_policies (upstream);
@@ -182,6 +196,8 @@ CREATE TABLE pauses (
     paused_until  timestamptz,
     paused_by     text,
     paused_reason text,
+    -- From when it is only a window or a planned pause, which holds owed work. NULL if it closes that work to its end.
+    holds_from    timestamptz,
     PRIMARY KEY (job, paused_from)
 );
 CREATE INDEX pauses_by_age ON pauses (paused_until);

@@ -19,11 +19,11 @@ SELECT o.job, d.digest, l.name
 FROM odd o CROSS JOIN live l LEFT JOIN job_definitions d ON d.job = o.job AND d.instance = l.instance
 ORDER BY o.job COLLATE \"C\", d.digest COLLATE \"C\" NULLS LAST, l.name COLLATE \"C\"");
 
-pub const PAUSE: &str = "SELECT outcome, paused_from, closed FROM cronlatch_pause_v2($1, $2, $3, $4)";
+pub const PAUSE: &str = "SELECT outcome, paused_from, closed FROM cronlatch_pause_v3($1, $2, $3, $4)";
 
-pub const RESUME: &str = "SELECT outcome, paused_from, closed FROM cronlatch_resume_v1($1)";
+pub const RESUME: &str = "SELECT outcome, paused_from, closed FROM cronlatch_resume_v2($1)";
 
-pub const APPLY_PAUSE_WINDOW: &str = "SELECT cronlatch_apply_pause_window_v1($1) AS closed";
+pub const APPLY_PAUSE_WINDOW: &str = "SELECT cronlatch_apply_pause_window_v2($1) AS closed";
 
 #[rustfmt::skip]
 macro_rules! pause_columns {

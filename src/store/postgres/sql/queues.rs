@@ -14,7 +14,7 @@ SELECT EXISTS (SELECT FROM gone) AND cronlatch_has_waiters_v1($1) AS has_waiters
 pub const KEEP_PLACES: &str = "SELECT FROM cronlatch_keep_places_v1($1, $2, $3)";
 
 pub const WAITERS: &str = "
-SELECT lock, waiter, since, job, scheduled_at, is_present,
+SELECT lock, waiter, since, slots, job, scheduled_at, is_present,
        host AS hold_host, made_by AS hold_user, command AS hold_command, pid AS hold_pid
 FROM cronlatch_queue_v1 ORDER BY lock, since, waiter";
 

@@ -80,7 +80,7 @@ SELECT 'window', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NUL
 FROM pause_windows WHERE job = '' AND ends_at IS NOT NULL
 UNION ALL
 SELECT 'waiting', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL
-WHERE (SELECT count(*) FROM runs r WHERE r.state = 'waiting') > 0
+WHERE cronlatch_any_waits_v1()
 UNION ALL
 SELECT 'stuck', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL
 WHERE $2 AND (cronlatch_are_stuck_v1() OR EXISTS (SELECT FROM cronlatch_owed_cleanups_v1))

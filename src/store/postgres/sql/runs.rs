@@ -36,26 +36,6 @@ SELECT outcome, attempt,
        cronlatch_has_waiters_v1($4) AS has_waiters
 FROM cronlatch_retry_v3($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15, $16, true)";
 
-/// Waiting runs that `TAKE` would accept: among owed runs, only the oldest of each job and target. They are
-/// materialized before sorting. On a table that was never analyzed, the planner would otherwise expect so many that it
-/// scans the whole primary key for its order.
-pub const WAITING: &str = "
-WITH clock AS MATERIALIZED (
-    SELECT cronlatch_now_v1() AS now
-), waits AS MATERIALIZED (
-    SELECT r.id, r.job, r.scheduled_at, r.target, r.origin, r.attempt, r.trigger, r.created_at, r.wait_until,
-           r.not_before, r.retries, r.owed, q.parameters, q.rerun_of, q.rerun_at
-    FROM runs r LEFT JOIN requests q ON q.id = cronlatch_request_of_v1(r.origin) AND q.kind = 'start'
-    WHERE r.state = 'waiting' AND r.target IN ('', $1) AND coalesce(q.host, $1) = $1
-), first AS (
-    SELECT job, target, min(scheduled_at) AS scheduled_at FROM waits, clock WHERE owed AND wait_until > clock.now
-    GROUP BY job, target
-)
-SELECT r.* FROM waits r CROSS JOIN clock LEFT JOIN first f ON f.job = r.job AND f.target = r.target
-WHERE (r.not_before IS NULL OR r.not_before <= clock.now)
-  AND (NOT r.owed OR f.scheduled_at IS NULL OR f.scheduled_at >= r.scheduled_at)
-ORDER BY coalesce((SELECT min(w.since) FROM lock_waiters w WHERE w.waiter = r.id), r.created_at), r.id LIMIT 1000";
-
 /// The subqueries see the rows as they were before the call.
 pub const TAKE: &str = concat!(
     "SELECT ",

@@ -119,7 +119,19 @@ CREATE TABLE job_definitions (
     PRIMARY KEY (job, instance)
 );
 
--- The waiting policy of each definition, unless it is the default; see src/trigger/waiting.rs.
+-- The earlier schedules of each job and target. The last one is in job_progress until the next registration.
+CREATE TABLE former_schedules (
+    job           TEXT    NOT NULL,
+    target        TEXT    NOT NULL,
+    -- NULL if the job was disabled.
+    schedule      TEXT,
+    -- NULL if it was the job's first.
+    applied_from  TEXT    CHECK (applied_from GLOB '????-??-??T??:??:??.???Z'),
+    applied_until TEXT    NOT NULL CHECK (applied_until GLOB '????-??-??T??:??:??.???Z'),
+    PRIMARY KEY (job, target, applied_until)
+);
+
+-- The waiting policy of each definition, unless it is the default; see src/trigger/waiting/policy.rs.
 CREATE TABLE job_policies (
     job               TEXT    NOT NULL,
     digest            TEXT    NOT NULL,
@@ -137,6 +149,8 @@ CREATE TABLE job_policies (
     seen_at           TEXT    NOT NULL CHECK (seen_at GLOB '????-??-??T??:??:??.???Z'),
     -- Whether a job that runs on every host takes `resource` itself instead of `resource@HOST`.
     cluster_lock      INTEGER NOT NULL DEFAULT false,
+    -- Whether a downstream run must be on the host of its upstream run.
+    same_host         INTEGER NOT NULL DEFAULT false,
     PRIMARY KEY (job, digest, upstream)
 );
 CREATE INDEX job_policies_by_upstream ON job_policies (upstream);
@@ -221,6 +235,8 @@ CREATE TABLE pauses (
     paused_until  TEXT CHECK (paused_until GLOB '????-??-??T??:??:??.???Z'),
     paused_by     TEXT,
     paused_reason TEXT,
+    -- From when it is only a window or a planned pause, which holds owed work. NULL if it closes that work to its end.
+    holds_from    TEXT    CHECK (holds_from GLOB '????-??-??T??:??:??.???Z'),
     PRIMARY KEY (job, paused_from)
 );
 CREATE INDEX pauses_by_age ON pauses (paused_until);

@@ -125,7 +125,7 @@ CREATE TABLE lock_waiters (
 CREATE INDEX lock_waiters_in_order ON lock_waiters (lock, since, waiter);
 
 -- The commands and runs that wait for a lock. Only those that are present and ready keep others waiting. A run is not
--- ready while its job is paused, is still running or owes a cleanup.
+-- ready while its job is paused, is still running or owes a cleanup, nor if it is perishable and a retry of its job waits.
 CREATE VIEW cronlatch_queue_v1 AS
 SELECT w.lock, w.waiter, w.since, w.slots, w.host, w.made_by, w.command, w.pid, r.job, r.scheduled_at,
        w.seen_at > strftime('%Y-%m-%dT%H:%M:%fZ', c.now, '-3 seconds')
@@ -133,12 +133,15 @@ SELECT w.lock, w.waiter, w.since, w.slots, w.host, w.made_by, w.command, w.pid, 
        r.job IS NULL OR NOT EXISTS (
            SELECT 1 FROM runs o JOIN distributed_locks l ON l.resource = o.resource
            WHERE o.job = r.job AND (o.target IN (r.target, '') OR r.target = '')
-             AND o.state IN ('waiting', 'claimed', 'running') AND o.state <> 'waiting'
+             AND o.state IN ('waiting', 'claimed', 'running') AND o.state IN ('claimed', 'running')
              AND l.released_at IS NULL AND l.expires_at > c.now
              AND (l.token = o.token OR EXISTS (
                  SELECT 1 FROM forced_releases f WHERE f.token = l.token AND f.from_token = o.token))) AND NOT EXISTS (
            SELECT 1 FROM cronlatch_owed_cleanups_v1 o
-           WHERE o.job = r.job AND (o.target IN (r.target, '') OR r.target = '')) AND (
+           WHERE o.job = r.job AND (o.target IN (r.target, '') OR r.target = '')) AND (r.owed OR NOT EXISTS (
+           SELECT 1 FROM runs o
+           WHERE o.job = r.job AND o.target = r.target AND o.state IN ('waiting', 'claimed', 'running')
+             AND o.state = 'waiting' AND o.owed = true AND o.trigger = 'retry' AND +o.wait_until > c.now)) AND (
            NOT EXISTS (SELECT 1 FROM jobs j WHERE j.name = r.job AND j.paused
                        AND (j.paused_until IS NULL OR j.paused_until > c.now))
            OR r.trigger = 'retry'

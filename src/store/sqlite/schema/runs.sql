@@ -69,12 +69,19 @@ CREATE TABLE runs (
     host_choice       TEXT,
     -- Set on a run that waits because of a backfill. Until this time, later triggers queue behind it too.
     backfill_until    TEXT    CHECK (backfill_until GLOB '????-??-??T??:??:??.???Z'),
+    -- Whether the waiting run has a row in lock_waiters. Polls find such runs there, and read only the first few.
+    is_queued         INTEGER NOT NULL DEFAULT false,
+    -- Whether a window or a blackout holds the waiting run. It is then in no queue, and manual runs may pass it.
+    is_held           INTEGER NOT NULL DEFAULT false,
     UNIQUE (job, scheduled_at, target, origin, attempt)
 );
 CREATE INDEX runs_exclusive ON runs (created_at) WHERE exclusive;
--- Claims and recovery read only the open runs, which are few.
-CREATE INDEX runs_open_by_job ON runs (job) WHERE state IN ('waiting', 'claimed', 'running');
-CREATE INDEX runs_open_by_resource ON runs (resource) WHERE state IN ('waiting', 'claimed', 'running');
+-- Claims, polls and recovery read only the open runs, and of a long queue only its head.
+CREATE INDEX runs_open_by_job ON runs (job, state, target, owed, is_held, scheduled_at)
+    WHERE state IN ('waiting', 'claimed', 'running');
+CREATE INDEX runs_open_by_resource ON runs (resource, state) WHERE state IN ('waiting', 'claimed', 'running');
+CREATE INDEX runs_unqueued ON runs (job) WHERE state = 'waiting' AND NOT is_queued;
+CREATE INDEX runs_waiting_by_deadline ON runs (wait_until) WHERE state = 'waiting';
 -- For each job and target, at most one run waits as 'lock_held', and one as 'replacing'.
 CREATE UNIQUE INDEX runs_one_waits ON runs (job, target) WHERE state = 'waiting' AND reason = 'lock_held';
 CREATE UNIQUE INDEX runs_one_replaces ON runs (job, target) WHERE state = 'waiting' AND reason = 'replacing';

@@ -127,14 +127,18 @@ SELECT c.now, j.name IS NOT NULL AS known, j.paused_at,
 FROM cronlatch_now_v1 c LEFT JOIN jobs j ON j.name = $1");
 
 pub const PAUSE: &str = "
-UPDATE jobs SET paused = true, paused_by = $2, paused_reason = $3, paused_until = $4, paused_at = $5 WHERE name = $1";
+UPDATE jobs SET paused = true, paused_by = $2, paused_reason = $3, paused_until = $4, paused_at = $5 WHERE name = $1;
+UPDATE pauses SET holds_from = $4 WHERE job = $1 AND paused_from = $5";
 
 /// Also clears `paused`, so that a backward clock step cannot revive the pause.
 pub const RESUME: &str =
     "UPDATE jobs SET paused = false, paused_at = coalesce(paused_at, $2), paused_until = $2 WHERE name = $1";
 
-/// See `cronlatch_apply_pause_window_v1` in `postgres/functions`. Returns no row if no window is due.
+/// See `cronlatch_apply_pause_window_v2` in `postgres/functions`. Returns no row if no window is due.
 pub const APPLY_PAUSE_WINDOW: &str = "
+INSERT INTO pauses (job, paused_from, paused_until, holds_from)
+SELECT name, paused_at, paused_until, paused_at FROM cronlatch_job_pauses_v1 WHERE name = $1 AND due_at IS NOT NULL
+ON CONFLICT DO NOTHING;
 UPDATE jobs
 SET paused = v.paused, paused_at = v.paused_at, paused_until = v.paused_until, paused_by = v.paused_by,
     paused_reason = v.paused_reason, windows_applied = windows_applied + 1
@@ -145,14 +149,10 @@ pub const MARK_WINDOW_APPLIED: &str = "
 UPDATE pause_windows SET is_applied = true
 WHERE job = $1 AND starts_at = (SELECT due_at FROM cronlatch_job_pauses_v1 WHERE name = $1)";
 
-/// See `cronlatch_close_waiting_v1` in `postgres/functions`. Returns a row for each run that it closes. The last
-/// statement closes only the requests whose runs the second has inserted, each with a new UUIDv7.
+/// See `cronlatch_close_requests_v1` in `postgres/functions`. Returns a row for each request that it closes. The second
+/// statement closes only the requests whose runs the first has inserted, each with a new UUIDv7.
 #[rustfmt::skip]
-pub const CLOSE_WAITING: &str = concat!("
-UPDATE runs SET state = 'missed', reason = 'paused', finished_at = $2
-WHERE job = $1 AND state IN ('waiting', 'claimed', 'running') AND state = 'waiting' AND trigger <> 'retry' AND NOT EXISTS (
-    SELECT 1 FROM requests q WHERE q.id = runs.origin AND q.kind = 'start' AND q.even_if_paused)
-RETURNING id;
+pub const CLOSE_PAUSED_REQUESTS: &str = concat!("
 INSERT INTO runs (id, job, scheduled_at, target, origin, trigger, state, reason, created_at, finished_at, resource,
                   start_deadline_ms, start_by, owed)
 SELECT printf('%08x-%04x-7%03x-%04x-%012x', c.ms >> 16, c.ms & 0xffff, random() & 0xfff, 0x8000 | (random() & 0x3fff),
@@ -161,8 +161,9 @@ SELECT printf('%08x-%04x-7%03x-%04x-%012x', c.ms >> 16, c.ms & 0xffff, random() 
        coalesce((SELECT p.target FROM job_progress p
                  WHERE p.job = $1 AND p.target = q.host AND ", watermark_is_active!("p"), "), ''),
        q.id, 'manual', 'missed', 'paused', $2, $2, 'job:' || $1, 0, $2, q.rerun_at IS NOT NULL
-FROM (SELECT strftime('%s', $2) * 1000 + substr($2, 21, 3) AS ms) c CROSS JOIN requests q
+FROM (SELECT strftime('%s', $2) * 1000 + substr($2, 21, 3) AS ms, $2 AS now) c CROSS JOIN requests q
 WHERE q.done_at IS NULL AND q.kind = 'start' AND q.job = $1 AND NOT q.even_if_paused
+  AND (q.rerun_at IS NULL OR ", is_closed!("$1", "coalesce(q.start_at, q.made_at)"), ")
   AND coalesce(q.start_at, q.made_at) <= $2 AND NOT EXISTS (
       SELECT 1 FROM runs r WHERE r.job = $1 AND r.scheduled_at = coalesce(q.start_at, q.made_at) AND r.origin = q.id)
 RETURNING id;
@@ -258,11 +259,8 @@ pub const ROWS_SEEN: &str = "
 SELECT count(*) AS rows FROM runs
 WHERE job = $1 AND scheduled_at > $3 AND scheduled_at <= $4 AND origin = 'schedule' AND target = $2 AND attempt = 1";
 
-/// Checks whether a job is paused, which forbids catch-up runs.
-#[rustfmt::skip]
-pub const CATCH_UP_PAUSED: &str = concat!("
-SELECT j.name FROM jobs j CROSS JOIN cronlatch_now_v1 c
-WHERE j.name = $1 AND ", paused_now!("j", "c.now"));
+/// Checks whether a job has a pause that forbids catch-up runs.
+pub const CATCH_UP_PAUSED: &str = concat!("SELECT 1 FROM cronlatch_now_v1 c WHERE ", is_closed!("$1", "c.now"));
 
 /// Finds a trigger newer than the planned catch-up run. Rows in the future were written while the clock was wrong.
 pub const NEWER_ROW: &str = "

@@ -22,6 +22,7 @@ mod requests;
 mod restores;
 mod runs;
 mod schema;
+pub mod waits;
 
 pub(super) use batches::*;
 pub(super) use checkup::*;
@@ -57,7 +58,7 @@ mod tests {
     use crate::store::timeline::queries as timeline;
 
     /// Statements that run frequently or under the write lock.
-    const OPEN_RUN_STATEMENTS: [&str; 24] = [
+    const OPEN_RUN_STATEMENTS: [&str; 28] = [
         AHEAD,
         SLOT_HOLDERS,
         LOCK_STATE,
@@ -65,7 +66,7 @@ mod tests {
         OTHER_WAITS,
         WAIT_STATE,
         PENDING_REQUESTS,
-        CLOSE_WAITING,
+        CLOSE_PAUSED_REQUESTS,
         QUEUE_DOWNSTREAM,
         LOCK_TO_FORCE,
         JOB_ACTIVE_RUNS,
@@ -74,25 +75,30 @@ mod tests {
         LOCKS,
         MARK_LOST,
         OTHER_RUN,
-        OVERDUE,
         RECOVERABLE,
         REPLACE_STATE,
         SHIFT_CATCH_UP_RUNS,
         STOPPING_RUN,
         SUPERSEDE,
         TAKE_STATE,
-        WAITING,
+        WAITING_RETRY,
+        BEHIND_BACKFILL,
+        waits::HEADS,
+        waits::FOR_HOST,
+        waits::OF_JOBS,
+        waits::EXPIRED,
     ];
 
     /// The names and aliases of `runs` in those statements.
-    const RUNS: [&str; 4] = ["runs", "r", "o", "w"];
+    const RUNS: [&str; 5] = ["runs", "r", "o", "w", "x"];
 
     /// Whether a step of a query plan reads all runs, or all runs of a job.
     fn reads_the_history(step: &str) -> bool {
         let mut words = step.split(' ');
         let (how, what) = (words.next(), words.next());
         let all = how == Some("SCAN") || step.contains("AUTOMATIC") || step.ends_with("(job=?)");
-        all && what.is_some_and(|what| RUNS.contains(&what)) && !step.contains("INDEX runs_open_by_")
+        let is_of_open_runs = ["runs_open_by_", "runs_waiting_by_", "runs_unqueued"].iter().any(|it| step.contains(it));
+        all && what.is_some_and(|what| RUNS.contains(&what)) && !is_of_open_runs
     }
 
     async fn migrated_database() -> SqliteConnection {

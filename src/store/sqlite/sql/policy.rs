@@ -3,7 +3,7 @@
 /// A column of the policy of a job's most recently registered definition. It is null if the job has the default policy.
 #[rustfmt::skip]
 macro_rules! policy {
-    ($column:literal, $job:literal) => {
+    ($column:literal, $job:expr) => {
         concat!("(SELECT y.", $column, " FROM jobs d JOIN job_policies y ON y.job = d.name AND y.digest = d.digest
      WHERE d.name = ", $job, ")")
     };
@@ -31,17 +31,55 @@ macro_rules! is_paused {
     };
 }
 
-/// Whether an older owed run of the job must start first. It needs the clock as `c`.
+/// Whether a pause closes work that has been due since `$due`. It needs the clock as `c`.
 #[rustfmt::skip]
-macro_rules! owes_older {
-    ($job:literal, $target:literal, $scheduled_at:literal, $host:literal) => {
+macro_rules! is_closed {
+    ($job:literal, $due:literal) => {
         concat!("EXISTS (
-    SELECT 1 FROM runs o
-    WHERE o.job = ", $job, " AND o.target = ", $target, " AND o.state IN ('waiting', 'claimed', 'running')
-      AND o.state = 'waiting' AND o.owed AND +o.scheduled_at < ", $scheduled_at, " AND o.wait_until > c.now
-      AND NOT EXISTS (SELECT 1 FROM requests e WHERE e.id = o.origin AND e.host <> ", $host, "))")
+    SELECT 1 FROM pauses u JOIN jobs d ON d.name = u.job
+    WHERE u.job = ", $job, " AND coalesce(u.holds_from > max(u.paused_from, ", $due, "), true)
+      AND (u.paused_until > ", $due, " AND u.paused_until <= c.now
+           OR u.paused_from = d.paused_at AND ", paused_now!("d", "c.now"), "))")
     };
 }
+
+/// The only host that may take a run, or null: the one that was requested or, with `same_host`, that of its upstream run.
+#[rustfmt::skip]
+macro_rules! required_host {
+    ($run:literal) => {
+        concat!("CASE WHEN ", $run, ".origin <> 'schedule' THEN coalesce(
+    (SELECT e.host FROM requests e WHERE e.id = ", $run, ".origin),
+    (SELECT e.host FROM runs e WHERE e.id = ", $run, ".origin AND ", policy!("same_host", concat!($run, ".job")), ")) END")
+    };
+}
+
+macro_rules! is_for_host {
+    ($run:literal, $host:literal) => {
+        concat!("coalesce(", required_host!($run), " = ", $host, ", true)")
+    };
+}
+
+/// See `cronlatch_owes_older_v2` in `postgres/functions`. It needs the clock as `c`.
+#[rustfmt::skip]
+macro_rules! owes_older {
+    ($job:literal, $target:literal, $scheduled_at:literal, $trigger:literal, $host:literal) => {
+        concat!("EXISTS (
+    SELECT 1 FROM runs o INDEXED BY runs_open_by_job
+    WHERE o.job = ", $job, " AND o.target = ", $target, " AND o.state IN ('waiting', 'claimed', 'running')
+      AND o.state = 'waiting' AND o.owed = true AND o.is_held IN (false, ", $trigger, " NOT IN ('manual', 'retry'))
+      AND o.scheduled_at < ", $scheduled_at, " AND o.wait_until > c.now AND ", is_for_host!("o", $host), ")")
+    };
+}
+
+/// See `cronlatch_waiting_retry_v1` in `postgres/functions`.
+#[rustfmt::skip]
+pub const WAITING_RETRY: &str = concat!("
+SELECT c.now, o.resource, 'the waiting retry of job ' || o.job AS owner, 0 AS token, o.created_at AS acquired_at,
+       c.now AS expires_at, o.id AS lock_run
+FROM cronlatch_now_v1 c CROSS JOIN runs o INDEXED BY runs_open_by_job
+WHERE o.job = $1 AND o.target = $2 AND o.state IN ('waiting', 'claimed', 'running') AND o.state = 'waiting'
+  AND o.owed = true AND o.trigger = 'retry' AND o.wait_until > c.now AND ($3 = '' OR ", is_for_host!("o", "$3"), ")
+ORDER BY o.created_at LIMIT 1");
 
 /// Reads a run that has just begun to wait, and has been due since `$2` or else now.
 #[rustfmt::skip]
@@ -50,20 +88,48 @@ SELECT c.now, r.job, r.scheduled_at, r.target, r.origin, r.owed OR r.attempt > 1
        r.trigger, r.resource,
        coalesce(r.not_before, r.created_at) AS since, ", policy!("owed_wait_ms", "r.job"), " AS owed_wait_ms,
        coalesce(", policy!("replaces", "r.job"), ", false) AS replaces,
-       ", is_paused!("r.job", "r.origin", "r.trigger", "coalesce($2, c.now)"), " AS paused
+       ", is_paused!("r.job", "r.origin", "r.trigger", "coalesce($2, c.now)"), "
+       AND ", is_closed!("r.job", "coalesce($2, c.now)"), " AS is_closed
 FROM cronlatch_now_v1 c JOIN runs r ON r.id = $1 AND r.state = 'waiting'");
 
-/// See `cronlatch_behind_backfill_v1` in `postgres/functions`. It returns no row or a null if no backfill is in the way.
+/// See `cronlatch_behind_backfill_v2` in `postgres/functions`. It returns no row unless only a backfill is in the way.
 pub const BEHIND_BACKFILL: &str = "
-SELECT max(coalesce(o.backfill_until, strftime('%Y-%m-%dT%H:%M:%fZ', c.now, '1 hour'))) AS until
-FROM cronlatch_now_v1 c CROSS JOIN runs o INDEXED BY runs_open_by_job
-WHERE o.state IN ('waiting', 'claimed', 'running')
-  AND (o.job = $1 AND (o.target = $2 OR o.state <> 'waiting' AND '' IN (o.target, $2))
-       OR o.resource = $3 OR instr(o.resource, $3 || '#slot') = 1)
-  AND (o.backfill_until > c.now OR EXISTS (SELECT 1 FROM requests q WHERE q.id = o.origin AND q.is_backfill)
-       OR o.backlog AND o.origin <> 'schedule'
-          AND EXISTS (SELECT 1 FROM requests q WHERE q.rerun_at = o.scheduled_at AND q.is_backfill))
-HAVING count(o.backfill_until) FILTER (WHERE o.job = $1) < 1000";
+WITH rivals AS MATERIALIZED (
+    SELECT o.job, o.state, o.trigger, o.token, o.backfill_until,
+           o.job = $1 AND (o.target = $2 OR o.state <> 'waiting' AND '' IN (o.target, $2)) AS is_own,
+           CASE WHEN NOT o.backlog THEN NULL
+                WHEN o.backfill_until > c.now
+                THEN iif(o.claimed_at <= strftime('%Y-%m-%dT%H:%M:%fZ', o.created_at, '2 seconds'), NULL, o.backfill_until)
+                WHEN EXISTS (SELECT 1 FROM requests q WHERE q.id = o.origin AND q.is_backfill)
+                     OR o.origin <> 'schedule'
+                        AND EXISTS (SELECT 1 FROM requests q WHERE q.rerun_at = o.scheduled_at AND q.is_backfill)
+                THEN coalesce(o.backfill_until, strftime('%Y-%m-%dT%H:%M:%fZ', c.now, '1 hour')) END AS until,
+           o.backfill_until > c.now
+           AND coalesce(o.claimed_at > strftime('%Y-%m-%dT%H:%M:%fZ', o.created_at, '2 seconds'), true)
+           AND NOT EXISTS (SELECT 1 FROM requests q WHERE q.rerun_at = o.scheduled_at AND q.is_backfill)
+           AND EXISTS (
+               SELECT 1 FROM jobs j JOIN runs e ON e.job = j.name AND e.scheduled_at = j.last_run_at
+               WHERE j.name = o.job
+                 AND julianday(e.finished_at) - julianday(e.started_at) > julianday(c.now) - julianday(o.created_at)
+           ) AS would_run
+    FROM cronlatch_now_v1 c CROSS JOIN runs o INDEXED BY runs_open_by_job
+    WHERE o.state IN ('waiting', 'claimed', 'running')
+      AND (o.job = $1 AND (o.target = $2 OR o.state <> 'waiting' AND '' IN (o.target, $2))
+           OR o.resource = $3 OR instr(o.resource, $3 || '#slot') = 1)
+), holders AS (
+    SELECT count(*) AS count, min(s.slots) AS slots
+    FROM cronlatch_now_v1 c CROSS JOIN distributed_locks l
+    LEFT JOIN lock_slots s ON s.resource = l.resource AND s.token = l.token
+    WHERE l.resource IN (SELECT $3 UNION SELECT resource FROM lock_slots WHERE lock = $3) AND l.released_at IS NULL
+      AND l.expires_at > c.now AND NOT EXISTS (SELECT 1 FROM rivals v WHERE v.token = l.token AND v.until IS NOT NULL)
+)
+SELECT max(until) AS until FROM rivals
+HAVING max(until) IS NOT NULL AND count(backfill_until) FILTER (WHERE is_own) < 1000
+   AND count(*) FILTER (WHERE is_own AND (would_run OR until IS NULL AND (state <> 'waiting' OR trigger = 'retry'))) = 0
+   AND NOT EXISTS (SELECT 1 FROM cronlatch_owed_cleanups_v1 WHERE job = $1 AND target = $2)
+   AND count(DISTINCT job) FILTER (WHERE would_run) < (
+       SELECT min(coalesce(slots, most), most) - count
+       FROM holders, (SELECT coalesce($4, min(slots), 1) AS most FROM lock_limits WHERE lock = $3))";
 
 pub const JOIN_BACKFILL: &str = "UPDATE runs SET backlog = true, backfill_until = $2 WHERE id = $1";
 
@@ -86,3 +152,5 @@ WHERE id = $1 AND NOT owed");
 
 pub const RECORD_HOLDER: &str =
     "UPDATE runs SET blocked_by = $2, held_by = $3, held_lock = $4, held_since = $5, held_left_ms = $6 WHERE id = $1";
+
+pub const MARK_QUEUED: &str = "UPDATE runs SET is_queued = true WHERE id = $1";

@@ -21,7 +21,7 @@ LEFT JOIN distributed_locks l ON l.released_at IS NULL AND l.resource IN (
 LEFT JOIN lock_slots s ON s.resource = l.resource
     AND s.token = coalesce((SELECT f.from_token FROM forced_releases f WHERE f.token = l.token), l.token)
 LEFT JOIN runs r ON r.resource = l.resource AND r.token = l.token AND r.state IN ('waiting', 'claimed', 'running')
-                AND r.state <> 'waiting'
+                AND r.state IN ('claimed', 'running')
 ORDER BY l.acquired_at"
 );
 
@@ -83,7 +83,7 @@ pub const KEEP_PLACES: &str = join_queue!(concat!(
 pub const LEAVE_QUEUE: &str = "DELETE FROM lock_waiters WHERE waiter = $2 AND lock = $1";
 
 pub const WAITERS: &str = "
-SELECT lock, waiter, since, job, scheduled_at, is_present,
+SELECT lock, waiter, since, slots, job, scheduled_at, is_present,
        host AS hold_host, made_by AS hold_user, command AS hold_command, pid AS hold_pid
 FROM cronlatch_queue_v1 ORDER BY lock, since, waiter";
 

@@ -1,6 +1,6 @@
-//! Statements for runs that were lost, were stopped by a shutdown or waited too long, and for their reruns.
+//! Statements for runs that were lost or were stopped by a shutdown, and for their reruns.
 
-/// Counts active runs without a live lock, and waiting runs past their deadline. A tombstone counts as live, which
+/// Counts active runs without a live lock, and finds a waiting run past its deadline. A tombstone counts as live, which
 /// gives a force-released run time to stop. Read-only, because there are almost never any.
 pub const RECOVERABLE: &str = "
 SELECT c.now,
@@ -10,8 +10,7 @@ SELECT c.now,
             WHERE l.resource = r.resource AND l.released_at IS NULL AND l.expires_at > c.now
               AND (l.token = r.token OR EXISTS (
                   SELECT 1 FROM forced_releases f WHERE f.token = l.token AND f.from_token = r.token)))) AS lost,
-       (SELECT count(*) FROM runs
-        WHERE state IN ('waiting', 'claimed', 'running') AND state = 'waiting' AND wait_until <= c.now) AS overdue,
+       EXISTS (SELECT 1 FROM runs WHERE state = 'waiting' AND wait_until <= c.now) AS overdue,
        EXISTS (SELECT 1 FROM cronlatch_owed_cleanups_v1) AS has_cleanups
 FROM cronlatch_now_v1 c";
 
@@ -54,22 +53,3 @@ WHERE r.id = $1 AND NOT EXISTS (SELECT 1 FROM requests q WHERE q.run = r.id AND 
              AND o.trigger = 'rerun')))
 ON CONFLICT DO NOTHING
 RETURNING id";
-
-/// A perishable run that ends in the queue of its lock is skipped, unless the lock is free and no host has confirmed the
-/// run's place. Any other run is missed, and so is a downstream run whose job has no `wait_for`.
-#[rustfmt::skip]
-pub const OVERDUE: &str = concat!("
-UPDATE runs
-SET (state, reason) = (
-    SELECT iif(is_skipped, 'skipped', 'missed'), iif(is_skipped, 'wait_timed_out', 'start_deadline') FROM (
-        SELECT NOT runs.owed AND (runs.reason IN ('lock_held', 'replacing') OR EXISTS (
-            SELECT 1 FROM lock_waiters p WHERE p.waiter = runs.id AND (
-                p.seen_at > strftime('%Y-%m-%dT%H:%M:%fZ', runs.wait_until, '-3 seconds')
-                OR EXISTS (SELECT 1 FROM distributed_locks l WHERE l.resource = p.lock AND l.expires_at > runs.wait_until))
-        )) AND (runs.trigger <> 'after' OR ", policy!("lock_wait_ms", "runs.job"), " IS NOT NULL) AS is_skipped)),
-    finished_at = (SELECT now FROM cronlatch_now_v1)
-WHERE id IN (
-    SELECT r.id FROM runs r CROSS JOIN cronlatch_now_v1 c
-    WHERE r.state IN ('waiting', 'claimed', 'running') AND r.state = 'waiting' AND r.wait_until <= c.now
-    ORDER BY r.wait_until, r.id LIMIT 100)
-RETURNING id, job, scheduled_at, target, origin, attempt, resource, state, reason");

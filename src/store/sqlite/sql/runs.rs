@@ -11,7 +11,8 @@ use crate::trigger::reason::forced_prefix;
 #[rustfmt::skip]
 pub const CLAIM_JOB: &str = concat!("
 SELECT c.now, CASE WHEN q.id IS NULL OR q.done_at IS NOT NULL THEN j.pruned_through END AS pruned_through,
-       p.caught_up_through, q.rerun_at IS NOT NULL AS is_rerun, ", owes_older!("$1", "$3", "$2", "$6"), " AS owes_older,
+       p.caught_up_through, q.rerun_at IS NOT NULL AS is_rerun, ", owes_older!("$1", "$3", "$2", "$5", "$6"), " AS owes_older,
+       ", is_closed!("$1", "$2"), " AS is_closed, ", is_paused!("$1", "$4", "$5", "c.now"), " AS is_paused_now,
        $4 = 'schedule' AND (
            SELECT count(*) > 0 AND count(*) FILTER (WHERE o.state = 'waiting') < coalesce(", policy!("max_backlog", "$1"), ", 0)
            FROM runs o WHERE o.job = $1 AND o.state IN ('waiting', 'claimed', 'running') AND o.backlog
@@ -69,7 +70,7 @@ pub const OTHER_RUN: &str = "
 SELECT l.resource, l.owner, l.token, l.acquired_at, l.expires_at, c.now, o.id AS lock_run
 FROM cronlatch_now_v1 c CROSS JOIN runs o JOIN distributed_locks l ON l.resource = o.resource
 WHERE o.job = $1 AND (o.target IN ($2, '') OR $2 = '')
-  AND o.state IN ('waiting', 'claimed', 'running') AND o.state <> 'waiting'
+  AND o.state IN ('waiting', 'claimed', 'running') AND o.state IN ('claimed', 'running')
   AND o.resource <> $3 AND l.released_at IS NULL AND l.expires_at > c.now
   AND (l.token = o.token OR EXISTS (
       SELECT 1 FROM forced_releases f WHERE f.token = l.token AND f.from_token = o.token))
@@ -103,7 +104,7 @@ WHERE id = $1";
 
 /// Returns a row if the holder is a run of this job, with whether a later trigger supersedes the replacing one.
 pub const REPLACE_STATE: &str = "
-SELECT r.scheduled_at > $4
+SELECT r.state, r.scheduled_at > $4
        OR EXISTS (SELECT 1 FROM runs o WHERE o.job = $2 AND o.target = $3
                   AND o.state IN ('waiting', 'claimed', 'running') AND o.state = 'waiting' AND o.reason = 'replacing' AND o.scheduled_at > $4) AS superseded
 FROM runs r WHERE r.id = $1 AND r.job = $2 AND r.target = $3";
@@ -113,6 +114,10 @@ pub const REPLACE: &str = "
 INSERT INTO requests (id, kind, job, run, made_by, made_at, replaced_by)
 SELECT $1, 'cancel', $2, $3, $4, c.now, $5 FROM cronlatch_now_v1 c WHERE true
 ON CONFLICT DO NOTHING";
+
+/// Cancels a waiting retry for a replacing trigger.
+pub const REPLACE_WAITING: &str = "
+UPDATE runs SET state = 'cancelled', reason = 'replaced', finished_at = (SELECT now FROM cronlatch_now_v1) WHERE id = $1";
 
 /// Skips a job's perishable waiting runs that are older than a replacing trigger.
 pub const SUPERSEDE: &str = "
@@ -184,7 +189,7 @@ RETURNING runs.id";
 pub const REQUEUE: &str = "
 UPDATE runs
 SET state = 'waiting', reason = $4, owner = NULL, host = NULL, instance = NULL, token = NULL, claimed_at = NULL,
-    wait_until = start_by
+    wait_until = start_by, is_queued = false, is_held = false
 WHERE id = $1 AND owner = $2 AND token = $3 AND state = 'claimed'
 RETURNING id";
 
@@ -215,31 +220,15 @@ SELECT $2, job, scheduled_at, target, origin, attempt + 1, 'retry', 'claimed', $
        backlog
 FROM runs WHERE id = $1";
 
-/// Waiting runs that `TAKE` would accept: among owed runs, only the oldest of each job and target.
-pub const WAITING: &str = "
-WITH first AS MATERIALIZED (
-    SELECT job, target, min(scheduled_at) AS scheduled_at FROM runs CROSS JOIN cronlatch_now_v1 c
-    WHERE state IN ('waiting', 'claimed', 'running') AND state = 'waiting' AND owed AND target IN ('', $1)
-      AND wait_until > c.now AND NOT EXISTS (SELECT 1 FROM requests e WHERE e.id = runs.origin AND e.host <> $1)
-    GROUP BY job, target
-)
-SELECT r.id, r.job, r.scheduled_at, r.target, r.origin, r.attempt, r.trigger, r.created_at, r.wait_until,
-       r.retries, q.parameters, q.rerun_of, q.rerun_at
-FROM runs r CROSS JOIN cronlatch_now_v1 c LEFT JOIN first f ON f.job = r.job AND f.target = r.target
-LEFT JOIN requests q ON q.id = r.origin AND q.kind = 'start'
-WHERE r.state IN ('waiting', 'claimed', 'running') AND r.state = 'waiting' AND r.target IN ('', $1)
-  AND coalesce(q.host, $1) = $1 AND (r.not_before IS NULL OR r.not_before <= c.now)
-  AND (NOT r.owed OR f.scheduled_at IS NULL OR f.scheduled_at >= r.scheduled_at)
-ORDER BY coalesce((SELECT min(p.since) FROM lock_waiters p WHERE p.waiter = r.id), r.created_at), r.id LIMIT 1000";
-
 #[rustfmt::skip]
 pub const TAKE_STATE: &str = concat!("
 SELECT c.now, r.state, r.reason, r.owner, r.resource, r.token, r.job, r.target, r.scheduled_at, r.origin, r.wait_until,
-       r.held_lock IS NOT NULL AS has_blocker, (SELECT min(since) FROM lock_waiters WHERE waiter = r.id) AS queued_at,
+       r.owed, r.is_queued, r.held_lock IS NOT NULL AS has_blocker,
+       (SELECT min(since) FROM lock_waiters WHERE waiter = r.id) AS queued_at,
        NOT r.owed AND coalesce(", policy!("replaces", "r.job"), ", false) AS replaces,
        r.not_before > c.now OR ", is_paused!("r.job", "r.origin", "r.trigger", "c.now"), "
-       OR EXISTS (SELECT 1 FROM requests q WHERE q.id = r.origin AND q.host <> $2)
-       OR r.owed AND ", owes_older!("r.job", "r.target", "r.scheduled_at", "$2"), " AS not_now
+       OR NOT ", is_for_host!("r", "$2"), "
+       OR r.owed AND ", owes_older!("r.job", "r.target", "r.scheduled_at", "r.trigger", "$2"), " AS not_now
 FROM cronlatch_now_v1 c JOIN runs r ON r.id = $1");
 
 /// Time spent waiting for the lock does not count toward the start deadline.

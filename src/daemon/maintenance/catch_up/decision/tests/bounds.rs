@@ -37,7 +37,7 @@ fn a_drained_host_records_only_expired_triggers_with_its_reason() {
             &test_support::typed(job.clone()),
             &DefinitionHistory::since(DateTime::UNIX_EPOCH),
             &host(),
-            &progress,
+            &progress.clone().into(),
             bounds,
         )
     };
@@ -83,7 +83,7 @@ fn a_periodic_scan_skips_triggers_that_may_be_waiting_for_a_slot() {
             &test_support::typed(job.clone()),
             &DefinitionHistory::since(DateTime::UNIX_EPOCH),
             &host(),
-            &progress,
+            &progress.clone().into(),
             Bounds::of(&job, clock(now), ScanKind::Periodic),
         )
     };
@@ -129,7 +129,7 @@ fn a_startup_scan_skips_a_job_that_was_just_due() {
             &test_support::typed(job.clone()),
             &DefinitionHistory::since(DateTime::UNIX_EPOCH),
             &host(),
-            &progress(clock("00:30:00"), &[]),
+            &progress(clock("00:30:00"), &[]).into(),
             bounds,
         )
     };

@@ -59,7 +59,13 @@ fn decided_after(
     progress: &JobProgress,
     now: DateTime<Utc>,
 ) -> Option<CatchUpPlan> {
-    decide(&test_support::typed(job.clone()), history, &host(), progress, Bounds::of(job, now, ScanKind::Requested))
+    decide(
+        &test_support::typed(job.clone()),
+        history,
+        &host(),
+        &progress.clone().into(),
+        Bounds::of(job, now, ScanKind::Requested),
+    )
 }
 
 fn late(plan: &CatchUpPlan) -> Vec<DateTime<Utc>> {

@@ -19,6 +19,22 @@ fn triggers_during_a_pause_are_recorded_as_paused_and_never_run() {
 }
 
 #[test]
+fn triggers_before_a_planned_pause_still_catch_up() {
+    let job = test_support::typed(Job { catch_up: all(10, 0), ..job(HOURLY, DAY) });
+    let pauses = vec![Pause { from: clock("02:30:00"), until: Some(clock("03:30:00")) }];
+    let closing = Records::from(JobProgress { pauses, ..progress(clock("00:30:00"), &[]) });
+    let holding = Records { holding_pauses: vec![clock("02:30:00")], ..closing.clone() };
+    let plan = |records: &Records| {
+        let bounds = Bounds::of(&job, clock("04:30:00"), ScanKind::Requested);
+        decide(&job, &DefinitionHistory::since(DateTime::UNIX_EPOCH), &host(), records, bounds).expect("there are gaps")
+    };
+    assert_eq!(late(&plan(&closing)), [clock("04:00:00")]);
+    assert_eq!(late(&plan(&holding)), ["01:00:00", "02:00:00", "04:00:00"].map(clock));
+    let paused = (RangeKind::Paused, clock("03:00:00"), clock("03:00:00"), 1, MissedReason::Paused);
+    assert_eq!(only_range(&plan(&holding)), paused);
+}
+
+#[test]
 fn a_trigger_at_the_start_of_a_pause_is_part_of_it() {
     let pauses = vec![Pause { from: clock("02:00:00"), until: Some(clock("03:30:00")) }];
     let progress = JobProgress { pauses, ..progress(clock("01:30:00"), &[]) };

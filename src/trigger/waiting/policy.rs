@@ -8,8 +8,8 @@
 
 use std::time::Duration;
 
-use super::{ManualDetails, ReasonCode};
 use crate::job::{CatchUp, Job, Overlap};
+use crate::trigger::{ManualDetails, ReasonCode};
 
 /// The shortest time for which an owed run waits. Also the default in `cronlatch_policy_v1`.
 pub(crate) const OWED_WAIT: Duration = Duration::from_secs(7 * 24 * 3_600);

@@ -1,0 +1,87 @@
+//! Decides on waiting runs with everything that this daemon knows, and stores the result.
+
+use std::collections::HashMap;
+
+use chrono::TimeDelta;
+
+use crate::daemon::context::Context;
+use crate::daemon::database::Database;
+use crate::daemon::jobs::{JobRegistry, JobSet};
+use crate::daemon::membership::{Membership, Peer};
+use crate::job::{Job, JobName};
+use crate::store::StoreError;
+use crate::store::waits::{Applied, Decided, Scope};
+use crate::store::watches::Subject;
+use crate::trigger::waiting::{AtDeadline, Decision, Definition, HoldCause, WaitFacts, decide};
+
+/// How long a host that lacks a job leaves its expired runs to the hosts that have it, which can catch them up.
+const LEFT_TO_OTHERS: TimeDelta = TimeDelta::seconds(10);
+
+pub(super) struct WaitDecisions<'a> {
+    pub ctx: &'a Context,
+    pub db: &'a Database,
+    pub jobs: &'a JobRegistry,
+    pub membership: &'a Membership,
+}
+
+impl WaitDecisions<'_> {
+    /// Only [`Scope::Expired`] ends waits at their deadline, because that takes a query for each run.
+    pub(super) async fn decide(&self, scope: Scope<'_>) -> Result<Applied, StoreError> {
+        let (waits, jobs) = (self.db.extensions().waits(), self.jobs.current());
+        let (runs, mut agreed, mut decided) = (waits.list(scope).await?, HashMap::new(), Vec::new());
+        for run in &runs {
+            let definition = self.jobs.definition(&jobs, run);
+            if !decide(run, definition, None).needs_write() {
+                continue;
+            }
+            let is_agreed = self.is_agreed(&jobs, &run.trigger.job, &mut agreed).await?;
+            let definition = definition.map(|definition| Definition { is_agreed, ..definition });
+            let (mut decision, mut holder) = (decide(run, definition, None), None);
+            let is_left = definition.is_none() && !is_agreed && run.now - run.wait_until < LEFT_TO_OTHERS;
+            if decision == Decision::Hold(HoldCause::Deadline, None) && matches!(scope, Scope::Expired) && !is_left {
+                let blocked = waits.blocked(run).await?;
+                let deadline = AtDeadline {
+                    blocker: blocked.as_ref().map(|blocked| blocked.blocker),
+                    has_host: definition.is_none_or(|definition| self.has_host(definition.job, run)),
+                    is_switched_off: definition.is_none() && blocked.is_none() && self.is_switched_off(run).await?,
+                };
+                (decision, holder) = (decide(run, definition, Some(deadline)), blocked.and_then(|it| it.holder));
+            }
+            decided.push(Decided { run, decision, holder });
+        }
+        // After a reload, the next poll decides again.
+        if !std::sync::Arc::ptr_eq(&jobs, &self.jobs.current()) {
+            return Ok(Applied::default());
+        }
+        waits.apply(&decided).await
+    }
+
+    /// Whether no live daemon has another definition of the job than this one, or any if this one has none.
+    async fn is_agreed<'r>(
+        &self,
+        jobs: &JobSet,
+        job: &'r JobName,
+        known: &mut HashMap<&'r JobName, bool>,
+    ) -> Result<bool, StoreError> {
+        if let Some(is_agreed) = known.get(job) {
+            return Ok(*is_agreed);
+        }
+        let is_agreed = self.db.store.all_hosts_have(job, jobs.digest_of(job).map_or("", String::as_str)).await?;
+        known.insert(job, is_agreed);
+        Ok(is_agreed)
+    }
+
+    fn has_host(&self, job: &Job, run: &WaitFacts) -> bool {
+        let may_take = |peer: &Peer| {
+            let is_stopping = peer.instance == self.ctx.instance && self.ctx.is_stopping();
+            peer.host.may_run(job) && run.is_for(&peer.host.name) && !is_stopping
+        };
+        self.membership.eligible_peers().iter().any(may_take)
+    }
+
+    /// A job that is in an invalid file, or that a stopped host still has, is not switched off.
+    async fn is_switched_off(&self, run: &WaitFacts) -> Result<bool, StoreError> {
+        let hosts = self.db.extensions().watches().availability(run.now).await?;
+        Ok(hosts.is_removed(&Subject::new(run.trigger.job.as_str(), &run.trigger.target)))
+    }
+}

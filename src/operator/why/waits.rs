@@ -1,0 +1,212 @@
+//! Explains why a run is waiting at this moment, with the decision that the daemons make.
+
+use chrono::{DateTime, Utc};
+
+use super::Finding;
+use crate::clock::counted;
+use crate::fleet::HostRow;
+use crate::job::{JobName, TypedJob};
+use crate::lock::split_slot;
+use crate::operator::run_details::describe_holder;
+use crate::operator::timestamp;
+use crate::store::waits::Scope;
+use crate::store::{Extensions, HeldBy, HostDrain, SharedStore, StoreError};
+use crate::trigger::TriggerKind;
+use crate::trigger::waiting::{Decision, Definition, HoldCause, WaitFacts, decide};
+
+/// How many waiting runs an answer without a time explains.
+const MAX_EXPLAINED: usize = 3;
+
+/// The waiting runs of one job, and what is in their way.
+pub(crate) struct WaitEvidence<'a> {
+    job: Option<&'a TypedJob>,
+    hosts: &'a [HostRow],
+    /// Oldest first.
+    runs: Vec<WaitFacts>,
+    drains: Vec<HostDrain>,
+    /// The present holders of their locks, and the job's own active runs.
+    holders: Vec<HeldBy>,
+}
+
+impl<'a> WaitEvidence<'a> {
+    /// Cancel safe.
+    pub(crate) async fn read(
+        store: &SharedStore,
+        name: &JobName,
+        job: Option<&'a TypedJob>,
+        hosts: &'a [HostRow],
+    ) -> Result<Self, StoreError> {
+        let mut runs = Extensions::of(store).waits().list(Scope::Jobs(&[name.as_str()])).await?;
+        runs.sort_by_key(|run| (run.trigger.scheduled_at, run.attempt));
+        let (mut drains, mut holders) = (Vec::new(), Vec::new());
+        if let Some(first) = runs.first() {
+            drains = store.drains_at(first.now).await?;
+            drains.retain(|drain| drain.to.is_none());
+            let is_wanted = |slot: &str| runs.iter().any(|run| is_same_lock(run.lock().0.as_str(), slot));
+            for lock in
+                store.locks().await?.iter().filter(|lock| lock.is_live() && is_wanted(lock.holder.resource.as_str()))
+            {
+                let (slot, token) = (&lock.holder.resource, lock.holder.token);
+                let held = Extensions::of(store).holders().holder_of(slot, token).await?.unwrap_or_default();
+                holders.push(HeldBy { resource: Some(slot.to_string()), since: Some(lock.holder.acquired_at), ..held });
+            }
+        }
+        Ok(Self { job, hosts, runs, drains, holders })
+    }
+
+    /// Adds the present cause to the finding about a waiting run. Its record only says how the wait began.
+    pub(crate) fn update(&self, finding: &mut Finding) {
+        let is_about = |run: &&WaitFacts| finding.more.get("run").is_some_and(|id| *id == run.run.to_string());
+        let Some(run) = self.runs.iter().find(is_about).filter(|_| finding.kind == "waiting") else { return };
+        let (cause, sentence) = self.explain(run);
+        let first_holder = finding.more.get("held_since").and_then(|since| since.as_str());
+        let is_first_holder =
+            self.holder(run).and_then(|held| held.since).map(timestamp::json).as_deref() == first_holder;
+        if cause != "lock" || !is_first_holder {
+            finding.sentence = prefix(run) + &sentence;
+        }
+        finding.more.insert("cause".to_owned(), cause.into());
+    }
+
+    /// Explains the oldest waiting runs, except those for a scheduled time that is explained anyway.
+    pub(crate) fn findings_apart_from(&self, explained: Option<DateTime<Utc>>) -> Vec<Finding> {
+        let others = Vec::from_iter(self.runs.iter().filter(|run| Some(counts_for(run)) != explained));
+        let mut findings = Vec::from_iter(others.iter().take(MAX_EXPLAINED).map(|run| self.finding(run)));
+        if let (Some(last), more @ 1..) = (findings.last_mut(), others.len().saturating_sub(MAX_EXPLAINED)) {
+            let job = &others[0].trigger.job;
+            last.sentence += &format!(" `cronlatch runs {job} --state waiting` lists {more} more.");
+        }
+        findings
+    }
+
+    fn finding(&self, run: &WaitFacts) -> Finding {
+        let ((cause, sentence), time) = (self.explain(run), counts_for(run));
+        let kind = match run.kind {
+            TriggerKind::Manual if run.particulars.rerun_of.is_some() => "manual rerun",
+            TriggerKind::Manual => "manual run",
+            TriggerKind::CatchUp => "late run",
+            TriggerKind::Retry => "retry",
+            TriggerKind::Rerun => "crash rerun",
+            TriggerKind::Schedule | TriggerKind::After => "run",
+        };
+        let sentence =
+            format!("The {kind} for {} has not started. {}{sentence}", timestamp::display(time), prefix(run));
+        Finding::new("waiting", sentence)
+            .with("scheduled_at", timestamp::json(time))
+            .with("run", run.run.to_string())
+            .with("attempt", run.attempt)
+            .with("trigger", run.kind.as_str())
+            .with("state", "waiting")
+            .with("target", run.trigger.target.as_str())
+            .with("cause", cause)
+    }
+
+    /// Returns the value of the field `cause`, and a sentence.
+    fn explain(&self, run: &WaitFacts) -> (&'static str, String) {
+        let definition = self.job.filter(|job| job.enabled).map(|job| Definition {
+            job,
+            loaded_at: run.now,
+            is_agreed: true,
+            upstream_backlog: 0,
+        });
+        let (id, at) = (run.run, timestamp::display);
+        let details = format!("deadline {}; run {id}", at(run.wait_until));
+        let held = |until: String| format!("Held until {until} (run {id}). It starts afterwards.");
+        match decide(run, definition, None) {
+            Decision::Hold(HoldCause::Pause(Some(end)), _) => ("pause", held(format!("the pause ends at {}", at(end)))),
+            Decision::Hold(HoldCause::Pause(None), _) => ("pause", held("the job is resumed".to_owned())),
+            Decision::Hold(HoldCause::Blackout(end), _) => {
+                ("blackout", held(format!("the blackout ends at {}", at(end))))
+            }
+            Decision::Hold(HoldCause::Delay(end), _) => {
+                let delay = if run.kind == TriggerKind::CatchUp { "`catch_up_spacing`" } else { "its retry delay" };
+                ("delay", format!("Waiting until {}, because of {delay} (run {id}).", at(end)))
+            }
+            Decision::Hold(HoldCause::OlderRun, _) => {
+                let is_older = |other: &&WaitFacts| {
+                    other.is_owed
+                        && other.trigger.target == run.trigger.target
+                        && other.trigger.scheduled_at < run.trigger.scheduled_at
+                };
+                let older = counted(self.runs.iter().filter(is_older).count(), "older run");
+                ("older_run", format!("Waiting behind {older} of the job ({details})."))
+            }
+            Decision::Hold(HoldCause::Deadline, _) | Decision::Drop(_) => {
+                ("no_daemon", format!("Waiting for a daemon to end its wait or to catch it up ({details})."))
+            }
+            Decision::Start | Decision::Hold(HoldCause::NewTerms | HoldCause::Definition, _) => {
+                self.explain_turn(run, &details)
+            }
+        }
+    }
+
+    /// Explains a run that any eligible host may try to take.
+    fn explain_turn(&self, run: &WaitFacts, details: &str) -> (&'static str, String) {
+        if let Some(reason) = self.why_no_host(run) {
+            return ("no_host", format!("Waiting for a host ({details}): {reason}."));
+        }
+        let is_retry =
+            |other: &&WaitFacts| other.kind == TriggerKind::Retry && other.trigger.target == run.trigger.target;
+        if let Some(retry) = self.runs.iter().find(is_retry).filter(|_| !run.is_owed) {
+            return (
+                "retry",
+                format!("Waiting for the retry of an earlier run, which is run {} ({details}).", retry.run),
+            );
+        }
+        match self.holder(run) {
+            Some(held) => {
+                let (lock, since) = (held.resource.as_deref().unwrap_or_default(), held.since.map(timestamp::display));
+                let holder = format!(
+                    "Lock {lock} has been held by {} since {}",
+                    describe_holder(held),
+                    since.unwrap_or_default()
+                );
+                ("lock", format!("Waiting for its lock ({details}). {holder}."))
+            }
+            None => ("turn", format!("Waiting for a host with a free run slot to take it ({details}).")),
+        }
+    }
+
+    fn holder(&self, run: &WaitFacts) -> Option<&HeldBy> {
+        let holds = |held: &&HeldBy| is_same_lock(run.lock().0.as_str(), held.resource.as_deref().unwrap_or_default());
+        self.holders.iter().filter(holds).min_by_key(|held| held.since).filter(|_| !run.queues.is_empty())
+    }
+
+    fn why_no_host(&self, run: &WaitFacts) -> Option<String> {
+        if self.job.is_some_and(|job| !job.enabled) {
+            return Some("the job is disabled".to_owned());
+        }
+        if self.job.is_some_and(|job| !run.has_valid_parameters(job)) {
+            return Some("the job no longer accepts its parameters".to_owned());
+        }
+        let is_eligible = |host: &&HostRow| {
+            host.was_alive_at(run.now)
+                && run.is_for(&host.name)
+                && self.job.is_none_or(|job| job.placement.admits(&host.name, &host.labels))
+        };
+        let live = Vec::from_iter(self.hosts.iter().filter(is_eligible).map(|host| host.name.as_str()));
+        if live.iter().any(|host| self.drains.iter().all(|drain| drain.host.as_str() != *host)) {
+            return None;
+        }
+        let only =
+            Some(run.required_host.as_deref().unwrap_or(run.trigger.target.as_str())).filter(|it| !it.is_empty());
+        Some(match (only, live.is_empty()) {
+            (Some(host), true) => format!("only {host} may take it, and that has no daemon or is not eligible"),
+            (Some(host), false) => format!("only {host} may take it, and that is drained"),
+            (None, true) => "no eligible host has a daemon".to_owned(),
+            (None, false) => format!("every eligible host is drained ({})", live.join(", ")),
+        })
+    }
+}
+
+fn is_same_lock(slot: &str, other: &str) -> bool {
+    split_slot(slot).0 == split_slot(other).0
+}
+
+fn counts_for(run: &WaitFacts) -> DateTime<Utc> {
+    run.particulars.rerun_of.map_or(run.trigger.scheduled_at, |of| of.scheduled_at)
+}
+
+fn prefix(run: &WaitFacts) -> String {
+    super::attempts::prefix(&run.trigger.target, run.attempt)
+}

@@ -1,0 +1,119 @@
+//! The schedules that each job has had, which say what was due before an edit.
+//!
+//! A job's row in `job_progress` has its schedule and the one before. Each registration first copies that one to
+//! `former_schedules`, so that an edit does not overwrite it.
+
+use std::time::Duration;
+
+use chrono::{DateTime, Utc};
+
+use super::StoreError;
+use super::backend::{Backend, Sql};
+use super::rows::{Row, column};
+use crate::job::JobName;
+use crate::job::schedule::{FormerPeriod, Schedule, ScheduleHistory};
+use crate::trigger::Target;
+
+/// The schedules of a job for one target.
+#[derive(Clone, Debug)]
+pub struct RegisteredSchedule {
+    pub job: JobName,
+    pub target: Target,
+    /// False if the job was removed, or no longer has triggers for this target.
+    pub is_active: bool,
+    /// Later times may still be claimed or caught up.
+    pub caught_up_through: DateTime<Utc>,
+    pub(crate) history: ScheduleHistory,
+}
+
+/// See [`Policies::keep_schedules`](super::runs::policies::Policies::keep_schedules).
+pub(super) async fn keep(
+    backend: &impl Backend,
+    (for_fleet, for_hosts): (Vec<&str>, Vec<&str>),
+    known_for: Duration,
+) -> Result<(), StoreError> {
+    const OPERATION: &str = "keep the former schedules of jobs";
+    backend.write(OPERATION, KEEP).unprepared().bind(for_fleet).bind(for_hosts).bind(known_for).execute().await
+}
+
+/// Reads the schedules of these jobs. With `only_unsettled`, it leaves out the targets for which catch-up has passed
+/// everything in `former_schedules`.
+pub(super) async fn read(
+    backend: &impl Backend,
+    jobs: &[&str],
+    only_unsettled: bool,
+) -> Result<Vec<RegisteredSchedule>, StoreError> {
+    let query = backend.read("read schedules", if only_unsettled { UNSETTLED } else { ALL }).unprepared();
+    let mut all: Vec<RegisteredSchedule> = Vec::new();
+    for row in &query.bind(jobs).rows().await? {
+        let (job, target): (JobName, Target) = (column(row, "job")?, column(row, "target")?);
+        if all.last().is_none_or(|last| (&last.job, &last.target) != (&job, &target)) {
+            all.push(registered(row, job.clone(), target)?);
+        }
+        if let (Some(until), Some(RegisteredSchedule { history, .. })) = (column(row, "applied_until")?, all.last_mut())
+        {
+            history.add(FormerPeriod {
+                schedule: parse(row, "kept", &job)?,
+                since: column(row, "applied_from")?,
+                until,
+            });
+        }
+    }
+    Ok(all)
+}
+
+fn registered(row: &impl Row, job: JobName, target: Target) -> Result<RegisteredSchedule, StoreError> {
+    let edited_at = column(row, "edited_at")?;
+    let mut history = ScheduleHistory::new(parse(row, "schedule", &job)?, edited_at);
+    if let Some(until) = edited_at {
+        history.add(FormerPeriod { schedule: parse(row, "former", &job)?, since: column(row, "former_since")?, until });
+    }
+    let (is_active, caught_up_through) = (row.boolean("is_active")?, column(row, "caught_up_through")?);
+    Ok(RegisteredSchedule { job, target, is_active, caught_up_through, history })
+}
+
+/// A schedule that this version cannot read counts as unknown.
+fn parse(row: &impl Row, name: &'static str, job: &JobName) -> Result<Option<Schedule>, StoreError> {
+    Ok(column::<Option<&str>>(row, name)?.and_then(|stored| Schedule::from_stored(stored, job)))
+}
+
+/// The second part ends the schedule of a watermark that the registration is about to retire, because `run_on` has
+/// changed. A schedule is deleted once the history of its time is.
+const KEEP: Sql = Sql::Composed(|dialect| {
+    let (for_fleet, for_hosts, is_active) = (dialect.in_list("$1"), dialect.in_list("$2"), watermark_is_active!("p"));
+    let prune = "DELETE FROM former_schedules AS f
+WHERE NOT EXISTS (
+    SELECT 1 FROM job_progress p JOIN jobs j ON j.name = p.job
+    WHERE p.job = f.job AND p.target = f.target
+      AND (p.caught_up_through < f.applied_until OR coalesce(j.pruned_through < f.applied_until, true)))
+  AND NOT EXISTS (SELECT 1 FROM trigger_ranges g WHERE g.job = f.job AND g.range_from <= f.applied_until)";
+    let keep = format!(
+        "INSERT INTO former_schedules (job, target, schedule, applied_from, applied_until)
+SELECT p.job, p.target, p.former_schedule, p.former_since, p.edited_at FROM job_progress p JOIN jobs j ON j.name = p.job
+WHERE p.edited_at IS NOT NULL AND (p.caught_up_through < p.edited_at OR coalesce(j.pruned_through < p.edited_at, true)
+    OR EXISTS (SELECT 1 FROM trigger_ranges g WHERE g.job = p.job AND g.range_from <= p.edited_at))
+UNION ALL
+SELECT p.job, p.target, p.schedule, p.edited_at, {} FROM job_progress p
+WHERE {is_active} AND (p.target = '' AND p.job {for_hosts} OR p.target <> '' AND p.job {for_fleet})
+ORDER BY 1, 2, 5
+ON CONFLICT DO NOTHING",
+        dialect.plus_millis("cronlatch_now_v1()", "(0 - $3)")
+    );
+    dialect.pick(format!("WITH pruned AS ({prune})\n{keep}"), format!("{prune};\n{keep}"))
+});
+
+fn select(condition: &str) -> String {
+    format!(
+        "SELECT p.job, p.target, {} AS is_active, p.caught_up_through, p.schedule, p.edited_at,
+       p.former_schedule AS former, p.former_since, f.schedule AS kept, f.applied_from, f.applied_until
+FROM job_progress p LEFT JOIN former_schedules f ON f.job = p.job AND f.target = p.target
+WHERE {condition} ORDER BY p.job, p.target",
+        watermark_is_active!("p")
+    )
+}
+
+const ALL: Sql = Sql::Composed(|dialect| select(&format!("p.job {}", dialect.in_list("$1"))));
+
+const UNSETTLED: Sql = Sql::Composed(|dialect| {
+    select(&format!("f.job {} AND f.applied_until > p.caught_up_through", dialect.in_list("$1")))
+});

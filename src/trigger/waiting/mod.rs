@@ -1,0 +1,13 @@
+//! How runs wait, and how a wait ends. Pure. `docs/internals/run-rules.md` has the rules.
+//!
+//! The [`policy`] gives a run its deadline when it begins to wait. From then on, only [`decide`] says what becomes of
+//! it, from the [`facts`] at that moment. The two exceptions have a cause of their own: an operator cancels the run, or
+//! a newer trigger replaces it.
+
+mod decision;
+mod facts;
+mod policy;
+
+pub(crate) use decision::{Decision, DropCause, HoldCause, Promotion, Terms, decide};
+pub(crate) use facts::{AtDeadline, Blocker, Definition, PauseSpan, QueueEntry, WaitFacts, next_due};
+pub(crate) use policy::{Cause, OWED_WAIT, Wait, WaitPolicy, requeue_is_owed};

@@ -1,0 +1,143 @@
+//! The commands for runs that wait: `cancel --all`, `pause --wait`, `pause --from` and `why`.
+
+use std::process::Stdio;
+
+use chrono::{TimeDelta, Utc};
+
+use crate::daemon::jobs::{finish_first_runs, first_run_holds, wait_for_beat};
+use crate::support::cli::{command, run_cli};
+use crate::support::database::Database;
+use crate::support::fleet::Fleet;
+use crate::support::schedule::{NEVER, Schedule};
+use crate::support::wait::{WAIT_TIMEOUT, eventually, eventually_some};
+
+on_both_databases! {
+    cancel_all_stops_the_active_and_the_waiting_runs,
+    a_window_waits_for_the_run_and_holds_the_rest_of_its_chain,
+    pause_reports_a_waiting_retry,
+    why_gives_the_present_cause_of_a_wait,
+}
+
+#[track_caller]
+pub fn succeeds(fleet: &Fleet, arguments: &[&str]) -> String {
+    let output = run_cli(&fleet.config_path("a"), arguments);
+    assert_eq!(output.code, 0, "{arguments:?}: {output:?}");
+    output.stdout + &output.stderr
+}
+
+fn states(database: &Database, job: &str) -> Vec<String> {
+    database.runs_of(job).into_iter().map(|run| run.state).collect()
+}
+
+/// Waits until `why` gives this cause for a waiting run, and returns its sentence.
+#[track_caller]
+fn wait_for_cause(fleet: &Fleet, job: &str, cause: &str) -> String {
+    eventually_some(format!("a run of {job} waits for {cause}"), WAIT_TIMEOUT, || {
+        let findings = run_cli(&fleet.config_path("a"), &["why", job, "--json"]).objects();
+        let finding = findings.iter().find(|finding| finding["cause"] == cause)?;
+        Some(finding["sentence"].as_str().unwrap().to_owned())
+    })
+}
+
+fn cancel_all_stops_the_active_and_the_waiting_runs(mut fleet: Fleet, database: &Database) {
+    let schedule = Schedule::new(&fleet, database).job("job", NEVER, "test -e done || exec sleep 600", &[]);
+    fleet.start(&["a"], |host| schedule.on(host));
+    fleet.wait_until_up();
+    let done = fleet.folder().join("done");
+    std::fs::write(&done, "").unwrap();
+    for _ in 0..2 {
+        succeeds(&fleet, &["start", "job", "--wait"]);
+    }
+    let finished = database.runs_of("job");
+    std::fs::remove_file(done).unwrap();
+    succeeds(&fleet, &["start", "job"]);
+    database.wait_for_run("job", "is running", |run| run.state == "running");
+    for run in &finished {
+        succeeds(&fleet, &["rerun", &run.id]);
+    }
+    eventually("both reruns wait", WAIT_TIMEOUT, || states(database, "job")[3..] == ["waiting", "waiting"]);
+    assert!(wait_for_cause(&fleet, "job", "older_run").contains("Waiting behind 1 older run"));
+
+    let text = succeeds(&fleet, &["cancel", "job", "--all", "--wait"]);
+    assert!(text.contains("Cancelled 2 waiting runs of job job.") && text.contains("has ended: cancelled"), "{text}");
+    assert_eq!(states(database, "job")[2..], ["cancelled"; 3]);
+    assert_eq!(database.rows("lock_waiters").len(), 0);
+    let again = run_cli(&fleet.config_path("a"), &["cancel", "job", "--all"]);
+    assert!(again.code != 0 && again.stderr.contains("nothing to cancel"), "{again:?}");
+    fleet.drain(WAIT_TIMEOUT);
+}
+
+fn a_window_waits_for_the_run_and_holds_the_rest_of_its_chain(mut fleet: Fleet, database: &Database) {
+    let schedule = Schedule::new(&fleet, database).job("dump", NEVER, &first_run_holds(&fleet, "dump"), &[]);
+    let schedule = schedule.bare("upload", "true", &["after = 'dump'"]);
+    fleet.start(&["a"], |host| schedule.on(host));
+    fleet.trigger("a", "dump");
+    wait_for_beat(&fleet, "dump");
+    let mut pause = command(&fleet.config_path("a"), &["pause", "--all", "--for", "1h", "--wait"]);
+    let mut pause = pause.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
+    eventually("the window is open", WAIT_TIMEOUT, || succeeds(&fleet, &["jobs"]).contains("paused"));
+    assert_eq!(pause.try_wait().unwrap(), None);
+    finish_first_runs(&fleet);
+    assert!(pause.wait().unwrap().success());
+    assert_eq!(states(database, "dump"), ["succeeded"]);
+
+    assert!(wait_for_cause(&fleet, "upload", "pause").contains("Held until the pause ends at "));
+    succeeds(&fleet, &["resume", "--window"]);
+    database.wait_for_run("upload", "has succeeded", |run| run.state == "succeeded");
+    fleet.drain(WAIT_TIMEOUT);
+}
+
+fn pause_reports_a_waiting_retry(mut fleet: Fleet, database: &Database) {
+    let keys = ["retries = 1", "retry_delay = '1h'", "retry_max_delay = '1h'", "retry_on = 'other_host'"];
+    let schedule = Schedule::new(&fleet, database).job("job", NEVER, "exit 1", &keys);
+    fleet.start(&["a"], |host| schedule.on(host));
+    fleet.trigger("a", "job");
+    assert!(wait_for_cause(&fleet, "job", "delay").contains("because of its retry delay"));
+    let text = succeeds(&fleet, &["pause", "job"]);
+    assert!(
+        text.contains("1 retry is waiting and will still start.") && text.contains("cronlatch cancel job"),
+        "{text}"
+    );
+    succeeds(&fleet, &["cancel", "job", "--all"]);
+    assert_eq!(states(database, "job"), ["failed", "cancelled"]);
+    fleet.drain(WAIT_TIMEOUT);
+}
+
+fn why_gives_the_present_cause_of_a_wait(mut fleet: Fleet, database: &Database) {
+    let schedule = Schedule::new(&fleet, database)
+        .job("holder", NEVER, &first_run_holds(&fleet, "holder"), &["lock = 'db'"])
+        .job("job", NEVER, "true", &["lock = 'db'", "overlap = 'wait'"]);
+    fleet.start(&["a"], |host| schedule.on(host));
+    fleet.trigger("a", "holder");
+    wait_for_beat(&fleet, "holder");
+    succeeds(&fleet, &["start", "job"]);
+    assert!(wait_for_cause(&fleet, "job", "lock").contains("holder"));
+
+    succeeds(&fleet, &["hosts", "drain", "a"]);
+    eventually("the daemon has noticed", WAIT_TIMEOUT, || {
+        fleet.daemons().all(|daemon| !daemon.log().events("host.drained").is_empty())
+    });
+    finish_first_runs(&fleet);
+    database.wait_for_run("holder", "has succeeded", |run| run.state == "succeeded");
+    let sentence = wait_for_cause(&fleet, "job", "no_host");
+    assert!(sentence.contains("every eligible host is drained (a)") && !sentence.contains("holder"), "{sentence}");
+    succeeds(&fleet, &["hosts", "undrain", "a"]);
+    database.wait_for_run("job", "has succeeded", |run| run.state == "succeeded");
+    fleet.drain(WAIT_TIMEOUT);
+}
+
+#[test]
+fn a_window_whose_start_has_just_passed_comes_with_the_command_that_opens_it() {
+    let mut fleet = Fleet::new();
+    let database = Database::sqlite_in(fleet.folder());
+    let schedule = Schedule::new(&fleet, &database).job("job", NEVER, "true", &[]);
+    fleet.start(&["a"], |host| schedule.on(host));
+    fleet.wait_until_up();
+    let from = (Utc::now() - TimeDelta::minutes(3)).format("%H:%M").to_string();
+    let text = succeeds(&fleet, &["pause", "--all", "--from", &from, "--for", "2h"]);
+    let advice = text.split_once("To start it now, run `cronlatch ").and_then(|(_, rest)| rest.split_once('`'));
+    assert!(!succeeds(&fleet, &["jobs"]).contains("paused"));
+    succeeds(&fleet, &Vec::from_iter(advice.expect(&text).0.split(' ')));
+    assert!(succeeds(&fleet, &["jobs"]).contains("paused"));
+    fleet.drain(WAIT_TIMEOUT);
+}

@@ -1,0 +1,102 @@
+//! Rule 1: a wait ends by the facts at its end.
+
+use super::Check;
+use super::model::{GRACE, Model, lock_of};
+use crate::simulation::runtime::Time;
+use crate::simulation::scenario::{Job, SECOND};
+use crate::simulation::trace::{Row, State};
+
+pub const CHECKS: &[Check] = &[owed_runs_wait, skips, cancellations, cancellations_of_all];
+
+/// How long a free lock stays reserved for a waiter that has stopped confirming its place, and a moment.
+const RESERVATION: Time = 4 * SECOND;
+
+fn owed_runs_wait(model: &Model<'_>) {
+    for row in model.rows().filter(|row| matches!(row.state, "skipped" | "missed") && model.is_owed(row)) {
+        if !model.may_drop_owed_run(row) {
+            let kind = if model.request(row).is_some() && row.attempt == 1 { "manual_rerun" } else { row.kind };
+            let waited = (row.ended() - row.created) / SECOND;
+            model.report(&format!("owed_{kind}_dropped"), format!("{} after {waited} s", row.name()));
+        }
+    }
+}
+
+/// A run is skipped only if another run or a holder still blocks it.
+fn skips(model: &Model<'_>) {
+    for row in model.rows().filter(|row| row.state == "skipped") {
+        let (from, to) = (row.ended() - SECOND, row.ended());
+        let is_sibling = |it: &&Row| it.job == row.job && it.id != row.id && it.created <= to;
+        let has_cause = match row.reason.as_str() {
+            "lock_held" | "wait_timed_out" => is_blocked(model, row),
+            // A run that was requeued has no record of its earlier claim.
+            "already_waiting" => model.rows().filter(is_sibling).any(|it| from <= it.waited_until()),
+            "superseded" => {
+                model.ever(&row.job, row.created, to, |job| job.text("overlap") == "replace")
+                    && model.rows().filter(is_sibling).any(|it| it.at >= row.at)
+            }
+            _ => false,
+        };
+        if !has_cause {
+            model.report("skipped_without_blocker", format!("{} had nothing in its way", row.name()));
+        }
+    }
+}
+
+/// Whether the run could not have had its lock when it ended.
+fn is_blocked(model: &Model<'_>, row: &Row) -> bool {
+    let (from, to) = (row.ended() - SECOND, row.ended());
+    // A lock lasts until its holder can record the end, or until it expires.
+    let holds = |it: &Row| {
+        let is_recorded = it.host.as_ref().is_none_or(|host| model.is_healthy(host, it.ended(), it.ended() + SECOND));
+        it.claimed.is_some_and(|at| at <= to) && from <= it.ended() + if is_recorded { 0 } else { 200 * SECOND }
+    };
+    let waits = |it: &Row| it.created <= to && from <= it.waited_until();
+    let is_exclusive = |it: &Row| model.ever(&it.job, it.created, to, Job::is_exclusive);
+    let is_held = model.holders(&row.lock, from, to).next().is_some();
+    // An exclusive waiter reserves the free slots until the holders have ended.
+    let is_next = |it: &Row| it.waited_until() <= to + RESERVATION || is_held && is_exclusive(it);
+    let is_ahead = |it: &Row| waits(it) && (is_next(it) || !model.is_calm(to, to + GRACE));
+    let others = || model.rows().filter(|it| it.id != row.id);
+    let is_own =
+        |it: &&Row| it.job == row.job && (it.target == row.target || it.target.is_empty() != row.target.is_empty());
+    let rivals =
+        Vec::from_iter(others().filter(|it| lock_of(&it.lock) == lock_of(&row.lock) && (holds(it) || is_ahead(it))));
+    let name = lock_of(&row.lock).split('@').next().unwrap();
+    let since = rivals.iter().map(|it| it.created).fold(from, Time::min);
+    let slots = model.files(since, to).map(|files| files.slots.get(name).copied().unwrap_or(1)).min().unwrap();
+    others().filter(is_own).any(|it| holds(it) || it.kind == "retry" && waits(it))
+        || rivals.len() >= slots as usize
+        || !rivals.is_empty() && (is_exclusive(row) || rivals.iter().any(|it| is_exclusive(it)))
+        || model.may_wait_for_cleanup(row, from, to)
+}
+
+/// A run is cancelled only by an operator, by `overlap = "replace"`, by a shutdown, or because its trigger has run.
+fn cancellations(model: &Model<'_>) {
+    for row in model.rows().filter(|row| row.state == "cancelled" && !model.was_cancelled(row)) {
+        let (from, to) = (row.created, row.ended());
+        let has_cause = match row.reason.as_str() {
+            "replaced" => model.ever(&row.job, from, to, |job| job.text("overlap") == "replace"),
+            "drained" => row.host.as_ref().is_some_and(|host| model.was(host, State::Stopping, from, to)),
+            "late_success" => model.attempts(row).iter().any(|it| it.id != row.id && model.execution(it).is_some()),
+            _ => false,
+        };
+        if !has_cause {
+            model.report("cancelled_by_nobody", format!("{} has no such cause", row.name()));
+        }
+    }
+}
+
+/// After `cancel --all`, no trigger that was open then starts another process, unless its host had just claimed it.
+fn cancellations_of_all(model: &Model<'_>) {
+    for (time, job) in &model.trace.emptied {
+        let was_open = |attempts: &&Vec<&Row>| {
+            attempts.iter().any(|row| row.job == *job && row.created < *time && *time < row.ended())
+        };
+        for row in model.triggers.iter().filter(was_open).flatten() {
+            let is_known = row.host.as_ref().is_some_and(|host| model.is_healthy(host, *time - GRACE, *time + GRACE));
+            if is_known && model.execution(row).is_some_and(|it| it.start > time + 3 * SECOND) {
+                model.report("started_after_cancel", format!("{} started after `cancel --all`", row.name()));
+            }
+        }
+    }
+}

@@ -1,0 +1,161 @@
+//! Every case in which the checker does not demand a run, a record or an alert, each with the rule that allows it.
+//!
+//! A number refers to a section of `docs/internals/run-rules.md`, in the order of its headings. An exemption must verify
+//! its cause in the trace and must not rely on what the product recorded. Time allowed for a fault is not an exemption:
+//! `Model::is_calm` and `receiver` define that.
+
+use serde_json::Value;
+
+use super::definition::{DAY, WEEK, parse_duration};
+use super::lateness::Bound::Possible;
+use super::lateness::Subject;
+use super::model::{GRACE, Model, lock_of};
+use super::outcome::Outcome;
+use crate::simulation::runtime::Time;
+use crate::simulation::scenario::{Job, SECOND, parse_time};
+use crate::simulation::trace::{NEVER, Row, State};
+
+impl Model<'_> {
+    /// Whether an owed run may end without starting.
+    ///
+    /// - Rule 1: it has waited for seven days.
+    /// - Rule 3: `pause JOB` closes it. A window or a planned pause does so only if its chain began in that time.
+    /// - Rules 1 and 2: an edit has ruled it out, or the history of its time is pruned. Both are alerted.
+    /// - Rule 1, bounded queues: it follows an on-time trigger, and too many such runs are waiting. That is alerted.
+    pub fn may_drop_owed_run(&self, row: &Row) -> bool {
+        let from = self.request(row).map_or(row.created, |request| request.made.min(row.created));
+        let (to, job) = (row.ended(), &row.job);
+        row.state == "missed"
+            && match row.reason.as_str() {
+                "paused" => row.kind != "retry" && self.may_close_by_pause(row, from),
+                "edited" | "parameters" => self.stable(job, self.attempts(row)[0].created - GRACE, to).is_none(),
+                "history_pruned" => !self.scenario.files.history.is_empty(),
+                "too_many" => row.kind == "after" && self.root(row).kind == "schedule",
+                _ => to - from >= WEEK,
+            }
+    }
+
+    /// Rule 3: whether a pause may close an owed, late or downstream run that has waited since `from`.
+    pub fn may_close_by_pause(&self, row: &Row, from: Time) -> bool {
+        let from = self.upstream(row).map_or(from, |upstream| upstream.ended().min(from));
+        let mut windows = self.periods(&row.job, State::Held).filter(|it| it.from <= row.ended() && from <= it.to);
+        self.was(&row.job, State::Closed, from, row.ended())
+            || row.kind == "after" && windows.any(|window| window.from <= self.root(row).at)
+    }
+
+    /// Rule 1: whether a trigger may not have started without a backfill either. Something else was in its way, or would
+    /// have been: a trigger that the backfill holds up, if it takes as long as a run of its job has taken.
+    pub fn is_blocked_without_backfill(&self, row: &Row) -> bool {
+        let at = row.ended();
+        let would_still_run = |rival: &Row| {
+            let mut runs = self.rows().filter(|it| it.job == rival.job && it.ended() <= at);
+            runs.any(|it| it.ended() - it.waited_until() + SECOND >= at - rival.created)
+        };
+        let is_rival = |it: &&Row| {
+            let shares_lock = it.job == row.job || lock_of(&it.lock) == lock_of(&row.lock);
+            shares_lock && it.id != row.id && it.created <= at && at <= it.ended() && !self.is_of_backfill(it)
+        };
+        self.may_wait_for_cleanup(row, at, at)
+            || self
+                .rows()
+                .filter(is_rival)
+                .any(|it| it.waited_until() <= at || it.kind == "retry" || would_still_run(it))
+    }
+
+    /// Rule 8: whether a miss for this reason needs no alert, because the user's own setting caused it. `history` verifies
+    /// each of these reasons.
+    pub fn is_excused_miss(&self, reason: &str) -> bool {
+        ["paused", "blackout", "superseded", "disabled"].contains(&reason)
+    }
+
+    /// Rule 8: whether the record of a due time may still be to come. A blackout, with a pause that it overlaps, is
+    /// recorded once a time follows it, which `dst_fold` can delay by an hour and a daily schedule by a day. A time that
+    /// no host is eligible for can still catch up, and `late` alerts meanwhile.
+    pub fn is_recorded_later(&self, name: &str) -> bool {
+        self.ever(name, self.now, self.now, |job| {
+            let is_followed = |from: Time| {
+                job.times(from, self.now.min(from + 600 * SECOND)).iter().any(|it| !job.is_blacked_out(*it))
+            };
+            (job.has("dst_fold") || job.duration("every") == Some(DAY))
+                && job.blackout().is_some_and(|(from, _)| !is_followed(from))
+                || !self.remaining_hosts().any(|host| self.admits(job, host))
+        })
+    }
+
+    /// Alert rule 4: whether a due time needs no record, because the job was disabled or removed afterwards.
+    pub fn is_switched_off_since(&self, name: &str, time: Time) -> bool {
+        !self.always(name, time, self.now, |_| true)
+    }
+
+    /// Alert rule 3: whether a host's own copy needs no record for this time, because the host has left, was forgotten or
+    /// is no longer eligible. Pruning forgets a host that is absent for longer than both `keep` and a week.
+    pub fn has_no_copy(&self, name: &str, host: &str, time: Time) -> bool {
+        let keep = self.scenario.files.history.get("keep").and_then(parse_duration).unwrap_or(90 * DAY);
+        let mut absences = self.periods(host, State::Suspended).chain(self.periods(host, State::Down));
+        absences.any(|it| it.to - it.from > keep.max(WEEK) && it.to >= time)
+            || self.was(host, State::Forgotten, time, self.now)
+            || self.has_left(host)
+            || !self.always(name, time, self.now, |job| self.admits(job, host))
+    }
+
+    /// Whether a run needs no retry or crash rerun although its job has some left.
+    ///
+    /// - Rule 1: an operator or `overlap = "replace"` has cancelled it.
+    /// - "Running without the database" in `docs/schedules.md`: it may have been an offline run.
+    pub fn may_end_trigger(&self, attempts: &[&Row]) -> bool {
+        let (first, last) = (attempts[0], attempts[attempts.len() - 1]);
+        let ever = |condition: fn(&Job) -> bool| self.ever(&last.job, first.created - GRACE, last.ended(), condition);
+        // The end of a run can be recorded late.
+        let is_newer = |it: &Row| {
+            it.job == last.job
+                && (it.at > last.at || it.at == last.at && it.origin != last.origin)
+                && (it.created <= last.ended() + SECOND || !self.is_calm(last.ended(), it.created))
+        };
+        attempts.iter().any(|row| self.was_cancelled(row))
+            || ever(|job| job.text("overlap") == "replace") && self.rows().any(is_newer)
+            || ever(Job::may_run_offline) && !self.is_calm(first.created, last.ended())
+    }
+
+    /// Rule 5: whether one alert may stand for the series of failures before and after a success. In an outage, the success
+    /// can be recorded after the later failures. It then sends no recovery, and the alert stays open.
+    pub fn may_merge_series(&self, success_ended: Time) -> bool {
+        !self.is_calm(success_ended, success_ended + GRACE)
+    }
+
+    /// Alert rule 4: whether a series of failures needs no alert, because it ended during a mute or its host was forgotten.
+    pub fn is_withheld(&self, subject: Subject<'_>, failed: std::ops::Range<Time>, series_end: Time) -> bool {
+        self.was(subject.job, State::Muted, series_end - self.time_to_notice(), series_end)
+            && self.during(subject.job, &[State::Muted]).touches(failed.end - SECOND, failed.end + GRACE)
+            || self.was(subject.target, State::Forgotten, failed.start, failed.end + GRACE)
+    }
+}
+
+impl Subject<'_> {
+    /// Alert rule 4: whether an expected drain caused a miss. It alerts as `late` or `overdue` instead, if the job does
+    /// not run again in time.
+    pub fn is_missed_in_a_drain(&self, failure: &Outcome<'_>) -> bool {
+        let (model, Outcome { time, ended, run, .. }) = (self.model, *failure);
+        model.trace.rows.get(run).is_none_or(|row| row.state == "missed")
+            && self.drained(Possible).touches(time, ended)
+            && model.ever(self.job, time, ended, |job| job.late_after() != NEVER || job.has("alert_if_no_success"))
+    }
+}
+
+impl Job {
+    /// Whether the time is on the edge of the active period or a blackout, where the rules do not say what applies.
+    pub fn is_on_edge(&self, time: Time) -> bool {
+        self.blackout().is_some_and(|(_, until)| time == until) || time == self.active_period().1
+    }
+
+    /// `docs/guarantees.md`: whether the user has accepted that a run may overlap with the next holder of its lock.
+    pub fn may_outlive_lease(&self) -> bool {
+        self.text("on_lease_lost") == "continue" || self.may_run_offline()
+    }
+}
+
+/// Rule 5: whether a second recovery may follow this one. A late recovery from failures does not end the overdue alert
+/// before it, if that is about the time since the same success.
+pub fn leaves_overdue_open(recovery: &Value, earlier: &Value) -> bool {
+    let time = |field: &Value| field.as_str().map(parse_time);
+    time(&recovery["finished_at"]).zip(time(&earlier["silent_since"])).is_some_and(|(success, since)| success <= since)
+}

@@ -1,0 +1,75 @@
+//! Rule 1: queues are bounded.
+
+use super::Check;
+use super::definition::HOUR;
+use super::definition::WEEK;
+use super::model::Model;
+use crate::simulation::runtime::Time;
+use crate::simulation::scenario::{Action, SECOND, parse_time};
+use crate::simulation::trace::{Row, clock};
+
+pub const CHECKS: &[Check] = &[steady_state, retries_block, backfills_keep_overlap];
+
+/// By how many runs the length of a bounded queue may exceed its earlier peak by chance.
+const FLUCTUATION: usize = 2;
+
+/// If nothing has changed for an hour, no job has many more runs waiting in its last quarter than in its first half.
+fn steady_state(model: &Model<'_>) {
+    let steps = model.scenario.steps.iter().filter(|step| !matches!(step.action, Action::Wait { .. }));
+    let changes = model.trace.periods.iter().flat_map(|it| [it.from, it.to]).filter(|at| *at < model.trace.healed);
+    let start = parse_time(&model.scenario.start);
+    let from = steps.map(|step| start + step.at).chain(changes).fold(start, Time::max);
+    let length = model.trace.healed - from;
+    if length < HOUR {
+        return;
+    }
+    for (job, target) in model.subjects() {
+        let rows = Vec::from_iter(model.rows().filter(|row| row.job == job && row.target == target));
+        let waiting_at = |time| rows.iter().filter(|row| row.created <= time && time < row.waited_until()).count();
+        let peak = |from: Time, to: Time| {
+            let arrivals = rows.iter().map(|row| row.created).filter(|time| (from..to).contains(time));
+            arrivals.chain([from]).map(waiting_at).max().unwrap_or(0)
+        };
+        let (early, late) = (peak(from, from + length / 2), peak(from + length * 3 / 4, from + length));
+        if late > early + FLUCTUATION {
+            model.report("queue_grows", format!("{job} {target} had {early} waiting runs, and later {late}"));
+        }
+    }
+}
+
+/// A perishable run does not start while a retry of its job waits.
+fn retries_block(model: &Model<'_>) {
+    for retry in model.rows().filter(|row| row.kind == "retry" && model.is_for_any_host(row)) {
+        // The retry may have been recorded as the end of a run that had been declared lost.
+        let passes = |it: &&Row| {
+            (&it.job, &it.target) == (&retry.job, &retry.target)
+                && it
+                    .claimed
+                    .is_some_and(|at| retry.created < at && at < retry.waited_until().min(retry.created + WEEK))
+                && model.execution(it).is_some_and(|it| !it.definition.may_run_offline())
+        };
+        for row in model.rows().filter(passes).filter(|row| model.is_perishable(row)) {
+            model.report("retry_passed", format!("{} started while {} waited", row.name(), retry.name()));
+        }
+    }
+}
+
+/// A backfill does not save a trigger that its job's own previous run blocks.
+fn backfills_keep_overlap(model: &Model<'_>) {
+    let is_on_time = |row: &Row| row.kind == "schedule" && row.claimed.is_some_and(|at| at < row.at + SECOND);
+    for row in model.rows().filter(|row| row.kind == "schedule" && row.state != "skipped" && row.reason != "paused") {
+        let skips = model.always(&row.job, row.at - 60 * SECOND, row.created, |job| {
+            matches!(job.text("overlap"), "" | "skip") && job.text("catch_up") != "all"
+        });
+        let blocks = |it: &&Row| {
+            (&it.job, &it.target) == (&row.job, &row.target)
+                && it.at < row.at
+                && is_on_time(it)
+                && model.execution(it).is_some_and(|it| row.created + SECOND < it.end)
+        };
+        if let Some(earlier) = model.rows().find(blocks).filter(|it| skips && model.is_calm(it.at, row.created)) {
+            let text = format!("{} was kept at {} behind {}", row.name(), clock(row.created), earlier.name());
+            model.report("overlap_ignored", text);
+        }
+    }
+}
