@@ -224,7 +224,7 @@ impl Deliveries {
                 write(|| outbox.postpone(head, delay, Some(&reason))).await
             }
             // A closed row would keep the next check from being queued.
-            None if leased.payload == CHECK => write(|| outbox.delete(head)).await,
+            None if [CHECK, ENDS_OVERDUE].contains(&leased.payload.as_str()) => write(|| outbox.delete(head)).await,
             None => {
                 events::notice_abandoned(&head.job, &head.destination.to_column(), head.tries + 1, &reason);
                 write(|| outbox.close(head, Some(&reason))).await

@@ -23,6 +23,13 @@ pub(super) async fn queue_check(outbox: &dyn Outbox, Subject { job, target }: &S
     outbox.enqueue(&NewNotification { id, job, target, destination, event: "check", payload: CHECK, host: None }).await
 }
 
+/// Queues an [`ENDS_OVERDUE`] behind the job's outcomes, whose own recovery may make it redundant.
+pub(super) async fn queue_end(outbox: &dyn Outbox, Subject { job, target }: &Subject) -> Result<(), StoreError> {
+    let (id, destination) = (&format!("end/{job}/{}", target.as_str()), &Destination::Undecided);
+    let (event, payload) = (RunState::Succeeded.as_str(), ENDS_OVERDUE);
+    outbox.enqueue(&NewNotification { id, job, target, destination, event, payload, host: None }).await
+}
+
 /// A run has `origin`, and a missed range has `from` and `count`.
 #[derive(Default, Serialize, Deserialize)]
 struct Stored {

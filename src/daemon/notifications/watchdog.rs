@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
 
-use super::outcome::queue_check;
+use super::outcome::{queue_check, queue_end};
 use super::sink::OutboxSink;
 use crate::clock::BootInstant;
 use crate::daemon::context::Context;
@@ -109,6 +109,9 @@ impl Check<'_> {
             };
             match JobName::new(&silence.job).ok().and_then(|name| self.jobs.find_typed(&name)) {
                 Some(job) if job.enabled && is_watched_here(&job) => match self.sink(job) {
+                    Some(sink) if due == SilenceAlert::End && job.has_alerts() => {
+                        queue_end(sink.outbox, &Subject::new(&silence.job, &silence.target)).await?;
+                    }
                     Some(sink) => self.notifier.reporter().report_silence(job, &silence, due, &sink).await?,
                     None => self.notifier.notify_overdue_typed(job, silence, due),
                 },
