@@ -13,7 +13,7 @@ use crate::support::postgres::Cluster;
 use crate::support::schedule::{EVERY_SECOND, Schedule};
 use crate::support::wait::eventually;
 
-const HANDOVERS: usize = if IS_SMOKE_TEST { 4 } else { 100 };
+pub const HANDOVERS: usize = if IS_SMOKE_TEST { 4 } else { 100 };
 const WAITERS: usize = 6;
 const HOSTS: [&str; 3] = ["a", "b", "c"];
 
@@ -73,7 +73,7 @@ fn commands(fleet: &mut Fleet, schedule: Schedule, shell: &str, log: &Path) {
 }
 
 /// The milliseconds from the end of each hold to the start of the next.
-fn gaps(log: &Path) -> Vec<f64> {
+pub fn gaps(log: &Path) -> Vec<f64> {
     let text = fs::read_to_string(log).unwrap_or_default();
     let times =
         |line: &str| line.split_once(' ').and_then(|(start, end)| Some((start.parse().ok()?, end.parse().ok()?)));

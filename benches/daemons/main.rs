@@ -1,8 +1,8 @@
-//! Benchmarks of whole daemons: start lateness, idle cost, lock handover, manual triggers, and the load that many
-//! hosts put on one database.
+//! Benchmarks of whole daemons: start lateness, idle cost, lock handover, long queues, manual triggers, and the load
+//! that many hosts put on one database.
 //!
 //! ```sh
-//! cargo bench --bench daemons [lateness | idle | handover | manual | hosts | scale]...
+//! cargo bench --bench daemons [lateness | idle | handover | queues | manual | hosts | scale]...
 //! ```
 //! Except for `handover` and `manual`, PostgreSQL runs without fsync, so that the results do not depend on the disk.
 #![allow(clippy::unwrap_used, clippy::print_stdout, clippy::print_stderr)]
@@ -15,6 +15,7 @@ mod hosts;
 mod idle;
 mod lateness;
 mod manual;
+mod queues;
 mod scale;
 mod server;
 #[path = "../../tests/support/mod.rs"]
@@ -25,10 +26,11 @@ const IS_SMOKE_TEST: bool = cfg!(debug_assertions);
 
 fn main() {
     let chosen: Vec<String> = std::env::args().skip(1).filter(|argument| !argument.starts_with('-')).collect();
-    let parts: [(&str, fn()); 6] = [
+    let parts: [(&str, fn()); 7] = [
         ("lateness", lateness::measure),
         ("idle", idle::measure),
         ("handover", handover::measure),
+        ("queues", queues::measure),
         ("manual", manual::measure),
         ("hosts", hosts::claims),
         ("scale", scale::measure),
