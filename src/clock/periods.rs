@@ -36,7 +36,21 @@ impl Periods {
     }
 
     pub(crate) fn containing(&self, at: DateTime<Utc>) -> Option<&Period> {
-        self.0.iter().find(|period| period.contains(&at))
+        self.0[..self.begun_by(at)].last().filter(|period| period.contains(&at))
+    }
+
+    /// Returns the start of the first period that begins after `at`.
+    pub(crate) fn next_start(&self, at: DateTime<Utc>) -> Option<DateTime<Utc>> {
+        self.0.get(self.begun_by(at)).map(|period| period.start)
+    }
+
+    /// Returns `at` if it is in a period, and otherwise the end of the one before.
+    pub(crate) fn last_up_to(&self, at: DateTime<Utc>) -> Option<DateTime<Utc>> {
+        self.0[..self.begun_by(at)].last().map(|period| period.end.min(at))
+    }
+
+    fn begun_by(&self, at: DateTime<Utc>) -> usize {
+        self.0.partition_point(|period| period.start <= at)
     }
 
     /// Returns how much of `bounds` is in none of the periods.

@@ -14,6 +14,7 @@ use super::document::{Located, Location};
 use super::job_keys::parameters::RawParameter;
 use super::problem::{Problem, Problems};
 use super::raw_job::{JobTable, RawJob};
+use crate::fleet::HostPattern;
 use crate::job::{JobName, RunOn, TypedJob};
 use crate::lock::Resource;
 use crate::text::spelling::closest_match;
@@ -46,7 +47,8 @@ struct Entry {
     runs_offline: bool,
     has_cluster_lock: bool,
     is_on_same_host: bool,
-    only_host: Option<String>,
+    /// Empty if any host may run the job.
+    hosts: Vec<HostPattern>,
     /// `None` if the value is invalid.
     parameters: Option<Vec<RawParameter>>,
     /// False if the parameters come from `[defaults]`.
@@ -72,7 +74,7 @@ impl JobIndex {
             runs_offline: keys.placement.runs_offline(),
             has_cluster_lock: keys.placement.has_cluster_lock(),
             is_on_same_host: keys.placement.follows_host(true),
-            only_host: keys.placement.only_host(),
+            hosts: keys.placement.hosts.value_or(Vec::new()),
             parameters: (!parameters.is_invalid()).then(|| parameters.value_or(Vec::new())),
             has_own_parameters: !job.keys.process.parameters.is_absent(),
         };

@@ -86,7 +86,7 @@ pub async fn find_by_job_or_id(store: &SharedStore, text: &str) -> Result<Found,
                 return Ok(Found::One(Box::new(row)));
             }
         }
-        let latest = latest::read_latest_runs(store, std::slice::from_ref(&job)).await?.remove(job.as_str());
+        let latest = latest::read_latest_runs(store, std::slice::from_ref(&job), None).await?.remove(job.as_str());
         let row = match latest.and_then(|latest| latest.run?.entry.id()) {
             Some(run) => run_by_id(store, run).await?,
             None => newest_run(store, &job).await?,

@@ -181,7 +181,11 @@ impl RunRequest {
         let mut eligible = with_job.clone();
         eligible.retain(|known| known.own_triggers == runs_on_every_host && self.allows_host(&known.host));
         if eligible.is_empty() {
-            return Err(self.host_refusal(cluster, &host_list(&with_job)));
+            let mut alternatives = host_list(&with_job);
+            if self.particulars.rerun_of.is_some() && !runs_on_every_host {
+                alternatives += "; `--host` chooses one of them";
+            }
+            return Err(self.host_refusal(cluster, &alternatives));
         }
         let accepting: Vec<&JobHost> = eligible.iter().copied().filter(|known| !known.draining).collect();
         if accepting.is_empty() {

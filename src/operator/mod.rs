@@ -38,7 +38,7 @@ pub(crate) mod redaction;
 mod refusal;
 pub mod restored;
 pub mod run_details;
-mod same_host;
+pub(crate) mod same_host;
 pub(crate) mod status;
 mod suggest;
 pub(crate) mod time_zones;

@@ -92,6 +92,9 @@ pub trait Cleanups: Send + Sync {
     /// Records that another host has done a cleanup, so that it is left only to the run's own.
     async fn leave_to_own_host(&self, run: RunId, token: FencingToken) -> Result<(), StoreError>;
 
+    /// Sets [`CleanupDetails::is_local`], for a job that got `on_stop_local` after the run had begun.
+    async fn make_local(&self, cleanup: &Cleanup) -> Result<(), StoreError>;
+
     /// Records a failure, after which the cleanup is owed whether or not its host has a daemon. The next try is due after `delay`.
     async fn fail(&self, of: &Cleanup, reason: &str, error: &str, delay: Duration) -> Result<(), StoreError>;
 
@@ -136,6 +139,13 @@ impl<B: Backend> Cleanups for B {
     async fn fail(&self, of: &Cleanup, reason: &str, error: &str, delay: Duration) -> Result<(), StoreError> {
         let query = self.write("record a failed cleanup", FAIL).bind(of.run).bind(of.token.get());
         query.bind(reason).bind(error).bind(delay).execute().await
+    }
+
+    async fn make_local(&self, cleanup: &Cleanup) -> Result<(), StoreError> {
+        let details = CleanupDetails { is_local: true, ..cleanup.details.clone() };
+        let query =
+            self.write("record a cleanup", SET_DETAILS).unprepared().bind(cleanup.run).bind(cleanup.token.get());
+        query.bind(serde_json::json!(details).to_string()).execute().await
     }
 
     async fn owed(&self) -> Result<Vec<OwedCleanup>, StoreError> {
@@ -206,6 +216,8 @@ const SETTLE: Sql = Sql::Same("DELETE FROM cleanups WHERE run = $1 AND token = $
 
 const LEAVE_TO_OWN_HOST: Sql =
     Sql::Same("UPDATE cleanups SET is_for_own_host = true, tries = 0, error = NULL WHERE run = $1 AND token = $2");
+
+const SET_DETAILS: Sql = Sql::Same("UPDATE cleanups SET details = $3 WHERE run = $1 AND token = $2");
 
 const FAIL: Sql = Sql::Composed(|dialect| {
     let due_at = dialect.plus_millis("cronlatch_now_v1()", "$5");

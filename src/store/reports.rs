@@ -240,12 +240,14 @@ pub(super) fn scan_start(since: DateTime<Utc>) -> DateTime<Utc> {
 
 /// Completes `held` from the stored owner and remaining time. Returns `None` if the columns name no blocker.
 ///
-/// `held.host` comes from the blocking run's row and takes precedence over the host in `owner`.
+/// `held.host` comes from the blocking run's row and takes precedence over the host in `owner`. A retry that was
+/// waiting has no host, wherever it ran later.
 pub(super) fn held_by(held: HeldBy, owner: Option<&str>, left_ms: Option<i64>) -> Option<HeldBy> {
+    let is_waiting_retry = held.run.is_some() && owner.is_some_and(|it| it.starts_with("the waiting retry of job "));
     let owner = owner.map(PublicOwner::of);
     let forced_by = owner.as_ref().and_then(PublicOwner::forced_by).map(str::to_owned);
     let owner_host = owner.filter(|_| forced_by.is_none()).map(|owner| owner.describe().into_owned());
-    let host = held.host.clone().or(owner_host);
+    let host = held.host.clone().or(owner_host).filter(|_| !is_waiting_retry);
     let left = left_ms.map(|ms| Duration::from_millis(u64::try_from(ms).unwrap_or_default()));
     let has_blocker = held.run.is_some() || host.is_some() || forced_by.is_some();
     has_blocker.then_some(HeldBy { host, left, forced_by, ..held })

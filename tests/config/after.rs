@@ -286,6 +286,7 @@ fn same_host_needs_one_host_to_follow() {
         &[("up", DAILY), ("down", FOLLOWS)][..],
         &[("up", DAILY), ("other", FOLLOWS), ("down", JOINS)],
         &[("up", ON_A), ("other", ON_A), ("down", JOINS)],
+        &[("up", ON_A), ("down", &format!("{FOLLOWS}\nhosts = 'a*'"))],
         &[("up", DAILY), ("down", "after = 'up'\n[defaults]\nsame_host = true")],
     ] {
         assert_eq!(problems(valid), [""; 0], "{valid:?}");
@@ -294,6 +295,7 @@ fn same_host_needs_one_host_to_follow() {
         (&[("up", "schedule = '@daily'\nsame_host = true")][..], "no effect without `after`"),
         (&[("up", DAILY), ("down", &format!("{FOLLOWS}\nprefer_hosts = 'a'"))], "without `same_host = false`"),
         (&[("up", DAILY), ("other", DAILY), ("down", JOINS)], "up and other may run on different hosts"),
+        (&[("up", ON_A), ("down", &format!("{FOLLOWS}\nhosts = 'b*'"))], "excludes a, on which up may run"),
     ] {
         let problems = problems(invalid);
         assert!(matches!(&problems[..], [only] if only.contains(expected)), "{invalid:?}: {problems:?}");

@@ -1,5 +1,6 @@
 //! The commands for runs that wait: `cancel --all`, `pause --wait`, `pause --from` and `why`.
 
+use std::io::{BufRead, BufReader};
 use std::process::Stdio;
 
 use chrono::{TimeDelta, Utc};
@@ -8,13 +9,15 @@ use crate::daemon::jobs::{finish_first_runs, first_run_holds, wait_for_beat};
 use crate::support::cli::{command, run_cli};
 use crate::support::database::Database;
 use crate::support::fleet::Fleet;
-use crate::support::schedule::{NEVER, Schedule};
+use crate::support::schedule::{NEVER, Schedule, once_in};
 use crate::support::wait::{WAIT_TIMEOUT, eventually, eventually_some};
 
 on_both_databases! {
     cancel_all_stops_the_active_and_the_waiting_runs,
     a_window_waits_for_the_run_and_holds_the_rest_of_its_chain,
+    a_window_waits_for_the_run_of_a_removed_job,
     pause_reports_a_waiting_retry,
+    why_names_a_waiting_retry_and_a_blackout,
     why_gives_the_present_cause_of_a_wait,
 }
 
@@ -25,13 +28,19 @@ pub fn succeeds(fleet: &Fleet, arguments: &[&str]) -> String {
     output.stdout + &output.stderr
 }
 
+pub fn reload(fleet: &mut Fleet, host: &str, schedule: &Schedule) {
+    fleet.configure(host, &schedule.on(host));
+    fleet[host].signal(rustix::process::Signal::HUP);
+    eventually("the daemon has reloaded", WAIT_TIMEOUT, || !fleet[host].log().events("daemon.reloaded").is_empty());
+}
+
 fn states(database: &Database, job: &str) -> Vec<String> {
     database.runs_of(job).into_iter().map(|run| run.state).collect()
 }
 
 /// Waits until `why` gives this cause for a waiting run, and returns its sentence.
 #[track_caller]
-fn wait_for_cause(fleet: &Fleet, job: &str, cause: &str) -> String {
+pub fn wait_for_cause(fleet: &Fleet, job: &str, cause: &str) -> String {
     eventually_some(format!("a run of {job} waits for {cause}"), WAIT_TIMEOUT, || {
         let findings = run_cli(&fleet.config_path("a"), &["why", job, "--json"]).objects();
         let finding = findings.iter().find(|finding| finding["cause"] == cause)?;
@@ -82,9 +91,56 @@ fn a_window_waits_for_the_run_and_holds_the_rest_of_its_chain(mut fleet: Fleet, 
     assert_eq!(states(database, "dump"), ["succeeded"]);
 
     assert!(wait_for_cause(&fleet, "upload", "pause").contains("Held until the pause ends at "));
+    let forecast = run_cli(&fleet.config_path("a"), &["forecast", "upload", "--json"]).objects();
+    let field = |name: &str| forecast.iter().filter(|it| it["job"] == "upload").find_map(|it| it.get(name)).unwrap();
+    assert_eq!(field("due_at"), field("until"), "{forecast:?}");
     succeeds(&fleet, &["resume", "--window"]);
     database.wait_for_run("upload", "has succeeded", |run| run.state == "succeeded");
     fleet.drain(WAIT_TIMEOUT);
+}
+
+fn a_window_waits_for_the_run_of_a_removed_job(mut fleet: Fleet, database: &Database) {
+    let without = Schedule::new(&fleet, database).job("other", NEVER, "true", &[]);
+    let with = Schedule::new(&fleet, database).job("gone", NEVER, &first_run_holds(&fleet, "gone"), &[]);
+    fleet.start(&["a"], |host| with.on(host));
+    fleet.trigger("a", "gone");
+    wait_for_beat(&fleet, "gone");
+    reload(&mut fleet, "a", &without);
+    eventually("the removal is registered", WAIT_TIMEOUT, || {
+        succeeds(&fleet, &["pause", "--all"]).contains("No host has job gone any more.\n1 run is in progress")
+    });
+    let mut pause = command(&fleet.config_path("a"), &["pause", "--all", "--wait"]);
+    let mut pause = pause.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap();
+    let mut notices = BufReader::new(pause.stderr.take().unwrap()).lines();
+    assert!(notices.any(|line| line.unwrap().contains("waiting for 1 run to end")));
+    finish_first_runs(&fleet);
+    assert!(pause.wait().unwrap().success());
+    assert_eq!(states(database, "gone"), ["succeeded"]);
+    fleet.drain(WAIT_TIMEOUT);
+}
+
+fn why_names_a_waiting_retry_and_a_blackout(mut fleet: Fleet, database: &Database) {
+    let retries = ["retries = 1", "retry_delay = '1h'", "retry_max_delay = '1h'", "retry_on = 'other_host'"];
+    let [from, until] = [-1, 1].map(|days| (Utc::now() + TimeDelta::days(days)).format("%F").to_string());
+    let blackout = format!("blackouts = [{{ from = '{from}', until = '{until}' }}]");
+    let schedule = Schedule::new(&fleet, database)
+        .drain(std::time::Duration::from_secs(1))
+        .job("fails", NEVER, "exit 1", &[&retries[..], &["overlap = 'wait'"]].concat())
+        .job("long", NEVER, "exec sleep 600", &["on_crash = 'rerun'", &blackout]);
+    fleet.start(&["a"], |host| schedule.on(host));
+    fleet.trigger("a", "fails");
+    wait_for_cause(&fleet, "fails", "delay");
+    fleet.trigger("a", "fails");
+    assert!(wait_for_cause(&fleet, "fails", "retry").contains("Waiting for the retry of an earlier run"));
+    assert!(succeeds(&fleet, &["pause", "--all"]).contains("as missed"));
+    succeeds(&fleet, &["resume", "--window"]);
+    let text = succeeds(&fleet, &["why", "fails"]);
+    assert!(!text.contains("on the waiting retry"), "{text}");
+
+    fleet.trigger("a", "long");
+    database.wait_for_run("long", "is running", |run| run.state == "running");
+    fleet.drain(WAIT_TIMEOUT);
+    assert!(wait_for_cause(&fleet, "long", "blackout").contains("Held until the blackout ends at "));
 }
 
 fn pause_reports_a_waiting_retry(mut fleet: Fleet, database: &Database) {
@@ -139,5 +195,28 @@ fn a_window_whose_start_has_just_passed_comes_with_the_command_that_opens_it() {
     assert!(!succeeds(&fleet, &["jobs"]).contains("paused"));
     succeeds(&fleet, &Vec::from_iter(advice.expect(&text).0.split(' ')));
     assert!(succeeds(&fleet, &["jobs"]).contains("paused"));
+    fleet.drain(WAIT_TIMEOUT);
+}
+
+#[test]
+fn why_finds_no_trigger_at_a_past_time_of_a_new_schedule() {
+    let mut fleet = Fleet::new();
+    let database = Database::sqlite_in(fleet.folder());
+    let with = |fleet: &Fleet, schedule: &str| Schedule::new(fleet, &database).job("job", schedule, "true", &[]);
+    let schedule = with(&fleet, NEVER);
+    fleet.start(&["a"], |host| schedule.on(host));
+    fleet.wait_until_up();
+    let (once, time) = once_in(std::time::Duration::from_secs(1));
+    eventually("the time has passed", WAIT_TIMEOUT, || Utc::now() > time + TimeDelta::seconds(1));
+    let schedule = with(&fleet, &once);
+    reload(&mut fleet, "a", &schedule);
+    eventually("the edit is registered", WAIT_TIMEOUT, || !database.rows("job_progress")[0]["edited_at"].is_null());
+    for arguments in [&["why", "job", "--json"][..], &["why", "job", &time.to_rfc3339(), "--json"]] {
+        let findings = run_cli(&fleet.config_path("a"), arguments).objects();
+        assert!(
+            !findings.is_empty() && findings.iter().all(|it| it["kind"].as_str().unwrap() != "open"),
+            "{findings:?}"
+        );
+    }
     fleet.drain(WAIT_TIMEOUT);
 }

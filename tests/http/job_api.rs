@@ -113,7 +113,9 @@ fn a_script_triggers_follows_reruns_and_cancels_runs() {
     assert_eq!(run_cli(&config, &["runs", "show", "a/b ü", "--json"]).objects(), [details]);
     assert_eq!(run_cli(&config, &["jobs", "a/b ü", "--json"]).objects(), [get(door, JOB)]);
     post(door, &run_path(&run, "/cancel"), json!({})).problem(409);
-    let rerun = expect(202, &post(door, &run_path(&run, "/rerun"), json!({})));
+    post(door, &run_path(&run, "/rerun"), json!({"host": "web-9"})).problem(409);
+    let rerun = expect(202, &post(door, &run_path(&run, "/rerun"), json!({"host": "web-1"})));
+    assert_eq!(rerun["requests"][0]["host"], "web-1");
 
     let running = follow(door, &long, |state| state["run"]["state"] == "running");
     assert_eq!(get(door, "jobs/long")["state"], "running");

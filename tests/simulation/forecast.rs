@@ -58,10 +58,12 @@ fn scenario(seed: u64) -> Scenario {
         files.jobs.insert((*name).to_owned(), job);
     }
     let (job, lasts) = ("j".to_owned(), 333 * SECOND);
-    let action = match random.u8(..4) {
+    let action = match random.u8(..6) {
         0 => Some(Action::Pause { job, lasts, ends_by_itself: true }),
         1 => Some(Action::Trigger { job, host: None, day: None, delay: lasts, even_if_paused: false }),
         2 => Some(Action::Window { job: Some(job), delay: 100 * SECOND, lasts, cut_after: None }),
+        3 => Some(Action::Window { job: None, delay: 100 * SECOND, lasts, cut_after: None }),
+        4 => Some(Action::Window { job: None, delay: 0, lasts, cut_after: None }),
         _ => None,
     };
     let mut steps = Vec::from_iter(action.map(|action| Step { at: PAST - 20 * SECOND, action }));

@@ -11,11 +11,13 @@ use serde_json::json;
 use crate::cli::process::requester;
 use crate::cli::table::{Column, Overflow, table, width};
 use crate::cli::{Database, Failure, print, print_json, timestamp};
+use crate::clock::counted;
 use crate::fleet::{HostName, HostRow};
 use crate::job::RunOn;
 use crate::operator::cleanups::forget_host;
 use crate::operator::host_listing::{HostState, hosts_json, read_hosts};
 use crate::operator::pause::parse_duration;
+use crate::operator::same_host::runs_requiring;
 use crate::operator::{did_you_mean, parse_reason};
 use crate::store::{DrainRequest, Drained, Extensions};
 
@@ -204,7 +206,15 @@ fn forget(db: &Database, host: &HostName) -> Result<(), Failure> {
     let drain = if state.is_some_and(|state| state.drain.is_some()) { " and no longer drained" } else { "" };
     print(&format!(
         "Host {host} is forgotten{drain}. Its runs stay in the history, and it rejoins if its daemon returns.\n"
-    ))
+    ))?;
+    for (job, count) in db.query(async |store| runs_requiring(store, host).await)? {
+        print(&format!(
+            "Job {job} still has {} that only {host} may take; see `cronlatch runs {job} --state waiting`. To move a \
+             run, cancel it and use `cronlatch rerun RUN --host HOST`.\n",
+            counted(count, "waiting run")
+        ))?;
+    }
+    Ok(())
 }
 
 impl HostState {

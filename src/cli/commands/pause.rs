@@ -12,11 +12,14 @@ use crate::cli::process::requester;
 use crate::cli::{Database, Failure, print, print_notice, timestamp};
 use crate::clock::counted;
 use crate::job::{JobName, JobSelector, instant};
+use crate::operator::cleanups::describe_cleanup;
 use crate::operator::health::{HealthInputs, argument};
+use crate::operator::history::open_runs;
 use crate::operator::job_lookup::JobLookup;
 use crate::operator::pause::{self, InvalidTime, Outcome, PauseTimes};
 use crate::operator::{self, parse_reason};
 use crate::store::{Extensions, PauseRequest};
+use crate::trigger::RunState;
 
 /// For more owed runs than this, only the command for their period is printed.
 const MAX_LISTED_RUNS: usize = 20;
@@ -82,7 +85,7 @@ impl Pause {
             warn(&format!("{} To start it now, run `{}`.", passed.describe(), self.command_until(passed.until)));
         }
         if self.wait {
-            wait_for_runs(&db, &paused)?;
+            wait_for_runs(&db, &paused, plan.request.until)?;
         }
         Ok(())
     }
@@ -115,10 +118,18 @@ fn warn(text: &str) {
     print_notice(&format!("warning: {text}"));
 }
 
-fn wait_for_runs(db: &Database, jobs: &[JobName]) -> Result<(), Failure> {
+fn wait_for_runs(db: &Database, jobs: &[JobName], until: Option<DateTime<Utc>>) -> Result<(), Failure> {
     let jobs = Vec::from_iter(jobs.iter().map(JobName::as_str));
     let announce = |count| print_notice(&format!("waiting for {} to end", counted(count, "run")));
     db.query(async |store| pause::until_idle(store, &jobs, announce).await)?;
+    let now = db.query(async |store| Extensions::of(store).pause_windows().now().await)?;
+    if let Some(until) = until.filter(|until| *until <= now) {
+        warn(&format!("The pause ended at {}, so new runs may have started.", timestamp::display(until)));
+    }
+    let cleanups = db.query(async |store| Extensions::of(store).cleanups().owed().await)?;
+    for owed in cleanups.iter().filter(|owed| jobs.contains(&owed.cleanup.job.as_str())) {
+        warn(&describe_cleanup(owed));
+    }
     print("No run from before the pause is in progress.\n")
 }
 
@@ -143,7 +154,7 @@ impl Plan {
         }
     }
 
-    /// Returns the jobs that are paused now.
+    /// Returns the jobs that are paused now, and the removed ones that still have a run.
     fn pause_all(&self, db: &Database) -> Result<Vec<JobName>, Failure> {
         let earlier = db.query(async |store| Extensions::of(store).pause_windows().windows().await)?;
         let outcome = db.query(async |store| pause::pause_all(store, self.from, &self.request).await)?;
@@ -164,7 +175,11 @@ impl Plan {
             print("No host has loaded any jobs. Those that are loaded during the window will be paused.\n")?;
         }
         let windows = db.query(async |store| Extensions::of(store).pause_windows().windows().await)?;
-        let names = Vec::from_iter(jobs.iter().map(JobName::as_str));
+        let open = db.query(async |store| open_runs(store, None).await)?;
+        let active = open.into_iter().filter(|run| run.state != RunState::Waiting);
+        let mut removed = BTreeSet::from_iter(active.filter_map(|run| JobName::new(run.job).ok()));
+        removed.retain(|job| !jobs.contains(job));
+        let names = Vec::from_iter(jobs.iter().chain(&removed).map(JobName::as_str));
         let in_progress = db.query(async |store| Extensions::of(store).waits().in_progress(&names).await)?;
         for job in &jobs {
             let own = windows.iter().filter(|it| it.has_started && it.job.as_deref() == Some(job.as_str()));
@@ -177,10 +192,13 @@ impl Plan {
             ];
             print(&lines.concat())?;
         }
+        for job in &removed {
+            print(&format!("No host has job {job} any more.\n{}", pause::describe_continuing(job, &in_progress)))?;
+        }
         if window.until.is_some() {
             print_notice("`cronlatch resume --window` ends the window early and keeps the jobs' own pauses");
         }
-        Ok(jobs)
+        Ok(jobs.into_iter().chain(removed).collect())
     }
 
     fn owed_runs(&self, db: &Database, job: &JobName) -> Result<String, Failure> {

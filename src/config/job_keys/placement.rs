@@ -75,14 +75,6 @@ impl RawPlacement {
         is_downstream && !self.is_on_every_host() && self.same_host.value_or(false)
     }
 
-    /// Returns the name in `hosts` if only one host can match.
-    pub fn only_host(&self) -> Option<String> {
-        match self.hosts.value()?.as_slice() {
-            [pattern] => HostName::new(pattern.as_str()).ok().map(|host| host.to_string()),
-            _ => None,
-        }
-    }
-
     pub fn is_on_every_host(&self) -> bool {
         self.run_on.value() == Some(RunOn::Every)
     }

@@ -8,11 +8,11 @@ use std::time::Duration;
 use chrono::{DateTime, Utc};
 
 use super::{Activity, Usage, is_skip};
-use crate::contention::replay::{self as engine, Actor, Entry, Exposure, Replay, Run};
+use crate::contention::replay::{self as engine, Actor, Entry, Replay, Run};
 use crate::contention::sharing::Sharing;
 use crate::contention::tally::elapsed;
 use crate::contention::{BlockedTrigger, WaitOutcome};
-use crate::trigger::WaitPolicy;
+use crate::trigger::{TriggerKind, WaitPolicy};
 
 /// The clocks of two hosts are assumed to differ by less than this.
 const CLOCK_TOLERANCE: Duration = Duration::from_secs(1);
@@ -167,7 +167,8 @@ pub(super) fn replay<'a>(requests: &[Request<'a>], slots: usize) -> BTreeMap<&'a
             scheduled_at: it.arrival,
             arrival: it.arrival,
             duration,
-            exposure: Exposure::Exempt,
+            kind: TriggerKind::Schedule,
+            ignores_pauses: true,
         }
     };
     let played: Vec<_> = requests.iter().map(request).collect();

@@ -84,7 +84,7 @@ pub(crate) struct ExpectedRun {
     /// `schedule`, `manual`, `after`, `waiting` or `running`.
     pub cause: &'static str,
     pub scheduled_at: DateTime<Utc>,
-    /// When it asks for its lock: after its splay or its upstream runs.
+    /// When it asks for its lock: after its splay, its upstream runs, or a pause or blackout that holds it.
     pub due_at: DateTime<Utc>,
     pub outcome: Outcome,
     pub blocker: Option<ExpectedBlocker>,
@@ -140,9 +140,9 @@ impl Forecast {
 }
 
 impl ExpectedRun {
-    /// Whether the run will not start. A run that a pause ends, or `overlap = "replace"` drops, does not count.
+    /// Whether the run will not start. A run that a pause, a blackout or a newer trigger ends does not count.
     pub(crate) fn is_skipped(&self) -> bool {
-        let excused = [SkipReason::Superseded.as_str(), MissedReason::Paused.as_str()];
+        let excused = [SkipReason::Superseded.as_str(), MissedReason::Paused.as_str(), MissedReason::Blackout.as_str()];
         matches!(self.outcome, Outcome::Dropped { reason, .. } if !excused.contains(&reason))
     }
 
@@ -232,7 +232,11 @@ fn expected_runs(
                 Entry::Holding { .. } => "running",
             },
             scheduled_at: run.request.scheduled_at,
-            due_at: if let Entry::Waiting { since, .. } = run.request.entry { since } else { run.request.arrival },
+            due_at: match (run.resumed_at, run.request.entry) {
+                (Some(resumed_at), _) => resumed_at,
+                (None, Entry::Waiting { since, .. }) => since,
+                (None, _) => run.request.arrival,
+            },
             outcome,
             blocker,
         })

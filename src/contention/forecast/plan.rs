@@ -9,10 +9,10 @@ use petgraph::unionfind::UnionFind;
 
 use super::situation::{Durations, HolderKind, OpenWork, Pace, Progress, Situation};
 use super::{MAX_RUNS, Subject};
-use crate::contention::replay::{self, Actor, Entry, Exposure, Replay, Request, Run, TooManyRuns};
+use crate::contention::replay::{self, Actor, Entry, Replay, Request, Run, TooManyRuns};
 use crate::job::{Overlap, RunOn, TypedJob};
 use crate::lock::{MAX_SLOTS, split_slot};
-use crate::trigger::WaitPolicy;
+use crate::trigger::{TriggerKind, WaitPolicy};
 
 /// How much longer a holder is assumed to stay if it has already taken longer than expected.
 const OVERRUN: Duration = Duration::from_secs(1);
@@ -75,8 +75,7 @@ impl<'a> Plan<'a> {
                     lock: plan.lock(job.resource_on(host).as_str(), job.lock_slots()),
                     limit: job.lock_limit(),
                     upstreams: job.after.len(),
-                    paused_until: situation.paused_until(job),
-                    planned_pauses: situation.planned_pauses.get(job.name.as_str()).cloned().unwrap_or_default(),
+                    closures: situation.closures_of(job, until),
                     ..Actor::plain(WaitPolicy::of(job))
                 };
                 let actor = plan.add(subject, Some((job, situation.durations_of(job))), actor);
@@ -120,18 +119,20 @@ impl<'a> Plan<'a> {
         until: DateTime<Utc>,
     ) -> Result<(), TooManyRuns> {
         // A trigger that is due exactly at the end of a pause runs.
-        let resumed = self.actors[actor].paused_until.map(|end| end - Duration::from_nanos(1));
+        let resumed = self.actors[actor].closures.paused_until.map(|end| end - Duration::from_nanos(1));
         let from = resumed.map_or(self.now, |at| at.max(self.now)).min(until);
         let times = successors(job.schedule.next_after(from - delay), |at| job.schedule.next_after(*at));
         let times = times.take_while(|at| *at + delay <= until);
-        let requests = times.filter(|at| !self.actors[actor].is_paused_at(*at + delay)).map(|scheduled_at| Request {
-            actor,
-            entry: Entry::Scheduled,
-            scheduled_at,
-            arrival: scheduled_at + delay,
-            duration: None,
-            exposure: Exposure::AfterArrival,
-        });
+        let requests =
+            times.filter(|at| !self.actors[actor].closures.is_paused_at(*at + delay)).map(|scheduled_at| Request {
+                actor,
+                entry: Entry::Scheduled,
+                scheduled_at,
+                arrival: scheduled_at + delay,
+                duration: None,
+                kind: TriggerKind::Schedule,
+                ignores_pauses: false,
+            });
         self.requests.extend(requests.take(MAX_RUNS + 1 - self.requests.len()));
         if self.requests.len() > MAX_RUNS { Err(TooManyRuns) } else { Ok(()) }
     }
@@ -140,7 +141,8 @@ impl<'a> Plan<'a> {
     pub(super) fn with_open_work(mut self, situation: &Situation, until: DateTime<Utc>) -> Self {
         let open: Vec<_> = situation.open.iter().filter_map(|work| self.open_request(work)).collect();
         let scheduled = std::mem::replace(&mut self.requests, open);
-        self.requests.retain(|request| request.arrival <= until);
+        // A later retry still blocks the triggers before it.
+        self.requests.retain(|request| request.arrival <= until || request.kind == TriggerKind::Retry);
         // A trigger can be claimed shortly before it is due.
         let is_open = |it: &&Request| !matches!(it.entry, Entry::Manual(_));
         let claimed: HashSet<_> = self.requests.iter().filter(is_open).map(|it| (it.actor, it.scheduled_at)).collect();
@@ -157,7 +159,7 @@ impl<'a> Plan<'a> {
     }
 
     fn open_request(&mut self, work: &OpenWork) -> Option<Request> {
-        let OpenWork { name, host, scheduled_at, progress, ignores_pauses } = work;
+        let OpenWork { name, host, scheduled_at, progress, kind, ignores_pauses } = work;
         let (mut actor, mut duration) = (self.actor_of(name, host), None);
         let (entry, arrival) = match *progress {
             Progress::Requested { at, cause } => (Entry::Manual(cause), at.max(self.now)),
@@ -180,12 +182,15 @@ impl<'a> Plan<'a> {
                 (Entry::Holding { lock, limit, slot, is_backlog }, since.min(self.now))
             }
         };
-        let exposure = match entry {
-            _ if *ignores_pauses => Exposure::Exempt,
-            Entry::Waiting { .. } => Exposure::After(self.now),
-            _ => Exposure::AfterArrival,
-        };
-        Some(Request { actor: actor?, entry, scheduled_at: *scheduled_at, arrival, duration, exposure })
+        Some(Request {
+            actor: actor?,
+            entry,
+            scheduled_at: *scheduled_at,
+            arrival,
+            duration,
+            kind: *kind,
+            ignores_pauses: *ignores_pauses,
+        })
     }
 
     pub(super) fn is_exclusive(&self, run: &Run) -> bool {

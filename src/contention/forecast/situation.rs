@@ -6,9 +6,10 @@ use std::time::Duration;
 
 use chrono::{DateTime, Utc};
 
+use crate::contention::replay::Closures;
 use crate::fleet::{HostName, Label};
 use crate::job::TypedJob;
-use crate::trigger::Cause;
+use crate::trigger::{Cause, TriggerKind};
 
 /// The duration of a job about which nothing is known. It is enough to show a collision in the same second.
 const UNKNOWN_DURATION: Duration = Duration::from_millis(500);
@@ -61,6 +62,7 @@ pub(crate) struct OpenWork {
     /// The time that the run counts for.
     pub scheduled_at: DateTime<Utc>,
     pub progress: Progress,
+    pub kind: TriggerKind,
     /// Whether it is a retry, or was requested with `--even-if-paused`.
     pub ignores_pauses: bool,
 }
@@ -102,7 +104,7 @@ pub(crate) struct Situation {
     pub hosts: Vec<ForecastHost>,
     /// The paused jobs, each with the end of its pause if it has one.
     pub pauses: HashMap<String, Option<DateTime<Utc>>>,
-    /// The pauses of each job that have not started.
+    /// The maintenance windows and planned pauses of each job, including one that has begun.
     pub planned_pauses: HashMap<String, Vec<Range<DateTime<Utc>>>>,
     pub durations: HashMap<String, Durations>,
     /// Waiting runs are in the order of their queues.
@@ -126,7 +128,14 @@ impl Situation {
         self.hosts.iter().filter(admits).map(|host| &host.name)
     }
 
-    pub(super) fn paused_until(&self, job: &TypedJob) -> Option<DateTime<Utc>> {
-        self.pauses.get(job.name.as_str()).map(|until| until.unwrap_or(DateTime::<Utc>::MAX_UTC))
+    /// Returns the job's pauses, and its blackouts that begin by `until`.
+    pub(super) fn closures_of(&self, job: &TypedJob, until: DateTime<Utc>) -> Closures {
+        let (name, end) = (job.name.as_str(), job.schedule.blackout_end(until).unwrap_or(until));
+        Closures {
+            paused_until: self.pauses.get(name).map(|until| until.unwrap_or(DateTime::<Utc>::MAX_UTC)),
+            windows: self.planned_pauses.get(name).into_iter().flatten().cloned().collect(),
+            blackouts: job.schedule.blackout_periods(self.now..end).into_iter().collect(),
+            catch_up: job.catch_up,
+        }
     }
 }

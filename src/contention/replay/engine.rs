@@ -6,9 +6,10 @@ use std::time::Duration;
 
 use chrono::TimeDelta;
 
-use super::{Actor, Entry, Exposure, Fate, Replay, Request, Run, Time, TooManyRuns};
+use super::closures::Interruption;
+use super::{Actor, Entry, Fate, Replay, Request, Run, Time, TooManyRuns};
 use crate::job::Overlap;
-use crate::trigger::{Cause, MissedReason, SkipReason, Wait};
+use crate::trigger::{Cause, MissedReason, SkipReason, TriggerKind, Wait};
 
 /// Plays `requests`, which are in order of arrival, until every run has ended. `successes` are the earlier runs that a
 /// downstream job with several upstream jobs still counts, each as its actor and scheduled time.
@@ -30,10 +31,18 @@ pub(in crate::contention) fn play(
     let locks = state.replay.runs.iter().map(|run| run.lock).chain(actors.iter().map(|actor| actor.lock));
     state.locks.resize_with(locks.max().map_or(0, |last| last + 1), LockState::default);
     successes.iter().for_each(|(actor, at)| drop(state.count_success(*actor, *at)));
+    for (id, request) in requests.iter().enumerate() {
+        if request.kind == TriggerKind::Retry && matches!(request.entry, Entry::Waiting { .. }) {
+            state.jobs[request.actor].retry = Some(id);
+        }
+    }
     let mut arrivals = requests.iter().enumerate().peekable();
     while state.replay.runs.len() <= max_runs {
         let next_event = state.events.peek().map(|Reverse((at, ..))| *at);
-        let has_waiter = |request: &Request| state.jobs[request.actor].perishable.is_some();
+        let has_waiter = |request: &Request| {
+            let job = &state.jobs[request.actor];
+            job.perishable.is_some() || job.held_backlog > 0
+        };
         let is_next = |it: &Request| next_event.is_none_or(|at| it.arrival < at || it.arrival == at && !has_waiter(it));
         if let Some((run, request)) = arrivals.next_if(|(_, request)| is_next(request)) {
             state.arrive(run, request.arrival);
@@ -42,6 +51,7 @@ pub(in crate::contention) fn play(
         match state.events.pop() {
             Some(Reverse((now, Event::Release, run))) => state.release(run, now),
             Some(Reverse((now, Event::Deadline, run))) => state.time_out(run, now),
+            Some(Reverse((now, Event::Resume, run))) => state.resume(run, now),
             None => return Ok(state.replay),
         }
     }
@@ -52,6 +62,8 @@ pub(in crate::contention) fn play(
 enum Event {
     Deadline,
     Release,
+    /// The end of the pause or blackout that holds a run.
+    Resume,
 }
 
 #[derive(Clone, Default)]
@@ -61,6 +73,12 @@ struct JobState {
     perishable: Option<usize>,
     /// The waiting owed runs, oldest first. Only the first is in the lock's queue.
     owed: VecDeque<usize>,
+    /// The last retry that was waiting at the start. It blocks the perishable runs until it has started.
+    retry: Option<usize>,
+    /// The late run of `catch_up = "latest"` that is held. The next trigger supersedes it.
+    held_late: Option<usize>,
+    /// How many runs of a backlog are held. A trigger at the end of the hold queues behind them.
+    held_backlog: usize,
 }
 
 #[derive(Default)]
@@ -93,19 +111,27 @@ impl State<'_> {
         if let Entry::Holding { slot, .. } = entry {
             return self.grant(id, now, Some(slot));
         }
-        if let Some(fate) = self.replay.runs[id].paused_by(now) {
-            return self.close(id, fate, now);
+        if self.replay.runs[id].fate != Fate::Waiting || self.interrupt(id, now) {
+            return;
         }
-        if entry == Entry::Scheduled && self.joins_backlog(actor) {
+        let is_new = self.replay.runs[id].resumed_at.is_none();
+        let is_trigger = is_new && entry == Entry::Scheduled;
+        if let Some(late) = self.jobs[actor].held_late.take_if(|_| is_trigger) {
+            self.close(late, Fate::Missed { at: now, reason: MissedReason::Superseded }, now);
+        }
+        if is_trigger && self.joins_backlog(actor) {
             let run = &mut self.replay.runs[id];
             (run.is_owed, run.is_backlog) = (true, true);
         }
         let is_owed = self.replay.runs[id].is_owed;
         let Wait { for_host, for_lock, .. } = policy.wait(if is_owed { Cause::Rerun } else { Cause::Trigger });
-        let is_free = self.find_blocker(id, now) && (!is_owed || self.jobs[actor].owed.is_empty());
-        let is_claim = matches!(entry, Entry::Scheduled | Entry::Manual(_));
-        let own_holder = self.jobs[actor].active.filter(|run| Some(*run) == self.replay.runs[id].blocker);
         let replaces = policy.replaces() && !is_owed;
+        if let Some(retry) = self.blocking_retry(id).filter(|_| replaces) {
+            self.close(retry, Fate::Skipped { at: now, reason: SkipReason::Superseded }, now);
+        }
+        let is_free = self.find_blocker(id, now) && (!is_owed || self.jobs[actor].owed.is_empty());
+        let is_claim = is_new && matches!(entry, Entry::Scheduled | Entry::Manual(_));
+        let own_holder = self.jobs[actor].active.filter(|run| Some(*run) == self.replay.runs[id].blocker);
         if is_claim && !is_free && (for_lock == Overlap::Skip || replaces && own_holder.is_none()) {
             return self.close(id, Fate::Skipped { at: now, reason: SkipReason::LockHeld }, now);
         }
@@ -120,14 +146,52 @@ impl State<'_> {
             return self.grant(id, now, None);
         }
         let deadline = match (entry, for_lock) {
-            (Entry::Waiting { until, .. }, _) => until,
+            (Entry::Waiting { until, .. }, _) if is_new => until,
             (_, Overlap::Wait(limit) | Overlap::Replace(limit)) => after(now, limit),
             (_, Overlap::Skip) => after(now, for_host),
         };
-        self.wait(id, deadline);
+        self.wait(id, now, deadline);
         if let Some(holder) = own_holder.filter(|_| replaces) {
             self.replace(holder, now);
         }
+    }
+
+    /// Holds or ends a run if a pause or a blackout applies to it now, and returns whether one does.
+    fn interrupt(&mut self, id: usize, now: Time) -> bool {
+        let Run { request, lock, .. } = self.replay.runs[id];
+        let closures = &self.actors[request.actor].closures;
+        match closures.interrupt(&self.replay.runs[id], now) {
+            None => return false,
+            Some(Interruption::Missed(reason)) => self.close(id, Fate::Missed { at: now, reason }, now),
+            Some(Interruption::HeldUntil(end)) => {
+                self.stop_waiting(id);
+                let (run, job) = (&mut self.replay.runs[id], &mut self.jobs[request.actor]);
+                closures.promote(run);
+                job.held_backlog += usize::from(run.is_backlog);
+                if !run.is_owed {
+                    job.held_late = Some(id);
+                }
+                if end < Time::MAX_UTC {
+                    self.events.push(Reverse((end, Event::Resume, id)));
+                }
+                self.serve(lock, now, None);
+            }
+        }
+        true
+    }
+
+    fn resume(&mut self, id: usize, now: Time) {
+        let run = &mut self.replay.runs[id];
+        let job = &mut self.jobs[run.request.actor];
+        job.held_backlog -= usize::from(run.is_backlog);
+        job.held_late.take_if(|late| *late == id);
+        (run.resumed_at, run.blocker, run.behind) = (Some(now), None, None);
+        self.arrive(id, now);
+    }
+
+    fn blocking_retry(&self, id: usize) -> Option<usize> {
+        let runs = &self.replay.runs;
+        self.jobs[runs[id].request.actor].retry.filter(|retry| !runs[id].is_owed && runs[*retry].fate == Fate::Waiting)
     }
 
     fn joins_backlog(&self, actor: usize) -> bool {
@@ -140,7 +204,7 @@ impl State<'_> {
     /// Returns whether a new run may have a slot. If not, records what is in its way.
     fn find_blocker(&mut self, id: usize, now: Time) -> bool {
         let Run { request, lock, .. } = self.replay.runs[id];
-        let (own, has_room) = (self.jobs[request.actor].active, self.has_room(id));
+        let (own, has_room) = (self.jobs[request.actor].active.or(self.blocking_retry(id)), self.has_room(id));
         let behind = if own.is_none() && has_room { self.next_waiter(lock, now) } else { None };
         let is_free = own.is_none() && has_room && behind.is_none();
         if !is_free {
@@ -155,14 +219,17 @@ impl State<'_> {
         holders.iter().chain([&id]).all(|run| holders.len() < runs[*run].limit as usize)
     }
 
-    /// Returns the first waiter whose job is not running and whose pause is not starting.
+    /// Returns the first waiter that its own job does not block, and whose pause or blackout is not starting.
     fn next_waiter(&self, lock: usize, now: Time) -> Option<usize> {
-        let is_ready = |run: &Run| self.jobs[run.request.actor].active.is_none() && run.paused_by(now).is_none();
-        self.locks[lock].queue.values().copied().find(|run| is_ready(&self.replay.runs[*run]))
+        self.locks[lock].queue.values().copied().find(|id| {
+            let run = &self.replay.runs[*id];
+            self.jobs[run.request.actor].active.or(self.blocking_retry(*id)).is_none()
+                && self.actors[run.request.actor].closures.interrupt(run, now).is_none()
+        })
     }
 
-    fn wait(&mut self, id: usize, deadline: Time) {
-        let Run { request, is_owed, paused_at, .. } = self.replay.runs[id];
+    fn wait(&mut self, id: usize, now: Time, deadline: Time) {
+        let Run { request, is_owed, .. } = self.replay.runs[id];
         let job = &mut self.jobs[request.actor];
         if is_owed {
             job.owed.push_back(id);
@@ -172,7 +239,8 @@ impl State<'_> {
         if !is_owed || job.owed.len() == 1 {
             self.join_queue(id);
         }
-        let deadline = paused_at.map_or(deadline, |at| at.min(deadline));
+        let interruption = self.actors[request.actor].closures.next_interruption(&self.replay.runs[id], now);
+        let deadline = interruption.map_or(deadline, |at| at.min(deadline));
         if deadline < Time::MAX_UTC {
             self.events.push(Reverse((deadline, Event::Deadline, id)));
         }
@@ -209,12 +277,10 @@ impl State<'_> {
     fn time_out(&mut self, id: usize, now: Time) {
         let Run { request, fate, is_owed, .. } = self.replay.runs[id];
         let has_wait_for = self.actors[request.actor].policy.lock_wait().is_some();
-        if fate != Fate::Waiting {
+        if fate != Fate::Waiting || self.interrupt(id, now) {
             return;
         }
-        let fate = if let Some(paused) = self.replay.runs[id].paused_by(now) {
-            paused
-        } else if is_owed || !has_wait_for && matches!(request.entry, Entry::Downstream { .. }) {
+        let fate = if is_owed || !has_wait_for && request.kind == TriggerKind::After {
             Fate::Missed { at: now, reason: MissedReason::StartDeadline }
         } else {
             Fate::Skipped { at: now, reason: SkipReason::WaitTimedOut }
@@ -267,10 +333,12 @@ impl State<'_> {
 
     fn queue_downstream(&mut self, upstream: Request, is_backlog: bool, now: Time) {
         for actor in self.count_success(upstream.actor, upstream.scheduled_at) {
-            if !self.actors[actor].is_paused_at(now) {
-                let (entry, exposure) = (Entry::Downstream { is_backlog }, Exposure::AfterArrival);
-                let request = Request { actor, entry, arrival: now, duration: None, exposure, ..upstream };
-                self.replay.runs.push(Run::new(request, self.actors));
+            let (entry, kind) = (Entry::Downstream { is_backlog }, TriggerKind::After);
+            let request =
+                Request { actor, entry, kind, arrival: now, duration: None, ignores_pauses: false, ..upstream };
+            let run = Run::new(request, self.actors);
+            if !matches!(self.actors[actor].closures.interrupt(&run, now), Some(Interruption::Missed(_))) {
+                self.replay.runs.push(run);
                 self.arrive(self.replay.runs.len() - 1, now);
             }
         }

@@ -5,14 +5,15 @@
 //! caller and the holders. Claims and releases take no time, and hosts are never full. A request that arrives exactly when
 //! a hold ends still finds it, unless an earlier request of its job is waiting for that.
 
+mod closures;
 mod engine;
 
-use std::ops::Range;
 use std::time::Duration;
 
 use chrono::{DateTime, Utc};
 
-use crate::trigger::{Cause, MissedReason, SkipReason, WaitPolicy};
+use crate::trigger::{Cause, MissedReason, SkipReason, TriggerKind, WaitPolicy};
+pub(super) use closures::Closures;
 pub(super) use engine::play;
 
 type Time = DateTime<Utc>;
@@ -31,17 +32,13 @@ pub(super) struct Actor {
     pub downstream: Vec<usize>,
     /// The number of actors that have it among their `downstream`.
     pub upstreams: usize,
-    /// No downstream run is created for it before this time.
-    pub paused_until: Option<Time>,
-    /// Nor in these periods, whose start also ends its waiting runs.
-    pub planned_pauses: Vec<Range<Time>>,
+    pub closures: Closures,
 }
 
 impl Actor {
     /// An actor that has lock 0 to itself and is not part of a chain.
     pub(super) fn plain(policy: WaitPolicy) -> Self {
         let (duration, downstream) = (Duration::ZERO, Vec::new());
-        let (paused_until, planned_pauses) = (None, Vec::new());
         Self {
             lock: 0,
             limit: 1,
@@ -50,13 +47,8 @@ impl Actor {
             succeeds: true,
             downstream,
             upstreams: 0,
-            paused_until,
-            planned_pauses,
+            closures: Closures::none(),
         }
-    }
-
-    pub(super) fn is_paused_at(&self, at: Time) -> bool {
-        self.paused_until.is_some_and(|until| at < until) || self.planned_pauses.iter().any(|pause| pause.contains(&at))
     }
 }
 
@@ -92,17 +84,9 @@ pub(super) struct Request {
     pub scheduled_at: Time,
     pub arrival: Time,
     pub duration: Option<Duration>,
-    pub exposure: Exposure,
-}
-
-/// Which planned pauses end a run that has not started.
-#[derive(Clone, Copy, Debug)]
-pub(super) enum Exposure {
-    AfterArrival,
-    /// The run already exists, so a pause after this time ends it even before it arrives.
-    After(Time),
-    /// A retry, or a run that was requested with `--even-if-paused`.
-    Exempt,
+    pub kind: TriggerKind,
+    /// Whether it is a retry, or was requested with `--even-if-paused`.
+    pub ignores_pauses: bool,
 }
 
 /// A request and what became of it. Runs refer to each other by their index in [`Replay::runs`].
@@ -118,12 +102,12 @@ pub(super) struct Run {
     pub behind: Option<usize>,
     /// The run whose end let this one start after a wait.
     pub released_by: Option<usize>,
+    /// The end of the last pause or blackout that held it.
+    pub resumed_at: Option<Time>,
     is_owed: bool,
     is_backlog: bool,
     /// Its key in the lock's queue.
     place: Option<usize>,
-    /// The start of the planned pause that ends it, unless it has started by then.
-    paused_at: Option<Time>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -148,7 +132,7 @@ pub(super) struct TooManyRuns;
 
 impl Run {
     fn new(request: Request, actors: &[Actor]) -> Self {
-        let Actor { lock, limit, policy, ref planned_pauses, .. } = actors[request.actor];
+        let Actor { lock, limit, policy, .. } = actors[request.actor];
         let (lock, limit, is_owed, is_backlog) = match request.entry {
             Entry::Scheduled => (lock, limit, false, false),
             // The downstream runs of a manual rerun are owed, like those of a backlog.
@@ -157,19 +141,19 @@ impl Run {
             Entry::Waiting { is_owed, is_backlog, .. } => (lock, limit, is_owed, is_backlog),
             Entry::Holding { lock, limit, is_backlog, .. } => (lock, limit, false, is_backlog),
         };
-        let next_pause = |after| planned_pauses.iter().map(|pause| pause.start).filter(|start| *start > after).min();
-        let paused_at = match request.exposure {
-            Exposure::AfterArrival => next_pause(request.arrival),
-            Exposure::After(time) => next_pause(time),
-            Exposure::Exempt => None,
-        };
-        let (fate, blocker, behind, released_by, place) = (Fate::Waiting, None, None, None, None);
-        Self { request, lock, limit, fate, blocker, behind, released_by, is_owed, is_backlog, place, paused_at }
-    }
-
-    /// Returns its fate if a planned pause has ended it by `now`.
-    fn paused_by(&self, now: Time) -> Option<Fate> {
-        self.paused_at.filter(|at| *at <= now).map(|at| Fate::Missed { at, reason: MissedReason::Paused })
+        Self {
+            request,
+            lock,
+            limit,
+            fate: Fate::Waiting,
+            blocker: None,
+            behind: None,
+            released_by: None,
+            resumed_at: None,
+            is_owed,
+            is_backlog,
+            place: None,
+        }
     }
 
     pub(super) fn hold(&self) -> Option<(Time, Time)> {

@@ -76,6 +76,8 @@ struct PollState {
     yielding: HashMap<RunId, (BootInstant, usize)>,
     /// The jobs of the listed runs.
     listed: BTreeSet<JobName>,
+    /// Those of them that have a waiting retry, which blocks their perishable runs.
+    retrying: BTreeSet<JobName>,
     /// How many slots of their locks were held, and when. Read only if the poll needs it.
     held: Option<(BootInstant, HashMap<JobName, usize>)>,
 }
@@ -174,6 +176,8 @@ impl WaitingRuns {
         state.yielding.retain(|run, _| ids.contains(run));
         let own = Vec::from_iter(listed.iter().filter(|run| run.is_for(&self.ctx.host.name)));
         (state.listed, state.held) = (own.iter().map(|run| run.trigger.job.clone()).collect(), None);
+        let retries = own.iter().filter(|run| run.kind == TriggerKind::Retry && !run.has_expired());
+        state.retrying = retries.map(|run| run.trigger.job.clone()).collect();
         self.admission.set_waiting_jobs(state.listed.clone());
         if !survey.is_truncated(&listed) {
             self.waiting_runs.store(own.iter().filter(|run| run.is_next()).count(), Ordering::Relaxed);
@@ -276,7 +280,7 @@ impl WaitingRuns {
         };
         let place = Place { run: run.run, lock: lock.clone(), slots: job.lock_limit() };
         let is_seen = state.seen_blocked.contains(&run.run);
-        let yields = run.required_host.is_none() && self.yields(&attempt, state).await;
+        let yields = run.required_host.is_none() && self.yields(run, &job, state).await;
         // An attempt of a replacing run also requests the cancellation of the holder.
         let needs_attempt = entry.is_none() || !is_seen || matches!(job.overlap, Overlap::Replace(_));
         let is_full = round.full_locks.contains(&(lock.clone(), place.slots));
@@ -308,14 +312,15 @@ impl WaitingRuns {
         Ok(false)
     }
 
-    /// Whether this host still leaves a run to others. While the run keeps its place in the queue of a held lock, the
-    /// time starts anew.
-    async fn yields(&self, Attempt { waiting, job, .. }: &Attempt, state: &mut PollState) -> bool {
+    /// Whether this host still leaves a run to others. While the run keeps its place in the queue of a held lock or
+    /// behind a retry, the time starts anew.
+    async fn yields(&self, waiting: &WaitFacts, job: &TypedJob, state: &mut PollState) -> bool {
         if !HostChoice::applies(job, waiting.attempt) {
             return false;
         }
         let (now, held) = (BootInstant::now(), self.held_slots(job, state).await);
-        if job.lock_limit() == 1 && held > 0 {
+        let is_behind_retry = !waiting.is_owed && state.retrying.contains(&job.name);
+        if is_behind_retry || job.lock_limit() == 1 && held > 0 {
             state.yielding.remove(&waiting.run);
             // The first attempt puts the run into the queue, and those of a replacing run cancel the holder.
             return state.seen_blocked.contains(&waiting.run)

@@ -67,13 +67,18 @@ impl OwedCleanups {
     async fn check(&self, known: &mut HashMap<RunId, Progress>) -> Result<Option<Duration>, StoreError> {
         // Before the read, so that it shows what these tasks have written.
         known.values_mut().for_each(|progress| drop(progress.task.take_if(|task| task.is_finished())));
-        let all = self.db.extensions().cleanups().owed().await?;
+        let mut all = self.db.extensions().cleanups().owed().await?;
         known.retain(|run, progress| progress.task.is_some() || all.iter().any(|owed| owed.cleanup.run == *run));
         let mut next = Vec::new();
-        for owed in &all {
+        for owed in &mut all {
             let new = || Progress { task: None, first_seen: BootInstant::now(), is_alerted: false };
             let (progress, jobs) = (known.entry(owed.cleanup.run).or_insert_with(new), self.jobs.current());
             let job = jobs.find_typed(&owed.cleanup.job);
+            // `hosts forget` and the hosts that have not reloaded go by the record.
+            if !owed.cleanup.details.is_local && job.is_some_and(|job| job.keys().on_stop_local) {
+                self.db.extensions().cleanups().make_local(&owed.cleanup).await?;
+                owed.cleanup.details.is_local = true;
+            }
             if let Some(job) = job.filter(|_| owed.error.is_some() && !progress.is_alerted) {
                 let sink = OutboxSink { outbox: self.db.extensions().outbox(), job, webhooks: &jobs.settings.webhooks };
                 progress.is_alerted = sink.accept(&Alert::on_stop_failed(owed)).await?;
@@ -107,7 +112,7 @@ impl OwedCleanups {
         {
             return Ok(());
         }
-        let is_local = owed.cleanup.details.is_local || job.is_some_and(|job| job.keys().on_stop_local);
+        let is_local = owed.cleanup.details.is_local;
         let may_stand_in =
             |job: &TypedJob| !is_local && !owed.has_daemon && !self.ctx.is_stopping() && self.membership.may_take(job);
         // The lost daemon counts as live for three heartbeats.

@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use chrono::TimeDelta;
+use chrono::{DateTime, TimeDelta, Utc};
 
 use crate::daemon::context::Context;
 use crate::daemon::database::Database;
@@ -12,7 +12,8 @@ use crate::job::{Job, JobName};
 use crate::store::StoreError;
 use crate::store::waits::{Applied, Decided, Scope};
 use crate::store::watches::Subject;
-use crate::trigger::waiting::{AtDeadline, Decision, Definition, HoldCause, WaitFacts, decide};
+use crate::trigger::TriggerKind;
+use crate::trigger::waiting::{AtDeadline, Decision, Definition, HoldCause, SwitchedOff, WaitFacts, decide};
 
 /// How long a host that lacks a job leaves its expired runs to the hosts that have it, which can catch them up.
 const LEFT_TO_OTHERS: TimeDelta = TimeDelta::seconds(10);
@@ -28,8 +29,11 @@ impl WaitDecisions<'_> {
     /// Only [`Scope::Expired`] ends waits at their deadline, because that takes a query for each run.
     pub(super) async fn decide(&self, scope: Scope<'_>) -> Result<Applied, StoreError> {
         let (waits, jobs) = (self.db.extensions().waits(), self.jobs.current());
+        // Until a reload is registered, the facts do not show its edits. The next poll asks again.
+        let registered = self.jobs.registered();
+        let is_registered = |job: &JobName| registered.digest_of(job) == jobs.digest_of(job);
         let (runs, mut agreed, mut decided) = (waits.list(scope).await?, HashMap::new(), Vec::new());
-        for run in &runs {
+        for run in runs.iter().filter(|run| is_registered(&run.trigger.job)) {
             let definition = self.jobs.definition(&jobs, run);
             if !decide(run, definition, None).needs_write() {
                 continue;
@@ -39,11 +43,17 @@ impl WaitDecisions<'_> {
             let (mut decision, mut holder) = (decide(run, definition, None), None);
             let is_left = definition.is_none() && !is_agreed && run.now - run.wait_until < LEFT_TO_OTHERS;
             if decision == Decision::Hold(HoldCause::Deadline, None) && matches!(scope, Scope::Expired) && !is_left {
+                let switched_off = if definition.is_none() { self.switched_off(run).await? } else { None };
+                // A daemon of release 0.3.0 would alert about the reason `disabled`. It ends the wait by its own rule.
+                if switched_off.is_some() && !self.membership.all_register_watches() {
+                    continue;
+                }
                 let blocked = waits.blocked(run).await?;
                 let deadline = AtDeadline {
                     blocker: blocked.as_ref().map(|blocked| blocked.blocker),
                     has_host: definition.is_none_or(|definition| self.has_host(definition.job, run)),
-                    is_switched_off: definition.is_none() && blocked.is_none() && self.is_switched_off(run).await?,
+                    switched_off,
+                    drained_until: self.drained_until(run).await?,
                 };
                 (decision, holder) = (decide(run, definition, Some(deadline)), blocked.and_then(|it| it.holder));
             }
@@ -80,8 +90,17 @@ impl WaitDecisions<'_> {
     }
 
     /// A job that is in an invalid file, or that a stopped host still has, is not switched off.
-    async fn is_switched_off(&self, run: &WaitFacts) -> Result<bool, StoreError> {
+    async fn switched_off(&self, run: &WaitFacts) -> Result<Option<SwitchedOff>, StoreError> {
         let hosts = self.db.extensions().watches().availability(run.now).await?;
-        Ok(hosts.is_removed(&Subject::new(run.trigger.job.as_str(), &run.trigger.target)))
+        let subject = Subject::new(run.trigger.job.as_str(), &run.trigger.target);
+        let how = if hosts.is_disabled_somewhere(&subject) { SwitchedOff::Disabled } else { SwitchedOff::Removed };
+        Ok(hosts.is_removed(&subject).then_some(how))
+    }
+
+    /// See [`AtDeadline::drained_until`].
+    async fn drained_until(&self, run: &WaitFacts) -> Result<Option<DateTime<Utc>>, StoreError> {
+        let Some(host) = run.required_host.as_ref().filter(|_| run.kind == TriggerKind::After) else { return Ok(None) };
+        let hosts = self.db.extensions().watches().drain_history(run.created_at).await?;
+        Ok(hosts.last_expected_drain(host, run.now))
     }
 }

@@ -3,7 +3,7 @@
 mod json;
 pub(crate) mod wording;
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::time::Duration;
 
 use chrono::{DateTime, Utc};
@@ -16,6 +16,7 @@ use crate::job::{JobName, TypedJob};
 use crate::lock::HTTP_USER;
 use crate::operator::pause::planned_for;
 use crate::store::queues::Waiting;
+use crate::store::waits::Scope;
 use crate::store::{Extensions, LockRow, OpenStart, RunRow, SharedStore, StoreError};
 use crate::trigger::{Cause, ReasonCode, RunId, RunState, Target, TriggerKind, WaitPolicy};
 pub(crate) use json::to_json;
@@ -51,10 +52,15 @@ pub(crate) async fn read_situation(
         let periods = planned_for(&windows, job).map(|it| it.from..it.until.unwrap_or(DateTime::<Utc>::MAX_UTC));
         situation.planned_pauses.insert(job.to_owned(), periods.collect());
     }
+    let paused = Vec::from_iter(situation.pauses.keys().map(String::as_str));
+    for (job, pauses) in Extensions::of(store).waits().pauses(&paused, now).await? {
+        let holding = pauses.iter().filter_map(|pause| Some(pause.holds_from?..pause.period().end));
+        situation.planned_pauses.entry(job).or_default().extend(holding);
+    }
     read_history(store, jobs, &mut situation).await?;
     let has_pauses = !windows.is_empty() || !situation.pauses.is_empty();
     let overrides = if has_pauses { Extensions::of(store).pause_windows().overrides().await? } else { HashSet::new() };
-    situation.open = open_work(store, jobs, &overrides, now).await?;
+    situation.open = open_work(store, jobs, &situation.hosts, &overrides, now).await?;
     let is_paused = |it: &OpenStart| {
         situation.pauses.get(&it.job).is_some_and(|end| end.is_none_or(|end| end > it.at))
             || planned_for(&windows, &it.job).any(|pause| pause.contains(it.at))
@@ -93,13 +99,21 @@ fn host_of(target: &Target) -> Option<String> {
 fn requested(OpenStart { job, host, at, particulars, .. }: OpenStart, ignores_pauses: bool) -> OpenWork {
     let scheduled_at = particulars.rerun_of.map_or(at, |of| of.scheduled_at);
     let progress = Progress::Requested { at, cause: Cause::of_request(&particulars) };
-    OpenWork { name: job, host: host.map(|host| host.to_string()), scheduled_at, progress, ignores_pauses }
+    OpenWork {
+        name: job,
+        host: host.map(|host| host.to_string()),
+        scheduled_at,
+        progress,
+        kind: TriggerKind::Manual,
+        ignores_pauses,
+    }
 }
 
-/// Returns the holders of locks, and then the waiting runs.
+/// Returns the holders of locks, and then the waiting runs, except those that require a host outside `hosts`.
 async fn open_work(
     store: &SharedStore,
     jobs: &[&TypedJob],
+    hosts: &[ForecastHost],
     overrides: &HashSet<String>,
     now: DateTime<Utc>,
 ) -> Result<Vec<OpenWork>, StoreError> {
@@ -121,6 +135,7 @@ async fn open_work(
         host: host_of(&run.target),
         scheduled_at: repeated.get(run.origin.as_str()).copied().unwrap_or(run.scheduled_at),
         progress,
+        kind: run.kind,
         ignores_pauses: run.kind == TriggerKind::Retry || overrides.contains(run.origin.as_str()),
     };
 
@@ -151,6 +166,7 @@ async fn open_work(
             host,
             scheduled_at: held.acquired_at,
             progress: holding(held.acquired_at, HolderKind::Command),
+            kind: TriggerKind::Manual,
             ignores_pauses: false,
         }
     });
@@ -162,15 +178,18 @@ async fn open_work(
     let places: HashMap<_, _> = places.collect();
     let mut waiting: Vec<_> = runs.iter().filter(|run| run.state == RunState::Waiting).collect();
     waiting.sort_by_key(|run| (places.get(&run.run).copied().unwrap_or(now), run.scheduled_at));
+    let names = Vec::from_iter(BTreeSet::from_iter(waiting.iter().map(|run| run.job.as_str())));
+    let facts = extensions.waits().list(Scope::Jobs(&names)).await?;
+    let owed: HashSet<RunId> = facts.iter().filter(|run| run.is_owed).map(|run| run.run).collect();
+    let stranded =
+        facts.iter().filter(|run| run.required_host.is_some() && !hosts.iter().any(|it| run.is_for(&it.name)));
+    let stranded: HashSet<RunId> = stranded.map(|run| run.run).collect();
+    waiting.retain(|run| !stranded.contains(&run.run));
     let waiting = waiting.into_iter().map(|run| {
         let (from, until) = (run.not_before.unwrap_or(now), run.wait_until.unwrap_or(now));
-        // A row does not say why it is owed, but only an owed run may wait longer than its job's settings allow.
-        let is_owed = policies.get(run.job.as_str()).is_some_and(|policy| until > from + policy.perishable_wait());
+        let is_owed = owed.contains(&run.run) || run.attempt > 1;
         let since = places.get(&run.run).copied().unwrap_or(from.max(now));
-        of_run(
-            run,
-            Progress::Waiting { since, from, until, is_owed: is_owed || run.attempt > 1, is_backlog: is_backlog(run) },
-        )
+        of_run(run, Progress::Waiting { since, from, until, is_owed, is_backlog: is_backlog(run) })
     });
     Ok(holders.chain(waiting).collect())
 }

@@ -64,6 +64,7 @@ impl Case {
             host: None,
             scheduled_at: at(scheduled_at),
             progress,
+            kind: TriggerKind::Manual,
             ignores_pauses: false,
         });
     }
@@ -168,11 +169,11 @@ fn a_planned_pause_starts_none_of_the_waiters_that_it_ends() {
 }
 
 #[test]
-fn a_planned_pause_ends_a_waiting_run_that_is_not_due_yet_unless_it_is_exempt() {
+fn a_planned_pause_holds_an_owed_run_unless_it_is_exempt() {
     for (from, ignores_pauses, expected) in [
-        ("02:30", false, "j paused 02:35 by backup"),
-        ("02:35", false, "j paused 02:35"),
-        ("04:00", false, "j paused 02:35"),
+        ("02:30", false, "j 03:00-03:05"),
+        ("02:35", false, "j 03:00-03:05"),
+        ("04:00", false, "j 04:00-04:05"),
         ("02:30", true, "j 02:40-02:45 by backup"),
         ("02:50", true, "j 02:50-02:55"),
     ] {
@@ -181,10 +182,53 @@ fn a_planned_pause_ends_a_waiting_run_that_is_not_due_yet_unless_it_is_exempt() 
         let (from, until) = (at(from), at("23:00"));
         case.open("j", "00:30", Progress::Waiting { since: from, from, until, is_owed: true, is_backlog: false });
         case.situation.open[0].ignores_pauses = ignores_pauses;
-        let runs = case.day().runs;
-        assert_eq!(lines(&runs)[1], expected);
-        let text = wording::describe_run(&runs[1], chrono_tz::UTC);
-        assert_eq!(text.contains("a pause starts at 02:35"), expected == "j paused 02:35", "{text}");
+        assert_eq!(lines(&case.day().runs)[1], expected);
+    }
+}
+
+#[test]
+fn a_window_holds_the_rest_of_a_chain_that_began_before_it() {
+    for (window, expected) in [
+        (at("02:10")..at("04:00"), &["upload 04:00-04:05"][..]),
+        (at("01:50")..at("04:00"), &[]),
+        (at("02:10")..DateTime::<Utc>::MAX_UTC, &[]),
+    ] {
+        let mut case = case(1, &[BACKUP, ("upload", "after = 'backup'", 5)]);
+        case.situation.planned_pauses.insert("upload".to_owned(), vec![window]);
+        assert_eq!(lines(&case.day().runs)[1..], *expected);
+    }
+}
+
+#[test]
+fn catch_up_decides_on_a_trigger_that_waits_into_a_blackout() {
+    for (catch_up, end, expected) in [
+        ("none", "03:00", ["j blackout 02:35 by backup", "j 04:30-04:35"]),
+        ("latest", "03:00", ["j 03:00-03:05", "j 04:30-04:35"]),
+        ("latest", "04:30", ["j superseded 04:30", "j 04:30-04:35"]),
+        ("all", "04:30", ["j 04:30-04:35", "j 04:35-04:40 by j"]),
+    ] {
+        let keys = format!(
+            "schedule = '30 2,4 * * *'; lock = 'db'; overlap = 'wait'; wait_for = '1h'; catch_up = '{catch_up}'; \
+             blackouts = [{{ from = '2027-03-01T02:35:00Z', until = '2027-03-01T{end}:00Z' }}]"
+        );
+        let forecast = case(1, &[BACKUP, ("j", &keys, 5)]).day();
+        assert_eq!(lines(&forecast.runs)[1..], expected);
+        assert!(!forecast.loses_runs());
+    }
+}
+
+#[test]
+fn a_waiting_retry_blocks_the_triggers_of_its_job() {
+    for (keys, expected) in [
+        ("", ["j lock_held 02:00 by j", "j 02:10-02:15"]),
+        ("overlap = 'wait'; wait_for = '1h'", ["j 02:15-02:20 by j", "j 02:10-02:15"]),
+        ("overlap = 'replace'", ["j 02:00-02:05", "j superseded 02:00"]),
+    ] {
+        let mut case = case(1, &[("j", &format!("schedule = '0 2 * * *'; {keys}"), 5)]);
+        let (from, until) = (at("02:10"), at("23:00"));
+        case.open("j", "00:30", Progress::Waiting { since: from, from, until, is_owed: true, is_backlog: false });
+        case.situation.open[0].kind = TriggerKind::Retry;
+        assert_eq!(lines(&case.day().runs), expected);
     }
 }
 

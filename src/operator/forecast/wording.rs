@@ -63,11 +63,11 @@ pub(crate) fn describe_run(run: &ExpectedRun, zone: Tz) -> String {
         Outcome::Dropped { reason, .. } if reason == SkipReason::AlreadyWaiting.as_str() => {
             "skipped, because its previous run is still waiting".to_owned()
         }
-        Outcome::Dropped { at, reason, .. } if reason == MissedReason::Paused.as_str() && run.waited().is_zero() => {
-            format!("does not run, because a pause starts at {}", time(at))
-        }
         Outcome::Dropped { reason, .. } if reason == MissedReason::Paused.as_str() => {
             format!("waits {}, until a pause ends its wait", human(run.waited()))
+        }
+        Outcome::Dropped { reason, .. } if reason == MissedReason::Blackout.as_str() => {
+            format!("waits {}, until a blackout ends its wait", human(run.waited()))
         }
         Outcome::Dropped { state, .. } if run.waited().is_zero() => state.to_string(),
         Outcome::Dropped { state, .. } => format!("{state} after waiting {}", human(run.waited())),
@@ -101,13 +101,16 @@ pub(crate) fn describe_clashes(runs: &[ExpectedRun], zone: Tz) -> Vec<String> {
         let when = if runs.len() == 1 { "on" } else { "first on" };
         let (skips, waits): (Vec<_>, Vec<_>) = runs.into_iter().partition(|run| run.is_skipped());
         let skipped = (!skips.is_empty()).then(|| format!("is skipped {}", times(skips.len())));
-        let (ended, waits): (Vec<_>, Vec<_>) = waits.into_iter().partition(
-            |run| matches!(run.outcome, Outcome::Dropped { reason, .. } if reason == MissedReason::Paused.as_str()),
-        );
-        let paused = (!ended.is_empty()).then(|| format!("waits into a pause and does not run {}", times(ended.len())));
+        let (mut waits, mut ends) = (waits, Vec::new());
+        for (cause, name) in [(MissedReason::Paused, "pause"), (MissedReason::Blackout, "blackout")] {
+            let before = waits.len();
+            waits.retain(|run| !matches!(run.outcome, Outcome::Dropped { reason, .. } if reason == cause.as_str()));
+            let count = before - waits.len();
+            ends.extend((count > 0).then(|| format!("waits into a {name} and does not run {}", times(count))));
+        }
         let longest = waits.iter().map(|run| run.waited()).max();
         let waited = longest.map(|longest| format!("waits {} (up to {})", times(waits.len()), human(longest)));
-        let effects = join_list(&Vec::from_iter(skipped.into_iter().chain(paused).chain(waited)));
+        let effects = join_list(&Vec::from_iter(skipped.into_iter().chain(ends).chain(waited)));
         let blocker = blocker.map_or("an earlier run", |blocker| if blocker == job { "its own runs" } else { blocker });
         (skips.len(), format!("{job} {effects} because of {blocker} on lock {lock}, {when} {first}."))
     };

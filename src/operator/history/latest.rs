@@ -8,8 +8,10 @@ use super::Entry;
 use super::blocked::latest_blocked;
 use super::chain::Graph;
 use super::line::Line;
+use crate::fleet::HostName;
 use crate::job::JobName;
 use crate::store::{Extensions, RunRow, SharedStore, StoreError};
+use crate::trigger::Target;
 use crate::trigger::outcome::{Verdict, last_ended};
 
 /// How many runs of a job are read. The next size is tried only for jobs whose last trigger is not certain yet.
@@ -25,10 +27,15 @@ pub(crate) struct Latest {
     pub trigger: Option<Line>,
 }
 
+fn is_for(target: &Target, host: Option<&HostName>) -> bool {
+    host.is_none_or(|host| ["", host.as_str()].contains(&target.as_str()))
+}
+
 impl Latest {
     /// `lines` are the newest of one job.
-    fn of(lines: &[Line]) -> Self {
-        let triggers = || lines.iter().filter(|line| !line.run().is_some_and(RunRow::is_withdrawn));
+    fn of(lines: &[Line], host: Option<&HostName>) -> Self {
+        let lines = lines.iter().filter(|line| is_for(line.target(), host));
+        let triggers = || lines.clone().filter(|line| !line.run().is_some_and(RunRow::is_withdrawn));
         let order = |line: &&Line| (line.counts_for(), line.run().map(|run| (run.scheduled_at, run.attempt, run.run)));
         let mut latest = Self { run: triggers().max_by_key(order).cloned(), trigger: None };
         let of_targets = Line::group(triggers()).into_values().filter_map(|lines| last_ended(&lines, Line::record));
@@ -54,22 +61,33 @@ pub(crate) async fn read_latest(
     names: &[JobName],
     now: DateTime<Utc>,
 ) -> Result<HashMap<String, Latest>, StoreError> {
-    let mut latest = read_latest_runs(store, names).await?;
+    read_latest_for(store, names, None, now).await
+}
+
+/// Like [`read_latest`]. With a `host`, it leaves out the other hosts' own triggers.
+pub(crate) async fn read_latest_for(
+    store: &SharedStore,
+    names: &[JobName],
+    host: Option<&HostName>,
+    now: DateTime<Utc>,
+) -> Result<HashMap<String, Latest>, StoreError> {
+    let mut latest = read_latest_runs(store, names, host).await?;
     // A trigger without a run matters only if it is later than the job's last one with a run.
     let since = |job: &str| Some(latest.get(job)?.trigger.as_ref().map_or(DateTime::UNIX_EPOCH, Line::counts_for));
     let mut ranges = Extensions::of(store).health().latest_missed_ranges().await?;
     ranges.extend(latest_blocked(store, &Graph::read(store).await?, since, |_, _| true, now).await?);
-    ranges.retain(|range| since(&range.job).is_some_and(|since| since < range.to));
+    ranges.retain(|range| is_for(&range.target, host) && since(&range.job).is_some_and(|since| since < range.to));
     for line in Line::read(store, ranges.into_iter().map(Entry::Range)).await? {
         latest.entry(line.job().to_owned()).or_default().add(line);
     }
     Ok(latest)
 }
 
-/// Like [`read_latest`], without the triggers that have no run.
+/// Like [`read_latest_for`], without the triggers that have no run.
 pub(super) async fn read_latest_runs(
     store: &SharedStore,
     names: &[JobName],
+    host: Option<&HostName>,
 ) -> Result<HashMap<String, Latest>, StoreError> {
     let mut latest: HashMap<_, _> = names.iter().map(|name| (name.to_string(), Latest::default())).collect();
     let mut pending = names.to_vec();
@@ -77,7 +95,7 @@ pub(super) async fn read_latest_runs(
         let lines = Line::read(store, store.newest_of_each(&pending, size).await?).await?;
         pending.clear();
         for lines in lines.chunk_by(|a, b| a.job() == b.job()) {
-            let (found, job) = (Latest::of(lines), lines[0].job());
+            let (found, job) = (Latest::of(lines, host), lines[0].job());
             // A run that was not read counts for no later time than the oldest row that was.
             let oldest = lines.iter().map(|line| line.record().scheduled_at).min();
             if lines.len() == size as usize && found.trigger.as_ref().map(Line::counts_for) <= oldest {

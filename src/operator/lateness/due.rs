@@ -68,10 +68,10 @@ pub(super) async fn settle_started(records: &dyn Watches, watches: &mut [Watch])
     Ok(())
 }
 
-fn settle(watch: &mut Watch, through: DateTime<Utc>) {
+pub(super) fn settle(watch: &mut Watch, through: DateTime<Utc>) {
     let through = through.max(watch.settled_through);
     watch.settled_through = through;
-    watch.former_rules.retain(|(until, _)| *until > through);
+    watch.former_rules.retain(|former| former.until > through);
     if watch.due.is_some_and(|due| due.at <= through) {
         (watch.due, watch.counted_from, watch.late_since) = (None, None, None);
         watch.cause.clear();
@@ -99,7 +99,7 @@ struct Version<'a> {
 }
 
 fn versions(watch: &Watch, now: DateTime<Utc>) -> impl Iterator<Item = Version<'_>> {
-    let rules = watch.former_rules.iter().map(|(until, rule)| (*until, rule)).chain([(now, &watch.rule)]);
+    let rules = watch.former_rules.iter().map(|former| (former.until, &former.rule)).chain([(now, &watch.rule)]);
     rules.scan(watch.settled_through, move |after, (until, rule)| {
         let version = Version { rule, after: *after, until: until.min(now) };
         *after = version.after.max(version.until);
@@ -112,7 +112,7 @@ fn upstream_of(watch: &Watch, rule: &StartRule) -> Vec<Subject> {
 }
 
 fn upstream_jobs(watch: &Watch) -> Vec<(Subject, DateTime<Utc>)> {
-    let rules = watch.former_rules.iter().map(|(_, rule)| rule).chain([&watch.rule]);
+    let rules = watch.former_rules.iter().map(|former| &former.rule).chain([&watch.rule]);
     let subjects = rules.filter(|_| watch.due.is_none()).flat_map(|rule| upstream_of(watch, rule));
     subjects.map(|subject| (subject, watch.settled_through)).collect()
 }

@@ -119,7 +119,7 @@ impl Holds {
             return Ok(Self::default());
         };
         let records = Extensions::of(store).watches();
-        let locks: Vec<_> = watches.iter().map(|watch| watch.lock.as_str()).collect();
+        let locks: Vec<_> = watches.iter().flat_map(|watch| locks_of(watch)).map(|(lock, _)| lock).collect();
         let active = open_runs(store, None).await?.into_iter().filter_map(|run| Hold::of_active(run, now));
         let mut holds: Vec<_> = active.filter(|hold| locks.contains(&hold.lock.as_str())).collect();
         let active_jobs: Vec<_> = holds.iter().map(|hold| hold.job.as_str()).collect();
@@ -145,6 +145,17 @@ impl Holds {
     }
 
     pub(super) fn of(&self, watch: &Watch) -> Periods {
-        self.0.get(&watch.lock).cloned().unwrap_or_default()
+        let held = |(lock, period): (&str, Period)| Some(self.0.get(lock)?.intersection(&Periods::from_iter([period])));
+        locks_of(watch).filter_map(held).fold(Periods::default(), |all, held| all.union(&held))
     }
+}
+
+/// Returns the job's former locks, each with the period in which it had it, and its present lock. That one counts for all
+/// time, because finished runs are filed under their job's present lock, which the same edit may have renamed.
+fn locks_of(watch: &Watch) -> impl Iterator<Item = (&str, Period)> {
+    let always = DateTime::<Utc>::MIN_UTC..DateTime::<Utc>::MAX_UTC;
+    let former = watch.former_rules.iter().scan(always.start, |from, former| {
+        Some((former.lock.as_str(), std::mem::replace(from, former.until)..former.until))
+    });
+    former.chain([(watch.lock.as_str(), always)])
 }

@@ -13,6 +13,7 @@
 mod cause;
 mod due;
 mod holds;
+mod placement;
 #[cfg(test)]
 mod tests;
 mod verdict;
@@ -121,6 +122,14 @@ impl Judge<'_> {
         let mut checked = Checked::default();
         for (watch, circumstances) in watches.iter_mut().zip(&mut circumstances) {
             circumstances.lock_held = holds.of(watch);
+            if verdict::judge(watch, circumstances, now) == Verdict::BecomesLate
+                && let Some(start) = placement::consider(self.store, &self.hosts, watch, circumstances).await?
+                && start <= now
+            {
+                due::settle(watch, start);
+                watch.check_at = now;
+                continue;
+            }
             let verdict = verdict::judge(watch, circumstances, now);
             verdict::apply(watch, verdict, now);
             if verdict == Verdict::BecomesLate {

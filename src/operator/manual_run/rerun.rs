@@ -9,7 +9,7 @@ use crate::job::JobName;
 use crate::operator::backfill::{Standing, period_options, survey};
 use crate::operator::cancel::runs_on_every_host;
 use crate::operator::history::chain::{Graph, Outcome, Records};
-use crate::operator::history::latest::{Latest, read_latest};
+use crate::operator::history::latest::{Latest, read_latest_for};
 use crate::operator::history::line::Line;
 use crate::operator::same_host::upstream_hosts;
 use crate::operator::why::{blocked_finding, rerun_command, rerun_with};
@@ -54,7 +54,7 @@ impl Repetition {
         store: &SharedStore,
         job: &JobName,
     ) -> Result<Option<Result<Self, Refusal>>, StoreError> {
-        let Some(line) = latest_line(store, job).await? else { return Ok(None) };
+        let Some(line) = latest_line(store, job, None).await? else { return Ok(None) };
         match line.run() {
             Some(run) => Self::of_run(store, run).await.map(Some),
             None => Self::of_time(store, job, line.counts_for(), Some(line.target().as_str())).await.map(Some),
@@ -96,9 +96,12 @@ impl Repetition {
         job: &JobName,
         host: &HostName,
     ) -> Result<Option<Result<Self, Refusal>>, StoreError> {
-        let Some(line) = latest_line(store, job).await? else { return Ok(None) };
-        let is_other_hosts = !["", host.as_str()].contains(&line.target().as_str());
-        Ok(Some(match line.run().filter(|_| !is_other_hosts) {
+        let Some(line) = latest_line(store, job, Some(host)).await? else {
+            // If only other hosts have triggers, the refusal says so.
+            let Some(other) = latest_line(store, job, None).await? else { return Ok(None) };
+            return Self::of_time(store, job, other.counts_for(), Some(host.as_str())).await.map(Some);
+        };
+        Ok(Some(match line.run() {
             Some(run) => Self::of_run(store, run).await?.and_then(|repetition| repetition.on_host(host.clone())),
             None => Self::of_time(store, job, line.counts_for(), Some(host.as_str())).await?,
         }))
@@ -195,9 +198,9 @@ impl Repetition {
 }
 
 /// Returns the job's latest trigger. An open run is chosen, and later refused, unless a later trigger has ended.
-async fn latest_line(store: &SharedStore, job: &JobName) -> Result<Option<Line>, StoreError> {
+async fn latest_line(store: &SharedStore, job: &JobName, host: Option<&HostName>) -> Result<Option<Line>, StoreError> {
     let Some(state) = store.job_standing(job).await? else { return Ok(None) };
-    let latest = read_latest(store, std::slice::from_ref(job), state.now).await?.remove(job.as_str());
+    let latest = read_latest_for(store, std::slice::from_ref(job), host, state.now).await?.remove(job.as_str());
     let Latest { run, trigger } = latest.unwrap_or_default();
     let is_open = |line: &Line| line.run().is_some_and(|run| !run.state.is_final());
     Ok(trigger.into_iter().chain(run.filter(is_open)).max_by_key(Line::counts_for))

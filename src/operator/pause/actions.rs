@@ -2,15 +2,17 @@
 //!
 //! Each action first applies the [windows](crate::store::pause_windows) that are due, because no daemon may have yet.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 use std::time::Duration;
 
 use chrono::{DateTime, Utc};
 
 use super::{continuing, describe_window, paused, planned_for, recorded_as_missed, resumed, terms};
 use crate::job::JobName;
+use crate::operator::history::{open_runs, run_by_id};
 use crate::store::pause_windows::PauseWindow;
 use crate::store::{Extensions, PauseRequest, Paused, Resumed, SharedStore, StoreError};
+use crate::trigger::{MissedReason, RunId, RunState};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
@@ -70,14 +72,38 @@ pub(crate) async fn pause_all(
         return Ok(Outcome::Over);
     }
     let window = PauseWindow { has_started: from.is_none(), ..planned(None, from.unwrap_or(now), request) };
+    let waiting = waiting_runs(store).await?;
     windows.plan(None, window.from, request).await?;
-    let closed = windows.apply_due().await?;
+    let mut closed = windows.apply_due().await?;
     if window.has_started {
         // Only now, so that no job is unpaused in between, which an older daemon would see.
         windows.end_shared(Some(now)).await?;
         windows.apply_due().await?;
+        // A daemon may have applied the window first.
+        for (job, count) in closed_among(store, &waiting).await? {
+            let known = closed.entry(job).or_default();
+            *known = count.max(*known);
+        }
     }
     Ok(Outcome::Done((window, closed)))
+}
+
+async fn waiting_runs(store: &SharedStore) -> Result<HashSet<RunId>, StoreError> {
+    let open = open_runs(store, None).await?;
+    Ok(open.iter().filter(|run| run.state == RunState::Waiting).map(|run| run.run).collect())
+}
+
+/// Counts, for each job, those of these runs that a pause has closed.
+async fn closed_among(store: &SharedStore, runs: &HashSet<RunId>) -> Result<BTreeMap<String, u64>, StoreError> {
+    let mut closed = BTreeMap::new();
+    for run in runs.difference(&waiting_runs(store).await?) {
+        if let Some(row) = run_by_id(store, *run).await?
+            && row.reason.as_deref() == Some(MissedReason::Paused.as_str())
+        {
+            *closed.entry(row.job).or_default() += 1;
+        }
+    }
+    Ok(closed)
 }
 
 /// Waits for the triggers of these jobs that are in progress now, and calls `announce` with their number if there are any.

@@ -37,7 +37,7 @@ pub(crate) struct PassedStart {
 impl PassedStart {
     pub(crate) fn describe(&self) -> String {
         let (start, planned) = (timestamp::display(self.start), timestamp::display(self.planned));
-        format!("Nothing is paused now: {start} has passed, so the pause starts at {planned}.")
+        format!("This pause has not begun: {start} has passed, so it starts at {planned}.")
     }
 }
 

@@ -189,6 +189,9 @@ fn describe_lock(held: &HeldBy, at: DateTime<Utc>) -> String {
         let left = held.left.map(|left| format!(" (for up to {} more)", human(left))).unwrap_or_default();
         return format!("{lock} had been force-released by {by} and was not free yet{left}");
     }
+    if let (Some(run), Some(job), None, Some(_)) = (held.run, &held.job, &held.host, held.since) {
+        return format!("a retry of {job} was waiting (run {run})");
+    }
     let since = held.since.map(|since| {
         let earlier = if since <= at { format!(" ({} earlier)", elapsed(since, at)) } else { String::new() };
         format!(" since {}{earlier}", timestamp::display(since))

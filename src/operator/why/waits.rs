@@ -7,8 +7,10 @@ use crate::clock::counted;
 use crate::fleet::HostRow;
 use crate::job::{JobName, TypedJob};
 use crate::lock::split_slot;
+use crate::operator::history::open_runs;
 use crate::operator::run_details::describe_holder;
 use crate::operator::timestamp;
+use crate::store::cleanups::{Cleanup, OwedCleanup};
 use crate::store::waits::Scope;
 use crate::store::{Extensions, HeldBy, HostDrain, SharedStore, StoreError};
 use crate::trigger::TriggerKind;
@@ -26,6 +28,9 @@ pub(crate) struct WaitEvidence<'a> {
     drains: Vec<HostDrain>,
     /// The present holders of their locks, and the job's own active runs.
     holders: Vec<HeldBy>,
+    cleanups: Vec<OwedCleanup>,
+    /// Whether a live host has the job.
+    is_loaded: bool,
 }
 
 impl<'a> WaitEvidence<'a> {
@@ -38,11 +43,16 @@ impl<'a> WaitEvidence<'a> {
     ) -> Result<Self, StoreError> {
         let mut runs = Extensions::of(store).waits().list(Scope::Jobs(&[name.as_str()])).await?;
         runs.sort_by_key(|run| (run.trigger.scheduled_at, run.attempt));
-        let (mut drains, mut holders) = (Vec::new(), Vec::new());
+        let (mut drains, mut holders, mut cleanups) = (Vec::new(), Vec::new(), Vec::new());
         if let Some(first) = runs.first() {
             drains = store.drains_at(first.now).await?;
             drains.retain(|drain| drain.to.is_none());
-            let is_wanted = |slot: &str| runs.iter().any(|run| is_same_lock(run.lock().0.as_str(), slot));
+            cleanups = Extensions::of(store).cleanups().owed().await?;
+            let open = open_runs(store, Some(name)).await?;
+            let is_wanted = |slot: &str| {
+                runs.iter().any(|run| is_same_lock(run.lock().0.as_str(), slot))
+                    || open.iter().any(|run| run.resource == slot)
+            };
             for lock in
                 store.locks().await?.iter().filter(|lock| lock.is_live() && is_wanted(lock.holder.resource.as_str()))
             {
@@ -51,7 +61,8 @@ impl<'a> WaitEvidence<'a> {
                 holders.push(HeldBy { resource: Some(slot.to_string()), since: Some(lock.holder.acquired_at), ..held });
             }
         }
-        Ok(Self { job, hosts, runs, drains, holders })
+        let is_loaded = runs.is_empty() || store.job(name).await?.is_some_and(|row| !row.hosts.is_empty());
+        Ok(Self { job, hosts, runs, drains, holders, cleanups, is_loaded })
     }
 
     /// Adds the present cause to the finding about a waiting run. Its record only says how the wait began.
@@ -122,15 +133,7 @@ impl<'a> WaitEvidence<'a> {
                 let delay = if run.kind == TriggerKind::CatchUp { "`catch_up_spacing`" } else { "its retry delay" };
                 ("delay", format!("Waiting until {}, because of {delay} (run {id}).", at(end)))
             }
-            Decision::Hold(HoldCause::OlderRun, _) => {
-                let is_older = |other: &&WaitFacts| {
-                    other.is_owed
-                        && other.trigger.target == run.trigger.target
-                        && other.trigger.scheduled_at < run.trigger.scheduled_at
-                };
-                let older = counted(self.runs.iter().filter(is_older).count(), "older run");
-                ("older_run", format!("Waiting behind {older} of the job ({details})."))
-            }
+            Decision::Hold(HoldCause::OlderRun, _) => self.explain_backlog(run, &details),
             Decision::Hold(HoldCause::Deadline, _) | Decision::Drop(_) => {
                 ("no_daemon", format!("Waiting for a daemon to end its wait or to catch it up ({details})."))
             }
@@ -140,10 +143,28 @@ impl<'a> WaitEvidence<'a> {
         }
     }
 
+    fn older_owed_runs(&self, run: &WaitFacts) -> impl Iterator<Item = &WaitFacts> {
+        self.runs.iter().filter(|other| {
+            other.is_owed
+                && other.trigger.target == run.trigger.target
+                && other.trigger.scheduled_at < run.trigger.scheduled_at
+        })
+    }
+
+    fn explain_backlog(&self, run: &WaitFacts, details: &str) -> (&'static str, String) {
+        let older = counted(self.older_owed_runs(run).count(), "older run");
+        ("older_run", format!("Waiting behind {older} of the job ({details})."))
+    }
+
     /// Explains a run that any eligible host may try to take.
     fn explain_turn(&self, run: &WaitFacts, details: &str) -> (&'static str, String) {
         if let Some(reason) = self.why_no_host(run) {
             return ("no_host", format!("Waiting for a host ({details}): {reason}."));
+        }
+        // The facts were read for no particular host, so they leave out the order of the runs that require one.
+        let is_ahead = |older: &WaitFacts| !older.is_held && older.required_host == run.required_host;
+        if run.is_owed && run.required_host.is_some() && self.older_owed_runs(run).any(is_ahead) {
+            return self.explain_backlog(run, details);
         }
         let is_retry =
             |other: &&WaitFacts| other.kind == TriggerKind::Retry && other.trigger.target == run.trigger.target;
@@ -152,6 +173,9 @@ impl<'a> WaitEvidence<'a> {
                 "retry",
                 format!("Waiting for the retry of an earlier run, which is run {} ({details}).", retry.run),
             );
+        }
+        if let Some(Cleanup { job, host, .. }) = self.cleanup(run) {
+            return ("on_stop", format!("Waiting for the unfinished `on_stop` of job {job} on {host} ({details})."));
         }
         match self.holder(run) {
             Some(held) => {
@@ -169,7 +193,22 @@ impl<'a> WaitEvidence<'a> {
 
     fn holder(&self, run: &WaitFacts) -> Option<&HeldBy> {
         let holds = |held: &&HeldBy| is_same_lock(run.lock().0.as_str(), held.resource.as_deref().unwrap_or_default());
-        self.holders.iter().filter(holds).min_by_key(|held| held.since).filter(|_| !run.queues.is_empty())
+        // The job's own run blocks it in any slot, and under a former lock.
+        let is_own = |held: &&HeldBy| {
+            held.job.as_deref() == Some(run.trigger.job.as_str())
+                && ["", held.host.as_deref().unwrap_or_default()].contains(&run.trigger.target.as_str())
+        };
+        let oldest = self.holders.iter().filter(holds).min_by_key(|held| held.since);
+        self.holders.iter().find(is_own).or(oldest).filter(|_| !run.queues.is_empty())
+    }
+
+    /// Returns an owed cleanup of the run's job or, if its lock has no holder, of another job on that lock.
+    fn cleanup(&self, run: &WaitFacts) -> Option<&Cleanup> {
+        self.cleanups.iter().map(|owed| &owed.cleanup).find(|cleanup| {
+            let has_lock = is_same_lock(run.lock().0.as_str(), cleanup.resource.as_str()) && !run.queues.is_empty();
+            (&cleanup.job, &cleanup.target) == (&run.trigger.job, &run.trigger.target)
+                || has_lock && self.holder(run).is_none()
+        })
     }
 
     fn why_no_host(&self, run: &WaitFacts) -> Option<String> {
@@ -186,7 +225,7 @@ impl<'a> WaitEvidence<'a> {
         };
         let live = Vec::from_iter(self.hosts.iter().filter(is_eligible).map(|host| host.name.as_str()));
         if live.iter().any(|host| self.drains.iter().all(|drain| drain.host.as_str() != *host)) {
-            return None;
+            return (!self.is_loaded).then(|| "no live host has loaded the job".to_owned());
         }
         let only =
             Some(run.required_host.as_deref().unwrap_or(run.trigger.target.as_str())).filter(|it| !it.is_empty());

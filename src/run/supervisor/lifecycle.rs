@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use futures_util::FutureExt;
 
-use super::retry::{NextAttempt, RetryDecision};
+use super::retry::{NextAttempt, Queued, RetryDecision};
 use super::{
     AttemptOutcome, CancelListener, GrantedTo, JobProcess, RunContext, RunSlot, Runner, StopLevel, SupervisionOutcome,
     log_result, result_without_process,
@@ -203,13 +203,18 @@ impl Runner {
         lease.stop().await;
         log_result(assignment.label(Some(token)), self.host.as_str(), result, duration);
         self.settle_cleanup(assignment, token, on_stop_failure.as_ref()).await;
-        if let Some(next) = next
-            && self.queue_retry(assignment, token, result, next).await
-        {
-            finish_writing(&mut writer).await;
-            return SupervisionOutcome::GivenBack;
+        let queued = match next {
+            Some(next) => self.queue_retry(assignment, token, result, next).await,
+            None => Queued::No,
+        };
+        match queued {
+            Queued::Yes => {
+                finish_writing(&mut writer).await;
+                return SupervisionOutcome::GivenBack;
+            }
+            Queued::No => self.record_and_notify(assignment, token, result, held_since).await,
+            Queued::Unanswered => self.notify_of(assignment, result, Recorded::No),
         }
-        self.record_and_notify(assignment, token, result, held_since).await;
         finish_writing(&mut writer).await;
         SupervisionOutcome::Ended
     }
@@ -228,9 +233,14 @@ impl Runner {
         result: &RunResult,
         held_since: BootInstant,
     ) {
+        let recorded = self.record_result(assignment, token, result, held_since).await;
+        self.notify_of(assignment, result, recorded);
+    }
+
+    fn notify_of(&self, assignment: &TypedAssignment, result: &RunResult, recorded: Recorded) {
         // If recovery has already reported the run as lost, ping again only for a different result, and notify again
         // only for a success.
-        let reported_lost = self.record_result(assignment, token, result, held_since).await == Recorded::AfterLoss;
+        let reported_lost = recorded == Recorded::AfterLoss;
         if !(reported_lost && result.state == RunState::Lost) {
             self.notices.ping_result(&assignment.job, &assignment.trigger, result);
         }

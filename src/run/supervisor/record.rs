@@ -23,6 +23,9 @@ const TRIES_DURING_SHUTDOWN: u32 = 5;
 /// also be deliberate.
 const REFUSAL_TIMEOUT: Duration = Duration::from_secs(600);
 
+/// How long the database may refuse to queue a retry before the failure is recorded without one.
+const QUEUE_REFUSAL_TIMEOUT: Duration = Duration::from_secs(5);
+
 /// The requeue reason on a host whose run slots are all in use.
 pub const NO_FREE_SLOT: &str = ReasonCode::NoFreeSlot.as_str();
 
@@ -124,18 +127,18 @@ pub(super) struct WriteRetries {
 
 impl WriteRetries {
     pub(super) fn new() -> Self {
-        Self::with_refusal_timeout(REFUSAL_TIMEOUT)
-    }
-
-    pub(super) fn with_refusal_timeout(refusal_timeout: Duration) -> Self {
-        let shutdown_tries_left = TRIES_DURING_SHUTDOWN;
         Self {
             backoff: WRITE_BACKOFF,
             maybe_committed: false,
-            shutdown_tries_left,
+            shutdown_tries_left: TRIES_DURING_SHUTDOWN,
             refused_since: None,
-            refusal_timeout,
+            refusal_timeout: REFUSAL_TIMEOUT,
         }
+    }
+
+    /// This write carries both a result and a retry, so it gets the tries of two.
+    pub(super) fn for_queueing_a_retry() -> Self {
+        Self { shutdown_tries_left: 2 * TRIES_DURING_SHUTDOWN, refusal_timeout: QUEUE_REFUSAL_TIMEOUT, ..Self::new() }
     }
 
     /// Counts a failed try and returns whether to try again.

@@ -9,11 +9,8 @@ use crate::job::Retries;
 use crate::lease::LeaseState;
 use crate::lock::FencingToken;
 use crate::run::TypedAssignment;
-use crate::store::{Retried, RunResult};
+use crate::store::{Retried, RunResult, StoreError};
 use crate::trigger::{ReasonCode, RunId, RunState};
-
-/// How long the database may refuse to queue a retry before the failure is recorded without one.
-const QUEUE_REFUSAL_TIMEOUT: Duration = Duration::from_secs(5);
 
 pub(super) enum RetryDecision {
     /// The failure is recorded and the next attempt is claimed. It starts after the delay.
@@ -30,6 +27,14 @@ pub(super) struct NextAttempt {
     delay: Duration,
     /// The requeue reason.
     reason: ReasonCode,
+}
+
+pub(super) enum Queued {
+    Yes,
+    /// The result still has to be recorded.
+    No,
+    /// The daemon is stopping during an outage. A write of the result alone would drop the retry if the outage ended.
+    Unanswered,
 }
 
 impl Runner {
@@ -90,16 +95,15 @@ impl Runner {
         RetryDecision::Queue(NextAttempt { run, delay, reason })
     }
 
-    /// Records a failure, queues the next attempt and releases the lock, all in one transaction. Returns false if the
-    /// result still has to be recorded.
+    /// Records a failure, queues the next attempt and releases the lock, all in one transaction.
     pub(super) async fn queue_retry(
         &self,
         current: &TypedAssignment,
         token: FencingToken,
         result: &RunResult,
         NextAttempt { run, delay, reason }: NextAttempt,
-    ) -> bool {
-        let (key, retries) = (current.key(token), WriteRetries::with_refusal_timeout(QUEUE_REFUSAL_TIMEOUT));
+    ) -> Queued {
+        let (key, retries) = (current.key(token), WriteRetries::for_queueing_a_retry());
         match self.repeat_write(retries, || self.store.queue_retry(&key, result, run, delay, reason.as_str())).await {
             Ok((Retried::Claimed { attempt }, _)) => {
                 let next = current.retry(run, attempt);
@@ -110,12 +114,17 @@ impl Runner {
                     events::run_retrying(next.label(Some(token)), delay);
                     events::run_given_back(next.label(Some(token)), reason.as_str());
                 }
-                true
+                Queued::Yes
             }
-            Ok((Retried::Cancelled | Retried::Gone, _)) => false,
+            Ok((Retried::Cancelled | Retried::Gone, _)) => Queued::No,
+            Err(error) if error.is_transient() && !matches!(error, StoreError::Refused { .. }) => {
+                events::retry_unqueued(current.label(Some(token)), &error.to_string());
+                events::run_unrecorded(current.label(Some(token)), &error.to_string());
+                Queued::Unanswered
+            }
             Err(error) => {
                 events::retry_unqueued(current.label(Some(token)), &error.to_string());
-                false
+                Queued::No
             }
         }
     }

@@ -91,6 +91,7 @@ const MIGRATIONS: &[Migration] = &[
         min_reader: 2,
         sql: include_str!("../../../migrations/postgres/0031_waiting_decisions.sql"),
     },
+    Migration { version: 32, min_reader: 2, sql: include_str!("../../../migrations/postgres/0032_waiting_facts.sql") },
 ];
 
 #[async_trait]

@@ -59,6 +59,7 @@ pub(super) const MIGRATIONS: &[Migration] = &[
         min_reader: 2,
         sql: include_str!("../../../migrations/sqlite/0031_waiting_decisions.sql"),
     },
+    Migration { version: 32, min_reader: 2, sql: include_str!("../../../migrations/sqlite/0032_waiting_facts.sql") },
 ];
 
 #[async_trait]

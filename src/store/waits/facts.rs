@@ -60,8 +60,7 @@ async fn add_pauses(backend: &impl Backend, runs: &mut [WaitFacts], jobs: &BTree
     Ok(())
 }
 
-/// Returns, by job and in order, the pauses that have begun and had not ended by `since`.
-async fn pauses_since(
+pub(super) async fn pauses_since(
     backend: &impl Backend,
     jobs: Vec<&str>,
     since: DateTime<Utc>,
@@ -102,6 +101,7 @@ fn facts(row: &impl Row) -> Result<WaitFacts, StoreError> {
         // A claim can be up to a second early.
         due_at: upstream_end.filter(|_| attempt == 1).unwrap_or(since.max(trigger.scheduled_at)),
         chain_began_at: chain_began_at.unwrap_or(trigger.scheduled_at),
+        stands_for: column(row, "stands_for")?,
         trigger,
         not_before: column(row, "not_before")?,
         wait_until,
@@ -113,6 +113,7 @@ fn facts(row: &impl Row) -> Result<WaitFacts, StoreError> {
         is_behind: row.boolean("is_behind")?,
         is_queued: row.boolean("is_queued")?,
         on_time_runs_ahead: row.boolean("follows_on_time_run")?.then_some(0),
+        is_backlog_full: row.boolean("is_backlog_full")?,
         required_host: column(row, "required_host")?,
         queues: Vec::from_iter(queue_entry(row)?),
         overrides_pause: row.boolean("overrides_pause")?,
@@ -130,22 +131,22 @@ fn queue_entry(row: &impl Row) -> Result<Option<QueueEntry>, StoreError> {
 // `$1` is the host for which `is_behind` is computed.
 
 const HEADS: Sql = Sql::Separate {
-    postgres: "SELECT * FROM cronlatch_waits_v1($1, cronlatch_heads_v1($1, $2))",
+    postgres: "SELECT * FROM cronlatch_waits_v2($1, cronlatch_heads_v1($1, $2))",
     sqlite: sqlite::HEADS,
 };
 
 const FOR_HOST: Sql = Sql::Separate {
-    postgres: "SELECT * FROM cronlatch_waits_v1($1, cronlatch_waiting_for_v1($1))",
+    postgres: "SELECT * FROM cronlatch_waits_v2($1, cronlatch_waiting_for_v1($1))",
     sqlite: sqlite::FOR_HOST,
 };
 
 const OF_JOBS: Sql = Sql::Separate {
-    postgres: "SELECT * FROM cronlatch_waits_v1($1, cronlatch_waiting_of_v1($2))",
+    postgres: "SELECT * FROM cronlatch_waits_v2($1, cronlatch_waiting_of_v1($2))",
     sqlite: sqlite::OF_JOBS,
 };
 
 const EXPIRED: Sql = Sql::Separate {
-    postgres: "SELECT * FROM cronlatch_waits_v1($1, cronlatch_expired_v1($2))",
+    postgres: "SELECT * FROM cronlatch_waits_v2($1, cronlatch_expired_v1($2))",
     sqlite: sqlite::EXPIRED,
 };
 

@@ -1,5 +1,6 @@
 //! [`Waits`] for a store of another crate, which ends the waits of its runs by its own rules.
 
+use std::collections::HashMap;
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -10,7 +11,7 @@ use crate::clock::Expected;
 use crate::fleet::HostName;
 use crate::job::JobName;
 use crate::store::{Cancel, Recovered, RunFilter, RunRow, SharedStore, StoreError, WaitingRun, rows};
-use crate::trigger::waiting::WaitFacts;
+use crate::trigger::waiting::{PauseSpan, WaitFacts};
 use crate::trigger::{OWED_WAIT, RunId, RunState, Trigger};
 
 #[async_trait]
@@ -23,6 +24,10 @@ impl Waits for SharedStore {
 
     async fn waiting_ids(&self, host: &HostName) -> Result<Vec<(RunId, bool)>, StoreError> {
         Ok(self.waiting(host).await?.into_iter().map(|waiting| (waiting.run, false)).collect())
+    }
+
+    async fn pauses(&self, _: &[&str], _: DateTime<Utc>) -> Result<HashMap<String, Vec<PauseSpan>>, StoreError> {
+        Ok(HashMap::new())
     }
 
     async fn blocked(&self, _: &WaitFacts) -> Result<Option<Blocked>, StoreError> {
@@ -77,6 +82,7 @@ fn facts(waiting: WaitingRun, now: DateTime<Utc>) -> WaitFacts {
         created_at: since,
         due_at: since,
         chain_began_at: trigger.scheduled_at,
+        stands_for: trigger.scheduled_at,
         trigger,
         not_before: None,
         wait_until,
@@ -88,6 +94,7 @@ fn facts(waiting: WaitingRun, now: DateTime<Utc>) -> WaitFacts {
         is_behind: false,
         is_queued: false,
         on_time_runs_ahead: None,
+        is_backlog_full: false,
         required_host: None,
         queues: Vec::new(),
         overrides_pause: false,

@@ -7,6 +7,8 @@ mod facts;
 mod fallback;
 mod writes;
 
+use std::collections::HashMap;
+
 use async_trait::async_trait;
 use chrono::{DateTime, Utc};
 
@@ -15,7 +17,7 @@ use super::{Cancel, Holder, OverdueRun, Recovered, StoreError, WaitingRun};
 use crate::clock::Expected;
 use crate::fleet::HostName;
 use crate::job::JobName;
-use crate::trigger::waiting::{AtDeadline, Blocker, Decision, DropCause, WaitFacts, decide};
+use crate::trigger::waiting::{AtDeadline, Blocker, Decision, DropCause, PauseSpan, WaitFacts, decide};
 use crate::trigger::{RunId, Trigger};
 
 /// How many runs past their deadline one pass reads.
@@ -82,6 +84,9 @@ pub trait Waits: Send + Sync {
     /// Returns the ID of every waiting run of the fleet or this host, and whether it is in the queue of a lock.
     async fn waiting_ids(&self, host: &HostName) -> Result<Vec<(RunId, bool)>, StoreError>;
 
+    /// Returns, by job and in order, the pauses that have begun and had not ended by `since`.
+    async fn pauses(&self, jobs: &[&str], since: DateTime<Utc>) -> Result<HashMap<String, Vec<PauseSpan>>, StoreError>;
+
     /// Asks whether the run would get its lock, as a claim does, but changes nothing.
     async fn blocked(&self, run: &WaitFacts) -> Result<Option<Blocked>, StoreError>;
 
@@ -107,6 +112,10 @@ impl<B: Backend> Waits for B {
 
     async fn waiting_ids(&self, host: &HostName) -> Result<Vec<(RunId, bool)>, StoreError> {
         facts::waiting_ids(self, host).await
+    }
+
+    async fn pauses(&self, jobs: &[&str], since: DateTime<Utc>) -> Result<HashMap<String, Vec<PauseSpan>>, StoreError> {
+        facts::pauses_since(self, jobs.to_vec(), since).await
     }
 
     async fn blocked(&self, run: &WaitFacts) -> Result<Option<Blocked>, StoreError> {
@@ -156,7 +165,7 @@ pub(super) async fn close_overdue(backend: &impl Backend) -> Result<Vec<OverdueR
     let (runs, mut decided) = (facts::list(backend, Scope::Expired).await?, Vec::new());
     for run in &runs {
         let (blocker, holder) = backend.find_blocker(run).await?.map(|it| (it.blocker, it.holder)).unzip();
-        let deadline = AtDeadline { blocker, has_host: true, is_switched_off: false };
+        let deadline = AtDeadline::with_host(blocker);
         decided.push(Decided { run, decision: decide(run, None, Some(deadline)), holder: holder.flatten() });
     }
     Ok(writes::apply(backend, &decided).await?.dropped.into_iter().map(|(run, _)| run).collect())

@@ -54,6 +54,11 @@ impl Availability {
         })
     }
 
+    /// Whether a host has the job with `enabled = false`.
+    pub(crate) fn is_disabled_somewhere(&self, subject: &Subject) -> bool {
+        self.definitions(subject).any(|(_, job)| job.disabled)
+    }
+
     /// Whether this is the own copy of a host that is stopped or dead.
     pub(crate) fn is_on_absent_host(&self, subject: &Subject) -> bool {
         self.hosts.iter().any(|host| host.is_absent && host.name.as_str() == subject.target.as_str())
@@ -71,6 +76,11 @@ impl Availability {
         let expected = self.eligible(subject).fold(Periods::default(), |all, host| all.union(&host.expected));
         let able = self.eligible(subject).filter(|host| host.has_loaded(subject));
         able.fold(expected, |left, host| left.intersection(&host.unavailable))
+    }
+
+    /// Returns the last moment up to `now` at which this host was in an expected drain.
+    pub(crate) fn last_expected_drain(&self, host: &str, now: DateTime<Utc>) -> Option<DateTime<Utc>> {
+        self.hosts.iter().find(|member| member.name.as_str() == host)?.expected.last_up_to(now)
     }
 
     /// Returns the hosts that may run the job, each with whether it lacks a live daemon.

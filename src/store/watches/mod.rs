@@ -66,13 +66,23 @@ pub struct Due {
     pub scheduled_at: DateTime<Utc>,
 }
 
+/// What an edit has replaced. It is stored as a JSON array of its fields.
+#[derive(Clone, Debug, serde::Deserialize)]
+pub(crate) struct FormerRule {
+    /// The time of the edit.
+    pub until: DateTime<Utc>,
+    pub rule: StartRule,
+    #[serde(default)]
+    pub lock: String,
+}
+
 #[derive(Clone, Debug)]
 pub struct Watch {
     pub subject: Subject,
     pub lock: String,
     pub(crate) rule: StartRule,
-    /// The rules that edits have replaced, oldest first, each with the time of the edit.
-    pub(crate) former_rules: Vec<(DateTime<Utc>, StartRule)>,
+    /// Oldest first.
+    pub(crate) former_rules: Vec<FormerRule>,
     /// Every due time up to this one was followed by a start, or is excused.
     pub settled_through: DateTime<Utc>,
     /// The earliest due time that is not settled. It is stored because pruning can delete its evidence.

@@ -8,8 +8,8 @@ use chrono::{DateTime, Utc};
 use uuid::Uuid;
 
 use super::{
-    Availability, Definition, Due, ExcusesByJob, Progress, ProgressByTime, StartedRun, StartedRuns, Subject, Watch,
-    Watches, availability, excuses, statements as sql, subjects,
+    Availability, Definition, Due, ExcusesByJob, FormerRule, Progress, ProgressByTime, StartedRun, StartedRuns,
+    Subject, Watch, Watches, availability, excuses, statements as sql, subjects,
 };
 use crate::store::backend::{Backend, Column, List};
 use crate::store::rows::{Row, column};
@@ -65,7 +65,8 @@ impl<B: Backend> Watches for B {
         if watches.is_empty() {
             return Ok(Vec::new());
         }
-        let lines = |watch: &Watch| watch.former_rules.iter().map(|rule| to_json(rule) + "\n").collect::<String>();
+        let line = |former: &FormerRule| to_json(&(former.until, &former.rule, &former.lock)) + "\n";
+        let lines = |watch: &Watch| watch.former_rules.iter().map(line).collect::<String>();
         let former_rules = Vec::from_iter(watches.iter().map(lines));
         let times = |time: fn(&Watch) -> Option<DateTime<Utc>>| {
             List::Times(watches.iter().map(|watch| time(watch).unwrap_or(NO_TIME)).collect())

@@ -27,8 +27,9 @@ WHERE NOT EXISTS (
 ORDER BY i.job, i.target
 ON CONFLICT (job, target) DO UPDATE
 SET lock_key = excluded.lock_key, rule = excluded.rule, check_at = excluded.check_at, revision = w.revision + 1,
-    former_rules = CASE WHEN w.rule = excluded.rule THEN w.former_rules
-        ELSE w.former_rules || '[' || CAST({to_json}({edited_at}) AS text) || ',' || w.rule || ']' || {newline} END",
+    former_rules = CASE WHEN w.rule = excluded.rule AND w.lock_key = excluded.lock_key THEN w.former_rules
+        ELSE w.former_rules || '[' || CAST({to_json}({edited_at}) AS text) || ',' || w.rule || ','
+             || CAST({to_json}(w.lock_key) AS text) || ']' || {newline} END",
         dialect.plus("c.now", "25 hours"),
         one_by_one(dialect)
     )

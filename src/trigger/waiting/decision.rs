@@ -5,7 +5,7 @@
 
 use chrono::{DateTime, TimeDelta, Utc};
 
-use super::facts::{AtDeadline, Definition, WaitFacts, later, next_due};
+use super::facts::{AtDeadline, Definition, SwitchedOff, WaitFacts, later, next_due};
 use crate::clock::Periods;
 use crate::job::{CatchUp, Job, OnCrash, RunOn};
 use crate::trigger::{ReasonCode, RunState, TriggerKind};
@@ -18,6 +18,9 @@ const MIN_WAIT: TimeDelta = TimeDelta::seconds(1);
 
 /// Every daemon notices a deadline within about a second. If it has passed by more than this, none was working then.
 const UNATTENDED_AFTER: TimeDelta = TimeDelta::seconds(20);
+
+/// How long the run of a removed job is held beyond its deadline, in case the job's file was only briefly empty.
+const REMOVAL_GRACE: TimeDelta = TimeDelta::hours(1);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Decision {
@@ -144,7 +147,8 @@ fn by_pauses(run: &WaitFacts) -> Option<Decision> {
     for pause in run.pauses.iter().filter(|pause| pause.period().end > run.due_at.min(run.now)) {
         let is_earlier_work = match run.kind {
             TriggerKind::After => pause.holds_from.is_some_and(|start| run.chain_began_at < start),
-            kind => run.is_owed || kind == TriggerKind::CatchUp,
+            // One that is held already is past its deadline, and waits for its job to return.
+            kind => run.is_owed || run.is_held || kind == TriggerKind::CatchUp,
         };
         // A run whose deadline came first is not the window's to excuse.
         if pause.closes(run.due_at) || !is_earlier_work && run.wait_until > pause.from {
@@ -186,15 +190,19 @@ fn by_definition(run: &WaitFacts, definition: Definition<'_>) -> Option<Decision
 }
 
 /// A blackout holds the runs that nobody has asked for and that are not part of a run in progress.
-fn is_held_by_blackouts(run: &WaitFacts) -> bool {
-    matches!(run.kind, TriggerKind::Schedule | TriggerKind::CatchUp | TriggerKind::Rerun)
+pub(crate) fn is_held_by_blackouts(kind: TriggerKind) -> bool {
+    matches!(kind, TriggerKind::Schedule | TriggerKind::CatchUp | TriggerKind::Rerun)
 }
 
 fn by_blackout(run: &WaitFacts, Definition { job, is_agreed, .. }: Definition<'_>) -> Option<Decision> {
-    let end = job.schedule.blackout_end(run.now).filter(|_| is_held_by_blackouts(run))?;
+    let end = job.schedule.blackout_end(run.now).filter(|_| is_held_by_blackouts(run.kind))?;
     let (cause, is_on_time) = (HoldCause::Blackout(end), run.kind == TriggerKind::Schedule && !run.is_owed);
     // With `splay`, a trigger can be due in a blackout.
     if is_on_time && job.schedule.blackout_end(run.trigger.scheduled_at + job.start_delay) == Some(end) {
+        return None;
+    }
+    // A run whose deadline came first is not the blackout's to excuse.
+    if is_on_time && (run.is_held || run.has_expired() && job.schedule.blackout_end(run.wait_until).is_none()) {
         return None;
     }
     Some(match job.catch_up {
@@ -202,6 +210,7 @@ fn by_blackout(run: &WaitFacts, Definition { job, is_agreed, .. }: Definition<'_
         _ if !is_on_time => hold(run, cause, None),
         CatchUp::None => Decision::Drop(DropCause::Blackout),
         CatchUp::Latest => hold(run, cause, Some(Promotion::Late)),
+        CatchUp::All { .. } if run.is_backlog_full => Decision::Drop(DropCause::TooMany),
         CatchUp::All { .. } => hold(run, cause, Some(Promotion::Backlog)),
     })
 }
@@ -214,9 +223,12 @@ fn hold(run: &WaitFacts, cause: HoldCause, promotion: Option<Promotion>) -> Deci
 }
 
 fn release(run: &WaitFacts, job: &Job) -> Decision {
-    match run.is_owed {
-        true => Decision::Hold(HoldCause::NewTerms, Some(Terms::default())),
-        false => catch_up(run, job),
+    match run.kind {
+        _ if run.is_owed => Decision::Hold(HoldCause::NewTerms, Some(Terms::default())),
+        TriggerKind::CatchUp => catch_up(run, job),
+        // The others were held because their job was missing at their deadline.
+        TriggerKind::Schedule if job.catch_up != CatchUp::None => catch_up(run, job),
+        _ => Decision::Drop(DropCause::Unclaimed),
     }
 }
 
@@ -231,13 +243,14 @@ fn extend(until: DateTime<Utc>) -> Decision {
 
 /// Returns the time since `since` in which the run was neither paused nor held for a blackout.
 fn unheld_time(run: &WaitFacts, job: Option<&Job>, since: DateTime<Utc>) -> std::time::Duration {
-    let blackouts = job.filter(|_| is_held_by_blackouts(run)).map(|job| job.schedule.blackout_periods(since..run.now));
+    let blackouts =
+        job.filter(|_| is_held_by_blackouts(run.kind)).map(|job| job.schedule.blackout_periods(since..run.now));
     let held = Periods::from_iter(blackouts.unwrap_or_default()).union(&run.paused_time());
     held.time_outside(&(since..run.now))
 }
 
 fn at_deadline(run: &WaitFacts, job: Option<&Job>, deadline: AtDeadline) -> Decision {
-    let AtDeadline { blocker, has_host, is_switched_off } = deadline;
+    let AtDeadline { blocker, has_host, switched_off, drained_until } = deadline;
     if run.is_owed {
         let left = run.owed_wait.saturating_sub(unheld_time(run, job, run.not_before.unwrap_or(run.created_at)));
         let was_held = unheld_time(run, job, run.created_at) < (run.now - run.created_at).to_std().unwrap_or_default();
@@ -246,6 +259,18 @@ fn at_deadline(run: &WaitFacts, job: Option<&Job>, deadline: AtDeadline) -> Deci
             Some(_) => Decision::Drop(DropCause::BlockedAtDeadline),
             None => Decision::Drop(DropCause::Unclaimed),
         };
+    }
+    match switched_off {
+        Some(SwitchedOff::Removed) if !run.is_held => {
+            let terms = Terms { until: Some(run.now + REMOVAL_GRACE), is_held: true, promotion: None };
+            return Decision::Hold(HoldCause::Definition, Some(terms));
+        }
+        Some(_) => return Decision::Drop(DropCause::Disabled),
+        None => {}
+    }
+    // A drain waits for the upstream run, so a planned reboot would otherwise always lose the rest of the chain.
+    if let Some(until) = drained_until.map(|end| later(end, run.start_deadline)).filter(|until| *until > run.now) {
+        return extend(until);
     }
     let had_host = has_host && run.now - run.wait_until <= UNATTENDED_AFTER;
     // Without a host, the run may have missed its turn. Only a holder that was there all along shows that it did not.
@@ -271,13 +296,12 @@ fn at_deadline(run: &WaitFacts, job: Option<&Job>, deadline: AtDeadline) -> Deci
     match next {
         Some(next) if next <= run.now + MIN_WAIT => Decision::Drop(DropCause::Superseded),
         _ if until > run.now => extend(next.map_or(until, |next| next.min(until))),
-        _ if is_switched_off => Decision::Drop(DropCause::Disabled),
         _ => Decision::Drop(DropCause::Unclaimed),
     }
 }
 
 fn next_trigger(run: &WaitFacts, job: &Job) -> Option<DateTime<Utc>> {
-    next_due(job, run.trigger.scheduled_at, &run.paused_time())
+    next_due(job, run.stands_for, &run.paused_time())
 }
 
 /// Treats a perishable run as catch-up treats a trigger that no host has claimed.
@@ -289,6 +313,7 @@ fn catch_up(run: &WaitFacts, job: &Job) -> Decision {
             Decision::Drop(DropCause::Superseded)
         }
         _ if too_old_at <= run.now + MIN_WAIT => Decision::Drop(DropCause::TooOld),
+        (CatchUp::All { .. }, _) if run.is_backlog_full => Decision::Drop(DropCause::TooMany),
         (CatchUp::All { .. }, _) => promote(run, Promotion::Backlog),
         (CatchUp::Latest | CatchUp::None, next) => {
             let until = Some(next.map_or(too_old_at, |next| next.min(too_old_at)));

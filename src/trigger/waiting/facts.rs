@@ -41,8 +41,14 @@ pub(crate) struct WaitFacts {
     pub is_queued: bool,
     /// Whether an older owed run of the job must start first.
     pub is_behind: bool,
-    /// For an owed run downstream of an on-time trigger, how many such runs of its job are older. Otherwise `None`.
+    /// For an owed run downstream of an on-time trigger, how many such runs of its job are older. Otherwise `None`, as for
+    /// a chain that a backfill has held up, which has its own limit.
     pub on_time_runs_ahead: Option<u32>,
+    /// For a perishable scheduled run, whether `catch_up_max_runs` owed triggers of its job are waiting.
+    pub is_backlog_full: bool,
+    /// Only a trigger after this time can supersede the run. It is the latest of its own time, the last edit of the
+    /// schedule, and the last trigger that was skipped because it waited. Read only for a run that is held or has expired.
+    pub stands_for: DateTime<Utc>,
     /// The only host that may take it, because of `--host` or `same_host`.
     pub required_host: Option<String>,
     /// Its places, oldest first. It has several if the lock of its job has changed.
@@ -100,8 +106,24 @@ pub(crate) struct AtDeadline {
     pub blocker: Option<Blocker>,
     /// Whether a host that may take the run is live and not drained.
     pub has_host: bool,
-    /// Whether the job is disabled or removed on every host.
-    pub is_switched_off: bool,
+    /// Set if no host has the job enabled.
+    pub switched_off: Option<SwitchedOff>,
+    /// For a run that `same_host` ties to a host, the last moment so far at which that was in an expected drain.
+    pub drained_until: Option<DateTime<Utc>>,
+}
+
+impl AtDeadline {
+    /// The facts for an enabled job whose hosts are available.
+    pub(crate) fn with_host(blocker: Option<Blocker>) -> Self {
+        Self { blocker, has_host: true, switched_off: None, drained_until: None }
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum SwitchedOff {
+    Disabled,
+    /// The job is in no file, which may be an accident.
+    Removed,
 }
 
 /// What keeps a run from getting its lock.

@@ -8,6 +8,6 @@ mod decision;
 mod facts;
 mod policy;
 
-pub(crate) use decision::{Decision, DropCause, HoldCause, Promotion, Terms, decide};
-pub(crate) use facts::{AtDeadline, Blocker, Definition, PauseSpan, QueueEntry, WaitFacts, next_due};
+pub(crate) use decision::{Decision, DropCause, HoldCause, Promotion, Terms, decide, is_held_by_blackouts};
+pub(crate) use facts::{AtDeadline, Blocker, Definition, PauseSpan, QueueEntry, SwitchedOff, WaitFacts, next_due};
 pub(crate) use policy::{Cause, OWED_WAIT, Wait, WaitPolicy, requeue_is_owed};

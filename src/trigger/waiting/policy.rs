@@ -83,11 +83,6 @@ impl WaitPolicy {
         self.lock_wait().unwrap_or_default().max(OWED_WAIT)
     }
 
-    /// The longest time that a perishable run has left to wait, for a host or for its lock.
-    pub(crate) fn perishable_wait(self) -> Duration {
-        self.lock_wait().unwrap_or_default().max(self.start_deadline)
-    }
-
     /// How long a perishable run that was already waiting for a host then waits for its lock. With `None`, it keeps its
     /// deadline.
     pub(crate) fn lock_wait(self) -> Option<Duration> {

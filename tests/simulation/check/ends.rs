@@ -29,7 +29,10 @@ fn skips(model: &Model<'_>) {
         let has_cause = match row.reason.as_str() {
             "lock_held" | "wait_timed_out" => is_blocked(model, row),
             // A run that was requeued has no record of its earlier claim.
-            "already_waiting" => model.rows().filter(is_sibling).any(|it| from <= it.waited_until()),
+            "already_waiting" => {
+                let mut waiting = model.rows().filter(is_sibling).filter(|it| from <= it.waited_until());
+                waiting.any(|it| !is_for_another_host(model, row, it))
+            }
             "superseded" => {
                 model.ever(&row.job, row.created, to, |job| job.text("overlap") == "replace")
                     && model.rows().filter(is_sibling).any(|it| it.at >= row.at)
@@ -40,6 +43,11 @@ fn skips(model: &Model<'_>) {
             model.report("skipped_without_blocker", format!("{} had nothing in its way", row.name()));
         }
     }
+}
+
+fn is_for_another_host(model: &Model<'_>, row: &Row, other: &Row) -> bool {
+    model.always(&row.job, row.created, row.ended(), |job| job.has("same_host"))
+        && model.upstream(row).zip(model.upstream(other)).is_some_and(|(own, other)| own.host != other.host)
 }
 
 /// Whether the run could not have had its lock when it ended.

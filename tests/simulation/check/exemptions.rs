@@ -3,6 +3,13 @@
 //! A number refers to a section of `docs/internals/run-rules.md`, in the order of its headings. An exemption must verify
 //! its cause in the trace and must not rely on what the product recorded. Time allowed for a fault is not an exemption:
 //! `Model::is_calm` and `receiver` define that.
+//!
+//! Two cases are not conditions of a check:
+//!
+//! - Alert rule 4 and rule 5: a trigger that an operator or `overlap = "replace"` has cancelled, or that was wrongly
+//!   declared lost, has `Verdict::Unclear`. The failure of an attempt before that may be alerted, but need not.
+//! - Rule 2: commands never come from the database, so no daemon can run an `on_stop` that was removed. The operator
+//!   answers its alert with `locks clear`, in `Operator::answer_cleanup_alerts`.
 
 use serde_json::Value;
 
@@ -11,9 +18,10 @@ use super::lateness::Bound::Possible;
 use super::lateness::Subject;
 use super::model::{GRACE, Model, lock_of};
 use super::outcome::Outcome;
+use super::spans::Spans;
 use crate::simulation::runtime::Time;
 use crate::simulation::scenario::{Job, SECOND, parse_time};
-use crate::simulation::trace::{NEVER, Row, State};
+use crate::simulation::trace::{Execution, NEVER, Row, State};
 
 impl Model<'_> {
     /// Whether an owed run may end without starting.
@@ -28,11 +36,75 @@ impl Model<'_> {
         row.state == "missed"
             && match row.reason.as_str() {
                 "paused" => row.kind != "retry" && self.may_close_by_pause(row, from),
-                "edited" | "parameters" => self.stable(job, self.attempts(row)[0].created - GRACE, to).is_none(),
+                "edited" => self.ever(job, to, to, |job| match row.kind {
+                    "rerun" => job.text("on_crash") != "rerun",
+                    "schedule" | "catch_up" => !row.target.is_empty() && !job.runs_everywhere(),
+                    _ => false,
+                }),
+                "parameters" => {
+                    let files = self.files(self.attempts(row)[0].created.min(from) - GRACE, to);
+                    let declared = Vec::from_iter(files.map(|files| files.jobs[job].0.get("parameters")));
+                    declared.iter().any(|it| *it != declared[0])
+                }
                 "history_pruned" => !self.scenario.files.history.is_empty(),
-                "too_many" => row.kind == "after" && self.root(row).kind == "schedule",
+                "too_many" => row.kind == "after" && self.root(row).kind == "schedule" && self.has_full_queue(row),
                 _ => to - from >= WEEK,
             }
+    }
+
+    /// Whether as many older runs of its job were waiting at its end as the backlog of a job upstream may have.
+    fn has_full_queue(&self, row: &Row) -> bool {
+        let is_ahead = |it: &&Row| {
+            (&it.job, &it.target) == (&row.job, &row.target)
+                && it.at < row.at
+                && it.created <= row.ended()
+                && row.ended() - SECOND <= it.waited_until()
+        };
+        let ahead = self.rows().filter(is_ahead).filter(|it| !self.is_of_backfill(it)).count() as i64;
+        let is_exceeded = |job: &Job| job.text("catch_up") == "all" && job.number("catch_up_max_runs", 10) <= ahead;
+        let chain = Subject { model: self, job: &row.job, target: &row.target }.chain();
+        chain.iter().any(|it| self.ever(it.job, row.created, row.ended(), is_exceeded))
+    }
+
+    /// Rule 1: whether a run may have become owed in a way that its record does not show. It follows a manual rerun, a
+    /// backfill has held it up, or a shutdown or an upgrade has requeued it.
+    pub fn may_have_become_owed(&self, row: &Row) -> bool {
+        let (from, to, requests) = (row.created, row.waited_until(), &self.trace.requests);
+        let may_requeue =
+            |host| self.was(host, State::Stopping, from, to) || self.was(host, State::Upgrading, from, to);
+        row.kind == "after" && requests.iter().any(|request| request.repeats == Some(row.at))
+            || requests.iter().any(|request| request.is_backfill) && self.may_be_held_up(row)
+            || self.hosts().filter(|host| ["", host].contains(&row.target.as_str())).any(may_requeue)
+    }
+
+    /// Rule 1: whether a run or request may still wait at the end, because its job is off or `may_take` admits no host.
+    pub fn has_no_host(&self, job: &str, may_take: impl Fn(&Job, &str) -> bool) -> bool {
+        !self.always(job, self.now, self.now, |job| self.remaining_hosts().any(|host| may_take(job, host)))
+    }
+
+    /// Rule 1: whether two perishable runs of a job may wait at once, because `same_host` ties them to different hosts, or
+    /// the first was held.
+    pub fn may_both_wait(&self, first: &Row, second: &Row) -> bool {
+        let (job, at) = (&first.job, second.created);
+        let host = |row| self.upstream(row).map(|upstream| &upstream.host);
+        let is_held = self.was(job, State::Held, at, at) || self.ever(job, at, at, |job| job.is_blacked_out(at));
+        self.ever(job, at, at, |job| job.has("same_host")) && host(first) != host(second)
+            || first.kind == "catch_up" && is_held
+    }
+
+    /// Rule 1: whether a retry may not have been in the queue at this time. It had kept the lease of the failed attempt,
+    /// which can expire while its host is cut off. Only that host can requeue it.
+    pub fn may_await_requeue(&self, retry: &Row, at: Time) -> bool {
+        let failed = self.attempts(retry).iter().find(|it| it.attempt + 1 == retry.attempt);
+        failed.and_then(|failed| self.execution(failed)).is_some_and(|process| {
+            process.definition.text("retry_on") != "other_host" && !self.is_healthy(&process.host, at - GRACE, at)
+        })
+    }
+
+    /// Whether the cluster may never learn of a start, because its host crashed before it could record it. `late` may then
+    /// follow, as for a run that never started. This only allows an alert.
+    pub fn may_be_unknown_start(&self, process: &Execution) -> bool {
+        self.was(&process.host, State::Down, process.start, process.start + SECOND)
     }
 
     /// Rule 3: whether a pause may close an owed, late or downstream run that has waited since `from`.
@@ -71,20 +143,22 @@ impl Model<'_> {
     /// Rule 8: whether the record of a due time may still be to come. A blackout, with a pause that it overlaps, is
     /// recorded once a time follows it, which `dst_fold` can delay by an hour and a daily schedule by a day. A time that
     /// no host is eligible for can still catch up, and `late` alerts meanwhile.
-    pub fn is_recorded_later(&self, name: &str) -> bool {
+    pub fn is_recorded_later(&self, name: &str, time: Time) -> bool {
         self.ever(name, self.now, self.now, |job| {
             let is_followed = |from: Time| {
                 job.times(from, self.now.min(from + 600 * SECOND)).iter().any(|it| !job.is_blacked_out(*it))
             };
             (job.has("dst_fold") || job.duration("every") == Some(DAY))
                 && job.blackout().is_some_and(|(from, _)| !is_followed(from))
+                && (job.is_blacked_out(time) || self.was(name, State::Paused, time, time + job.splay()))
                 || !self.remaining_hosts().any(|host| self.admits(job, host))
         })
     }
 
-    /// Alert rule 4: whether a due time needs no record, because the job was disabled or removed afterwards.
+    /// Alert rule 4: whether a due time needs no record, because the job was disabled afterwards, or is still missing.
     pub fn is_switched_off_since(&self, name: &str, time: Time) -> bool {
-        !self.always(name, time, self.now, |_| true)
+        self.ever(name, time, self.now, |job| job.0.get("enabled") == Some(&Value::Bool(false)))
+            || !self.always(name, self.now, self.now, |_| true)
     }
 
     /// Alert rule 3: whether a host's own copy needs no record for this time, because the host has left, was forgotten or
@@ -131,6 +205,21 @@ impl Model<'_> {
 }
 
 impl Subject<'_> {
+    /// Alert rule 4: when an expected drain covered the only host on which `same_host` lets unfinished work run.
+    pub fn required_host_drained(&self) -> Spans {
+        let (model, upstream) = (self.model, self.model.scenario.files.jobs[self.job].list("after"));
+        let tied = self.when(Possible, |job| job.has("same_host"));
+        if tied.iter().next().is_none() {
+            return tied;
+        }
+        let successes = || model.rows().filter(|row| row.state == "succeeded");
+        let drained = |cause: &Row| {
+            let done = successes().find(|row| row.origin == cause.id && row.job == self.job).map_or(NEVER, Row::ended);
+            model.during(cause.host.as_deref().unwrap(), &[State::DrainExpected]) & Spans::between(cause.ended(), done)
+        };
+        tied & successes().filter(|row| upstream.contains(&row.job.as_str())).map(drained).collect::<Spans>()
+    }
+
     /// Alert rule 4: whether an expected drain caused a miss. It alerts as `late` or `overdue` instead, if the job does
     /// not run again in time.
     pub fn is_missed_in_a_drain(&self, failure: &Outcome<'_>) -> bool {

@@ -106,13 +106,24 @@ fn excuses(model: &Model<'_>) {
 }
 
 fn is_true_excuse(model: &Model<'_>, job: &str, reason: &str, time: Time, recorded: Time) -> bool {
-    let has_later_time = |job: &Job| !job.times(time + 1, recorded.min(time + 2 * DAY) + 2 * SECOND).is_empty();
+    // A time counts only if its schedule was in effect then.
+    let has_later_time = |(first, last, job): (Time, Time, &Job)| {
+        let from = first.max(time + 1);
+        !job.times(from, last.min(recorded).min(from + 2 * DAY) + 2 * SECOND).is_empty()
+    };
     match reason {
         "paused" => model.was(job, State::Paused, time, recorded),
+        "blackout" => model.ever(job, recorded, recorded, |job| {
+            let longest_wait = job.splay() + job.wait_for() + job.start_deadline();
+            job.text("catch_up") == "none"
+                && job.blackout().is_some_and(|(from, _)| (time..=recorded.min(time + longest_wait)).contains(&from))
+        }),
         "superseded" => {
-            model.ever(job, time, recorded, |job| matches!(job.text("catch_up"), "" | "latest") && has_later_time(job))
+            model.ever(job, time, recorded, |job| matches!(job.text("catch_up"), "" | "latest"))
+                && model.definitions(job).any(has_later_time)
         }
-        "disabled" => model.ever(job, recorded, recorded, |job| !job.is_wanted()),
+        "disabled" => model
+            .ever(job, recorded, recorded, |job| !job.is_wanted() && (!job.has("_absent") || recorded - time >= HOUR)),
         _ => !model.is_excused_miss(reason),
     }
 }

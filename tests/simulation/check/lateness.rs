@@ -100,6 +100,7 @@ impl Subject<'_> {
     pub fn late(&self, bound: Bound) -> Spans {
         let unwatched = self.unwatched(bound.opposite());
         let excused = self.excused(bound.opposite()) | self.left_to_host_down(bound.opposite());
+        let excused = if bound == Certain { excused | self.required_host_drained() } else { excused };
         let (held, without_host) = (self.lock_held(bound.opposite()), self.without_host(bound));
         let paused = self.model.during(self.job, &[State::Paused]);
         let endings = if bound == Certain { unwatched.clone() | self.recoveries() } else { Spans::default() };
@@ -110,7 +111,7 @@ impl Subject<'_> {
             if latest < answered || unwatched.contains(earliest) || is_paused() {
                 continue;
             }
-            let end = self.next_start(earliest).min(endings.next(earliest));
+            let end = self.next_start(earliest, bound).min(endings.next(earliest));
             let waiting = Spans::between(bound.pick(latest, earliest - SECOND), end.min(cancelled));
             let held = held.clone() & waiting.clone();
             let counted = waiting - excused.clone() - (Spans::between(0, held.reaches(DAY)) & held);
@@ -137,9 +138,10 @@ impl Subject<'_> {
         successes.map(Row::ended).filter(|time| late.contains(*time)).map(|time| (time, time + 1)).collect()
     }
 
-    fn next_start(&self, time: Time) -> Time {
+    fn next_start(&self, time: Time, bound: Bound) -> Time {
         let is_own = |it: &&Execution| it.job == self.job && (self.target.is_empty() || it.host == self.target);
-        self.model.trace.executions.iter().filter(is_own).map(|it| it.start).find(|it| *it >= time).unwrap_or(NEVER)
+        let mut later = self.model.trace.executions.iter().filter(is_own).filter(|it| it.start >= time);
+        later.find(|it| bound == Certain || !self.model.may_be_unknown_start(it)).map_or(NEVER, |it| it.start)
     }
 
     /// When the cluster did not have the job or its host, or the check was turned off.

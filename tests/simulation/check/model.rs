@@ -170,7 +170,7 @@ impl<'a> Model<'a> {
         self.rows().any(|it| is_in_the_way(it) && (self.is_of_backfill(it) || is_held_up(it)))
     }
 
-    fn may_be_held_up(&self, row: &Row) -> bool {
+    pub fn may_be_held_up(&self, row: &Row) -> bool {
         if let Some(known) = self.held_up.borrow().get(&row.id) {
             return *known;
         }
@@ -287,22 +287,15 @@ impl<'a> Model<'a> {
     /// Whether a run was certainly perishable for as long as it waited.
     pub fn is_perishable(&self, row: &Row) -> bool {
         let (from, to) = (row.created, row.waited_until());
-        let was_requeued =
-            |host| self.was(host, State::Stopping, from, to) || self.was(host, State::Upgrading, from, to);
-        let is_repaired = self.trace.requests.iter().any(|request| request.repeats == Some(self.time(row)));
-        let may_be_held_up =
-            || self.trace.requests.iter().any(|request| request.is_backfill) && self.may_be_held_up(row);
         row.attempt == 1
-            && !is_repaired
-            && !may_be_held_up()
-            && !self.hosts().any(was_requeued)
+            && !self.may_have_become_owed(row)
             && match row.kind {
                 "after" => {
                     !self.ever(&self.root(row).job, row.at, to, |job| job.text("catch_up") == "all")
                         && !self.is_join_with_backlog(row)
                         && !self.was(&row.job, State::Held, from, to)
                 }
-                "manual" => true,
+                "manual" => self.request(row).is_none_or(|request| request.repeats.is_none()),
                 _ => self.always(&row.job, row.at, to, |job| job.text("catch_up") != "all"),
             }
     }

@@ -32,7 +32,7 @@ fn due_times(model: &Model<'_>) {
                 model.always(name, time - 2 * SECOND, time + 2 * SECOND, |it| !it.times(time, time).is_empty());
             let has_kind = |it: &Job| it.runs_everywhere() == job.runs_everywhere();
             let is_due = is_due && model.always(name, time - 2 * SECOND, time + 2 * SECOND, has_kind);
-            if !is_due || model.is_switched_off_since(name, time) || model.is_recorded_later(name) {
+            if !is_due || model.is_switched_off_since(name, time) || model.is_recorded_later(name, time) {
                 continue;
             }
             for target in targets(model, name, job, time) {
@@ -66,14 +66,11 @@ fn times_while_absent(model: &Model<'_>) {
             _ => continue,
         };
         let stays = versions[index..].iter().all(|(_, files)| files.jobs[name] == *job);
-        if before.jobs[name].has("_absent")
-            && job.is_enabled()
-            && !job.runs_everywhere()
-            && stays
-            && model.is_calm(from, added + GRACE)
-        {
+        if before.jobs[name].has("_absent") && job.is_enabled() && stays && model.is_calm(from, added + GRACE) {
             for time in job.times(from, *added).into_iter().filter(|time| !job.is_on_edge(*time)) {
-                if !has_record(model, name, "", time) {
+                let has_copy = |host: &&str| model.admits(job, host) && !model.has_no_copy(name, host, added + GRACE);
+                let targets = if job.runs_everywhere() { model.hosts().filter(has_copy).collect() } else { vec![""] };
+                if !targets.iter().all(|target| has_record(model, name, target, time)) {
                     model.report("no_record_while_absent", format!("{name}@{} has no record", clock(time)));
                 }
             }
@@ -102,13 +99,9 @@ fn targets<'a>(model: &Model<'a>, name: &str, job: &Job, time: Time) -> Vec<&'a 
 
 fn requests(model: &Model<'_>) {
     for request in &model.trace.requests {
-        let may_run = |job: &Job| match &request.host {
-            Some(host) => model.admits(job, host) && !model.has_left(host),
-            None => model.remaining_hosts().any(|host| model.admits(job, host)),
-        };
-        if model.always(&request.job, request.made, model.now, may_run)
-            && !model.rows().any(|row| row.origin == request.id)
-        {
+        let may_take =
+            |job: &Job, host: &str| model.admits(job, host) && request.host.as_ref().is_none_or(|it| it == host);
+        if !model.has_no_host(&request.job, may_take) && !model.rows().any(|row| row.origin == request.id) {
             model.report("request_ignored", format!("request {} for {} has no run", short(&request.id), request.job));
         }
     }
@@ -116,11 +109,7 @@ fn requests(model: &Model<'_>) {
 
 fn open_runs(model: &Model<'_>) {
     for row in model.rows().filter(|row| row.finished.is_none() && row.created <= model.trace.healed) {
-        let has_host = |job: &Job| {
-            job.runs_everywhere() != row.target.is_empty()
-                && model.remaining_hosts().any(|host| model.may_take(job, row, host))
-        };
-        if row.state != "waiting" || model.always(&row.job, model.now, model.now, has_host) {
+        if row.state != "waiting" || !model.has_no_host(&row.job, |job, host| model.may_take(job, row, host)) {
             model.report("stuck", format!("{} has not ended", row.name()));
         }
     }

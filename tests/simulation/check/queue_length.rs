@@ -46,6 +46,7 @@ fn retries_block(model: &Model<'_>) {
                 && it
                     .claimed
                     .is_some_and(|at| retry.created < at && at < retry.waited_until().min(retry.created + WEEK))
+                && !model.may_await_requeue(retry, it.waited_until())
                 && model.execution(it).is_some_and(|it| !it.definition.may_run_offline())
         };
         for row in model.rows().filter(passes).filter(|row| model.is_perishable(row)) {

@@ -38,7 +38,7 @@ fn one_perishable_waits(model: &Model<'_>) {
         }
     };
     let waited = model.rows().filter(|row| row.waited_until() - waited_from(row) > GRACE && model.is_perishable(row));
-    for (first, second) in pairs(&waited.collect::<Vec<_>>()) {
+    for (first, second) in pairs(&waited.collect::<Vec<_>>()).filter(|(a, b)| !model.may_both_wait(a, b)) {
         let from = waited_from(first).max(waited_from(second));
         let has_both = |row: &Row| row.waited_until().min(model.now) - from > GRACE && row.claimed.is_some();
         if has_both(first) && has_both(second) && model.is_calm(waited_from(first).min(from), from + GRACE) {

@@ -50,6 +50,8 @@ struct TriggerBody {
 #[serde(deny_unknown_fields)]
 #[expect(dead_code, reason = "only used in the OpenAPI document")]
 struct RerunBody {
+    /// The default is any eligible host or, with `same_host`, that of the upstream run.
+    host: Option<String>,
     /// One line of text for the history.
     reason: Option<String>,
     even_if_paused: Option<bool>,
@@ -175,7 +177,7 @@ pub async fn rerun_run(
     request: Request,
 ) -> Result<Response, Problem> {
     let key = idempotency_key(request.headers())?;
-    let input = Input::body(request, &["reason", "even_if_paused"]).await?;
+    let input = Input::body(request, &["host", "reason", "even_if_paused"]).await?;
     let id = lookup::decode(id)?;
     let submission = Submission::new(key.as_deref(), &format!("rerun\n{id}\n{}", input.canonical()));
     let plan = plan_rerun(&api, caller, &id, &input).await;
@@ -185,7 +187,10 @@ pub async fn rerun_run(
 async fn plan_rerun(api: &ApiState, caller: Caller, id: &str, input: &Input) -> Result<Plan, Problem> {
     let (reason, even_if_paused) = (input.reason()?, input.flag("even_if_paused")?);
     let original = lookup::run(api, id).await?;
-    let repetition = Repetition::of_run(&api.store, &original).await?.map_err(conflict)?;
+    let mut repetition = Repetition::of_run(&api.store, &original).await?.map_err(conflict)?;
+    if let Some(host) = input.host()? {
+        repetition = repetition.on_host(host).map_err(conflict)?;
+    }
     let warnings = repetition.warnings(&api.store).await?;
     let Repetition { job, host, particulars, .. } = repetition;
     let row = lookup::job_to_run(api, &job, host.as_ref()).await?;

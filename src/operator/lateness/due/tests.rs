@@ -1,5 +1,6 @@
 use super::*;
 use crate::operator::lateness::tests::{at, minutes, period, rule, watch};
+use crate::store::watches::FormerRule;
 use crate::store::watches::StartedRun;
 use crate::trigger::Target;
 
@@ -41,6 +42,10 @@ fn join() -> Watch {
     watch(StartRule { after, schedule: Schedule::manual(chrono_tz::UTC).to_stored(), ..rule("@daily") })
 }
 
+fn former(until: DateTime<Utc>, rule: StartRule) -> FormerRule {
+    FormerRule { until, rule, lock: String::new() }
+}
+
 #[test]
 fn a_job_is_checked_when_it_can_first_be_late_and_at_least_daily() {
     for (schedule, check_at) in [("30 2 * * *", 155), ("@yearly", 1 + 24 * 60)] {
@@ -53,7 +58,7 @@ fn a_job_is_checked_when_it_can_first_be_late_and_at_least_daily() {
 #[test]
 fn edits_neither_erase_nor_create_a_past_due_time() {
     let edited = |first, second, third| {
-        let former_rules = vec![(at(20), rule(first)), (at(40), rule(second))];
+        let former_rules = vec![former(at(20), rule(first)), former(at(40), rule(second))];
         Records::default().check(&mut Watch { former_rules, ..watch(rule(third)) }, 59)
     };
     assert_eq!(edited("10 0 * * *", "@yearly", "@monthly"), Some(10));
@@ -66,9 +71,9 @@ fn disabling_a_job_excuses_what_was_due() {
     let disabled = StartRule { late_after: None, ..rule("10,30 0 * * *") };
     let mut watch = watch(rule("10,30 0 * * *"));
     assert_eq!(Records::default().check(&mut watch, 15), Some(10));
-    watch.former_rules = vec![(at(20), watch.rule.clone()), (at(40), disabled)];
+    watch.former_rules = vec![former(at(20), watch.rule.clone()), former(at(40), disabled)];
     assert_eq!(Records::default().check(&mut watch, 59), None);
-    assert_eq!(watch.former_rules, []);
+    assert!(watch.former_rules.is_empty());
 }
 
 #[test]

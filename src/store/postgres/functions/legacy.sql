@@ -52,3 +52,7 @@
 --   cronlatch_owes_older_v1(text, text, timestamptz, text)
 --   cronlatch_run_turn_v1(uuid, text, text, text, integer, text, timestamptz)
 --   cronlatch_backfill_v1(text, text, text, boolean, boolean, uuid[], uuid[], timestamptz[], text[], uuid[])
+
+-- Superseded by migration 0032.
+--   cronlatch_chain_of_v1(runs)
+--   cronlatch_waits_v1(text, uuid[])

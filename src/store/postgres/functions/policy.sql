@@ -82,13 +82,22 @@ BEGIN
     END IF;
 END $$;
 
--- Whether another perishable run of the job is waiting. An expired run counts only if a unique index still covers it.
+-- Whether another perishable run of the job is waiting. An expired or held run counts only if a unique index still covers
+-- it. With `same_host`, a run that waits for another host does not count, because it reads other files.
 CREATE OR REPLACE FUNCTION cronlatch_other_waits_v1(p_run uuid, p_job text, p_target text) RETURNS boolean
 LANGUAGE plpgsql
 SET enable_seqscan = off SET jit = off AS $$
+DECLARE
+    own_host text;
 BEGIN
-    RETURN EXISTS (SELECT FROM runs WHERE job = p_job AND target = p_target AND state = 'waiting' AND id <> p_run
-                   AND NOT owed AND (wait_until > cronlatch_now_v1() OR reason IN ('lock_held', 'replacing')));
+    IF (cronlatch_policy_v1(p_job)).same_host THEN
+        SELECT u.host INTO own_host FROM runs r JOIN runs u ON u.id = cronlatch_request_of_v1(r.origin) WHERE r.id = p_run;
+    END IF;
+    RETURN EXISTS (
+        SELECT FROM runs
+        WHERE job = p_job AND target = p_target AND state = 'waiting' AND id <> p_run AND NOT owed
+          AND (wait_until > cronlatch_now_v1() AND NOT is_held OR reason IN ('lock_held', 'replacing'))
+          AND (own_host IS NULL OR cronlatch_is_for_host_v2(job, origin, own_host)));
 END $$;
 
 -- Whether an older owed run of the job must start first. One that is for another host does not count. Nor does a held

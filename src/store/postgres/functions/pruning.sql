@@ -158,6 +158,7 @@ BEGIN
         WHERE paused_until < t - greatest(p_keep_ms, 604800000) * interval '1 millisecond'
           AND NOT EXISTS (SELECT FROM job_progress p
                           WHERE p.job = u.job AND p.digest <> '' AND p.caught_up_through < u.paused_until)
+          AND NOT EXISTS (SELECT FROM start_watches w WHERE w.job = u.job AND w.settled_through < u.paused_until)
           AND paused_until <= coalesce((SELECT min(coalesce(succeeded_at, watched_since)) FROM silences), t)
         LIMIT 1000 FOR UPDATE SKIP LOCKED);
     -- What was asked of a run that ended, or whose host did, before anybody saw it.

@@ -63,34 +63,59 @@ BEGIN
 END $$;
 
 -- Follows a downstream run up to the first run of its chain. Returns the time in that run's row, and whether it was a
--- trigger that was claimed on time.
-CREATE OR REPLACE FUNCTION cronlatch_chain_of_v1(r runs, OUT began_at timestamptz, OUT is_on_time boolean)
+-- trigger that was claimed on time, in a chain that no backfill has held up.
+CREATE OR REPLACE FUNCTION cronlatch_chain_of_v2(r runs, OUT began_at timestamptz, OUT is_on_time boolean)
 LANGUAGE plpgsql
 SET enable_seqscan = off SET jit = off AS $$
 DECLARE
     u runs%ROWTYPE;
 BEGIN
+    is_on_time := true;
     LOOP
+        is_on_time := is_on_time AND r.backfill_until IS NULL;
         SELECT * INTO u FROM runs WHERE id = cronlatch_request_of_v1(r.origin);
         EXIT WHEN NOT FOUND;
         r := u;
     END LOOP;
     began_at := r.scheduled_at;
-    is_on_time := EXISTS (
+    is_on_time := is_on_time AND EXISTS (
         SELECT FROM runs f
         WHERE f.job = r.job AND f.scheduled_at = r.scheduled_at AND f.target = r.target AND f.origin = r.origin
           AND f.attempt = 1 AND f.trigger = 'schedule');
 END $$;
 
+-- Counts the owed triggers of a run's job that are waiting.
+CREATE OR REPLACE FUNCTION cronlatch_backlog_of_v1(r runs) RETURNS bigint LANGUAGE plpgsql
+SET enable_seqscan = off SET jit = off AS $$
+BEGIN
+    RETURN (SELECT count(*) FROM runs o
+            WHERE o.job = r.job AND o.state = 'waiting' AND o.target = r.target AND o.owed
+              AND o.trigger IN ('schedule', 'catch_up'));
+END $$;
+
+-- Returns the time after which a trigger can supersede a waiting run. Earlier times of the present schedule were never
+-- due, or were skipped because the run was waiting.
+CREATE OR REPLACE FUNCTION cronlatch_stands_for_v1(r runs) RETURNS timestamptz LANGUAGE plpgsql
+SET enable_seqscan = off SET jit = off AS $$
+BEGIN
+    RETURN greatest(
+        r.scheduled_at,
+        (SELECT p.edited_at FROM job_progress p WHERE p.job = r.job AND p.target = r.target),
+        (SELECT max(o.scheduled_at) FROM runs o
+         WHERE o.job = r.job AND o.scheduled_at > r.scheduled_at AND o.target = r.target AND o.origin = 'schedule'
+           AND o.reason = 'already_waiting'));
+END $$;
+
 -- Returns the facts about those of p_runs that wait, with one row for each queue that a run is in. is_behind counts the
 -- runs that p_host may take.
-CREATE OR REPLACE FUNCTION cronlatch_waits_v1(p_host text, p_runs uuid[]) RETURNS TABLE (
+CREATE OR REPLACE FUNCTION cronlatch_waits_v2(p_host text, p_runs uuid[]) RETURNS TABLE (
     now timestamptz, id uuid, job text, scheduled_at timestamptz, target text, origin text, attempt integer, trigger text,
     created_at timestamptz, wait_until timestamptz, not_before timestamptz, resource text, retries integer,
     owed boolean, is_held boolean, is_queued boolean, start_deadline_ms bigint, lock_wait_ms bigint, owed_wait_ms bigint,
     parameters text, rerun_of uuid, rerun_at timestamptz, overrides_pause boolean, required_host text,
     upstream_ended_at timestamptz, chain_began_at timestamptz, follows_on_time_run boolean, is_behind boolean,
-    has_pauses boolean, lock text, slots integer, queued_at timestamptz, is_ready boolean
+    has_pauses boolean, lock text, slots integer, queued_at timestamptz, is_ready boolean, is_backlog_full boolean,
+    stands_for timestamptz
 ) LANGUAGE plpgsql
 SET enable_seqscan = off SET enable_hashjoin = off SET enable_mergejoin = off SET jit = off
 SET plan_cache_mode = force_generic_plan AS $$
@@ -107,7 +132,10 @@ BEGIN
            r.owed AND cronlatch_owes_older_v2(r.job, r.target, r.scheduled_at, r.trigger, p_host),
            EXISTS (SELECT FROM pauses s WHERE s.job = r.job AND coalesce(s.paused_until > r.scheduled_at, true) OFFSET 0)
            OR EXISTS (SELECT FROM pause_windows s WHERE s.job = r.job AND NOT s.is_applied AND s.starts_at <= t OFFSET 0),
-           w.lock, w.slots, w.since, CASE WHEN w.lock IS NOT NULL THEN cronlatch_is_ready_v1(r) END
+           w.lock, w.slots, w.since, CASE WHEN w.lock IS NOT NULL THEN cronlatch_is_ready_v1(r) END,
+           CASE WHEN NOT r.owed AND p.max_backlog > 0 THEN cronlatch_backlog_of_v1(r) >= p.max_backlog ELSE false END,
+           CASE WHEN NOT r.owed AND (r.is_held OR r.wait_until <= t) THEN cronlatch_stands_for_v1(r)
+                ELSE r.scheduled_at END
     FROM (SELECT DISTINCT unnest(p_runs)) AS i (id)
     JOIN runs r ON r.id = i.id AND r.state || '' = 'waiting'
     LEFT JOIN requests q ON q.id = cronlatch_request_of_v1(r.origin) AND q.kind = 'start'
@@ -115,7 +143,7 @@ BEGIN
     LEFT JOIN LATERAL (
         SELECT y.* FROM jobs j JOIN job_policies y ON y.job = j.name AND y.digest = j.digest
         WHERE j.name = r.job LIMIT 1) AS p ON true
-    LEFT JOIN LATERAL (SELECT * FROM cronlatch_chain_of_v1(r) WHERE r.trigger = 'after' OFFSET 0) AS chain ON true
+    LEFT JOIN LATERAL (SELECT * FROM cronlatch_chain_of_v2(r) WHERE r.trigger = 'after' OFFSET 0) AS chain ON true
     LEFT JOIN lock_waiters w ON w.waiter = r.id;
 END $$;
 

@@ -249,7 +249,7 @@ CREATE TABLE start_watches (
     lock_key        TEXT    NOT NULL,
     -- JSON: the schedule, the upstream jobs and the limits.
     rule            TEXT    NOT NULL,
-    -- A line of JSON for each edit since settled_through: its time, and the rule that it replaced.
+    -- A line of JSON for each edit since settled_through: its time, and the rule and lock key that it replaced.
     former_rules    TEXT    NOT NULL DEFAULT '',
     -- Every due time up to this one was followed by a start, or is excused.
     settled_through TEXT    NOT NULL CHECK (settled_through GLOB '????-??-??T??:??:??.???Z'),

@@ -137,12 +137,15 @@ pub const MAKE_OWED: &str = "UPDATE runs SET owed = true, wait_until = $2, start
 
 pub const END_WAIT: &str = "UPDATE runs SET state = $2, reason = $3, finished_at = $4, wait_until = NULL WHERE id = $1";
 
-/// Finds another perishable run of the job that waits. An expired run counts only if a unique index still covers it.
-pub const OTHER_WAITS: &str = "
-SELECT id FROM runs
-WHERE job = $2 AND target = $3 AND state IN ('waiting', 'claimed', 'running') AND state = 'waiting' AND id <> $1
-  AND NOT owed AND (wait_until > (SELECT now FROM cronlatch_now_v1) OR reason IN ('lock_held', 'replacing'))
-LIMIT 1";
+/// See `cronlatch_other_waits_v1` in `postgres/functions`.
+#[rustfmt::skip]
+pub const OTHER_WAITS: &str = concat!("
+SELECT o.id FROM runs o INDEXED BY runs_open_by_job
+LEFT JOIN runs u ON u.id = (SELECT origin FROM runs WHERE id = $1) AND ", policy!("same_host", "$2"), "
+WHERE o.job = $2 AND o.target = $3 AND o.state IN ('waiting', 'claimed', 'running') AND o.state = 'waiting'
+  AND o.id <> $1 AND o.owed = false AND ", is_for_host!("o", "u.host"), "
+  AND (o.wait_until > (SELECT now FROM cronlatch_now_v1) AND NOT o.is_held OR o.reason IN ('lock_held', 'replacing'))
+LIMIT 1");
 
 /// Gives a perishable run that joins the queue of its lock the job's `wait_for`, if it has one.
 #[rustfmt::skip]

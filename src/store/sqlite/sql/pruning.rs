@@ -156,7 +156,7 @@ DELETE FROM trigger_ranges WHERE id IN (
       ) OR ", is_outdated!("r.range_to", "r.recorded_at", "1", "2"), ")
     LIMIT 1000)");
 
-/// Pauses are kept for at least seven days, and while catch-up or an overdue check has yet to account for them.
+/// Pauses are kept for at least seven days, and while catch-up or a check for overdue or late jobs still needs them.
 #[rustfmt::skip]
 pub const PRUNE_PAUSES: &str = concat!("
 DELETE FROM pauses WHERE rowid IN (
@@ -166,6 +166,7 @@ DELETE FROM pauses WHERE rowid IN (
       AND NOT EXISTS (
           SELECT 1 FROM job_progress p
           WHERE p.job = u.job AND ", watermark_is_active!("p"), " AND p.caught_up_through < u.paused_until)
+      AND NOT EXISTS (SELECT 1 FROM start_watches w WHERE w.job = u.job AND w.settled_through < u.paused_until)
       AND paused_until <= coalesce((SELECT min(coalesce(succeeded_at, watched_since)) FROM silences), paused_until)
     LIMIT 1000)");
 

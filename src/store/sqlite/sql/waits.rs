@@ -14,7 +14,19 @@ SELECT c.now, r.id, r.job, r.scheduled_at, r.target, r.origin, r.attempt, r.trig
        r.trigger = 'after' AND r.owed AND EXISTS (", chain!(), "
            SELECT 1 FROM chain h CROSS JOIN runs f
            WHERE h.origin = 'schedule' AND f.job = h.job AND f.scheduled_at = h.scheduled_at AND f.target = r.target
-             AND f.origin = h.origin AND f.attempt = 1 AND f.trigger = 'schedule') AS follows_on_time_run,
+             AND f.origin = h.origin AND f.attempt = 1 AND f.trigger = 'schedule'
+             AND h.backfill_until IS NULL) AS follows_on_time_run,
+       CASE WHEN NOT r.owed AND ", policy!("max_backlog", "r.job"), " > 0 THEN (
+           SELECT count(*) FROM runs o INDEXED BY runs_open_by_job
+           WHERE o.job = r.job AND o.state IN ('waiting', 'claimed', 'running') AND o.state = 'waiting'
+             AND o.target = r.target AND o.owed = true AND o.trigger IN ('schedule', 'catch_up')
+       ) >= ", policy!("max_backlog", "r.job"), " ELSE false END AS is_backlog_full,
+       CASE WHEN NOT r.owed AND (r.is_held OR r.wait_until <= c.now) THEN max(
+           coalesce((SELECT p.edited_at FROM job_progress p WHERE p.job = r.job AND p.target = r.target), r.scheduled_at),
+           coalesce((SELECT max(o.scheduled_at) FROM runs o
+                     WHERE o.job = r.job AND o.scheduled_at > r.scheduled_at AND o.target = r.target
+                       AND o.origin = 'schedule' AND o.reason = 'already_waiting'), r.scheduled_at)
+       ) ELSE r.scheduled_at END AS stands_for,
        r.owed AND ", owes_older!("r.job", "r.target", "r.scheduled_at", "r.trigger", "$1"), " AS is_behind,
        EXISTS (SELECT 1 FROM pauses s WHERE s.job = r.job AND coalesce(s.paused_until > r.scheduled_at, true))
        OR EXISTS (SELECT 1 FROM pause_windows s WHERE s.job = r.job AND NOT s.is_applied AND s.starts_at <= c.now)
@@ -29,13 +41,14 @@ WHERE r.id IN (", $ids, ") AND +r.state = 'waiting'")
 }
 
 /// The run `r` and the runs upstream of it. The first of them has the latest time, because a manual rerun has the time of
-/// its request.
+/// its request. It also has the `backfill_until` of any of them.
 macro_rules! chain {
     () => {
-        "WITH RECURSIVE chain (job, scheduled_at, origin) AS (
-               SELECT r.job, r.scheduled_at, r.origin
+        "WITH RECURSIVE chain (job, scheduled_at, origin, backfill_until) AS (
+               SELECT r.job, r.scheduled_at, r.origin, r.backfill_until
                UNION ALL
-               SELECT u.job, u.scheduled_at, u.origin FROM chain h CROSS JOIN runs u WHERE u.id = h.origin)"
+               SELECT u.job, u.scheduled_at, u.origin, coalesce(u.backfill_until, h.backfill_until)
+               FROM chain h CROSS JOIN runs u WHERE u.id = h.origin)"
     };
 }
 

@@ -49,6 +49,8 @@ fn queued(now: i64) -> WaitFacts {
         is_queued: true,
         is_behind: false,
         on_time_runs_ahead: None,
+        is_backlog_full: false,
+        stands_for: at(0),
         required_host: None,
         queues: vec![QueueEntry { lock, slots: 1, since: at(0), is_ready: true }],
         overrides_pause: false,
@@ -75,7 +77,7 @@ fn decided(run: &WaitFacts, job: Job) -> Decision {
 /// `holder` is since when the lock has been held.
 fn at_end(run: &WaitFacts, job: Job, holder: Option<i64>, has_host: bool) -> Decision {
     let blocker = holder.map(|since| Blocker { since: Some(at(since)), backfill_until: None });
-    decide(run, Some(definition(&typed(job))), Some(AtDeadline { blocker, has_host, is_switched_off: false }))
+    decide(run, Some(definition(&typed(job))), Some(AtDeadline { has_host, ..AtDeadline::with_host(blocker) }))
 }
 
 fn new_terms(until: DateTime<Utc>, promotion: Option<Promotion>) -> Decision {
@@ -114,7 +116,7 @@ fn a_downstream_run_without_wait_for_is_missed_behind_its_holder() {
 #[test]
 fn a_run_that_only_a_backfill_blocks_becomes_owed() {
     let blocker = Some(Blocker { since: Some(at(8)), backfill_until: Some(at(70)) });
-    let decision = decide(&queued(10), None, Some(AtDeadline { blocker, has_host: true, is_switched_off: false }));
+    let decision = decide(&queued(10), None, Some(AtDeadline::with_host(blocker)));
     assert_eq!(decision, new_terms(at(10) + OWED_WAIT, Some(Promotion::BehindBackfill(at(70)))));
 }
 
@@ -222,4 +224,41 @@ fn on_time_triggers_of_a_backlog_owe_no_more_downstream_runs_than_it_has() {
     let run = |on_time_runs_ahead| WaitFacts { on_time_runs_ahead, ..owed(TriggerKind::After, 5) };
     assert_eq!(decide(&run(Some(3)), definition, None), Decision::Drop(DropCause::TooMany));
     assert_eq!([None, Some(2)].map(|ahead| decide(&run(ahead), definition, None)), [Decision::Start; 2]);
+}
+
+#[test]
+fn a_full_backlog_takes_no_further_trigger() {
+    let (full, too_many) =
+        (|now| WaitFacts { is_backlog_full: true, ..queued(now) }, Decision::Drop(DropCause::TooMany));
+    assert_eq!(at_end(&full(10), daily(all()), None, false), too_many);
+    let schedule = daily(all()).schedule.with_blackouts(vec![Blackout::between(at(2), at(30))]).unwrap();
+    assert_eq!(decided(&full(5), Job { schedule, ..daily(all()) }), too_many);
+}
+
+#[test]
+fn the_run_of_a_removed_job_is_excused_only_if_the_job_stays_away() {
+    let without_job = |run: &WaitFacts, how| {
+        decide(run, None, Some(AtDeadline { switched_off: Some(how), ..AtDeadline::with_host(None) }))
+    };
+    assert_eq!(without_job(&queued(10), SwitchedOff::Disabled), Decision::Drop(DropCause::Disabled));
+    let terms = Terms { until: Some(at(70)), is_held: true, promotion: None };
+    assert_eq!(without_job(&queued(10), SwitchedOff::Removed), Decision::Hold(HoldCause::Definition, Some(terms)));
+
+    let held = |now| WaitFacts { is_held: true, wait_until: at(70), queues: Vec::new(), ..queued(now) };
+    assert_eq!(without_job(&held(70), SwitchedOff::Removed), Decision::Drop(DropCause::Disabled));
+    assert_eq!(decided(&held(20), daily(CatchUp::Latest)), new_terms(at(20 * 60), Some(Promotion::Late)));
+    for kind in [TriggerKind::Manual, TriggerKind::After] {
+        let run = WaitFacts { kind, ..held(20) };
+        assert_eq!(decided(&run, daily(CatchUp::Latest)), Decision::Drop(DropCause::Unclaimed));
+    }
+}
+
+#[test]
+fn the_start_deadline_counts_from_the_end_of_an_expected_drain() {
+    let run = WaitFacts { kind: TriggerKind::After, queues: Vec::new(), ..queued(10) };
+    let drained_until =
+        |end| decide(&run, None, Some(AtDeadline { drained_until: Some(at(end)), ..AtDeadline::with_host(None) }));
+    assert_eq!(drained_until(10), new_terms(at(15), None));
+    assert_eq!(drained_until(8), new_terms(at(13), None));
+    assert_eq!(drained_until(5), Decision::Drop(DropCause::Unclaimed));
 }

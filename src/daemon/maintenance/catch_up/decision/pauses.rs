@@ -18,7 +18,7 @@ pub(super) struct EndedPause {
 
 impl PlanBuilder<'_> {
     fn holds(&self, pause: &Pause) -> bool {
-        self.job.catch_up != CatchUp::None && self.records.holding_pauses.contains(&pause.from)
+        self.records.holding_pauses.contains(&pause.from)
     }
 
     pub(super) fn ended_pauses(&self, through: DateTime<Utc>) -> Vec<EndedPause> {
@@ -83,11 +83,11 @@ impl PlanBuilder<'_> {
         let due_before = from - start_delay(self.job);
         let mut left = Vec::new();
         for (after, through) in open {
-            if holds {
+            if holds && self.job.catch_up != CatchUp::None {
                 self.account(schedule, due_before.max(after), through, RangeKind::Missed, MissedReason::Paused);
                 left.push((after, through.min(due_before)));
             } else {
-                self.account_before_pause(schedule, from, after, through);
+                self.account_before_pause(schedule, from, holds, (after, through));
             }
         }
         left
@@ -98,11 +98,16 @@ impl PlanBuilder<'_> {
         &mut self,
         schedule: &Schedule,
         paused_from: DateTime<Utc>,
-        after: DateTime<Utc>,
-        through: DateTime<Utc>,
+        holds: bool,
+        (after, through): Period,
     ) {
         let then = Bounds::of(self.job, paused_from, ScanKind::Periodic);
         let (lost_through, reason) = match self.job.catch_up {
+            // What was due before this daemon started was not waiting when a window began. The outage lost it.
+            CatchUp::None if holds => {
+                let down_through = self.history.known_since().min(paused_from) - start_delay(self.job);
+                (then.through.max(down_through), MissedReason::NoCatchUp)
+            }
             CatchUp::None => (then.through, MissedReason::NoCatchUp),
             CatchUp::Latest | CatchUp::All { .. } => (then.since.min(then.through), MissedReason::TooOld),
         };
