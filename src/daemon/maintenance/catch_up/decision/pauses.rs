@@ -31,15 +31,21 @@ impl PlanBuilder<'_> {
     }
 
     /// Limits `through` so that it does not split a pause or blackout, which is recorded as one range when it has ended.
+    ///
+    /// The last trigger before a blackout can be in a pause, and the reverse, so both limits apply until neither moves it.
     pub(super) fn limit_to_whole_periods(&mut self, settled: DateTime<Utc>, through: DateTime<Utc>) -> DateTime<Utc> {
-        let before_blackout = self.limit_to_before_blackout(settled, through);
         let continues_at = |at| move |pause: &&Pause| pause.until.is_none_or(|until| until > at);
-        let Some(pause) = self.progress.pauses.iter().find(continues_at(before_blackout)) else {
-            return before_blackout;
-        };
         let current = self.progress.pauses.iter().find(continues_at(self.bounds.now));
-        self.paused_from = current.map(|current| (pause.from, self.holds(pause) && self.holds(current)));
-        self.limit_to_before_blackout(settled, before_blackout.min(last_before(self.job, pause.from)))
+        let mut limit = self.limit_to_before_blackout(settled, through);
+        while let Some(pause) = self.progress.pauses.iter().find(continues_at(limit)) {
+            self.paused_from = current.map(|current| (pause.from, self.holds(pause) && self.holds(current)));
+            let before_pause = last_before(self.job, pause.from);
+            if limit <= before_pause {
+                break;
+            }
+            limit = self.limit_to_before_blackout(settled, before_pause);
+        }
+        limit
     }
 
     /// Limits `through` to the last trigger before a blackout that has not ended. It has ended if no trigger follows.

@@ -156,3 +156,29 @@ fn a_pause_that_ends_in_an_open_blackout_is_recorded_once_with_it() {
     assert_eq!(found, [(RangeKind::Blackout, 6), (RangeKind::Paused, 1)], "02, 03, 05 to 08; 04 in the pause");
     assert_eq!(late(&plan), [clock("09:00:00")]);
 }
+
+#[test]
+fn a_paused_trigger_is_recorded_as_paused_in_every_order_of_pauses_and_blackouts() {
+    const HOURS: u32 = 5;
+    let hour = |number: u32| clock("01:00:00") + TimeDelta::hours(number.into());
+    let margin = TimeDelta::minutes(20);
+    // Each digit of `order` in base 3 says whether that hour's trigger is due, paused or in a blackout.
+    for order in 0..3_u32.pow(HOURS) {
+        let hours_with = |digit| (0..HOURS).filter(move |number| order / 3_u32.pow(*number) % 3 == digit).map(hour);
+        let (paused, blacked_out) = (Vec::from_iter(hours_with(1)), hours_with(2));
+        let mut job = Job { catch_up: all(10, 0), ..job(HOURLY, DAY) };
+        let blackouts = blacked_out.map(|at| Blackout::between(at - margin, at + margin));
+        job.schedule = job.schedule.with_blackouts(blackouts.collect()).expect("they leave some");
+        let pauses = paused.iter().map(|at| Pause { from: *at - margin, until: Some(*at + margin) });
+        let progress = JobProgress { pauses: pauses.collect(), ..progress(clock("00:30:00"), &[]) };
+
+        for now in [hour(HOURS - 1) + margin / 2, hour(HOURS) + margin] {
+            let plan = decided(&job, &progress, now);
+            let through = plan.as_ref().map_or(progress.caught_up_through, |plan| plan.through);
+            assert!(now < hour(HOURS) || through > hour(HOURS), "all periods have ended: {plan:?}");
+            let ranges = plan.iter().flat_map(|plan| &plan.ranges).filter(|range| range.kind == RangeKind::Paused);
+            let passed = Vec::from_iter(paused.iter().copied().filter(|at| *at <= through));
+            assert_eq!(Vec::from_iter(ranges.map(|range| range.from)), passed, "order {order}: {plan:?}");
+        }
+    }
+}
