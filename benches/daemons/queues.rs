@@ -1,7 +1,6 @@
 //! What the queue of one lock costs with few and with many waiting runs: writes while they wait, and each handover.
 
 use std::fs;
-use std::process::Stdio;
 use std::thread;
 use std::time::Duration;
 
@@ -59,7 +58,7 @@ fn costs(mut fleet: Fleet, database: &Database, waiters: usize) -> Vec<Cost> {
     fleet.start(&HOSTS, |host| schedule.on(host));
     fleet.wait_until_up();
     let hold = format!("until test -e {}; do sleep 0.5; done", release.display());
-    let mut holder = command(&config, &["lock", "db", "--", "sh", "-c", &hold]).stderr(Stdio::null()).spawn().unwrap();
+    let mut holder = command(&config, &["lock", "db"]).args(["--", "sh", "-c", &hold]).spawn().unwrap();
     let waiting = || server::number(database, "SELECT CAST(count(*) AS text) FROM lock_waiters") as usize;
     eventually("all runs wait", TIMEOUT, || waiting() == waiters);
 
