@@ -61,8 +61,8 @@ pub static RULES: &[Rule] = &[
         violation: "not_retried",
         removals: &[rust(
             "src/run/supervisor/lifecycle.rs",
-            "&& self.queue_retry(",
-            "&& !MUTATED && self.queue_retry(",
+            "let queued = match next {",
+            "let queued = match next.filter(|_| !MUTATED) {",
         )],
     },
     Rule {
