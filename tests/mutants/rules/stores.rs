@@ -82,7 +82,7 @@ pub static RULES: &[Rule] = &[
     },
     Rule {
         name: "the record names the holder",
-        scenario: "downstream_run_never_gets_its_lock",
+        scenario: "downstream_run_starts_after_a_wait",
         violation: "holder_not_named",
         removals: &[
             rust(

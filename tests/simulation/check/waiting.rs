@@ -7,8 +7,17 @@ use crate::simulation::runtime::Time;
 use crate::simulation::scenario::SECOND;
 use crate::simulation::trace::{Row, State, clock};
 
-pub const CHECKS: &[Check] =
-    &[owed_runs_are_ordered, one_perishable_waits, queues, backlog, backfills, retry_delays, promptness, no_starvation];
+pub const CHECKS: &[Check] = &[
+    owed_runs_are_ordered,
+    one_perishable_waits,
+    queues,
+    starts_after_a_wait,
+    backlog,
+    backfills,
+    retry_delays,
+    promptness,
+    no_starvation,
+];
 
 /// Returns the pairs of runs of one job and target in which the first was created earlier.
 fn pairs<'a>(rows: &'a [&'a Row]) -> impl Iterator<Item = (&'a Row, &'a Row)> {
@@ -54,6 +63,22 @@ fn is_held_throughout(model: &Model<'_>, row: &Row, from: Time, to: Time) -> boo
     has_one_slot
         && is_held(from)
         && model.holders(&row.lock, from, to).all(|it| it.ended() >= to || is_held(it.ended() + SECOND))
+}
+
+/// A downstream run that only its lock has held up names the holder, also once it has started.
+fn starts_after_a_wait(model: &Model<'_>) {
+    for row in model.rows().filter(|row| row.kind == "after" && !row.names_holder && model.execution(row).is_some()) {
+        let (from, to) = (row.created, row.waited_until() - SECOND);
+        if to - from <= GRACE {
+            continue;
+        }
+        let Some(job) = model.stable(&row.job, row.at, to) else { continue };
+        let has_host = model.hosts().any(|host| model.may_take(job, row, host) && model.has_room(host, from, to));
+        let is_free_to_start = has_host && model.is_calm(from, to) && !model.was(&row.job, State::Paused, from, to);
+        if is_free_to_start && model.is_perishable(row) && is_held_throughout(model, row, from, to) {
+            model.report("holder_not_named", format!("{} started after waiting for its lock", row.name()));
+        }
+    }
 }
 
 /// A run that waits for its lock does so for `wait_for`, and its record then names the holder.
