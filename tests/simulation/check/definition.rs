@@ -143,7 +143,7 @@ impl Job {
     /// Returns the scheduled times in `from..=to`, including those in a blackout.
     pub fn times(&self, from: Time, to: Time) -> Vec<Time> {
         let (first, last) = self.active_period();
-        let (from, to) = (from.max(first), to.min(last));
+        let (from, to) = (from.max(first), to.min(last - 1));
         let period = match (self.duration("every"), self.text("schedule")) {
             (Some(period), _) => period,
             (None, "*/30 * * * * *") => 30 * SECOND,

@@ -72,10 +72,19 @@ fn is_blocked(model: &Model<'_>, row: &Row) -> bool {
     let name = lock_of(&row.lock).split('@').next().unwrap();
     let since = rivals.iter().map(|it| it.created).fold(from, Time::min);
     let slots = model.files(since, to).map(|files| files.slots.get(name).copied().unwrap_or(1)).min().unwrap();
-    others().filter(is_own).any(|it| holds(it) || it.kind == "retry" && waits(it))
+    others().filter(is_own).any(|it| holds(it) || it.kind == "retry" && waits(it) && blocks_every_host(model, it, row))
         || rivals.len() >= slots as usize
         || !rivals.is_empty() && (is_exclusive(row) || rivals.iter().any(|it| is_exclusive(it)))
         || model.may_wait_for_cleanup(row, from, to)
+}
+
+/// A retry that is tied to a host blocks the runs of its job only there.
+fn blocks_every_host(model: &Model<'_>, retry: &Row, row: &Row) -> bool {
+    let at = row.ended();
+    let is_for = |run, host| model.ever(&row.job, at, at, |job| model.may_take(job, run, host));
+    let may_be_up =
+        |host: &&str| !model.was(host, State::Down, at, at) || !model.was(host, State::Down, at - GRACE, at - GRACE);
+    model.is_for_any_host(retry) || model.hosts().filter(may_be_up).any(|host| is_for(retry, host) && is_for(row, host))
 }
 
 /// A run is cancelled only by an operator, by `overlap = "replace"`, by a shutdown, or because its trigger has run.

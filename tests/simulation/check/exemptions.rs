@@ -4,10 +4,14 @@
 //! its cause in the trace and must not rely on what the product recorded. Time allowed for a fault is not an exemption:
 //! `Model::is_calm` and `receiver` define that.
 //!
-//! Two cases are not conditions of a check:
+//! These cases are not conditions of a check:
 //!
 //! - Alert rule 4 and rule 5: a trigger that an operator or `overlap = "replace"` has cancelled, or that was wrongly
 //!   declared lost, has `Verdict::Unclear`. The failure of an attempt before that may be alerted, but need not.
+//! - Rule 5: a failure is also `Verdict::Unclear` if another attempt for the same time had a different outcome, as when
+//!   the rerun of a success fails.
+//! - `docs/guarantees.md`: `when_unreachable = "run"` gives up the database's exclusion, so the checks of overlap, tokens,
+//!   `on_stop` and releases after a restart test `Job::may_run_offline` themselves.
 //! - Rule 2: commands never come from the database, so no daemon can run an `on_stop` that was removed. The operator
 //!   answers its alert with `locks clear`, in `Operator::answer_cleanup_alerts`.
 
@@ -155,10 +159,39 @@ impl Model<'_> {
         })
     }
 
-    /// Alert rule 4: whether a due time needs no record, because the job was disabled afterwards, or is still missing.
-    pub fn is_switched_off_since(&self, name: &str, time: Time) -> bool {
-        self.ever(name, time, self.now, |job| job.0.get("enabled") == Some(&Value::Bool(false)))
-            || !self.always(name, self.now, self.now, |_| true)
+    /// Alert rule 4: whether a due time needs no record, because the job was disabled, or is still missing, and nothing
+    /// shows that a host had to claim the time before that.
+    pub fn is_switched_off_before_record(&self, name: &str, time: Time) -> bool {
+        let is_switched_off = self.ever(name, time, self.now, |job| job.0.get("enabled") == Some(&Value::Bool(false)))
+            || !self.always(name, self.now, self.now, |_| true);
+        let had_to_be_claimed = |job: &Job| {
+            let (from, to) = (time - GRACE, time + job.splay() + GRACE);
+            self.stable(name, from, to).is_some()
+                && self.hosts().all(|host| self.has_room(host, from, to))
+                && self.hosts().any(|host| self.admits(job, host))
+                && !job.is_blacked_out(time)
+                && !self.was(name, State::Paused, time, to)
+        };
+        is_switched_off && !self.stable(name, time, time).is_some_and(had_to_be_claimed)
+    }
+
+    /// Rule 3: whether a run that was requested with `--even-if-paused` may have been in progress during this time.
+    pub fn may_start_in_pause(&self, job: &str, during: std::ops::Range<Time>) -> bool {
+        let overrides_pause = |row: &Row| self.request(row).is_some_and(|request| request.even_if_paused);
+        self.rows().any(|row| {
+            row.job == job && overrides_pause(row) && row.created <= during.end && during.start <= row.ended()
+        })
+    }
+
+    /// "Running without the database" in `docs/schedules.md`: whether a host may have run the job during this time
+    /// without knowing of pauses, drains, queues or other hosts' records.
+    pub fn may_have_run_offline(&self, job: &Job, from: Time, to: Time) -> bool {
+        job.may_run_offline() && !self.is_calm(from, to)
+    }
+
+    /// See [`Self::may_have_run_offline`].
+    pub fn may_be_offline_run(&self, row: &Row) -> bool {
+        self.execution(row).is_some_and(|it| self.may_have_run_offline(&it.definition, row.at.min(it.start), it.start))
     }
 
     /// Alert rule 3: whether a host's own copy needs no record for this time, because the host has left, was forgotten or
@@ -231,11 +264,6 @@ impl Subject<'_> {
 }
 
 impl Job {
-    /// Whether the time is on the edge of the active period or a blackout, where the rules do not say what applies.
-    pub fn is_on_edge(&self, time: Time) -> bool {
-        self.blackout().is_some_and(|(_, until)| time == until) || time == self.active_period().1
-    }
-
     /// `docs/guarantees.md`: whether the user has accepted that a run may overlap with the next holder of its lock.
     pub fn may_outlive_lease(&self) -> bool {
         self.text("on_lease_lost") == "continue" || self.may_run_offline()

@@ -84,7 +84,7 @@ fn ranges(model: &Model<'_>) {
             |time: &i64| job.is_blacked_out(*time) == (range.kind == "blackout") && !rows().any(|row| row.at == *time);
         let times = job.times(range.from, range.to);
         let count = times.iter().copied().filter(is_counted).count() as u64;
-        if count != range.count && !job.may_run_offline() && !times.iter().any(|time| job.is_on_edge(*time)) {
+        if count != range.count && !model.may_have_run_offline(job, range.from, range.recorded) {
             let text = format!("{}@{} counts {} times instead of {count}", range.job, clock(range.from), range.count);
             model.report("wrong_count", text);
         }

@@ -177,7 +177,7 @@ impl Subject<'_> {
 
     fn scheduled(&self, bound: Bound) -> Vec<Due> {
         let (model, mut all) = (self.model, Vec::new());
-        let has_time = |job: &Job, time| !job.times(time, time).is_empty() && !job.is_on_edge(time);
+        let has_time = |job: &Job, time| !job.times(time, time).is_empty();
         for (from, to, job) in model.definitions(self.job) {
             for time in model.significant_times(job, from, to).into_iter().filter(|time| !job.is_blacked_out(*time)) {
                 let latest = time + job.splay();

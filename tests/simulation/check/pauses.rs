@@ -11,8 +11,8 @@ pub const CHECKS: &[Check] = &[paused_runs, held_runs, held_times, blackouts, aw
 /// Returns the runs that started and that a pause applies to.
 fn pausable<'a>(model: &Model<'a>) -> impl Iterator<Item = (&'a Execution, &'a Row)> {
     let started = model.rows().filter_map(|row| Some((model.execution(row)?, row)));
-    started.filter(|(execution, row)| {
-        let is_offline = execution.definition.may_run_offline() && !model.is_calm(row.at, execution.start);
+    started.filter(|(_, row)| {
+        let is_offline = model.may_be_offline_run(row);
         row.kind != "retry" && !is_offline && !model.request(row).is_some_and(|request| request.even_if_paused)
     })
 }
@@ -92,7 +92,7 @@ fn awaited_runs(model: &Model<'_>) {
         let triggers = model.triggers.iter().filter(|attempts| attempts[0].job == *job && attempts.iter().any(began));
         let ends = triggers.flatten().filter(|row| row.kind == "retry" || began(row)).map(|row| row.ended());
         let last = ends.fold(wait.start, Time::max);
-        if last > wait.end || last + SECOND < wait.end && !model.trace.requests.iter().any(|it| it.even_if_paused) {
+        if last > wait.end || last + SECOND < wait.end && !model.may_start_in_pause(job, wait.clone()) {
             model.report("pause_wait", format!("{job} was idle at {}, not at {}", clock(last), clock(wait.end)));
         }
     }

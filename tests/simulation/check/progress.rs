@@ -27,12 +27,12 @@ fn spans(model: &Model<'_>) -> Vec<(Time, Time)> {
 fn due_times(model: &Model<'_>) {
     for (name, (from, to)) in model.jobs().flat_map(|name| spans(model).into_iter().map(move |span| (name, span))) {
         let Some(job) = model.files(from, to).next().map(|files| &files.jobs[name]) else { continue };
-        for time in job.times(from, to).into_iter().filter(|time| !job.is_on_edge(*time)) {
+        for time in job.times(from, to) {
             let is_due =
                 model.always(name, time - 2 * SECOND, time + 2 * SECOND, |it| !it.times(time, time).is_empty());
             let has_kind = |it: &Job| it.runs_everywhere() == job.runs_everywhere();
             let is_due = is_due && model.always(name, time - 2 * SECOND, time + 2 * SECOND, has_kind);
-            if !is_due || model.is_switched_off_since(name, time) || model.is_recorded_later(name, time) {
+            if !is_due || model.is_switched_off_before_record(name, time) || model.is_recorded_later(name, time) {
                 continue;
             }
             for target in targets(model, name, job, time) {
@@ -67,7 +67,7 @@ fn times_while_absent(model: &Model<'_>) {
         };
         let stays = versions[index..].iter().all(|(_, files)| files.jobs[name] == *job);
         if before.jobs[name].has("_absent") && job.is_enabled() && stays && model.is_calm(from, added + GRACE) {
-            for time in job.times(from, *added).into_iter().filter(|time| !job.is_on_edge(*time)) {
+            for time in job.times(from, *added) {
                 let has_copy = |host: &&str| model.admits(job, host) && !model.has_no_copy(name, host, added + GRACE);
                 let targets = if job.runs_everywhere() { model.hosts().filter(has_copy).collect() } else { vec![""] };
                 if !targets.iter().all(|target| has_record(model, name, target, time)) {

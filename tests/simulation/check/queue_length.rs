@@ -47,7 +47,8 @@ fn retries_block(model: &Model<'_>) {
                     .claimed
                     .is_some_and(|at| retry.created < at && at < retry.waited_until().min(retry.created + WEEK))
                 && !model.may_await_requeue(retry, it.waited_until())
-                && model.execution(it).is_some_and(|it| !it.definition.may_run_offline())
+                && model.execution(it).is_some()
+                && !model.may_be_offline_run(it)
         };
         for row in model.rows().filter(passes).filter(|row| model.is_perishable(row)) {
             model.report("retry_passed", format!("{} started while {} waited", row.name(), retry.name()));

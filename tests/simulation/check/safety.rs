@@ -124,7 +124,7 @@ fn hosts(model: &Model<'_>) {
         }
         let claimed = row.claimed.unwrap_or(execution.start);
         let is_drained = model.periods(host, State::Drained).any(|drain| drain.from < claimed && claimed < drain.to);
-        if is_drained && row.kind != "retry" && !job.may_run_offline() {
+        if is_drained && row.kind != "retry" && !model.may_be_offline_run(row) {
             model.report("drained_host", format!("{} was claimed by a drained host", execution.name()));
         }
     }

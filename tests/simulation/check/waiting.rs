@@ -212,7 +212,7 @@ fn no_starvation(model: &Model<'_>) {
         let is_later = |it: &&Row| {
             it.kind != "retry" && it.created > from && it.claimed.is_some_and(|at| at < to && (has_room || is_held(at)))
         };
-        let is_online = |it: &&Row| model.execution(it).is_some_and(|it| !it.definition.may_run_offline());
+        let is_online = |it: &&Row| model.execution(it).is_some() && !model.may_be_offline_run(it);
         for other in model.holders(&row.lock, from, to).filter(is_later).filter(is_online) {
             model.report("starved", format!("{} passed {}", other.name(), row.name()));
         }
