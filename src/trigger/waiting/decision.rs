@@ -179,8 +179,8 @@ fn by_definition(run: &WaitFacts, definition: Definition<'_>) -> Option<Decision
         TriggerKind::Schedule if is_newer && !run.is_owed && !job.schedule.has_trigger_at(run.trigger.scheduled_at) => {
             return Some(Decision::Hold(HoldCause::Definition, None));
         }
-        // It would block the job's triggers for a week.
-        TriggerKind::Retry if !run.has_valid_parameters(job) => DropCause::Parameters,
+        // For a week, it would hold up the job's later owed runs, and a retry among them would block its triggers.
+        _ if run.is_owed && !run.has_valid_parameters(job) => DropCause::Parameters,
         TriggerKind::After if upstream_backlog > 0 && run.on_time_runs_ahead >= Some(upstream_backlog) => {
             return is_agreed.then_some(Decision::Drop(DropCause::TooMany));
         }
