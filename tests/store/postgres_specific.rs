@@ -11,9 +11,10 @@ use cronlatch::store::{
 use cronlatch::trigger::RunState;
 
 use super::claim_race::each_is_won_once;
-use super::database::{TestDb, cluster};
+use super::database::{TestDb, cluster, text};
 use super::fixtures::*;
 use super::pruning::keep;
+use super::waiting_policy::{ago, host_with, succeed};
 
 on_postgres!(
     claims_succeed_when_the_role_defaults_to_repeatable_read,
@@ -28,6 +29,7 @@ on_postgres!(
     a_hung_renewal_session_fails_only_one_call,
     an_abandoned_acquire_can_be_repeated_by_its_owner,
     a_refused_claim_logs_no_server_error,
+    a_chain_outlasts_a_window_without_a_daemon_that_holds_it,
     missing_privileges_are_reported_for_every_table,
     identical_job_definitions_are_stored_once,
 );
@@ -313,4 +315,17 @@ async fn checking_idle_connections_opens_no_more_than_the_limit(db: &TestDb) {
         tokio::time::sleep(Duration::from_millis(1_600)).await;
     }
     assert_eq!(db.count("pg_stat_activity", "application_name = 'limited'").await, 2);
+}
+
+/// A daemon of release 0.3.0 queues downstream runs with today's functions, but ends every wait at its deadline.
+async fn a_chain_outlasts_a_window_without_a_daemon_that_holds_it(db: &TestDb) {
+    let host = host_with(db, &[("up", "schedule = '* * * * *'"), ("down", "after = ['up']")]).await;
+    let upstream = host.run(&host.claim("up", ago(1))).await;
+    let end = noon() + TimeDelta::hours(2);
+    let window = format!("'down', true, '{}', '{}', false", text(noon()), text(end));
+    db.sql(format!("INSERT INTO pause_windows (job, is_shared, starts_at, ends_at, is_applied) VALUES ({window})"))
+        .await;
+    let downstream = succeed(&host, &upstream).await[0];
+    db.freeze_clock(end).await;
+    host.take(downstream, "job:down").await;
 }

@@ -8,6 +8,7 @@ use crate::daemon::context::Context;
 use crate::daemon::database::Database;
 use crate::daemon::jobs::{JobRegistry, JobSet};
 use crate::daemon::membership::{Membership, Peer};
+use crate::fleet::HostName;
 use crate::job::{Job, JobName};
 use crate::store::StoreError;
 use crate::store::waits::{Applied, Decided, Scope};
@@ -48,10 +49,12 @@ impl WaitDecisions<'_> {
                 if switched_off.is_some() && !self.membership.all_register_watches() {
                     continue;
                 }
-                let blocked = waits.blocked(run).await?;
+                let hosts = definition.map(|definition| self.available_hosts(definition.job, run));
+                let only_host = if let Some([host]) = hosts.as_deref() { Some(host) } else { None };
+                let blocked = waits.blocked(run, only_host).await?;
                 let deadline = AtDeadline {
                     blocker: blocked.as_ref().map(|blocked| blocked.blocker),
-                    has_host: definition.is_none_or(|definition| self.has_host(definition.job, run)),
+                    has_host: hosts.is_none_or(|hosts| !hosts.is_empty()),
                     switched_off,
                     drained_until: self.drained_until(run).await?,
                 };
@@ -81,12 +84,12 @@ impl WaitDecisions<'_> {
         Ok(is_agreed)
     }
 
-    fn has_host(&self, job: &Job, run: &WaitFacts) -> bool {
+    fn available_hosts(&self, job: &Job, run: &WaitFacts) -> Vec<HostName> {
         let may_take = |peer: &Peer| {
             let is_stopping = peer.instance == self.ctx.instance && self.ctx.is_stopping();
             peer.host.may_run(job) && run.is_for(&peer.host.name) && !is_stopping
         };
-        self.membership.eligible_peers().iter().any(may_take)
+        self.membership.eligible_peers().into_iter().filter(may_take).map(|peer| peer.host.name).collect()
     }
 
     /// A job that is in an invalid file, or that a stopped host still has, is not switched off.

@@ -23,6 +23,7 @@ use super::rows::{self, Row};
 use super::waits::Blocked;
 use super::{Fleet, HostHeartbeat, LockUse, LostRun, StoreError};
 use crate::clock::Expected;
+use crate::fleet::HostName;
 use crate::trigger::waiting::WaitFacts;
 
 pub(super) type Decoder<R, T> = fn(&R) -> Result<T, StoreError>;
@@ -72,7 +73,11 @@ pub(super) trait Backend: Sized + Send + Sync {
     }
 
     /// Implements [`Waits::blocked`](super::waits::Waits::blocked), with the code that decides on claims.
-    fn find_blocker(&self, _: &WaitFacts) -> impl Future<Output = Result<Option<Blocked>, StoreError>> + Send {
+    fn find_blocker(
+        &self,
+        _: &WaitFacts,
+        _: Option<&HostName>,
+    ) -> impl Future<Output = Result<Option<Blocked>, StoreError>> + Send {
         async { Ok(None) }
     }
 

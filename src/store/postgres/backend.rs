@@ -7,6 +7,7 @@ use tokio_stream::StreamExt;
 use super::jobs::closed;
 use super::{PostgresStore, Statement, sql};
 use crate::clock::Expected;
+use crate::fleet::HostName;
 use crate::store::LostRun;
 use crate::store::backend::{self, Access, Backend, Decoder, Dialect, List, Parameter};
 use crate::store::output::OutputWrite;
@@ -63,8 +64,8 @@ impl Backend for PostgresStore {
         self.lose_runs(expected_now).await
     }
 
-    async fn find_blocker(&self, run: &WaitFacts) -> Result<Option<Blocked>, StoreError> {
-        self.ask_for_turn(run).await
+    async fn find_blocker(&self, run: &WaitFacts, host: Option<&HostName>) -> Result<Option<Blocked>, StoreError> {
+        self.ask_for_turn(run, host.map_or("", HostName::as_str)).await
     }
 
     async fn apply_pause_window(&self, job: &str) -> Result<u64, StoreError> {

@@ -25,10 +25,10 @@ impl PostgresStore {
         }
     }
 
-    pub(super) async fn ask_for_turn(&self, run: &WaitFacts) -> Result<Option<Blocked>, StoreError> {
+    pub(super) async fn ask_for_turn(&self, run: &WaitFacts, host: &str) -> Result<Option<Blocked>, StoreError> {
         let (lock, slots) = run.lock();
         let query = self.query(sql::BLOCKER).bind(*run.run.as_uuid()).bind(lock.as_str()).bind(saturating_i32(slots));
-        let rows = self.fetch_all("find what blocks a run", query).await?;
+        let rows = self.fetch_all("find what blocks a run", query.bind(host)).await?;
         let Some(row) = rows.first() else { return Ok(None) };
         let holder = (!row.is_null("owner")?).then(|| rows::holder(row)).transpose()?;
         Ok(Some(Blocked::new(holder, column(row, "backfill_until")?)))

@@ -92,6 +92,11 @@ const MIGRATIONS: &[Migration] = &[
         sql: include_str!("../../../migrations/postgres/0031_waiting_decisions.sql"),
     },
     Migration { version: 32, min_reader: 2, sql: include_str!("../../../migrations/postgres/0032_waiting_facts.sql") },
+    Migration {
+        version: 33,
+        min_reader: 2,
+        sql: include_str!("../../../migrations/postgres/0033_blockers_by_host.sql"),
+    },
 ];
 
 #[async_trait]

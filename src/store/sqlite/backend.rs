@@ -10,6 +10,7 @@ use sqlx::sqlite::SqliteRow;
 use super::encoding::{json, timestamp};
 use super::{SqliteStore, Statement, decode};
 use crate::clock::Expected;
+use crate::fleet::HostName;
 use crate::store::LostRun;
 use crate::store::backend::{self, Access, Backend, Column, Decoder, Dialect, List, Parameter};
 use crate::store::output::OutputWrite;
@@ -82,8 +83,8 @@ impl Backend for SqliteStore {
         self.lose_runs(expected_now).await
     }
 
-    async fn find_blocker(&self, run: &WaitFacts) -> Result<Option<Blocked>, StoreError> {
-        self.ask_for_turn(run).await
+    async fn find_blocker(&self, run: &WaitFacts, host: Option<&HostName>) -> Result<Option<Blocked>, StoreError> {
+        self.ask_for_turn(run, host.map_or("", HostName::as_str)).await
     }
 
     async fn apply_pause_window(&self, job: &str) -> Result<u64, StoreError> {

@@ -138,7 +138,8 @@ impl LockQueues for SqliteStore {
 
 impl Transaction {
     /// A run is refused while its job is active in another slot or under another lock. Unless `host` is `None`, as it is
-    /// for an owed run, a waiting retry that this host may take blocks it too. An empty name stands for any host.
+    /// for an owed run, a waiting retry that this host may take blocks it too. With an empty name, only a retry that is
+    /// tied to no host does.
     pub(super) async fn run_turn(
         &mut self,
         run: RunId,

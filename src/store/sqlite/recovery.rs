@@ -30,12 +30,12 @@ impl SqliteStore {
         transaction.commit_and_return(runs).await
     }
 
-    /// Mirrors `cronlatch_blocker_v1` on PostgreSQL.
-    pub(super) async fn ask_for_turn(&self, run: &WaitFacts) -> Result<Option<Blocked>, StoreError> {
+    /// Mirrors `cronlatch_blocker_v2` on PostgreSQL.
+    pub(super) async fn ask_for_turn(&self, run: &WaitFacts, host: &str) -> Result<Option<Blocked>, StoreError> {
         let (lock, slots) = run.lock();
         let mut transaction = self.begin("find what blocks a run").await?;
         let asker = Asker { lock, slots, owner: "", expected_now: None };
-        let holder = match transaction.run_turn(run.run, &run.trigger, asker, (!run.is_owed).then_some("")).await? {
+        let holder = match transaction.run_turn(run.run, &run.trigger, asker, (!run.is_owed).then_some(host)).await? {
             Verdict::Free(_) => return transaction.commit_and_return(None).await,
             Verdict::Full(holder) | Verdict::Held(holder) => Some(holder),
             Verdict::Queued(holder) => holder,

@@ -60,6 +60,7 @@ pub(super) const MIGRATIONS: &[Migration] = &[
         sql: include_str!("../../../migrations/sqlite/0031_waiting_decisions.sql"),
     },
     Migration { version: 32, min_reader: 2, sql: include_str!("../../../migrations/sqlite/0032_waiting_facts.sql") },
+    Migration { version: 33, min_reader: 2, sql: include_str!("../../../migrations/sqlite/0033_blockers_by_host.sql") },
 ];
 
 #[async_trait]

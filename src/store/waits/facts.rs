@@ -46,7 +46,12 @@ pub(super) async fn waiting_ids(backend: &impl Backend, host: &HostName) -> Resu
 
 pub(super) async fn in_progress(backend: &impl Backend, jobs: &[&str]) -> Result<Vec<InProgress>, StoreError> {
     let query = backend.read("list the runs in progress", IN_PROGRESS).unprepared().bind(jobs);
-    query.map(|row| Ok(InProgress { trigger: rows::trigger(row)?, is_waiting: row.boolean("is_waiting")? })).await
+    query
+        .map(|row| {
+            let (is_waiting, not_before) = (row.boolean("is_waiting")?, column(row, "not_before")?);
+            Ok(InProgress { trigger: rows::trigger(row)?, is_waiting, not_before })
+        })
+        .await
 }
 
 async fn add_pauses(backend: &impl Backend, runs: &mut [WaitFacts], jobs: &BTreeSet<String>) -> Result<(), StoreError> {
@@ -154,7 +159,7 @@ const IDS: Sql = Sql::Same("SELECT id, is_queued FROM runs WHERE state = 'waitin
 
 const IN_PROGRESS: Sql = Sql::Composed(|dialect| {
     format!(
-        "SELECT job, scheduled_at, target, origin, state = 'waiting' AS is_waiting FROM runs
+        "SELECT job, scheduled_at, target, origin, not_before, state = 'waiting' AS is_waiting FROM runs
 WHERE state IN ('waiting', 'claimed', 'running') AND (state <> 'waiting' OR trigger = 'retry') AND {} {}",
         dialect.unindexed("job"),
         dialect.in_list("$1")

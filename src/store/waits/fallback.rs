@@ -30,7 +30,7 @@ impl Waits for SharedStore {
         Ok(HashMap::new())
     }
 
-    async fn blocked(&self, _: &WaitFacts) -> Result<Option<Blocked>, StoreError> {
+    async fn blocked(&self, _: &WaitFacts, _: Option<&HostName>) -> Result<Option<Blocked>, StoreError> {
         Ok(None)
     }
 
@@ -58,6 +58,7 @@ impl Waits for SharedStore {
                 |RunRow { scheduled_at, target, origin, .. }| InProgress {
                     trigger: Trigger { job: job.clone(), scheduled_at, target, origin },
                     is_waiting: false,
+                    not_before: None,
                 },
             ));
         }

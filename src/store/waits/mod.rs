@@ -73,6 +73,8 @@ pub(crate) struct Applied {
 pub(crate) struct InProgress {
     pub trigger: Trigger,
     pub is_waiting: bool,
+    /// The end of its delay, if it has one.
+    pub not_before: Option<DateTime<Utc>>,
 }
 
 #[async_trait]
@@ -87,8 +89,9 @@ pub trait Waits: Send + Sync {
     /// Returns, by job and in order, the pauses that have begun and had not ended by `since`.
     async fn pauses(&self, jobs: &[&str], since: DateTime<Utc>) -> Result<HashMap<String, Vec<PauseSpan>>, StoreError>;
 
-    /// Asks whether the run would get its lock, as a claim does, but changes nothing.
-    async fn blocked(&self, run: &WaitFacts) -> Result<Option<Blocked>, StoreError>;
+    /// Asks whether the run would get its lock, as a claim does, but changes nothing. A waiting retry that is tied to a
+    /// host counts only if that is `only_host`, the one host that is available for the run.
+    async fn blocked(&self, run: &WaitFacts, only_host: Option<&HostName>) -> Result<Option<Blocked>, StoreError>;
 
     /// Stores the decisions that need it. After an error, some may have been stored.
     async fn apply(&self, decided: &[Decided<'_>]) -> Result<Applied, StoreError>;
@@ -118,8 +121,8 @@ impl<B: Backend> Waits for B {
         facts::pauses_since(self, jobs.to_vec(), since).await
     }
 
-    async fn blocked(&self, run: &WaitFacts) -> Result<Option<Blocked>, StoreError> {
-        self.find_blocker(run).await
+    async fn blocked(&self, run: &WaitFacts, only_host: Option<&HostName>) -> Result<Option<Blocked>, StoreError> {
+        self.find_blocker(run, only_host).await
     }
 
     async fn apply(&self, decided: &[Decided<'_>]) -> Result<Applied, StoreError> {
@@ -164,7 +167,7 @@ pub(super) async fn apply_pause(backend: &impl Backend, job: &str) -> Result<u64
 pub(super) async fn close_overdue(backend: &impl Backend) -> Result<Vec<OverdueRun>, StoreError> {
     let (runs, mut decided) = (facts::list(backend, Scope::Expired).await?, Vec::new());
     for run in &runs {
-        let (blocker, holder) = backend.find_blocker(run).await?.map(|it| (it.blocker, it.holder)).unzip();
+        let (blocker, holder) = backend.find_blocker(run, None).await?.map(|it| (it.blocker, it.holder)).unzip();
         let deadline = AtDeadline::with_host(blocker);
         decided.push(Decided { run, decision: decide(run, None, Some(deadline)), holder: holder.flatten() });
     }

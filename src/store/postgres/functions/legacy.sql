@@ -54,5 +54,6 @@
 --   cronlatch_backfill_v1(text, text, text, boolean, boolean, uuid[], uuid[], timestamptz[], text[], uuid[])
 
 -- Superseded by migration 0032.
+--   cronlatch_blocker_v1(uuid, text, integer)
 --   cronlatch_chain_of_v1(runs)
 --   cronlatch_waits_v1(text, uuid[])

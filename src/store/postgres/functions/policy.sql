@@ -74,6 +74,9 @@ BEGIN
     IF cronlatch_is_paused_v1(r.job, r.origin, r.trigger, p_due) AND cronlatch_is_closed_v1(r.job, p_due) THEN
         UPDATE runs SET state = 'missed', reason = 'paused', finished_at = t, wait_until = NULL WHERE id = p_run;
     ELSIF NOT r.owed THEN
+        -- A daemon of release 0.3.0 holds no run, and would report this one as missed in the middle of the window.
+        UPDATE runs SET wait_until = t + p.owed_wait_ms * interval '1 millisecond'
+        WHERE id = p_run AND r.trigger = 'after' AND cronlatch_is_paused_v1(r.job, r.origin, r.trigger, t);
         IF p.replaces THEN
             PERFORM cronlatch_supersede_v1(p_run, r.job, r.target, r.scheduled_at);
         END IF;
@@ -133,8 +136,9 @@ BEGIN
     RETURN NOT EXISTS (SELECT FROM requests WHERE id = cause AND host <> p_host);
 END $$;
 
--- Returns 'held' with the job's oldest waiting retry that p_host may take, or any host if that is empty. Like a retry that
--- keeps its lock, it blocks the job's perishable runs. Otherwise all fields are NULL.
+-- Returns 'held' with the job's oldest waiting retry that p_host may take. Like a retry that keeps its lock, it blocks the
+-- job's perishable runs. Otherwise all fields are NULL. With an empty p_host, only a retry that is tied to no host counts,
+-- and with NULL, every retry does.
 CREATE OR REPLACE FUNCTION cronlatch_waiting_retry_v1(p_job text, p_target text, p_host text)
 RETURNS cronlatch_grant_v1 LANGUAGE plpgsql
 SET enable_seqscan = off SET jit = off AS $$
@@ -146,7 +150,7 @@ BEGIN
     INTO a.outcome, a.resource, a.owner, a.token, a.acquired_at, a.expires_at, a.now, a.run
     FROM runs o
     WHERE o.job = p_job AND o.state = 'waiting' AND o.target = p_target AND o.owed AND o.trigger = 'retry'
-      AND o.wait_until + interval '0' > t AND (p_host = '' OR cronlatch_is_for_host_v2(o.job, o.origin, p_host))
+      AND o.wait_until + interval '0' > t AND cronlatch_is_for_host_v2(o.job, o.origin, p_host)
     ORDER BY o.created_at LIMIT 1;
     RETURN a;
 END $$;

@@ -12,12 +12,13 @@ LANGUAGE sql STABLE AS $$
 $$;
 
 -- Whether a waiting run could start if it had its lock. It could not while its job is paused or still running, nor if it
--- is perishable and a retry of its job waits.
+-- is perishable and a retry of its job waits. That holds for a retry on any host, because the run might otherwise reserve
+-- the lock against the retry that blocks it.
 CREATE OR REPLACE FUNCTION cronlatch_is_ready_v1(r runs) RETURNS boolean LANGUAGE plpgsql
 SET enable_seqscan = off SET jit = off AS $$
 BEGIN
     RETURN (cronlatch_other_run_v1(r.job, r.target, '')).outcome IS NULL
-       AND (r.owed OR (cronlatch_waiting_retry_v1(r.job, r.target, '')).outcome IS NULL)
+       AND (r.owed OR (cronlatch_waiting_retry_v1(r.job, r.target, NULL)).outcome IS NULL)
        AND (NOT EXISTS (SELECT FROM jobs j WHERE j.name = r.job AND j.paused
                         AND (j.paused_until IS NULL OR j.paused_until > cronlatch_now_v1()))
             OR r.trigger = 'retry' OR cronlatch_overrides_pause_v1(r.origin));

@@ -147,8 +147,8 @@ BEGIN
     LEFT JOIN lock_waiters w ON w.waiter = r.id;
 END $$;
 
--- Asks whether a waiting run would get its lock. Returns no row if it would.
-CREATE OR REPLACE FUNCTION cronlatch_blocker_v1(p_run uuid, p_lock text, p_slots integer)
+-- Asks whether a waiting run would get its lock on p_host, or on some host if that is empty. Returns no row if it would.
+CREATE OR REPLACE FUNCTION cronlatch_blocker_v2(p_run uuid, p_lock text, p_slots integer, p_host text)
 RETURNS TABLE (g cronlatch_grant_v1, backfill_until timestamptz) LANGUAGE plpgsql
 SET enable_seqscan = off SET jit = off AS $$
 DECLARE
@@ -159,7 +159,7 @@ BEGIN
     IF NOT FOUND THEN
         RETURN;
     END IF;
-    g := cronlatch_run_turn_v2(p_run, r.job, r.target, p_lock, p_slots, '', NULL, CASE WHEN NOT r.owed THEN '' END);
+    g := cronlatch_run_turn_v2(p_run, r.job, r.target, p_lock, p_slots, '', NULL, CASE WHEN NOT r.owed THEN p_host END);
     IF g.outcome <> 'free' THEN
         backfill_until := cronlatch_behind_backfill_v2(r.job, r.target, p_lock, p_slots);
         RETURN NEXT;

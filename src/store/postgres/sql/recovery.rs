@@ -6,4 +6,4 @@ pub const RECOVERABLE: &str = "SELECT cronlatch_now_v1() AS now, cronlatch_witho
 pub const MARK_LOST: &str = "SELECT * FROM cronlatch_lose_v3($1, $2)";
 
 pub const BLOCKER: &str =
-    concat!("SELECT ", grant_columns!("b.g"), ", b.backfill_until FROM cronlatch_blocker_v1($1, $2, $3) AS b");
+    concat!("SELECT ", grant_columns!("b.g"), ", b.backfill_until FROM cronlatch_blocker_v2($1, $2, $3, $4) AS b");

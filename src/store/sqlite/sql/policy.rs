@@ -78,7 +78,7 @@ SELECT c.now, o.resource, 'the waiting retry of job ' || o.job AS owner, 0 AS to
        c.now AS expires_at, o.id AS lock_run
 FROM cronlatch_now_v1 c CROSS JOIN runs o INDEXED BY runs_open_by_job
 WHERE o.job = $1 AND o.target = $2 AND o.state IN ('waiting', 'claimed', 'running') AND o.state = 'waiting'
-  AND o.owed = true AND o.trigger = 'retry' AND o.wait_until > c.now AND ($3 = '' OR ", is_for_host!("o", "$3"), ")
+  AND o.owed = true AND o.trigger = 'retry' AND o.wait_until > c.now AND ", is_for_host!("o", "$3"), "
 ORDER BY o.created_at LIMIT 1");
 
 /// Reads a run that has just begun to wait, and has been due since `$2` or else now.
