@@ -14,11 +14,14 @@ use crate::support::wait::{WAIT_TIMEOUT, eventually, eventually_some};
 
 on_both_databases! {
     cancel_all_stops_the_active_and_the_waiting_runs,
+    cancel_prefers_the_active_run_to_planned_requests,
     a_window_waits_for_the_run_and_holds_the_rest_of_its_chain,
     a_window_waits_for_the_run_of_a_removed_job,
     pause_reports_a_waiting_retry,
     why_names_a_waiting_retry_and_a_blackout,
+    why_explains_a_retry_that_keeps_its_lock,
     why_gives_the_present_cause_of_a_wait,
+    why_blames_no_retry_that_is_for_another_host,
 }
 
 #[track_caller]
@@ -66,6 +69,11 @@ fn cancel_all_stops_the_active_and_the_waiting_runs(mut fleet: Fleet, database: 
     }
     eventually("both reruns wait", WAIT_TIMEOUT, || states(database, "job")[3..] == ["waiting", "waiting"]);
     assert!(wait_for_cause(&fleet, "job", "older_run").contains("Waiting behind 1 older run"));
+    let findings = run_cli(&fleet.config_path("a"), &["why", "job", "--json"]).objects();
+    for finding in findings.iter().filter(|finding| finding["kind"] == "waiting") {
+        let released = "reason host claimed_at finished_at holder_run holder_pid forced_by held_since remaining_ms";
+        assert!(released.split(' ').all(|field| finding.get(field).is_some()), "{finding}");
+    }
 
     let text = succeeds(&fleet, &["cancel", "job", "--all", "--wait"]);
     assert!(text.contains("Cancelled 2 waiting runs of job job.") && text.contains("has ended: cancelled"), "{text}");
@@ -73,6 +81,19 @@ fn cancel_all_stops_the_active_and_the_waiting_runs(mut fleet: Fleet, database: 
     assert_eq!(database.rows("lock_waiters").len(), 0);
     let again = run_cli(&fleet.config_path("a"), &["cancel", "job", "--all"]);
     assert!(again.code != 0 && again.stderr.contains("nothing to cancel"), "{again:?}");
+    fleet.drain(WAIT_TIMEOUT);
+}
+
+fn cancel_prefers_the_active_run_to_planned_requests(mut fleet: Fleet, database: &Database) {
+    let schedule = Schedule::new(&fleet, database).job("job", NEVER, "exec sleep 600", &[]);
+    fleet.start(&["a"], |host| schedule.on(host));
+    fleet.trigger("a", "job");
+    database.wait_for_run("job", "is running", |run| run.state == "running");
+    for time in ["+1h", "+2h"] {
+        succeeds(&fleet, &["trigger", "job", "--at", time]);
+    }
+    succeeds(&fleet, &["cancel", "job", "--wait"]);
+    assert_eq!(states(database, "job"), ["cancelled"]);
     fleet.drain(WAIT_TIMEOUT);
 }
 
@@ -141,6 +162,36 @@ fn why_names_a_waiting_retry_and_a_blackout(mut fleet: Fleet, database: &Databas
     database.wait_for_run("long", "is running", |run| run.state == "running");
     fleet.drain(WAIT_TIMEOUT);
     assert!(wait_for_cause(&fleet, "long", "blackout").contains("Held until the blackout ends at "));
+}
+
+fn why_explains_a_retry_that_keeps_its_lock(mut fleet: Fleet, database: &Database) {
+    let keys = ["retries = 1", "retry_delay = '1h'", "retry_max_delay = '1h'"];
+    let schedule = Schedule::new(&fleet, database).job("job", NEVER, "exit 1", &keys);
+    fleet.start(&["a"], |host| schedule.on(host));
+    fleet.trigger("a", "job");
+    assert!(wait_for_cause(&fleet, "job", "delay").contains("Host a keeps the lock meanwhile."));
+    let time = run_cli(&fleet.config_path("a"), &["runs", "job", "--json"]).objects()[0]["scheduled_at"].clone();
+    let text = succeeds(&fleet, &["why", "job", time.as_str().unwrap(), "--json"]);
+    assert_eq!(text.matches("because of its retry delay").count(), 1, "{text}");
+    fleet.drain(WAIT_TIMEOUT);
+}
+
+fn why_blames_no_retry_that_is_for_another_host(mut fleet: Fleet, database: &Database) {
+    let retries = ["retries = 1", "retry_delay = '1h'", "retry_max_delay = '1h'", "retry_on = 'other_host'"];
+    let schedule = Schedule::new(&fleet, database)
+        .job("holder", NEVER, &first_run_holds(&fleet, "holder"), &["lock = 'db'"])
+        .job("job", NEVER, "exit 1", &[&retries[..], &["lock = 'db'", "overlap = 'wait'"]].concat());
+    fleet.start(&["a", "b"], |host| schedule.on(host));
+    fleet.wait_until_up();
+    succeeds(&fleet, &["start", "job", "--host", "a"]);
+    wait_for_cause(&fleet, "job", "delay");
+    fleet.trigger("a", "holder");
+    wait_for_beat(&fleet, "holder");
+    succeeds(&fleet, &["start", "job", "--host", "b"]);
+    assert!(wait_for_cause(&fleet, "job", "lock").contains("holder"));
+    succeeds(&fleet, &["cancel", "job", "--all"]);
+    finish_first_runs(&fleet);
+    fleet.drain(WAIT_TIMEOUT);
 }
 
 fn pause_reports_a_waiting_retry(mut fleet: Fleet, database: &Database) {

@@ -125,7 +125,9 @@ impl Cancel {
             JobRuns::AllFinished => Found::None,
             JobRuns::Unknown => db.query(async |store| find(store, input).await)?,
         };
-        if let (Found::None, Some(open)) = (&found, find_request(db, input)?) {
+        if matches!(found, Found::None)
+            && let Some(open) = find_request(db, input)?
+        {
             return Ok(CancelTarget::Request(Box::new(open)));
         }
         if all_finished {

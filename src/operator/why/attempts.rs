@@ -9,7 +9,7 @@ use crate::fleet::HostRow;
 use crate::job::TypedJob;
 use crate::operator::run_details::{abnormal_exit, describe_holder, run_duration};
 use crate::operator::timestamp::{self, elapsed};
-use crate::store::{Attempt, HeldBy};
+use crate::store::{Attempt, HeldBy, RunRow};
 use crate::trigger::{
     MissedReason, Origin, Reason, ReasonCode, RunState, SkipReason, Target, Trigger, TriggerKind, rank,
 };
@@ -27,13 +27,17 @@ pub(super) fn finding(evidence: &Evidence, attempt: &Attempt, job: Option<&Typed
         }
         RunState::Lost => ("lost", describe_run(evidence, attempt, job)),
         RunState::Skipped => ("skipped", describe_skipped(attempt)),
-        RunState::Missed => ("missed", describe_missed(evidence, attempt) + &describe_blocker(attempt)),
+        RunState::Missed => ("missed", describe_missed(evidence, attempt, job) + &describe_blocker(attempt)),
     };
     let prefix = prefix(&row.target, row.attempt);
-    let held = attempt.held.as_ref();
+    with_run(Finding::new(kind, format!("{prefix}{sentence}")), row, attempt.held.as_ref())
+}
+
+/// Adds the fields that every finding about a run has. `held` is the holder that blocked it.
+pub(super) fn with_run(finding: Finding, row: &RunRow, held: Option<&HeldBy>) -> Finding {
     let remaining_ms = held.and_then(|held| held.left).map(|left| u64::try_from(left.as_millis()).unwrap_or(u64::MAX));
     let holding = held.and_then(|held| held.holding.as_ref());
-    Finding::new(kind, format!("{prefix}{sentence}"))
+    finding
         .with("run", row.run.to_string())
         .with("attempt", row.attempt)
         .with("trigger", row.kind.as_str())
@@ -133,7 +137,7 @@ fn phrase_for(code: ReasonCode) -> Option<&'static str> {
             "the history of this time was pruned before an upstream job was rerun, so it is unknown whether the job \
              still has to run; if it does, rerun it"
         }
-        ReasonCode::Disabled => "the job was disabled or removed while the run waited for its lock",
+        ReasonCode::Disabled => "the job was disabled or removed while the run waited",
         ReasonCode::Drained => "its daemon was shut down",
         ReasonCode::Replaced => "it was replaced by a newer trigger of the job",
         ReasonCode::Restored => {
@@ -245,7 +249,8 @@ fn describe_waiting(attempt: &Attempt) -> String {
     }
 }
 
-fn describe_missed(evidence: &Evidence, attempt: &Attempt) -> String {
+fn describe_missed(evidence: &Evidence, attempt: &Attempt, job: Option<&TypedJob>) -> String {
+    let follows_host = attempt.row.kind == TriggerKind::After && job.is_some_and(|job| job.keys().same_host);
     let waited = attempt.row.finished_at.map(|at| at - attempt.created_at).unwrap_or_default();
     match attempt.row.reason.as_deref().and_then(MissedReason::from_column) {
         Some(MissedReason::Paused) => {
@@ -258,6 +263,10 @@ fn describe_missed(evidence: &Evidence, attempt: &Attempt) -> String {
             let awaited = if attempt.held.is_some() { "its lock" } else { "a host" };
             format!("Missed: it gave up after waiting {} for {awaited}.", human(waited.to_std().unwrap_or_default()))
         }
+        Some(reason @ MissedReason::StartDeadline) if follows_host => format!(
+            "Missed: {}. With `same_host`, only the host of its upstream run could take it.",
+            describe_missed_reason(reason)
+        ),
         Some(reason) => format!("Missed: {}.", describe_missed_reason(reason)),
         None => format!("Missed: {}.", describe_reason(attempt.row.reason.as_deref().unwrap_or("no host claimed it"))),
     }

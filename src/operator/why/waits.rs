@@ -3,18 +3,19 @@
 use chrono::{DateTime, Utc};
 
 use super::Finding;
+use super::attempts::with_run;
 use crate::clock::counted;
-use crate::fleet::HostRow;
+use crate::fleet::{HostName, HostRow};
 use crate::job::{JobName, TypedJob};
 use crate::lock::split_slot;
-use crate::operator::history::open_runs;
+use crate::operator::history::{open_runs, run_by_id};
 use crate::operator::run_details::describe_holder;
 use crate::operator::timestamp;
 use crate::store::cleanups::{Cleanup, OwedCleanup};
 use crate::store::waits::Scope;
-use crate::store::{Extensions, HeldBy, HostDrain, SharedStore, StoreError};
-use crate::trigger::TriggerKind;
+use crate::store::{Extensions, HeldBy, HostDrain, RunRow, SharedStore, StoreError};
 use crate::trigger::waiting::{Decision, Definition, HoldCause, WaitFacts, decide};
+use crate::trigger::{RunId, RunState, Trigger, TriggerKind};
 
 /// How many waiting runs an answer without a time explains.
 const MAX_EXPLAINED: usize = 3;
@@ -25,6 +26,10 @@ pub(crate) struct WaitEvidence<'a> {
     hosts: &'a [HostRow],
     /// Oldest first.
     runs: Vec<WaitFacts>,
+    /// The records of its waiting and active runs.
+    open: Vec<RunRow>,
+    /// The retries that a host has claimed but not started, with the end of their delay.
+    claimed_retries: Vec<(RunRow, DateTime<Utc>)>,
     drains: Vec<HostDrain>,
     /// The present holders of their locks, and the job's own active runs.
     holders: Vec<HeldBy>,
@@ -43,12 +48,19 @@ impl<'a> WaitEvidence<'a> {
     ) -> Result<Self, StoreError> {
         let mut runs = Extensions::of(store).waits().list(Scope::Jobs(&[name.as_str()])).await?;
         runs.sort_by_key(|run| (run.trigger.scheduled_at, run.attempt));
+        let mut open = open_runs(store, Some(name)).await?;
+        // That list omits the oldest runs of a very long queue, which are the ones to explain.
+        for run in runs.iter().take(2 * MAX_EXPLAINED) {
+            if open.iter().all(|row| row.run != run.run) {
+                open.extend(run_by_id(store, run.run).await?);
+            }
+        }
+        let claimed_retries = read_claimed_retries(store, name, &open).await?;
         let (mut drains, mut holders, mut cleanups) = (Vec::new(), Vec::new(), Vec::new());
         if let Some(first) = runs.first() {
             drains = store.drains_at(first.now).await?;
             drains.retain(|drain| drain.to.is_none());
             cleanups = Extensions::of(store).cleanups().owed().await?;
-            let open = open_runs(store, Some(name)).await?;
             let is_wanted = |slot: &str| {
                 runs.iter().any(|run| is_same_lock(run.lock().0.as_str(), slot))
                     || open.iter().any(|run| run.resource == slot)
@@ -62,13 +74,20 @@ impl<'a> WaitEvidence<'a> {
             }
         }
         let is_loaded = runs.is_empty() || store.job(name).await?.is_some_and(|row| !row.hosts.is_empty());
-        Ok(Self { job, hosts, runs, drains, holders, cleanups, is_loaded })
+        Ok(Self { job, hosts, runs, open, claimed_retries, drains, holders, cleanups, is_loaded })
     }
 
     /// Adds the present cause to the finding about a waiting run. Its record only says how the wait began.
     pub(crate) fn update(&self, finding: &mut Finding) {
-        let is_about = |run: &&WaitFacts| finding.more.get("run").is_some_and(|id| *id == run.run.to_string());
-        let Some(run) = self.runs.iter().find(is_about).filter(|_| finding.kind == "waiting") else { return };
+        let is_about = |run: RunId| finding.more.get("run").is_some_and(|id| *id == run.to_string());
+        if let Some((row, until)) = self.claimed_retries.iter().find(|(row, _)| is_about(row.run)) {
+            finding.sentence = describe_claimed_retry(row, *until);
+            finding.more.insert("cause".to_owned(), "delay".into());
+            return;
+        }
+        let Some(run) = self.runs.iter().find(|run| is_about(run.run)).filter(|_| finding.kind == "waiting") else {
+            return;
+        };
         let (cause, sentence) = self.explain(run);
         let first_holder = finding.more.get("held_since").and_then(|since| since.as_str());
         let is_first_holder =
@@ -82,15 +101,17 @@ impl<'a> WaitEvidence<'a> {
     /// Explains the oldest waiting runs, except those for a scheduled time that is explained anyway.
     pub(crate) fn findings_apart_from(&self, explained: Option<DateTime<Utc>>) -> Vec<Finding> {
         let others = Vec::from_iter(self.runs.iter().filter(|run| Some(counts_for(run)) != explained));
-        let mut findings = Vec::from_iter(others.iter().take(MAX_EXPLAINED).map(|run| self.finding(run)));
+        let mut findings = Vec::from_iter(others.iter().take(MAX_EXPLAINED).filter_map(|run| self.finding(run)));
         if let (Some(last), more @ 1..) = (findings.last_mut(), others.len().saturating_sub(MAX_EXPLAINED)) {
             let job = &others[0].trigger.job;
             last.sentence += &format!(" `cronlatch runs {job} --state waiting` lists {more} more.");
         }
+        let retries = self.claimed_retries.iter().filter(|(row, _)| Some(row.scheduled_at) != explained);
+        findings.extend(retries.map(|(row, until)| claimed_retry_finding(row, *until)));
         findings
     }
 
-    fn finding(&self, run: &WaitFacts) -> Finding {
+    fn finding(&self, run: &WaitFacts) -> Option<Finding> {
         let ((cause, sentence), time) = (self.explain(run), counts_for(run));
         let kind = match run.kind {
             TriggerKind::Manual if run.particulars.rerun_of.is_some() => "manual rerun",
@@ -102,14 +123,10 @@ impl<'a> WaitEvidence<'a> {
         };
         let sentence =
             format!("The {kind} for {} has not started. {}{sentence}", timestamp::display(time), prefix(run));
-        Finding::new("waiting", sentence)
-            .with("scheduled_at", timestamp::json(time))
-            .with("run", run.run.to_string())
-            .with("attempt", run.attempt)
-            .with("trigger", run.kind.as_str())
-            .with("state", "waiting")
-            .with("target", run.trigger.target.as_str())
-            .with("cause", cause)
+        let finding =
+            Finding::new("waiting", sentence).with("scheduled_at", timestamp::json(time)).with("cause", cause);
+        let row = self.open.iter().find(|row| row.run == run.run)?;
+        Some(with_run(finding, row, self.holder(run).filter(|_| cause == "lock")))
     }
 
     /// Returns the value of the field `cause`, and a sentence.
@@ -166,9 +183,12 @@ impl<'a> WaitEvidence<'a> {
         if run.is_owed && run.required_host.is_some() && self.older_owed_runs(run).any(is_ahead) {
             return self.explain_backlog(run, details);
         }
-        let is_retry =
-            |other: &&WaitFacts| other.kind == TriggerKind::Retry && other.trigger.target == run.trigger.target;
-        if let Some(retry) = self.runs.iter().find(is_retry).filter(|_| !run.is_owed) {
+        let is_blocking_retry = |other: &&WaitFacts| {
+            other.kind == TriggerKind::Retry
+                && other.trigger.target == run.trigger.target
+                && self.live_hosts(run).filter(|host| !self.is_drained(host)).all(|host| other.is_for(host))
+        };
+        if let Some(retry) = self.runs.iter().find(is_blocking_retry).filter(|_| !run.is_owed) {
             return (
                 "retry",
                 format!("Waiting for the retry of an earlier run, which is run {} ({details}).", retry.run),
@@ -211,6 +231,20 @@ impl<'a> WaitEvidence<'a> {
         })
     }
 
+    /// Returns the hosts with a daemon that may take the run, whether or not they are drained.
+    fn live_hosts(&self, run: &WaitFacts) -> impl Iterator<Item = &HostName> {
+        let is_eligible = |host: &&HostRow| {
+            host.was_alive_at(run.now)
+                && run.is_for(&host.name)
+                && self.job.is_none_or(|job| job.placement.admits(&host.name, &host.labels))
+        };
+        self.hosts.iter().filter(is_eligible).map(|host| &host.name)
+    }
+
+    fn is_drained(&self, host: &HostName) -> bool {
+        self.drains.iter().any(|drain| drain.host.as_str() == host.as_str())
+    }
+
     fn why_no_host(&self, run: &WaitFacts) -> Option<String> {
         if self.job.is_some_and(|job| !job.enabled) {
             return Some("the job is disabled".to_owned());
@@ -218,24 +252,63 @@ impl<'a> WaitEvidence<'a> {
         if self.job.is_some_and(|job| !run.has_valid_parameters(job)) {
             return Some("the job no longer accepts its parameters".to_owned());
         }
-        let is_eligible = |host: &&HostRow| {
-            host.was_alive_at(run.now)
-                && run.is_for(&host.name)
-                && self.job.is_none_or(|job| job.placement.admits(&host.name, &host.labels))
-        };
-        let live = Vec::from_iter(self.hosts.iter().filter(is_eligible).map(|host| host.name.as_str()));
-        if live.iter().any(|host| self.drains.iter().all(|drain| drain.host.as_str() != *host)) {
+        if self.live_hosts(run).any(|host| !self.is_drained(host)) {
             return (!self.is_loaded).then(|| "no live host has loaded the job".to_owned());
         }
+        let live = Vec::from_iter(self.live_hosts(run).map(HostName::as_str));
         let only =
             Some(run.required_host.as_deref().unwrap_or(run.trigger.target.as_str())).filter(|it| !it.is_empty());
+        let tie = if run.kind == TriggerKind::After && run.required_host.is_some() { " (`same_host`)" } else { "" };
         Some(match (only, live.is_empty()) {
-            (Some(host), true) => format!("only {host} may take it, and that has no daemon or is not eligible"),
-            (Some(host), false) => format!("only {host} may take it, and that is drained"),
+            (Some(host), true) if self.hosts.iter().any(|it| it.name.as_str() == host && it.was_alive_at(run.now)) => {
+                format!("only {host} may take it{tie}, and the job's `hosts` or `labels` exclude that")
+            }
+            (Some(host), true) => format!("only {host} may take it{tie}, and that has no daemon"),
+            (Some(host), false) => format!("only {host} may take it{tie}, and that is drained"),
             (None, true) => "no eligible host has a daemon".to_owned(),
             (None, false) => format!("every eligible host is drained ({})", live.join(", ")),
         })
     }
+}
+
+async fn read_claimed_retries(
+    store: &SharedStore,
+    job: &JobName,
+    open: &[RunRow],
+) -> Result<Vec<(RunRow, DateTime<Utc>)>, StoreError> {
+    let in_progress = Extensions::of(store).waits().in_progress(&[job.as_str()]).await?;
+    let with_delay = |row: &RunRow| {
+        let trigger = Trigger {
+            job: job.clone(),
+            scheduled_at: row.scheduled_at,
+            target: row.target.clone(),
+            origin: row.origin.clone(),
+        };
+        Some((row.clone(), in_progress.iter().find(|it| it.trigger == trigger)?.not_before?))
+    };
+    let retries = open.iter().filter(|row| row.kind == TriggerKind::Retry && row.state == RunState::Claimed);
+    Ok(retries.filter_map(with_delay).collect())
+}
+
+fn describe_claimed_retry(row: &RunRow, until: DateTime<Utc>) -> String {
+    format!(
+        "{}Waiting until {}, because of its retry delay, and then for a run slot (run {}). Host {} keeps the lock meanwhile.",
+        super::attempts::prefix(&row.target, row.attempt),
+        timestamp::display(until),
+        row.run,
+        row.host.as_deref().unwrap_or_default()
+    )
+}
+
+/// A claimed run has the kind `running`, whether or not it has started.
+fn claimed_retry_finding(row: &RunRow, until: DateTime<Utc>) -> Finding {
+    let sentence = format!(
+        "The retry for {} has not started. {}",
+        timestamp::display(row.scheduled_at),
+        describe_claimed_retry(row, until)
+    );
+    let finding = Finding::new("running", sentence).with("scheduled_at", timestamp::json(row.scheduled_at));
+    with_run(finding.with("cause", "delay"), row, None)
 }
 
 fn is_same_lock(slot: &str, other: &str) -> bool {

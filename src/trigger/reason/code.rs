@@ -79,7 +79,7 @@ reason_codes! {
 
     AlreadyWaiting = "already_waiting",
     Blackout = "blackout",
-    /// Its job was disabled or removed while it waited for its lock.
+    /// Its job was disabled or removed while it waited.
     Disabled = "disabled",
     Edited = "edited",
     /// An upstream job was rerun for a time whose history has been pruned.
