@@ -11,6 +11,7 @@ pub(crate) use self::rerun::Repetition;
 use super::{Refusal, RefusalKind, did_you_mean, restored, timestamp};
 use crate::fleet::{HostName, HostRow};
 use crate::job::{Job, JobName, TypedJob, validate_parameters};
+use crate::store::members::AbsentHost;
 use crate::store::{Extensions, HostDrain, JobHost, JobRow, ManualRequest, PausedJob, SharedStore, StoreError};
 use crate::trigger::ManualDetails;
 
@@ -104,7 +105,9 @@ impl RunRequest {
         let (live, known) = (store.hosts().await?, store.known_hosts().await?);
         // Drains and pauses are ignored for a future trigger, because they may have ended by then.
         let drains = if self.at.is_none() { store.drains().await? } else { Vec::new() };
-        match self.validate(row, local, ClusterHosts { live: &live, known: &known, drains: &drains }) {
+        let absent =
+            if self.host.is_some() { Extensions::of(store).members().absent_hosts().await? } else { Vec::new() };
+        match self.validate(row, local, ClusterHosts { live: &live, known: &known, absent: &absent, drains: &drains }) {
             Ok(targets) => Ok(Ok(targets)),
             Err(refusal) => {
                 // Heartbeats cannot be written to a full disk, so every daemon looks dead.
@@ -119,7 +122,12 @@ impl RunRequest {
                     RefusalKind::Unavailable => restored::behind_with_fix(&store.counter().await?),
                     _ => None,
                 };
-                let text = format!("cannot start job {}: {}", self.job, behind.as_ref().unwrap_or(&refusal.text));
+                let mut text = format!("cannot start job {}: {}", self.job, behind.as_ref().unwrap_or(&refusal.text));
+                let follows_host =
+                    self.particulars.rerun_of.is_some() && local.is_some_and(|it| it.job.keys().same_host);
+                if follows_host && refusal.because != RefusalKind::Needless {
+                    text += "\n  With `same_host`, a rerun goes to the host of the upstream run unless `--host` names another.";
+                }
                 Ok(Err(Refusal { text, ..refusal }))
             }
         }
@@ -211,6 +219,9 @@ impl RunRequest {
         if cluster.live.iter().any(|row| row.name.as_str() == host) {
             return Refusal::invalid(format!("host {host:?} has not loaded it; {with_job}"));
         }
+        if let Some(absent) = cluster.absent.iter().find(|absent| absent.name.as_str() == host) {
+            return Refusal::invalid(format!("host {host:?} is {}; {with_job}", absent.state()));
+        }
         match cluster.known.iter().filter(|row| row.name.as_str() == host).map(|row| row.seen_at).max() {
             Some(seen) => {
                 let seen = timestamp::relative(seen.min(Utc::now()), Utc::now());
@@ -259,6 +270,8 @@ struct ClusterHosts<'a> {
     live: &'a [HostRow],
     /// Includes dead hosts.
     known: &'a [HostRow],
+    /// Read only if the request names a host.
+    absent: &'a [AbsentHost],
     drains: &'a [HostDrain],
 }
 

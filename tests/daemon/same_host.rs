@@ -16,6 +16,7 @@ on_both_databases! {
     a_cleanup_becomes_local_if_the_key_is_added_later,
     rerun_on_a_host_repeats_the_latest_trigger_of_that_host,
     work_for_a_host_that_has_left_is_reported,
+    why_names_same_host_as_the_cause_of_a_miss,
 }
 
 fn a_downstream_run_and_its_reruns_go_to_the_upstream_host(mut fleet: Fleet, database: &Database) {
@@ -54,12 +55,27 @@ fn work_for_a_host_that_has_left_is_reported(mut fleet: Fleet, database: &Databa
 
     let forecast = run_cli(&fleet.config_path("a"), &["forecast", "--json"]).objects();
     assert!(forecast.iter().all(|it| it.get("due_at").is_none()), "{forecast:?}");
+    assert!(wait_for_cause(&fleet, "upload", "delay").contains("because of its retry delay"));
+    let refusal = run_cli(&fleet.config_path("a"), &["rerun", "dump", "--host", "b"]).stderr;
+    assert!(refusal.contains("host \"b\" is stopped"), "{refusal}");
     let text = succeeds(&fleet, &["hosts", "forget", "b"]);
     assert!(text.contains("Job upload still has 1 waiting run that only b may take"), "{text}");
     succeeds(&fleet, &["cancel", "upload", "--wait"]);
     let refusal = run_cli(&fleet.config_path("a"), &["rerun", "upload"]).stderr;
-    assert!(refusal.contains("`--host` chooses one of them"), "{refusal}");
+    assert!(refusal.contains("`--host` chooses one of them") && refusal.contains("`same_host`"), "{refusal}");
     succeeds(&fleet, &["rerun", "upload", "--host", "a"]);
+}
+
+fn why_names_same_host_as_the_cause_of_a_miss(mut fleet: Fleet, database: &Database) {
+    let keys = ["after = 'dump'", "same_host = true", "hosts = 'a'", "start_deadline = '1s'"];
+    let schedule = Schedule::new(&fleet, database).job("dump", NEVER, "true", &[]).bare("upload", "true", &keys);
+    fleet.start(&["a", "b"], |host| schedule.on(host));
+    fleet.wait_until_up();
+    succeeds(&fleet, &["start", "dump", "--host", "b"]);
+    database.wait_for_run("upload", "is missed", |run| run.state == "missed");
+    let text = succeeds(&fleet, &["why", "upload", "--json"]);
+    assert!(text.contains("With `same_host`, only the host of its upstream run could take it."), "{text}");
+    fleet.drain(WAIT_TIMEOUT);
 }
 
 fn rerun_on_a_host_repeats_the_latest_trigger_of_that_host(mut fleet: Fleet, database: &Database) {
