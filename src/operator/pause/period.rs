@@ -73,9 +73,11 @@ impl PauseTimes<'_> {
             (None, Some(text)) => Some(end_after(text, start).ok()?),
             (None, None) => None,
         };
-        // Just after midnight, the start of a late window is still today's for the operator.
+        // After midnight, the start of a late window is still today's for the operator. Without an end, every start in
+        // the past contains the present, so it must be more recent.
+        let is_recent = now - start < TimeDelta::hours(if until.is_some() { 12 } else { 1 });
         let is_today = local_time(start, zone).date_naive() == local_time(now, zone).date_naive();
-        let has_just_passed = start <= now && (is_today || now - start < TimeDelta::hours(1));
+        let has_just_passed = start <= now && (is_today || is_recent);
         (has_just_passed && until.is_none_or(|until| until > now)).then_some(PassedStart { start, planned, until })
     }
 
@@ -139,7 +141,9 @@ mod tests {
         assert_eq!(passed("22:03", "22:00", Some("23:00"), None).unwrap(), "1 23:00");
         assert_eq!(passed("22:03", "22:00", None, None).unwrap(), "");
         assert_eq!(passed("00:05", "23:30", Some("02:00"), None).unwrap(), "1 02:00");
+        assert_eq!(passed("02:08", "23:00", None, Some("4h")).unwrap(), "1 03:00");
         for (now, from, until, duration) in [
+            ("09:00", "22:00", None, None),
             ("21:59", "22:00", None, Some("48h")),
             ("12:00", "22:00", Some("tomorrow 06:00"), None),
             ("22:03", "20:00", None, Some("2h")),
