@@ -16,6 +16,7 @@ use crate::support::wait::{WAIT_TIMEOUT, eventually, stays};
 on_both_databases! {
     a_job_behind_a_run_is_late_only_once_that_run_is_hung,
     the_jobs_of_a_stopped_host_stay_watched,
+    status_stops_blaming_a_host_that_has_returned,
     a_stopped_host_follows_a_deployment,
     a_frozen_host_follows_a_deployment_until_it_returns,
     the_jobs_of_an_invalid_file_stay_watched,
@@ -106,6 +107,23 @@ fn the_jobs_of_a_stopped_host_stay_watched(mut fleet: Fleet, database: &Database
     for incident in incidents {
         hook.wait_for("recovery", incident);
     }
+}
+
+fn status_stops_blaming_a_host_that_has_returned(mut fleet: Fleet, database: &Database) {
+    let keys = ["after = 'dump'", "hosts = ['b']", "start_deadline = '2s'"];
+    let schedule = Schedule::new(&fleet, database).job("dump", NEVER, "true", &[]).bare("upload", "true", &keys);
+    fleet.start(&["b", "a"], |host| schedule.on(host));
+    fleet.wait_until_up();
+    fleet["b"].signal(Signal::TERM);
+    fleet["b"].wait_exit(WAIT_TIMEOUT);
+    fleet.trigger("a", "dump");
+    database.wait_for_run("upload", "is missed", |run| run.state == "missed");
+    let is_late_because = |fleet: &Fleet, cause: &str| {
+        status(fleet).lines().any(|line| line.contains("upload is late") && line.contains(cause))
+    };
+    eventually("b is blamed", WAIT_TIMEOUT, || is_late_because(&fleet, "b has no running daemon"));
+    fleet.launch("b");
+    eventually("the miss is blamed", WAIT_TIMEOUT, || is_late_because(&fleet, "That run was missed"));
 }
 
 fn a_stopped_host_follows_a_deployment(mut fleet: Fleet, database: &Database) {

@@ -17,6 +17,14 @@ use crate::trigger::RunState;
 
 const MAX_HOSTS: usize = 5;
 
+/// The start of every explanation that blames the hosts.
+const NO_HOST: &str = "No host can run it";
+
+/// Whether the stored explanation blames the hosts although one can run the job again.
+pub(super) fn is_outdated(watch: &Watch, hosts: &Availability, now: DateTime<Utc>) -> bool {
+    watch.cause.starts_with(NO_HOST) && hosts.without_host_since(&watch.subject, now).is_none()
+}
+
 /// Returns sentences without a final period. Cancel safe.
 pub(super) async fn explain(
     store: &SharedStore,
@@ -46,13 +54,11 @@ pub(super) async fn explain(
 
 fn no_host(watch: &Watch, hosts: &Availability) -> String {
     if let Some(host) = hosts.host_with_invalid_file(&watch.subject) {
-        return format!(
-            "No host can run it: {host} has an invalid file and did not load it. Run `cronlatch check` there"
-        );
+        return format!("{NO_HOST}: {host} has an invalid file and did not load it. Run `cronlatch check` there");
     }
     let eligible = hosts.eligible_hosts(&watch.subject);
     if eligible.is_empty() {
-        return "No host can run it, because none matches its `hosts` and `labels`".to_owned();
+        return format!("{NO_HOST}, because none matches its `hosts` and `labels`");
     }
     let state = |is_absent| if is_absent { "has no running daemon" } else { "is drained" };
     let states = eligible.iter().take(MAX_HOSTS).map(|(host, is_absent)| format!("{host} {}", state(*is_absent)));
@@ -61,7 +67,7 @@ fn no_host(watch: &Watch, hosts: &Availability) -> String {
     } else {
         "Run `cronlatch hosts undrain HOST`"
     };
-    format!("No host can run it: {}. {advice}", Vec::from_iter(states).join(", "))
+    format!("{NO_HOST}: {}. {advice}", Vec::from_iter(states).join(", "))
 }
 
 async fn due_attempt(store: &SharedStore, watch: &Watch) -> Result<Option<Attempt>, StoreError> {

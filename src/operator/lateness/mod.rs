@@ -132,8 +132,10 @@ impl Judge<'_> {
             }
             let verdict = verdict::judge(watch, circumstances, now);
             verdict::apply(watch, verdict, now);
-            if verdict == Verdict::BecomesLate {
+            if verdict == Verdict::BecomesLate || cause::is_outdated(watch, &self.hosts, now) {
                 watch.cause = cause::explain(self.store, watch, &self.hosts, now).await?;
+            }
+            if verdict == Verdict::BecomesLate {
                 checked.newly_late.extend(LateJob::of(watch));
             }
             if matches!(verdict, Verdict::BecomesLate | Verdict::StaysLate) && watch.rule.has_alerts {
