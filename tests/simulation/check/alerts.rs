@@ -70,7 +70,8 @@ fn failures(model: &Model<'_>) {
                     });
                     let row = alert["id"].as_str().and_then(|id| model.trace.rows.get(id));
                     let is_merged = may_be_merged && *time >= last.ended && row.is_some_and(|row| row.ended() < began);
-                    *event == "failure" && *time >= began && (is_of_series || is_merged)
+                    let is_overtaken = row.is_some_and(|row| model.may_be_recorded_after(last, row));
+                    *event == "failure" && *time >= began && (is_of_series || is_merged || is_overtaken)
                 });
             let end = if series[series.len() - 1].verdict == Verdict::Success { since } else { model.now };
             if is_delivered && !is_reported && !model.is_withheld(subject, first.ended..last.ended, end) {

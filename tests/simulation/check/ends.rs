@@ -58,7 +58,7 @@ fn is_blocked(model: &Model<'_>, row: &Row) -> bool {
         let is_recorded = it.host.as_ref().is_none_or(|host| model.is_healthy(host, it.ended(), it.ended() + SECOND));
         it.claimed.is_some_and(|at| at <= to) && from <= it.ended() + if is_recorded { 0 } else { 200 * SECOND }
     };
-    let waits = |it: &Row| it.created <= to && from <= it.waited_until();
+    let waits = |it: &Row| it.created <= to && from <= it.waited_until() && may_have_host(model, it, to);
     let is_exclusive = |it: &Row| model.ever(&it.job, it.created, to, Job::is_exclusive);
     let is_held = model.holders(&row.lock, from, to).next().is_some();
     // An exclusive waiter reserves the free slots until the holders have ended.
@@ -72,19 +72,17 @@ fn is_blocked(model: &Model<'_>, row: &Row) -> bool {
     let name = lock_of(&row.lock).split('@').next().unwrap();
     let since = rivals.iter().map(|it| it.created).fold(from, Time::min);
     let slots = model.files(since, to).map(|files| files.slots.get(name).copied().unwrap_or(1)).min().unwrap();
-    others().filter(is_own).any(|it| holds(it) || it.kind == "retry" && waits(it) && blocks_every_host(model, it, row))
+    others().filter(is_own).any(|it| holds(it) || it.kind == "retry" && waits(it))
         || rivals.len() >= slots as usize
         || !rivals.is_empty() && (is_exclusive(row) || rivals.iter().any(|it| is_exclusive(it)))
         || model.may_wait_for_cleanup(row, from, to)
 }
 
-/// A retry that is tied to a host blocks the runs of its job only there.
-fn blocks_every_host(model: &Model<'_>, retry: &Row, row: &Row) -> bool {
-    let at = row.ended();
-    let is_for = |run, host| model.ever(&row.job, at, at, |job| model.may_take(job, run, host));
-    let may_be_up =
-        |host: &&str| !model.was(host, State::Down, at, at) || !model.was(host, State::Down, at - GRACE, at - GRACE);
-    model.is_for_any_host(retry) || model.hosts().filter(may_be_up).any(|host| is_for(retry, host) && is_for(row, host))
+/// Whether a run may be in the way of others. One that is tied to a host is not while that host is down.
+fn may_have_host(model: &Model<'_>, row: &Row, at: Time) -> bool {
+    let is_down = |host| model.periods(host, State::Down).any(|it| it.from < at - GRACE && at < it.to);
+    let may_take = |host| model.ever(&row.job, at, at, |job| model.may_take(job, row, host));
+    model.is_for_any_host(row) || model.hosts().any(|host| may_take(host) && !is_down(host))
 }
 
 /// A run is cancelled only by an operator, by `overlap = "replace"`, by a shutdown, or because its trigger has run.

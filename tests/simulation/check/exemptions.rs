@@ -25,7 +25,7 @@ use super::outcome::Outcome;
 use super::spans::Spans;
 use crate::simulation::runtime::Time;
 use crate::simulation::scenario::{Job, SECOND, parse_time};
-use crate::simulation::trace::{Execution, NEVER, Row, State};
+use crate::simulation::trace::{Execution, NEVER, Period, Row, State};
 
 impl Model<'_> {
     /// Whether an owed run may end without starting.
@@ -227,6 +227,14 @@ impl Model<'_> {
     /// can be recorded after the later failures. It then sends no recovery, and the alert stays open.
     pub fn may_merge_series(&self, success_ended: Time) -> bool {
         !self.is_calm(success_ended, success_ended + GRACE)
+    }
+
+    /// Rule 5: whether the alert about a later failure may stand for an earlier one. If both ended in one outage, the earlier
+    /// can be recorded last, when the job's incident is already open or has recovered.
+    pub fn may_be_recorded_after(&self, earlier: &Outcome<'_>, later: &Row) -> bool {
+        let host = later.host.as_deref().unwrap_or_default();
+        let covers_both = |cut: &Period| cut.from <= earlier.ended && later.ended() <= cut.to;
+        earlier.time < later.at && self.periods(host, State::Cut).any(covers_both)
     }
 
     /// Alert rule 4: whether a series of failures needs no alert, because it ended during a mute or its host was forgotten.
