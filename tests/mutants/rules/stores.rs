@@ -128,7 +128,7 @@ pub static RULES: &[Rule] = &[
         scenario: "retries_on_other_hosts_fail_for_an_hour",
         violation: "queue_grows",
         removals: &[
-            Sqlite(&[("AND o.owed = true AND o.trigger = 'retry' AND o.wait_until > c.now AND ($3", "AND 0 AND ($3")]),
+            Sqlite(&[("AND o.owed = true AND o.trigger = 'retry' AND o.wait_until > c.now", "AND 0")]),
             Postgres(&[("AND o.owed AND o.trigger = 'retry'", "AND false")]),
         ],
     },
