@@ -27,6 +27,18 @@ impl LoopWatchdog {
         watchdog
     }
 
+    /// Creates a watchdog for a loop that starts at an unknown time.
+    pub(crate) fn suspended() -> Self {
+        let watchdog = Self::new();
+        watchdog.suspend();
+        watchdog
+    }
+
+    /// Declares that the loop is not meant to run, until the next call of [`Self::expect_within`].
+    pub(crate) fn suspend(&self) {
+        self.expect_within(Duration::MAX);
+    }
+
     /// Declares that the next iteration starts within this time. Call it in every iteration.
     pub fn expect_within(&self, within: Duration) {
         self.0.store(since_origin().saturating_add(millis(within)), Ordering::Relaxed);
@@ -72,5 +84,15 @@ mod tests {
         assert!(!watchdog.has_stalled());
         watchdog.expect_within(Duration::MAX);
         assert!(!watchdog.has_stalled());
+    }
+
+    #[test]
+    fn a_suspended_loop_can_stall_only_once_it_has_run() {
+        let watchdog = LoopWatchdog::suspended();
+        watchdog.age(2 * GRACE);
+        assert!(!watchdog.has_stalled());
+        watchdog.expect_within(Duration::ZERO);
+        watchdog.age(2 * GRACE);
+        assert!(watchdog.has_stalled());
     }
 }

@@ -1,11 +1,19 @@
 //! Liveness and readiness endpoints, including during a database outage.
 
+use std::time::Duration;
+
+use rustix::process::Signal;
+
 use crate::http::fixtures::{Fixture, idle};
 use crate::support::client::Endpoint;
 use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::postgres::Cluster;
-use crate::support::wait::{WAIT_TIMEOUT, eventually};
+use crate::support::schedule::{NEVER, Schedule};
+use crate::support::wait::{WAIT_TIMEOUT, eventually, stays};
+
+/// Longer than a loop may be overdue before it counts as stalled.
+const STALL: Duration = Duration::from_secs(12);
 
 #[test]
 #[ignore = "needs PostgreSQL"]
@@ -29,7 +37,7 @@ fn a_database_outage_fails_readiness_and_lock_requests_but_not_liveness() {
 }
 
 #[test]
-fn the_daemon_listens_while_waiting_for_the_database() {
+fn the_daemon_listens_and_stays_live_while_waiting_for_the_database() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     let schedule = idle(&fleet, &database);
@@ -40,6 +48,22 @@ fn the_daemon_listens_while_waiting_for_the_database() {
     });
     fleet["web-1"].wait_for_event("http.listening", |_| true);
     let door = Endpoint::Unix(socket);
-    assert_eq!(door.ask("GET", "/healthz", None).status, 200);
+    stays("the daemon is live", STALL, || door.ask("GET", "/healthz", None).status == 200);
     door.ask("GET", "/readyz", None).problem(503);
+}
+
+#[test]
+fn the_daemon_stays_live_during_a_drain() {
+    let mut fleet = Fleet::new();
+    let database = Database::sqlite_in(fleet.folder());
+    let schedule =
+        Schedule::new(&fleet, &database).job("long", NEVER, "sleep 600", &[]).drain(Duration::from_secs(600));
+    let socket = fleet.folder().join("http.sock");
+    fleet.start(&["web-1"], |host| format!("{}\n[http]\nlisten = \"unix:{}\"\n", schedule.on(host), socket.display()));
+    fleet.trigger("web-1", "long");
+    fleet["web-1"].wait_for_event("run.started", |_| true);
+    fleet["web-1"].signal(Signal::TERM);
+    fleet["web-1"].wait_for_event("daemon.draining", |_| true);
+    let endpoint = Endpoint::Unix(socket);
+    stays("the daemon is live", STALL, || endpoint.ask("GET", "/healthz", None).status == 200);
 }

@@ -66,7 +66,8 @@ impl Components {
         if !missing_features.is_empty() {
             events::database_limited(&missing_features);
         }
-        let (scheduler, heartbeat) = (LoopWatchdog::new(), LoopWatchdog::new());
+        // These two loops start after the database has answered and is migrated, which can take any time.
+        let (scheduler, heartbeat) = (LoopWatchdog::suspended(), LoopWatchdog::suspended());
         let watchdogs = Watchdogs { scheduler, heartbeat, renewer: renewer.watchdog().clone() };
         let runner = Arc::new(new_runner(&ctx, &store, spawner, renewer));
         if Extensions::of(&store).stores_output() {

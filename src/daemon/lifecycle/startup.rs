@@ -12,7 +12,6 @@ use super::shutdown::{EXTENSION, EXTENSION_INTERVAL};
 use crate::clock::{Backoff, BootInstant};
 use crate::daemon::membership::HeartbeatReply;
 use crate::daemon::monitoring::SystemdNotifier;
-use crate::daemon::scheduler::MAX_SLEEP;
 use crate::events;
 use crate::store::StoreError;
 
@@ -56,7 +55,6 @@ async fn connect_with_retries(parts: &Components) -> Result<Connected, StoreErro
     let mut backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(5));
     let mut registered_at = None;
     loop {
-        status.watchdogs.scheduler.expect_within(MAX_SLEEP);
         systemd.feed_watchdog();
         match try_connect(parts, &mut registered_at).await {
             Ok(Some(connected)) => {

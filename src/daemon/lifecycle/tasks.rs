@@ -50,6 +50,8 @@ pub(super) async fn run(
     let schedule = async {
         let dispatch = |due| parts.dispatcher.dispatch(due);
         parts.scheduler.run(start.schedule_from, PreciseTimer::new(), || parts.status.on_tick(), dispatch).await;
+        // The scheduler ends when a drain begins, which is not a stall.
+        parts.status.watchdogs.scheduler.suspend();
         pending::<Infallible>().await
     };
     tokio::select! {
