@@ -22,7 +22,7 @@ use super::schedule_keys::ScheduleSummary;
 use super::settings::Settings;
 use super::validation::{Inherited, validate_job};
 use super::warnings::{
-    EnvFileChecker, JobChecker, check_job_values, check_main_values, check_secret_files, unread_files,
+    EnvFileChecker, JobChecker, LocalZoneChecker, check_job_values, check_main_values, check_secret_files, unread_files,
 };
 use super::webhooks::is_webhook_problem;
 use crate::job::TypedJob;
@@ -76,6 +76,7 @@ struct Loader {
     summaries: Vec<(usize, ScheduleSummary)>,
     checker: JobChecker,
     env_files: EnvFileChecker,
+    local_zone: LocalZoneChecker,
     reloadable: ReloadableSettings,
     accounts: Accounts,
 }
@@ -110,6 +111,8 @@ impl Loader {
         let mut lock_tables = BTreeMap::new();
         let main = self.read(path, Scope::Settings, &MAIN_FILE, |loader, top, jobs| {
             let main = MainFile::read(top);
+            loader.check_local_zone(top, &["daemon"]);
+            loader.check_local_zone(top, &["defaults"]);
             if loader.purpose == Purpose::Check {
                 loader.warnings.extend(check_main_values(top));
                 lock_tables = lock_slots::locations(top);
@@ -207,6 +210,7 @@ impl Loader {
             if self.purpose == Purpose::Check {
                 self.warnings.extend(check_job_values(section));
             }
+            self.check_local_zone(section, &[]);
             if let Some(job) = JobTable::read(name, section) {
                 self.add_job(&job, inherited);
             }
@@ -233,6 +237,13 @@ impl Loader {
                 self.jobs.push((file, Arc::new(validated), digest));
             }
             Err(problems) => self.problems.extend(problems),
+        }
+    }
+
+    /// The daemon checks this too, because its environment and mounts can differ from those of `cronlatch check`.
+    fn check_local_zone(&mut self, section: &Section<'_>, table: &[&'static str]) {
+        if self.purpose != Purpose::Read {
+            self.warnings.extend(self.local_zone.check(section, table, self.now));
         }
     }
 

@@ -26,7 +26,8 @@ pub struct Loaded {
     pub jobs: Vec<Arc<Job>>,
     /// All errors, ordered by file and line.
     pub problems: Vec<Problem>,
-    /// Likely mistakes. Only [`check`](super::check) collects them.
+    /// Likely mistakes. [`check`](super::check) collects all of them, and [`load_to_run`](super::load_to_run) those
+    /// about the local time zone.
     pub warnings: Vec<Problem>,
     /// When and where each job runs, ordered by file and then by name. Only [`check`](super::check) fills this in.
     pub words: Vec<ScheduleSummary>,

@@ -43,6 +43,11 @@ pub(crate) fn config_exposed(directory: &str, problem: &str, remedy: &str) {
     event!(warn, "config.exposed", { directory, }, "{problem} {remedy}");
 }
 
+/// The configuration is valid, but probably does not mean what was intended on this host.
+pub(crate) fn config_warning(problem: &str) {
+    event!(warn, "config.warning", { problem, }, "{problem}");
+}
+
 /// A reloaded configuration is in use.
 pub fn daemon_reloaded(jobs: usize, schedule_digest: &str) {
     event!(info, "daemon.reloaded", {

@@ -2,6 +2,7 @@
 
 mod check;
 mod escaping;
+mod local_zone;
 mod next;
 pub mod time_zones;
 

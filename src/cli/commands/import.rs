@@ -11,10 +11,11 @@ use clap::Args;
 
 use crate::cli::output::print_stderr;
 use crate::cli::table::{Column, Overflow, table, width_of};
-use crate::cli::{Failure, escape, print};
+use crate::cli::{Failure, escape, print, print_notice};
 use crate::crontab::{self, Conversion, MAX_BYTES, Source, Span};
 use crate::job::instant::{TimeDirection, TimeInput, parse};
 use crate::job::schedule::parse_zone;
+use crate::job::tzdata::ZoneMismatch;
 use crate::text::describe_size;
 
 const COMPARED_DAYS: i64 = 31;
@@ -73,6 +74,7 @@ impl Import {
             print_pieces(conversion.toml())?;
             print_stderr(&conversion.report(|rows| table(&RUN_TIME_COLUMNS, rows, width_of(&io::stderr()))));
         }
+        self.warn_about_local_zone(zone);
         match conversion.invalid_lines() {
             0 => Ok(()),
             1 => Err(Failure::config("cannot parse 1 crontab line")),
@@ -99,6 +101,15 @@ impl Import {
             Some(_) => Failure::usage(format!("invalid `--timezone` value: {error}")),
             None => Failure::usage(format!("cannot use this host's time zone, so `--timezone` is required: {error}")),
         })
+    }
+
+    fn warn_about_local_zone(&self, zone: Tz) {
+        if self.timezone.as_deref().is_none_or(|name| name == "local")
+            && let Some(mismatch) = ZoneMismatch::find(zone, Utc::now())
+        {
+            let (cause, name) = (mismatch.cause(), mismatch.system.map_or("ZONE", Tz::name));
+            print_notice(&format!("the import used {zone}, but {cause}; to use that, pass `--timezone {name}`"));
+        }
     }
 
     /// Reads a file, which may be a pipe, or standard input if `name` is `-`. Subtracts its size from `remaining`.

@@ -1,8 +1,9 @@
-//! Finds configuration that is valid but probably a mistake. Only [`check`](super::check) runs this.
+//! Finds configuration that is valid but probably a mistake. Only [`check`](super::check) runs all of this.
 
 mod commands;
 mod env_file;
 mod job;
+mod local_zone;
 mod output;
 mod paths;
 mod programs;
@@ -15,6 +16,7 @@ mod values;
 
 use chrono::{DateTime, Utc};
 pub use env_file::EnvFileChecker;
+pub use local_zone::LocalZoneChecker;
 pub use paths::check_secret_files;
 pub use unread_files::unread_files;
 pub use values::{check_job_values, check_main_values};

@@ -13,6 +13,7 @@ mod history;
 mod host;
 mod offsets;
 pub(crate) mod released;
+mod system;
 mod version;
 
 use std::collections::{BTreeMap, HashMap};
@@ -25,6 +26,7 @@ use parking_lot::{Mutex, MutexGuard};
 pub(crate) use history::{History, Revision};
 pub(crate) use host::HostData;
 pub(crate) use offsets::{Occurrence, Offsets};
+pub(crate) use system::ZoneMismatch;
 pub(crate) use version::Version;
 
 /// The rules of one zone in one tzdata version.

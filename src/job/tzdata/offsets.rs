@@ -53,11 +53,20 @@ impl Offsets {
     /// Reads a TZif file (RFC 9636) and expands its recurring rule.
     pub(super) fn from_tzif(name: &str, data: &[u8]) -> Result<Self, String> {
         let zone = jiff::tz::TimeZone::tzif(name, data).map_err(|error| error.to_string())?;
+        Self::expand(&zone).ok_or("invalid UTC offsets".to_owned())
+    }
+
+    /// Expands a rule such as `CET-1CEST,M3.5.0,M10.5.0/3`.
+    pub(super) fn from_posix(rule: &str) -> Option<Self> {
+        Self::expand(&jiff::tz::TimeZone::posix(rule).ok()?)
+    }
+
+    fn expand(zone: &jiff::tz::TimeZone) -> Option<Self> {
         let all = zone.following(jiff::Timestamp::MIN).map(|it| (it.timestamp().as_second(), it.offset().seconds()));
         // Without a recurring rule, the iterator may yield the last transition forever.
         let mut previous = i64::MIN;
         let transitions = all.take_while(|(at, _)| *at < END && std::mem::replace(&mut previous, *at) < *at);
-        Self::new(zone.to_offset(jiff::Timestamp::MIN).seconds(), transitions).ok_or("invalid UTC offsets".to_owned())
+        Self::new(zone.to_offset(jiff::Timestamp::MIN).seconds(), transitions)
     }
 
     /// The form stored in the database: `[initial, [[time, offset], ...]]`.
@@ -86,6 +95,12 @@ impl Offsets {
     pub(crate) fn differs_from(&self, other: &Self, from: i64) -> bool {
         let mut times = self.changes(from, END).chain(other.changes(from, END)).chain([from]);
         times.any(|time| self.at(time) != other.at(time))
+    }
+
+    /// Counts the periods between two Unix times in which the two tables give different offsets.
+    pub(super) fn differences(&self, other: &Self, from: i64, to: i64) -> usize {
+        let starts = self.changes(from, to).chain(other.changes(from, to)).chain([from]);
+        starts.filter(|start| self.at(*start) != other.at(*start)).count()
     }
 
     pub(crate) fn local_time(&self, at: DateTime<Utc>) -> DateTime<FixedOffset> {

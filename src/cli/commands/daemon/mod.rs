@@ -18,7 +18,7 @@ use nix::sys::signal::Signal;
 use tokio::sync::{Notify, mpsc};
 
 use self::http_server::HttpTask;
-use self::reload::{LoadedJobs, Reloader, summarize};
+use self::reload::{LoadedJobs, Reloader, log_problems, summarize};
 use self::watcher::Watcher;
 use crate::cli::database::{CALL_TIMEOUT, IfMissing, open_options, postgres_options};
 use crate::cli::process::{block_on_workers, own_executable};
@@ -52,9 +52,7 @@ pub(super) fn run(path: &Path) -> Result<(), Failure> {
     let log = log.map_err(|error| Failure::config(error.to_string()))?;
     // A panicking task is a bug, and operators look for it in the log.
     std::panic::set_hook(Box::new(|panic| events::daemon_panicked(&panic.to_string())));
-    for problem in &loaded.problems {
-        events::schedule_problem(&problem.to_string());
-    }
+    log_problems(&loaded);
     if rustix::process::geteuid().is_root() {
         for exposed in config::exposed_directories(path) {
             events::config_exposed(&exposed.path.to_string_lossy(), &exposed.to_string(), &exposed.remedy());

@@ -126,12 +126,19 @@ pub(super) fn summarize(effect: &str, loaded: Option<&Loaded>) -> String {
     format!("{effect}.{} Run `cronlatch check` on that host", place.unwrap_or_default())
 }
 
-/// Accepts the configuration only if it has no problems. At startup an invalid file in `jobs.d` disables only its own
-/// jobs, because the others have to run. On a reload the complete old set can be kept instead.
-fn validate(loaded: &Loaded, current: &Settings) -> bool {
+pub(super) fn log_problems(loaded: &Loaded) {
     for problem in &loaded.problems {
         events::schedule_problem(&problem.to_string());
     }
+    for warning in &loaded.warnings {
+        events::config_warning(&warning.to_string());
+    }
+}
+
+/// Accepts the configuration only if it has no problems. At startup an invalid file in `jobs.d` disables only its own
+/// jobs, because the others have to run. On a reload the complete old set can be kept instead.
+fn validate(loaded: &Loaded, current: &Settings) -> bool {
+    log_problems(loaded);
     let settings = loaded.settings.as_ref().filter(|_| loaded.is_usable() && loaded.problems.is_empty());
     let Some(settings) = settings else {
         events::daemon_reload_refused(loaded.problems.len());
