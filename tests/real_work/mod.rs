@@ -2,6 +2,7 @@
 //!
 //! The jobs are the recipes of `docs/tasks.md`. Only the psql tests run without `--long`.
 
+mod apparmor;
 mod deployment;
 mod limits;
 mod recipe;

@@ -42,6 +42,7 @@ INTEGRATION_LANES = (
             "http::renewal_margin::",
             "http::metrics::continuous_scraping",
             "patroni::",
+            "real_work::apparmor::",
             "real_work::docker",
             "real_work::limits::",
             "real_work::podman",
