@@ -1,9 +1,11 @@
 //! In a delegated cgroup, each run gets its own cgroup, which the kernel kills as a whole.
 
 use std::fs;
+use std::os::unix::fs::chown;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use cronlatch::shim::is_cgroup_delegated;
 use rustix::mount::{MountFlags, UnmountFlags, mount, unmount};
 use rustix::process::Signal;
 
@@ -143,6 +145,25 @@ fn an_empty_cgroup_proves_that_a_predecessors_jobs_are_gone() {
     second.signal(Signal::TERM);
     assert!(second.wait_exit(WAIT_TIMEOUT).success());
     cgroup.groups().iter().for_each(|group| fs::remove_dir(cgroup.path.join(group)).unwrap_or_default());
+}
+
+#[test]
+#[ignore = "needs root with containers"]
+fn an_unmarked_cgroup_is_delegated_if_a_user_owns_only_some_of_its_files() {
+    let fleet = Fleet::new();
+    let cgroup = Cgroup::new(fleet.folder());
+    let give_away = |path: PathBuf| chown(path, Some(977), None).unwrap();
+    rustix::fs::removexattr(&cgroup.path, "user.delegate").unwrap();
+    assert_eq!(is_cgroup_delegated(&cgroup.path), Some(false));
+
+    for file in [".", "cgroup.procs", "cgroup.subtree_control", "cgroup.threads"] {
+        give_away(cgroup.path.join(file));
+    }
+    assert_eq!(is_cgroup_delegated(&cgroup.path), Some(true));
+
+    // This is how a user's own service manager leaves the cgroup of a terminal.
+    fs::read_dir(&cgroup.path).unwrap().for_each(|entry| give_away(entry.unwrap().path()));
+    assert_eq!(is_cgroup_delegated(&cgroup.path), Some(false));
 }
 
 #[test]

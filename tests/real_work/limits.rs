@@ -173,3 +173,55 @@ fn a_limit_without_its_controller_is_reported_and_the_others_apply() {
     let jobs: Vec<_> = vm.events("run.limit_unenforced").iter().map(|event| event["job"].clone()).collect();
     assert_eq!(jobs, ["greedy", "few"]);
 }
+
+#[test]
+#[ignore = "needs --long, x86-64 and QEMU"]
+fn an_unprivileged_daemon_enforces_limits_without_the_mark_of_systemd_251() {
+    let mut vm = boot(&[job("greedy", &format!("exec {ALLOCATE}"), "limits = { memory_max = '48M' }")]);
+    let group = "/sys/fs/cgroup/system.slice/cronlatch-unprivileged.service";
+    let start = format!("ExecStart=/bin/sh -c \"setfattr -x user.delegate {group} && exec cronlatch daemon\"");
+    vm.drop_in("cronlatch-unprivileged", &["ExecStart=", &start]);
+    vm.must("systemctl start cronlatch-unprivileged");
+    assert_out_of_memory(&vm.run_job("greedy"));
+
+    for doctor in ["cronlatch doctor --json", "su cronlatch -c '/usr/bin/cronlatch doctor --json'"] {
+        let findings: Vec<Value> = serde_json::from_str(&vm.must(doctor)).unwrap();
+        let found = |check: &str| findings.iter().find(|finding| finding["check"] == check).unwrap()["found"].clone();
+        assert!(found("cgroup").as_str().unwrap().starts_with("The cgroup is delegated"), "{findings:#?}");
+        assert!(found("job limits").as_str().unwrap().starts_with("The cgroup has the"), "{findings:#?}");
+    }
+}
+
+fn check_restart_beside_a_stuck_process(unit: &str) {
+    let limits = "limits = { memory_max = '48M', cpu_quota = '100%', tasks = 20 }";
+    let mut vm = boot(&[
+        job("greedy", &format!("exec {ALLOCATE}"), limits),
+        job("stuck", "echo $$ >pid; exec sleep 600", limits),
+    ]);
+    vm.drop_in(unit, &["TimeoutStopSec=5s", "Restart=no"]);
+    vm.must(&format!("systemctl start {unit} && cronlatch trigger stuck"));
+    eventually("the job has started", WAIT_TIMEOUT, || vm.run("test -s /tmp/pid").0 == 0);
+
+    // Like a process that waits for a dead file server, one in the cgroup v1 freezer survives SIGKILL.
+    vm.must("mkdir /freezer && mount -t cgroup -o freezer none /freezer && mkdir /freezer/stuck");
+    vm.must("cat /tmp/pid >/freezer/stuck/cgroup.procs && echo FROZEN >/freezer/stuck/freezer.state");
+    eventually("the job is frozen", WAIT_TIMEOUT, || vm.must("cat /freezer/stuck/freezer.state") == "FROZEN");
+    vm.must(&format!("systemctl kill --kill-whom=main --signal=KILL {unit}"));
+    eventually("the unit has failed", 2 * WAIT_TIMEOUT, || vm.run(&format!("systemctl is-failed {unit}")).0 == 0);
+
+    vm.must(&format!("systemctl start {unit}"));
+    assert!(vm.must("cat /proc/$(cat /tmp/pid)/cgroup").contains(&format!("/{unit}.service/shim-")));
+    assert_out_of_memory(&vm.run_job("greedy"));
+}
+
+#[test]
+#[ignore = "needs --long, x86-64 and QEMU"]
+fn the_daemon_restarts_beside_a_stuck_process() {
+    check_restart_beside_a_stuck_process("cronlatch");
+}
+
+#[test]
+#[ignore = "needs --long, x86-64 and QEMU"]
+fn an_unprivileged_daemon_restarts_beside_a_stuck_process() {
+    check_restart_beside_a_stuck_process("cronlatch-unprivileged");
+}

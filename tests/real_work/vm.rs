@@ -50,6 +50,14 @@ impl Vm {
         output
     }
 
+    /// Overrides settings in a service's `[Service]` section. They must not contain single quotes.
+    pub fn drop_in(&mut self, service: &str, settings: &[&str]) {
+        let directory = format!("/etc/systemd/system/{service}.service.d");
+        let lines = settings.join("' '");
+        self.must(&format!("mkdir {directory} && printf '%s\\n' '[Service]' '{lines}' >{directory}/test.conf"));
+        self.must("systemctl daemon-reload");
+    }
+
     /// Triggers a job and returns its finished run, as `cronlatch runs --json` prints it.
     pub fn run_job(&mut self, job: &str) -> Value {
         self.run(&format!("cronlatch trigger {job} --wait"));

@@ -8,6 +8,7 @@ mod limits;
 use std::fs;
 use std::io;
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
 use rustix::fs::{AtFlags, Mode, OFlags};
@@ -16,7 +17,8 @@ use rustix::process::Pid;
 use crate::job::GroupLimits;
 pub(crate) use limits::unenforced_limits;
 
-/// The extended attributes that mark a delegated cgroup. The first can be read without privileges.
+/// The extended attributes that mark a delegated cgroup. Only root can read the second, and systemd sets
+/// the first since version 251.
 const DELEGATE_XATTRS: [&str; 2] = ["user.delegate", "trusted.delegate"];
 
 /// Where the daemon, its fork servers and its shims are once a run has needed limits. The kernel allows controllers
@@ -153,7 +155,14 @@ fn is_delegated(path: &Path) -> bool {
         let mut value = [0; 2];
         matches!(rustix::fs::getxattr(path, *name, &mut value), Ok(1) if value[0] == b'1')
     });
-    is_marked && path.join("cgroup.kill").exists()
+    (is_marked || is_delegated_to_user(path)) && path.join("cgroup.kill").exists()
+}
+
+/// A cgroup is delegated to a user by changing the owner of only a few files (`cgroups(7)`). Ownership alone would not
+/// tell: the user also owns the cgroups that a user's service manager creates, but then with all their files.
+fn is_delegated_to_user(path: &Path) -> bool {
+    let owner = |file: &str| fs::metadata(path.join(file)).ok().map(|metadata| metadata.uid());
+    owner("cgroup.subtree_control").zip(owner("cgroup.kill")).is_some_and(|(delegate, creator)| delegate != creator)
 }
 
 fn cgroup_name(shim: Pid) -> String {

@@ -22,32 +22,36 @@ const PROCESSES_PER_RUN: u64 = 4;
 const CAP_SETGID: u32 = 6;
 const CAP_SETUID: u32 = 7;
 
-/// The cgroup of the supplied systemd unit.
-const UNIT_CGROUP: &str = "/sys/fs/cgroup/system.slice/cronlatch.service";
-const UNPRIVILEGED_UNIT_CGROUP: &str = "/sys/fs/cgroup/system.slice/cronlatch-unprivileged.service";
+/// The cgroups of the supplied systemd units.
+const UNIT_CGROUPS: [&str; 2] =
+    ["/sys/fs/cgroup/system.slice/cronlatch.service", "/sys/fs/cgroup/system.slice/cronlatch-unprivileged.service"];
 
 pub(super) fn findings(loaded: &Loaded, settings: &Settings) -> Vec<Finding> {
     let running = u64::from(settings.daemon.max_running_jobs);
     let soft_limit = |resource| getrlimit(resource).current;
     let root = geteuid().is_root();
+    let group = daemon_cgroup();
     let findings = [
         check_users(loaded),
         check_limits(running, soft_limit(Resource::Nofile), soft_limit(Resource::Nproc).filter(|_| !root)),
-        check_cgroup(Path::new(UNIT_CGROUP)),
+        check_cgroup(group.as_deref()),
         check_clock(is_clock_synchronised()),
         check_time_zone(),
     ];
-    findings.into_iter().chain(check_job_limits(loaded)).collect()
+    findings.into_iter().chain(check_job_limits(loaded, group.as_deref())).collect()
 }
 
-/// Checks the cgroup that is delegated to this process or else to a supplied unit, if any job has limits that need it.
-fn check_job_limits(loaded: &Loaded) -> Option<Finding> {
-    let units = [UNIT_CGROUP, UNPRIVILEGED_UNIT_CGROUP].map(PathBuf::from);
-    let group = delegated_cgroup().or_else(|| units.into_iter().find(|unit| unit.exists()));
+/// Returns the cgroup that is delegated to this process, or else that of the supplied unit that is running.
+fn daemon_cgroup() -> Option<PathBuf> {
+    delegated_cgroup().or_else(|| UNIT_CGROUPS.into_iter().map(PathBuf::from).find(|unit| unit.exists()))
+}
+
+/// Checks the cgroup's controllers, if any job has limits that need them.
+fn check_job_limits(loaded: &Loaded, group: Option<&Path>) -> Option<Finding> {
     let jobs = loaded.typed_jobs().iter().map(|job| (&job.name, job.keys().group_limits));
     let mut jobs = jobs.filter(|(_, limits)| !limits.is_empty()).peekable();
     jobs.peek()?;
-    Some(match jobs.find_map(|(job, limits)| Some((job, unenforced_limits(limits, group.as_deref())?))) {
+    Some(match jobs.find_map(|(job, limits)| Some((job, unenforced_limits(limits, group)?))) {
         None => Finding::ok("job limits", "The cgroup has the controllers that the jobs' `limits` need."),
         Some((job, problem)) => {
             let remedy = "Start the daemon with the supplied systemd unit, on a host that uses only cgroup v2.";
@@ -99,8 +103,8 @@ fn check_limits(running: u64, descriptors: Option<u64>, processes: Option<u64>) 
     Finding::ok("limits", found)
 }
 
-fn check_cgroup(unit: &Path) -> Finding {
-    match is_cgroup_delegated(unit) {
+fn check_cgroup(group: Option<&Path>) -> Finding {
+    match group.and_then(is_cgroup_delegated) {
         None => Finding::ok(
             "cgroup",
             "No cgroup v2 of the unit was found. Jobs are stopped by scanning their process trees.",
@@ -159,7 +163,7 @@ mod tests {
         assert_eq!(check_clock(Ok(false)).status, Status::Warn);
         assert_eq!(check_clock(Ok(true)).status, Status::Ok);
         let directory = tempfile::tempdir().unwrap();
-        assert_eq!(check_cgroup(directory.path()).status, Status::Warn);
-        assert_eq!(check_cgroup(&directory.path().join("gone")).status, Status::Ok);
+        assert_eq!(check_cgroup(Some(directory.path())).status, Status::Warn);
+        assert_eq!(check_cgroup(None).status, Status::Ok);
     }
 }
