@@ -23,8 +23,10 @@ Recommends: ca-certificates
 mkdir -p %{buildroot}
 cp -a %{staged} %{buildroot}/usr
 mv %{buildroot}/usr/share/zsh/vendor-completions %{buildroot}/usr/share/zsh/site-functions
+install -Dm644 %{_sourcedir}/systemd/needrestart.conf %{buildroot}/etc/needrestart/conf.d/cronlatch.conf
 
 %files
+%config(noreplace) /etc/needrestart/conf.d/cronlatch.conf
 /usr/bin/*
 /usr/lib/systemd/system/*
 /usr/lib/sysusers.d/*
