@@ -22,14 +22,14 @@ cached() {
     ) 9>"$tool_dir.lock" >&2
 }
 
-# cargo_tool NAME VERSION: puts a crate's program on PATH.
+# cargo_tool NAME VERSION [OPTION]...: puts a crate's program on PATH. The options go to `cargo install`.
 cargo_tool() {
-    cached "$1-$2" install_crate "$1@$2"
+    cached "$1-$2" install_crate "$1@$2" "${@:3}"
     PATH=$tool_dir/bin:$PATH
 }
 
 # The build is not optimised: these tools take minutes to compile and seconds to run.
-install_crate() { CARGO_PROFILE_DEV_DEBUG=false cargo install --quiet --locked --debug --root "$tool_dir" "$1"; }
+install_crate() { CARGO_PROFILE_DEV_DEBUG=false cargo install --quiet --locked --debug --root "$tool_dir" "$@"; }
 
 # python_tools REQUIREMENTS: sets $tool_dir to a virtual environment with exactly these packages.
 python_tools() {
