@@ -33,7 +33,7 @@ fn case(alert: &str, series: &str, values: &str, expected: &[(u32, bool)]) -> Va
 }
 
 #[track_caller]
-fn assert_passes(cases: &[Value]) {
+pub(super) fn assert_passes(cases: &[Value]) {
     let folder = tempfile::tempdir().unwrap();
     fs::write(folder.path().join("rules.yml"), page(RULES)).unwrap();
     // JSON is valid YAML.

@@ -8,6 +8,7 @@ pub mod browser;
 mod chromium;
 mod conformity;
 mod contract;
+mod dashboard;
 mod exclusion;
 pub mod fixtures;
 mod fuzz;
