@@ -32,7 +32,7 @@ jobs:
       - run: rustup component add clippy rustfmt
       # .ci/run keeps its tools and the built dependencies in ~/.cache. Cargo may rebuild a dependency whose sources
       # are newer than its build, so the registry is kept too.
-      - uses: actions/cache@v4
+      - uses: actions/cache@v5
         with:
           path: |
             ~/.cache/cronlatch
@@ -59,7 +59,7 @@ jobs:
         run: |
           sudo apt-get install -y ./target/dist/*.deb
           cronlatch demo --duration 1m
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v6
         with:
           name: ${{ matrix.runner }}
           path: target/dist/cronlatch*
@@ -70,7 +70,7 @@ jobs:
     permissions:
       contents: write
     steps:
-      - uses: actions/download-artifact@v5
+      - uses: actions/download-artifact@v7
         with:
           merge-multiple: true
       - run: sha256sum cronlatch* >SHA256SUMS

@@ -50,7 +50,7 @@ jobs:
         with:
           node-version: 20
       # It installs the oldest and the newest PostgreSQL.
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
