@@ -61,10 +61,15 @@ inside() {
 }
 
 halt() {
-    local group
+    local group at=$SECONDS
     [ -z "$outside" ] || { kill -KILL "$outside" && wait "$outside"; } 2>/dev/null || true
     outside=
-    for group in $groups; do find "$group/$name" -depth -type d -exec rmdir {} + 2>/dev/null || true; done
+    # The container's processes take a moment to exit.
+    for group in $groups; do
+        while [ -d "$group/$name" ] && [ $((SECONDS - at)) -lt 30 ]; do
+            find "$group/$name" -depth -type d -exec rmdir {} + 2>/dev/null || sleep 0.1
+        done
+    done
 }
 trap halt EXIT
 
