@@ -161,6 +161,11 @@ fn an_unmarked_cgroup_is_delegated_if_a_user_owns_only_some_of_its_files() {
     }
     assert_eq!(is_cgroup_delegated(&cgroup.path), Some(true));
 
+    // This is how an unprivileged container sees its top cgroup.
+    chown(cgroup.path.join("cgroup.subtree_control"), Some(0), None).unwrap();
+    give_away(cgroup.path.join("cgroup.kill"));
+    assert_eq!(is_cgroup_delegated(&cgroup.path), Some(false));
+
     // This is how a user's own service manager leaves the cgroup of a terminal.
     fs::read_dir(&cgroup.path).unwrap().for_each(|entry| give_away(entry.unwrap().path()));
     assert_eq!(is_cgroup_delegated(&cgroup.path), Some(false));

@@ -134,7 +134,8 @@ pub(crate) fn delegated_cgroup() -> Option<PathBuf> {
     let own = fs::read_to_string("/proc/self/cgroup").ok()?;
     let path = own_cgroup_path(&own, &fs::read_to_string("/proc/self/mountinfo").ok()?)?;
     let parent = path.parent().filter(|_| path.ends_with(OWN_LEAF)).map(Path::to_owned);
-    parent.into_iter().chain([path]).find(|path| is_delegated(path))
+    let user = rustix::process::geteuid().as_raw();
+    parent.into_iter().chain([path]).find(|path| is_marked(path) || delegate_of(path) == Some(user))
 }
 
 /// Returns the processes in a cgroup and in those below it. One in another PID namespace has the ID 0.
@@ -151,18 +152,25 @@ pub(super) fn members(group: &Path) -> io::Result<Vec<i32>> {
 }
 
 fn is_delegated(path: &Path) -> bool {
-    let is_marked = DELEGATE_XATTRS.iter().any(|name| {
+    is_marked(path) || delegate_of(path).is_some()
+}
+
+/// Whether systemd has marked the cgroup as delegated, and the kernel can kill it as a whole.
+fn is_marked(path: &Path) -> bool {
+    let has_mark = DELEGATE_XATTRS.iter().any(|name| {
         let mut value = [0; 2];
         matches!(rustix::fs::getxattr(path, *name, &mut value), Ok(1) if value[0] == b'1')
     });
-    (is_marked || is_delegated_to_user(path)) && path.join("cgroup.kill").exists()
+    has_mark && path.join("cgroup.kill").exists()
 }
 
-/// A cgroup is delegated to a user by changing the owner of only a few files (`cgroups(7)`). Ownership alone would not
-/// tell: the user also owns the cgroups that a user's service manager creates, but then with all their files.
-fn is_delegated_to_user(path: &Path) -> bool {
+/// Returns the user other than root to whom a cgroup is delegated, which is done by changing the owner of only a few files
+/// (`cgroups(7)`). A user also owns the cgroups that the user's service manager creates, but then with all their files.
+/// Root owns the top cgroup of an unprivileged container in the same way, and shares it with every other process there.
+fn delegate_of(path: &Path) -> Option<u32> {
     let owner = |file: &str| fs::metadata(path.join(file)).ok().map(|metadata| metadata.uid());
-    owner("cgroup.subtree_control").zip(owner("cgroup.kill")).is_some_and(|(delegate, creator)| delegate != creator)
+    let (delegate, creator) = (owner("cgroup.subtree_control")?, owner("cgroup.kill")?);
+    (delegate != creator && delegate != 0).then_some(delegate)
 }
 
 fn cgroup_name(shim: Pid) -> String {

@@ -30,20 +30,15 @@ pub(super) fn findings(loaded: &Loaded, settings: &Settings) -> Vec<Finding> {
     let running = u64::from(settings.daemon.max_running_jobs);
     let soft_limit = |resource| getrlimit(resource).current;
     let root = geteuid().is_root();
-    let group = daemon_cgroup();
+    let unit = UNIT_CGROUPS.into_iter().map(PathBuf::from).find(|unit| unit.exists());
     let findings = [
         check_users(loaded),
         check_limits(running, soft_limit(Resource::Nofile), soft_limit(Resource::Nproc).filter(|_| !root)),
-        check_cgroup(group.as_deref()),
+        check_cgroup(unit.as_deref()),
         check_clock(is_clock_synchronised()),
         check_time_zone(),
     ];
-    findings.into_iter().chain(check_job_limits(loaded, group.as_deref())).collect()
-}
-
-/// Returns the cgroup that is delegated to this process, or else that of the supplied unit that is running.
-fn daemon_cgroup() -> Option<PathBuf> {
-    delegated_cgroup().or_else(|| UNIT_CGROUPS.into_iter().map(PathBuf::from).find(|unit| unit.exists()))
+    findings.into_iter().chain(check_job_limits(loaded, delegated_cgroup().or(unit).as_deref())).collect()
 }
 
 /// Checks the cgroup's controllers, if any job has limits that need them.
