@@ -37,6 +37,7 @@ impl ZoneMismatch {
     fn with_setting(local: Tz, source: &'static str, setting: &str, now: i64) -> Option<Self> {
         let differs = |offsets: &Offsets| offsets.differs_from(&bundled(local).offsets, now);
         let setting = setting.trim_start_matches(':');
+        let setting = setting.trim_start_matches("posix/").trim_start_matches("right/");
         let setting = if setting.is_empty() { "UTC" } else { setting };
         let system = if let Ok(zone) = setting.parse::<Tz>() {
             if is_recommended(zone) { zone } else { identify(&bundled(zone).offsets, now)? }
@@ -90,6 +91,7 @@ mod tests {
     fn each_form_of_tz_is_compared_by_its_future_offsets() {
         for (local, setting, expected) in [
             (Tz::Etc__UTC, "Europe/Berlin", Some(Some(Tz::Europe__Berlin))),
+            (Tz::Etc__UTC, "posix/Europe/Berlin", Some(Some(Tz::Europe__Berlin))),
             (Tz::Etc__UTC, ":Europe/London", Some(Some(Tz::Europe__London))),
             (Tz::Etc__UTC, "Japan", Some(Some(Tz::Asia__Tokyo))),
             (Tz::Etc__UTC, "JST-9", Some(None)),
