@@ -15,7 +15,7 @@
 --
 -- Neither role can log in. Create login roles as their members:
 --
---   CREATE ROLE web_1 LOGIN PASSWORD '...' IN ROLE cronlatch_daemon;
+--   CREATE ROLE web_1 LOGIN PASSWORD '...' CONNECTION LIMIT 20 IN ROLE cronlatch_daemon;
 BEGIN;
 
 DO $$

@@ -1,5 +1,7 @@
 //! `[database] schema` keeps the tables apart from those of an application in the same database.
 
+use std::process::Command;
+
 use super::{refused, run_cli};
 use crate::support::database::Database;
 use crate::support::fleet::Fleet;
@@ -108,4 +110,30 @@ fn the_roles_script_keeps_the_privileges_of_an_application_in_the_same_schema() 
     assert_eq!(may_create(), ["true"]);
     database.execute("DROP TABLE invoices");
     assert_eq!(may_create(), ["false"]);
+}
+
+#[test]
+#[ignore = "needs PostgreSQL"]
+fn runs_finish_after_the_manuals_steps_for_renaming_the_schema() {
+    let (database, mut fleet) = (Database::empty_postgres(), Fleet::new());
+    let schedule = Schedule::new(&fleet, &database).job("manual", NEVER, "true", &[]);
+    configure(&fleet, "a", &schedule, database.url(), "schema = \"cronlatch\"");
+    assert_eq!(run_cli(&fleet.config_path("a"), &["migrate"]).code, 0);
+
+    let mut blocks = include_str!("../../docs/database.md").split("```");
+    let steps = blocks.find(|block| block.starts_with("sql\nALTER SCHEMA")).unwrap().trim_start_matches("sql");
+    let script = fleet.folder().join("rename.sql");
+    std::fs::write(&script, steps).unwrap();
+    let mut psql = Command::new(Cluster::shared().bin().join("psql"));
+    let output = psql.args([database.url(), "-X", "-v", "ON_ERROR_STOP=1", "-f"]).arg(script).output().unwrap();
+    assert!(output.status.success(), "{output:?}");
+    let stale = "SELECT proname::text FROM pg_proc WHERE proconfig::text LIKE '%search_path=cronlatch%'";
+    assert_eq!(database.query(stale), [""; 0]);
+
+    configure(&fleet, "a", &schedule, database.url(), "schema = \"scheduler\"");
+    fleet.launch("a");
+    fleet.wait_until_up();
+    assert_eq!(run_cli(&fleet.config_path("a"), &["trigger", "manual", "--wait"]).code, 0);
+    fleet.drain(WAIT_TIMEOUT);
+    assert_eq!(database.query("SELECT name FROM scheduler.former_daemons WHERE name = 'a'"), ["a"]);
 }
