@@ -354,3 +354,34 @@ fn alerts_for_jobs_without_alerts_for_the_daemon_are_a_warning() {
     fixture.configure(&config.replacen("[daemon]\n", "[daemon]\nnotify = ['ops']\n", 1));
     assert_eq!(fixture.problems(), (0, vec![]));
 }
+
+#[test]
+#[ignore = "needs PostgreSQL"]
+fn missing_statistics_and_an_old_snapshot_are_reported_once_they_affect_many_runs() {
+    let fixture = Fixture::postgres(Cluster::shared());
+    let add_runs = |job: &str| {
+        fixture.database.execute(&format!(
+            "INSERT INTO runs (id, job, scheduled_at, trigger, state, created_at, resource, start_deadline_ms, start_by) \
+             SELECT gen_random_uuid(), '{job}', to_timestamp(n), 'schedule', 'succeeded', now(), 'job:x', 0, now() \
+             FROM generate_series(1, 600) n"
+        ));
+    };
+    fixture.database.execute("ALTER TABLE runs SET (autovacuum_enabled = false)");
+    let report = Database::at(format!("{}&application_name=report", fixture.database.url()));
+    report.query("BEGIN ISOLATION LEVEL REPEATABLE READ");
+    let pid = report.query("SELECT pg_backend_pid()::text").concat();
+    add_runs("first");
+    assert_eq!(fixture.problems(), (0, Vec::new()));
+    add_runs("second");
+    let (_, found) = fixture.problems();
+    assert!(found.iter().any(|(check, _, text)| check == "statistics" && text.contains("Run `ANALYZE`")), "{found:?}");
+    fixture.database.execute("ANALYZE");
+    fixture.assert_problem(
+        0,
+        "snapshots",
+        "warn",
+        &format!("Session {pid} (role \"postgres\", application \"report\")"),
+    );
+    report.query("COMMIT");
+    assert_eq!(fixture.problems(), (0, Vec::new()));
+}

@@ -20,6 +20,7 @@ mod process;
 mod table;
 mod wrap;
 
+use std::ffi::OsString;
 use std::process::ExitCode;
 
 use clap::FromArgMatches;
@@ -38,8 +39,13 @@ pub fn main() -> ExitCode {
     if let Some(code) = crate::shim::run_fork_server_if_requested() {
         return code;
     }
+    run(std::env::args_os())
+}
+
+/// Runs a command line, which begins with the program's name.
+pub(crate) fn run(arguments: impl Iterator<Item = OsString>) -> ExitCode {
     let mut parser = args::allow_negative_times(help::parser());
-    let parsed = parser.try_get_matches_from_mut(std::env::args_os());
+    let parsed = parser.try_get_matches_from_mut(arguments);
     match parsed.and_then(|matches| Ok((Arguments::from_arg_matches(&matches)?, matches))) {
         Ok((arguments, matches)) => {
             let (command, matches) = args::selected_command(&parser, &matches);

@@ -267,6 +267,13 @@ pub fn database_missed(error: &str, outage: Duration, was_reached: bool) {
     }, "{since} {}. Retrying. Cause: {}", human(outage), with_period(error));
 }
 
+/// Some old records could not be deleted.
+pub(crate) fn pruning_failed(error: &str) {
+    event!(warn, "database.pruning_failed", {
+        reason = error,
+    }, "Some old records were not deleted. The next round of pruning will try again. Cause: {}", with_period(error));
+}
+
 /// The database responds again.
 pub fn database_recovered(outage: Duration) {
     event!(info, "database.recovered", {

@@ -190,9 +190,9 @@ pub async fn entries(
             }
         }
     }
-    // Rows of a single state keep their index order. Rows of several states are sorted by ID, newest first.
+    // Rows of a single state keep their index order. Rows of several states are sorted in the same way, newest first.
     if states.len() > 1 {
-        runs.sort_by(|a, b| b.run.as_uuid().cmp(a.run.as_uuid()));
+        runs.sort_by_key(|run| std::cmp::Reverse((filter.job.as_ref().map(|_| run.scheduled_at), *run.run.as_uuid())));
         runs.dedup_by_key(|run| run.run);
         runs.truncate(limit);
     }

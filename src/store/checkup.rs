@@ -59,6 +59,25 @@ pub(crate) struct SchemaFacts {
     pub token_cache: i64,
     /// The roles that can read a table, other than its owner, this role and those of `config/postgresql-roles.sql`.
     pub other_readers: Vec<String>,
+    /// `None` if the role may not read the server's statistics.
+    pub history: Option<HistoryFacts>,
+}
+
+/// What makes a long history slow.
+#[derive(Debug)]
+pub(crate) struct HistoryFacts {
+    /// Whether a history that is long enough to need statistics has none.
+    pub lacks_statistics: bool,
+    /// The oldest snapshot, if many runs have been recorded since it was taken.
+    pub old_snapshot: Option<SnapshotHolder>,
+}
+
+/// What keeps vacuum from removing old row versions.
+#[derive(Debug)]
+pub(crate) enum SnapshotHolder {
+    Session { pid: String, role: String, application: String },
+    PreparedTransaction(String),
+    ReplicationSlot(String),
 }
 
 /// Inspects a PostgreSQL database that has the current schema.

@@ -33,6 +33,9 @@ pub(super) trait Connection: sqlx::Connection + Sized + 'static {
         None
     }
 
+    /// Called when a connection is closed before its statement was answered.
+    fn note_abandoned_call(_target: &Self::Target) {}
+
     /// Adds what this host knows about the cause of an error.
     fn explain(_target: &Self::Target, error: StoreError) -> StoreError {
         error
@@ -52,6 +55,10 @@ impl Connection for PgConnection {
 
     fn connect_timeout(target: &Endpoint) -> Option<Duration> {
         Some(target.connect_timeout())
+    }
+
+    fn note_abandoned_call(target: &Endpoint) {
+        target.note_abandoned_call();
     }
 }
 
@@ -74,6 +81,9 @@ impl Connection for SqliteConnection {
                 cannot_open.then(|| access::diagnose(target.get_filename())).flatten().map_or(error, sqlx::Error::Io)
             })
         });
-        Ok((timeout_at(deadline, connecting).await.map_err(|_| sqlx::Error::PoolTimedOut)??, 0))
+        let connection = timeout_at(deadline, connecting).await.map_err(|_| sqlx::Error::PoolTimedOut)??;
+        #[cfg(test)]
+        let connection = super::test_support::meter::count_steps(connection).await;
+        Ok((connection, 0))
     }
 }

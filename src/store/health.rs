@@ -141,8 +141,10 @@ pub(super) fn latest_runs(dialect: Dialect, is_covered: &str) -> String {
     };
     let (of_progress, of_latest) = (of("p"), of("l"));
     let is_outcome = format!("{} AND NOT {}", is_decisive("q"), is_continued("q"));
+    // This is the index's own order. For any other, PostgreSQL without statistics sorts all runs of the job.
     let newest = format!(
-        "{of_progress} AND CASE WHEN {} THEN {is_outcome} END ORDER BY q.scheduled_at DESC, q.attempt DESC LIMIT 1",
+        "{of_progress} AND CASE WHEN {} THEN {is_outcome} END
+    ORDER BY q.scheduled_at DESC, q.target DESC, q.origin DESC, q.attempt DESC LIMIT 1",
         is_original(dialect, "q")
     );
     let is_displaced = "CASE q.state WHEN 'skipped' THEN true WHEN 'cancelled' THEN q.reason LIKE 'replaced%' END";

@@ -37,7 +37,9 @@ enum HistoryIndex {
     Since,
     /// The index on job and scheduled time.
     OfJob,
-    /// The partial indexes on runs that ended without success.
+    /// The index on final state, job and scheduled time.
+    OfJobInState,
+    /// The partial index on runs that ended without success.
     EndedOtherwise,
     /// The partial index on unfinished runs.
     Open,
@@ -59,10 +61,11 @@ impl RunFilter {
         }
         match (self.state, &self.job, self.since) {
             (Some(state), ..) if !state.is_final() => HistoryIndex::Open,
-            (Some(RunState::Succeeded) | None, Some(_), _) => HistoryIndex::OfJob,
+            (None, Some(_), _) => HistoryIndex::OfJob,
+            (Some(_), Some(_), _) => HistoryIndex::OfJobInState,
             (Some(RunState::Succeeded) | None, None, Some(_)) => HistoryIndex::Since,
             (Some(RunState::Succeeded) | None, None, None) => HistoryIndex::Newest,
-            (Some(_), ..) => HistoryIndex::EndedOtherwise,
+            (Some(_), None, _) => HistoryIndex::EndedOtherwise,
         }
     }
 }

@@ -6,6 +6,7 @@ use async_trait::async_trait;
 use chrono::{DateTime, Utc};
 
 use super::backend::{Backend, Dialect, List, Parameter, Sql};
+use super::outcomes::ended_as;
 use super::reports::scan_start;
 use super::rows::{self, ATTEMPT_COLUMNS, RUN_COLUMNS, Row, column};
 use super::{Attempt, HeldBy, StoreError};
@@ -141,22 +142,19 @@ const EXCLUSIVE_WAITER: Sql = Sql::Same(
 FROM cronlatch_queue_v1 WHERE lock = $1 AND slots = 1 AND is_present AND is_ready ORDER BY since LIMIT 1",
 );
 
+/// Without statistics, PostgreSQL uses the indexes only for a range that has both ends.
 const SHARED_USES: Sql = Sql::Same(
-    "SELECT id AS run, job, token, exclusive, NULL AS host FROM runs WHERE exclusive AND created_at >= $1
-UNION ALL SELECT NULL, NULL, token, exclusive, NULL FROM holds WHERE exclusive AND acquired_at >= $1
+    "SELECT id AS run, job, token, exclusive, NULL AS host FROM runs
+WHERE exclusive AND created_at BETWEEN $1 AND '9999-12-31T23:59:59.999Z'
+UNION ALL SELECT NULL, NULL, token, exclusive, NULL FROM holds
+WHERE exclusive AND acquired_at BETWEEN $1 AND '9999-12-31T23:59:59.999Z'
 UNION ALL SELECT id, job, token, false, target FROM runs
 WHERE $2 AND job IN (SELECT job FROM job_policies WHERE cluster_lock) AND scheduled_at >= $1 AND target <> ''",
 );
 
-/// The conditions are those of the index `runs_ended_by_job`.
 const LATEST_HOLDS: Sql = Sql::Composed(|dialect| {
-    let is_wanted = dialect.pick(
-        "(n.state || ' ' || n.job) COLLATE \"C\" = $2 || ' ' || wanted.value AND n.state || ''",
-        "n.state = $2 AND n.job = wanted.value AND n.state",
-    );
-    let latest = format!(
-        "FROM runs n WHERE {is_wanted} NOT IN ('waiting', 'claimed', 'running') ORDER BY n.scheduled_at DESC LIMIT $3"
-    );
+    let wanted = ended_as(dialect, "n", "$2", "wanted.value");
+    let latest = format!("FROM runs n {wanted} ORDER BY n.scheduled_at DESC LIMIT $3");
     let runs = match dialect {
         Dialect::Postgres => format!("unnest($1::text[]) AS wanted (value) CROSS JOIN LATERAL (SELECT n.* {latest}) r"),
         Dialect::Sqlite => format!("json_each($1) AS wanted CROSS JOIN runs r ON r.rowid IN (SELECT n.rowid {latest})"),

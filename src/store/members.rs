@@ -14,6 +14,7 @@ use chrono::{DateTime, Utc};
 
 use super::backend::{Backend, Dialect, Sql};
 use super::fleet::labels;
+use super::pruning::OPERATION;
 use super::rows::{Row, column, millis};
 use super::{Retention, StoreError};
 use crate::clock::{Period, Periods};
@@ -120,13 +121,9 @@ impl<B: Backend> Members for B {
     }
 }
 
-/// Must precede each step of pruning. At the start of a round it marks the records of absent hosts as recent, which every
-/// release then keeps.
+/// Must precede the pruning of hosts and watermarks. It marks the records of absent hosts as recent, which every release
+/// then keeps.
 pub(super) async fn keep_absent_hosts(backend: &impl Backend, retention: &Retention) -> Result<(), StoreError> {
-    const OPERATION: &str = "prune the history";
-    if retention.after.is_some() {
-        return Ok(());
-    }
     for sql in [MARK_DEAD, UNMARK_LIVE, REFRESH_HOST_JOBS] {
         backend.write(OPERATION, sql).execute().await?;
     }

@@ -83,6 +83,7 @@ pub(crate) mod pause_windows;
 mod pool;
 mod postgres;
 pub(crate) mod problems;
+pub(crate) mod pruning;
 pub(crate) mod queues;
 mod receipts;
 mod reports;
@@ -109,7 +110,7 @@ use std::sync::Arc;
 
 pub use catch_up::{CatchUpPlan, FormerSchedule, JobProgress, LateRun, Pause, ProgressQuery, TriggerRange};
 pub use checkup::{Checkup, DatabaseFacts, PostgresFacts, SqliteFacts};
-pub(crate) use checkup::{SchemaFacts, examine_schema};
+pub(crate) use checkup::{HistoryFacts, SchemaFacts, SnapshotHolder, examine_schema};
 pub use claims::{BlockedOutcome, Claim, Claimant, Claimed, Taken, WaitingRun, WhenHeld};
 #[doc(hidden)]
 pub use compat::*;

@@ -68,6 +68,20 @@ macro_rules! sqlite_rank {
     };
 }
 
+/// The clauses after `FROM runs` that select one job's runs in one final state, through the index `runs_ended_by_job`.
+/// They can be ordered by scheduled time, and runs in other states cost nothing.
+pub(super) fn ended_as(dialect: Dialect, run: &str, state: &str, job: &str) -> String {
+    let is_final = "NOT IN ('waiting', 'claimed', 'running')";
+    match dialect {
+        Dialect::Postgres => format!(
+            "WHERE {run}.state || '' {is_final} AND ({run}.state || ' ' || {run}.job) COLLATE \"C\" = {state} || ' ' || {job}"
+        ),
+        Dialect::Sqlite => format!(
+            "INDEXED BY runs_ended_by_job WHERE {run}.state {is_final} AND {run}.state = {state} AND {run}.job = {job}"
+        ),
+    }
+}
+
 /// Whether a later attempt at the same trigger is open.
 pub(super) fn is_continued(run: &str) -> String {
     format!(

@@ -75,7 +75,12 @@ impl<B: Backend> HistoryPages for B {
         until: DateTime<Utc>,
         before: (DateTime<Utc>, i64),
     ) -> Result<Vec<(u64, MissedRow)>, StoreError> {
-        let sql = if page.job.is_some() { RANGE_PAGE_OF_JOB } else { RANGE_PAGE };
+        let sql = match (page.job, page.host) {
+            (None, None) => RANGE_PAGE,
+            (Some(_), None) => RANGE_PAGE_OF_JOB,
+            (None, Some(_)) => RANGE_PAGE_OF_HOST,
+            (Some(_), Some(_)) => RANGE_PAGE_OF_JOB_AND_HOST,
+        };
         let query = self.read("list missed triggers", sql).unprepared().bind(kinds).bind(page.job).bind(page.host);
         let query = query.bind(page.since).bind(before.0).bind(before.1).bind(page.limit).bind(until);
         query.map(|row| Ok((column(row, "id")?, rows::missed_row(row)?))).await
@@ -191,17 +196,38 @@ const PAGE_OF_JOB_AND_HOST: Sql = Sql::Composed(|dialect| {
     page(dialect, &ended)
 });
 
+/// The clauses after `FROM trigger_ranges` that select all ranges, in the order of their ends.
+pub(super) fn all_ranges(dialect: Dialect) -> String {
+    format!("{} WHERE count >= 0", dialect.indexed_by("trigger_ranges_by_end"))
+}
+
+/// Like [`all_ranges`], for one job.
+pub(super) fn ranges_of_job(dialect: Dialect, job: &str) -> String {
+    format!("{} WHERE job = {job}", dialect.indexed_by("trigger_ranges_by_job"))
+}
+
 /// A page of ranges of the kinds `$1`. The parameters are those of [`page`], and `$8` is the latest start.
-fn range_page(dialect: Dialect, index_condition: &str) -> String {
+fn range_page(dialect: Dialect, selection: &str) -> String {
     let in_kinds = dialect.in_list("$1");
     format!(
-        "SELECT id, job, target, kind, range_from, range_to, count, reason, recorded_at FROM trigger_ranges
-WHERE {index_condition} AND range_from <= $8 AND ($3 IS NULL OR target = $3) AND kind {in_kinds}
-  AND range_to >= $4 AND (range_to, id) < ($5, $6)
+        "SELECT id, job, target, kind, range_from, range_to, count, reason, recorded_at FROM trigger_ranges {selection}
+  AND range_from <= $8 AND kind {in_kinds} AND range_to >= $4 AND (range_to, id) < ($5, $6)
 ORDER BY range_to DESC, id DESC LIMIT $7"
     )
 }
 
-const RANGE_PAGE: Sql = Sql::Composed(|dialect| range_page(dialect, "count >= 0"));
+const RANGE_PAGE: Sql = Sql::Composed(|dialect| range_page(dialect, &all_ranges(dialect)));
 
-const RANGE_PAGE_OF_JOB: Sql = Sql::Composed(|dialect| range_page(dialect, "job = $2"));
+const RANGE_PAGE_OF_JOB: Sql = Sql::Composed(|dialect| range_page(dialect, &ranges_of_job(dialect, "$2")));
+
+fn ranges_of_host(dialect: Dialect) -> String {
+    format!("{} WHERE target || '' <> '' AND target = $3", dialect.indexed_by("trigger_ranges_by_target"))
+}
+
+const RANGE_PAGE_OF_HOST: Sql = Sql::Composed(|dialect| range_page(dialect, &ranges_of_host(dialect)));
+
+/// Searches the job's ranges, unless the host has none at all.
+const RANGE_PAGE_OF_JOB_AND_HOST: Sql = Sql::Composed(|dialect| {
+    let job = format!("(SELECT $2 FROM trigger_ranges {} ORDER BY range_to LIMIT 1)", ranges_of_host(dialect));
+    range_page(dialect, &format!("{} AND target = $3", ranges_of_job(dialect, &job)))
+});

@@ -78,6 +78,7 @@ pub(super) struct Call<C: Connection> {
     deadline: Instant,
     timeout: Duration,
     is_used: bool,
+    awaits_answer: bool,
     /// Released after the connection has returned to the pool.
     permits: Vec<OwnedSemaphorePermit>,
 }
@@ -202,6 +203,7 @@ impl<C: Connection> Connections<C> {
             deadline,
             timeout,
             is_used: false,
+            awaits_answer: false,
             permits: Vec::from_iter(permit),
         })
     }
@@ -237,12 +239,14 @@ impl<C: Connection> Call<C> {
     where
         F: Future<Output = Result<T, sqlx::Error>> + 'c,
     {
-        self.is_used = true;
+        (self.is_used, self.awaits_answer) = (true, true);
         let connection = self.connection.as_mut().expect("a failed call is never reused");
         let statement = statement(connection);
         #[cfg(test)]
-        let statement = self.pool.link.execute(statement);
-        match timeout_at(self.deadline, statement).await {
+        let statement = self.pool.link.execute(self.operation, statement);
+        let answer = timeout_at(self.deadline, statement).await;
+        self.awaits_answer = answer.is_err();
+        match answer {
             // The new primary may lack what this statement did, and the check for lost commits may have run already.
             Ok(Ok(_)) if self.server != C::current_server(&self.pool.options) => {
                 Err(count_failure(server_changed(self.operation)))
@@ -290,6 +294,9 @@ impl<C: Connection> Call<C> {
 
 impl<C: Connection> Drop for Call<C> {
     fn drop(&mut self) {
+        if self.awaits_answer {
+            C::note_abandoned_call(&self.pool.options);
+        }
         if let Some(connection) = self.connection.take().filter(|_| !self.is_used) {
             self.pool.put_back(connection, self.server);
         }

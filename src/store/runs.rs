@@ -14,6 +14,7 @@ use chrono::{DateTime, Utc};
 use super::StoreError;
 use super::claims::{Claim, Claimant, Claimed, Taken, WaitingRun};
 use super::history::{MissedRow, Pruned, Retention, RunFilter, RunRow};
+use super::pruning::{self, PruningStep};
 use super::queues::{EarlierWait, LockQueues, Turn};
 use super::results::{DownstreamJob, Finished, Recovered, Retried, RunKey, RunResult};
 use crate::clock::Expected;
@@ -119,9 +120,9 @@ pub trait Runs: Send + Sync {
     /// recovered without being returned to any caller.
     async fn recover(&self, expected_now: Option<Expected>) -> Result<Recovered, StoreError>;
 
-    /// Performs one bounded step of pruning: up to 1,000 runs by age, up to 1,000 by count for each of the next 50
-    /// jobs, and old ranges and released lock rows. Pruned triggers can no longer be claimed, and fencing
-    /// tokens keep rising. Safe to repeat.
+    /// Performs one bounded step of pruning: up to 1,000 runs by count for each of the next 50 jobs. Without
+    /// [`Retention::after`], it also deletes up to 1,000 runs by age, and old ranges and released lock rows. Pruned
+    /// triggers can no longer be claimed, and fencing tokens keep rising. Safe to repeat.
     async fn prune(&self, retention: &Retention) -> Result<Pruned, StoreError>;
 
     /// Returns the ranges of triggers that did not run, newest first. Uses the filter's `job`, `state`, `since`,
@@ -180,6 +181,21 @@ pub trait Runs: Send + Sync {
     #[doc(hidden)]
     async fn close_overdue(&self) -> Result<Recovered, StoreError> {
         Ok(Recovered::default())
+    }
+
+    /// Whether a claim of the job may have been written without being visible yet, because its commit has stalled.
+    #[doc(hidden)]
+    async fn may_be_committing(&self, _job: &JobName) -> Result<bool, StoreError> {
+        Ok(false)
+    }
+
+    /// Like [`Self::prune`], but also returns the progress of a step that has failed in part.
+    #[doc(hidden)]
+    async fn prune_step(&self, retention: &Retention) -> PruningStep {
+        match self.prune(retention).await {
+            Ok(pruned) => PruningStep { is_unfinished: pruned.runs >= pruning::BATCH, pruned, error: None },
+            Err(error) => PruningStep { error: Some(error), ..PruningStep::default() },
+        }
     }
 
     /// The queues of locks. Without them, the first attempt after a release gets the lock.

@@ -4,6 +4,8 @@
 //! Tokio advances a paused clock whenever no task can run, which includes waiting for the database driver. A simulated
 //! statement therefore blocks the runtime until it is complete.
 
+pub(crate) mod meter;
+
 use std::io;
 use std::pin::pin;
 use std::sync::atomic::{AtomicI64, Ordering};
@@ -108,12 +110,14 @@ impl Route {
 
     pub(super) async fn execute<T>(
         &self,
+        operation: &'static str,
         statement: impl Future<Output = Result<T, sqlx::Error>>,
     ) -> Result<T, sqlx::Error> {
         if let Some(clock) = POSTGRES.get() {
             clock.update();
         }
         let result = self.complete(statement).await;
+        meter::charge(operation);
         let is_lost = self.fault() == Some(LinkFault::LostReplies) && fastrand::u8(..5) == 0;
         if is_lost { Err(error(io::ErrorKind::ConnectionReset)) } else { result }
     }

@@ -93,6 +93,7 @@ mod service_manager;
 mod shell;
 mod splay;
 mod sqlite_files;
+mod stalled_commits;
 mod stalled_start;
 mod start;
 mod stop;

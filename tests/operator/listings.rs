@@ -97,12 +97,24 @@ impl<'a> Listings<'a> {
             assert!(refused(&self.config, &[command, "x*"], 64).contains("no job matches \"x*\""));
         }
     }
+
+    fn pages_of_several_states_include_a_run_that_started_late(&self) {
+        let on_time = self.run("late", "2025-11-01T10:00:00.000Z");
+        let late = self.run("late", "2025-11-01T09:00:00.000Z");
+        self.database.execute(&format!("UPDATE runs SET state = 'lost' WHERE id = '{late}'"));
+        let page = |more: &[&str]| {
+            self.field(&[&["runs", "late", "--state", "succeeded,lost", "-n", "1"], more].concat(), "id")
+        };
+        assert_eq!(page(&[]), [on_time.as_str()]);
+        assert_eq!(page(&["--before", &on_time]), [late]);
+    }
 }
 
 fn check_history(fleet: &Fleet, database: &Database) {
     let listings = Listings::new(fleet, database);
     listings.printed_times_are_local_and_select_their_run();
     listings.patterns_page_through_the_matching_jobs();
+    listings.pages_of_several_states_include_a_run_that_started_late();
 }
 
 #[test]

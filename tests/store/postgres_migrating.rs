@@ -1,19 +1,24 @@
 //! Table locks on PostgreSQL. A migration waits for them in short attempts, so that hosts of the previous version are
 //! not blocked for long. No session keeps waiting after its client has given up.
 
+use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use cronlatch::store::{Location, Migrated, RunFilter, SCHEMA_VERSION, StoreError};
 use cronlatch::trigger::RunIdSuffix;
-
+use regex::Regex;
+use sqlx::{AssertSqlSafe, Executor};
 use tokio::task::JoinSet;
 
 use super::database::{Blocker, TestDb, text};
 use super::fixtures::*;
+use super::postgres_functions::read_files;
 use crate::support::wait::{WAIT_TIMEOUT, eventually_async};
 
 on_postgres!(
     a_migration_waiting_for_a_long_reader_does_not_block_claims,
+    a_migration_does_not_deadlock_with_sessions_that_lock_in_either_order,
+    the_migrator_knows_every_table_that_a_migration_changes,
     hosts_can_claim_while_the_history_is_indexed,
     an_invalid_index_is_rebuilt,
     a_call_on_a_locked_table_returns_busy_before_the_client_times_out,
@@ -59,6 +64,48 @@ async fn a_migration_waiting_for_a_long_reader_does_not_block_claims(db: &TestDb
     reader.end().await;
     assert_eq!(migrating.join_next().await.unwrap().unwrap(), Migrated { from: 2, to: SCHEMA_VERSION });
     assert_eq!(old.count("runs", "retries = 0").await, 2);
+    old.remove().await;
+}
+
+/// A poll of release 0.2.0 locks `requests` and then `runs`, and a claim does the opposite.
+async fn a_migration_does_not_deadlock_with_sessions_that_lock_in_either_order(db: &TestDb) {
+    for (first, second) in [("requests", "runs"), ("runs", "requests"), ("job_progress", "cronlatch_queue_v1")] {
+        let old = db.of_version(1).await;
+        let migrations = Vec::from_iter(read_files("migrations/postgres", "sql").into_values());
+        old.sql(format!("{}; UPDATE cronlatch_schema SET version = 16", migrations[1..16].join(";"))).await;
+        let mut session = old.as_postgres().connect().await;
+        // This session would be the victim, because it looks for a deadlock sooner than the migration.
+        let begin = format!("SET deadlock_timeout = '700ms'; BEGIN; SELECT count(*) FROM {first}");
+        session.execute(AssertSqlSafe(begin)).await.unwrap();
+        let store = old.store();
+        let mut migrating = JoinSet::new();
+        migrating.spawn(async move { store.migrate().await.unwrap() });
+        eventually_async("the migration waits for the table", WAIT_TIMEOUT, async || waiting(&old).await > 0).await;
+        session.execute(AssertSqlSafe(format!("SELECT count(*) FROM {second}; COMMIT"))).await.unwrap();
+        assert_eq!(migrating.join_next().await.unwrap().unwrap(), Migrated { from: 16, to: SCHEMA_VERSION });
+        drop(session);
+        old.remove().await;
+    }
+}
+
+async fn the_migrator_knows_every_table_that_a_migration_changes(db: &TestDb) {
+    const TABLES: &str = "CREATE TEMPORARY TABLE earlier ON COMMIT DROP AS SELECT oid, relname FROM pg_class \
+                          WHERE relnamespace = 'public'::regnamespace AND relkind IN ('r', 'v')";
+    const CHANGED: &str = "SELECT relname::text FROM pg_locks JOIN earlier ON oid = relation \
+                           WHERE pid = pg_backend_pid() AND mode <> 'AccessShareLock'";
+    let old = db.of_version(1).await;
+    let (mut session, mut changed_until) = (old.as_postgres().connect().await, BTreeMap::new());
+    for (migration, version) in read_files("migrations/postgres", "sql").into_values().zip(1..).skip(1) {
+        session.execute(AssertSqlSafe(format!("BEGIN; {TABLES}; {migration}"))).await.unwrap();
+        let changed: Vec<String> = sqlx::query_scalar(CHANGED).persistent(false).fetch_all(&mut session).await.unwrap();
+        changed_until.extend(changed.into_iter().map(|table| (table, version)));
+        session.execute("COMMIT").await.unwrap();
+    }
+    let entry = Regex::new(r#"\("(\w+)", (\d+)\)"#).unwrap();
+    let listed = entry.captures_iter(include_str!("../../src/store/postgres/table_locks.rs"));
+    let listed: BTreeMap<String, i64> = listed.map(|it| (it[1].to_owned(), it[2].parse().unwrap())).collect();
+    assert_eq!(listed, changed_until, "update CHANGED_UNTIL in src/store/postgres/table_locks.rs");
+    drop(session);
     old.remove().await;
 }
 

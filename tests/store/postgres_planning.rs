@@ -6,9 +6,9 @@ use std::time::{Duration, Instant};
 use cronlatch::store::{ProgressQuery, Retention, Retried, RunFilter, RunKey};
 use cronlatch::trigger::{RunId, RunIdSuffix, RunState, Target};
 
-use super::database::{TestDb, cluster};
+use super::database::{Blocker, TestDb, cluster};
 use super::fixtures::*;
-use crate::support::wait::{WAIT_TIMEOUT, eventually, eventually_some_async};
+use crate::support::wait::{WAIT_TIMEOUT, eventually, eventually_async, eventually_some_async};
 
 on_postgres!(
     a_repeated_listing_does_not_scan_the_history,
@@ -17,6 +17,7 @@ on_postgres!(
     a_listing_uses_no_parallel_workers,
     a_pruning_step_reads_little_more_than_it_deletes,
     a_progress_query_does_not_scan_the_history,
+    a_poll_does_not_read_the_finished_runs_that_an_old_snapshot_keeps,
     claims_and_finishes_do_not_scan_a_growing_history,
     a_renewal_plan_cached_for_one_lease_scales_to_many,
     a_new_daemon_registers_ten_thousand_jobs_in_time,
@@ -230,6 +231,31 @@ async fn insert_finished_runs(db: &TestDb, first: usize, last: usize) {
          FROM generate_series({first}, {last}) n, LATERAL (SELECT clock_timestamp() AS at) t"
     ))
     .await;
+}
+
+async fn a_poll_does_not_read_the_finished_runs_that_an_old_snapshot_keeps(db: &TestDb) {
+    const PAGES: &str = "SELECT heap_blks_hit + heap_blks_read + idx_blks_hit + idx_blks_read \
+                         FROM pg_statio_user_tables WHERE relname = 'runs'";
+    let snapshot = "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT count(*) FROM runs";
+    let snapshot = Blocker::begin(db.as_postgres().connect().await, snapshot).await;
+    insert_finished_runs(db, 1, 5_000).await;
+    db.sql("UPDATE runs SET state = 'running'; UPDATE runs SET state = 'succeeded'").await;
+    let is_counted = async || db.count("pg_stat_user_tables", "relname = 'runs' AND n_tup_upd = 10000").await == 1;
+    eventually_async("the statistics include the updates", WAIT_TIMEOUT, is_counted).await;
+    let read = counter_increase(db, PAGES, async |host| {
+        for _ in 0..REPEATS {
+            assert!(!host.store.asked_for(host.instance, false).await.unwrap().runs_wait);
+        }
+    });
+    let read = read.await;
+    assert!(read < 20 * REPEATS, "{read} pages");
+    // The check for lost runs reads those row versions, but only until it has seen that no snapshot needs them.
+    let check = async |host: &Host| assert!(!host.store.asked_for(host.instance, true).await.unwrap().runs_are_stuck);
+    let read = counter_increase(db, PAGES, check).await;
+    assert!(read < 500, "{read} pages");
+    snapshot.end().await;
+    let is_cheap = async || counter_increase(db, PAGES, check).await < 50;
+    eventually_async("the check no longer reads the table", WAIT_TIMEOUT, is_cheap).await;
 }
 
 async fn a_progress_query_does_not_scan_the_history(db: &TestDb) {

@@ -23,8 +23,8 @@ use crate::run::{Assignment, StopLevel};
 use crate::store::{Claim, Claimant, Claimed, Grant, Runs, WhenHeld};
 use crate::trigger::{Cause, ManualDetails, RunId, Trigger, TriggerKind, WaitPolicy};
 
-/// How long after it was sent a claim can still be granted. The database refuses one that arrives after the caller's
-/// timeout, at most 10 s, and the row locks that it may wait for time out within the rest.
+/// How long after it was sent a claim can still begin to write. The database refuses one that arrives after the caller's
+/// timeout, at most 10 s, and the locks that it may wait for time out within the rest. Its commit has no time limit.
 const MAX_IN_FLIGHT: Duration = Duration::from_secs(15);
 
 /// How long a job that may run offline waits for an answer, for example behind a stalled SQLite writer.
@@ -206,9 +206,12 @@ impl Claimer {
         if self.ctx.is_stopping() && age >= pending.claim.claimant.ttl.get() {
             return Some(false);
         }
-        let unclaimed = self.runs.unclaimed(std::slice::from_ref(&pending.claim.trigger)).await;
-        let is_claimed = self.db.health.observe(unclaimed)?.is_empty();
-        (is_claimed || age > MAX_IN_FLIGHT).then_some(is_claimed)
+        // This comes first, so that the next call sees whatever has committed.
+        let trigger = &pending.claim.trigger;
+        let is_over =
+            age > MAX_IN_FLIGHT && !self.db.health.observe(self.runs.may_be_committing(&trigger.job).await)?;
+        let is_claimed = self.db.health.observe(self.runs.unclaimed(std::slice::from_ref(trigger)).await)?.is_empty();
+        (is_claimed || is_over).then_some(is_claimed)
     }
 
     /// After a grant, the claim names the slot that was granted.

@@ -9,39 +9,58 @@ use crate::daemon::context::Context;
 use crate::daemon::database::Database;
 use crate::daemon::jobs::JobRegistry;
 use crate::daemon::membership::Membership;
-use crate::store::Retention;
+use crate::events;
 use crate::store::output::{OutputPruned, prune_output};
+use crate::store::pruning::PruningStep;
+use crate::store::{Retention, StoreError};
 
 const INTERVAL: Duration = Duration::from_secs(600);
 
-/// The interval after a step that left work to do, or deleted at least [`LARGE_STEP`] runs.
+/// The interval after a step that left work to do.
 const BUSY_INTERVAL: Duration = Duration::from_secs(1);
-const LARGE_STEP: u64 = 1_000;
 
-/// Prunes the history in small steps while this daemon is the leader. Cancel safe.
+/// Prunes the history in rounds while this daemon is the leader. Cancel safe.
+///
+/// A step that fails is not an outage: other calls show whether the database is reachable.
 pub(crate) async fn prune_history(ctx: &Context, db: &Database, jobs: &JobRegistry, membership: &Membership) {
-    let (mut resume_after, mut interval) = (None, INTERVAL);
     loop {
-        let slept_at = ctx.clock.now();
-        tokio::time::sleep(std::mem::replace(&mut interval, INTERVAL).mul_f64(0.75 + fastrand::f64() / 2.0)).await;
-        let _work = ctx.handover.begin_work().await;
-        // Only the first step of a round protects the records of absent hosts, so a round starts over after a suspend.
-        let is_continuous = ctx.clock.now() < slept_at + INTERVAL;
-        let (after, jobs) = (resume_after.take().filter(|_| is_continuous), jobs.current());
+        tokio::time::sleep(INTERVAL.mul_f64(0.75 + fastrand::f64() / 2.0)).await;
+        if let Some(error) = prune_round(ctx, db, jobs, membership).await {
+            events::pruning_failed(&error.to_string());
+        }
+    }
+}
+
+/// Goes through all jobs in small steps, and repeats each step until it has nothing left. Returns the first error.
+async fn prune_round(ctx: &Context, db: &Database, jobs: &JobRegistry, membership: &Membership) -> Option<StoreError> {
+    let (mut after, mut error) = (None, None);
+    loop {
+        db.health.until_reachable().await;
+        let work = ctx.handover.begin_work().await;
         if !membership.is_leader() || db.restore.is_behind() {
-            continue;
+            return error;
         }
         // Runs are kept while their trigger can still be claimed, and until the next full catch-up scan has seen them.
         // A clock step delays that scan by the longest TTL.
+        let jobs = jobs.current();
         let horizon = jobs.max_trigger_age() + MAX_FULL_SCAN_INTERVAL + jobs.longest_ttl(Duration::from_secs(60));
         let retention = Retention { keep: ctx.options.keep, keep_runs: ctx.options.keep_runs, horizon, after };
-        if let Some(pruned) = db.health.on_error(db.store.prune(&retention).await) {
-            if pruned.runs >= LARGE_STEP || pruned.next.is_some() {
-                interval = BUSY_INTERVAL;
-            }
-            resume_after = pruned.next;
-        }
-        db.health.on_error(db.extensions().queues().prune_queues().await);
+        let interrupted = PruningStep { is_unfinished: true, ..PruningStep::default() };
+        let step = tokio::select! {
+            biased;
+            step = db.store.prune_step(&retention) => step,
+            // Each remaining part would wait for its timeout.
+            () = db.health.until_unreachable() => interrupted,
+            () = ctx.handover.quiescing() => interrupted,
+        };
+        error = error.or(step.error);
+        after = match (step.is_unfinished, step.pruned.next) {
+            (true, _) => retention.after,
+            (false, Some(next)) => Some(next),
+            (false, None) => return error.or(db.extensions().queues().prune_queues().await.err()),
+        };
+        drop(work);
+        tokio::time::sleep(BUSY_INTERVAL.mul_f64(0.75 + fastrand::f64() / 2.0)).await;
     }
 }
 

@@ -125,7 +125,9 @@ impl OutboxWorker {
             let pause = (started_at.elapsed() * 2).clamp(MIN_PAUSE, Duration::from_secs(1));
             if pruned_at.elapsed() > PRUNE_INTERVAL && self.deliveries.membership.is_leader() {
                 pruned_at = Instant::now();
-                db.health.on_error(outbox.prune_outbox().await);
+                if let Err(error) = outbox.prune_outbox().await {
+                    crate::events::pruning_failed(&error.to_string());
+                }
             }
             let interval = if jobs.current().has_alerts() { POLL_INTERVAL } else { IDLE_POLL_INTERVAL };
             // The random part lets each host have its share of the retries.

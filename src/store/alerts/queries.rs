@@ -9,7 +9,7 @@ use super::series::{Entry, Outcomes, Place};
 use super::{AlertRecords, FailureSeries, FailureStreak, Standing, streak};
 use crate::job::JobName;
 use crate::store::backend::{Backend, Dialect, Sql};
-use crate::store::outcomes::{is_original, repeats};
+use crate::store::outcomes::{ended_as, is_original, repeats};
 use crate::store::rows::{self, RUN_COLUMNS, Row, column};
 use crate::store::{NotifiedState, OutcomeSubject, Silence, StoreError, TriggerOutcome, silences};
 use crate::trigger::outcome::{Verdict, latest_outcome};
@@ -180,30 +180,29 @@ LEFT JOIN notices series ON series.job = $1 AND series.target = $2 AND series.fa
 /// The most attempts, and the most ranges, that [`RECENT`] returns.
 pub(super) const MAX_RECENT: usize = 1_000;
 
-/// The inner limits bound the work for a job that is skipped repeatedly, and the outer ones for a job that keeps
+/// The inner limit bounds the work for a job that is skipped repeatedly, and the outer ones for a job that keeps
 /// failing. A rerun's row is later than the time that it counts for, so no rerun of a selected time is left out.
 pub(super) const RECENT: Sql = Sql::Composed(|dialect| {
     let (run_columns, is_original, latest_time) =
         (run_columns(dialect), is_original(dialect, "r"), latest_time(dialect));
-    let newest = |condition: &str| {
-        format!(
-            "(SELECT scheduled_at, target, origin, attempt, state, reason, finished_at FROM runs
-        WHERE job = $1 AND {condition} ORDER BY scheduled_at DESC LIMIT 10000) r"
-        )
-    };
+    let successes = ended_as(dialect, "r", "'succeeded'", "$1");
     let since_start = format!("BETWEEN (SELECT at FROM start) AND {latest_time}");
-    let (earlier, recent) = (newest("scheduled_at < $3"), newest(&format!("scheduled_at {since_start}")));
+    let recent = format!(
+        "(SELECT scheduled_at, target, origin, attempt, state, reason, finished_at FROM runs
+        WHERE job = $1 AND scheduled_at {since_start} ORDER BY scheduled_at DESC LIMIT 10000) r"
+    );
+    let by_job = dialect.indexed_by("trigger_ranges_by_job");
     format!(
         "WITH start AS MATERIALIZED (
     SELECT coalesce((
-        SELECT r.scheduled_at FROM {earlier}
-        WHERE r.target = $2 AND r.state = 'succeeded' AND r.finished_at < $4 AND {is_original}
+        SELECT r.scheduled_at FROM runs r {successes} AND r.scheduled_at < $3
+          AND CASE WHEN r.target = $2 AND r.finished_at < $4 THEN {is_original} END
         ORDER BY r.scheduled_at DESC LIMIT 1), $5) AS at
 ), attempts AS (
     SELECT r.origin, r.attempt, {run_columns} FROM {recent}
     WHERE r.target = $2 AND r.state <> 'skipped' ORDER BY r.scheduled_at DESC LIMIT {MAX_RECENT}
 ), ranges AS (
-    SELECT * FROM trigger_ranges WHERE job = $1 AND target = $2 AND kind = 'missed' AND range_to {since_start}
+    SELECT * FROM trigger_ranges {by_job} WHERE job = $1 AND target = $2 AND kind = 'missed' AND range_to {since_start}
     ORDER BY range_to DESC LIMIT {MAX_RECENT}
 )
 SELECT * FROM attempts UNION ALL SELECT NULL, NULL, {RANGE_COLUMNS} FROM ranges"

@@ -9,6 +9,7 @@ use crate::job::JobName;
 use crate::store::StoreError;
 use crate::store::backend::{Backend, Dialect, Sql};
 use crate::store::health::IS_COVERED;
+use crate::store::outcomes::ended_as;
 use crate::store::rows::{Row, column};
 use crate::trigger::{RunState, Target};
 
@@ -75,28 +76,28 @@ fn time(row: &impl Row) -> Result<DateTime<Utc>, StoreError> {
     column(row, "at")
 }
 
-/// The table `s`, with the last success of each target of job `$1`. The condition selects `runs_ended_by_job`.
-fn last_successes(dialect: Dialect) -> String {
-    let has_succeeded = dialect.pick(
-        r#"(state || ' ' || job) COLLATE "C" = 'succeeded ' || $1 AND state || '' NOT IN ('waiting', 'claimed', 'running')"#,
-        "state = 'succeeded' AND job = $1 AND state NOT IN ('waiting', 'claimed', 'running')",
-    );
+/// The table `s`, with the last success of each target among the newest `limit` successes of job `$1`.
+fn last_successes(dialect: Dialect, limit: &str) -> String {
+    let successes = ended_as(dialect, "runs", "'succeeded'", "$1");
     format!(
         "(SELECT target, max(coalesce(finished_at, scheduled_at)) AS at FROM (
-    SELECT target, scheduled_at, finished_at FROM runs WHERE {has_succeeded}
-    ORDER BY scheduled_at DESC LIMIT {MAX_SUCCESSES}
+    SELECT target, scheduled_at, finished_at FROM runs {successes} ORDER BY scheduled_at DESC LIMIT {limit}
 ) r GROUP BY target) s"
     )
 }
 
-const LAST_SUCCESS: Sql =
-    Sql::Composed(|dialect| format!("SELECT s.at FROM {} WHERE s.target = $2", last_successes(dialect)));
+const LAST_SUCCESS: Sql = Sql::Composed(|dialect| {
+    format!("SELECT s.at FROM {} WHERE s.target = $2", last_successes(dialect, &MAX_SUCCESSES.to_string()))
+});
 
+/// A single target needs no order.
 const TARGETS: Sql = Sql::Composed(|dialect| {
+    let limit =
+        format!("(SELECT CASE WHEN count(*) > 1 THEN {MAX_SUCCESSES} ELSE 0 END FROM job_progress WHERE job = $1)");
     format!(
         "SELECT p.target FROM job_progress p LEFT JOIN {} ON s.target = p.target
 WHERE p.job = $1 AND {IS_COVERED} ORDER BY s.at NULLS FIRST, p.target LIMIT $2",
-        last_successes(dialect)
+        last_successes(dialect, &limit)
     )
 });
 

@@ -96,6 +96,11 @@ impl Dialect {
         format!("{}{column}", self.pick("", "+"))
     }
 
+    /// The clause after a table's name and alias that makes SQLite use an index, whatever its statistics say.
+    pub fn indexed_by(self, index: &str) -> String {
+        self.pick(String::new(), format!("INDEXED BY {index}"))
+    }
+
     /// The function that returns the larger of two values. They must not be null, because the dialects then disagree.
     pub fn greatest(self) -> &'static str {
         self.pick("greatest", "max")

@@ -8,11 +8,17 @@ use super::{HistoryIndex, MissedRow, RunFilter, RunRow};
 use crate::job::JobName;
 use crate::store::StoreError;
 use crate::store::backend::{Backend, Dialect, Sql};
+use crate::store::outcomes::ended_as;
+use crate::store::pages::{all_ranges, ranges_of_job};
 use crate::store::rows::{self, RUN_COLUMNS, SELECT_RUNS};
-use crate::trigger::RunId;
+use crate::trigger::{RunId, RunState};
 
 pub async fn missed(db: &impl Backend, filter: &RunFilter) -> Result<Vec<MissedRow>, StoreError> {
-    let query = db.read("list missed triggers", MISSED).bind(filter.job.as_ref()).bind(filter.since);
+    if filter.state.is_some_and(|state| state != RunState::Missed) {
+        return Ok(Vec::new());
+    }
+    let sql = if filter.job.is_some() { MISSED_OF_JOB } else { MISSED };
+    let query = db.read("list missed triggers", sql).unprepared().bind(filter.job.as_ref()).bind(filter.since);
     query.bind(filter.state).bind(filter.limit).bind(filter.before).map(rows::missed_row).await
 }
 
@@ -30,6 +36,7 @@ pub async fn history(db: &impl Backend, filter: &RunFilter) -> Result<Vec<RunRow
         HistoryIndex::Newest => HISTORY,
         HistoryIndex::Since => HISTORY_SINCE,
         HistoryIndex::OfJob => HISTORY_OF_JOB,
+        HistoryIndex::OfJobInState => HISTORY_OF_JOB_IN_STATE,
         HistoryIndex::EndedOtherwise => HISTORY_UNSUCCESSFUL,
         HistoryIndex::Open => HISTORY_OPEN,
         HistoryIndex::IdEnd => HISTORY_BY_ID_SUFFIX,
@@ -42,14 +49,20 @@ pub async fn history(db: &impl Backend, filter: &RunFilter) -> Result<Vec<RunRow
     query.map(rows::run_row).await
 }
 
-/// Ranges of triggers without runs. Filtering by a state other than `missed` matches none. `$5` is the last run of the
-/// previous page, which showed the ranges that end later.
-const MISSED: Sql = Sql::Same(
-    "SELECT job, target, kind, range_from, range_to, count, reason, recorded_at FROM trigger_ranges
-WHERE ($1 IS NULL OR job = $1) AND ($2 IS NULL OR range_to >= $2) AND ($3 IS NULL OR kind = $3)
-  AND ($5 IS NULL OR range_to <= (SELECT b.scheduled_at FROM runs b WHERE b.id = $5))
-ORDER BY id DESC LIMIT $4",
-);
+/// Ranges of triggers without runs. `$5` is the last run of the previous page, which showed the ranges that end later.
+fn ranges(selection: &str) -> String {
+    format!(
+        "SELECT job, target, kind, range_from, range_to, count, reason, recorded_at FROM trigger_ranges {selection}
+  AND range_to >= coalesce($2, '0001-01-01T00:00:00.000Z') AND ($3 IS NULL OR kind = $3)
+  AND range_to <= CASE WHEN $5 IS NULL THEN '9999-12-31T23:59:59.999Z'
+                       ELSE (SELECT b.scheduled_at FROM runs b WHERE b.id = $5) END
+ORDER BY range_to DESC, id DESC LIMIT $4"
+    )
+}
+
+const MISSED: Sql = Sql::Composed(|dialect| ranges(&all_ranges(dialect)));
+
+const MISSED_OF_JOB: Sql = Sql::Composed(|dialect| ranges(&ranges_of_job(dialect, "$1")));
 
 const RUNS_BY_ID: Sql = Sql::Composed(|dialect| format!("{SELECT_RUNS} WHERE id {}", dialect.in_list("$1")));
 
@@ -84,26 +97,33 @@ ORDER BY {column} DESC, id DESC LIMIT $5",
     )
 }
 
-/// The newest runs by ID, for filters that match often enough among recent rows.
+/// The optional state `$2`, which is a common one. Without statistics, PostgreSQL expects a plain comparison to match
+/// almost nothing, and would read all runs in order to sort them.
+const HAS_COMMON_STATE: &str = "($2 IS NULL OR CASE WHEN state = $2 THEN true END)";
+
+/// The newest runs by ID.
 const HISTORY: Sql = Sql::Composed(|dialect| {
-    format!("{SELECT_RUNS} WHERE {MATCHES_FILTER} AND id < {} ORDER BY id DESC LIMIT $5", id_bound(dialect))
+    format!("{SELECT_RUNS} WHERE {HAS_COMMON_STATE} AND id < {} ORDER BY id DESC LIMIT $5", id_bound(dialect))
 });
 
 /// Runs since a given time, by creation time. A trigger is claimed at most one second early.
 const HISTORY_SINCE: Sql = Sql::Composed(|dialect| {
     let (earliest, continued) = (dialect.plus("$3", "-1 second"), continued_by(dialect, "created_at"));
     format!(
-        "{SELECT_RUNS} WHERE created_at >= {earliest}
-  AND ($1 IS NULL OR job = $1) AND ($2 IS NULL OR state = $2) AND scheduled_at >= $3 AND {continued}"
+        "{SELECT_RUNS} WHERE created_at >= {earliest} AND {HAS_COMMON_STATE} AND scheduled_at >= $3 AND {continued}"
     )
 });
 
-/// The runs of one job, using the trigger index.
-const HISTORY_OF_JOB: Sql = Sql::Composed(|dialect| {
+/// The runs of one job, of which `selection` picks an index in the order of their scheduled times.
+fn history_of_job(dialect: Dialect, selection: &str) -> String {
     let is_since = dialect.pick("($3 IS NULL OR scheduled_at >= $3)", "scheduled_at >= coalesce($3, '')");
-    let continued = continued_by(dialect, "scheduled_at");
-    format!("{SELECT_RUNS} WHERE job = $1 AND ($2 IS NULL OR state = $2) AND {is_since} AND {continued}")
-});
+    format!("{SELECT_RUNS} {selection} AND {is_since} AND {}", continued_by(dialect, "scheduled_at"))
+}
+
+const HISTORY_OF_JOB: Sql = Sql::Composed(|dialect| history_of_job(dialect, "WHERE job = $1"));
+
+const HISTORY_OF_JOB_IN_STATE: Sql =
+    Sql::Composed(|dialect| history_of_job(dialect, &ended_as(dialect, "runs", "$2", "$1")));
 
 /// Runs that ended other than in success. These are rare and have their own index.
 const HISTORY_UNSUCCESSFUL: Sql = Sql::Composed(|dialect| {
@@ -114,7 +134,7 @@ const HISTORY_UNSUCCESSFUL: Sql = Sql::Composed(|dialect| {
     };
     format!(
         "{SELECT_RUNS} WHERE state IN ('failed', 'cancelled', 'lost', 'skipped', 'missed') AND state = $2 AND {is_recent}
-  AND ($1 IS NULL OR job = $1) AND ($3 IS NULL OR scheduled_at >= $3) AND {continued}"
+  AND ($3 IS NULL OR scheduled_at >= $3) AND {continued}"
     )
 });
 

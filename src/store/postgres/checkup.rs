@@ -1,13 +1,14 @@
 //! Implements [`Checkup`]: inspects the database for `cronlatch doctor`.
 
 use async_trait::async_trait;
+use sqlx::postgres::PgRow;
 use sqlx::{AssertSqlSafe, Executor, PgConnection};
 
 use super::schema::MIGRATION_TIMEOUT;
 use super::{PostgresStore, sequences, sql};
 use crate::store::pool::Call;
 use crate::store::rows::column;
-use crate::store::{Checkup, DatabaseFacts, PostgresFacts, SchemaFacts, StoreError};
+use crate::store::{Checkup, DatabaseFacts, HistoryFacts, PostgresFacts, SchemaFacts, SnapshotHolder, StoreError};
 
 /// The privileges that the daemon and the CLI need on each table and view. `config/postgresql-roles.sql` grants them.
 pub(super) const PRIVILEGES: [(&str, &str); 45] = [
@@ -93,10 +94,15 @@ impl PostgresStore {
         let query =
             sqlx::query_as(sql::EXAMINE_SCHEMA).persistent(false).bind(PRIVILEGES.map(|(table, _)| table).to_vec());
         let (token_cache, other_readers) = call.run(|connection| query.fetch_one(connection)).await?;
+        let history = match call.run(|connection| connection.fetch_one(sql::EXAMINE_HISTORY)).await {
+            Err(StoreError::Refused { .. }) => None,
+            row => Some(history_facts(&row?)?),
+        };
         Ok(SchemaFacts {
             sequences_behind: behind.into_iter().map(|(name, _)| name).collect(),
             token_cache,
             other_readers,
+            history,
         })
     }
 
@@ -114,6 +120,18 @@ impl PostgresStore {
         // Dropping `second` closes its connection and ends its transaction.
         Ok(before == after)
     }
+}
+
+fn history_facts(row: &PgRow) -> Result<HistoryFacts, StoreError> {
+    let text = |name| column::<Option<String>>(row, name).map(Option::unwrap_or_default);
+    let (name, role, application) = (text("name")?, text("role")?, text("application")?);
+    let old_snapshot = match text("kind")?.as_str() {
+        "session" => Some(SnapshotHolder::Session { pid: name, role, application }),
+        "prepared" => Some(SnapshotHolder::PreparedTransaction(name)),
+        "slot" => Some(SnapshotHolder::ReplicationSlot(name)),
+        _ => None,
+    };
+    Ok(HistoryFacts { lacks_statistics: column(row, "lacks_statistics")?, old_snapshot })
 }
 
 async fn session(call: &mut Call<PgConnection>) -> Result<i32, StoreError> {

@@ -34,6 +34,7 @@ mod runs;
 mod schema;
 mod sequences;
 mod sql;
+mod table_locks;
 
 use std::sync::Arc;
 
@@ -116,11 +117,13 @@ impl PostgresStore {
                 );
             }
             // These queries finish faster than JIT compilation or parallel workers can start, but the planner
-            // overestimates their cost when the history is large.
+            // overestimates their cost when the history is large. A bitmap scan reads every match although a few are
+            // wanted, and visits the index entries of finished runs again each time, until a vacuum removes them.
             let settings = [
                 ("default_transaction_isolation", "read committed"),
                 ("lock_timeout", sql::LOCK_TIMEOUT),
                 ("jit", "off"),
+                ("enable_bitmapscan", "off"),
                 ("max_parallel_workers_per_gather", "0"),
             ];
             let search_path = postgres.schema.iter().map(|schema| ("search_path", schema));

@@ -16,6 +16,7 @@ use crate::job::JobName;
 use crate::lock::Resource;
 use crate::store::batch::is_plain_finish;
 use crate::store::history::queries as history;
+use crate::store::pruning::{self, PruningStep};
 use crate::store::queues::{EarlierWait, LockQueues, Turn};
 use crate::store::results::downstream_json;
 use crate::store::rows::{self, Row, column, millis};
@@ -77,6 +78,13 @@ impl Runs for PostgresStore {
             unclaimed.extend(triggers.get(place.wrapping_sub(1)).cloned());
         }
         Ok(unclaimed)
+    }
+
+    async fn may_be_committing(&self, job: &JobName) -> Result<bool, StoreError> {
+        column(
+            &self.fetch_one("check for a stalled claim", self.query(sql::IS_JOB_LOCKED).bind(job.as_str())).await?,
+            "is_locked",
+        )
     }
 
     async fn start(&self, key: &RunKey, started_at: DateTime<Utc>) -> Result<bool, StoreError> {
@@ -245,7 +253,11 @@ impl Runs for PostgresStore {
     }
 
     async fn prune(&self, retention: &Retention) -> Result<Pruned, StoreError> {
-        self.prune_one_step(retention).await
+        self.prune_step(retention).await.into_result()
+    }
+
+    async fn prune_step(&self, retention: &Retention) -> PruningStep {
+        pruning::step(self, retention).await
     }
 
     async fn rows_of(&self, runs: &[RunId]) -> Result<Vec<RunRow>, StoreError> {

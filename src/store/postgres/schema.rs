@@ -8,6 +8,7 @@ use tokio::time::Instant;
 
 use super::checkup::PRIVILEGES;
 use super::sql::HistoryIndex;
+use super::table_locks::lock_for_migrations_after;
 use super::{PostgresStore, sql};
 use crate::store::rows::{self, column};
 use crate::store::schema::{MIGRATION_WORK_TIMEOUT, Migration, SchemaRow, check_compatible};
@@ -97,6 +98,7 @@ const MIGRATIONS: &[Migration] = &[
         min_reader: 2,
         sql: include_str!("../../../migrations/postgres/0033_blockers_by_host.sql"),
     },
+    Migration { version: 34, min_reader: 2, sql: include_str!("../../../migrations/postgres/0034_aged_history.sql") },
 ];
 
 #[async_trait]
@@ -182,6 +184,9 @@ impl PostgresStore {
         row.require_cluster(self.cluster.as_ref())?;
         row.require_known()?;
         let (found, mut to) = (row.version, row.version);
+        if found > 0 {
+            call.run(|connection| connection.execute(AssertSqlSafe(lock_for_migrations_after(found)))).await?;
+        }
         for migration in MIGRATIONS.iter().filter(|migration| migration.version > found) {
             call.run(|connection| connection.execute(sqlx::raw_sql(migration.sql))).await?;
             let query =

@@ -13,7 +13,7 @@ use crate::job::JobName;
 use crate::job::schedule::Schedule;
 use crate::store::backend::{Backend, Dialect, List, Sql};
 use crate::store::health::IS_COVERED;
-use crate::store::outcomes::{is_original, repeats};
+use crate::store::outcomes::{ended_as, is_original, repeats};
 use crate::store::rows::{self, RUN_COLUMNS, Row, column};
 use crate::store::{MissedRow, RunRow, StoreError, schedules};
 use crate::trigger::{Origin, Target};
@@ -186,21 +186,29 @@ const DEPENDENCIES: Sql = Sql::Same(concat!("
 SELECT u.job, u.upstream, u.since, j.pruned_through FROM job_upstreams u JOIN jobs j ON j.name = u.job
 WHERE ", job_is_active!("u.job")));
 
-/// `OFFSET 0` makes PostgreSQL probe the trigger index for each failure, instead of joining all successes.
+/// Merges the latest triggers of each job and state. `OFFSET 0` makes PostgreSQL probe the trigger index for each
+/// failure, instead of joining all successes.
 const FAILED_TRIGGERS: Sql = Sql::Composed(|dialect| {
-    let jobs = dialect.pick(
-        "unnest($3::text[], $4::timestamptz[]) AS i (job, since) JOIN",
-        concat!(json_table!("$3", [job, since]), " CROSS JOIN"),
+    const STATES: &str = "'failed', 'cancelled', 'lost', 'skipped', 'missed'";
+    let (ended, fence) = (ended_as(dialect, "r", "wanted.value", "i.job"), dialect.pick("OFFSET 0", ""));
+    let latest = format!(
+        "FROM runs r {ended} AND r.scheduled_at >= i.since AND r.scheduled_at < $1 AND NOT EXISTS (
+        SELECT 1 FROM runs o
+        WHERE o.job = r.job AND o.scheduled_at = r.scheduled_at AND o.target = r.target AND o.state = 'succeeded' {fence})
+    GROUP BY r.scheduled_at ORDER BY r.scheduled_at DESC LIMIT $2"
     );
-    let fence = dialect.pick("OFFSET 0", "");
-    format!(
-        "SELECT DISTINCT r.job, r.scheduled_at
-FROM {jobs} runs r ON r.job = i.job AND r.scheduled_at >= i.since AND r.scheduled_at < $1
-WHERE r.state IN ('failed', 'cancelled', 'lost', 'skipped', 'missed') AND NOT EXISTS (
-    SELECT 1 FROM runs o
-    WHERE o.job = r.job AND o.scheduled_at = r.scheduled_at AND o.target = r.target AND o.state = 'succeeded' {fence})
-ORDER BY r.scheduled_at DESC LIMIT $2"
-    )
+    let failures = match dialect {
+        Dialect::Postgres => format!(
+            "unnest($3::text[], $4::timestamptz[]) AS i (job, since) CROSS JOIN unnest(ARRAY[{STATES}]) AS wanted (value)
+CROSS JOIN LATERAL (SELECT r.scheduled_at {latest}) f"
+        ),
+        Dialect::Sqlite => format!(
+            "{} CROSS JOIN json_each(json_array({STATES})) wanted
+CROSS JOIN runs f ON f.rowid IN (SELECT r.rowid {latest})",
+            json_table!("$3", [job, since])
+        ),
+    };
+    format!("SELECT DISTINCT i.job, f.scheduled_at FROM {failures} ORDER BY f.scheduled_at DESC LIMIT $2")
 });
 
 const REPEATED_TIMES: Sql = Sql::Composed(|dialect| {
@@ -226,9 +234,8 @@ WHERE q.rerun_at >= $2 AND q.rerun_at <= $3 AND q.job {in_jobs} AND r.job = q.jo
 const LATEST_SUCCESSES: Sql = Sql::Composed(|dialect| {
     let (repeats, until) = (repeats(dialect, "r"), dialect.plus("(SELECT cronlatch_now_v1())", "1 minute"));
     let is_original = is_original(dialect, "r");
-    let successes = format!(
-        "FROM runs r WHERE r.job = p.job AND r.target = p.target AND r.state = 'succeeded' AND r.scheduled_at <= {until}"
-    );
+    let of_job = ended_as(dialect, "r", "'succeeded'", "p.job");
+    let successes = format!("FROM runs r {of_job} AND r.target = p.target AND r.scheduled_at <= {until}");
     format!(
         "SELECT p.job, p.target, (
     SELECT max(coalesce({repeats}, r.scheduled_at)) {successes} AND r.scheduled_at >= coalesce(
@@ -240,9 +247,10 @@ WHERE {IS_COVERED} AND p.job IN (SELECT job FROM job_upstreams UNION SELECT upst
 });
 
 const UNRUN_RANGES: Sql = Sql::Composed(|dialect| {
-    let in_jobs = dialect.in_list("$1");
+    let (in_jobs, by_job) = (dialect.in_list("$1"), dialect.indexed_by("trigger_ranges_by_job"));
     format!(
-        "SELECT g.job, g.target, g.kind, g.range_from, g.range_to, g.count, g.reason, g.recorded_at FROM trigger_ranges g
+        "SELECT g.job, g.target, g.kind, g.range_from, g.range_to, g.count, g.reason, g.recorded_at
+FROM trigger_ranges g {by_job}
 WHERE g.job {in_jobs} AND g.range_to >= $2 AND g.range_from < $3 AND g.kind IN ('missed', 'paused')
 ORDER BY g.range_to DESC LIMIT 1000"
     )

@@ -17,6 +17,7 @@ use crate::job::JobName;
 use crate::lock::{FencingToken, Resource};
 use crate::store::batch::is_plain_finish;
 use crate::store::history::queries as history;
+use crate::store::pruning::{self, PruningStep};
 use crate::store::queues::{EarlierWait, LockQueues, Turn};
 use crate::store::rows::{self, Row, column, millis};
 use crate::store::runs::policies::{Policies, current_downstream};
@@ -86,6 +87,11 @@ impl Runs for SqliteStore {
         }
         call.done();
         Ok(unclaimed)
+    }
+
+    async fn may_be_committing(&self, _job: &JobName) -> Result<bool, StoreError> {
+        // No other write is in progress once a transaction has begun.
+        self.begin("check for a stalled claim").await?.commit_and_return(false).await
     }
 
     async fn start(&self, key: &RunKey, started_at: DateTime<Utc>) -> Result<bool, StoreError> {
@@ -217,7 +223,11 @@ impl Runs for SqliteStore {
     }
 
     async fn prune(&self, retention: &Retention) -> Result<Pruned, StoreError> {
-        self.prune_one_step(retention).await
+        self.prune_step(retention).await.into_result()
+    }
+
+    async fn prune_step(&self, retention: &Retention) -> PruningStep {
+        pruning::step(self, retention).await
     }
 
     async fn rows_of(&self, runs: &[RunId]) -> Result<Vec<RunRow>, StoreError> {

@@ -1,7 +1,7 @@
 //! Checks the version and settings of a PostgreSQL server, and cronlatch's sequences and tables on it.
 
 use super::finding::Finding;
-use crate::store::{PostgresFacts, SchemaFacts};
+use crate::store::{HistoryFacts, PostgresFacts, SchemaFacts, SnapshotHolder};
 
 /// PostgreSQL 13.
 const MIN_VERSION: i32 = 130_000;
@@ -14,8 +14,9 @@ pub(super) fn findings(facts: &PostgresFacts) -> Vec<Finding> {
     checks.map(|check| check(facts)).to_vec()
 }
 
-pub(super) fn schema_findings(facts: &SchemaFacts) -> [Finding; 3] {
-    [sequences(facts), token_cache(facts), readers(facts)]
+pub(super) fn schema_findings(facts: &SchemaFacts) -> Vec<Finding> {
+    let of_history = facts.history.iter().flat_map(|history| [statistics(history), snapshots(history)]);
+    [sequences(facts), token_cache(facts), readers(facts)].into_iter().chain(of_history).collect()
 }
 
 fn version(facts: &PostgresFacts) -> Finding {
@@ -109,6 +110,34 @@ fn readers(facts: &SchemaFacts) -> Finding {
     }
     let found = format!("These roles can read the tables, which hold job output: {}.", facts.other_readers.join(", "));
     Finding::warn("readers", found, "`REVOKE` their privileges, or make them members of `cronlatch_reader` instead.")
+}
+
+fn statistics(facts: &HistoryFacts) -> Finding {
+    if facts.lacks_statistics {
+        let found = "The run history has no statistics, as after `pg_upgrade` or a restore, so queries may be slow.";
+        return Finding::warn("statistics", found, "Run `ANALYZE` in this database, as the owner of the tables.");
+    }
+    Finding::ok("statistics", "The run history has statistics, or is too short to need them.")
+}
+
+fn snapshots(facts: &HistoryFacts) -> Finding {
+    let (holder, remedy) = match &facts.old_snapshot {
+        None => return Finding::ok("snapshots", "No old snapshot holds back vacuum."),
+        Some(SnapshotHolder::Session { pid, role, application }) => (
+            format!("Session {pid} (role {role:?}, application {application:?})"),
+            format!("Let its transaction finish, or end it with `SELECT pg_terminate_backend({pid})`."),
+        ),
+        Some(SnapshotHolder::PreparedTransaction(name)) => (
+            format!("The prepared transaction {name:?}"),
+            "Resolve it with `COMMIT PREPARED` or `ROLLBACK PREPARED`.".to_owned(),
+        ),
+        Some(SnapshotHolder::ReplicationSlot(name)) => (
+            format!("The replication slot {name:?}"),
+            "End the long query on its standby, or drop the slot if that standby is gone.".to_owned(),
+        ),
+    };
+    let found = format!("{holder} has held back vacuum for over 1,000 runs. Each further run makes claims slower.");
+    Finding::warn("snapshots", found, remedy)
 }
 
 #[cfg(test)]

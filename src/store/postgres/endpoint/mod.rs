@@ -8,6 +8,7 @@ mod failure;
 mod password;
 mod race;
 mod relay;
+mod stall;
 mod tls;
 mod transport;
 
@@ -30,6 +31,7 @@ use tokio::time::{Instant, timeout_at};
 
 use self::password::Passwords;
 use self::race::first_success;
+use self::stall::StallGuard;
 use self::transport::Target;
 use super::sql;
 use crate::config::libpq::{Address, ConnectionSettings, Server, SessionAttributes, TlsMode};
@@ -54,6 +56,7 @@ struct Shared {
     settings: ConnectionSettings,
     passwords: Passwords,
     epoch: Epoch,
+    stalls: StallGuard,
     /// The index of the server that accepted the last connection, and the address at which it did.
     current: Mutex<(usize, Option<Target>)>,
 }
@@ -120,7 +123,8 @@ impl Endpoint {
         }
         let database = settings.database.clone().unwrap_or_else(|| options.get_username().to_owned());
         let passwords = Passwords::new(&settings, password, password_file);
-        let shared = Shared { settings, passwords, epoch: Epoch(AtomicU64::new(1)), current: Mutex::default() };
+        let (epoch, stalls) = (Epoch(AtomicU64::new(1)), StallGuard::default());
+        let shared = Shared { settings, passwords, epoch, stalls, current: Mutex::default() };
         Ok(Self { options: options.database(&database), shared: Arc::new(shared) })
     }
 
@@ -145,6 +149,11 @@ impl Endpoint {
 
     pub(super) fn epoch(&self) -> &Epoch {
         &self.shared.epoch
+    }
+
+    /// Notes that a connection was closed before its statement was answered, so that its session may still exist.
+    pub(in crate::store) fn note_abandoned_call(&self) {
+        self.shared.stalls.arm();
     }
 
     /// The index and address of the server that accepted the last connection, or else of the first one.
@@ -230,7 +239,8 @@ impl Endpoint {
         target: &Target,
         wanted: SessionAttributes,
     ) -> Result<T, sqlx::Error> {
-        let settings = &self.shared.settings;
+        let Shared { settings, stalls, .. } = &*self.shared;
+        stalls.check_recent(target)?;
         let password = self.shared.passwords.get(server, &self.options).await;
         let options = |password: &str| self.options.clone().password(password);
         let mut result = transport::connect::<T>(settings, server, target, options(&password.value)).await;
@@ -246,6 +256,7 @@ impl Endpoint {
                 return Err(io::Error::other(mismatch).into());
             }
         }
+        stalls.check(&mut session, target).await?;
         Ok(session)
     }
 }

@@ -57,3 +57,6 @@
 --   cronlatch_blocker_v1(uuid, text, integer)
 --   cronlatch_chain_of_v1(runs)
 --   cronlatch_waits_v1(text, uuid[])
+
+-- Superseded by migration 0034.
+--   cronlatch_prune_age_v3(bigint, bigint)

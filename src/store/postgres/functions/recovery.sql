@@ -7,12 +7,13 @@ SET enable_seqscan = off SET jit = off AS $$
         OR EXISTS (SELECT FROM runs r WHERE r.state = 'waiting' AND r.wait_until <= cronlatch_now_v1())
 $$;
 
--- Returns up to p_most active runs that appear to have no unexpired lock. cronlatch_lose_v3 checks each again.
+-- Returns up to p_most active runs that appear to have no unexpired lock. cronlatch_lose_v3 checks each again. The
+-- first condition selects the index runs_active_by_claim.
 CREATE OR REPLACE FUNCTION cronlatch_without_lock_v1(p_most integer) RETURNS uuid[] LANGUAGE sql STABLE
 SET enable_seqscan = off SET jit = off AS $$
     SELECT ARRAY(
         SELECT r.id FROM runs r
-        WHERE r.state IN ('claimed', 'running') AND NOT EXISTS (
+        WHERE r.state || '' IN ('claimed', 'running') AND NOT EXISTS (
             SELECT FROM distributed_locks l
             WHERE l.resource = r.resource AND l.released_at IS NULL AND l.expires_at > cronlatch_now_v1()
               AND (l.token = r.token OR EXISTS (

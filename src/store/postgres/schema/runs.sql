@@ -80,6 +80,9 @@ CREATE INDEX runs_exclusive ON runs (created_at) WHERE exclusive;
 CREATE INDEX runs_open_by_job ON runs (job, state, target, owed, is_held, scheduled_at)
     WHERE state IN ('waiting', 'claimed', 'running');
 CREATE INDEX runs_open_by_resource ON runs (resource, state) WHERE state IN ('waiting', 'claimed', 'running');
+-- For the check for lost runs, which alone repeats the condition. In this order, the old row versions that a snapshot
+-- keeps are read page by page.
+CREATE INDEX runs_active_by_claim ON runs (state, claimed_at) WHERE state || '' IN ('claimed', 'running');
 CREATE INDEX runs_unqueued ON runs (job) WHERE state = 'waiting' AND NOT is_queued;
 CREATE INDEX runs_waiting_by_deadline ON runs (wait_until) WHERE state = 'waiting';
 -- For each job and target, at most one run waits as 'lock_held', and one as 'replacing'.
@@ -129,9 +132,11 @@ CREATE TABLE trigger_ranges (
     paused_by     text,
     paused_reason text
 );
-CREATE INDEX trigger_ranges_by_job ON trigger_ranges (job, range_to);
+CREATE INDEX trigger_ranges_by_job ON trigger_ranges (job, range_to, id);
 -- The condition is always true. It keeps statements that do not repeat it on trigger_ranges_by_job.
 CREATE INDEX trigger_ranges_by_end ON trigger_ranges (range_to, id, range_from, kind, target) WHERE count >= 0;
+-- For listings by host. Only a statement that repeats the condition can use it.
+CREATE INDEX trigger_ranges_by_target ON trigger_ranges (target, range_to, id) WHERE target || '' <> '';
 
 -- Copies from `pauses` who paused the job, and why.
 CREATE TRIGGER trigger_ranges_pause BEFORE INSERT ON trigger_ranges
@@ -175,6 +180,7 @@ CREATE TABLE requests (
     is_backfill    boolean     NOT NULL DEFAULT false
 );
 CREATE INDEX requests_open ON requests (made_at) WHERE done_at IS NULL;
+CREATE INDEX requests_by_age ON requests (done_at) WHERE done_at IS NOT NULL;
 CREATE UNIQUE INDEX requests_one_cancel ON requests (run) WHERE kind = 'cancel';
 CREATE INDEX requests_by_rerun ON requests (rerun_at, job) WHERE rerun_at IS NOT NULL;
 

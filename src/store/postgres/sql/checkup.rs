@@ -1,4 +1,4 @@
-//! Statements that inspect the database for `cronlatch doctor`.
+//! Statements that inspect the database, for `cronlatch doctor` and for new connections.
 
 pub const EXAMINE: &str = "
 SELECT current_setting('server_version') AS version, current_setting('server_version_num')::integer AS version_number,
@@ -33,6 +33,35 @@ SELECT seqcache, ARRAY(
       AND (a.grantee = 0 OR pg_has_role(c.relowner, 'USAGE') OR NOT pg_has_role(a.grantee, 'USAGE'))
     ORDER BY 1)
 FROM pg_sequence WHERE seqrelid = 'fencing_tokens'::regclass";
+
+/// Whether `runs` has no statistics, and what keeps vacuum from removing the old versions of its rows. Neither matters
+/// until it affects 1,000 runs. A session's ordinary vacuum holds nothing back, and a standby's session has no database.
+pub const EXAMINE_HISTORY: &str = "
+WITH older_run AS MATERIALIZED (
+    SELECT age(xmin) AS age FROM runs ORDER BY id DESC OFFSET 1000 LIMIT 1
+), holders (kind, name, role, application, age) AS (
+    SELECT 'session', pid::text, usename::text, application_name, greatest(age(backend_xmin), age(backend_xid))
+    FROM pg_stat_activity
+    WHERE coalesce(datname = current_database(), true) AND pid NOT IN (SELECT pid FROM pg_stat_progress_vacuum)
+    UNION ALL
+    SELECT 'prepared', gid, NULL, NULL, age(transaction) FROM pg_prepared_xacts WHERE database = current_database()
+    UNION ALL
+    SELECT 'slot', slot_name::text, NULL, NULL, age(xmin) FROM pg_replication_slots
+)
+SELECT EXISTS (SELECT FROM older_run) AND NOT EXISTS (
+           SELECT FROM pg_stats s JOIN pg_class c ON c.oid = 'runs'::regclass
+           WHERE s.tablename = 'runs' AND quote_ident(s.schemaname) = c.relnamespace::regnamespace::text
+       ) AS lacks_statistics, h.kind, h.name, h.role, h.application
+FROM (SELECT) AS one LEFT JOIN (
+    SELECT h.* FROM holders h JOIN older_run r ON r.age BETWEEN 0 AND h.age ORDER BY h.age DESC LIMIT 1) AS h ON true";
+
+/// Whether a statement of this host has been unable to commit for most of a call's time, and what it waits for. The column
+/// is null if there is none. An index build has no transaction ID. PostgreSQL 17 changed the case of the names.
+pub const STALLED_COMMITS: &str = "
+SELECT bool_or(wait_event = 'SyncRep') AS waits_for_standby FROM pg_stat_activity
+WHERE datname = current_database() AND application_name = current_setting('application_name')
+  AND lower(wait_event) IN ('syncrep', 'walwrite', 'walsync') AND backend_xid IS NOT NULL
+  AND clock_timestamp() - query_start > interval '3 seconds'";
 
 /// What `target_session_attrs` asks about.
 pub const SESSION_ATTRIBUTES: &str =

@@ -17,8 +17,12 @@ UPDATE holds h SET ended_at = e.ended_at, ending = e.ending
 FROM cronlatch_hold_ends_v1 e WHERE e.token = h.token AND e.ended_at <= cronlatch_now_v1()";
 
 pub const PRUNE_HOLDS: &str = "
-DELETE FROM holds WHERE id IN (
-    SELECT id FROM holds
-    WHERE ended_at < cronlatch_now_v1() - $1 * interval '1 millisecond'
-      AND acquired_at < cronlatch_now_v1() - $1 * interval '1 millisecond'
-    ORDER BY id LIMIT 1000 FOR UPDATE SKIP LOCKED)";
+WITH gone AS (
+    DELETE FROM holds WHERE id = ANY (ARRAY(
+        SELECT id FROM holds
+        WHERE ended_at < (SELECT cronlatch_now_v1() - $1 * interval '1 millisecond')
+          AND acquired_at < (SELECT cronlatch_now_v1() - $1 * interval '1 millisecond')
+        ORDER BY acquired_at LIMIT 1000 FOR UPDATE SKIP LOCKED))
+    RETURNING id
+)
+SELECT count(*) AS gone FROM gone";

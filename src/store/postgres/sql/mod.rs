@@ -76,12 +76,12 @@ use crate::config::SchemaName;
 pub(super) const LOCK_TIMEOUT: &str = "3s";
 
 /// Begins a transaction, which a pooler keeps on one session. The server ends it if this host stops responding. The
-/// lock timeout equals [`LOCK_TIMEOUT`].
+/// other settings are those of a direct connection.
 pub(super) fn begin(schema: Option<&SchemaName>) -> String {
     let search_path = schema.map(|schema| format!("; SET LOCAL search_path = {schema}")).unwrap_or_default();
     format!(
         "BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL idle_in_transaction_session_timeout = '5s'; \
-         SET LOCAL lock_timeout = '3s'{search_path}"
+         SET LOCAL lock_timeout = '3s'; SET LOCAL enable_bitmapscan = off{search_path}"
     )
 }
 

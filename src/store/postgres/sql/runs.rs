@@ -17,6 +17,9 @@ pub const ADOPT: &str = concat!(
 
 pub const UNCLAIMED: &str = "SELECT place FROM cronlatch_unclaimed_v1($1, $2, $3, $4)";
 
+/// A claim holds its job's advisory lock until its commit is visible.
+pub const IS_JOB_LOCKED: &str = "SELECT NOT pg_try_advisory_xact_lock_shared(1668246382, hashtext($1)) AS is_locked";
+
 pub const START: &str = "SELECT cronlatch_start_v1($1, $2, $3, $4) AS started";
 
 pub const FINISH: &str = "

@@ -91,8 +91,7 @@ pub const HISTORY_INDEXES: &[HistoryIndex] = &[
         "runs_ended_otherwise",
         "(state, created_at, id) WHERE state IN ('failed', 'cancelled', 'lost', 'skipped', 'missed')"
     ),
-    // The same per job, since one job may have no such runs while others have many. Only those rare runs pay for the
-    // index. No other index may combine job and state, or the planner would choose it and read the runs of all jobs.
+    // The same per job, for the listings of release 0.3.0 and earlier, whose daemons would build it again.
     history_index!(
         "runs_ended_otherwise_by_job",
         "(job, state, created_at, id) WHERE state IN ('failed', 'cancelled', 'lost', 'skipped', 'missed')"

@@ -179,6 +179,8 @@ CREATE TABLE trigger_ranges (
 CREATE INDEX trigger_ranges_by_job ON trigger_ranges (job, range_to);
 -- The condition is always true. It keeps statements that do not repeat it on trigger_ranges_by_job.
 CREATE INDEX trigger_ranges_by_end ON trigger_ranges (range_to, id, range_from, kind, target) WHERE count >= 0;
+-- For listings by host. Only a statement that repeats the condition can use it.
+CREATE INDEX trigger_ranges_by_target ON trigger_ranges (target, range_to, id) WHERE target || '' <> '';
 
 -- Copies from `pauses` who paused the job, and why.
 CREATE TRIGGER trigger_ranges_pause AFTER INSERT ON trigger_ranges WHEN NEW.kind = 'paused' BEGIN
@@ -235,6 +237,7 @@ CREATE TABLE requests (
     is_backfill    INTEGER NOT NULL DEFAULT 0
 );
 CREATE INDEX requests_open ON requests (made_at) WHERE done_at IS NULL;
+CREATE INDEX requests_by_age ON requests (done_at) WHERE done_at IS NOT NULL;
 CREATE UNIQUE INDEX requests_one_cancel ON requests (run) WHERE kind = 'cancel';
 CREATE INDEX requests_by_rerun ON requests (rerun_at, job) WHERE rerun_at IS NOT NULL;
 

@@ -48,4 +48,4 @@ DELETE FROM holds WHERE id IN (
     SELECT id FROM holds
     WHERE ended_at < strftime('%Y-%m-%dT%H:%M:%fZ', (SELECT now FROM cronlatch_now_v1), '-' || ($1 / 1000.0) || ' seconds')
       AND acquired_at < strftime('%Y-%m-%dT%H:%M:%fZ', (SELECT now FROM cronlatch_now_v1), '-' || ($1 / 1000.0) || ' seconds')
-    ORDER BY id LIMIT 1000)";
+    ORDER BY acquired_at LIMIT 1000)";

@@ -27,7 +27,8 @@ macro_rules! is_outdated {
     ($at:literal, $ended:literal, $min_rank:expr, $max_rank:expr) => {
         concat!("(NOT EXISTS (
         SELECT 1 FROM job_progress p WHERE p.job = r.job AND p.target = r.target AND ", watermark_is_active!("p"), ")
-    OR EXISTS (
+    OR NOT (", $min_rank, " = 2 AND EXISTS (SELECT 1 FROM jobs s WHERE s.name = r.job AND s.last_success_at <= ", $at, "))
+    AND EXISTS (
         SELECT 1 FROM runs n
         WHERE n.job = r.job AND n.target = r.target AND n.scheduled_at > ", $at, "
           AND n.scheduled_at <= strftime('%Y-%m-%dT%H:%M:%fZ', c.now, '1 minute') AND n.finished_at >= ", $ended, "
@@ -97,28 +98,45 @@ DELETE FROM runs WHERE id IN (SELECT value FROM json_each($1)) RETURNING job, sc
 pub const SET_PRUNED_THROUGH: &str = "
 UPDATE jobs SET pruned_through = max(coalesce(pruned_through, $2), $2) WHERE name = $1";
 
-/// The next page of jobs to prune by count.
-pub const PRUNE_JOBS: &str = "SELECT name FROM jobs WHERE $1 IS NULL OR name > $1 ORDER BY name LIMIT 50";
+/// How many rows this connection has changed so far.
+pub const CHANGES: &str = "SELECT total_changes() AS changes";
+
+/// The tables and the first conditions of a search for the runs `r` of job `$1` beyond the retention count.
+#[rustfmt::skip]
+macro_rules! beyond_the_count {
+    ($index:literal) => {
+        concat!("FROM runs r ", $index, " CROSS JOIN cronlatch_now_v1 c LEFT JOIN jobs j ON j.name = r.job
+LEFT JOIN requests q ON q.id = r.origin
+WHERE r.job = $1 AND r.scheduled_at <= (SELECT scheduled_at FROM beyond)
+  AND r.scheduled_at < strftime('%Y-%m-%dT%H:%M:%fZ', c.now, '-' || ($3 / 1000.0) || ' seconds')
+  AND NOT (r.state = 'succeeded' AND r.scheduled_at IS j.last_success_at)")
+    };
+}
 
 /// The runs of one job beyond the retention count. Failed and lost runs and the last success are kept. A failed attempt
 /// is deleted only with, and before, a later attempt that decides its trigger. An attempt that was cancelled, skipped
 /// or missed for a reason that is not a failure does not decide it.
+///
+/// The failures that stay can be many, so the search starts at the oldest run in another state that can go.
 #[rustfmt::skip]
-pub const PRUNABLE_BY_COUNT: &str = concat!(with_open_chains!(), "
-SELECT r.id FROM runs r CROSS JOIN cronlatch_now_v1 c LEFT JOIN jobs j ON j.name = r.job
-LEFT JOIN requests q ON q.id = r.origin
-WHERE r.job = $1
-  AND r.scheduled_at <= (SELECT scheduled_at FROM runs WHERE job = $1 ORDER BY scheduled_at DESC LIMIT 1 OFFSET $2)
-  AND r.scheduled_at < strftime('%Y-%m-%dT%H:%M:%fZ', c.now, '-' || ($3 / 1000.0) || ' seconds')
+pub const PRUNABLE_BY_COUNT: &str = concat!(with_open_chains!(), ", beyond AS MATERIALIZED (
+    SELECT scheduled_at FROM runs WHERE job = $1 ORDER BY scheduled_at DESC LIMIT 1 OFFSET $2
+), oldest (scheduled_at) AS MATERIALIZED (
+    SELECT min((
+        SELECT r.scheduled_at ", beyond_the_count!("INDEXED BY runs_ended_by_job"), "
+          AND r.state NOT IN ('waiting', 'claimed', 'running') AND r.state = wanted.value AND ", is_unneeded!(), "
+        ORDER BY r.scheduled_at LIMIT 1))
+    FROM json_each(json_array('succeeded', 'cancelled', 'skipped', 'missed')) wanted
+)
+SELECT r.id ", beyond_the_count!(""), " AND r.scheduled_at >= (SELECT scheduled_at FROM oldest)
   AND (r.state IN ('succeeded', 'cancelled', 'skipped', 'missed')
        OR r.state IN ('failed', 'lost') AND EXISTS (
            SELECT 1 FROM runs n
            WHERE n.job = r.job AND n.scheduled_at = r.scheduled_at AND n.target = r.target AND n.origin = r.origin
              AND n.attempt > r.attempt
              AND (n.state = 'succeeded' OR n.state = 'missed' AND n.reason IN (SELECT value FROM json_each($4)))))
-  AND NOT (r.state = 'succeeded' AND r.scheduled_at IS j.last_success_at)
   AND ", is_unneeded!(), "
-ORDER BY r.scheduled_at, r.attempt LIMIT 1000");
+ORDER BY r.scheduled_at, r.target, r.origin, r.attempt LIMIT 1000");
 
 /// Closes cancellation requests whose run ended before a daemon saw them.
 pub const CLOSE_REQUESTS: &str = "
@@ -147,8 +165,9 @@ DELETE FROM distributed_locks WHERE id IN (
 #[rustfmt::skip]
 pub const PRUNE_RANGES: &str = concat!("
 DELETE FROM trigger_ranges WHERE id IN (
-    SELECT r.id FROM cronlatch_now_v1 c CROSS JOIN trigger_ranges r
-    WHERE r.recorded_at < strftime('%Y-%m-%dT%H:%M:%fZ', c.now, '-' || ($1 / 1000.0) || ' seconds')
+    SELECT r.id FROM cronlatch_now_v1 c CROSS JOIN trigger_ranges r INDEXED BY trigger_ranges_by_end
+    WHERE r.count >= 0 AND r.range_to < strftime('%Y-%m-%dT%H:%M:%fZ', c.now, '-' || ($1 / 1000.0) || ' seconds')
+      AND r.recorded_at < strftime('%Y-%m-%dT%H:%M:%fZ', c.now, '-' || ($1 / 1000.0) || ' seconds')
       AND (", sqlite_rank!("r.kind", "r.reason"), " = 0 OR EXISTS (
           SELECT 1 FROM trigger_ranges n
           WHERE n.job = r.job AND n.target = r.target AND n.range_to > r.range_to AND n.range_to <= c.now
