@@ -50,16 +50,21 @@ pub fn open_options(location: Location) -> OpenOptions {
 /// Plays the scenario on a migrated database. A process can do this only once.
 pub fn play(scenario: Scenario, location: Location, directory: &Path) -> (Trace, Vec<Violation>) {
     let (seed, start) = (scenario.seed, parse_time(&scenario.start));
-    let hosts = scenario.hosts.iter().map(|(name, keys)| Arc::new(Host::new(name, keys, directory))).collect();
-    let trace = Trace { versions: vec![(start, scenario.files.clone())], healed: NEVER, ..Trace::default() };
-    let (trace, database, steps) = (Arc::new(Mutex::new(trace)), Database::default(), TaskTracker::new());
-    let background = TaskTracker::new();
-    let cluster = Arc::new(Cluster { scenario, trace: trace.clone(), hosts, location, database, steps, background });
-    observe_alerts_and_panics(&trace);
+    let cluster = Cluster::new(scenario, location, directory);
     runtime::run(seed, start, cluster.clone().run());
-    let trace = std::mem::take(&mut *trace.lock());
+    let trace = std::mem::take(&mut *cluster.trace.lock());
     let violations = check::all(&cluster.scenario, &trace, now());
     (trace, violations)
+}
+
+/// Like [`play`], but only takes the steps. Nothing reads the history to check it.
+pub fn play_unobserved(scenario: Scenario, location: Location, directory: &Path) {
+    let (seed, start) = (scenario.seed, parse_time(&scenario.start));
+    let cluster = Cluster::new(scenario, location, directory);
+    runtime::run(seed, start, async move {
+        cluster.take_steps(&cluster.start()).await;
+        assert_eq!(cluster.trace.lock().panics, [""; 0]);
+    });
 }
 
 fn observe_alerts_and_panics(trace: &Arc<Mutex<Trace>>) {
@@ -85,6 +90,15 @@ fn observe_alerts_and_panics(trace: &Arc<Mutex<Trace>>) {
 }
 
 impl Cluster {
+    fn new(scenario: Scenario, location: Location, directory: &Path) -> Arc<Self> {
+        let hosts = scenario.hosts.iter().map(|(name, keys)| Arc::new(Host::new(name, keys, directory))).collect();
+        let versions = vec![(parse_time(&scenario.start), scenario.files.clone())];
+        let trace = Arc::new(Mutex::new(Trace { versions, healed: NEVER, ..Trace::default() }));
+        observe_alerts_and_panics(&trace);
+        let (database, steps, background) = (Database::default(), TaskTracker::new(), TaskTracker::new());
+        Arc::new(Self { scenario, trace, hosts, location, database, steps, background })
+    }
+
     pub fn open(&self, link: Arc<Link>, heartbeat_timeout: Duration) -> SharedStore {
         self.database.open(&OpenOptions { heartbeat_timeout, ..open_options(self.location.clone()) }, link)
     }
@@ -122,21 +136,31 @@ impl Cluster {
         self.trace.lock().periods.iter().any(|it| it.of == of && it.state == state && it.to > now())
     }
 
-    async fn run(self: Arc<Self>) {
+    /// Starts the hosts.
+    fn start(self: &Arc<Self>) -> Arc<Operator> {
         let link = Arc::new(Link { is_instant: true, ..Link::default() });
         let operator = Arc::new(Operator::new(self.clone(), self.open(link, Duration::from_secs(5))));
         self.hosts.iter().for_each(|host| drop(self.background.spawn(host.clone().run(self.clone()))));
-        self.background.spawn(observe(self.clone(), operator.clone()));
+        operator
+    }
+
+    async fn take_steps(self: &Arc<Self>, operator: &Arc<Operator>) {
         let mut origin = now();
         for step in &self.scenario.steps {
             sleep_until(origin + step.at).await;
             match &step.action {
-                Action::Skip { how, lasts } => origin += self.skip(*how, *lasts, &operator).await,
+                Action::Skip { how, lasts } => origin += self.skip(*how, *lasts, operator).await,
                 action => drop(self.steps.spawn(self.clone().act(action.clone(), operator.clone()))),
             }
         }
         self.steps.close();
         self.steps.wait().await;
+    }
+
+    async fn run(self: Arc<Self>) {
+        let operator = self.start();
+        self.background.spawn(observe(self.clone(), operator.clone()));
+        self.take_steps(&operator).await;
         sleep_until(now() + 15 * SECOND).await;
         self.trace.lock().healed = now();
         let (mut limit, mut fewest_open) = (now() + SETTLE_LIMIT, usize::MAX);

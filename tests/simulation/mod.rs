@@ -2,13 +2,14 @@
 //!
 //! `generate`, `overlay`, `alerting` and `overload` turn a seed into a `scenario`. `cluster` plays it on `host`s, whose processes
 //! follow a `script`, with an `operator` and its `procedures`, in a deterministic `runtime`, and records a `trace`.
-//! `check` compares the trace with the rules. `search` runs many scenarios and shortens those that fail. See "The
-//! simulator" in `docs/internals/testing.md`.
+//! `check` compares the trace with the rules. `search` runs many scenarios and shortens those that fail. `aged`
+//! measures queries on a long history. See "The simulator" in `docs/internals/testing.md`.
 //!
 //! It is a module of the unit tests, because it needs the stand-ins in the `test_support` modules of `store`, `shim`
 //! and `run`.
 #![allow(clippy::print_stdout, reason = "tests report what they covered")]
 
+mod aged;
 mod alerting;
 mod check;
 mod cluster;

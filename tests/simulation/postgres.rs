@@ -18,8 +18,11 @@ pub fn unit_tests() -> PathBuf {
 /// Starts a server for databases that last a second. Without generic plans, it would plan each poll for requests again,
 /// which is its largest single cost. `store::postgres_planning` tests the real plans.
 pub fn start_server() -> Cluster {
-    let settings = [("autovacuum", "off"), ("track_counts", "off"), ("plan_cache_mode", "force_generic_plan")];
-    let settings = settings.map(|(name, value)| (name.to_owned(), value.to_owned())).to_vec();
+    start_with(&[("autovacuum", "off"), ("track_counts", "off"), ("plan_cache_mode", "force_generic_plan")])
+}
+
+fn start_with(settings: &[(&str, &str)]) -> Cluster {
+    let settings = settings.iter().map(|&(name, value)| (name.to_owned(), value.to_owned())).collect();
     Cluster::start_with(Setup { settings, ..Setup::default() })
 }
 
@@ -27,9 +30,9 @@ pub fn use_server(simulator: &mut Command, server: &Cluster) {
     simulator.env("CRONLATCH_SIMULATION_POSTGRES", server.socket_url("{database}"));
 }
 
-fn assert_passes(test: &str) {
-    let (server, mut command) = (start_server(), Command::new(unit_tests()));
-    use_server(command.args(["--exact", "--nocapture", test]), &server);
+fn assert_passes(test: &str, server: &Cluster) {
+    let mut command = Command::new(unit_tests());
+    use_server(command.args(["--exact", "--nocapture", test]), server);
     // Shortening replays a scenario many times, which is slow here and delays the list of failed seeds.
     command.env("CRONLATCH_SIMULATION_NO_SHORTENING", "1");
     if std::env::var_os("CRONLATCH_SIMULATION_SEEDS").is_none() {
@@ -42,11 +45,31 @@ fn assert_passes(test: &str) {
 #[test]
 #[ignore = "needs PostgreSQL and the simulator"]
 fn random_scenarios_follow_the_rules_on_postgres() {
-    assert_passes("simulation::random_scenarios_follow_the_rules");
+    assert_passes("simulation::random_scenarios_follow_the_rules", &start_server());
 }
 
 #[test]
 #[ignore = "needs PostgreSQL and the simulator"]
 fn saved_scenarios_follow_the_rules_on_postgres() {
-    assert_passes("simulation::saved_scenarios_follow_the_rules");
+    assert_passes("simulation::saved_scenarios_follow_the_rules", &start_server());
+}
+
+#[test]
+#[ignore = "needs PostgreSQL and the simulator"]
+fn ten_times_the_history_costs_at_most_twice_as_much_on_postgres() {
+    let settings = [
+        ("autovacuum", "off"),
+        ("shared_buffers", "256MB"),
+        ("shared_preload_libraries", "pg_stat_statements"),
+        ("pg_stat_statements.track_planning", "on"),
+        ("pg_stat_statements.track_utility", "off"),
+    ];
+    let server = start_with(&settings);
+    assert_passes("simulation::aged::ten_times_the_history_costs_at_most_twice_as_much", &server);
+}
+
+#[test]
+#[ignore = "needs PostgreSQL and the simulator"]
+fn a_round_prunes_every_job_that_it_can_on_postgres() {
+    assert_passes("simulation::aged::rounds::a_round_prunes_every_job_that_it_can", &start_server());
 }

@@ -1,13 +1,14 @@
 //! Plays scenarios in child processes, and shortens those that fail.
 
 use std::collections::BTreeMap;
-use std::path::Path;
+use std::path::PathBuf;
 use std::process::Command;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::{env, fs, process, thread};
 
 use parking_lot::Mutex;
 use rustix::thread::{CpuSet, sched_getaffinity, sched_setaffinity};
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use tempfile::TempDir;
 
@@ -50,7 +51,7 @@ fn scratch() -> TempDir {
     tempfile::tempdir_in(parent).or_else(|_| tempfile::tempdir()).unwrap()
 }
 
-fn block_on<T>(future: impl Future<Output = T>) -> T {
+pub fn block_on<T>(future: impl Future<Output = T>) -> T {
     tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap().block_on(future)
 }
 
@@ -94,9 +95,19 @@ impl Template {
 
     /// Plays a scenario in a new process.
     pub fn play(&self, scenario: &Scenario) -> Report {
+        match self.run_child::<Report>("simulation::child", &scenario.to_text()) {
+            (Some(report), log) => Report { timeline: format!("{log}{}", report.timeline), ..report },
+            (None, text) => {
+                Report { violations: vec![Violation { rule: "crash".to_owned(), text }], ..Report::default() }
+            }
+        }
+    }
+
+    /// Runs a test that calls [`enter_child`] on a copy of the database. Returns its `report.json` and its log.
+    pub fn run_child<T: DeserializeOwned>(&self, test: &str, input: &str) -> (Option<T>, String) {
         static COPIES: AtomicUsize = AtomicUsize::new(0);
         let (directory, mut child) = (scratch(), Command::new(env::current_exe().unwrap()));
-        fs::write(directory.path().join("scenario.json"), scenario.to_text()).unwrap();
+        fs::write(directory.path().join("input.json"), input).unwrap();
         let copy = format!("simulation_{}_{}", process::id(), COPIES.fetch_add(1, Ordering::Relaxed));
         if let Some((server, template)) = &self.postgres {
             self.administer(format!("CREATE DATABASE {copy} TEMPLATE {template}"));
@@ -105,18 +116,16 @@ impl Template {
         for file in fs::read_dir(&self.directory).unwrap().map(Result::unwrap) {
             fs::copy(file.path(), directory.path().join(file.file_name())).unwrap();
         }
-        child.args(["--ignored", "--exact", "--nocapture", "simulation::child"]).env("GLIBC_TUNABLES", MALLOC_SETTINGS);
+        child.args(["--ignored", "--exact", "--nocapture", test]).env("GLIBC_TUNABLES", MALLOC_SETTINGS);
         let output = child.env(DIRECTORY_VARIABLE, directory.path()).output().unwrap();
         if self.postgres.is_some() {
             self.administer(format!("DROP DATABASE {copy} WITH (FORCE)"));
         }
         let log = String::from_utf8_lossy(&output.stderr);
-        let Ok(report) = fs::read(directory.path().join("report.json")) else {
-            let violation = Violation { rule: "crash".to_owned(), text: format!("{}: {log}", output.status) };
-            return Report { violations: vec![violation], ..Report::default() };
-        };
-        let report: Report = serde_json::from_slice(&report).unwrap();
-        Report { timeline: format!("{log}{}", report.timeline), ..report }
+        match fs::read(directory.path().join("report.json")) {
+            Ok(report) => (serde_json::from_slice(&report).unwrap(), log.into_owned()),
+            Err(_) => (None, format!("{}: {log}", output.status)),
+        }
     }
 
     /// Removes steps, jobs, hosts and keys one at a time, for as long as the same rule is violated.
@@ -183,11 +192,10 @@ pub fn in_parallel<T: Sync, R: Send>(items: &[T], work: impl Fn(&T) -> R + Sync)
     results.into_inner().into_values().collect()
 }
 
-/// The body of a child process.
-pub fn play_here() {
-    let directory = env::var_os(DIRECTORY_VARIABLE).expect("only the simulator starts this test");
-    let directory = Path::new(&directory);
-    let scenario: Scenario = serde_json::from_slice(&fs::read(directory.join("scenario.json")).unwrap()).unwrap();
+/// Sets up a child process, and returns its directory, its database and its input.
+pub fn enter_child() -> (PathBuf, Location, String) {
+    let directory = PathBuf::from(env::var_os(DIRECTORY_VARIABLE).expect("only the simulator starts this test"));
+    let input = fs::read_to_string(directory.join("input.json")).unwrap();
     if let Ok(filter) = env::var("CRONLATCH_SIMULATION_LOG") {
         tracing_subscriber::fmt().with_env_filter(filter).with_ansi(false).with_writer(std::io::stderr).init();
     }
@@ -198,8 +206,15 @@ pub fn play_here() {
         }
         Err(_) => Location::Sqlite { path: directory.join("cronlatch.db") },
     };
+    (directory, location, input)
+}
+
+/// The body of a child process that plays a scenario.
+pub fn play_here() {
+    let (directory, location, input) = enter_child();
+    let scenario: Scenario = serde_json::from_str(&input).unwrap();
     let mut covered = parse_time(&scenario.start);
-    let (trace, violations) = play(scenario, location, directory);
+    let (trace, violations) = play(scenario, location, &directory);
     let mut active = 0;
     for period in trace.periods.iter().filter(|period| matches!(period.state, State::Loaded(_))) {
         let (from, to) = (period.from.max(covered), period.to.min(now()));
