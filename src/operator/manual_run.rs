@@ -150,8 +150,9 @@ impl RunRequest {
         let request = Uuid::now_v7();
         let record = self.record(request, host);
         let at = match store.request_start(&record).await {
-            // Resending is safe, because the request ID makes the call idempotent.
-            Err(error) if error.may_have_committed() => store.request_start(&record).await?,
+            // Resending is safe, because the request ID makes the call idempotent. If that fails too, only the first
+            // error shows that the request may exist.
+            Err(error) if error.may_have_committed() => store.request_start(&record).await.map_err(|_| error)?,
             result => result?,
         };
         Ok(SubmittedTrigger { request, at })

@@ -100,7 +100,15 @@ impl Trigger {
         let file = path.display().to_string();
         let in_file = local_job.map(|job| TypedLocalJob { job, file: &file });
         let start = self.start(at);
-        let recorded = db.query(async |store| start.submit_typed(store, &row, in_file).await)??;
+        let recorded = db.block_on(async |store| {
+            start.submit_typed(store, &row, in_file).await.map_err(|error| match error.may_have_committed() {
+                true => Failure::unavailable(format!(
+                    "{error}. The request may still take effect, so check `cronlatch runs {}` before you repeat it",
+                    self.job
+                )),
+                false => error.into(),
+            })
+        })??;
         start.uninherited(db.config().typed_jobs()).iter().for_each(|warning| print_stderr(&format!("{warning}\n")));
         let mut requests: Vec<_> =
             recorded.into_iter().map(|recorded| Request { id: recorded.request, at: recorded.at, run: None }).collect();
