@@ -60,12 +60,14 @@ pub(crate) struct SchemaFacts {
     /// The roles that can read a table, other than its owner, this role and those of `config/postgresql-roles.sql`.
     pub other_readers: Vec<String>,
     /// `None` if the role may not read the server's statistics.
-    pub history: Option<HistoryFacts>,
+    pub activity: Option<ActivityFacts>,
 }
 
-/// What makes a long history slow.
+/// What the server's statistics and other sessions show.
 #[derive(Debug)]
-pub(crate) struct HistoryFacts {
+pub(crate) struct ActivityFacts {
+    /// Whether a commit has been waiting for a synchronous standby for some seconds.
+    pub waits_for_standby: bool,
     /// Whether a history that is long enough to need statistics has none.
     pub lacks_statistics: bool,
     /// The oldest snapshot, if many runs have been recorded since it was taken.

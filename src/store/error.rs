@@ -1,10 +1,14 @@
 //! The errors of store operations.
 
+use std::io::ErrorKind;
 use std::time::Duration;
 
 use sqlx::error::DatabaseError;
 
 use crate::fleet::ClusterName;
+
+/// The kind of the I/O error for a server whose commits have stalled.
+pub(super) const STALLED: ErrorKind = ErrorKind::ResourceBusy;
 
 /// The failure of a store operation. Expected outcomes, such as a held lock, are enum results instead.
 #[derive(Debug, thiserror::Error)]
@@ -74,12 +78,12 @@ pub enum StoreError {
 }
 
 impl StoreError {
-    /// Whether the database is read-only or its disk is full.
+    /// Whether the database is read-only, its disk is full, or its commits have stalled.
     pub(crate) fn is_write_refusal(&self) -> bool {
         let (Self::Unavailable { source, .. } | Self::NotSent { source, .. }) = self else {
             return matches!(self, Self::ReadOnly { .. });
         };
-        matches!(&**source, sqlx::Error::Io(error) if error.kind() == std::io::ErrorKind::StorageFull)
+        matches!(&**source, sqlx::Error::Io(error) if [ErrorKind::StorageFull, STALLED].contains(&error.kind()))
     }
 
     /// Whether the request contained a character that the database's encoding lacks.

@@ -109,8 +109,8 @@ pub(crate) mod watches;
 use std::sync::Arc;
 
 pub use catch_up::{CatchUpPlan, FormerSchedule, JobProgress, LateRun, Pause, ProgressQuery, TriggerRange};
+pub(crate) use checkup::{ActivityFacts, SchemaFacts, SnapshotHolder, examine_schema};
 pub use checkup::{Checkup, DatabaseFacts, PostgresFacts, SqliteFacts};
-pub(crate) use checkup::{HistoryFacts, SchemaFacts, SnapshotHolder, examine_schema};
 pub use claims::{BlockedOutcome, Claim, Claimant, Claimed, Taken, WaitingRun, WhenHeld};
 #[doc(hidden)]
 pub use compat::*;

@@ -10,7 +10,7 @@ use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::postgres::Cluster;
 use crate::support::proxy::{Mode, Proxy};
-use crate::support::schedule::{EVERY_SECOND, Schedule, once_in};
+use crate::support::schedule::{EVERY_SECOND, NEVER, Schedule, once_in};
 use crate::support::wait::{WAIT_TIMEOUT, eventually, stays};
 
 /// Keeps the transaction of each claim from committing until the table `released` has a row.
@@ -63,6 +63,8 @@ fn an_absent_synchronous_standby_does_not_make_sessions_pile_up() {
     });
     assert!(sessions(&database, "wait_event = 'SyncRep'") > 0, "the commits were not cancelled");
     assert_eq!(fleet["a"].log().events("database.lost").len(), 1);
+    let doctor = run_cli(&fleet.config_path("a"), &["doctor"]);
+    assert!(doctor.code != 0 && doctor.stdout.contains("Commits are waiting for a synchronous standby"), "{doctor:?}");
     require_standby("");
     wait_for_success_after(&database, Utc::now());
     assert!(!cluster.log().contains("canceling"), "{}", cluster.log());
@@ -114,4 +116,18 @@ fn a_role_that_may_not_see_the_sessions_reconnects_after_a_timeout() {
     wait_for_success_after(&database, Utc::now());
     let doctor = run_cli(&fleet.config_path("a"), &["doctor"]);
     assert!(doctor.stdout.contains("token cache") && !doctor.stdout.contains("permission denied"), "{doctor:?}");
+}
+
+#[test]
+#[ignore = "needs PostgreSQL"]
+fn a_trigger_whose_commit_stalls_warns_that_it_may_take_effect() {
+    let (mut fleet, database) = (Fleet::new(), Database::postgres());
+    database.execute(&STALL_CLAIMS.replace("ON runs", "ON requests"));
+    let schedule = Schedule::new(&fleet, &database).slow_heartbeat().job("manual", NEVER, "true", &[]);
+    fleet.start(&["a"], |host| schedule.on(host));
+    fleet.wait_until_up();
+    let trigger = run_cli(&fleet.config_path("a"), &["trigger", "manual"]);
+    assert!(trigger.code == 69 && trigger.stderr.contains("The request may still take effect"), "{trigger:?}");
+    database.execute("INSERT INTO released DEFAULT VALUES");
+    database.wait_for_run("manual", "succeeds", |run| run.state == "succeeded");
 }

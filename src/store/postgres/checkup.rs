@@ -8,7 +8,7 @@ use super::schema::MIGRATION_TIMEOUT;
 use super::{PostgresStore, sequences, sql};
 use crate::store::pool::Call;
 use crate::store::rows::column;
-use crate::store::{Checkup, DatabaseFacts, HistoryFacts, PostgresFacts, SchemaFacts, SnapshotHolder, StoreError};
+use crate::store::{ActivityFacts, Checkup, DatabaseFacts, PostgresFacts, SchemaFacts, SnapshotHolder, StoreError};
 
 /// The privileges that the daemon and the CLI need on each table and view. `config/postgresql-roles.sql` grants them.
 pub(super) const PRIVILEGES: [(&str, &str); 45] = [
@@ -94,15 +94,15 @@ impl PostgresStore {
         let query =
             sqlx::query_as(sql::EXAMINE_SCHEMA).persistent(false).bind(PRIVILEGES.map(|(table, _)| table).to_vec());
         let (token_cache, other_readers) = call.run(|connection| query.fetch_one(connection)).await?;
-        let history = match call.run(|connection| connection.fetch_one(sql::EXAMINE_HISTORY)).await {
+        let activity = match call.run(|connection| connection.fetch_one(sql::EXAMINE_ACTIVITY)).await {
             Err(StoreError::Refused { .. }) => None,
-            row => Some(history_facts(&row?)?),
+            row => Some(activity_facts(&row?)?),
         };
         Ok(SchemaFacts {
             sequences_behind: behind.into_iter().map(|(name, _)| name).collect(),
             token_cache,
             other_readers,
-            history,
+            activity,
         })
     }
 
@@ -122,7 +122,7 @@ impl PostgresStore {
     }
 }
 
-fn history_facts(row: &PgRow) -> Result<HistoryFacts, StoreError> {
+fn activity_facts(row: &PgRow) -> Result<ActivityFacts, StoreError> {
     let text = |name| column::<Option<String>>(row, name).map(Option::unwrap_or_default);
     let (name, role, application) = (text("name")?, text("role")?, text("application")?);
     let old_snapshot = match text("kind")?.as_str() {
@@ -131,7 +131,8 @@ fn history_facts(row: &PgRow) -> Result<HistoryFacts, StoreError> {
         "slot" => Some(SnapshotHolder::ReplicationSlot(name)),
         _ => None,
     };
-    Ok(HistoryFacts { lacks_statistics: column(row, "lacks_statistics")?, old_snapshot })
+    let (waits_for_standby, lacks_statistics) = (column(row, "waits_for_standby")?, column(row, "lacks_statistics")?);
+    Ok(ActivityFacts { waits_for_standby, lacks_statistics, old_snapshot })
 }
 
 async fn session(call: &mut Call<PgConnection>) -> Result<i32, StoreError> {

@@ -61,6 +61,10 @@ async fn run_checks(store: &SharedStore, settings: &Settings, timing: LeaseTimin
             Err(failure) => findings.push(Finding::fail("sequences", sentence(failure), "")),
         }
     }
+    // The test lock would stall too, and the hosts' heartbeats say nothing about them.
+    if findings.iter().any(|finding| finding.check == "commits" && finding.status == Status::Fail) {
+        return findings;
+    }
     // With a sequence that is behind, the test lock would reuse tokens and could advance it enough to hide the problem.
     if !findings.iter().any(|finding| finding.check == "sequences" && finding.status == Status::Fail) {
         findings.extend(check_round_trips(store, settings, timing).await);

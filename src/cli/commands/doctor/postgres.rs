@@ -1,7 +1,7 @@
 //! Checks the version and settings of a PostgreSQL server, and cronlatch's sequences and tables on it.
 
 use super::finding::Finding;
-use crate::store::{HistoryFacts, PostgresFacts, SchemaFacts, SnapshotHolder};
+use crate::store::{ActivityFacts, PostgresFacts, SchemaFacts, SnapshotHolder};
 
 /// PostgreSQL 13.
 const MIN_VERSION: i32 = 130_000;
@@ -15,8 +15,8 @@ pub(super) fn findings(facts: &PostgresFacts) -> Vec<Finding> {
 }
 
 pub(super) fn schema_findings(facts: &SchemaFacts) -> Vec<Finding> {
-    let of_history = facts.history.iter().flat_map(|history| [statistics(history), snapshots(history)]);
-    [sequences(facts), token_cache(facts), readers(facts)].into_iter().chain(of_history).collect()
+    let of_activity = facts.activity.iter().flat_map(|it| [commits(it), statistics(it), snapshots(it)]);
+    [sequences(facts), token_cache(facts), readers(facts)].into_iter().chain(of_activity).collect()
 }
 
 fn version(facts: &PostgresFacts) -> Finding {
@@ -112,7 +112,16 @@ fn readers(facts: &SchemaFacts) -> Finding {
     Finding::warn("readers", found, "`REVOKE` their privileges, or make them members of `cronlatch_reader` instead.")
 }
 
-fn statistics(facts: &HistoryFacts) -> Finding {
+fn commits(facts: &ActivityFacts) -> Finding {
+    if facts.waits_for_standby {
+        let found = "Commits are waiting for a synchronous standby, so no job can start and the daemons look dead.";
+        let remedy = "Start the standby, or change `synchronous_standby_names`. The daemons need no restart.";
+        return Finding::fail("commits", found, remedy);
+    }
+    Finding::ok("commits", "No commit has been waiting for a standby.")
+}
+
+fn statistics(facts: &ActivityFacts) -> Finding {
     if facts.lacks_statistics {
         let found = "The run history has no statistics, as after `pg_upgrade` or a restore, so queries may be slow.";
         return Finding::warn("statistics", found, "Run `ANALYZE` in this database, as the owner of the tables.");
@@ -120,7 +129,7 @@ fn statistics(facts: &HistoryFacts) -> Finding {
     Finding::ok("statistics", "The run history has statistics, or is too short to need them.")
 }
 
-fn snapshots(facts: &HistoryFacts) -> Finding {
+fn snapshots(facts: &ActivityFacts) -> Finding {
     let (holder, remedy) = match &facts.old_snapshot {
         None => return Finding::ok("snapshots", "No old snapshot holds back vacuum."),
         Some(SnapshotHolder::Session { pid, role, application }) => (

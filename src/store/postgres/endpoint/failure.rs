@@ -7,7 +7,7 @@ use std::io;
 use sqlx::error::{DatabaseError, ErrorKind};
 
 use crate::events;
-use crate::store::error::driver_message;
+use crate::store::error::{STALLED, driver_message};
 
 const INVALID_PASSWORD: &str = "28P01";
 
@@ -84,7 +84,9 @@ pub(super) fn combine(mut failures: Vec<(String, sqlx::Error)>) -> sqlx::Error {
         .filter(|(_, error)| is_wrong_password(error) || code(error).is_some_and(|code| code == NOT_AUTHORIZED));
     rejections.for_each(|failure| events::database_authentication_failed(describe(failure)));
     let message = failures.iter().map(describe).collect::<Vec<_>>().join("; ");
+    let has_stalled = |(_, error): &(String, sqlx::Error)| matches!(error, sqlx::Error::Io(it) if it.kind() == STALLED);
     match failures.as_slice() {
+        all if all.iter().any(has_stalled) => io::Error::new(STALLED, message).into(),
         [(_, sqlx::Error::Io(error))] => io::Error::new(error.kind(), message).into(),
         [_] => failures.remove(0).1,
         // It is a refusal only if every server answered. Otherwise the primary may just be unreachable.

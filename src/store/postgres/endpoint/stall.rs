@@ -15,6 +15,7 @@ use tokio::time::Instant;
 
 use super::Session;
 use super::transport::Target;
+use crate::store::error::STALLED;
 use crate::store::postgres::sql;
 
 /// How long a stall is assumed to last, so that retries do not make the server start a session for each.
@@ -73,6 +74,25 @@ impl Stall {
         } else {
             "the server's disk"
         };
-        io::Error::other(format!("this host's earlier commits are still waiting for {cause}")).into()
+        io::Error::new(STALLED, format!("this host's earlier commits are still waiting for {cause}")).into()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::failure::combine;
+    use super::*;
+    use crate::store::pool::classify;
+
+    /// A read that succeeds on an older connection then does not end the outage.
+    #[test]
+    fn a_stall_is_a_refusal_of_writes_even_if_the_standby_is_unreachable() {
+        let stall =
+            Stall { target: Target::Socket("/run".to_owned()), seen_at: Instant::now(), waits_for_standby: true };
+        let primary = || ("db1".to_owned(), stall.error());
+        let standby = || ("db2".to_owned(), io::Error::from(io::ErrorKind::ConnectionRefused).into());
+        let refuses_writes = |failures| classify("connect", combine(failures)).is_write_refusal();
+        assert!(refuses_writes(vec![primary()]) && refuses_writes(vec![standby(), primary()]));
+        assert!(!refuses_writes(vec![standby(), standby()]));
     }
 }

@@ -34,9 +34,10 @@ SELECT seqcache, ARRAY(
     ORDER BY 1)
 FROM pg_sequence WHERE seqrelid = 'fencing_tokens'::regclass";
 
-/// Whether `runs` has no statistics, and what keeps vacuum from removing the old versions of its rows. Neither matters
-/// until it affects 1,000 runs. A session's ordinary vacuum holds nothing back, and a standby's session has no database.
-pub const EXAMINE_HISTORY: &str = "
+/// Whether commits wait for a standby, whether `runs` has no statistics, and what keeps vacuum from removing the old
+/// versions of its rows. The last two matter only once they affect 1,000 runs. A session's ordinary vacuum holds nothing
+/// back, and a standby's session has no database.
+pub const EXAMINE_ACTIVITY: &str = "
 WITH older_run AS MATERIALIZED (
     SELECT age(xmin) AS age FROM runs ORDER BY id DESC OFFSET 1000 LIMIT 1
 ), holders (kind, name, role, application, age) AS (
@@ -51,7 +52,9 @@ WITH older_run AS MATERIALIZED (
 SELECT EXISTS (SELECT FROM older_run) AND NOT EXISTS (
            SELECT FROM pg_stats s JOIN pg_class c ON c.oid = 'runs'::regclass
            WHERE s.tablename = 'runs' AND quote_ident(s.schemaname) = c.relnamespace::regnamespace::text
-       ) AS lacks_statistics, h.kind, h.name, h.role, h.application
+       ) AS lacks_statistics, EXISTS (
+           SELECT FROM pg_stat_activity WHERE wait_event = 'SyncRep' AND clock_timestamp() - query_start > interval '3 seconds'
+       ) AS waits_for_standby, h.kind, h.name, h.role, h.application
 FROM (SELECT) AS one LEFT JOIN (
     SELECT h.* FROM holders h JOIN older_run r ON r.age BETWEEN 0 AND h.age ORDER BY h.age DESC LIMIT 1) AS h ON true";
 
