@@ -121,19 +121,19 @@ fn runs_finish_after_the_manuals_steps_for_renaming_the_schema() {
     assert_eq!(run_cli(&fleet.config_path("a"), &["migrate"]).code, 0);
 
     let mut blocks = include_str!("../../docs/database.md").split("```");
-    let steps = blocks.find(|block| block.starts_with("sql\nALTER SCHEMA")).unwrap().trim_start_matches("sql");
+    let steps = blocks.find(|block| block.contains("ALTER SCHEMA")).unwrap().trim_start_matches("sql");
     let script = fleet.folder().join("rename.sql");
-    std::fs::write(&script, steps).unwrap();
+    std::fs::write(&script, steps.replace("'scheduler'", "'Cron-Latch'")).unwrap();
     let mut psql = Command::new(Cluster::shared().bin().join("psql"));
     let output = psql.args([database.url(), "-X", "-v", "ON_ERROR_STOP=1", "-f"]).arg(script).output().unwrap();
     assert!(output.status.success(), "{output:?}");
     let stale = "SELECT proname::text FROM pg_proc WHERE proconfig::text LIKE '%search_path=cronlatch%'";
     assert_eq!(database.query(stale), [""; 0]);
 
-    configure(&fleet, "a", &schedule, database.url(), "schema = \"scheduler\"");
+    configure(&fleet, "a", &schedule, database.url(), SCHEMA);
     fleet.launch("a");
     fleet.wait_until_up();
     assert_eq!(run_cli(&fleet.config_path("a"), &["trigger", "manual", "--wait"]).code, 0);
     fleet.drain(WAIT_TIMEOUT);
-    assert_eq!(database.query("SELECT name FROM scheduler.former_daemons WHERE name = 'a'"), ["a"]);
+    assert_eq!(database.query("SELECT name FROM \"Cron-Latch\".former_daemons WHERE name = 'a'"), ["a"]);
 }
