@@ -55,8 +55,14 @@ async fn a_migration_waiting_for_a_long_reader_does_not_block_claims(db: &TestDb
     let store = old.store();
     let mut migrating = JoinSet::new();
     migrating.spawn(async move { store.migrate().await.unwrap() });
+    // While it holds another table, the migration only tries `runs` for a moment. The long wait comes after that.
+    let locks = "pg_locks l JOIN pg_database d ON d.oid = database";
+    let holds_nothing = "NOT granted AND datname = current_database() AND NOT EXISTS (\
+                         SELECT FROM pg_locks o WHERE o.pid = l.pid AND o.granted AND o.mode = 'AccessExclusiveLock' \
+                         AND o.locktype = 'relation')";
     for number in 0..2 {
-        eventually_async("the migration waits for the table", WAIT_TIMEOUT, async || waiting(&old).await > 0).await;
+        let waits = async || old.count(locks, holds_nothing).await > 0;
+        eventually_async("the migration waits for the table", WAIT_TIMEOUT, waits).await;
         let took = claim(&old, number).await;
         assert!(took < BOUND, "it took {took:?}");
     }
