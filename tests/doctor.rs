@@ -358,7 +358,9 @@ fn alerts_for_jobs_without_alerts_for_the_daemon_are_a_warning() {
 #[test]
 #[ignore = "needs PostgreSQL"]
 fn missing_statistics_and_an_old_snapshot_are_reported_once_they_affect_many_runs() {
-    let fixture = Fixture::postgres(Cluster::shared());
+    // The open transactions of other tests would count too.
+    let cluster = Cluster::start();
+    let fixture = Fixture::postgres(&cluster);
     let add_runs = |job: &str| {
         fixture.database.execute(&format!(
             "INSERT INTO runs (id, job, scheduled_at, trigger, state, created_at, resource, start_deadline_ms, start_by) \
@@ -384,4 +386,10 @@ fn missing_statistics_and_an_old_snapshot_are_reported_once_they_affect_many_run
     );
     report.query("COMMIT");
     assert_eq!(fixture.problems(), (0, Vec::new()));
+
+    let neighbor = Database::postgres_in(&cluster);
+    neighbor.query("BEGIN");
+    let pid = neighbor.query("SELECT pg_backend_pid()::text FROM txid_current()").concat();
+    fixture.database.execute("UPDATE runs SET host = 'a'");
+    fixture.assert_problem(0, "snapshots", "warn", &format!("Session {pid} "));
 }

@@ -36,18 +36,20 @@ FROM pg_sequence WHERE seqrelid = 'fencing_tokens'::regclass";
 
 /// Whether commits wait for a standby, whether `runs` has no statistics, and what keeps vacuum from removing the old
 /// versions of its rows. The last two matter only once they affect 1,000 runs. A session's ordinary vacuum holds nothing
-/// back, and a standby's session has no database.
+/// back, and a standby's session has no database. A transaction that has written, in any database, makes every later
+/// snapshot as old as itself, so it is named first.
 pub const EXAMINE_ACTIVITY: &str = "
 WITH older_run AS MATERIALIZED (
     SELECT age(xmin) AS age FROM runs ORDER BY id DESC OFFSET 1000 LIMIT 1
-), holders (kind, name, role, application, age) AS (
-    SELECT 'session', pid::text, usename::text, application_name, greatest(age(backend_xmin), age(backend_xid))
-    FROM pg_stat_activity
+), holders (kind, name, role, application, age, is_writer) AS (
+    SELECT 'session', pid::text, usename::text, application_name, age(backend_xmin), false FROM pg_stat_activity
     WHERE coalesce(datname = current_database(), true) AND pid NOT IN (SELECT pid FROM pg_stat_progress_vacuum)
     UNION ALL
-    SELECT 'prepared', gid, NULL, NULL, age(transaction) FROM pg_prepared_xacts WHERE database = current_database()
+    SELECT 'session', pid::text, usename::text, application_name, age(backend_xid), true FROM pg_stat_activity
     UNION ALL
-    SELECT 'slot', slot_name::text, NULL, NULL, age(xmin) FROM pg_replication_slots
+    SELECT 'prepared', gid, NULL, NULL, age(transaction), true FROM pg_prepared_xacts
+    UNION ALL
+    SELECT 'slot', slot_name::text, NULL, NULL, age(xmin), false FROM pg_replication_slots
 )
 SELECT EXISTS (SELECT FROM older_run) AND NOT EXISTS (
            SELECT FROM pg_stats s JOIN pg_class c ON c.oid = 'runs'::regclass
@@ -56,7 +58,8 @@ SELECT EXISTS (SELECT FROM older_run) AND NOT EXISTS (
            SELECT FROM pg_stat_activity WHERE wait_event = 'SyncRep' AND clock_timestamp() - query_start > interval '3 seconds'
        ) AS waits_for_standby, h.kind, h.name, h.role, h.application
 FROM (SELECT) AS one LEFT JOIN (
-    SELECT h.* FROM holders h JOIN older_run r ON r.age BETWEEN 0 AND h.age ORDER BY h.age DESC LIMIT 1) AS h ON true";
+    SELECT h.* FROM holders h JOIN older_run r ON r.age BETWEEN 0 AND h.age
+    ORDER BY h.age DESC, h.is_writer DESC LIMIT 1) AS h ON true";
 
 /// Whether a statement of this host has been unable to commit for most of a call's time, and what it waits for. The column
 /// is null if there is none. An index build has no transaction ID. PostgreSQL 17 changed the case of the names.
