@@ -67,11 +67,8 @@ impl Accounts {
         user.into_iter().chain(group).collect()
     }
 
-    /// Warns about a missing `user` key, which a root daemon rejects, and about unknown users and groups.
-    pub fn warnings(&mut self, job: &JobTable, keys: &RawJob) -> Vec<Problem> {
-        let message = "This key is not set, so a daemon running as root will reject the job.";
-        let remedy = "Set `user = \"NAME\"`, or `user = \"@daemon\"` to run the job as the daemon's user.";
-        let missing = missing_user(job, keys, message, remedy);
+    /// Warns about users and groups that do not exist.
+    pub fn warnings(&mut self, keys: &RawJob) -> Vec<Problem> {
         let unknown = |what| format!("This {what} does not exist on this host.");
         const REMEDY: &str = "Create it before the job is due, or correct the name.";
         let user = keys.process.named_user().filter(|(name, _)| self.lookup(Kind::User, name) == Lookup::NotFound);
@@ -82,7 +79,7 @@ impl Accounts {
             keys.process.group.located().filter(|group| self.lookup(Kind::Group, &group.value) == Lookup::NotFound);
         let group = group.filter(|group| find_expansion(&group.value).is_none());
         let group = group.map(|group| group.location.problem(unknown("group"), REMEDY));
-        missing.into_iter().chain(user).chain(group).collect()
+        user.into_iter().chain(group).collect()
     }
 
     /// Returns the job's user ID, if known. A job that names no user runs as the current one.
@@ -119,6 +116,13 @@ fn query(kind: Kind, name: &str) -> Lookup {
         Kind::Group => Group::from_name(name).map(|group| group.map(|group| group.gid.as_raw())),
     };
     id.map_or(Lookup::Failed, |id| id.map_or(Lookup::NotFound, Lookup::Found))
+}
+
+/// Warns about a missing `user` key, which a root daemon rejects.
+pub fn missing_user_warning(job: &JobTable, keys: &RawJob) -> Option<Problem> {
+    let message = "This key is not set, so a daemon running as root will reject the job.";
+    let remedy = "Set `user = \"NAME\"`, or `user = \"@daemon\"` to run the job as the daemon's user.";
+    missing_user(job, keys, message, remedy)
 }
 
 fn missing_user(job: &JobTable, keys: &RawJob, message: &str, remedy: &str) -> Option<Problem> {

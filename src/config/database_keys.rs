@@ -26,13 +26,20 @@ pub struct DatabaseKeys {
     pub cluster: Field<ClusterName>,
 }
 
-pub(super) fn read(section: &mut Section<'_>) -> (Option<DatabaseSettings>, DatabaseKeys) {
+/// Unless the caller `needs_url`, a missing URL is replaced by one that must not be connected to.
+pub(super) fn read(section: &mut Section<'_>, needs_url: bool) -> (Option<DatabaseSettings>, DatabaseKeys) {
     let overridden = overrides::read(section, URL_VARIABLE, parse_url);
     let is_overridden = overridden.is_some();
     let url_in_file = overridden
         .as_ref()
         .and_then(|_| section.secret_field("url", |value| Ok(read_url(value).ok())).value().flatten());
     let url = overridden.unwrap_or_else(|| section.secret_field("url", read_url));
+    let url = match DatabaseUrl::parse("postgres://unset.invalid/unset") {
+        Ok(value) if url.is_absent() && !needs_url => {
+            Field::Set(Located { value, location: section.location().clone() })
+        }
+        _ => url,
+    };
     let schema = section.field("schema", |value| value.checked(SchemaName::new));
     let password_file = section.field("password_file", Value::absolute_path);
     let pooler = section.field("pooler", Value::boolean);
@@ -115,8 +122,9 @@ fn read_direct_url(value: &Value<'_>) -> Result<DatabaseUrl, InvalidValue> {
 }
 
 impl DatabaseKeys {
-    /// Returns an error for each URL that can never connect, and the warnings.
-    pub(super) fn check(&self) -> (Vec<Problem>, Vec<Problem>) {
+    /// Returns an error for each URL that can never connect, and the warnings. Those depend on this host's files and
+    /// variables, so there are none unless the caller `examines_host`.
+    pub(super) fn check(&self, examines_host: bool) -> (Vec<Problem>, Vec<Problem>) {
         let (mut errors, mut warnings) = (Vec::new(), Vec::new());
         for (setting, field) in [("database.url", &self.url), ("database.direct_url", &self.direct_url)] {
             let Some(Located { value: DatabaseUrl::Postgres(url), location }) = field.located() else { continue };
@@ -124,6 +132,7 @@ impl DatabaseKeys {
             // The daemon's environment may differ from this one, so a `PG*` variable alone causes only a warning.
             let alone = ConnectionSettings::resolve(setting, url.reveal(), &|_| None);
             match (ConnectionSettings::new(setting, url.reveal()), alone) {
+                (_, Ok(_)) if !examines_host => {}
                 (Ok(settings), _) => warnings.extend(settings.warnings.iter().map(problem)),
                 (Err(found), Ok(_)) => warnings.push(problem(&found)),
                 (Err(_), Err(found)) => errors.push(problem(&found)),

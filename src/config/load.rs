@@ -17,9 +17,9 @@ use super::lock_slots;
 use super::main_file::MainFile;
 use super::overrides::main_file_is_optional;
 use super::problem::{Problem, Problems, Scope};
-use super::raw_job::JobTable;
+use super::raw_job::{JobTable, RawJob};
 use super::schedule_keys::ScheduleSummary;
-use super::settings::Settings;
+use super::settings::{DaemonSettings, Settings};
 use super::validation::{Inherited, validate_job};
 use super::warnings::{
     EnvFileChecker, JobChecker, LocalZoneChecker, check_job_values, check_main_values, check_secret_files, unread_files,
@@ -51,6 +51,12 @@ pub fn check(path: &Path) -> Loaded {
     Loader { purpose: Purpose::Check, ..Loader::new() }.load(path)
 }
 
+/// Like [`check`], but examines only the text of the configuration files, so that the result is the same on any machine.
+/// The database URL may be missing, because a variable can supply it.
+pub(crate) fn check_contents(path: &Path) -> Loaded {
+    Loader { purpose: Purpose::CheckContents, is_root: false, ..Loader::new() }.load(path)
+}
+
 /// Loads `text` as a job file, with the built-in settings and without `[defaults]`. The names in `notify` are
 /// not looked up.
 pub fn load_jobs(name: &Path, text: String) -> Loaded {
@@ -79,6 +85,8 @@ struct Loader {
     local_zone: LocalZoneChecker,
     reloadable: ReloadableSettings,
     accounts: Accounts,
+    /// This host, unless the settings are invalid.
+    daemon: Option<DaemonSettings>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -87,6 +95,13 @@ enum Purpose {
     Read,
     Run,
     Check,
+    CheckContents,
+}
+
+impl Purpose {
+    fn is_check(self) -> bool {
+        matches!(self, Self::Check | Self::CheckContents)
+    }
 }
 
 struct LoadedFile {
@@ -110,10 +125,11 @@ impl Loader {
     fn load(mut self, path: &Path) -> Loaded {
         let mut lock_tables = BTreeMap::new();
         let main = self.read(path, Scope::Settings, &MAIN_FILE, |loader, top, jobs| {
-            let main = MainFile::read(top);
+            let main = MainFile::read(top, loader.purpose != Purpose::CheckContents);
+            loader.daemon = main.settings.as_ref().map(|settings| settings.daemon.clone());
             loader.check_local_zone(top, &["daemon"]);
             loader.check_local_zone(top, &["defaults"]);
-            if loader.purpose == Purpose::Check {
+            if loader.purpose.is_check() {
                 loader.warnings.extend(check_main_values(top));
                 lock_tables = lock_slots::locations(top);
             }
@@ -124,9 +140,11 @@ impl Loader {
             // Usually the path is wrong. Without `[defaults]`, the job files would only produce misleading problems.
             return self.finish(None);
         };
-        if self.purpose == Purpose::Check {
-            self.problems.extend(check_secret_files(&main));
-            let (errors, warnings) = main.database.check();
+        if self.purpose.is_check() {
+            if self.purpose == Purpose::Check {
+                self.problems.extend(check_secret_files(&main));
+            }
+            let (errors, warnings) = main.database.check(self.purpose == Purpose::Check);
             self.problems.extend(errors);
             self.warnings.extend(warnings);
             self.warnings.extend(main.http_warning.clone());
@@ -141,7 +159,7 @@ impl Loader {
         }
         let all_files_parsed = self.files.iter().all(LoadedFile::parsed_cleanly);
         self.problems.extend(self.index.problems(all_files_parsed));
-        if self.purpose == Purpose::Check {
+        if self.purpose.is_check() {
             self.warnings.extend(self.index.warnings().chain(unread_files(&dir)));
             self.warnings.extend(self.index.join_warnings(self.jobs.iter().map(|(_, job, _)| &**job), self.now));
             self.warnings.extend(self.index.collision_warnings(self.jobs.iter().map(|(_, job, _)| &**job), self.now));
@@ -207,7 +225,7 @@ impl Loader {
     fn add_jobs(&mut self, top: &mut Section<'_>, jobs: Option<TableEntry<'_>>, inherited: &Inherited) {
         let Some(jobs) = jobs else { return };
         top.each_section(jobs, &JOB, |name, section| {
-            if self.purpose == Purpose::Check {
+            if self.purpose.is_check() {
                 self.warnings.extend(check_job_values(section));
             }
             self.check_local_zone(section, &[]);
@@ -227,11 +245,8 @@ impl Loader {
         match validate_job(job, &keys, inherited, self.now) {
             Ok((validated, digest)) => {
                 let file = self.files.len() - 1;
-                if self.purpose == Purpose::Check {
-                    self.warnings.extend(self.checker.check(&validated, job, &keys, &mut self.accounts, self.now));
-                    let (errors, warnings) = self.env_files.check(&keys);
-                    self.problems.extend(errors);
-                    self.warnings.extend(warnings);
+                if self.purpose.is_check() {
+                    self.check_job(&validated, job, &keys);
                     self.summaries.push((file, ScheduleSummary::new(&validated, &job.location, &keys.schedule)));
                 }
                 self.jobs.push((file, Arc::new(validated), digest));
@@ -240,9 +255,22 @@ impl Loader {
         }
     }
 
+    /// This host's files and users say nothing about a job that only other hosts may run.
+    fn check_job(&mut self, job: &TypedJob, table: &JobTable, keys: &RawJob) {
+        let is_eligible = self.daemon.as_ref().is_none_or(|daemon| job.placement.admits(&daemon.host, &daemon.labels));
+        let examines_host = self.purpose == Purpose::Check && is_eligible;
+        let accounts = examines_host.then_some(&mut self.accounts);
+        self.warnings.extend(self.checker.check(job, table, keys, accounts, self.now));
+        if examines_host {
+            let (errors, warnings) = self.env_files.check(keys);
+            self.problems.extend(errors);
+            self.warnings.extend(warnings);
+        }
+    }
+
     /// The daemon checks this too, because its environment and mounts can differ from those of `cronlatch check`.
     fn check_local_zone(&mut self, section: &Section<'_>, table: &[&'static str]) {
-        if self.purpose != Purpose::Read {
+        if matches!(self.purpose, Purpose::Run | Purpose::Check) {
             self.warnings.extend(self.local_zone.check(section, table, self.now));
         }
     }

@@ -42,8 +42,10 @@ pub struct MainFile {
 }
 
 impl MainFile {
-    pub fn read(top: &mut Section<'_>) -> Self {
-        let (database, database_keys) = top.section("database", &DATABASE, database_keys::read).unzip();
+    /// See [`database_keys::read`] for `needs_url`.
+    pub fn read(top: &mut Section<'_>, needs_url: bool) -> Self {
+        let (database, database_keys) =
+            top.section("database", &DATABASE, |section| database_keys::read(section, needs_url)).unzip();
         let read = |section: &mut Section<'_>| {
             (read_daemon(section), (section.field("watch", Value::boolean), cluster_alerts::read(section)))
         };

@@ -66,6 +66,7 @@ pub(crate) use exposure::{exposed_directories, is_on_read_only_mount};
 pub(crate) use fingerprint::Fingerprint;
 pub(crate) use http::PublicUrl;
 pub use http::{HttpScope, HttpToken, HttpTokens, InvalidTokenFile};
+pub(crate) use load::check_contents;
 pub use load::{check, load, load_jobs, load_to_run};
 pub use loaded::Loaded;
 pub(crate) use loaded::ReloadableSettings;

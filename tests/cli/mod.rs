@@ -4,6 +4,7 @@ mod check;
 mod escaping;
 mod local_zone;
 mod next;
+mod reviewing;
 pub mod time_zones;
 
 use std::fs::{self, File};

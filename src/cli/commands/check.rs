@@ -17,7 +17,7 @@ use crate::operator::timestamp;
 #[derive(Args, Debug)]
 #[command(after_help = "Examples:
   cronlatch check
-  cronlatch check --config ./cronlatch.toml
+  cronlatch check --config ./cronlatch.toml --contents-only
   cronlatch check --json")]
 pub(super) struct Check {
     /// Print errors, warnings and job schedule descriptions as a JSON array
@@ -26,6 +26,9 @@ pub(super) struct Check {
     /// Report only the problems for which a daemon running as this user refuses a reload. For ExecReload in systemd
     #[arg(long)]
     reload: bool,
+    /// Check only the text of the files, not their owners or this host's secrets, programs and users. For a checkout or CI
+    #[arg(long, conflicts_with = "reload")]
+    contents_only: bool,
 }
 
 impl Check {
@@ -33,7 +36,11 @@ impl Check {
         let daemons_path = self.reload.then(main_process_config).flatten();
         let path = daemons_path.as_deref().unwrap_or(path);
         // A full check reads the secret files, but systemd may hide the unit's credentials from `ExecReload`.
-        let loaded = if self.reload { config::load_to_run(path) } else { config::check(path) };
+        let loaded = match self {
+            Self { reload: true, .. } => config::load_to_run(path),
+            Self { contents_only: true, .. } => config::check_contents(path),
+            _ => config::check(path),
+        };
         if self.json {
             let problems = loaded.problems.iter().map(|problem| problem_json(problem, "error"));
             let warnings = loaded.warnings.iter().map(|warning| problem_json(warning, "warning"));

@@ -29,7 +29,8 @@ the runs in progress come from the database, which is only read.
 Examples:
   cronlatch forecast
   cronlatch forecast --for 7d report
-  cronlatch forecast --config ./edited/cronlatch.toml --check")]
+  cronlatch forecast --config ./edited/cronlatch.toml --check
+  cronlatch forecast --config ./cronlatch.toml --contents-only --check")]
 pub(super) struct Forecast {
     /// Show only these jobs [default: all enabled jobs]
     #[arg(value_name = "JOB", value_parser = |name: &str| JobName::new(name))]
@@ -43,6 +44,9 @@ pub(super) struct Forecast {
     /// Show only the summary, and exit with 1 if a skip is expected or a job has no host
     #[arg(long)]
     check: bool,
+    /// Use only the text of the files: no database or secrets, and durations from `expect_duration`. For a checkout or CI
+    #[arg(long)]
+    contents_only: bool,
     /// Print a JSON array instead of text
     #[arg(long)]
     json: bool,
@@ -50,7 +54,7 @@ pub(super) struct Forecast {
 
 impl Forecast {
     pub(super) fn run(&self, path: &Path) -> Result<ExitCode, Failure> {
-        let loaded = config::load(path);
+        let loaded = if self.contents_only { config::check_contents(path) } else { config::load(path) };
         // A job that is left out could be the one that causes a clash.
         if !loaded.problems.is_empty() {
             return Err(invalid_config(&loaded));
@@ -78,6 +82,7 @@ impl Forecast {
         }
         let (host, now) = (&settings.daemon.host, Utc::now().trunc_subsecs(3));
         let situation = match &settings.database.url {
+            _ if self.contents_only => empty_situation(host, now),
             // `--check` must not pass because of a wrong path.
             DatabaseUrl::Sqlite(file) if !self.check && file.try_exists().is_ok_and(|exists| !exists) => {
                 print_notice(&format!("the database {} does not exist yet, so no job has a history", file.display()));
