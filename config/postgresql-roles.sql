@@ -2,7 +2,7 @@
 -- can upgrade the schema with `cronlatch migrate`. See docs/database.md.
 --
 --   cronlatch_daemon   for daemons and all commands except `migrate`
---   cronlatch_reader   for dashboards and read-only commands: status, runs, logs, locks, hosts, why, contention
+--   cronlatch_reader   for dashboards and read-only commands: status, runs, logs, locks, hosts, why, activity
 --
 -- Run this script as a superuser in the cronlatch database after `cronlatch migrate` has created the schema, and again
 -- after each schema upgrade. Daemons can keep running.
@@ -50,18 +50,18 @@ GRANT SELECT ON
     distributed_locks, forced_releases, grant_log, holds, host_drains, host_jobs, hosts, incidents, job_definitions,
     job_policies, job_progress, job_upstreams, jobs, lock_limits, lock_slots, lock_waiters, notices, notifications,
     outages, pauses, requests, restores, run_output_chunks, run_outputs, runs, scheduled_jobs, schedules_read, sign_outs,
-    former_schedules, silences, start_watches, subscriptions, time_zone_rules, trigger_ranges
+    former_schedules, silences, start_watches, subscriptions, time_zone_rules, trigger_ranges, activity, definition_hashes
 TO cronlatch_daemon, cronlatch_reader;
 
 GRANT INSERT, UPDATE, DELETE ON
     cleanups, distributed_locks, holds, host_drains, host_jobs, hosts, incidents, job_policies, job_progress,
     lock_limits, lock_slots, lock_waiters, notices, notifications, pauses, requests, run_output_chunks, run_outputs, runs,
-    pause_windows, schedules_read, silences, start_watches
+    pause_windows, schedules_read, silences, start_watches, definition_hashes
 TO cronlatch_daemon;
 GRANT INSERT, UPDATE ON jobs TO cronlatch_daemon;
 GRANT INSERT, DELETE ON forced_releases, job_upstreams, outages, scheduled_jobs, sign_outs, subscriptions, trigger_ranges
 TO cronlatch_daemon;
-GRANT INSERT, DELETE ON former_schedules, problem_timers TO cronlatch_daemon;
+GRANT INSERT, DELETE ON activity, former_schedules, problem_timers TO cronlatch_daemon;
 GRANT INSERT ON restores, time_zone_rules TO cronlatch_daemon;
 GRANT DELETE ON former_daemons TO cronlatch_daemon;
 

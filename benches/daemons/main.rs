@@ -1,8 +1,8 @@
-//! Benchmarks of whole daemons: start lateness, idle cost, lock handover, long queues, manual triggers, and the load
-//! that many hosts put on one database.
+//! Benchmarks of whole daemons: start lateness, idle cost, lock handover, long queues, manual triggers, masking, and
+//! the load that many hosts put on one database.
 //!
 //! ```sh
-//! cargo bench --bench daemons [lateness | idle | handover | queues | manual | hosts | scale]...
+//! cargo bench --bench daemons [lateness | idle | handover | queues | manual | masking | hosts | scale]...
 //! ```
 //! Except for `handover` and `manual`, PostgreSQL runs without fsync, so that the results do not depend on the disk.
 #![allow(clippy::unwrap_used, clippy::print_stdout, clippy::print_stderr)]
@@ -15,6 +15,7 @@ mod hosts;
 mod idle;
 mod lateness;
 mod manual;
+mod masking;
 mod queues;
 mod scale;
 mod server;
@@ -26,12 +27,13 @@ const IS_SMOKE_TEST: bool = cfg!(debug_assertions);
 
 fn main() {
     let chosen: Vec<String> = std::env::args().skip(1).filter(|argument| !argument.starts_with('-')).collect();
-    let parts: [(&str, fn()); 7] = [
+    let parts: [(&str, fn()); 8] = [
         ("lateness", lateness::measure),
         ("idle", idle::measure),
         ("handover", handover::measure),
         ("queues", queues::measure),
         ("manual", manual::measure),
+        ("masking", masking::measure),
         ("hosts", hosts::claims),
         ("scale", scale::measure),
     ];

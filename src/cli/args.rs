@@ -4,11 +4,29 @@ use std::time::Duration;
 
 use chrono::{DateTime, Utc};
 use chrono_tz::Tz;
-use clap::{Arg, ArgMatches, Command};
+use clap::{Arg, ArgMatches, Args, Command};
 
+use super::process::requester;
 use super::{Failure, print_notice};
 use crate::clock::months_warning;
 use crate::job::instant::{TimeDirection, TimeInput};
+use crate::operator::parse_reason;
+use crate::store::activity::Attribution;
+
+// The option of every command that changes something and has no more to say about its reason. A doc comment here would
+// become the command's description.
+#[derive(Args, Debug)]
+pub(super) struct ReasonOption {
+    /// Reason for the action, shown by `cronlatch activity`
+    #[arg(long, value_name = "TEXT", value_parser = parse_reason)]
+    reason: Option<String>,
+}
+
+impl ReasonOption {
+    pub(super) fn attribution(&self) -> Attribution {
+        Attribution { by: requester(), reason: self.reason.clone() }
+    }
+}
 
 pub(super) fn parse_duration(text: &str) -> Result<Duration, String> {
     humantime::parse_duration(text).map_err(|_| "expected a duration such as `60s` or `2m 30s`".to_owned())

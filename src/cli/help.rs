@@ -8,7 +8,7 @@ use super::Arguments;
 const GROUPS: [(&str, &[&str]); 5] = [
     ("Set up", &["demo", "check", "next", "forecast", "import", "doctor", "selftest"]),
     ("Run", &["daemon", "lock", "run", "env"]),
-    ("Inspect", &["status", "jobs", "runs", "logs", "why", "locks", "contention"]),
+    ("Inspect", &["status", "jobs", "runs", "logs", "why", "activity", "locks", "contention"]),
     ("Control", &["trigger", "rerun", "cancel", "pause", "resume", "mute", "unmute", "hosts", "notify"]),
     ("Maintain", &["migrate", "completions"]),
 ];

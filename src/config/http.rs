@@ -1,13 +1,12 @@
-//! Parses the `[http]` table and the token file that it names.
+//! Parses the `[http]` table.
 
 mod public_url;
+pub(crate) mod tokens;
 
-use std::fmt;
 use std::net::SocketAddr;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use super::document::{Field, InvalidValue, Section, Value};
-use super::password_file::{InvalidPasswordFile, read_secret};
 use super::problem::Problem;
 use super::settings::{HttpSettings, Listen};
 pub(crate) use public_url::PublicUrl;
@@ -93,125 +92,4 @@ fn read_listen(value: &Value<'_>) -> Result<Listen, InvalidValue> {
         return Err(value.reject(message, "Use a shorter path."));
     }
     Ok(Listen::Unix(PathBuf::from(path)))
-}
-
-/// The access that a token grants.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum HttpScope {
-    /// Read-only access.
-    Read,
-    /// Read and write access.
-    Write,
-}
-
-/// A bearer token. Its `Debug` output omits the secret.
-#[derive(Clone, PartialEq, Eq)]
-pub struct HttpToken {
-    /// The access that it grants.
-    pub scope: HttpScope,
-    /// The value that follows `Bearer` in the `Authorization` header.
-    pub secret: String,
-}
-
-impl fmt::Debug for HttpToken {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("HttpToken").field("scope", &self.scope).finish_non_exhaustive()
-    }
-}
-
-/// The tokens of a token file. Never empty.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct HttpTokens(Vec<HttpToken>);
-
-/// The reason a token file cannot be used. Messages never quote its contents.
-#[derive(Debug, thiserror::Error)]
-pub enum InvalidTokenFile {
-    /// The file is unreadable or has unsafe permissions.
-    #[error(transparent)]
-    File(#[from] InvalidPasswordFile),
-    /// This line is not blank, a comment, `read TOKEN` or `write TOKEN`.
-    #[error("Line {0} of the token file is malformed.")]
-    Line(usize),
-    /// The token on this line is short enough to guess, or is not valid in an HTTP header.
-    #[error("The token on line {0} must be 16 to 512 characters long and contain only letters, digits and `-._~+/=`.")]
-    Token(usize),
-    /// The file contains no tokens.
-    #[error("The file contains no tokens.")]
-    Empty,
-}
-
-impl InvalidTokenFile {
-    /// Returns the suggested fix.
-    pub fn remedy(&self, path: &Path) -> String {
-        match self {
-            Self::File(InvalidPasswordFile::Unreadable(error)) if error.kind() == std::io::ErrorKind::NotFound => {
-                "Create it with the line \"write TOKEN\", using a token from `openssl rand -hex 32`.".to_owned()
-            }
-            Self::File(InvalidPasswordFile::Irregular) => "Specify a file that contains one token per line.".to_owned(),
-            Self::File(error) => error.remedy(path),
-            Self::Line(_) | Self::Empty => "Use lines of the form \"read TOKEN\" or \"write TOKEN\".".to_owned(),
-            Self::Token(_) => "Generate one with `openssl rand -hex 32`.".to_owned(),
-        }
-    }
-}
-
-impl HttpTokens {
-    /// Reads and validates a token file.
-    pub fn read(path: &Path) -> Result<Self, InvalidTokenFile> {
-        Self::parse(read_secret(path)?.as_str())
-    }
-
-    fn parse(text: &str) -> Result<Self, InvalidTokenFile> {
-        let lines = text.lines().map(str::trim).enumerate().map(|(index, line)| (index + 1, line));
-        let lines = lines.filter(|(_, line)| !line.is_empty() && !line.starts_with('#'));
-        let tokens: Vec<_> = lines.map(|(number, line)| parse_token(number, line)).collect::<Result<_, _>>()?;
-        if tokens.is_empty() { Err(InvalidTokenFile::Empty) } else { Ok(Self(tokens)) }
-    }
-
-    /// Iterates over the tokens.
-    pub fn iter(&self) -> std::slice::Iter<'_, HttpToken> {
-        self.0.iter()
-    }
-}
-
-fn parse_token(number: usize, line: &str) -> Result<HttpToken, InvalidTokenFile> {
-    let (scope, secret) = line.split_once(char::is_whitespace).ok_or(InvalidTokenFile::Line(number))?;
-    let scope = match scope {
-        "read" => HttpScope::Read,
-        "write" => HttpScope::Write,
-        _ => return Err(InvalidTokenFile::Line(number)),
-    };
-    let secret = secret.trim();
-    // The `b64token` syntax of RFC 6750, section 2.1.
-    let is_valid = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~+/=".contains(&byte);
-    if !(16..=512).contains(&secret.len()) || !secret.bytes().all(is_valid) {
-        return Err(InvalidTokenFile::Token(number));
-    }
-    Ok(HttpToken { scope, secret: secret.to_owned() })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn parses_tokens_with_their_scopes() {
-        let text = "# for the dashboard\nread 0123456789abcdef\n\n  write\tAB.~+/=_-0123456789  \n";
-        let tokens = HttpTokens::parse(text).unwrap();
-        let read: Vec<_> = tokens.iter().map(|token| (token.scope, token.secret.as_str())).collect();
-        assert_eq!(read, [(HttpScope::Read, "0123456789abcdef"), (HttpScope::Write, "AB.~+/=_-0123456789")]);
-        assert!(!format!("{tokens:?}").contains("0123456789"));
-    }
-
-    #[test]
-    fn reports_an_invalid_line_by_number_without_quoting_it() {
-        let error = |text: &str| HttpTokens::parse(text).unwrap_err().to_string();
-        assert_eq!(error("# none\n"), "The file contains no tokens.");
-        assert_eq!(error("\n0123456789abcdef0"), "Line 2 of the token file is malformed.");
-        assert!(error("admin 0123456789abcdef").starts_with("Line 1 of the token file is malformed"));
-        for token in ["short", "0123456789abcdef with", "0123456789abcdefä"] {
-            let message = error(&format!("write {token}"));
-            assert!(message.starts_with("The token on line 1") && !message.contains(token), "{message}");
-        }
-    }
 }

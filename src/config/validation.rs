@@ -259,6 +259,8 @@ fn extra_keys(
         is_balanced: has_choice && keys.placement.is_balanced.value_or(false),
         alert_if_late: keys.notices.alert_if_late.value().map(|it| it.map_or(AlertIfLate::Never, AlertIfLate::After)),
         tolerances: Tolerances { planned_delay, any_duration: keys.expect_duration.value() == Some(None) },
+        mask: keys.output.mask.value().flatten(),
+        sets_max_age: keys.catch_up.max_age.value().is_some(),
         pass_env: keys.process.pass_env.value().unwrap_or_default(),
         linger: keys.linger.value().filter(|linger| *linger != Job::DEFAULT_LINGER),
     }
@@ -266,3 +268,6 @@ fn extra_keys(
 
 #[cfg(test)]
 mod tests;
+
+#[cfg(test)]
+mod changed_keys;

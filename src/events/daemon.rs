@@ -48,13 +48,6 @@ pub(crate) fn config_warning(problem: &str) {
     event!(warn, "config.warning", { problem, }, "{problem}");
 }
 
-/// A reloaded configuration is in use.
-pub fn daemon_reloaded(jobs: usize, schedule_digest: &str) {
-    event!(info, "daemon.reloaded", {
-        jobs, schedule_digest,
-    }, "Reloaded the configuration with {}.", counted(jobs, "job"));
-}
-
 /// The configuration on disk is invalid, so the previous one stays in use.
 pub fn daemon_reload_refused(problems: usize) {
     event!(error, "daemon.reload_refused", {
@@ -358,32 +351,6 @@ pub fn log_dropped(count: usize) {
         count,
     }, "Dropped {} so far because the log destination is too slow or not writable. Check the log reader and the \
         free disk space.", counted(count, "log line"));
-}
-
-/// The HTTP listener is ready.
-pub fn http_listening(address: &str) {
-    event!(info, "http.listening", { address = address, }, "Listening for HTTP requests on {address}");
-}
-
-/// The HTTP listener could not be opened after an upgrade.
-pub fn http_not_listening(error: &str) {
-    event!(error, "http.not_listening", {
-        error = error,
-    }, "The daemon continues without its HTTP listener. Fix the cause and restart it: {}", with_period(error));
-}
-
-/// The changed token file is invalid, so the previous tokens stay in use.
-pub fn http_tokens_refused(problem: &str) {
-    event!(error, "http.tokens_refused", {
-        error = problem,
-    }, "Cannot reload the HTTP token file, so the previous tokens stay valid: {}", with_period(problem));
-}
-
-/// An HTTP request was rejected or failed. The client receives the same `request` ID.
-pub fn http_refused(request: &str, method: &str, path: &str, status: u16) {
-    event!(debug, "http.refused", {
-        request, method, path, status,
-    }, "Request {method} {path} returned HTTP {status}.");
 }
 
 /// A reload removed, disabled, moved or rescheduled a job while one of its triggers waited here to be claimed.

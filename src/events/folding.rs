@@ -22,6 +22,8 @@ pub(super) enum Failure {
     ForkServer { reason: String },
     /// `database.authentication_failed`
     Authentication { reason: String },
+    /// `http.access_denied`
+    Token { client: String, reason: String },
 }
 
 /// The repeats of each failure since it was last logged.
@@ -49,6 +51,19 @@ pub(super) fn log_or_count(failure: Failure) {
     if FAILURES.lock().is_first(&failure, Instant::now()) {
         emit(&Summary { failure, count: 1, within: Duration::ZERO });
     }
+}
+
+/// Like [`log_or_count`]. Anyone who can connect can cause these, so all but a few clients are counted together.
+pub(super) fn log_or_count_token(client: String, reason: String) {
+    const MAX_TRACKED: usize = 20;
+    let failure = Failure::Token { client, reason };
+    let has_room = {
+        let tracked = &FAILURES.lock().0;
+        let tokens = tracked.keys().filter(|failure| matches!(failure, Failure::Token { .. }));
+        tracked.contains_key(&failure) || tokens.count() < MAX_TRACKED
+    };
+    let others = || Failure::Token { client: "other clients".to_owned(), reason: "various causes".to_owned() };
+    log_or_count(if has_room { failure } else { others() });
 }
 
 /// Logs a summary of each repeated failure that has been counted for ten minutes. Call this periodically.
@@ -115,6 +130,11 @@ fn emit(summary: &Summary) {
             event!(error, "database.authentication_failed", {
                 reason, count, within_ms,
             }, "The database rejected a new connection{repeats}. Cause: {}", with_period(reason));
+        }
+        Failure::Token { client, reason } => {
+            event!(warn, "http.access_denied", {
+                client, reason, count, within_ms,
+            }, "Refused a token from {client}{repeats}: {}", with_period(reason));
         }
         Failure::ForkServer { reason } => {
             event!(error, "fork_server.died", {

@@ -10,11 +10,13 @@
 //! Two events look alike but mean opposite things. [`run_claimed_elsewhere`] is normal on all hosts but one.
 //! [`lock_contended`] warns that a previous run, or another job of the group, still held the lock.
 
+mod changes;
 mod cleanup;
 mod compat;
 mod daemon;
 mod folding;
 mod holder;
+mod http;
 mod lock;
 mod notifications;
 mod output;
@@ -33,12 +35,14 @@ use crate::job::JobName;
 use crate::metrics;
 
 pub use crate::metrics::{DatabaseFailure, Margin, database_failed};
+pub use changes::*;
 pub(crate) use cleanup::*;
 #[doc(hidden)]
 pub use compat::*;
 pub use daemon::*;
 pub use folding::*;
 pub(crate) use holder::*;
+pub use http::*;
 pub use lock::*;
 pub use notifications::*;
 pub use output::*;

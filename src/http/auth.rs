@@ -3,33 +3,24 @@
 use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::net::{Ipv4Addr, SocketAddr};
-use std::panic::{AssertUnwindSafe, RefUnwindSafe};
-use std::path::{Path, PathBuf};
+use std::panic::AssertUnwindSafe;
 use std::sync::{Arc, OnceLock};
-use std::time::{Duration, Instant, SystemTime};
 
-use axum::extract::{Request, State};
+use axum::extract::Request;
 use axum::http::header::{AUTHORIZATION, HOST};
 use axum::http::{HeaderMap, StatusCode};
-use axum::middleware::Next;
-use axum::response::Response;
-use parking_lot::{Mutex, MutexGuard};
 use rustix::process::{Uid, geteuid};
-use subtle::ConstantTimeEq;
 use tokio::sync::watch;
 
 use super::problem::Problem;
-use crate::config::{HttpScope, HttpSettings, HttpTokens, InvalidTokenFile, Listen, PublicUrl};
+use super::token_file::TokenFile;
+use crate::config::tokens::{Token, TokenScope};
+use crate::config::{HttpScope, HttpSettings, Listen, PublicUrl};
 use crate::daemon::JobSet;
 use crate::events;
 use crate::fleet::HostName;
 pub(super) use crate::lock::HTTP_USER;
-use crate::store::{Extensions, SharedStore};
-
-const TOKEN_FILE_CHECK_INTERVAL: Duration = Duration::from_secs(1);
-
-/// How often the file is checked without any request.
-const TOKEN_FILE_REPORT_INTERVAL: Duration = Duration::from_secs(5);
+use crate::store::SharedStore;
 
 /// The client end of a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -37,6 +28,15 @@ pub enum Peer {
     Tcp(SocketAddr),
     /// A local process, with the user ID that the kernel reports (`SO_PEERCRED`, unix(7)).
     Unix(Uid),
+}
+
+impl Peer {
+    fn describe(self) -> String {
+        match self {
+            Self::Tcp(address) => address.ip().to_string(),
+            Self::Unix(uid) => format!("user {} on the Unix socket", uid.as_raw()),
+        }
+    }
 }
 
 /// The access policy: which tokens and Unix users can read or write.
@@ -50,24 +50,12 @@ pub struct Access {
     job_sets: AssertUnwindSafe<OnceLock<watch::Receiver<Arc<JobSet>>>>,
 }
 
-/// The token file, reloaded when its modification time changes.
+/// What gives a client its access.
 #[derive(Debug)]
-struct TokenFile {
-    path: PathBuf,
-    loaded: Mutex<LoadedTokens>,
-}
-
-// `Access` and `Server` are unwind safe in the released API. A panic leaves the previous tokens in place.
-impl RefUnwindSafe for TokenFile {}
-
-#[derive(Debug)]
-struct LoadedTokens {
-    /// The last valid contents of the file.
-    tokens: Arc<HttpTokens>,
-    modified: Option<SystemTime>,
-    checked_at: Instant,
-    /// Why the current contents were refused.
-    error: Option<String>,
+pub(super) enum Credential {
+    Token(Token),
+    /// Its user on the Unix socket, or the absence of a token file.
+    Peer(HttpScope),
 }
 
 impl Access {
@@ -94,23 +82,24 @@ impl Access {
         self.job_sets.get()?.borrow().settings.public_url.clone()
     }
 
-    /// Returns the current contents of the token file.
-    pub(super) fn tokens(&self) -> Option<Arc<HttpTokens>> {
+    /// Returns the tokens that are valid now.
+    pub(super) fn tokens(&self) -> Option<Arc<[Token]>> {
         self.tokens.as_ref().map(TokenFile::tokens)
     }
 
-    /// Records a refused token file in the database, for `status` and alerts. The record is repeated, because a host
-    /// that joins the cluster clears it. Cancel safe.
+    /// Returns the line of the token file that has `secret`. Logs the attempt if there is none.
+    pub(super) fn check_token(&self, secret: &str, peer: Peer) -> Result<Token, Problem> {
+        self.tokens.as_ref().and_then(|file| file.find(secret)).ok_or_else(|| {
+            events::http_token_refused(peer.describe(), "it is not in the token file".to_owned());
+            Problem::unauthorized("This token is not listed in `[http] token_file`.")
+        })
+    }
+
+    /// See [`TokenFile::report_refusals`].
     pub(super) async fn report_token_file(&self, store: &SharedStore, host: &HostName) -> Infallible {
-        let Some(file) = &self.tokens else { return std::future::pending().await };
-        let mut may_be_recorded = false;
-        loop {
-            tokio::time::sleep(TOKEN_FILE_REPORT_INTERVAL).await;
-            let error = file.current().error.clone();
-            if error.is_some() || may_be_recorded {
-                let result = Extensions::of(store).members().set_token_error(host, error.as_deref()).await;
-                may_be_recorded = error.is_some() || result.is_err();
-            }
+        match &self.tokens {
+            Some(file) => file.report_refusals(store, host).await,
+            None => std::future::pending().await,
         }
     }
 
@@ -141,13 +130,15 @@ impl Access {
         )
     }
 
-    fn scope(&self, headers: &HeaderMap, peer: Peer) -> Result<HttpScope, Problem> {
+    pub(super) fn identify(&self, headers: &HeaderMap, peer: Peer) -> Result<Credential, Problem> {
         self.check_host(headers)?;
-        let peer_scope = self.peer_scope(peer);
+        let as_peer = self.peer_scope(peer).map(Credential::Peer);
         match (&self.tokens, bearer_token(headers)) {
-            (Some(file), Some(token)) => file.scope_of(token).or(peer_scope).ok_or_else(unknown_token),
-            (Some(_), None) => peer_scope.ok_or_else(|| self.token_required()),
-            (None, _) => Ok(peer_scope.unwrap_or(HttpScope::Read)),
+            (Some(_), Some(secret)) => {
+                self.check_token(secret, peer).map(Credential::Token).or_else(|unknown| as_peer.ok_or(unknown))
+            }
+            (Some(_), None) => as_peer.ok_or_else(|| self.token_required()),
+            (None, _) => Ok(as_peer.unwrap_or(Credential::Peer(HttpScope::Read))),
         }
     }
 
@@ -156,9 +147,9 @@ impl Access {
         self.tokens.is_some()
     }
 
-    /// Returns the scope of `token`, or `None` if it is not in the token file.
+    /// Returns the scope of `token`, or `None` if the token file does not list it as `read` or `write`.
     pub fn token_scope(&self, token: &str) -> Option<HttpScope> {
-        self.tokens.as_ref()?.scope_of(token)
+        self.tokens.as_ref()?.find(token)?.scope.general()
     }
 
     /// Returns the scope that `peer` has without a token, if any.
@@ -225,88 +216,33 @@ pub fn bearer_token(headers: &HeaderMap) -> Option<&str> {
     scheme.eq_ignore_ascii_case("bearer").then(|| token.trim())
 }
 
-impl TokenFile {
-    fn open(path: PathBuf) -> Result<Self, String> {
-        let modified = modified_time(&path);
-        let tokens = HttpTokens::read(&path).map_err(|error| token_file_error(&path, &error))?;
-        let loaded = LoadedTokens { tokens: Arc::new(tokens), modified, checked_at: Instant::now(), error: None };
-        Ok(Self { path, loaded: Mutex::new(loaded) })
-    }
-
-    /// Compares `token` with every entry in constant time, so that timing does not reveal a matching prefix.
-    fn scope_of(&self, token: &str) -> Option<HttpScope> {
-        let known = self.tokens();
-        let is_same = |secret: &str| bool::from(secret.as_bytes().ct_eq(token.as_bytes()));
-        known.iter().filter(|known| is_same(&known.secret)).map(|known| known.scope).max()
-    }
-
-    fn tokens(&self) -> Arc<HttpTokens> {
-        self.current().tokens.clone()
-    }
-
-    fn current(&self) -> MutexGuard<'_, LoadedTokens> {
-        let mut loaded = self.loaded.lock();
-        if loaded.checked_at.elapsed() >= TOKEN_FILE_CHECK_INTERVAL {
-            loaded.checked_at = Instant::now();
-            let modified = modified_time(&self.path);
-            let is_modified = std::mem::replace(&mut loaded.modified, modified) != modified;
-            // Correcting the permissions does not change the modification time.
-            if is_modified || loaded.error.is_some() {
-                match HttpTokens::read(&self.path) {
-                    Ok(tokens) => (loaded.tokens, loaded.error) = (Arc::new(tokens), None),
-                    // Keep the previous tokens so that a half-written file does not lock clients out.
-                    Err(error) => loaded.error = Some(token_file_error(&self.path, &error)),
-                }
-            }
-            if is_modified && let Some(error) = &loaded.error {
-                events::http_tokens_refused(error);
-            }
-        }
-        loaded
-    }
-}
-
-fn modified_time(path: &Path) -> Option<SystemTime> {
-    std::fs::metadata(path).and_then(|file| file.modified()).ok()
-}
-
-fn token_file_error(path: &Path, error: &InvalidTokenFile) -> String {
-    format!("http.token_file = {:?}: {error} {}", path.display().to_string(), error.remedy(path))
-}
-
 pub fn missing_token() -> Problem {
     Problem::unauthorized("This request requires a token. Send the header `Authorization: Bearer TOKEN`.")
 }
 
-pub fn unknown_token() -> Problem {
-    Problem::unauthorized("This token is not listed in `[http] token_file`.")
+/// Logs and explains the refusal of a valid token that does not allow a request.
+pub(super) fn out_of_scope(token: &Token, peer: Peer) -> Problem {
+    let name = token.name.as_ref().map(|name| format!(" {name}")).unwrap_or_default();
+    let reason = format!("the `{}` token{name} does not allow the request", token.scope.as_str());
+    events::http_token_refused(peer.describe(), reason);
+    Problem::forbidden(match token.scope {
+        TokenScope::General(_) => {
+            "This token is read-only. Use a token from a `write TOKEN` line in `[http] token_file`."
+        }
+        TokenScope::Metrics => "This token has the scope `metrics`, which allows only `/metrics`.",
+        TokenScope::Locks => {
+            "This token has the scope `locks`, which allows only `/locks/NAME`, for the names in its `only` option."
+        }
+        TokenScope::Trigger => {
+            "This token has the scope `trigger`, which allows only triggering the jobs in its `only` option, without \
+             `even_if_paused`, and following those requests."
+        }
+    })
 }
 
 pub fn request_peer(request: &Request) -> Result<Peer, Problem> {
     let missing = || Problem::new(StatusCode::INTERNAL_SERVER_ERROR, "Cannot identify the client. This is a bug.");
     request.extensions().get::<Peer>().copied().ok_or_else(missing)
-}
-
-/// Middleware that requires read access for safe methods and write access for all others.
-pub async fn require_access(
-    State(access): State<Arc<Access>>,
-    request: Request,
-    next: Next,
-) -> Result<Response, Problem> {
-    let peer = request_peer(&request)?;
-    let scope = access.scope(request.headers(), peer)?;
-    if scope < HttpScope::Write && !request.method().is_safe() {
-        return Err(Problem::forbidden(match (&access.tokens, peer) {
-            (Some(_), _) => "This token is read-only. Use a token from a `write TOKEN` line in `[http] token_file`.",
-            (None, Peer::Tcp(_)) => {
-                "TCP access is read-only without `[http] token_file`. Set it, or use a Unix socket."
-            }
-            (None, Peer::Unix(_)) => {
-                "This user has read-only access. Add the user to `[http] writers`, or set `[http] token_file`."
-            }
-        }));
-    }
-    Ok(next.run(request).await)
 }
 
 #[cfg(test)]

@@ -19,6 +19,7 @@ mod prefix;
 mod problem;
 mod router;
 mod server;
+mod token_file;
 mod ui;
 
 pub use api::locks::validate_lock_body;

@@ -13,6 +13,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::lateness::{AlertIfLate, Tolerances};
+use super::secrets::Masking;
 use super::{Command, GroupLimits, Job, JobName};
 use crate::fleet::HostPattern;
 
@@ -71,8 +72,14 @@ pub(crate) struct ExtraKeys {
     /// `same_host`, in a downstream job that runs on one host.
     #[serde(skip_serializing_if = "Not::not")]
     pub same_host: bool,
+    /// `mask`, unless it is the default.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub mask: Option<Masking>,
     #[serde(skip)]
     pub tolerances: Tolerances,
+    /// Whether the configuration sets `catch_up_max_age`, whose default depends on the time of loading.
+    #[serde(skip)]
+    pub sets_max_age: bool,
     /// Only the names. The values are looked up when a process is started.
     #[serde(skip)]
     pub pass_env: BTreeSet<String>,

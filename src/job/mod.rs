@@ -13,6 +13,7 @@ mod compat;
 mod definition;
 mod extra_keys;
 pub mod instant;
+pub(crate) mod key_hashes;
 pub(crate) mod lateness;
 mod moment;
 mod name;
@@ -25,6 +26,7 @@ mod placement;
 mod policy;
 mod process;
 pub mod schedule;
+pub(crate) mod secrets;
 mod selector;
 #[cfg(test)]
 pub(crate) mod test_support;

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use super::policy::host_start_delay;
 use super::schedule::Schedule;
-use super::{ExtraKeys, Job, RunOn, UndecodableJob};
+use super::{ExtraKeys, Job, OutputTo, RunOn, UndecodableJob};
 use crate::fleet::HostName;
 use crate::lock::{EXCLUSIVE, Resource};
 
@@ -85,6 +85,11 @@ impl TypedJob {
     /// Returns the variables that the `env` key sets.
     pub(crate) fn fixed_variables(&self) -> impl Iterator<Item = (&String, &String)> {
         self.env.iter().filter(|(name, _)| !ExtraKeys::ENTRIES.contains(&name.as_str()))
+    }
+
+    /// Whether the job wants its output neither logged nor stored. It is then not sent to webhooks or with pings either.
+    pub(crate) fn withholds_output(&self) -> bool {
+        self.output == OutputTo::Discard && self.keys.store_output != Some(true)
     }
 
     /// Returns the lock that a run on `host` takes.

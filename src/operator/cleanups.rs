@@ -3,6 +3,7 @@
 use super::health::argument;
 use crate::clock::counted;
 use crate::fleet::HostName;
+use crate::store::activity::Attribution;
 use crate::store::cleanups::{Cleanup, OwedCleanup};
 use crate::store::{Extensions, SharedStore, StoreError};
 
@@ -28,9 +29,9 @@ pub(crate) fn describe_cleanup(OwedCleanup { cleanup, tries, error, has_daemon, 
 
 /// Forgets a host for an operator, who thereby gives up the cleanups that only it can run. Returns `false` if it has a
 /// live daemon. Safe to repeat.
-pub(crate) async fn forget_host(store: &SharedStore, host: &HostName) -> Result<bool, StoreError> {
+pub(crate) async fn forget_host(store: &SharedStore, host: &HostName, by: &Attribution) -> Result<bool, StoreError> {
     let (health, cleanups) = (Extensions::of(store).health(), Extensions::of(store).cleanups());
-    if !health.forget_host(host).await? {
+    if !health.forget_host(host, Some(by)).await? {
         return Ok(false);
     }
     for OwedCleanup { cleanup, .. } in cleanups.owed().await? {

@@ -6,10 +6,9 @@ use regex::Regex;
 
 use super::job_monitoring::{describe_destinations, describe_ping, describe_thresholds};
 use crate::clock::{counted, human};
+use crate::job::secrets::MASK;
 use crate::job::webhook::Webhooks;
 use crate::job::{Command, OnCrash, Overlap, Placement, Retries, RunOn, TypedJob};
-
-const MASK: &str = "********";
 
 /// Returns the main settings of a job as labels and values, without those that are unset. The values of variables and
 /// the passwords in URLs are masked.

@@ -3,6 +3,7 @@
 //! - Cluster state: [`ClusterStatus`] and [`HostRoster`] read it, and [`health`] finds its problems.
 //! - This host: `drift` compares the configuration files with the daemon's `load_record`.
 //! - Runs: [`history`] finds and lists them, [`run_details`] describes one, and [`why`] explains a trigger.
+//! - Changes: `activity` lists who did what, and `definition_change` relates edits to runs and to this host's files.
 //! - JSON: the listings, `history::json` and `status::json` define the objects of both `--json` and the HTTP API.
 //! - Actions: [`manual_run`], `backfill`, [`cancel`], [`pause`] and [`held_locks`]. `job_lookup` reads the job to act on.
 //!
@@ -10,11 +11,13 @@
 //! the store traits and makes no scheduling decisions. Values that take several queries to read are not a consistent
 //! snapshot.
 
+pub(crate) mod activity;
 pub(crate) mod backfill;
 pub mod cancel;
 pub(crate) mod cleanups;
 mod compat;
 pub(crate) mod contention;
+pub(crate) mod definition_change;
 pub(crate) mod downtime;
 pub(crate) mod drift;
 pub(crate) mod failure_streaks;

@@ -2,6 +2,7 @@
 
 use super::timestamp;
 use crate::job::JobName;
+use crate::store::activity::Attribution;
 use crate::store::outbox::Mute;
 use crate::store::{Extensions, SharedStore, StoreError};
 
@@ -17,8 +18,8 @@ pub(crate) async fn mute_job(store: &SharedStore, mute: &Mute) -> Result<String,
 }
 
 /// Returns the message.
-pub(crate) async fn unmute_job(store: &SharedStore, job: &JobName) -> Result<String, StoreError> {
-    Ok(match Extensions::of(store).outbox().unmute(job).await? {
+pub(crate) async fn unmute_job(store: &SharedStore, job: &JobName, by: &Attribution) -> Result<String, StoreError> {
+    Ok(match Extensions::of(store).outbox().unmute(job, by).await? {
         true => format!("Unmuted job {job}. A problem that began during the mute is alerted if it remains.\n"),
         false => format!("Job {job} is not muted.\n"),
     })

@@ -171,12 +171,13 @@ fn redact_field(name: &str, value: &mut Value) {
     }
 }
 
-/// Returns whether the object is a pause, a drain, or a run whose state [`quotes_operators`]. `parent` is the name of
-/// the field that contains it.
+/// Returns whether the object is a pause, a drain, an entry of the activity log, or a run whose state
+/// [`quotes_operators`]. `parent` is the name of the field that contains it.
 fn has_operators_reason(parent: &str, fields: &Map<String, Value>) -> bool {
     let text = |name| fields.get(name).and_then(Value::as_str);
     let state = text("state").or(text("became")).and_then(RunState::from_column);
-    matches!(text("kind"), Some("pause" | "drain")) || parent == "lost_runs" || state.is_some_and(quotes_operators)
+    let is_action = matches!(text("kind"), Some("pause" | "drain")) || fields.contains_key("author");
+    is_action || parent == "lost_runs" || state.is_some_and(quotes_operators)
 }
 
 /// Removes what the messages about problems would quote.

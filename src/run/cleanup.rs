@@ -70,7 +70,7 @@ pub(crate) async fn run_owed_cleanup(
     let identity = RunIdentity { job, run: cleanup.run, scheduled_at, attempt, host: &cleanup.host, lock, particulars };
     let (output, result) = match spawn_request_typed(job, &identity).on_stop(reason, Some(host.as_str()), from) {
         Some(request) => match spawner.spawn(&request, request.deadline.reached()).await {
-            Ok(child) => wait_with_output(child, job.timing.stop_timeout()).await,
+            Ok(child) => wait_with_output(child, Some(job), job.timing.stop_timeout()).await,
             Err(error) => (String::new(), Err(error.to_string())),
         },
         None => (String::new(), Err("the job has no `on_stop`".to_owned())),

@@ -50,6 +50,7 @@ mod record;
 mod socket;
 mod sys;
 mod tree;
+mod variables;
 mod wire;
 
 // Process handling that does not involve a shim.
@@ -81,6 +82,7 @@ pub(crate) use spawner::test_support;
 pub use spawner::{CallersStreams, Child, ChildEvent, ChildSnapshot, Output, SpawnError, Spawner, SpawnerSnapshot};
 pub(crate) use sys::register;
 pub use sys::{is_clock_synchronised, trim_heap};
+pub(crate) use variables::ChildVariables;
 pub(crate) use wire::STOP_REQUESTED;
 pub use wire::{Ended, Exit, Program, ShimStopCause, SpawnRequest, Survivors, VerbatimCommand};
 pub use wire::{VERSION as WIRE_VERSION, reencode_message};

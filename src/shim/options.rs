@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Program, SpawnRequest};
 use crate::clock::BootInstant;
+use crate::job::secrets::Masking;
 use crate::job::{GroupLimits, Limits, ProcessSetup, Stdin, TypedJob};
 
 pub(super) const OPTIONS_ENTRY: &str = "CRONLATCH_SHIM_OPTIONS";
@@ -18,6 +19,9 @@ pub(crate) struct RunOptions {
     /// The command and its time limit.
     pub on_stop: Option<(Vec<String>, Duration)>,
     pub limits: GroupLimits,
+    /// For the output of `on_stop`, which the shim records if the daemon is gone.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub mask: Option<Masking>,
 }
 
 /// Why `on_stop` runs. The serialized name is the value of `CRONLATCH_STOP_REASON`.
@@ -62,7 +66,8 @@ impl RunOptions {
     pub(crate) fn entry(job: &TypedJob) -> Option<(String, String)> {
         let keys = job.keys();
         let on_stop = keys.on_stop.as_ref().map(|command| (command.argv(), job.timing.stop_timeout()));
-        let options = Self { on_stop, limits: keys.group_limits };
+        let mask = on_stop.as_ref().and(keys.mask.clone());
+        let options = Self { on_stop, limits: keys.group_limits, mask };
         (options != Self::default()).then(|| (OPTIONS_ENTRY.to_owned(), serde_json::json!(options).to_string()))
     }
 }

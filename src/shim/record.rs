@@ -17,6 +17,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{SpawnRequest, cgroup, tree};
 use crate::fleet::InstanceId;
+use crate::job::secrets::Secrets;
 
 const DIRECTORY: &str = "daemons";
 /// How much of each stream's unread output is kept.
@@ -100,16 +101,25 @@ pub(super) fn fork_server_ended() {
 }
 
 /// Records the end of a run whose daemon is gone. `pipes` are the read ends of its output, which do not block.
-pub(super) fn run_stopped(request: &SpawnRequest, is_cleaned_up: bool, pipes: &[OwnedFd]) {
+pub(super) fn run_stopped(
+    request: &SpawnRequest,
+    file_variables: &[(String, String)],
+    is_cleaned_up: bool,
+    pipes: &[OwnedFd],
+) {
     // The job's notification commands have no token.
     let run = request.variable("CRONLATCH_FENCING_TOKEN").and(request.variable("CRONLATCH_RUN_ID"));
     let Some(run) = run.map(str::to_owned) else { return };
+    let (options, mut secrets) = (request.options(), Secrets::default());
+    secrets.add(options.mask.as_ref(), &[file_variables, &request.env].concat());
     let unread = |pipe: &OwnedFd| {
         let mut bytes = vec![0; rustix::io::ioctl_fionread(pipe).unwrap_or_default() as usize];
         let length = rustix::io::read(pipe, &mut bytes).unwrap_or_default();
-        String::from_utf8_lossy(&bytes[length.saturating_sub(MAX_OUTPUT)..length]).into_owned()
+        bytes.truncate(length);
+        let length = secrets.mask(&mut bytes, 0, true);
+        String::from_utf8_lossy(&bytes[length.saturating_sub(MAX_OUTPUT)..]).into_owned()
     };
-    let output = pipes.iter().filter(|_| request.options().on_stop.is_some()).map(unread).collect();
+    let output = pipes.iter().filter(|_| options.on_stop.is_some()).map(unread).collect();
     Entry::Stopped { run, stop: RecordedStop { is_cleaned_up, output } }.print();
 }
 

@@ -33,6 +33,8 @@ pub(crate) const STOP_REQUESTED: i32 = 0;
 pub(super) mod setup {
     /// The process calls `execve` next. Without this message, it has executed nothing.
     pub const EXECUTING: &[u8] = b"executing";
+    /// The process has written the [variables](crate::shim::variables) of `env_file` to its memfd.
+    pub const VARIABLES: &[u8] = b"variables";
     /// Setup is complete, but a control message may be pending, so the process waits for [`GO`].
     pub const READY: &[u8] = b"ready";
     /// The shim's permission to execute the program.
@@ -169,6 +171,8 @@ pub(super) enum Control {
 pub(super) enum Report {
     /// The first message of a new shim, which carries its pidfd. If the channel closes without it, no shim ran.
     Ready { pid: i32 },
+    /// Carries a memfd with the [variables](super::variables) of `env_file`. It is sent before the program starts.
+    Variables,
     /// The main process has executed its program.
     Started { pid: i32 },
     /// Nothing was executed. This is the last report of the run.

@@ -18,6 +18,7 @@ use super::{RunKey, StoreError};
 use crate::fleet::{HostName, InstanceId};
 use crate::job::JobName;
 use crate::lock::{FencingToken, Owner, Resource};
+use crate::store::activity::{Action, Attribution, NewEntry, Object};
 use crate::trigger::{ManualDetails, RunId, Target, Trigger};
 
 /// The run whose `on_stop` may be needed.
@@ -89,6 +90,9 @@ pub trait Cleanups: Send + Sync {
     /// Deletes a cleanup.
     async fn settle(&self, run: RunId, token: FencingToken) -> Result<(), StoreError>;
 
+    /// Deletes a cleanup that an operator has given up.
+    async fn clear(&self, cleanup: &Cleanup, by: &Attribution) -> Result<(), StoreError>;
+
     /// Records that another host has done a cleanup, so that it is left only to the run's own.
     async fn leave_to_own_host(&self, run: RunId, token: FencingToken) -> Result<(), StoreError>;
 
@@ -130,6 +134,12 @@ impl<B: Backend> Cleanups for B {
 
     async fn settle(&self, run: RunId, token: FencingToken) -> Result<(), StoreError> {
         self.write("end a cleanup", SETTLE).bind(run).bind(token.get()).execute().await
+    }
+
+    async fn clear(&self, cleanup: &Cleanup, by: &Attribution) -> Result<(), StoreError> {
+        let entry = NewEntry::new(Action::Clear, Object::Job(cleanup.job.as_str()), by.clone());
+        let query = self.write("clear a cleanup", SETTLE).bind(cleanup.run).bind(cleanup.token.get());
+        query.recorded_as(entry.on_host(Some(&cleanup.host))).execute().await
     }
 
     async fn leave_to_own_host(&self, run: RunId, token: FencingToken) -> Result<(), StoreError> {
@@ -212,7 +222,7 @@ SET host = $4, lock = $5, resource = $6, token = $7, is_alone = $8, is_for_own_h
 WHERE cleanups.token < $7",
 );
 
-const SETTLE: Sql = Sql::Same("DELETE FROM cleanups WHERE run = $1 AND token = $2");
+const SETTLE: Sql = Sql::Same("DELETE FROM cleanups WHERE run = $1 AND token = $2 RETURNING run");
 
 const LEAVE_TO_OWN_HOST: Sql =
     Sql::Same("UPDATE cleanups SET is_for_own_host = true, tries = 0, error = NULL WHERE run = $1 AND token = $2");

@@ -9,6 +9,7 @@ use super::StoreError;
 use super::backend::{Backend, Sql};
 use super::rows::{self, column};
 use crate::fleet::HostName;
+use crate::store::activity::{Action, Attribution, NewEntry, Object};
 
 /// A request to drain a host.
 #[derive(Clone, Debug)]
@@ -63,6 +64,12 @@ pub trait Drains: Send + Sync {
     /// Ends a drain and returns it, or `None` if the host was not drained.
     async fn undrain(&self, host: &HostName) -> Result<Option<HostDrain>, StoreError>;
 
+    /// Like [`Self::undrain`], with the author for the activity log.
+    #[doc(hidden)]
+    async fn undrain_by(&self, host: &HostName, _: &Attribution) -> Result<Option<HostDrain>, StoreError> {
+        self.undrain(host).await
+    }
+
     /// Returns the current drains, ordered by host.
     async fn drains(&self) -> Result<Vec<HostDrain>, StoreError>;
 
@@ -77,13 +84,20 @@ pub trait Drains: Send + Sync {
 #[async_trait]
 impl<B: Backend> Drains for B {
     async fn drain(&self, request: &DrainRequest) -> Result<Drained, StoreError> {
-        let query = self.write_and_notify("drain a host", DRAIN);
+        let by = Attribution::new(&request.by, request.reason.as_deref());
+        let entry = NewEntry::new(Action::Drain, Object::Host(&request.host), by);
+        let query = self.write_and_notify("drain a host", DRAIN).recorded_as(entry);
         let query = query.bind(&request.host).bind(&request.by).bind(request.reason.as_ref());
         query.one(|row| Ok(Drained { from: column(row, "since")?, before: column(row, "was_drained")? })).await
     }
 
     async fn undrain(&self, host: &HostName) -> Result<Option<HostDrain>, StoreError> {
-        self.write_and_notify("undrain a host", UNDRAIN).bind(host).optional(rows::host_drain).await
+        self.undrain_by(host, &Attribution::default()).await
+    }
+
+    async fn undrain_by(&self, host: &HostName, by: &Attribution) -> Result<Option<HostDrain>, StoreError> {
+        let entry = NewEntry::new(Action::Undrain, Object::Host(host), by.clone());
+        self.write_and_notify("undrain a host", UNDRAIN).bind(host).recorded_as(entry).optional(rows::host_drain).await
     }
 
     async fn drains(&self) -> Result<Vec<HostDrain>, StoreError> {

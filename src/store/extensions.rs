@@ -15,6 +15,7 @@ use chrono::{DateTime, Utc};
 use sqlx::sqlite::SqliteRow;
 use uuid::Uuid;
 
+use super::activity::{ActivityLog, Attribution};
 use super::alerts::{AlertRecords, FailureSeries, Standing};
 use super::backend::{Backend, Statement};
 use super::cleanups::Cleanups;
@@ -63,6 +64,7 @@ impl<'a> Extensions<'a> {
             (self.queues().waits().is_none(), "catching up or ending waiting runs after a drain or a reload"),
             (self.0.time_zones().is_none(), "shared time zone rules"),
             (self.0.health_records().is_none(), "health checks for missed and skipped triggers"),
+            (self.health().activity().is_none(), "the activity log"),
             (self.0.watches().is_none(), "checks for late jobs"),
             (self.0.chains().is_none(), "the history of blocked downstream jobs"),
             (self.0.cleanups().is_none(), "repeating `on_stop`, and freeing locks after a restart"),
@@ -143,6 +145,10 @@ impl<'a> Extensions<'a> {
 
     pub(crate) fn members(self) -> &'a dyn Members {
         self.health().members().unwrap_or(&NoTables)
+    }
+
+    pub(crate) fn activity(self) -> &'a dyn ActivityLog {
+        self.health().activity().unwrap_or(&NoTables)
     }
 
     pub(crate) fn problems(self) -> &'a dyn ProblemRecords {
@@ -272,7 +278,7 @@ impl HealthRecords for SharedStore {
         Ok(Vec::new())
     }
 
-    async fn forget_host(&self, _: &HostName) -> Result<bool, StoreError> {
+    async fn forget_host(&self, _: &HostName, _: Option<&Attribution>) -> Result<bool, StoreError> {
         Err(unsupported("forget a host"))
     }
 }

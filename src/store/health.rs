@@ -12,6 +12,7 @@ use super::rows::{self, ATTEMPT_COLUMNS, RUN_COLUMNS};
 use super::{Attempt, MissedRow, StoreError};
 use crate::fleet::HostName;
 use crate::job::outline::{HostJobs, JobOutlines};
+use crate::store::activity::{Action, ActivityLog, Attribution, NewEntry, Object};
 
 /// The records from which health is judged. The queries about runs and ranges cover each job and target that has a
 /// watermark, except targets whose host has no daemon, live or dead.
@@ -36,11 +37,17 @@ pub trait HealthRecords: Send + Sync {
 
     /// Deletes a host's dead daemons, ends its drain and marks its jobs as forgotten. Its runs and watermarks stay, so
     /// it catches up if it returns. Returns `false` and changes nothing if the host has a live daemon. Idempotent.
-    async fn forget_host(&self, host: &HostName) -> Result<bool, StoreError>;
+    ///
+    /// `by` is the operator, and is `None` if the host leaves by itself.
+    async fn forget_host(&self, host: &HostName, by: Option<&Attribution>) -> Result<bool, StoreError>;
 
     /// Returns when current and former daemons ran.
     async fn daemon_records(&self) -> Result<DaemonRecords, StoreError> {
         Ok(DaemonRecords::default())
+    }
+
+    fn activity(&self) -> Option<&dyn ActivityLog> {
+        None
     }
 
     fn members(&self) -> Option<&dyn Members> {
@@ -80,8 +87,13 @@ impl<B: Backend> HealthRecords for B {
         self.read("read the latest lost runs", LATEST_LOSSES).map(rows::latest_loss).await
     }
 
-    async fn forget_host(&self, host: &HostName) -> Result<bool, StoreError> {
-        self.write("forget a host", FORGET_HOST).bind(host).has_row().await
+    async fn forget_host(&self, host: &HostName, by: Option<&Attribution>) -> Result<bool, StoreError> {
+        let entry = by.map(|by| NewEntry::new(Action::Forget, Object::Host(host), by.clone()));
+        self.write("forget a host", FORGET_HOST).bind(host).recorded_as(entry).has_row().await
+    }
+
+    fn activity(&self) -> Option<&dyn ActivityLog> {
+        Some(self)
     }
 
     async fn daemon_records(&self) -> Result<DaemonRecords, StoreError> {

@@ -9,6 +9,7 @@ use super::StoreError;
 use super::catch_up::{CatchUpPlan, JobProgress, ProgressQuery};
 use crate::fleet::{HostName, InstanceId};
 use crate::job::JobName;
+use crate::store::activity::Attribution;
 use crate::trigger::Target;
 
 /// A job from a daemon's configuration, as passed to [`Jobs::register`].
@@ -158,6 +159,12 @@ pub trait Jobs: Send + Sync {
     /// Ends a pause. Triggers from the pause never run: runs queued during it are recorded as missed, and catch-up
     /// records the rest as paused. Idempotent.
     async fn resume(&self, job: &JobName) -> Result<Resumed, StoreError>;
+
+    /// Like [`Self::resume`], with the author for the activity log.
+    #[doc(hidden)]
+    async fn resume_by(&self, job: &JobName, _: &Attribution) -> Result<Resumed, StoreError> {
+        self.resume(job).await
+    }
 
     /// Returns a job's current state, or `None` if no host has ever registered it.
     async fn job(&self, job: &JobName) -> Result<Option<JobRow>, StoreError>;

@@ -47,6 +47,7 @@ mod json_table;
 #[macro_use]
 mod predicates;
 
+pub(crate) mod activity;
 pub(crate) mod alerts;
 mod backend;
 mod batch;

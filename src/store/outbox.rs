@@ -18,6 +18,7 @@ use chrono::{DateTime, Utc};
 pub(crate) use self::incidents::{Cause, IncidentRow, Incidents, Unrecorded};
 pub(crate) use self::mutes::{Mute, Mutes};
 use super::StoreError;
+use crate::store::activity::Attribution;
 use crate::trigger::Target;
 
 /// The name of a queue's destination. What it refers to is defined only in the configuration files.
@@ -166,7 +167,7 @@ pub trait Outbox: Incidents + Mutes {
     async fn undelivered(&self) -> Result<Vec<Undelivered>, StoreError>;
 
     /// Deletes what [`Self::undelivered`] reports for one job and destination, and returns the number of rows.
-    async fn discard(&self, job: &str, destination: &Destination) -> Result<usize, StoreError>;
+    async fn discard(&self, job: &str, destination: &Destination, by: &Attribution) -> Result<usize, StoreError>;
 
     /// Deletes old closed rows, and the subscriptions and overdue timers of jobs that no daemon has any more.
     async fn prune_outbox(&self) -> Result<(), StoreError>;

@@ -23,6 +23,7 @@ use super::backend::{Backend, Query, Sql};
 use super::rows::{Row, column};
 use super::{PauseRequest, StoreError, waits};
 use crate::job::JobName;
+use crate::store::activity::{Action, Attribution, NewEntry, Object};
 
 /// A job's own pause or a shared window.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -67,11 +68,14 @@ pub trait PauseWindows: Send + Sync {
     /// Stores a window, in place of one with the same start. Also prunes the windows that have ended.
     async fn plan(&self, job: Option<&JobName>, from: DateTime<Utc>, pause: &PauseRequest) -> Result<(), StoreError>;
 
-    /// Ends the shared windows in effect, except one that starts at `keep`.
-    async fn end_shared(&self, keep: Option<DateTime<Utc>>) -> Result<(), StoreError>;
+    /// Ends the shared windows in effect.
+    async fn end_shared(&self, by: &Attribution) -> Result<(), StoreError>;
+
+    /// Ends the shared windows in effect in favor of the one that starts at `keep`.
+    async fn replace_shared(&self, keep: DateTime<Utc>) -> Result<(), StoreError>;
 
     /// Deletes the windows that have not started.
-    async fn withdraw(&self, job: Option<&str>) -> Result<(), StoreError>;
+    async fn withdraw(&self, job: Option<&str>, by: &Attribution) -> Result<(), StoreError>;
 
     /// Applies the windows that have started or changed. Returns how many waiting runs that closed, for each job.
     async fn apply_due(&self) -> Result<BTreeMap<String, u64>, StoreError>;
@@ -108,24 +112,31 @@ impl<B: Backend> PauseWindows for B {
 
     async fn plan(&self, job: Option<&JobName>, from: DateTime<Utc>, pause: &PauseRequest) -> Result<(), StoreError> {
         self.write("prune pauses", PRUNE).execute().await?;
+        let entry = NewEntry::of_pause(job.map(JobName::as_str), Some(from), pause);
         let query = || {
             let query = self.write_and_notify("plan a pause", PLAN).bind(job.map_or("", JobName::as_str)).bind(from);
-            query.bind(pause.until).bind(&pause.by).bind(pause.reason.as_ref())
+            query.bind(pause.until).bind(&pause.by).bind(pause.reason.as_ref()).recorded_as(entry.clone())
         };
         let is_stored = around_registrations(self, query).await?;
         is_stored.then_some(()).ok_or_else(|| StoreError::Unusable("this store cannot plan a pause".to_owned()))
     }
 
-    async fn end_shared(&self, keep: Option<DateTime<Utc>>) -> Result<(), StoreError> {
+    async fn end_shared(&self, by: &Attribution) -> Result<(), StoreError> {
+        let entry = NewEntry::new(Action::Resume, Object::Window, by.clone());
+        let query = || self.write_and_notify("end a maintenance window", END_SHARED).bind(None::<DateTime<Utc>>);
+        around_registrations(self, || query().recorded_as(entry.clone())).await.map(drop)
+    }
+
+    async fn replace_shared(&self, keep: DateTime<Utc>) -> Result<(), StoreError> {
         around_registrations(self, || self.write_and_notify("end a maintenance window", END_SHARED).bind(keep))
             .await
             .map(drop)
     }
 
-    async fn withdraw(&self, job: Option<&str>) -> Result<(), StoreError> {
-        around_registrations(self, || self.write_and_notify("withdraw a planned pause", WITHDRAW).bind(job))
-            .await
-            .map(drop)
+    async fn withdraw(&self, job: Option<&str>, by: &Attribution) -> Result<(), StoreError> {
+        let entry = NewEntry::new(Action::Withdraw, Object::job_or_window(job), by.clone());
+        let query = || self.write_and_notify("withdraw a planned pause", WITHDRAW).bind(job);
+        around_registrations(self, || query().recorded_as(entry.clone())).await.map(drop)
     }
 
     async fn apply_due(&self) -> Result<BTreeMap<String, u64>, StoreError> {
@@ -208,12 +219,14 @@ RETURNING job"));
 const END_SHARED: Sql = Sql::Same(
     "UPDATE pause_windows SET ends_at = cronlatch_now_v1(), is_applied = (job = '')
 WHERE is_shared AND starts_at <= cronlatch_now_v1() AND (ends_at IS NULL OR ends_at > cronlatch_now_v1())
-  AND (starts_at <> $1 OR $1 IS NULL)",
+  AND (starts_at <> $1 OR $1 IS NULL)
+RETURNING job",
 );
 
 const WITHDRAW: Sql = Sql::Same(
     "DELETE FROM pause_windows
-WHERE starts_at > cronlatch_now_v1() AND (job = $1 AND NOT is_shared OR $1 IS NULL AND is_shared)",
+WHERE starts_at > cronlatch_now_v1() AND (job = $1 AND NOT is_shared OR $1 IS NULL AND is_shared)
+RETURNING job",
 );
 
 /// A job is listed once for each step that it needs.

@@ -12,6 +12,7 @@ use chrono::{DateTime, Utc};
 
 use super::{Audit, Pause, Receipt, StoreError, TriggerRange};
 use crate::lock::FencingToken;
+use crate::store::activity::{Action, Attribution, NewEntry, Object};
 use crate::trigger::{MissedReason, RangeKind, RunId, Target};
 
 /// How far a repair advances the token sequence: more than any cluster uses between two backups.
@@ -105,6 +106,10 @@ pub struct Restored {
 }
 
 impl Restore<'_> {
+    pub(crate) fn entry(&self, reason: Option<&str>) -> NewEntry {
+        NewEntry::new(Action::Restore, Object::Database, Attribution::new(&self.by, reason))
+    }
+
     /// Returns when grants resume, given the longest TTL among the stored locks.
     pub(super) fn held_until(&self, now: DateTime<Utc>, longest_ttl_ms: Option<i64>) -> DateTime<Utc> {
         let found = longest_ttl_ms.and_then(|ms| u64::try_from(ms).ok()).map(Duration::from_millis);
@@ -172,6 +177,12 @@ pub trait Restores: Send + Sync {
     ///
     /// The token sequence may advance even if the call fails or is cancelled.
     async fn restore(&self, restore: &Restore<'_>) -> Result<Restored, StoreError>;
+
+    /// Like [`Self::restore`], with the entry for the activity log.
+    #[doc(hidden)]
+    async fn restore_recorded_as(&self, restore: &Restore<'_>, _: &NewEntry) -> Result<Restored, StoreError> {
+        self.restore(restore).await
+    }
 }
 
 #[cfg(test)]

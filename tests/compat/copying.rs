@@ -65,6 +65,12 @@ fn assert_same_rows(source: &Restored<'_>, copy: &Restored<'_>) {
         for row in copied.iter_mut().chain(&mut original).filter(|row| table == "former_daemons" && row["name"] == "") {
             *row = json!({ "name": "" });
         }
+        // So does the entry for each `migrate` command.
+        for row in
+            copied.iter_mut().chain(&mut original).filter(|row| table == "activity" && row["action"] == "migrate")
+        {
+            *row = json!({ "action": "migrate" });
+        }
         assert_eq!(comparable(copied), comparable(original), "{table}");
     }
 }

@@ -22,11 +22,11 @@ fn body() -> Value {
     json!({"owner": "a", "ttl_seconds": 60})
 }
 
-fn with_token(door: &Endpoint, token: &str, method: &str, path: &str, body: Option<&Value>) -> Reply {
+pub fn with_token(door: &Endpoint, token: &str, method: &str, path: &str, body: Option<&Value>) -> Reply {
     door.connect().ask(method, path, &[("authorization", &format!("Bearer {token}"))], body)
 }
 
-fn write_tokens(path: &Path, text: &str) {
+pub fn write_tokens(path: &Path, text: &str) {
     let new = path.with_extension("new");
     fs::write(&new, text).unwrap();
     fs::set_permissions(&new, fs::Permissions::from_mode(0o640)).unwrap();
@@ -84,7 +84,7 @@ fn a_changed_token_file_is_reloaded_unless_it_is_invalid() {
     write_tokens(&file, &format!("write {WRITE}\n"));
     eventually("the new token is accepted", WAIT_TIMEOUT, || status(WRITE) == 200);
     assert_eq!(status(READ), 401);
-    write_tokens(&file, "write secret-that-is-not\u{e4}-fit\n");
+    write_tokens(&file, &format!("write secret-that-is-not\u{e4}-fit\nwrite {WRITE}\n"));
     eventually("the invalid file is logged", WAIT_TIMEOUT, || {
         status(WRITE) == 200 && !stage.fleet["web-1"].log().events("http.tokens_refused").is_empty()
     });

@@ -3,6 +3,7 @@
 
 mod access;
 mod actions;
+mod activity;
 mod alert_rules;
 pub mod browser;
 mod chromium;
@@ -25,5 +26,6 @@ mod pages;
 mod proxied;
 mod redaction;
 mod renewal_margin;
+mod scopes;
 mod signing_in;
 mod timeline;

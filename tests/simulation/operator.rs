@@ -26,6 +26,7 @@ use crate::operator::manual_run::{Repetition, RunRequest};
 use crate::operator::mute::{mute_job, unmute_job};
 use crate::operator::pause::Outcome::Done;
 use crate::operator::{ClusterStatus, cancel, held_locks, history, pause};
+use crate::store::activity::{ActivityFilter, Attribution};
 use crate::store::outbox::Mute;
 use crate::store::{
     Attempt, Cancel, DrainRequest, Extensions, ForcedReleaseMode, MissedRow, PauseRequest, RunRow, SharedStore,
@@ -40,6 +41,10 @@ pub struct Operator {
     /// The jobs that have their own pause, in effect or planned, and "" if there is a maintenance window.
     pausing: Mutex<BTreeSet<String>>,
     resumes: Mutex<Vec<(String, Time)>>,
+}
+
+fn by() -> Attribution {
+    Attribution::new(USER, None)
 }
 
 fn date(time: Time) -> DateTime<Utc> {
@@ -105,12 +110,12 @@ impl Operator {
         self.cluster.begin_until(host, State::DrainExpected, now() + expect.unwrap_or(3_600 * SECOND));
         work.await;
         self.cluster.end_all(host, |state| matches!(state, State::Drained | State::DrainExpected));
-        self.store.undrain(&request.host).await.unwrap();
+        self.store.undrain_by(&request.host, &by()).await.unwrap();
     }
 
     async fn forget(&self, host: &str) {
         if self.cluster.is_in(host, State::Down)
-            && forget_host(&self.store, &HostName::new(host).unwrap()).await.unwrap()
+            && forget_host(&self.store, &HostName::new(host).unwrap(), &by()).await.unwrap()
         {
             self.cluster.note_forgotten(host);
         }
@@ -124,7 +129,7 @@ impl Operator {
         mute_job(&self.store, &Mute { job: job.to_owned(), until, by: USER.to_owned(), reason: None }).await.unwrap();
         self.cluster.period(job, State::Muted, lasts).await;
         if !ends_by_itself {
-            unmute_job(&self.store, &name(job)).await.unwrap();
+            unmute_job(&self.store, &name(job), &by()).await.unwrap();
         }
     }
 
@@ -322,7 +327,7 @@ impl Operator {
     }
 
     async fn resume(&self, job: &str) {
-        pause::resume_job(&self.store, &name(job)).await.unwrap();
+        pause::resume_job(&self.store, &name(job), &by()).await.unwrap();
         self.resumes.lock().push((job.to_owned(), now()));
     }
 
@@ -345,10 +350,10 @@ impl Operator {
         };
         sleep_until(from + cut_after.unwrap_or(lasts).min(lasts)).await;
         match job {
-            _ if now() < from => Extensions::of(&self.store).pause_windows().withdraw(job).await.unwrap(),
+            _ if now() < from => Extensions::of(&self.store).pause_windows().withdraw(job, &by()).await.unwrap(),
             _ if now() >= from + lasts => {}
             Some(job) => self.resume(job).await,
-            None => pause::end_window(&self.store).await.unwrap(),
+            None => pause::end_window(&self.store, &by()).await.unwrap(),
         }
         if is_stored && job.is_none() && from <= now() {
             let period = Period { of: String::new(), state: State::Maintenance, from, to: now().min(from + lasts) };
@@ -391,7 +396,7 @@ impl Operator {
     async fn clear(&self, job: &str) {
         let cleanups = Extensions::of(&self.store).cleanups();
         for owed in cleanups.owed().await.unwrap().iter().filter(|owed| owed.cleanup.job.as_str() == job) {
-            cleanups.settle(owed.cleanup.run, owed.cleanup.token).await.unwrap();
+            cleanups.clear(&owed.cleanup, &by()).await.unwrap();
             self.cluster.trace.lock().clears.push((now(), owed.cleanup.run.to_string()));
         }
     }
@@ -427,6 +432,9 @@ impl Operator {
             assert!(attempts.len() < 1_000, "the query's limit hides runs of {job}");
             self.cluster.trace.lock().rows.extend(attempts.into_iter().map(row).map(|row| (row.id.clone(), row)));
         }
+        let all = ActivityFilter { limit: u32::MAX, ..ActivityFilter::default() };
+        let entries = unconstrained(crate::operator::activity::read(&self.store, &all)).await.unwrap();
+        self.cluster.trace.lock().activity.extend(entries.into_iter().map(|entry| (entry.id.to_string(), entry)));
         for range in unconstrained(self.store.missed(&history::newest(1_000))).await.unwrap().into_iter().map(range) {
             let ranges = &mut self.cluster.trace.lock().ranges;
             if !ranges.contains(&range) {

@@ -30,6 +30,8 @@ pub struct Trace {
     /// The latest state of every run by its ID, including those that were pruned.
     pub rows: BTreeMap<String, Row>,
     pub ranges: Vec<Range>,
+    /// The activity log by ID, including the entries that were pruned.
+    pub activity: BTreeMap<String, crate::store::activity::ActivityEntry>,
     pub inspections: Vec<Inspection>,
     /// The runs of a forecast, and its period.
     pub predictions: Vec<Prediction>,

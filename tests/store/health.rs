@@ -134,11 +134,11 @@ async fn a_host_is_forgotten_only_if_it_is_not_alive(db: &TestDb) {
             db.count("job_progress", "digest <> ''").await,
         ]
     };
-    assert!(!records.forget_host(&host.name).await.unwrap());
+    assert!(!records.forget_host(&host.name, None).await.unwrap());
     assert_eq!(counts().await, [2, 2, 2, 1, 1]);
     db.freeze_clock(minute(20)).await;
     for _ in 0..2 {
-        assert!(records.forget_host(&host.name).await.unwrap());
+        assert!(records.forget_host(&host.name, None).await.unwrap());
         assert_eq!(counts().await, [1, 1, 1, 1, 1]);
     }
     records.set_host_jobs(&host.name, "digest", &BTreeMap::new()).await.unwrap();

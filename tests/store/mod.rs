@@ -62,6 +62,7 @@ mod releasing;
 mod renewer;
 mod renewing;
 
+mod activity;
 mod adopting;
 mod alert_state;
 mod backfills;

@@ -145,8 +145,8 @@ async fn late_and_abandoned_rows_are_reported_and_can_be_discarded(db: &TestDb) 
     db.freeze_clock(minute(65) + TimeDelta::days(1)).await;
     assert_eq!(reported().await, [(false, 2)]);
     outbox.prune_outbox().await.unwrap();
-    assert_eq!(outbox.discard("other", &head.destination).await.unwrap(), 0);
-    assert_eq!(outbox.discard("backup", &head.destination).await.unwrap(), 2);
+    assert_eq!(outbox.discard("other", &head.destination, &Default::default()).await.unwrap(), 0);
+    assert_eq!(outbox.discard("backup", &head.destination, &Default::default()).await.unwrap(), 2);
     assert_eq!(queued(db).await, [""; 0]);
 }
 

@@ -83,7 +83,7 @@ async fn stopped_and_dead_hosts_stay_until_they_are_forgotten(db: &TestDb) {
         assert_eq!(watermark, day(number - 10), "it must not keep the job's old runs from being pruned");
     }
     for host in &hosts {
-        assert!(records.forget_host(&host.name).await.unwrap());
+        assert!(records.forget_host(&host.name, None).await.unwrap());
     }
     db.freeze_clock(day(300)).await;
     store.prune(&keep(10)).await.unwrap();

@@ -92,6 +92,7 @@ async fn every_table_rejects_timestamps_in_other_formats(db: &TestDb) {
          INSERT INTO start_watches (job, target, lock_key, rule, settled_through, check_at)
          VALUES ('j', '', 'l', '', '{now}', '{now}');
          INSERT INTO former_schedules VALUES ('j', '', NULL, '{now}', '{now}');
+         INSERT INTO activity (id, made_at, made_by, action, object_type, object) VALUES ('a', '{now}', '', '', '', '');
          INSERT INTO sign_outs VALUES ('s', '{now}');
          INSERT INTO host_jobs (host, schedule_digest, seen_at, forgotten, jobs) VALUES ('h', 'd', '{now}', 0, '');
          INSERT INTO holds (resource, owner, token, acquired_at) VALUES ('r', 'o', 1, '{now}')"

@@ -11,6 +11,7 @@ use crate::cli::process::{current_thread_runtime, own_executable};
 use crate::cli::{Failure, internal_error};
 use crate::config::{self, Loaded, Migrate, Settings};
 use crate::daemon::STATE_VERSION;
+use crate::http::Access;
 use crate::shim::WIRE_VERSION;
 
 /// The properties of the running daemon that this binary must match.
@@ -44,6 +45,8 @@ impl CheckHandover {
         let loaded = config::load_to_run(path);
         let settings = require_valid(&loaded)?;
         self.check_identity(settings)?;
+        // With a refused token file, the new daemon would have to continue without its HTTP listener.
+        settings.http.as_ref().map(Access::new).transpose().map_err(Failure::config)?;
         let runtime = current_thread_runtime().map_err(internal_error("cannot start the async runtime"))?;
         runtime.block_on(async {
             let store = open_store(settings, settings.lock.call_timeout(), IfMissing::Fail)?;

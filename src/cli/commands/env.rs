@@ -14,17 +14,12 @@ use crate::clock::counted;
 use crate::config;
 use crate::env_file::EnvFile;
 use crate::env_file::exec_limits::Excess;
+use crate::job::secrets::{MASK, has_secret_name};
 use crate::job::{JobName, TypedJob};
 use crate::lock::FencingToken;
 use crate::run::{RunIdentity, spawn_request_typed, unpassed_variables};
 use crate::shim::{Variable, VariableSource, inspect_environment};
 use crate::trigger::{ManualDetails, RunId};
-
-/// Shown instead of a value that may be a secret.
-const MASK: &str = "********";
-
-/// Parts of variable names that usually indicate a secret.
-const SECRET_NAME_PARTS: [&str; 7] = ["PASS", "SECRET", "TOKEN", "KEY", "CREDENTIAL", "AUTH", "DSN"];
 
 #[derive(Args, Debug)]
 #[command(after_help = "Examples:
@@ -148,9 +143,8 @@ fn may_be_secret(variable: &Variable) -> bool {
         VariableSource::EnvFile => true,
         VariableSource::Request if is_run_variable(&variable.name) => false,
         VariableSource::Request => {
-            let name = variable.name.to_uppercase();
             let has_userinfo = variable.value.split_once("://").is_some_and(|(_, rest)| rest.contains('@'));
-            has_userinfo || SECRET_NAME_PARTS.iter().any(|part| name.contains(part))
+            has_userinfo || has_secret_name(&variable.name)
         }
     }
 }

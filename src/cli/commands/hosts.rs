@@ -8,6 +8,7 @@ use chrono::{DateTime, Utc};
 use clap::{Args, Subcommand};
 use serde_json::json;
 
+use crate::cli::args::ReasonOption;
 use crate::cli::process::requester;
 use crate::cli::table::{Column, Overflow, table, width};
 use crate::cli::{Database, Failure, print, print_json, timestamp};
@@ -19,6 +20,7 @@ use crate::operator::host_listing::{HostState, hosts_json, read_hosts};
 use crate::operator::pause::parse_duration;
 use crate::operator::same_host::runs_requiring;
 use crate::operator::{did_you_mean, parse_reason};
+use crate::store::activity::Attribution;
 use crate::store::{DrainRequest, Drained, Extensions};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
@@ -61,12 +63,16 @@ enum Action {
         /// The host name, as shown by `hosts`
         #[arg(value_parser = |name: &str| HostName::new(name))]
         host: HostName,
+        #[command(flatten)]
+        reason: ReasonOption,
     },
     /// Remove a dead or stopped host, and the warnings that it causes. Its runs stay in the history
     Forget {
         /// The host name, as shown by `hosts` or `status`
         #[arg(value_parser = |name: &str| HostName::new(name))]
         host: HostName,
+        #[command(flatten)]
+        reason: ReasonOption,
     },
 }
 
@@ -92,8 +98,8 @@ impl Hosts {
         match &self.action {
             None => self.list(&db),
             Some(Action::Drain(drain)) => drain.run(&db),
-            Some(Action::Undrain { host }) => undrain(&db, host),
-            Some(Action::Forget { host }) => forget(&db, host),
+            Some(Action::Undrain { host, reason }) => undrain(&db, host, &reason.attribution()),
+            Some(Action::Forget { host, reason }) => forget(&db, host, &reason.attribution()),
         }
     }
 
@@ -168,8 +174,8 @@ fn parse_expected(text: &str) -> Result<Duration, String> {
     (time <= MAX_EXPECTED).then_some(time).ok_or_else(|| "expected at most 365d; forget the host instead".to_owned())
 }
 
-fn undrain(db: &Database, host: &HostName) -> Result<(), Failure> {
-    match db.query_checked(async |store| store.undrain(host).await)? {
+fn undrain(db: &Database, host: &HostName, by: &Attribution) -> Result<(), Failure> {
+    match db.query_checked(async |store| store.undrain_by(host, by).await)? {
         Some(drain) => {
             let (since, drained) = (timestamp::display(drain.from), drain.describe());
             print(&format!("Host {host} can claim runs again. At {since} it was {drained}.\n"))
@@ -184,7 +190,7 @@ fn undrain(db: &Database, host: &HostName) -> Result<(), Failure> {
     }
 }
 
-fn forget(db: &Database, host: &HostName) -> Result<(), Failure> {
+fn forget(db: &Database, host: &HostName, by: &Attribution) -> Result<(), Failure> {
     let known = db.query_checked(read_hosts)?;
     // A host that was stopped has no daemon, but its jobs are still recorded.
     let (recorded, _) = db.query(async |store| Extensions::of(store).health().host_jobs().await)?;
@@ -196,7 +202,7 @@ fn forget(db: &Database, host: &HostName) -> Result<(), Failure> {
         let stopped = recorded.iter().filter(|recorded| !recorded.is_forgotten).map(|recorded| &recorded.host);
         return Err(unknown_host(host, known.iter().map(|known| &known.name).chain(stopped)));
     }
-    let is_forgotten = db.query(async |store| forget_host(store, host).await)?;
+    let is_forgotten = db.query(async |store| forget_host(store, host, by).await)?;
     if !is_forgotten {
         return Err(Failure::nothing_to_do(format!(
             "cannot forget host {host} because it is alive; stop its daemon first, \

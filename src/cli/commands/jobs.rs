@@ -5,6 +5,7 @@ use std::path::Path;
 use chrono::{DateTime, Utc};
 use clap::Args;
 
+use super::activity::activity_table;
 use super::runs::history_table;
 use crate::cli::lookup::{is_known_job, listed_jobs, matching_jobs, select_jobs, unregistered_job};
 use crate::cli::output::time_with_age;
@@ -12,6 +13,8 @@ use crate::cli::table::{Column, Overflow, table, width};
 use crate::cli::wrap::wrap_line;
 use crate::cli::{Database, Failure, escape, print, print_json, print_notice, timestamp};
 use crate::job::{JobName, JobSelector};
+use crate::operator::activity;
+use crate::operator::definition_change::describe_unloaded;
 use crate::operator::failure_streaks;
 use crate::operator::history::line::Line;
 use crate::operator::history::{Entry, entries, newest, range_state};
@@ -64,13 +67,19 @@ impl Jobs {
                 "some definitions are missing; run `cronlatch check` to see the problems in this host's files",
             );
         }
+        let unloaded = match &selector {
+            Some(JobSelector::Name(job)) => unloaded(&db, job)?,
+            _ => None,
+        };
         if self.json {
+            unloaded.iter().for_each(|text| print_notice(text));
             return print_json(&jobs.iter().map(|job| job.to_json(now)).collect::<Vec<_>>());
         }
         match (&selector, jobs.as_slice()) {
             (_, []) => print("No jobs found.\n"),
             (Some(JobSelector::Name(_)), [job]) => {
-                print(&format!("{}\n{}", details(&db, job, now)?, recent_runs(&db, &job.name)?))
+                let details = details(&db, job, unloaded, now)?;
+                print(&format!("{details}\n{}{}", latest_activity(&db, &job.name)?, recent_runs(&db, &job.name)?))
             }
             _ => print(&table(&COLUMNS, &jobs.iter().map(|job| cells(job, now)).collect::<Vec<_>>(), width())),
         }
@@ -95,9 +104,10 @@ fn last_trigger(job: &ListedJob, now: DateTime<Utc>) -> Option<String> {
     Some(format!("{state} ({})", timestamp::relative(at.min(now), now)))
 }
 
-fn details(db: &Database, job: &ListedJob, now: DateTime<Utc>) -> Result<String, Failure> {
+fn details(db: &Database, job: &ListedJob, unloaded: Option<String>, now: DateTime<Utc>) -> Result<String, Failure> {
     let state = [
         ("job", Some(job.name.to_string())),
+        ("warning", unloaded),
         ("state", Some(job.state().to_owned())),
         ("paused", job.pause.as_ref().map(describe_pause)),
         ("muted", job.mute.as_ref().map(describe_mute)),
@@ -117,6 +127,16 @@ fn describe_pause(pause: &PausedJob) -> String {
     let until = pause.until.map(|until| format!(" until {}", timestamp::display(until))).unwrap_or_default();
     let reason = pause.reason.as_ref().map(|reason| format!(": {reason}")).unwrap_or_default();
     format!("since {}{until}{by}{reason}", timestamp::display(pause.from))
+}
+
+fn unloaded(db: &Database, job: &JobName) -> Result<Option<String>, Failure> {
+    let Some((job, digest)) = db.config().typed_job(job).zip(db.config().digest_of(job)) else { return Ok(None) };
+    db.query(async |store| describe_unloaded(store, job, &digest.to_string()).await)
+}
+
+fn latest_activity(db: &Database, job: &JobName) -> Result<String, Failure> {
+    let entries = db.query(async |store| activity::read(store, &activity::latest_of(job)).await)?;
+    Ok(if entries.is_empty() { String::new() } else { format!("Latest activity:\n{}\n", activity_table(&entries)) })
 }
 
 fn recent_runs(db: &Database, job: &JobName) -> Result<String, Failure> {

@@ -91,6 +91,7 @@ impl Lock {
         let command = ForegroundCommand {
             payload: Payload::CommandLine { argv: &self.command, linger: self.linger },
             lock: LockRequest::new(settings, resource, slots, timing, program, wait)?,
+            entry: None,
             is_quiet: self.quiet,
             on_lease_lost: match self.on_lease_lost {
                 LeaseLostAction::Kill => OnLeaseLost::Kill,

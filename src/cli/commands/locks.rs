@@ -6,6 +6,7 @@ use std::time::Duration;
 use chrono::Utc;
 use clap::{Args, Subcommand};
 
+use crate::cli::args::ReasonOption;
 use crate::cli::database::database_time;
 use crate::cli::lookup::require_lock;
 use crate::cli::process::requester;
@@ -18,6 +19,7 @@ use crate::operator::held_locks::HeldLock;
 use crate::operator::held_locks::{describe_eviction, force_release, release_request};
 use crate::operator::lock_listing::{LockListing, describe_waiter};
 use crate::operator::parse_reason;
+use crate::store::activity::Attribution;
 use crate::store::cleanups::{Cleanup, OwedCleanup, RunNotes};
 use crate::store::queues::{Limits, Waiter, Waiting};
 use crate::store::{Extensions, Forced, ForcedRelease, ForcedReleaseMode, SharedStore, StoreError};
@@ -68,6 +70,8 @@ enum LocksCommand {
     Clear {
         /// The name of the job, or of the blocked lock
         job: String,
+        #[command(flatten)]
+        reason: ReasonOption,
     },
 }
 
@@ -75,7 +79,7 @@ impl Locks {
     pub(super) fn run(&self, path: &Path) -> Result<(), Failure> {
         match &self.command {
             Some(LocksCommand::Release(release)) => return release.run(path),
-            Some(LocksCommand::Clear { job }) => return clear_cleanups(job, path),
+            Some(LocksCommand::Clear { job, reason }) => return clear_cleanups(job, &reason.attribution(), path),
             None => {}
         }
         let resource = self.resource.as_deref().map(Resource::new).transpose();
@@ -117,7 +121,7 @@ fn describe_cleanups(db: &Database, lock: Option<&Resource>) -> Result<String, F
     Ok(owed.iter().map(|owed| describe_cleanup(owed) + "\n").collect())
 }
 
-fn clear_cleanups(name: &str, path: &Path) -> Result<(), Failure> {
+fn clear_cleanups(name: &str, by: &Attribution, path: &Path) -> Result<(), Failure> {
     let db = Database::open(path)?;
     let mut owed = db.query_checked(async |store| Extensions::of(store).cleanups().owed().await)?;
     let is_named = |owed: &OwedCleanup| owed.cleanup.job.as_str() == name;
@@ -127,10 +131,10 @@ fn clear_cleanups(name: &str, path: &Path) -> Result<(), Failure> {
         let message = format!("{name:?} has no failed or pending `on_stop`\n{}", describe_cleanups(&db, None)?);
         return Err(Failure::nothing_to_do(message.trim_end()));
     }
-    let note = format!("cronlatch: on_stop was cleared by {}\n", requester());
+    let note = format!("cronlatch: on_stop was cleared by {}\n", by.by);
     let notes = RunNotes { cleanup_output: Some(note), host_choice: None };
-    for Cleanup { run, job, host, token, .. } in owed.iter().map(|owed| &owed.cleanup) {
-        db.query(async |store| Extensions::of(store).cleanups().settle(*run, *token).await)?;
+    for cleanup @ Cleanup { run, job, host, .. } in owed.iter().map(|owed| &owed.cleanup) {
+        db.query(async |store| Extensions::of(store).cleanups().clear(cleanup, by).await)?;
         db.query(async |store| Extensions::of(store).cleanups().add_notes(*run, &notes).await)?;
         print(&format!("Cleared the `on_stop` of job {job} for run {} on {host}.\n", run.short()))?;
     }

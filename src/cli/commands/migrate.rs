@@ -7,17 +7,18 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 
+use crate::cli::args::ReasonOption;
 use crate::cli::database::{CALL_TIMEOUT, IfMissing, open_options, postgres_options, require_settings};
 use crate::cli::output::print_stderr;
-use crate::cli::process::requester;
-use crate::cli::{Database, Failure, print, timestamp};
+use crate::cli::{Database, Failure, print, print_notice, timestamp};
 use crate::clock::{counted, human};
 use crate::config::{self, DatabaseUrl};
 use crate::daemon::unknown_triggers;
 use crate::job::{Job, JobName};
 use crate::lock::FencingToken;
 use crate::operator::time_zones::load_shared_rules;
-use crate::store::{CopyProgress, Restore, RestoreGap, Restored, TriggerRange, copy_from_sqlite};
+use crate::store::activity::{Action, Attribution, NewEntry, Object};
+use crate::store::{CopyProgress, Extensions, Restore, RestoreGap, Restored, TriggerRange, copy_from_sqlite};
 use crate::trigger::{MissedReason, RangeKind, Target};
 
 /// The most jobs and runs that are listed. The database records all of them.
@@ -51,12 +52,14 @@ pub(super) struct Migrate {
     /// Show what would be done without changing anything
     #[arg(long, requires = "after_restore")]
     dry_run: bool,
+    #[command(flatten)]
+    reason: ReasonOption,
 }
 
 impl Migrate {
     pub(super) fn run(&self, path: &Path) -> Result<(), Failure> {
         if let Some(url) = &self.from {
-            return copy_from(url, path);
+            return copy_from(url, self.reason.attribution(), path);
         }
         if self.dry_run {
             let db = Database::open(path)?;
@@ -75,14 +78,23 @@ impl Migrate {
             print(&format!("Created the schema (version {}).\n", migrated.to))?;
         } else {
             print(&format!("Upgraded the schema from version {} to {}.\n", migrated.from, migrated.to))?;
+            record_migration(&db, self.reason.attribution());
         }
         db.query(async |store| store.index_history().await)?;
         if self.after_restore { repair_after_restore(self, &db) } else { Ok(()) }
     }
 }
 
+/// This follows the migration's transaction, before which the log may not exist. A failure does not undo the migration.
+fn record_migration(db: &Database, by: Attribution) {
+    let entry = NewEntry::new(Action::Migrate, Object::Database, by);
+    if let Err(error) = db.query(async |store| Extensions::of(store).activity().record(&entry).await) {
+        print_notice(&format!("warning: the migration may be missing from `cronlatch activity`: {error}"));
+    }
+}
+
 /// The URL is parsed here because clap's errors would repeat it, with any password.
-fn copy_from(url: &str, path: &Path) -> Result<(), Failure> {
+fn copy_from(url: &str, by: Attribution, path: &Path) -> Result<(), Failure> {
     let Ok(DatabaseUrl::Sqlite(source)) = DatabaseUrl::parse(url) else {
         return Err(Failure::usage(
             "`--from` must be a SQLite URL with an absolute path, such as sqlite:///PATH/TO/FILE.db",
@@ -110,6 +122,7 @@ fn copy_from(url: &str, path: &Path) -> Result<(), Failure> {
     };
     let copied = db.query(async |_| copy_from_sqlite(&source, &target, &postgres_options(settings), report).await)?;
     db.query(async |store| store.name_cluster().await)?;
+    record_migration(&db, by);
     print(&format!(
         "Copied {} from {}. Fencing tokens continue after {}.\n",
         counted(usize::try_from(copied.rows).unwrap_or(usize::MAX), "row"),
@@ -129,15 +142,17 @@ fn repair_after_restore(args: &Migrate, db: &Database) -> Result<(), Failure> {
     let lock_ttl = require_settings(loaded)?.lock.ttl().get();
     let jobs: BTreeMap<&JobName, &Job> = loaded.jobs.iter().map(|job| (&job.name, &**job)).collect();
     let find_triggers = |unknown: &RestoreGap| unknown_range(unknown, &jobs);
+    let Attribution { by, reason } = args.reason.attribution();
     let restore = Restore {
-        by: requester(),
+        by,
         above: args.above.map(FencingToken::new),
         hold: args.hold.unwrap_or(job_ttl.max(lock_ttl)),
         hold_is_exact: args.hold.is_some(),
         dry_run: args.dry_run,
         judge: &find_triggers,
     };
-    let restored = db.query(async |store| store.restore(&restore).await)?;
+    let restored =
+        db.query(async |store| store.restore_recorded_as(&restore, &restore.entry(reason.as_deref())).await)?;
     print(&describe_repair(&restored, args.dry_run))
 }
 

@@ -3,6 +3,7 @@
 //! clap derives flags and help text from the names and doc comments of the argument types, so changing those changes
 //! the user interface.
 
+mod activity;
 mod cancel;
 mod check;
 mod check_handover;
@@ -113,6 +114,8 @@ enum Command {
     Logs(logs::Logs),
     /// Explain why a job did or did not run at a given time
     Why(why::Why),
+    /// Show who did what, and how the jobs' definitions changed
+    Activity(activity::Activity),
     /// Show the current lock holders, or force-release a lock
     Locks(locks::Locks),
     /// Show lock holders, blocked runs, wait times and expired locks
@@ -172,6 +175,7 @@ impl Arguments {
             Command::Runs(runs) => runs.run(&path),
             Command::Logs(logs) => logs.run(&path),
             Command::Why(why) => why.run(&path),
+            Command::Activity(activity) => activity.run(&path),
             Command::Contention(contention) => contention.run(&path),
             Command::Cancel(cancel) => cancel.run(&path),
             Command::Trigger(trigger) => trigger.run(&path),

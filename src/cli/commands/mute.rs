@@ -5,6 +5,7 @@ use std::path::Path;
 use clap::Args;
 
 use super::pause::{check_duration, select_jobs};
+use crate::cli::args::ReasonOption;
 use crate::cli::process::requester;
 use crate::cli::{Database, Failure, print};
 use crate::job::{JobName, JobSelector};
@@ -52,6 +53,8 @@ pub(super) struct Unmute {
     /// Job names, or patterns such as "report-*"
     #[arg(value_name = "JOB", required = true, value_parser = JobSelector::parse)]
     selectors: Vec<JobSelector>,
+    #[command(flatten)]
+    reason: ReasonOption,
 }
 
 impl Unmute {
@@ -61,7 +64,7 @@ impl Unmute {
         // A pattern must find the mute of a job that was removed.
         let muted = Vec::from_iter(mutes.iter().filter_map(|mute| JobName::new(&mute.job).ok()));
         for job in select_jobs(&db, &self.selectors, &muted, path)? {
-            print(&db.query(async |store| unmute_job(store, &job).await)?)?;
+            print(&db.query(async |store| unmute_job(store, &job, &self.reason.attribution()).await)?)?;
         }
         Ok(())
     }

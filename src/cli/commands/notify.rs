@@ -7,6 +7,7 @@ use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 use uuid::Uuid;
 
+use crate::cli::args::ReasonOption;
 use crate::cli::failure::invalid_config;
 use crate::cli::process::block_on_workers;
 use crate::cli::{Database, Failure, print};
@@ -17,6 +18,7 @@ use crate::operator::did_you_mean;
 use crate::run::TAIL_SIZE;
 use crate::run::webhook::post_webhook;
 use crate::store::Extensions;
+use crate::store::activity::Attribution;
 
 const SAMPLE_JOB: &str = "cronlatch-test";
 
@@ -48,6 +50,8 @@ enum Action {
         /// Delete those of all jobs
         #[arg(long, conflicts_with = "jobs")]
         all: bool,
+        #[command(flatten)]
+        reason: ReasonOption,
     },
 }
 
@@ -55,7 +59,9 @@ impl Notify {
     pub(super) fn run(&self, path: &Path) -> Result<(), Failure> {
         match &self.action {
             Action::Test { name, event } => send_test(path, name, event.as_deref().and_then(AlertEvent::parse)),
-            Action::Discard { jobs, all } => discard(path, |job| *all || jobs.contains(job)),
+            Action::Discard { jobs, all, reason } => {
+                discard(path, &reason.attribution(), |job| *all || jobs.contains(job))
+            }
         }
     }
 }
@@ -87,12 +93,12 @@ fn send_test(path: &Path, name: &str, event: Option<AlertEvent>) -> Result<(), F
     print(&format!("Delivered a test notification to {target}.\nAnswer: {answer}\n"))
 }
 
-fn discard(path: &Path, is_selected: impl Fn(&String) -> bool) -> Result<(), Failure> {
+fn discard(path: &Path, by: &Attribution, is_selected: impl Fn(&String) -> bool) -> Result<(), Failure> {
     let count = Database::open(path)?.query_checked(async |store| {
         let outbox = Extensions::of(store).outbox();
         let mut count = 0;
         for queue in outbox.undelivered().await?.iter().filter(|queue| is_selected(&queue.job)) {
-            count += outbox.discard(&queue.job, &queue.destination).await?;
+            count += outbox.discard(&queue.job, &queue.destination, by).await?;
         }
         Ok(count)
     })?;

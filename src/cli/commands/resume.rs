@@ -5,9 +5,11 @@ use std::path::Path;
 use clap::{ArgGroup, Args};
 
 use super::pause::{never_loaded, select_jobs};
+use crate::cli::args::ReasonOption;
 use crate::cli::{Database, Failure, print, print_notice};
 use crate::job::{JobName, JobSelector};
 use crate::operator::pause;
+use crate::store::activity::Attribution;
 use crate::store::pause_windows::PauseWindow;
 use crate::store::{Extensions, Resumed};
 
@@ -30,11 +32,13 @@ pub(super) struct Resume {
     /// Withdraw the pauses that have not started, instead of ending those in effect
     #[arg(long)]
     planned: bool,
+    #[command(flatten)]
+    reason: ReasonOption,
 }
 
 impl Resume {
     pub(super) fn run(&self, path: &Path) -> Result<(), Failure> {
-        let db = Database::open(path)?;
+        let (db, by) = (Database::open(path)?, self.reason.attribution());
         let windows = db.query_checked(async |store| Extensions::of(store).pause_windows().windows().await)?;
         // A pattern must find the pause of a job that was removed.
         let with_pause = Vec::from_iter(windows.iter().filter_map(|it| JobName::new(it.job.as_deref()?).ok()));
@@ -45,17 +49,19 @@ impl Resume {
             Some(job) => self.all || jobs.iter().any(|name| name.as_str() == job),
         };
         if self.planned {
-            withdraw(&db, &Vec::from_iter(planned.iter().filter(is_selected)))?;
+            withdraw(&db, &Vec::from_iter(planned.iter().filter(is_selected)), &by)?;
             let mut shared = planned.iter().filter(|window| window.job.is_none() && !jobs.is_empty());
             return shared.try_for_each(|window| print(&pause::describe_window(window)));
         }
         if self.all {
-            resume_all(&db, &current)?;
+            resume_all(&db, &current, &by)?;
         } else if self.window {
-            end_window(&db, &current)?;
+            end_window(&db, &current, &by)?;
         }
         for job in &jobs {
-            print(&db.query(async |store| pause::resume_job(store, job).await)?.ok_or_else(|| never_loaded(job))?)?;
+            print(
+                &db.query(async |store| pause::resume_job(store, job, &by).await)?.ok_or_else(|| never_loaded(job))?,
+            )?;
         }
         if jobs.is_empty() {
             print(&String::from_iter(planned.iter().filter(is_selected).map(pause::describe_window)))?;
@@ -67,34 +73,36 @@ impl Resume {
     }
 }
 
-fn withdraw(db: &Database, planned: &[&PauseWindow]) -> Result<(), Failure> {
+fn withdraw(db: &Database, planned: &[&PauseWindow], by: &Attribution) -> Result<(), Failure> {
     if planned.is_empty() {
         return print("No such pause is planned.\n");
     }
     for window in planned {
-        db.query(async |store| Extensions::of(store).pause_windows().withdraw(window.job.as_deref()).await)?;
+        db.query(async |store| Extensions::of(store).pause_windows().withdraw(window.job.as_deref(), by).await)?;
         print(&format!("Withdrawn: {}", pause::describe_window(window)))?;
     }
     Ok(())
 }
 
-fn resume_all(db: &Database, current: &[PauseWindow]) -> Result<(), Failure> {
+fn resume_all(db: &Database, current: &[PauseWindow], by: &Attribution) -> Result<(), Failure> {
     db.query(async |store| Extensions::of(store).pause_windows().apply_due().await)?;
     let paused = db.query(async |store| store.paused_jobs().await)?;
     if paused.is_empty() {
         print("No jobs are paused.\n")?;
     }
     for job in paused.into_iter().filter_map(|paused| JobName::new(paused.job).ok()) {
-        let Resumed::Resumed { from, closed } = db.query(async |store| store.resume(&job).await)? else { continue };
+        let Resumed::Resumed { from, closed } = db.query(async |store| store.resume_by(&job, by).await)? else {
+            continue;
+        };
         let own = current.iter().filter(|window| window.job.as_deref() == Some(job.as_str()));
         let lifted = own.map(|own| format!("This lifted the own pause of job {job} {}.\n", pause::terms(own)));
         print(&[pause::resumed(&job, from), lifted.collect(), pause::recorded_as_missed(closed)].concat())?;
     }
-    db.query(pause::end_window)
+    db.query(async |store| pause::end_window(store, by).await)
 }
 
-fn end_window(db: &Database, current: &[PauseWindow]) -> Result<(), Failure> {
-    db.query(pause::end_window)?;
+fn end_window(db: &Database, current: &[PauseWindow], by: &Attribution) -> Result<(), Failure> {
+    db.query(async |store| pause::end_window(store, by).await)?;
     print(match current.iter().any(|window| window.job.is_none()) {
         true => "Ended the maintenance window. Runs due during it are not made up.\n",
         false => "No maintenance window is in effect.\n",

@@ -8,7 +8,7 @@ use chrono::{SubsecRound, Utc};
 use clap::Args;
 
 use super::env::warn_about_unpassed_variables;
-use crate::cli::args::{parse_parameter, resolve_time};
+use crate::cli::args::{ReasonOption, parse_parameter, resolve_time};
 use crate::cli::foreground::{
     Caller, ForegroundCommand, LockRequest, Payload, Wait, describe_event, run_to_exit, run_without_lock,
 };
@@ -21,6 +21,7 @@ use crate::job::{Job, JobName, validate_parameters};
 use crate::lock::EXCLUSIVE;
 use crate::run::{RunIdentity, spawn_request_typed};
 use crate::shim::{delegated_cgroup, unenforced_limits};
+use crate::store::activity::{Action, NewEntry, Object};
 use crate::trigger::{ManualDetails, RunId};
 
 #[derive(Args, Debug)]
@@ -43,7 +44,7 @@ pub(super) struct Run {
     #[arg(value_name = "JOB", value_parser = |name: &str| JobName::new(name))]
     job: JobName,
     /// Run without taking the lock or connecting to the database. The job may overlap with its other runs
-    #[arg(long)]
+    #[arg(long, conflicts_with = "reason")]
     no_lock: bool,
     /// The time to pass as `CRONLATCH_SCHEDULED_AT`, such as 2026-12-02T08:00:00Z. Without an offset, the `[daemon]`
     /// time zone applies [default: now]
@@ -52,6 +53,8 @@ pub(super) struct Run {
     /// Set a job parameter, which the job receives as `CRONLATCH_PARAM_<NAME>` (repeatable)
     #[arg(long = "param", value_name = "NAME=VALUE", value_parser = parse_parameter)]
     parameters: Vec<(String, String)>,
+    #[command(flatten)]
+    reason: ReasonOption,
 }
 
 impl Run {
@@ -88,7 +91,9 @@ impl Run {
             return run_to_exit(run_without_lock(&request, job.timeout, &caller, executable, start_error, on_event));
         }
         let (resource, name) = (job.resource_on(&settings.daemon.host), format!("run {}", job.name));
+        let entry = NewEntry::new(Action::Run, Object::Job(job.name.as_str()), self.reason.attribution());
         let command = ForegroundCommand {
+            entry: Some(entry.during(as_now, None)),
             payload: Payload::Job(Box::new(request), job, identity),
             // Sharing the lock could let the job overlap with its own run in another slot.
             lock: LockRequest::new(settings, resource, EXCLUSIVE, job.timing, name, Wait::Within(Duration::ZERO))?,

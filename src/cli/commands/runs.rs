@@ -15,6 +15,7 @@ use crate::clock::human;
 use crate::fleet::HostName;
 use crate::job::instant::{TimeDirection, TimeInput, parse};
 use crate::job::{JobName, JobSelector};
+use crate::operator::definition_change::DefinitionChange;
 use crate::operator::did_you_mean;
 use crate::operator::downtime::Uptime;
 use crate::operator::history::json::{DetailsJson, EntryJson};
@@ -233,13 +234,14 @@ impl Show {
         let db = Database::open(path)?;
         let mut row = find_run(&db, &self.run)?;
         let context = db.query(async |store| RunContext::read(store, &row).await)?;
+        let change = db.query(async |store| DefinitionChange::before_run(store, &row).await)?;
         if self.json {
-            return print_json(&[json!(DetailsJson::new(&row, &context))]);
+            return print_json(&[json!(DetailsJson::new(&row, &context, change.as_ref()))]);
         }
         name_downtime(&db.query(Uptime::read)?, db.config().typed_jobs(), &mut row);
         let RunContext { blocker, started_by, held } = context;
         let held = held.as_ref().filter(|_| row.blocked_by.is_none()).map(describe_holder);
-        print(&run_details(&row, blocker.as_ref(), held, started_by.as_ref(), Utc::now()))
+        print(&run_details(&row, blocker.as_ref(), held, started_by.as_ref(), change.as_ref(), Utc::now()))
     }
 }
 
@@ -248,6 +250,7 @@ fn run_details(
     blocker: Option<&RunRow>,
     held: Option<String>,
     started_by: Option<&StartedBy>,
+    change: Option<&DefinitionChange>,
     now: DateTime<Utc>,
 ) -> String {
     let at = |at: DateTime<Utc>| time_with_age(at, now);
@@ -265,6 +268,7 @@ fn run_details(
         ("attempt", Some(row.attempt.to_string())),
         ("state", Some(row.state.to_string())),
         ("reason", state_reason(row, now)),
+        ("definition", change.map(DefinitionChange::describe)),
         ("host", row.host.clone()),
         ("lock", Some(row.resource.clone())),
         ("token", row.token.map(|token| token.to_string())),

@@ -20,6 +20,8 @@ use crate::operator::restored;
 use crate::operator::run_details::describe_command;
 use crate::run::{CommandEvent, CommandOutcome, CommandProgram, CommandSpec, LockRelease, LockedCommand, RunIdentity};
 use crate::shim::{CallersStreams, Executable, Exit, SpawnRequest, Spawner, Survivors};
+use crate::store::Extensions;
+use crate::store::activity::NewEntry;
 use crate::store::{Grant, Holder, SharedStore};
 
 /// How long to wait for the signal reader thread to deliver a signal that has already arrived.
@@ -29,6 +31,8 @@ const SIGNAL_DELAY: Duration = Duration::from_secs(1);
 pub(in crate::cli) struct ForegroundCommand<'a> {
     pub(in crate::cli) payload: Payload<'a>,
     pub(in crate::cli) lock: LockRequest,
+    /// What to add to the activity log once the lock is granted.
+    pub(in crate::cli) entry: Option<NewEntry>,
     /// Suppresses the error message if the lock is already held.
     pub(in crate::cli) is_quiet: bool,
     pub(in crate::cli) on_lease_lost: OnLeaseLost,
@@ -74,7 +78,10 @@ impl ForegroundCommand<'_> {
         let within = (timing.ttl().get() - timing.slack() - timing.stop_time()).saturating_sub(timing.heartbeat());
         let mut signals = self.caller.signals(Some(SuspendLimit { within, store: store.clone() }))?;
         match self.lock.acquire(&mut signals).await {
-            AcquireOutcome::Granted(slot, grant) => self.supervise(executable, &slot, &grant, &mut signals).await,
+            AcquireOutcome::Granted(slot, grant) => {
+                // The lease has begun, so its renewal must not wait for the entry.
+                tokio::join!(self.supervise(executable, &slot, &grant, &mut signals), self.record()).0
+            }
             AcquireOutcome::Interrupted(number) => Ok(Termination::from_signal(number)),
             AcquireOutcome::Failed(error) => Err(error.into()),
             _ if self.is_quiet => Err(Failure::lock_held("")),
@@ -87,6 +94,14 @@ impl ForegroundCommand<'_> {
                  again in {}",
                 human(timing.ttl().get())
             ))),
+        }
+    }
+
+    async fn record(&self) {
+        if let Some(entry) = &self.entry
+            && let Err(error) = Extensions::of(&self.lock.store).activity().record(entry).await
+        {
+            print_notice(&format!("warning: this run may be missing from `cronlatch activity`: {error}"));
         }
     }
 

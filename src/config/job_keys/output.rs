@@ -1,11 +1,13 @@
-//! The `output` and `output_keep` keys.
+//! The `output`, `output_keep`, `store_output` and `mask` keys.
 
 use std::time::Duration;
 
+use super::pass_env::check_name_syntax;
 use crate::config::document::{Field, InvalidValue, OUTPUT_KEEP, Value, key, key_group};
 use crate::config::duration::SECOND;
 use crate::config::problem::Problem;
 use crate::config::size;
+use crate::job::secrets::Masking;
 use crate::job::{OutputFile, OutputRetention, OutputTo};
 
 const PLACEHOLDERS: [&str; 5] = ["job", "host", "run", "date", "time"];
@@ -20,6 +22,7 @@ key_group! {
         #[merge(|own, defaults| Box::new(own.with_defaults(defaults)))]
         pub keep: Field<Box<RawOutputKeep>> = key("output_keep", read_keep),
         pub store: Field<bool> = key("store_output", Value::boolean),
+        pub mask: Field<Option<Masking>> = key("mask", read_mask),
     }
 }
 
@@ -69,6 +72,23 @@ impl RawOutputKeep {
             age: self.age.value().or(defaults.age),
         }
     }
+}
+
+/// `true` and an empty list restore the default, which a job needs to override `[defaults]`.
+fn read_mask(value: &Value<'_>) -> Result<Option<Masking>, InvalidValue> {
+    // A mistaken entry may be the secret itself, so messages never show the value.
+    let value = value.secret();
+    if let Ok(is_on) = value.boolean() {
+        return Ok((!is_on).then_some(Masking::Off));
+    }
+    const REMEDY: &str = "List the names of further variables, as in `mask = [\"NAME\"]`, or set `mask = false`.";
+    value.list().map_err(|_| value.reject("Expected a list of variable names, or false.", REMEDY))?;
+    let names = value.list_of(|entry| {
+        let name = entry.string()?;
+        check_name_syntax(&name).map_err(|(message, _)| entry.reject(message, REMEDY))?;
+        Ok(name)
+    })?;
+    Ok((!names.is_empty()).then(|| Masking::Also(names.into_iter().collect())))
 }
 
 fn read_keep(value: &Value<'_>) -> Result<Box<RawOutputKeep>, InvalidValue> {

@@ -18,6 +18,18 @@ pub fn read_pass_env(value: &Value<'_>) -> Result<BTreeSet<String>, InvalidValue
 }
 
 fn validate_name(name: &str) -> Result<(), (&'static str, &'static str)> {
+    check_name_syntax(name)?;
+    match name {
+        name if name.starts_with("CRONLATCH_") && !PASSABLE_RESERVED_NAMES.contains(&name) => Err((
+            "Names that start with `CRONLATCH_` are reserved.",
+            "Only `CRONLATCH_CONFIG`, `CRONLATCH_DATABASE_URL` and `CRONLATCH_HOST_NAME` can be passed.",
+        )),
+        _ => Ok(()),
+    }
+}
+
+/// The error is a message and a remedy.
+pub(super) fn check_name_syntax(name: &str) -> Result<(), (&'static str, &'static str)> {
     // Container runtimes allow `.` and `-`, although shells do not.
     let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"_.-".contains(&byte);
     match name {
@@ -28,10 +40,6 @@ fn validate_name(name: &str) -> Result<(), (&'static str, &'static str)> {
         name if !name.bytes().all(is_allowed) => Err((
             "A variable name can contain only letters, digits, `_`, `.` and `-`.",
             "Write one name in each entry.",
-        )),
-        name if name.starts_with("CRONLATCH_") && !PASSABLE_RESERVED_NAMES.contains(&name) => Err((
-            "Names that start with `CRONLATCH_` are reserved.",
-            "Only `CRONLATCH_CONFIG`, `CRONLATCH_DATABASE_URL` and `CRONLATCH_HOST_NAME` can be passed.",
         )),
         _ => Ok(()),
     }

@@ -91,6 +91,17 @@ fn the_encoding_and_the_digests_do_not_change() {
 }
 
 #[test]
+fn the_encoding_of_mask_does_not_change() {
+    for (value, encoded) in
+        [("true", None), ("false", Some(r#"{"mask":"Off"}"#)), ("['B', 'A']", Some(r#"{"mask":{"Also":["A","B"]}}"#))]
+    {
+        let loaded =
+            config::load_jobs("a.toml".as_ref(), format!("[jobs.a]\nevery = '1h'\nshell = 'true'\nmask = {value}"));
+        assert_eq!(loaded.jobs[0].env.get(JSON_ENTRY).map(String::as_str), encoded);
+    }
+}
+
+#[test]
 fn every_key_survives_a_handover() {
     for job in load().typed_jobs() {
         let json = serde_json::to_string(job.encoded().as_ref()).unwrap();

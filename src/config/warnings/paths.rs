@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use super::commands::is_command_line;
 use crate::config::document::{Field, Located, Location, find_expansion};
-use crate::config::http::HttpTokens;
+use crate::config::http::tokens::read_tokens;
 use crate::config::main_file::MainFile;
 use crate::config::password_file::read_password;
 use crate::config::problem::Problem;
@@ -25,8 +25,8 @@ pub fn check_secret_files(main: &MainFile) -> Vec<Problem> {
         Some(file.location.problem(error.to_string(), error.remedy(&file.value)))
     });
     let tokens = checkable(&main.token_file).and_then(|file| {
-        let error = HttpTokens::read(&file.value).err()?;
-        Some(file.location.problem(error.to_string(), error.remedy(&file.value)))
+        let refusal = read_tokens(&file.value).err()?;
+        Some(file.location.problem(refusal.error.to_string(), refusal.remedy(&file.value)))
     });
     let webhooks = &main.inherited.webhooks;
     let urls = webhooks.url_files.iter().filter_map(checkable).map(|file| (file, read_url_file(&file.value).err()));

@@ -10,7 +10,7 @@ use tokio::sync::{Mutex, Notify};
 use tokio::time::sleep;
 
 use super::absent_hosts::Deployment;
-use super::{JobSet, Registrar};
+use super::{ChangeRecorder, JobSet, Registrar};
 use crate::clock::BootInstant;
 use crate::daemon::notifications::register_watches;
 use crate::fleet::HostRow;
@@ -40,11 +40,14 @@ impl RecordUpkeep {
 }
 
 impl Registrar {
-    pub(super) async fn record_for_alerts(&self, jobs: &JobSet, since: BootInstant) -> Result<(), StoreError> {
+    /// Writes the record, and logs the [changes](super::changes) that it reveals. At startup, `old` is `jobs` itself.
+    pub(super) async fn record_jobs(&self, old: &JobSet, jobs: &JobSet, since: BootInstant) -> Result<(), StoreError> {
         let (store, watches, host) = (&self.db.store, self.db.extensions().watches(), &self.ctx.host);
         let mut deployments = self.jobs.upkeep.deployments.lock().await;
         let (former, now) = self.read_record().await?;
         let outlines = outlines(jobs, former.as_ref());
+        let changes = ChangeRecorder::read(store, &host.name).await?;
+        changes.record_edits((old, jobs), former.as_ref(), BootInstant::now().since(since)).await?;
         deployments.extend(former.and_then(|former| Deployment::new(&former, &outlines, now)));
         // A registration is repeated for as long as the database refuses writes.
         deployments.dedup_by(|later, earlier| later.before == earlier.before);
@@ -54,6 +57,8 @@ impl Registrar {
             self.jobs.upkeep.wakeup.notify_one();
             deployment.apply(store, &outlines).await?;
         }
+        changes.record_additions(jobs, BootInstant::now().since(since)).await?;
+        changes.record_removals(jobs).await?;
         store.watch(&jobs.watched(host)).await?;
         watches.retire_watches().await?;
         register_watches(watches, jobs, host, since, |_| true).await
@@ -89,6 +94,8 @@ impl Registrar {
         {
             if let (Some(record), _) = self.read_record().await? {
                 oldest.apply(&self.db.store, &record.jobs).await?;
+                let changes = ChangeRecorder::read(&self.db.store, &self.ctx.host.name).await?;
+                changes.record_removals(&self.jobs.current()).await?;
             }
             deployments.remove(0);
         }

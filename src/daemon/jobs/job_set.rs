@@ -7,6 +7,7 @@ use std::time::Duration;
 use crate::config::{Loaded, ReloadableSettings};
 use crate::daemon::host::Host;
 use crate::events;
+use crate::job::key_hashes::DefinitionVersion;
 use crate::job::{Job, JobName, TypedJob, UndecodableJob};
 use crate::store::{DownstreamJob, JobRegistration, WatchedJob};
 use crate::trigger::{RunId, WaitPolicy};
@@ -129,6 +130,11 @@ impl JobSet {
 
     pub(crate) fn digest_of(&self, name: &JobName) -> Option<&String> {
         self.jobs.get(name).map(|entry| &entry.digest)
+    }
+
+    /// Returns all jobs, including disabled ones, each with its version.
+    pub(super) fn versions(&self) -> impl Iterator<Item = (&TypedJob, DefinitionVersion)> {
+        self.jobs.values().map(|Entry { job, digest }| (&**job, DefinitionVersion::new(job, digest)))
     }
 
     pub(crate) fn runnable_on(&self, host: &Host) -> Vec<Arc<TypedJob>> {

@@ -4,6 +4,7 @@
 //! reloads and records the jobs in the database. `time_zones` keeps their schedules on the cluster's rules.
 
 mod absent_hosts;
+mod changes;
 mod definition_history;
 mod host_record;
 mod job_set;
@@ -12,6 +13,7 @@ mod registry;
 mod stand_in;
 mod time_zones;
 
+pub(crate) use changes::ChangeRecorder;
 #[cfg(test)]
 pub(crate) use definition_history::PreviousDefinition;
 pub(crate) use definition_history::{DefinitionHistory, DefinitionsSnapshot};

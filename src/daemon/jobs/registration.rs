@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use tokio::sync::mpsc;
 
+use super::changes::describe_reload;
 use super::job_set::JobSet;
 use super::registry::JobRegistry;
 use super::time_zones::ZoneRules;
@@ -63,7 +64,7 @@ impl Registrar {
         extensions.queues().set_limits(*instance, &new.settings.lock_slots).await?;
         subscribe(extensions.outbox(), new).await?;
         record_passed_times(extensions.alerts(), new, host, self.ctx.clock.now(), known_for).await?;
-        self.record_for_alerts(new, since).await?;
+        self.record_jobs(old, new, since).await?;
         // The arguments above take megabytes for thousands of jobs.
         shim::trim_heap();
         Ok(())
@@ -95,7 +96,7 @@ impl Registrar {
                 JobSet::follow_cluster_rules(&mut new);
                 events::set_metric_jobs(new.names());
                 let old = self.jobs.replace(&new);
-                events::daemon_reloaded(new.len(), &new.digest);
+                events::jobs_reloaded(new.len(), &new.digest, &describe_reload(&old, &new));
                 on_done();
                 // The receiver lives as long as this future.
                 applied.send((new, old, BootInstant::now(), work)).ok();

@@ -206,7 +206,7 @@ async fn leave_cluster(Components { ctx, db, jobs, runner, .. }: &Components, de
     let leave = async {
         db.store.leave(ctx.instance).await?;
         if jobs.current().settings.alerts.is_ephemeral {
-            db.extensions().health().forget_host(&ctx.host.name).await?;
+            db.extensions().health().forget_host(&ctx.host.name, None).await?;
         }
         Ok::<(), StoreError>(())
     };

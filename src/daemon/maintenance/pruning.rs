@@ -7,7 +7,7 @@ use tokio::sync::watch;
 use super::catch_up::MAX_FULL_SCAN_INTERVAL;
 use crate::daemon::context::Context;
 use crate::daemon::database::Database;
-use crate::daemon::jobs::JobRegistry;
+use crate::daemon::jobs::{ChangeRecorder, JobRegistry};
 use crate::daemon::membership::Membership;
 use crate::events;
 use crate::store::output::{OutputPruned, prune_output};
@@ -42,8 +42,8 @@ async fn prune_round(ctx: &Context, db: &Database, jobs: &JobRegistry, membershi
         }
         // Runs are kept while their trigger can still be claimed, and until the next full catch-up scan has seen them.
         // A clock step delays that scan by the longest TTL.
-        let jobs = jobs.current();
-        let horizon = jobs.max_trigger_age() + MAX_FULL_SCAN_INTERVAL + jobs.longest_ttl(Duration::from_secs(60));
+        let current = jobs.current();
+        let horizon = current.max_trigger_age() + MAX_FULL_SCAN_INTERVAL + current.longest_ttl(Duration::from_secs(60));
         let retention = Retention { keep: ctx.options.keep, keep_runs: ctx.options.keep_runs, horizon, after };
         let interrupted = PruningStep { is_unfinished: true, ..PruningStep::default() };
         let step = tokio::select! {
@@ -57,11 +57,20 @@ async fn prune_round(ctx: &Context, db: &Database, jobs: &JobRegistry, membershi
         after = match (step.is_unfinished, step.pruned.next) {
             (true, _) => retention.after,
             (false, Some(next)) => Some(next),
-            (false, None) => return error.or(db.extensions().queues().prune_queues().await.err()),
+            (false, None) => return error.or(end_round(ctx, db, jobs).await.err()),
         };
         drop(work);
         tokio::time::sleep(BUSY_INTERVAL.mul_f64(0.75 + fastrand::f64() / 2.0)).await;
     }
+}
+
+/// A job can also change without a reload, when the last host that has one of its definitions leaves.
+async fn end_round(ctx: &Context, db: &Database, jobs: &JobRegistry) -> Result<(), StoreError> {
+    db.extensions().queues().prune_queues().await?;
+    let recorder = ChangeRecorder::read(&db.store, &ctx.host.name).await?;
+    let registered = jobs.registered();
+    // During a reload, the recorded versions may be newer than the registered ones.
+    if registered.digest == jobs.current().digest { recorder.record_departures(&registered).await } else { Ok(()) }
 }
 
 /// Prunes stored output in small steps. The leader does so at the same interval as for the history. Any daemon does so

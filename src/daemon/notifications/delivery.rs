@@ -11,6 +11,7 @@ use tokio::time::{Instant, sleep};
 use super::orphans::forward;
 use super::outcome::{CHECK, ENDS_OVERDUE, parse_outcome};
 use super::sink::OutboxSink;
+use super::sink::without_output;
 use super::turn::{RETRY_PERIOD, Rank, retry_delay, wait_for_turn};
 use crate::daemon::context::Context;
 use crate::daemon::database::Database;
@@ -245,7 +246,10 @@ impl Deliveries {
                 Action::Run(job, _) => Some(job),
                 _ => JobName::new(&head.job).ok().and_then(|name| jobs.find_typed(&name)),
             };
-            payload_to_send(stored, &self.ctx.host.name, &jobs.settings, job.map(Arc::as_ref))
+            let payload = payload_to_send(stored, &self.ctx.host.name, &jobs.settings, job.map(Arc::as_ref));
+            // An older daemon, or an older definition, may have queued the alert with the output.
+            let is_withheld = matches!(action, Action::Post(_)) && job.is_some_and(|job| job.withholds_output());
+            if is_withheld { without_output(payload) } else { payload }
         };
         let failed = |error: DeliveryError| {
             events::delivery_failed(&head.job, &error.message);

@@ -2,6 +2,7 @@
 //!
 //! The problems of a muted job are only recorded. `review/` sends those that outlast the mute.
 
+use serde_json::Value;
 use std::time::Duration;
 
 use crate::job::webhook::Webhooks;
@@ -20,6 +21,13 @@ pub(in crate::daemon) struct OutboxSink<'a> {
 /// The name of a job's rows in `incidents`. The last slash is always present, because a job's name can have one too.
 pub(super) fn incident_name(job: &str, target: &Target) -> String {
     format!("job/{job}/{}", target.as_str())
+}
+
+pub(super) fn without_output(mut payload: Value) -> Value {
+    if let Some(output) = payload.get_mut("output_tail") {
+        *output = Value::Null;
+    }
+    payload
 }
 
 /// Whether a problem concerns one run and has no recovery.
@@ -52,6 +60,15 @@ impl OutboxSink<'_> {
         selects(destination, event, Some(self.job), self.webhooks)
     }
 
+    /// Withheld output is left out when the alert is queued, because a host without the job may deliver it.
+    fn payload_for(&self, destination: &Destination, payload: &str) -> String {
+        let is_withheld = matches!(destination, Destination::Webhook(_)) && self.job.withholds_output();
+        match is_withheld.then(|| serde_json::from_str(payload)) {
+            Some(Ok(payload)) => without_output(payload).to_string(),
+            _ => payload.to_owned(),
+        }
+    }
+
     async fn enqueue(
         &self,
         event: AlertEvent,
@@ -60,7 +77,8 @@ impl OutboxSink<'_> {
     ) -> Result<(), StoreError> {
         for destination in destinations {
             if self.selects(destination, event) == Some(true) {
-                self.outbox.enqueue(&NewNotification { destination, ..*alert }).await?;
+                let payload = &self.payload_for(destination, alert.payload);
+                self.outbox.enqueue(&NewNotification { destination, payload, ..*alert }).await?;
             }
         }
         Ok(())
@@ -75,7 +93,8 @@ impl OutboxSink<'_> {
         };
         for destination in &destinations {
             let is_wanted = self.selects(destination, event) == Some(true);
-            self.outbox.raise(&name, &NewNotification { destination, ..*alert }, is_wanted, is_muted).await?;
+            let payload = &self.payload_for(destination, alert.payload);
+            self.outbox.raise(&name, &NewNotification { destination, payload, ..*alert }, is_wanted, is_muted).await?;
         }
         Ok(())
     }
@@ -91,7 +110,8 @@ impl OutboxSink<'_> {
             self.enqueue(AlertEvent::Recovery, recovery, &others).await?;
         }
         while let Some(row) = rows.pop() {
-            let recovery = NewNotification { destination: &row.destination, ..*recovery };
+            let payload = &self.payload_for(&row.destination, recovery.payload);
+            let recovery = NewNotification { destination: &row.destination, payload, ..*recovery };
             let is_wanted =
                 row.since_sent.map_or(Some(false), |_| self.selects(&row.destination, AlertEvent::Recovery));
             let Some(is_wanted) = is_wanted else {

@@ -3,6 +3,7 @@
 //! utoipa publishes the doc comments of handlers and the names and doc comments of schema types, so changing them
 //! changes `/openapi.json`.
 
+mod guard;
 pub mod locks;
 pub mod metrics_cache;
 mod monitoring;

@@ -40,6 +40,7 @@ use crate::http::problem::ProblemBody;
         super::v1::cluster::show_status,
         super::v1::cluster::show_contention,
         super::v1::cluster::show_forecast,
+        super::v1::activity::list_activity,
         super::locks::acquire,
         super::locks::get,
         super::locks::release,
@@ -59,8 +60,9 @@ struct Document;
 struct CommonResponses;
 
 /// Responses of every operation that requires authentication, that is, does not declare `security(())`.
-const AUTHENTICATED_RESPONSES: [(&str, &str); 3] = [
+const AUTHENTICATED_RESPONSES: [(&str, &str); 4] = [
     ("401", "The bearer token is missing or unknown."),
+    ("403", "The token's scope does not allow this, the caller cannot write, or the lock name is reserved."),
     (
         "421",
         "The daemon listens on a loopback address and the `Host` header names neither that nor `[http] public_url`.",
@@ -69,9 +71,8 @@ const AUTHENTICATED_RESPONSES: [(&str, &str); 3] = [
 ];
 
 /// Responses of every operation that has a request body.
-const BODY_RESPONSES: [(&str, &str); 6] = [
+const BODY_RESPONSES: [(&str, &str); 5] = [
     ("400", "The body is not valid JSON."),
-    ("403", "The caller has read-only access, or the lock name is reserved."),
     ("408", "The body did not arrive in time."),
     ("413", "The body exceeds 64 KiB."),
     ("415", "The content type is not `application/json`."),

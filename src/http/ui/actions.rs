@@ -25,6 +25,7 @@ use crate::operator::cancel::cancel_run;
 use crate::operator::history::run_by_id;
 use crate::operator::pause::{self, Outcome, PauseTimes};
 use crate::operator::{Refusal, cancel, held_locks, mute, parse_reason, timestamp};
+use crate::store::activity::Attribution;
 use crate::store::outbox::Mute;
 use crate::store::{Cancel, Extensions, Forced, ForcedReleaseMode, PauseRequest, RunRow, StoreError};
 use crate::trigger::RunId;
@@ -135,6 +136,10 @@ impl Submission<'_> {
         self.optional("reason", parse_reason)
     }
 
+    fn attribution(&self) -> Result<Attribution, Refusal> {
+        Ok(Attribution { by: self.by.clone(), reason: self.reason()? })
+    }
+
     async fn cancel(&self) -> Result<Success, ActionError> {
         self.cancel_run(RunId::from_uuid(self.id("run")?)).await
     }
@@ -182,7 +187,10 @@ impl Submission<'_> {
 
     async fn resume(&self) -> Result<Success, ActionError> {
         let name = self.job()?;
-        Ok(pause::resume_job(&self.ui.store, &name).await?.ok_or_else(|| unknown_job(&name))?.into())
+        Ok(pause::resume_job(&self.ui.store, &name, &self.attribution()?)
+            .await?
+            .ok_or_else(|| unknown_job(&name))?
+            .into())
     }
 
     async fn mute(&self) -> Result<Success, ActionError> {
@@ -197,18 +205,21 @@ impl Submission<'_> {
     async fn unmute(&self) -> Result<Success, ActionError> {
         let (name, store) = (self.job()?, &self.ui.store);
         store.job(&name).await?.ok_or_else(|| unknown_job(&name))?;
-        Ok(mute::unmute_job(store, &name).await?.into())
+        Ok(mute::unmute_job(store, &name, &self.attribution()?).await?.into())
     }
 
     async fn end_window(&self) -> Result<Success, ActionError> {
-        pause::end_window(&self.ui.store).await?;
+        pause::end_window(&self.ui.store, &self.attribution()?).await?;
         Ok("The maintenance window has ended. Jobs keep their own pauses.".to_owned().into())
     }
 
     /// Withdraws a job's planned pauses or, without a job, the planned maintenance windows.
     async fn withdraw(&self) -> Result<Success, ActionError> {
         let job = self.fields.get("job").map(|_| self.job()).transpose()?;
-        Extensions::of(&self.ui.store).pause_windows().withdraw(job.as_ref().map(JobName::as_str)).await?;
+        Extensions::of(&self.ui.store)
+            .pause_windows()
+            .withdraw(job.as_ref().map(JobName::as_str), &self.attribution()?)
+            .await?;
         Ok(match job {
             Some(job) => format!("Job {job} has no planned pause of its own now.").into(),
             None => "No maintenance window is planned now.".to_owned().into(),

@@ -13,9 +13,10 @@ use super::sessions::key::Key;
 use super::sessions::sign_outs::SignOuts;
 use super::sessions::{Session, cookie_name};
 use super::viewer::{Identity, Viewer};
+use crate::config::tokens::Token;
 use crate::config::{HttpScope, PublicUrl};
 use crate::fleet::HostName;
-use crate::http::auth::{Access, Peer, bearer_token, host_header, is_loopback_host, is_public_host, unknown_token};
+use crate::http::auth::{Access, Peer, bearer_token, host_header, is_loopback_host, is_public_host, out_of_scope};
 use crate::http::problem::Problem;
 
 /// Browsers send this header only to HTTPS and loopback origins.
@@ -63,13 +64,14 @@ impl Authenticator {
             flash: None,
         };
         if let (Some(token), true) = (bearer_token(headers), self.access.has_token_file()) {
-            let scope = self.access.token_scope(token).ok_or_else(|| AuthError::Rejected(unknown_token()))?;
-            return Ok(viewer(scope, token_identity(None, peer), Key::new(token), None));
+            let (token, scope) = self.check_token(token, peer).map_err(AuthError::Rejected)?;
+            return Ok(viewer(scope, token_identity(&token, None, peer), Key::new(&token.secret), None));
         }
         let newest = self.sessions(headers).into_iter().max_by_key(|(session, scope, _)| (session.expires_at, *scope));
-        if let Some((session, scope, key)) = newest {
+        if let Some((session, scope, token)) = newest {
+            let key = Key::new(&token.secret);
             let csrf_token = key.csrf_token(session.id);
-            let viewer = viewer(scope, token_identity(session.name, peer), key, Some(csrf_token));
+            let viewer = viewer(scope, token_identity(&token, session.name, peer), key, Some(csrf_token));
             return Ok(Viewer { is_signed_in: true, ..viewer });
         }
         // A browser reaches a Unix socket through a tunnel or the proxy. Any other host name could belong to a site that
@@ -91,19 +93,28 @@ impl Authenticator {
         Ok(Viewer { sees_output: false, ..viewer(HttpScope::Read, Identity::Anonymous, self.local_key.clone(), None) })
     }
 
-    /// Returns the request's valid sessions, each with the scope and key of its token. A browser can have several.
-    pub fn sessions(&self, headers: &HeaderMap) -> Vec<(Session, HttpScope, Key)> {
+    /// Accepts only a `read` or `write` token, because the pages show everything.
+    pub(super) fn check_token(&self, secret: &str, peer: Peer) -> Result<(Token, HttpScope), Problem> {
+        let token = self.access.check_token(secret, peer)?;
+        let scope = token.scope.general().ok_or_else(|| out_of_scope(&token, peer))?;
+        Ok((token, scope))
+    }
+
+    /// Returns the request's valid sessions, each with its token and that token's scope. A browser can have several.
+    pub(super) fn sessions(&self, headers: &HeaderMap) -> Vec<(Session, HttpScope, Token)> {
         let all = headers.get_all(COOKIE).iter().filter_map(|header| str::from_utf8(header.as_bytes()).ok());
         let cookies: Vec<_> =
             all.flat_map(|all| all.split(';')).filter_map(|pair| pair.trim().split_once('=')).collect();
         let Some(tokens) = self.access.tokens().filter(|_| !cookies.is_empty()) else { return Vec::new() };
         let mut found = Vec::new();
         for token in tokens.iter() {
+            // The holder of a narrow token could sign a cookie without signing in.
+            let Some(scope) = token.scope.general() else { continue };
             let key = Key::new(&token.secret);
             let own_name = cookie_name(&key);
             let values = cookies.iter().filter(|(name, _)| *name == own_name);
             let sessions = values.filter_map(|(_, value)| Session::from_cookie(value, &key, Utc::now()));
-            found.extend(sessions.map(|session| (session, token.scope, key.clone())));
+            found.extend(sessions.map(|session| (session, scope, token.clone())));
         }
         found.retain(|(session, ..)| !self.sign_outs.contains(session.id));
         found
@@ -122,7 +133,11 @@ impl Authenticator {
     }
 }
 
-fn token_identity(name: Option<String>, peer: Peer) -> Identity {
+/// `name` is the one that the user entered at sign-in.
+fn token_identity(token: &Token, name: Option<String>, peer: Peer) -> Identity {
+    if let Some(token) = token.name.clone() {
+        return Identity::NamedToken { token, user: name };
+    }
     match peer {
         Peer::Unix(uid) if name.is_none() => Identity::User(uid),
         Peer::Unix(_) => Identity::Bearer { name, at: std::net::Ipv4Addr::LOCALHOST.into() },

@@ -10,6 +10,7 @@ use super::actions::perform_action;
 use super::assets::serve_asset;
 use super::html::layout::redirect;
 use super::live::event_stream;
+use super::pages::activity::activity_page;
 use super::pages::download::download_output;
 use super::pages::job::job_page;
 use super::pages::overview::page::overview_page;
@@ -27,6 +28,7 @@ pub fn ui_routes(ui: &Arc<UiState>) -> Router {
         .route("/runs", get(runs_page))
         .route("/runs/{id}", get(run_page))
         .route("/runs/{id}/output", get(download_output))
+        .route("/activity", get(activity_page))
         .route("/timeline", get(timeline_page))
         .route("/live", get(event_stream))
         .route("/actions/{action}", post(perform_action))

@@ -20,6 +20,7 @@ use crate::fleet::HostName;
 use crate::job::JobName;
 use crate::operator::history::line::Line;
 use crate::run::LiveOutputs;
+use crate::store::activity::{ActivityEntry, ActivityFilter};
 use crate::store::alerts::FailureStreak;
 use crate::store::{RunRow, SharedStore};
 
@@ -51,6 +52,7 @@ pub struct PageData {
     pub(super) last_triggers: QueryCache<Vec<JobName>, Vec<Line>>,
     pub(super) failure_streaks: QueryCache<JobName, Vec<FailureStreak>>,
     pub(super) run_lists: QueryCache<RunListQuery, Vec<Line>>,
+    pub(super) activity: QueryCache<ActivityFilter, Vec<ActivityEntry>>,
     /// Keyed by the run ID or ID suffix in the URL.
     pub(super) runs: QueryCache<String, RunLookup>,
     pub(super) timelines: QueryCache<TimelineParams, TimelineModel>,
@@ -72,6 +74,7 @@ impl PageData {
             last_triggers: QueryCache::cheap(),
             failure_streaks: QueryCache::cheap(),
             run_lists: QueryCache::cheap(),
+            activity: QueryCache::cheap(),
             runs: QueryCache::cheap(),
             timelines: QueryCache::expensive(),
             stream_permits: Arc::new(Semaphore::new(MAX_STREAMS)),

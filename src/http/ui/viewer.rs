@@ -39,6 +39,11 @@ pub enum Identity {
         name: Option<String>,
         at: IpAddr,
     },
+    /// The holder of a token that has a name. Unlike that, the name entered at sign-in is not verified.
+    NamedToken {
+        token: String,
+        user: Option<String>,
+    },
     Anonymous,
 }
 
@@ -53,11 +58,14 @@ impl Viewer {
         Some(&form.fields).filter(|fields| fields.get(name) == Some(value))
     }
 
-    /// Returns the name for the history: `anna@web-1` for a local user, or `anna@10.0.0.7` for a token holder.
+    /// Returns the name for the history: `anna@web-1` for a local user, and `anna@10.0.0.7` or `ops (anna)` for a token
+    /// holder.
     pub async fn display_name(&self, host: &HostName) -> String {
         match &self.identity {
             Identity::User(uid) => format!("{}@{host}", user_name(*uid).await),
             Identity::Bearer { name, at } => format!("{}@{at}", name.as_deref().unwrap_or(HTTP_USER)),
+            Identity::NamedToken { token, user: None } => token.clone(),
+            Identity::NamedToken { token, user: Some(user) } => format!("{token} ({user})"),
             Identity::Anonymous => HTTP_USER.to_owned(),
         }
     }

@@ -44,8 +44,9 @@ pub(super) fn problems(
     let duplicates = live.iter().filter(|row| live.iter().any(|other| are_duplicates(row, other)));
     problems.extend(BTreeSet::from_iter(duplicates.map(|row| &row.name)).into_iter().map(duplicate));
     for (host, error) in inputs.token_errors.iter().filter(|(host, _)| live.iter().any(|row| row.name == *host)) {
-        let text =
-            format!("The daemon on {host} refused its token file and still accepts the previous tokens. {error}");
+        let text = format!(
+            "The daemon on {host} refused its token file, and accepts only the previous tokens that are still in it. {error}"
+        );
         problems.push(Problem::new(Kind::TokenFile, format!("{host} refused its token file"), text).of_host(host));
     }
     problems

@@ -9,6 +9,7 @@ use utoipa::ToSchema;
 use super::line::Line;
 use super::{Entry, UPSTREAM_FAILED, failed_upstream, range_state};
 use crate::lock::FencingToken;
+use crate::operator::definition_change::DefinitionChange;
 use crate::operator::run_details::RunContext;
 use crate::operator::{millis, timestamp};
 use crate::store::{MissedRow, RunRow};
@@ -163,10 +164,14 @@ pub(crate) struct DetailsJson {
     parameters: Option<BTreeMap<String, String>>,
     rerun_of: Option<String>,
     rerun_scheduled_at: Option<String>,
+    /// The latest change of the job's definition between its last success and this run, unless the run has succeeded.
+    definition_changed_at: Option<String>,
+    /// The names of the keys that changed in that time.
+    changed_keys: Vec<String>,
 }
 
 impl DetailsJson {
-    pub(crate) fn new(row: &RunRow, context: &RunContext) -> Self {
+    pub(crate) fn new(row: &RunRow, context: &RunContext, change: Option<&DefinitionChange>) -> Self {
         let (request, held) = (context.started_by.as_ref(), context.held.as_ref());
         let holding = held.and_then(|held| held.holding.as_ref());
         let rerun_of = request.and_then(|request| request.particulars.rerun_of);
@@ -181,6 +186,8 @@ impl DetailsJson {
             parameters: Some(request.map(|request| request.particulars.parameters.clone()).unwrap_or_default()),
             rerun_of: rerun_of.and_then(RerunOf::original).map(|run| run.to_string()),
             rerun_scheduled_at: rerun_of.map(|of| timestamp::json(of.scheduled_at)),
+            definition_changed_at: change.map(|change| timestamp::json(change.at)),
+            changed_keys: change.iter().flat_map(|change| change.keys.iter().cloned()).collect(),
         }
     }
 }

@@ -10,6 +10,7 @@ use chrono::{DateTime, Utc};
 use super::{continuing, describe_window, paused, planned_for, recorded_as_missed, resumed, terms};
 use crate::job::JobName;
 use crate::operator::history::{open_runs, run_by_id};
+use crate::store::activity::Attribution;
 use crate::store::pause_windows::PauseWindow;
 use crate::store::{Extensions, PauseRequest, Paused, Resumed, SharedStore, StoreError};
 use crate::trigger::{MissedReason, RunId, RunState};
@@ -77,7 +78,7 @@ pub(crate) async fn pause_all(
     let mut closed = windows.apply_due().await?;
     if window.has_started {
         // Only now, so that no job is unpaused in between, which an older daemon would see.
-        windows.end_shared(Some(now)).await?;
+        windows.replace_shared(now).await?;
         windows.apply_due().await?;
         // A daemon may have applied the window first.
         for (job, count) in closed_among(store, &waiting).await? {
@@ -128,19 +129,23 @@ fn planned(job: Option<&JobName>, from: DateTime<Utc>, request: &PauseRequest) -
 }
 
 /// Ends the maintenance window in effect. The jobs' own pauses stay.
-pub(crate) async fn end_window(store: &SharedStore) -> Result<(), StoreError> {
+pub(crate) async fn end_window(store: &SharedStore, by: &Attribution) -> Result<(), StoreError> {
     let windows = Extensions::of(store).pause_windows();
-    windows.end_shared(None).await?;
+    windows.end_shared(by).await?;
     windows.apply_due().await.map(drop)
 }
 
 /// Ends a job's own pause and releases it from the maintenance window. Planned pauses stay. Returns the message, or
 /// `None` if no host has ever registered the job.
-pub(crate) async fn resume_job(store: &SharedStore, job: &JobName) -> Result<Option<String>, StoreError> {
+pub(crate) async fn resume_job(
+    store: &SharedStore,
+    job: &JobName,
+    by: &Attribution,
+) -> Result<Option<String>, StoreError> {
     let windows = Extensions::of(store).pause_windows();
     windows.apply_due().await?;
     let was_in_window = !windows.holding(job).await?.is_empty();
-    let mut text = match store.resume(job).await? {
+    let mut text = match store.resume_by(job, by).await? {
         Resumed::Resumed { from, closed } => resumed(job, from) + &recorded_as_missed(closed),
         Resumed::NotPaused => format!("Job {job} is not paused.\n"),
         Resumed::Unknown => return Ok(None),

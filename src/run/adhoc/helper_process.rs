@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use crate::job::TypedJob;
+use crate::run::output::Masker;
 use crate::run::output::Pump;
 use crate::shim::{Child, ChildEvent, Output};
 
@@ -12,12 +14,18 @@ use crate::shim::{Child, ChildEvent, Output};
 /// Describes how the child failed, followed by its last line of output. Standard error is preferred, because it is
 /// unknown which stream was written last.
 pub async fn wait_for_success(child: Child, timeout: Duration) -> Result<(), String> {
-    wait_with_output(child, timeout).await.1
+    wait_with_output(child, None, timeout).await.1
 }
 
 /// Like [`wait_for_success`], and also returns the last lines of standard output followed by those of standard error.
-pub(in crate::run) async fn wait_with_output(mut child: Child, timeout: Duration) -> (String, Result<(), String>) {
-    let pumps = child.take_output().map(|Output { stdout, stderr }| [stderr, stdout].map(Pump::tail_only));
+/// `job` is the job that the command belongs to.
+pub(in crate::run) async fn wait_with_output(
+    mut child: Child,
+    job: Option<&TypedJob>,
+    timeout: Duration,
+) -> (String, Result<(), String>) {
+    let streams = child.take_output().map(|Output { stdout, stderr }| [stderr, stdout]);
+    let pumps = streams.map(|streams| streams.map(|stream| Pump::tail_only(stream, Masker::new(job, &child))));
     let ended = loop {
         match child.next().await {
             ChildEvent::Ended(ended) => break ended,
@@ -31,7 +39,8 @@ pub(in crate::run) async fn wait_with_output(mut child: Child, timeout: Duration
     };
     let lines: Vec<_> = stdout.iter().chain(&stderr).flat_map(|tail| tail.lines()).collect();
     let failure = ended.failure(timeout).map(|failure| match lines.last() {
-        Some(line) if !line.is_empty() => format!("{failure}: {line}"),
+        // The error is quoted in alerts.
+        Some(line) if !line.is_empty() && !job.is_some_and(TypedJob::withholds_output) => format!("{failure}: {line}"),
         _ => failure,
     });
     (lines.iter().flat_map(|line| [line, "\n"]).collect(), failure.map_or(Ok(()), Err))

@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::clock::BootInstant;
 use crate::lock::FencingToken;
+use crate::run::output::Masker;
 use crate::run::output::{FileWriter, OutputSource, Pump, ReaderSnapshot, WriterSnapshot};
 use crate::run::supervisor::{JobProcess, RunContext};
 use crate::run::{Assignment, HostLockGuard, RunSlot, Runner, SupervisionOutcome, TypedAssignment};
@@ -133,7 +134,12 @@ impl Runner {
         let assignment = TypedAssignment::decode(Arc::new(run.assignment)).map_err(io::Error::other)?;
         let source = || OutputSource::new(&assignment, token);
         let child = self.spawner.adopt(&run.child, from)?;
-        let pump = run.reader.map(|reader| Pump::restore(reader, source(), Some(&self.outputs), from)).transpose()?;
+        let masker = Masker::new(Some(&assignment.job), &child);
+        if run.reader.as_ref().is_some_and(|reader| !reader.has_secrets()) {
+            masker.recover_variables(&assignment.job, child.pid());
+        }
+        let pump =
+            run.reader.map(|reader| Pump::restore(reader, source(), Some(&self.outputs), masker, from)).transpose()?;
         let writer = run.writer.map(|writer| FileWriter::restore(&self.spawner, writer, source(), from)).transpose()?;
         Ok(DetachedRun {
             assignment,

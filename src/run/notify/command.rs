@@ -6,8 +6,8 @@ use serde_json::Value;
 
 use crate::clock::BootInstant;
 use crate::job::{Command, Limits, ProcessSetup, Stdin, TypedJob};
+use crate::run::adhoc::wait_with_output;
 use crate::run::environment::{START_TIMEOUT, base_environment, job_variables};
-use crate::run::wait_for_success;
 use crate::shim::{Child, Program, SpawnError, SpawnRequest, Spawner};
 
 /// The command is killed after this time, and receives SIGTERM `KILL_GRACE` earlier.
@@ -22,7 +22,7 @@ pub(super) async fn run_command(
     payload: &Value,
 ) -> Result<(), String> {
     let child = spawn_with_fallback(spawner, spawn_request(job, payload, command)).await;
-    wait_for_success(child.map_err(|error| error.to_string())?, COMMAND_TIMEOUT).await
+    wait_with_output(child.map_err(|error| error.to_string())?, Some(job), COMMAND_TIMEOUT).await.1
 }
 
 /// A setting that prevents the job from starting must not also prevent the notification, so a failed spawn is repeated

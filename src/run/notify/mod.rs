@@ -195,12 +195,16 @@ impl Notifier {
         ping_url(job).is_some()
     }
 
+    pub(crate) fn ping_result(&self, job: &TypedJob, trigger: &Trigger, result: &RunResult) {
+        self.ping_with_output(job, trigger, result, result.output_tail.as_deref().filter(|_| !job.withholds_output()));
+    }
+
     /// A cancelled run pings as a failure, because it has not done its work either.
-    pub(crate) fn ping_result(&self, job: &Job, trigger: &Trigger, result: &RunResult) {
+    pub(super) fn ping_with_output(&self, job: &Job, trigger: &Trigger, result: &RunResult, output: Option<&str>) {
         let kind = if result.state == RunState::Succeeded { PingKind::Success } else { PingKind::Failure };
         let signal = result.signal.map(|signal| format!("killed by {}", TerminationSignal(signal)));
         let cause = result.reason.clone().or(signal);
-        let body = [&result.output_tail, &cause].map(|text| text.as_deref().unwrap_or_default()).concat();
+        let body = [output, cause.as_deref()].map(Option::unwrap_or_default).concat();
         self.pings.enqueue(job, Some(trigger), kind, &body);
     }
 

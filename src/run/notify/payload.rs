@@ -12,6 +12,7 @@ use crate::config::ReloadableSettings;
 use crate::fleet::HostName;
 use crate::job::{ALERT_FIELDS, AlertEvent, ExpectedDuration, JobName, TypedJob};
 use crate::operator::cleanups::describe_cleanup;
+use crate::operator::definition_change::DefinitionChange;
 use crate::operator::lateness::{HungRun, LateJob};
 use crate::operator::run_details::describe_cause;
 use crate::operator::why::{describe_missed_reason, describe_reason};
@@ -79,6 +80,14 @@ impl Alert {
         };
         alert.payload["failures_in_a_row"] = json!(failures);
         alert
+    }
+
+    /// Adds to the text that the job's definition has changed.
+    pub(super) fn noting(mut self, change: Option<&DefinitionChange>) -> Self {
+        if let (Some(change), Value::String(text)) = (change, &mut self.payload["text"]) {
+            *text = format!("{text} {}", change.sentence());
+        }
+        self
     }
 
     /// Returns `None` unless the event is a missed range.

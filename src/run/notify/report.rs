@@ -15,6 +15,7 @@ use super::ping::{PingKind, Pings};
 use crate::events::{self, OverdueLabel};
 use crate::fleet::HostRow;
 use crate::job::TypedJob;
+use crate::operator::definition_change::DefinitionChange;
 use crate::operator::lateness::late_jobs;
 use crate::store::watches::Subject;
 use crate::store::{
@@ -72,11 +73,19 @@ impl Reporter {
             Decision::CheckAgain => return Ok(Reported::NotYet),
             Decision::Send(_) if self.is_missed_in_drain(job, target, event, history).await? => {}
             Decision::Send(state) | Decision::Record(state) => {
+                let change = match (decision, &history.run) {
+                    // The alert matters more than this remark.
+                    (Decision::Send(_), Some(run)) => {
+                        DefinitionChange::before_run(&self.store, run).await.ok().flatten()
+                    }
+                    _ => None,
+                };
                 let lease = new_lease(job, target);
                 if !self.store.start_telling(&lease, history.told, S::LEASE).await? {
                     return Ok(Reported::NotYet);
                 }
-                let alert = history.run.as_ref().map(|run| Alert::outcome(run, history.failures));
+                let alert =
+                    history.run.as_ref().map(|run| Alert::outcome(run, history.failures).noting(change.as_ref()));
                 let alert = alert.or_else(|| Alert::missed_range(&job.name, target, event, history.failures));
                 let is_accepted = match (decision, alert) {
                     (Decision::Send(_), Some(alert)) => sink.accept(&alert).await?,

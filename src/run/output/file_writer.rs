@@ -7,7 +7,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use tokio::net::unix::pipe;
 
-use super::{OutputSource, Pump, ReaderSnapshot};
+use super::{Masker, OutputSource, Pump, ReaderSnapshot};
 use crate::clock::BootInstant;
 use crate::events;
 use crate::fleet::HostName;
@@ -80,7 +80,10 @@ impl FileWriter {
         from: &mut Descriptors,
     ) -> io::Result<Self> {
         let child = spawner.adopt(&snapshot.child, from)?;
-        let errors = snapshot.errors.map(|reader| Pump::restore(reader, source.clone(), None, from)).transpose()?;
+        let errors = snapshot
+            .errors
+            .map(|reader| Pump::restore(reader, source.clone(), None, Masker::default(), from))
+            .transpose()?;
         Ok(Self { source, child, errors })
     }
 

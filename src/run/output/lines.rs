@@ -7,6 +7,7 @@ use tokio::net::unix::pipe;
 
 use super::bytes_as_string;
 use super::dropped::Amount;
+use crate::job::secrets::Secrets;
 
 /// Lines of more than this many bytes, before escaping, are cut into several pieces.
 const MAX_LINE: usize = 16 * 1024;
@@ -67,9 +68,25 @@ impl LineBuffer {
         &self.bytes[self.taken..]
     }
 
+    /// Appends bytes that were read into another buffer.
+    pub(super) fn push(&mut self, bytes: &[u8]) {
+        self.bytes.drain(..std::mem::take(&mut self.taken));
+        self.bytes.extend_from_slice(bytes);
+    }
+
+    /// Applies [`Secrets::mask`] to the pending bytes, from which both positions count.
+    pub(super) fn mask(&mut self, secrets: &Secrets, from: usize, is_last: bool) -> usize {
+        secrets.mask(&mut self.bytes, self.taken + from, is_last) - self.taken
+    }
+
     /// Consumes the complete lines, or everything if the stream has ended.
     pub(super) fn take(&mut self, is_last: bool) -> Block<'_> {
-        let rest = &self.bytes[self.taken..];
+        self.take_within(self.pending().len(), is_last)
+    }
+
+    /// Like [`Self::take`], for the first `length` pending bytes.
+    pub(super) fn take_within(&mut self, length: usize, is_last: bool) -> Block<'_> {
+        let rest = &self.bytes[self.taken..][..length];
         let size = if is_last { rest.len() } else { complete_len(rest) };
         self.taken += size;
         Block { bytes: &rest[..size], is_last }

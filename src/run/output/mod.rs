@@ -10,6 +10,8 @@
 //! waits for a sink. A job that writes faster than its sink accepts is first slowed down and then loses output, which
 //! is counted and logged as `run.output_dropped` once a second. Each sink documents its limits.
 //!
+//! The `stream` masks secrets for every destination except the file.
+//!
 //! Lines that are written to the two streams at about the same time may be reordered.
 
 mod bytes_as_string;
@@ -19,11 +21,13 @@ mod file_sink;
 mod file_writer;
 mod lines;
 mod log_sink;
+mod masker;
 mod pump;
 mod reader;
 mod sink;
 mod stderr_end;
 mod stored;
+mod stream;
 mod styled;
 mod tail;
 
@@ -32,6 +36,7 @@ use crate::events::RunLabel;
 use crate::lock::FencingToken;
 pub(crate) use escape::{take_plain_text, unescape_tail};
 pub(super) use file_writer::{FileOutput, FileWriter, WriterSnapshot, finish_writing};
+pub(super) use masker::Masker;
 pub(super) use pump::Pump;
 pub(super) use reader::ReaderSnapshot;
 pub(super) use stored::Recorder;

@@ -9,7 +9,7 @@ use tokio::task::JoinSet;
 use super::reader::{Reader, ReaderControl, StoppedReader};
 use super::sink::Sink;
 use super::tail::SharedTail;
-use super::{FileOutput, LiveOutputs, OutputSource, ReaderSnapshot, Recorder};
+use super::{FileOutput, LiveOutputs, Masker, OutputSource, ReaderSnapshot, Recorder};
 use crate::shim::{Descriptors, Output};
 
 /// A handle to a [`Reader`] that runs in its own task, so that heavy output cannot delay the run's deadlines. Dropping
@@ -31,22 +31,23 @@ impl Pump {
         output: Output,
         source: OutputSource,
         file: Option<FileOutput>,
+        masker: Masker,
         outputs: &LiveOutputs,
     ) -> Self {
         let recorder = outputs.recordings.start(&source.assignment);
-        let mut reader = Reader::new(output.stdout, Some(output.stderr), Sink::for_job(source, file));
+        let mut reader = Reader::new(output.stdout, Some(output.stderr), Sink::for_job(source, file), masker);
         reader.recorder = recorder;
         Self::spawn(reader)
     }
 
     /// Starts reading one stream only to keep its last lines.
-    pub(in crate::run) fn tail_only(stream: pipe::Receiver) -> Self {
-        Self::spawn(Reader::new(stream, None, Sink::Discard))
+    pub(in crate::run) fn tail_only(stream: pipe::Receiver, masker: Masker) -> Self {
+        Self::spawn(Reader::new(stream, None, Sink::Discard, masker))
     }
 
     /// Starts logging the error messages of a file writer.
     pub(super) fn writer_errors(output: Output, source: OutputSource) -> Self {
-        Self::spawn(Reader::new(output.stdout, Some(output.stderr), Sink::WriterErrors(source)))
+        Self::spawn(Reader::new(output.stdout, Some(output.stderr), Sink::WriterErrors(source), Masker::default()))
     }
 
     /// Continues reading where the previous daemon version paused. `outputs` is given for the output of a job.
@@ -54,9 +55,10 @@ impl Pump {
         snapshot: ReaderSnapshot,
         source: OutputSource,
         outputs: Option<&LiveOutputs>,
+        masker: Masker,
         from: &mut Descriptors,
     ) -> io::Result<Self> {
-        Reader::restore(snapshot, source, outputs, from).map(Self::spawn)
+        Reader::restore(snapshot, source, outputs, masker, from).map(Self::spawn)
     }
 
     fn spawn(reader: Reader) -> Self {
@@ -120,7 +122,7 @@ impl Pump {
         loop {
             match self.stopped.take() {
                 Some(StoppedReader { reader, is_paused: true }) => self.spawn_task(reader),
-                Some(StoppedReader { is_paused: false, .. }) => return self.tail.lock().text(),
+                Some(StoppedReader { mut reader, is_paused: false }) => return reader.final_tail(),
                 None => {}
             }
             self.stopped = Some(self.join().await?);

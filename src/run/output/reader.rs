@@ -9,11 +9,13 @@ use tokio::sync::watch;
 use tokio::task::yield_now;
 use tokio::time::{sleep, timeout};
 
-use super::lines::{Block, LineBuffer, unread_len};
+use super::lines::unread_len;
 use super::sink::{Sink, SinkSnapshot};
-use super::tail::{SharedTail, Tail};
-use super::{LiveOutputs, OutputSource, Recorder, STDERR, STDOUT};
-use crate::shim::{DescriptorNumber, Descriptors};
+use super::stream::{Destinations, Stream, StreamSnapshot};
+use super::tail::{SharedTail, TAIL_SIZE, Tail};
+use super::{LiveOutputs, Masker, OutputSource, Recorder, STDERR, STDOUT};
+use crate::job::secrets::Secrets;
+use crate::shim::Descriptors;
 
 /// How long reading continues after the process has exited. End of file normally comes at once, unless another process
 /// holds a pipe open or the sink is slow.
@@ -28,18 +30,9 @@ pub(super) struct Reader {
     stdout: Stream,
     stderr: Stream,
     sink: Sink,
+    masker: Masker,
     pub(super) tail: SharedTail,
     pub(super) recorder: Option<Recorder>,
-}
-
-#[derive(Debug)]
-struct Stream {
-    name: &'static str,
-    /// `None` after end of file.
-    pipe: Option<pipe::Receiver>,
-    buffer: LineBuffer,
-    /// How much of the incomplete line in `buffer` the recorder already has.
-    recorded: usize,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -65,22 +58,24 @@ pub(in crate::run) struct ReaderSnapshot {
     stderr: StreamSnapshot,
     sink: SinkSnapshot,
     tail: Tail,
+    /// Missing if the previous version masked nothing.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    secrets: Option<Secrets>,
 }
 
-#[derive(Debug, Serialize, Deserialize)]
-struct StreamSnapshot {
-    pipe: Option<DescriptorNumber>,
-    buffer: LineBuffer,
-    #[serde(default)]
-    recorded: usize,
+impl ReaderSnapshot {
+    pub(in crate::run) fn has_secrets(&self) -> bool {
+        self.secrets.is_some()
+    }
 }
 
 impl Reader {
-    pub(super) fn new(stdout: pipe::Receiver, stderr: Option<pipe::Receiver>, sink: Sink) -> Self {
+    pub(super) fn new(stdout: pipe::Receiver, stderr: Option<pipe::Receiver>, sink: Sink, masker: Masker) -> Self {
         Self {
-            stdout: Stream { name: STDOUT, pipe: Some(stdout), buffer: LineBuffer::default(), recorded: 0 },
-            stderr: Stream { name: STDERR, pipe: stderr, buffer: LineBuffer::default(), recorded: 0 },
+            stdout: Stream::new(STDOUT, Some(stdout)),
+            stderr: Stream::new(STDERR, stderr),
             sink,
+            masker,
             tail: SharedTail::default(),
             recorder: None,
         }
@@ -91,9 +86,12 @@ impl Reader {
         snapshot: ReaderSnapshot,
         source: OutputSource,
         outputs: Option<&LiveOutputs>,
+        mut masker: Masker,
         from: &mut Descriptors,
     ) -> io::Result<Self> {
+        masker.restore(snapshot.secrets.unwrap_or_default());
         Ok(Self {
+            masker,
             recorder: outputs.and_then(|outputs| outputs.recordings.resume(&source.assignment, &snapshot.tail)),
             stdout: Stream::restore(STDOUT, snapshot.stdout, from)?,
             stderr: Stream::restore(STDERR, snapshot.stderr, from)?,
@@ -102,10 +100,11 @@ impl Reader {
         })
     }
 
-    pub(super) fn into_snapshot(self, to: &mut Descriptors) -> io::Result<ReaderSnapshot> {
+    pub(super) fn into_snapshot(mut self, to: &mut Descriptors) -> io::Result<ReaderSnapshot> {
         let (stdout, stderr) = (self.stdout.into_snapshot(to)?, self.stderr.into_snapshot(to)?);
         let sink = self.sink.into_snapshot(to)?;
-        Ok(ReaderSnapshot { stdout, stderr, sink, tail: std::mem::take(&mut self.tail.lock()) })
+        let secrets = Some(self.masker.secrets().clone());
+        Ok(ReaderSnapshot { stdout, stderr, sink, secrets, tail: std::mem::take(&mut self.tail.lock()) })
     }
 
     /// Reads until both streams end, a pause is requested, or [`DRAIN_TIMEOUT`] has passed since the process exited.
@@ -127,6 +126,17 @@ impl Reader {
         StoppedReader { reader: self, is_paused }
     }
 
+    /// Masks the tail once more, because it can have output from before a secret was known, such as that which a release
+    /// without masking has read.
+    pub(super) fn final_tail(&mut self) -> Option<String> {
+        let mut bytes = self.tail.lock().text()?.into_bytes();
+        self.masker.secrets().mask(&mut bytes, 0, true);
+        let mut text = String::from_utf8_lossy(&bytes).into_owned();
+        // A mask can be longer than its secret.
+        text.drain(..text.ceil_char_boundary(text.len().saturating_sub(TAIL_SIZE)));
+        Some(text)
+    }
+
     /// Returns true if a pause was requested, or false at the end of both streams.
     async fn read(&mut self, control: &mut watch::Receiver<ReaderControl>) -> bool {
         while self.stdout.pipe.is_some() || self.stderr.pipe.is_some() {
@@ -143,8 +153,7 @@ impl Reader {
             if is_stderr {
                 self.catch_up_with_stdout().await;
             }
-            let stream = if is_stderr { &mut self.stderr } else { &mut self.stdout };
-            self.sink.write(stream.name, stream.take_block(&self.tail, self.recorder.as_ref())).await;
+            self.forward(if is_stderr { STDERR } else { STDOUT }).await;
             // Let lease renewal run after each block, however much output is waiting.
             yield_now().await;
         }
@@ -160,7 +169,7 @@ impl Reader {
             // The wait is bounded in case another process has read the bytes meanwhile.
             let Ok(()) = timeout(FLUSH_TIMEOUT, self.stdout.fill()).await else { return };
             backlog = backlog.saturating_sub(self.stdout.buffer.pending().len() - before);
-            self.sink.write(STDOUT, self.stdout.take_block(&self.tail, self.recorder.as_ref())).await;
+            self.forward(STDOUT).await;
             yield_now().await;
         }
     }
@@ -172,40 +181,18 @@ impl Reader {
             if let Some(pipe) = stream.pipe.take() {
                 stream.buffer.fill_now(&pipe);
             }
-            let write = self.sink.write(stream.name, stream.take_block(&self.tail, self.recorder.as_ref()));
-            timeout(FLUSH_TIMEOUT, write).await.unwrap_or_default();
         }
-    }
-}
-
-impl Stream {
-    fn restore(name: &'static str, snapshot: StreamSnapshot, from: &mut Descriptors) -> io::Result<Self> {
-        let pipe = snapshot.pipe.map(|number| pipe::Receiver::from_owned_fd(from.take(number)?)).transpose()?;
-        Ok(Self { name, pipe, buffer: snapshot.buffer, recorded: snapshot.recorded })
-    }
-
-    fn into_snapshot(self, to: &mut Descriptors) -> io::Result<StreamSnapshot> {
-        let pipe = self.pipe.map(pipe::Receiver::into_nonblocking_fd).transpose()?.map(|fd| to.keep(fd));
-        Ok(StreamSnapshot { pipe, buffer: self.buffer, recorded: self.recorded })
-    }
-
-    /// Waits for data or end of file, and forever after that. A read error counts as end of file. Cancel safe.
-    async fn fill(&mut self) {
-        let Some(pipe) = &self.pipe else { return std::future::pending().await };
-        if !matches!(self.buffer.fill(pipe).await, Ok(1..)) {
-            self.pipe = None;
+        for name in [STDOUT, STDERR] {
+            timeout(FLUSH_TIMEOUT, self.forward(name)).await.unwrap_or_default();
         }
     }
 
-    /// Returns the next block for the sink. The tail and the recorder have it even if the sink drops it.
-    fn take_block(&mut self, tail: &SharedTail, recorder: Option<&Recorder>) -> Block<'_> {
-        let pending = self.buffer.pending().len();
-        if let Some(recorder) = recorder {
-            recorder.push(self.name, self.buffer.pending().get(self.recorded..).unwrap_or_default());
-        }
-        let block = self.buffer.take(self.pipe.is_none());
-        self.recorded = recorder.map_or(0, |_| pending - block.bytes.len());
-        tail.lock().push(self.name, block.bytes);
-        block
+    /// Passes on the next block of a stream. The tail and the recorder have it as soon as the future is polled.
+    async fn forward(&mut self, name: &'static str) {
+        let Self { stdout, stderr, sink, masker, tail, recorder } = self;
+        let (recorder, sink_is_unmasked) = (recorder.as_ref(), matches!(sink, Sink::File(_)));
+        let stream = if name == STDERR { stderr } else { stdout };
+        let block = stream.take_block(&Destinations { secrets: masker.secrets(), tail, recorder, sink_is_unmasked });
+        sink.write(name, block).await;
     }
 }

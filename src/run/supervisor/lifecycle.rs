@@ -51,7 +51,7 @@ impl Runner {
     ) -> RunResult {
         let result = result_without_process(RunState::Failed, error.to_string(), self.clock.now());
         log_result(assignment.label(token), self.host.as_str(), &result, Duration::ZERO);
-        self.notices.ping_result(&assignment.job, &assignment.trigger, &result);
+        self.notices.ping_with_output(&assignment.job, &assignment.trigger, &result, None);
         result
     }
 

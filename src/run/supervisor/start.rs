@@ -15,6 +15,7 @@ use super::{
 use crate::clock::BootInstant;
 use crate::events;
 use crate::lease::{Deadline, LeaseState};
+use crate::run::output::Masker;
 use crate::run::output::{FileOutput, FileWriter, OutputSource, Pump, finish_writing};
 use crate::run::{PreciseTimer, TypedAssignment, spawn_request_typed, unpassed_variables};
 use crate::shim::{SpawnError, delegated_cgroup, unenforced_limits};
@@ -172,7 +173,8 @@ impl Runner {
             context.start_ping_sent = self.notices.ping_start(&assignment.job, &assignment.trigger);
         }
         let source = OutputSource::new(assignment, context.token);
-        let pump = child.take_output().map(|output| Pump::start(output, source, file, &self.outputs));
+        let masker = Masker::new(Some(&assignment.job), &child);
+        let pump = child.take_output().map(|output| Pump::start(output, source, file, masker, &self.outputs));
         let process = JobProcess { child, pump, started_at, started: BootInstant::now(), start_recorded: false };
         self.monitor(assignment, context, cancel, process).await
     }

@@ -35,8 +35,8 @@ pub enum VariableSource {
 }
 
 /// Returns the environment as `NAME=VALUE` strings for `execve`.
-pub(super) fn build(request: &SpawnRequest, account: &Account) -> Result<Vec<CString>, SetupError> {
-    let variables = variables(request, account, &read_env_file(request)?);
+pub(super) fn build(request: &SpawnRequest, account: &Account, file: &EnvFile) -> Result<Vec<CString>, SetupError> {
+    let variables = variables(request, account, file);
     let entry = |variable: Variable| format!("{}={}", variable.name, variable.value);
     c_strings(&variables.into_iter().map(entry).collect::<Vec<_>>())
 }

@@ -9,6 +9,7 @@ use rustix::fs::Mode;
 
 use super::account::Account;
 use super::{Streams, environment, program};
+use crate::env_file::EnvFile;
 use crate::job::{Limits, Stdin};
 use crate::shim::sys::shared_vm::{ExecPlan, IS_SUPPORTED};
 use crate::shim::wire::{Program, SpawnMessage};
@@ -31,7 +32,7 @@ pub(in crate::shim) fn fast_plan(spawn: &SpawnMessage, streams: &Streams) -> Opt
         Stdin::Text(_) => return None,
     };
     let argv = environment::c_strings(argv).ok()?;
-    let env = environment::build(request, &account).ok()?;
+    let env = environment::build(request, &account, &EnvFile::default()).ok()?;
     Some(ExecPlan {
         programs: program::candidates(argv.first()?, &env),
         directory: c_path(request.directory.as_deref().unwrap_or(&account.home))?,

@@ -17,6 +17,7 @@ mod program;
 mod streams;
 
 use std::ffi::CString;
+use std::fs::File;
 use std::io::{self, Seek, Write};
 use std::os::fd::OwnedFd;
 use std::path::Path;
@@ -27,11 +28,11 @@ use rustix::io::Errno;
 use rustix::process::Pid;
 
 use super::passwd::current_user;
-use super::socket;
 use super::sys::signals;
-use super::wire::setup::{EXECUTING, GO, NOT_EXECUTED, READY};
+use super::wire::setup::{EXECUTING, GO, NOT_EXECUTED, READY, VARIABLES};
 use super::wire::{self, Cause, NotStarted, Program, SpawnMessage, SpawnRequest, encode};
 use super::writer::write_files;
+use super::{socket, variables};
 use crate::env_file::EnvFile;
 use crate::job::{OutputRetention, Stdin};
 use account::Account;
@@ -81,9 +82,15 @@ pub(crate) fn inspect_environment(request: &SpawnRequest) -> Result<(Vec<Variabl
 }
 
 /// Sets up this process and executes the program. Returns an exit code if that fails, or if the process is an output
-/// writer and has finished.
-pub(super) fn main(spawn: &SpawnMessage, streams: &Streams, setup_socket: OwnedFd, channel: Option<&OwnedFd>) -> i32 {
-    match launch(spawn, streams, &setup_socket, channel) {
+/// writer and has finished. `memfd` receives the variables of `env_file`, if the request has one.
+pub(super) fn main(
+    spawn: &SpawnMessage,
+    streams: &Streams,
+    setup_socket: OwnedFd,
+    channel: Option<&OwnedFd>,
+    memfd: Option<&File>,
+) -> i32 {
+    match launch(spawn, streams, &setup_socket, channel, memfd) {
         Ok((path, keep)) => {
             // The writer ignores TERM and runs until the end of its input, so that no output is lost. It ignores PIPE
             // so that a dead daemon causes only a write error. This cannot fail for valid signals.
@@ -109,10 +116,15 @@ fn launch<'a>(
     streams: &Streams,
     setup_socket: &OwnedFd,
     channel: Option<&OwnedFd>,
+    memfd: Option<&File>,
 ) -> Result<(&'a Path, &'a OutputRetention), NotStarted> {
     let request = &spawn.request;
-    let (argv, env) = prepare(spawn, streams).map_err(|error| classify(request, &error))?;
-    let is_quiet = channel.is_some_and(|channel| !has_pending_message(channel));
+    let (argv, env) = prepare(spawn, streams, memfd).map_err(|error| classify(request, &error))?;
+    if memfd.is_some() && socket::send(setup_socket, VARIABLES, &[]).is_err() {
+        return Err(NotStarted::too_late());
+    }
+    // The shim answers only after it has passed on the variables, so they are sent before any output is written.
+    let is_quiet = memfd.is_none() && channel.is_some_and(|channel| !has_pending_message(channel));
     if !is_quiet && !wait_for_go(setup_socket) || request.deadline.has_passed() {
         return Err(NotStarted::too_late());
     }
@@ -143,7 +155,11 @@ fn run_writer(path: &Path, keep: &OutputRetention, env: &[(String, String)]) -> 
 }
 
 /// Runs the setup steps, and returns the program's arguments and environment.
-fn prepare(spawn: &SpawnMessage, streams: &Streams) -> Result<(Vec<CString>, Vec<CString>), SetupError> {
+fn prepare(
+    spawn: &SpawnMessage,
+    streams: &Streams,
+    memfd: Option<&File>,
+) -> Result<(Vec<CString>, Vec<CString>), SetupError> {
     let SpawnMessage { request, daemon_user, .. } = spawn;
     let setup = &request.setup;
     enter_session(&request.program)?;
@@ -158,7 +174,14 @@ fn prepare(spawn: &SpawnMessage, streams: &Streams) -> Result<(Vec<CString>, Vec
     rustix::process::umask(rustix::fs::Mode::from_raw_mode(setup.umask.0.into()));
     enter_directory(request.directory.as_deref(), &account.home)?;
     let (argv, env) = match &request.program {
-        Program::Execute(argv) => (environment::c_strings(argv)?, environment::build(request, &account)?),
+        Program::Execute(argv) => {
+            let file = environment::read_env_file(request)?;
+            memfd
+                .map(|memfd| variables::write(memfd, &file))
+                .transpose()
+                .context("report the variables of env_file")?;
+            (environment::c_strings(argv)?, environment::build(request, &account, &file)?)
+        }
         Program::AsCalled(command) => (environment::c_strings(&command.argv)?, environment::c_strings(&command.env)?),
         Program::WriteFiles(..) => (Vec::new(), Vec::new()),
     };
@@ -205,12 +228,12 @@ fn redirect_streams(streams: &Streams, stdin: &Stdin) -> Result<(), SetupError> 
 }
 
 fn open_to_read(path: &Path) -> Result<OwnedFd, SetupError> {
-    Ok(std::fs::File::open(path).with_context(|| format!("open {path:?} as standard input"))?.into())
+    Ok(File::open(path).with_context(|| format!("open {path:?} as standard input"))?.into())
 }
 
 /// Uses a memfd, because writing a long text to a pipe would block until the program reads it.
 fn memfd_with(text: &str) -> io::Result<OwnedFd> {
-    let mut file = std::fs::File::from(rustix::fs::memfd_create("stdin", rustix::fs::MemfdFlags::CLOEXEC)?);
+    let mut file = File::from(rustix::fs::memfd_create("stdin", rustix::fs::MemfdFlags::CLOEXEC)?);
     file.write_all(text.as_bytes())?;
     file.rewind()?;
     Ok(file.into())
@@ -287,7 +310,7 @@ mod tests {
     #[test]
     fn stdin_text_is_read_from_the_start() {
         let mut text = String::new();
-        io::Read::read_to_string(&mut std::fs::File::from(memfd_with("one\ntwo").unwrap()), &mut text).unwrap();
+        io::Read::read_to_string(&mut File::from(memfd_with("one\ntwo").unwrap()), &mut text).unwrap();
         assert_eq!(text, "one\ntwo");
     }
 }

@@ -10,6 +10,7 @@ use tokio::io::unix::AsyncFd;
 use super::registry::ShimRegistry;
 use crate::shim::socket::{self, Received};
 use crate::shim::sys::register;
+use crate::shim::variables::{self, ChildVariables};
 use crate::shim::wire::{Control, Report, ToShim, decode, encode};
 
 #[derive(Debug)]
@@ -21,20 +22,36 @@ pub(super) struct ShimChannel {
     shims: ShimRegistry,
     /// Whether the shim has reported the end of its last run.
     is_idle: bool,
+    /// Those of the current run.
+    pub(super) variables: ChildVariables,
 }
 
 impl ShimChannel {
     /// Wraps a channel whose other end was sent to the fork server. The shim is added to `shims` when it reports
     /// `Ready`.
     pub(super) fn new(socket: OwnedFd, shims: ShimRegistry) -> io::Result<Self> {
-        Ok(Self { socket: register(socket)?, pidfd: None, pid: None, shims, is_idle: false })
+        Ok(Self {
+            socket: register(socket)?,
+            pidfd: None,
+            pid: None,
+            shims,
+            is_idle: false,
+            variables: ChildVariables::default(),
+        })
     }
 
     /// Wraps the channel of a shim that was inherited in an upgrade and is already in `shims`.
     pub(super) fn inherited(socket: OwnedFd, pid: Pid, shims: ShimRegistry) -> io::Result<Self> {
         let pidfd = shims.get(pid).ok_or_else(|| io::Error::other("the run's shim process is unknown"))?;
         let socket = register(socket)?;
-        Ok(Self { socket, pidfd: Some(pidfd), pid: Some(pid), shims, is_idle: false })
+        Ok(Self {
+            socket,
+            pidfd: Some(pidfd),
+            pid: Some(pid),
+            shims,
+            is_idle: false,
+            variables: ChildVariables::default(),
+        })
     }
 
     /// Returns the socket and the shim's PID, or `None` if the shim has not reported `Ready`.
@@ -54,11 +71,16 @@ impl ShimChannel {
             match socket::receive(ready.get_inner()) {
                 Ok(Received::Nothing) => ready.clear_ready(),
                 Ok(Received::Message(message, descriptors)) => {
-                    if let Some(pidfd) = descriptors.into_iter().next() {
-                        self.pidfd = Some(Arc::new(pidfd));
+                    let report = decode(&message);
+                    match (&report, descriptors.into_iter().next()) {
+                        (Ok(Report::Variables), Some(memfd)) => {
+                            self.variables.add(variables::from_memfd(&memfd.into()))
+                        }
+                        (_, Some(pidfd)) => self.pidfd = Some(Arc::new(pidfd)),
+                        (_, None) => {}
                     }
                     // A garbled message, or one of another version, is skipped.
-                    if let Ok(report) = decode(&message) {
+                    if let Ok(report) = report {
                         self.register_if_ready(&report);
                         let is_final = matches!(report, Report::Ended(_) | Report::NotStarted(_));
                         self.is_idle = is_final && self.pidfd.is_some();
@@ -91,7 +113,7 @@ impl ShimChannel {
 
     /// Sends a spawn message with its descriptors. Returns false if the shim is gone.
     pub(super) fn send_spawn(&mut self, message: &[u8], descriptors: &[OwnedFd]) -> io::Result<bool> {
-        self.is_idle = false;
+        (self.is_idle, self.variables) = (false, ChildVariables::default());
         let borrowed: Vec<_> = descriptors.iter().map(AsFd::as_fd).collect();
         match socket::send(self.socket.get_ref(), message, &borrowed) {
             Ok(()) => Ok(true),

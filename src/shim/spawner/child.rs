@@ -9,7 +9,7 @@ use super::monitor::ServerSocket;
 use super::pool::ShimPool;
 use crate::clock::BootInstant;
 use crate::shim::wire::{Control, Ended, Report, Survivors};
-use crate::shim::{DescriptorNumber, Descriptors, Remarks, StopReason};
+use crate::shim::{ChildVariables, DescriptorNumber, Descriptors, Remarks, StopReason};
 
 /// A job's main process and all its descendants. Dropping it before the run has ended kills them.
 #[derive(Debug)]
@@ -76,6 +76,12 @@ impl Child {
         self.pid.as_raw_pid()
     }
 
+    /// Returns the variables that the request and `env_file` have set. They are unknown after the run, and for an adopted
+    /// child.
+    pub(crate) fn variables(&self) -> ChildVariables {
+        self.shim.channel.as_ref().map(|channel| channel.variables.clone()).unwrap_or_default()
+    }
+
     /// Takes the output pipes. Returns `None` if they were already taken or the child uses the caller's streams.
     pub fn take_output(&mut self) -> Option<Output> {
         self.output.take()
@@ -119,7 +125,9 @@ impl Child {
                     ChildEvent::Vanished
                 }
                 // These are sent before the `Child` exists, or concern its `on_stop`.
-                Ok(Some(Report::Ready { .. } | Report::Started { .. } | Report::NotStarted(_))) => continue,
+                Ok(Some(Report::Ready { .. } | Report::Variables | Report::Started { .. } | Report::NotStarted(_))) => {
+                    continue;
+                }
             };
         }
     }

@@ -300,6 +300,7 @@ impl Spawner {
             return Ok(None);
         }
         drop(prepared.descriptors);
+        channel.variables.add(request.env.iter().cloned());
 
         let started = tokio::select! {
             biased;

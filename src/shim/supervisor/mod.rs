@@ -23,7 +23,7 @@ use super::options::{Remarks, StopReason};
 use super::sys::shared_vm::{ChildFds, Launcher};
 use super::sys::{self, signals};
 use super::wire::{self, Ended, Exit, NotStarted, Report, SpawnMessage, ToShim, decode, encode};
-use super::{record, socket};
+use super::{record, socket, variables};
 use crate::clock::Timer;
 use crate::job::GroupLimits;
 use lifetime::Lifetime;
@@ -47,14 +47,15 @@ pub(super) fn serve(channel: OwnedFd, delegated: Option<&DelegatedCgroup>, sessi
     let ready = Report::Ready { pid: getpid().as_raw_pid() };
     socket::send(&channel, &encode(&ready), &[pidfd.as_fd()])?;
     drop(pidfd);
-    let mut shim =
-        Shim { channel: Some(channel), sigchld, timer, delegated, cgroup: None, launcher: Launcher::default() };
+    let (launcher, variables) = (Launcher::default(), FileVariables::default());
+    let mut shim = Shim { channel: Some(channel), sigchld, timer, delegated, cgroup: None, launcher, variables };
     while let Some(channel) = &shim.channel
         && let Some((message, descriptors)) = socket::receive_blocking(channel)?
     {
         // A control message is ignored here, because it was meant for a run that has since ended.
         if let ToShim::Spawn(spawn) = decode(&message)? {
             shim.run(spawn, descriptors)?;
+            shim.variables = FileVariables::default();
         }
     }
     Ok(())
@@ -78,6 +79,15 @@ struct Shim<'a> {
     delegated: Option<&'a DelegatedCgroup>,
     cgroup: Option<RunCgroup>,
     launcher: Launcher,
+    variables: FileVariables,
+}
+
+/// What the processes of the current run read from `env_file`.
+#[derive(Default)]
+struct FileVariables {
+    /// Where the process that is being set up writes them.
+    memfd: Option<std::fs::File>,
+    known: Vec<(String, String)>,
 }
 
 impl Shim<'_> {
@@ -131,7 +141,7 @@ impl Shim<'_> {
             self.report(&Report::Remarks(Remarks { is_out_of_memory, on_stop_failure }));
         }
         if !self.try_report(&Report::Ended(ended)) {
-            record::run_stopped(&spawn.request, is_cleaned_up, &read_ends);
+            record::run_stopped(&spawn.request, &self.variables.known, is_cleaned_up, &read_ends);
         }
         Ok(())
     }
@@ -195,12 +205,13 @@ impl Shim<'_> {
         Some(MainProcess { pid, setup_socket, is_fast: true })
     }
 
-    fn fork(&self, spawn: &SpawnMessage, streams: &Streams) -> Result<MainProcess, NotStarted> {
+    fn fork(&mut self, spawn: &SpawnMessage, streams: &Streams) -> Result<MainProcess, NotStarted> {
         let forked = socket::pair().and_then(|(setup_socket, theirs)| {
+            self.variables.memfd = spawn.request.setup.env_file.as_ref().map(|_| variables::new_memfd()).transpose()?;
             // The shim's other descriptors are closed when the child executes its program.
             let cgroup = self.cgroup.as_ref().map(AsFd::as_fd);
             let pid = sys::fork(cgroup, || match self.cgroup.as_ref().map_or(Ok(()), RunCgroup::enter_if_limited) {
-                Ok(()) => launch::main(spawn, streams, theirs, self.channel.as_ref()),
+                Ok(()) => launch::main(spawn, streams, theirs, self.channel.as_ref(), self.variables.memfd.as_ref()),
                 Err(error) => launch::give_up(&theirs, &NotStarted::unlimited(&error)),
             })?;
             Ok(MainProcess { pid, setup_socket, is_fast: false })
@@ -212,6 +223,15 @@ impl Shim<'_> {
     /// detects a closed channel when receiving.
     fn report(&self, report: &Report) {
         self.try_report(report);
+    }
+
+    fn pass_on_variables(&mut self) {
+        let Some(memfd) = self.variables.memfd.take() else { return };
+        self.variables.known.extend(variables::from_memfd(&memfd));
+        if let Some(channel) = &self.channel {
+            // If the daemon is gone, it reads no output either.
+            socket::send(channel, &encode(&Report::Variables), &[memfd.as_fd()]).ok();
+        }
     }
 
     /// Returns false if the daemon is gone.

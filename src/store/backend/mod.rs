@@ -18,6 +18,7 @@ mod sql;
 
 pub(super) use self::parameter::{Column, List, Parameter};
 pub(super) use self::sql::{Dialect, Sql};
+use super::activity::NewEntry;
 use super::output::OutputWrite;
 use super::rows::{self, Row};
 use super::waits::Blocked;
@@ -122,6 +123,8 @@ pub(super) struct Statement<'a> {
     pub access: Access,
     /// See [`Query::unprepared`].
     pub is_prepared: bool,
+    /// See [`Query::recorded_as`].
+    pub entry: Option<NewEntry>,
 }
 
 /// A query that is being built. Every asynchronous method sends it.
@@ -133,7 +136,8 @@ pub(super) struct Query<'a, B> {
 
 impl<'a, B: Backend> Query<'a, B> {
     fn new(backend: &'a B, operation: &'static str, sql: Sql, access: Access) -> Self {
-        Self { backend, statement: Statement { operation, sql, parameters: Vec::new(), access, is_prepared: true } }
+        let statement = Statement { operation, sql, parameters: Vec::new(), access, is_prepared: true, entry: None };
+        Self { backend, statement }
     }
 
     /// Sets the next parameter, starting with `$1`.
@@ -146,6 +150,12 @@ impl<'a, B: Backend> Query<'a, B> {
     /// generic plan, which underestimates a job's history and reads all of it in order to sort it.
     pub fn unprepared(mut self) -> Self {
         self.statement.is_prepared = false;
+        self
+    }
+
+    /// Adds `entry` to the activity log in the same transaction, if the statement returns a row.
+    pub fn recorded_as(mut self, entry: impl Into<Option<NewEntry>>) -> Self {
+        self.statement.entry = entry.into();
         self
     }
 

@@ -5,6 +5,7 @@ use chrono::{DateTime, Utc};
 
 use crate::job::JobName;
 use crate::store::StoreError;
+use crate::store::activity::{Action, Attribution, NewEntry, Object};
 use crate::store::backend::{Backend, Sql};
 use crate::store::rows::{Row, column};
 
@@ -23,7 +24,7 @@ pub trait Mutes: Send + Sync {
     async fn mute(&self, mute: &Mute) -> Result<bool, StoreError>;
 
     /// Returns whether the job was muted.
-    async fn unmute(&self, job: &JobName) -> Result<bool, StoreError>;
+    async fn unmute(&self, job: &JobName, by: &Attribution) -> Result<bool, StoreError>;
 
     async fn is_muted(&self, job: &JobName) -> Result<bool, StoreError>;
 
@@ -35,11 +36,14 @@ pub trait Mutes: Send + Sync {
 impl<B: Backend> Mutes for B {
     async fn mute(&self, mute: &Mute) -> Result<bool, StoreError> {
         let Mute { job, until, by, reason } = mute;
-        self.write("mute a job", MUTE).bind(job).bind(*until).bind(by).bind(reason.as_deref()).has_row().await
+        let entry = NewEntry::new(Action::Mute, Object::Job(job), Attribution::new(by, reason.as_deref()));
+        let query = self.write("mute a job", MUTE).bind(job).bind(*until).bind(by).bind(reason.as_deref());
+        query.recorded_as(entry.during(None, Some(*until))).has_row().await
     }
 
-    async fn unmute(&self, job: &JobName) -> Result<bool, StoreError> {
-        self.write("unmute a job", UNMUTE).bind(job).has_row().await
+    async fn unmute(&self, job: &JobName, by: &Attribution) -> Result<bool, StoreError> {
+        let entry = NewEntry::new(Action::Unmute, Object::Job(job.as_str()), by.clone());
+        self.write("unmute a job", UNMUTE).bind(job).recorded_as(entry).has_row().await
     }
 
     async fn is_muted(&self, job: &JobName) -> Result<bool, StoreError> {

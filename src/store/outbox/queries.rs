@@ -6,7 +6,9 @@ use async_trait::async_trait;
 use chrono::{DateTime, Utc};
 
 use super::{Destination, Leased, NewNotification, OpenIncident, Outbox, QueueHead, Undelivered};
+use crate::job::CLUSTER;
 use crate::store::StoreError;
+use crate::store::activity::{Action, Attribution, NewEntry, Object};
 use crate::store::backend::{Backend, Dialect, List, Query, Sql};
 use crate::store::rows::{Row, between, column};
 
@@ -70,8 +72,10 @@ impl<B: Backend> Outbox for B {
         self.read("list the undelivered notifications", UNDELIVERED).map(undelivered).await
     }
 
-    async fn discard(&self, job: &str, destination: &Destination) -> Result<usize, StoreError> {
-        Ok(self.write("discard notifications", DISCARD).bind(job).bind(destination.to_column()).rows().await?.len())
+    async fn discard(&self, job: &str, destination: &Destination, by: &Attribution) -> Result<usize, StoreError> {
+        let object = if job == CLUSTER { Object::Database } else { Object::Job(job) };
+        let query = self.write("discard notifications", DISCARD).bind(job).bind(destination.to_column());
+        Ok(query.recorded_as(NewEntry::new(Action::Discard, object, by.clone())).rows().await?.len())
     }
 
     async fn prune_outbox(&self) -> Result<(), StoreError> {

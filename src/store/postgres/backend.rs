@@ -18,11 +18,15 @@ use crate::trigger::waiting::WaitFacts;
 impl Backend for PostgresStore {
     type Row = PgRow;
 
-    async fn fetch(&self, statement: backend::Statement<'_>) -> Result<Vec<PgRow>, StoreError> {
-        let operation = statement.operation;
-        match statement.access {
-            Access::Read | Access::Write => self.fetch_all(operation, self.bound(statement)).await,
-            Access::WriteAndNotify => self.fetch_and_notify(operation, self.bound(statement)).await,
+    async fn fetch(&self, mut statement: backend::Statement<'_>) -> Result<Vec<PgRow>, StoreError> {
+        let (operation, access, entry) = (statement.operation, statement.access, statement.entry.take());
+        let query = bound(statement, self.pooler);
+        match access {
+            _ if entry.is_some() => {
+                self.fetch_and_record(operation, access, query, |rows| Ok(entry.filter(|_| !rows.is_empty()))).await
+            }
+            Access::Read | Access::Write => self.fetch_all(operation, query).await,
+            Access::WriteAndNotify => self.fetch_and_notify(operation, query).await,
         }
     }
 
@@ -31,7 +35,7 @@ impl Backend for PostgresStore {
         statement: backend::Statement<'_>,
         decode: Decoder<PgRow, T>,
     ) -> Result<Vec<T>, StoreError> {
-        let (operation, query) = (statement.operation, self.bound(statement));
+        let (operation, query) = (statement.operation, bound(statement, self.pooler));
         if self.pooler {
             return self.fetch_map(operation, query, decode).await;
         }
@@ -77,11 +81,9 @@ impl Backend for PostgresStore {
     }
 }
 
-impl PostgresStore {
-    fn bound(&self, statement: backend::Statement<'_>) -> Statement<'static> {
-        let query = sqlx::query(AssertSqlSafe(statement.sql.text(Dialect::Postgres)));
-        statement.parameters.into_iter().fold(query.persistent(statement.is_prepared && !self.pooler), bind)
-    }
+pub(super) fn bound(statement: backend::Statement<'_>, is_behind_pooler: bool) -> Statement<'static> {
+    let query = sqlx::query(AssertSqlSafe(statement.sql.text(Dialect::Postgres)));
+    statement.parameters.into_iter().fold(query.persistent(statement.is_prepared && !is_behind_pooler), bind)
 }
 
 fn bind(query: Statement<'static>, parameter: Parameter<'_>) -> Statement<'static> {

@@ -11,7 +11,8 @@ use crate::store::rows::column;
 use crate::store::{ActivityFacts, Checkup, DatabaseFacts, PostgresFacts, SchemaFacts, SnapshotHolder, StoreError};
 
 /// The privileges that the daemon and the CLI need on each table and view. `config/postgresql-roles.sql` grants them.
-pub(super) const PRIVILEGES: [(&str, &str); 45] = [
+pub(super) const PRIVILEGES: [(&str, &str); 47] = [
+    ("activity", "SELECT INSERT DELETE"),
     ("cleanups", "SELECT INSERT UPDATE DELETE"),
     ("cronlatch_hold_ends_v1", "SELECT"),
     ("cronlatch_job_pauses_v1", "SELECT"),
@@ -20,6 +21,7 @@ pub(super) const PRIVILEGES: [(&str, &str); 45] = [
     ("cronlatch_schema", "SELECT"),
     ("cronlatch_silences_v1", "SELECT"),
     ("database_identity", "SELECT"),
+    ("definition_hashes", "SELECT INSERT UPDATE DELETE"),
     ("distributed_locks", "SELECT INSERT UPDATE DELETE"),
     ("forced_releases", "SELECT INSERT DELETE"),
     ("former_daemons", "SELECT DELETE"),

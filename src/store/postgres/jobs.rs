@@ -5,9 +5,12 @@ use std::time::Duration;
 use async_trait::async_trait;
 use sqlx::postgres::PgRow;
 
+use super::activity::if_outcome;
 use super::{PostgresStore, sql};
 use crate::fleet::InstanceId;
 use crate::job::JobName;
+use crate::store::activity::{Action, Attribution, NewEntry, Object};
+use crate::store::backend::Access;
 use crate::store::rows::{self, column, millis};
 use crate::store::{
     CatchUpPlan, Disagreement, JobProgress, JobRegistration, JobRow, Jobs, PauseRequest, Paused, PausedJob,
@@ -42,11 +45,14 @@ impl Jobs for PostgresStore {
     async fn pause(&self, job: &JobName, pausing: &PauseRequest) -> Result<Paused, StoreError> {
         let query =
             self.query(sql::PAUSE).bind(job.as_str()).bind(&pausing.by).bind(&pausing.reason).bind(pausing.until);
-        let row = self.fetch_one("pause a job", query).await?;
-        Ok(match column(&row, "outcome")? {
+        let entry_for =
+            |rows: &[_]| if_outcome(rows, &["paused"], NewEntry::of_pause(Some(job.as_str()), None, pausing));
+        let rows = self.fetch_and_record("pause a job", Access::Write, query, entry_for).await?;
+        let row = rows::first(&rows)?;
+        Ok(match column(row, "outcome")? {
             "paused" => {
-                let closed = closed(&row)? + waits::apply_pause(self, job.as_str()).await?;
-                Paused::Paused { from: column(&row, "paused_from")?, closed }
+                let closed = closed(row)? + waits::apply_pause(self, job.as_str()).await?;
+                Paused::Paused { from: column(row, "paused_from")?, closed }
             }
             "over" => Paused::Over,
             _ => Paused::Unknown,
@@ -54,10 +60,18 @@ impl Jobs for PostgresStore {
     }
 
     async fn resume(&self, job: &JobName) -> Result<Resumed, StoreError> {
+        self.resume_by(job, &Attribution::default()).await
+    }
+
+    async fn resume_by(&self, job: &JobName, by: &Attribution) -> Result<Resumed, StoreError> {
         let runs = waits::apply_pause(self, job.as_str()).await?;
-        let row = self.fetch_one("resume a job", self.query(sql::RESUME).bind(job.as_str())).await?;
-        Ok(match column(&row, "outcome")? {
-            "resumed" => Resumed::Resumed { from: column(&row, "paused_from")?, closed: runs + closed(&row)? },
+        let query = self.query(sql::RESUME).bind(job.as_str());
+        let entry = NewEntry::new(Action::Resume, Object::Job(job.as_str()), by.clone());
+        let entry_for = |rows: &[_]| if_outcome(rows, &["resumed"], entry);
+        let rows = self.fetch_and_record("resume a job", Access::Write, query, entry_for).await?;
+        let row = rows::first(&rows)?;
+        Ok(match column(row, "outcome")? {
+            "resumed" => Resumed::Resumed { from: column(row, "paused_from")?, closed: runs + closed(row)? },
             "not_paused" => Resumed::NotPaused,
             _ => Resumed::Unknown,
         })

@@ -8,10 +8,13 @@ use futures_util::future::BoxFuture;
 use sqlx::postgres::{PgConnection, PgRow};
 use tokio::time::Instant;
 
+use super::activity::if_outcome;
 use super::decode::acquired;
 use super::{PostgresStore, Statement, Timing, sql};
 use crate::clock::{BootInstant, Expected};
 use crate::lock::{FencingToken, Owner, Resource};
+use crate::store::activity::NewEntry;
+use crate::store::backend::Access;
 use crate::store::pool::Call;
 use crate::store::rows::{self, Row, between, column};
 use crate::store::{
@@ -100,7 +103,12 @@ impl Forcing for PostgresStore {
             .bind(&release.reason)
             .bind(release.tombstone.reveal())
             .bind(release.when == ForcedReleaseMode::Now);
-        let rows = self.fetch_and_notify("force-release a lock", query).await?;
+        // Repeating a release with `Now` frees the lock before its former holder has stopped.
+        let effects: &[&str] = if release.when == ForcedReleaseMode::Now { &["forced", "before"] } else { &["forced"] };
+        let entry_for = |rows: &[sqlx::postgres::PgRow]| {
+            if_outcome(rows, effects, NewEntry::of_release(release, column(rows::first(rows)?, "run")?))
+        };
+        let rows = self.fetch_and_record("force-release a lock", Access::WriteAndNotify, query, entry_for).await?;
         let row = rows::first(&rows)?;
         let outcome: String = column(row, "outcome")?;
         if outcome == "free" {

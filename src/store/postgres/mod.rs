@@ -11,6 +11,7 @@
 //! The only session state is the optional `LISTEN` connection, on which correctness does not depend. All advisory locks
 //! (per job, per lock, per host, per schedule, for registration and for the first migration) are transaction-scoped.
 
+mod activity;
 mod backend;
 mod batches;
 mod checkup;

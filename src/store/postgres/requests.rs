@@ -4,9 +4,12 @@ use async_trait::async_trait;
 use chrono::{DateTime, Utc};
 use uuid::Uuid;
 
+use super::activity::if_outcome;
 use super::{PostgresStore, Statement, sql};
 use crate::fleet::{HostName, InstanceId};
 use crate::job::JobName;
+use crate::store::activity::NewEntry;
+use crate::store::backend::Access;
 use crate::store::manual::{StoredStart, Submissions, parameters_json, stored_start};
 use crate::store::requests::Polled;
 use crate::store::rows::{self, column, millis};
@@ -26,7 +29,9 @@ impl Requests for PostgresStore {
             .bind(&cancel.by)
             .bind(&cancel.reason)
             .bind(cancel.describe());
-        let rows = self.fetch_and_notify("request cancellation of a run", query).await?;
+        let entry_for = |rows: &[_]| if_outcome(rows, &["asked", "cancelled"], NewEntry::of_cancel(run, cancel));
+        let rows =
+            self.fetch_and_record("request cancellation of a run", Access::WriteAndNotify, query, entry_for).await?;
         let row = rows::first(&rows)?;
         Ok(match column(row, "outcome")? {
             "asked" => CancelOutcome::Asked,
@@ -78,7 +83,8 @@ impl Starts for PostgresStore {
             .bind(start.request)
             .bind(start.job.as_str())
             .bind(start.host.as_ref().map(HostName::as_str));
-        let rows = self.fetch_and_notify("request a run", bind_details(query, start)).await?;
+        let (query, entry) = (bind_details(query, start), NewEntry::of_request(start));
+        let rows = self.fetch_and_record("request a run", Access::WriteAndNotify, query, |_| Ok(Some(entry))).await?;
         column(rows::first(&rows)?, "at")
     }
 
@@ -107,7 +113,8 @@ impl Starts for PostgresStore {
             .bind(cancelled.target.as_str())
             .bind(cancelled.cancel.describe())
             .bind(cancelled.resource.as_str());
-        Ok(!self.fetch_all("cancel a manual trigger", query).await?.is_empty())
+        let entry_for = |rows: &[_]| Ok(rows.first().map(|_| NewEntry::of_cancel(cancelled.run, &cancelled.cancel)));
+        Ok(!self.fetch_and_record("cancel a manual trigger", Access::Write, query, entry_for).await?.is_empty())
     }
 
     async fn run_of_start(&self, job: &JobName, at: DateTime<Utc>, request: Uuid) -> Result<Option<RunId>, StoreError> {
@@ -139,7 +146,9 @@ impl Submissions for PostgresStore {
             std::iter::once((first.request, first.host.as_ref().map(HostName::as_str))).chain(copies).unzip();
         let query = self.query(sql::REQUEST_STARTS_ONCE).bind(ids).bind(first.job.as_str()).bind(hosts);
         let query = bind_details(query, first).bind(receipt);
-        self.fetch_and_notify("request a run", query).await?.first().map(|row| column(row, "at")).transpose()
+        let entry_for = |rows: &[_]| Ok(rows.first().map(|_| NewEntry::of_submission(first, others.len())));
+        let rows = self.fetch_and_record("request a run", Access::WriteAndNotify, query, entry_for).await?;
+        rows.first().map(|row| column(row, "at")).transpose()
     }
 
     async fn stored_start(&self, request: Uuid) -> Result<Option<StoredStart>, StoreError> {

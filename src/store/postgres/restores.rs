@@ -8,8 +8,10 @@ use sqlx::postgres::PgRow;
 use sqlx::{Executor, PgConnection};
 use tokio::time::Instant;
 
+use super::activity::insert_entry;
 use super::{PostgresStore, Statement, sequences, sql};
 use crate::lock::FencingToken;
+use crate::store::activity::NewEntry;
 use crate::store::members::MARK_RESTORED;
 use crate::store::pool::Call;
 use crate::store::rows::{self, column};
@@ -51,11 +53,15 @@ impl Restores for PostgresStore {
     }
 
     async fn restore(&self, restore: &Restore<'_>) -> Result<Restored, StoreError> {
+        self.restore_recorded_as(restore, &restore.entry(None)).await
+    }
+
+    async fn restore_recorded_as(&self, restore: &Restore<'_>, entry: &NewEntry) -> Result<Restored, StoreError> {
         let deadline = Instant::now() + TIMEOUT;
         loop {
             let within = deadline.saturating_duration_since(Instant::now());
             let call = self.direct.call_within("recover from a restore", within).await?;
-            match (RestoreTransaction { call, restore }).run().await {
+            match (RestoreTransaction { call, restore }).run(entry).await {
                 Err(StoreError::Busy { .. }) if Instant::now() + RETRY_DELAY < deadline => {
                     tokio::time::sleep(RETRY_DELAY).await
                 }
@@ -72,7 +78,7 @@ struct RestoreTransaction<'a> {
 }
 
 impl RestoreTransaction<'_> {
-    async fn run(mut self) -> Result<Restored, StoreError> {
+    async fn run(mut self, entry: &NewEntry) -> Result<Restored, StoreError> {
         self.call.run(|connection| connection.execute(sqlx::raw_sql(sql::RESTORE_BEGIN))).await?;
         // This comes first, because the counter is read from a sequence and the later steps insert rows.
         sequences::repair(&mut self.call).await?;
@@ -89,6 +95,7 @@ impl RestoreTransaction<'_> {
         self.advance_watermarks(&mut restored).await?;
         self.close(&mut restored).await?;
         self.record(&restored).await?;
+        insert_entry(&mut self.call, entry).await?;
         let end = if self.restore.dry_run { sql::ROLLBACK } else { sql::COMMIT };
         self.call.run(|connection| connection.execute(end)).await?;
         Ok(restored)

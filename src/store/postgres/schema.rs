@@ -99,6 +99,7 @@ const MIGRATIONS: &[Migration] = &[
         sql: include_str!("../../../migrations/postgres/0033_blockers_by_host.sql"),
     },
     Migration { version: 34, min_reader: 2, sql: include_str!("../../../migrations/postgres/0034_aged_history.sql") },
+    Migration { version: 35, min_reader: 2, sql: include_str!("../../../migrations/postgres/0035_activity.sql") },
 ];
 
 #[async_trait]

@@ -14,6 +14,7 @@ use uuid::Uuid;
 
 use crate::fleet::HostName;
 use crate::job::JobName;
+use crate::store::activity::{Action, Attribution, NewEntry, Object};
 use crate::store::backend::{Backend, Dialect, List, Sql};
 use crate::store::rows::column;
 use crate::store::watches::Watches;
@@ -110,13 +111,17 @@ impl<B: Backend> Backfills for B {
             ("host", List::Texts(reruns.iter().map(|run| run.host.as_ref().map_or("", HostName::as_str)).collect())),
         ];
         let query = self.write_and_notify("queue a backfill", QUEUE).bind(job).bind(by).bind(reason.as_ref());
-        let query = query.bind(*even_if_paused).bind(repeats_successes).bind(columns);
+        let times = || reruns.iter().map(|run| run.of.scheduled_at);
+        let entry = NewEntry::new(Action::Backfill, Object::Job(job.as_str()), Attribution::new(by, reason.as_deref()));
+        let entry = entry.during(times().min(), times().max());
+        let query = query.bind(*even_if_paused).bind(repeats_successes).bind(columns).recorded_as(entry);
         query.map(|row| Ok((column(row, "rerun_at")?, column(row, "host")?))).await
     }
 
     async fn cancel_backfill(&self, job: &JobName, downstream: &[&str], cancel: &Cancel) -> Result<usize, StoreError> {
         let query = self.write("cancel a backfill", CANCEL).bind(job).bind(downstream).bind(cancel.describe());
-        let runs = query.map(|row| column(row, "id")).await?;
+        let entry = NewEntry::new(Action::CancelBackfill, Object::Job(job.as_str()), cancel.into());
+        let runs = query.recorded_as(entry).map(|row| column(row, "id")).await?;
         self.excuse_runs(&runs, cancel).await?;
         Ok(runs.len())
     }

@@ -32,6 +32,9 @@ impl Backend for SqliteStore {
         }
         let mut transaction = self.begin(statement.operation).await?;
         let rows = transaction.all(query).await?;
+        if let Some(entry) = statement.entry.filter(|_| !rows.is_empty()) {
+            transaction.record(&entry).await?;
+        }
         transaction.commit().await?;
         if statement.access == Access::WriteAndNotify {
             self.new_request.send();

@@ -11,6 +11,7 @@ use super::transaction::Transaction;
 use super::{SqliteStore, run_last, sql};
 use crate::fleet::InstanceId;
 use crate::job::JobName;
+use crate::store::activity::{Action, Attribution, NewEntry, Object};
 use crate::store::rows::{self, Row, column, millis};
 use crate::store::{
     CatchUpPlan, Disagreement, JobProgress, JobRegistration, JobRow, Jobs, PauseRequest, Paused, PausedJob,
@@ -71,6 +72,7 @@ impl Jobs for SqliteStore {
                 .bind(pausing.until.map(timestamp))
                 .bind(timestamp(from));
             transaction.all(query).await?;
+            transaction.record(&NewEntry::of_pause(Some(job.as_str()), None, pausing)).await?;
             Paused::Paused { from, closed: transaction.close_requests(job.as_str(), now).await? }
         } else {
             Paused::Unknown
@@ -81,6 +83,10 @@ impl Jobs for SqliteStore {
     }
 
     async fn resume(&self, job: &JobName) -> Result<Resumed, StoreError> {
+        self.resume_by(job, &Attribution::default()).await
+    }
+
+    async fn resume_by(&self, job: &JobName, by: &Attribution) -> Result<Resumed, StoreError> {
         let runs = waits::apply_pause(self, job.as_str()).await?;
         let mut transaction = self.begin("resume a job").await?;
         let row = transaction.one(sqlx::query(sql::PAUSE_STATE).bind(job.as_str())).await?;
@@ -90,6 +96,7 @@ impl Jobs for SqliteStore {
         } else if column(&row, "paused")? {
             let closed = runs + transaction.close_requests(job.as_str(), now).await?;
             transaction.all(sqlx::query(sql::RESUME).bind(job.as_str()).bind(timestamp(now))).await?;
+            transaction.record(&NewEntry::new(Action::Resume, Object::Job(job.as_str()), by.clone())).await?;
             Resumed::Resumed { from: column::<Option<DateTime<Utc>>>(&row, "paused_at")?.unwrap_or(now), closed }
         } else {
             Resumed::NotPaused

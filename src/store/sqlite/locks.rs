@@ -11,6 +11,7 @@ use super::transaction::Transaction;
 use super::{SqliteStore, Statement, sql};
 use crate::clock::BootInstant;
 use crate::lock::{FencingToken, Owner, PublicOwner, Resource, Ttl};
+use crate::store::activity::NewEntry;
 use crate::store::rows::{self, Row, between, column};
 use crate::store::{
     Acquire, Acquired, Evicted, Forced, ForcedRelease, ForcedReleaseMode, Forcing, Grant, LockAtEnd, LockRow, Locks,
@@ -85,6 +86,16 @@ impl Forcing for SqliteStore {
     async fn force_release(&self, release: &ForcedRelease) -> Result<Forced, StoreError> {
         let mut transaction = self.begin("force-release a lock").await?;
         let outcome = transaction.force_release(release).await?;
+        match &outcome {
+            Forced::Forced(evicted) => {
+                transaction.record(&NewEntry::of_release(release, evicted.run.as_ref().map(|(run, _)| *run))).await?;
+            }
+            // This frees the lock before its former holder has stopped.
+            Forced::Before { .. } if release.when == ForcedReleaseMode::Now => {
+                transaction.record(&NewEntry::of_release(release, None)).await?;
+            }
+            Forced::Before { .. } | Forced::Free => {}
+        }
         transaction.commit().await?;
         self.new_request.send();
         self.lock_release.send();

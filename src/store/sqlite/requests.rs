@@ -8,6 +8,7 @@ use super::encoding::timestamp;
 use super::{SqliteStore, Statement, sql};
 use crate::fleet::{HostName, InstanceId};
 use crate::job::JobName;
+use crate::store::activity::NewEntry;
 use crate::store::manual::{StoredStart, Submissions, parameters_json, stored_start};
 use crate::store::requests::Polled;
 use crate::store::rows::{self, Row, column, millis};
@@ -43,8 +44,9 @@ impl Requests for SqliteStore {
                 transaction.all(query).await?;
                 CancelOutcome::Asked
             }
-            over => CancelOutcome::Over(over),
+            over => return transaction.commit_and_return(CancelOutcome::Over(over)).await,
         };
+        transaction.record(&NewEntry::of_cancel(run, cancel)).await?;
         transaction.commit_and_return(outcome).await.inspect(|_| self.new_request.send())
     }
 
@@ -91,6 +93,7 @@ impl Starts for SqliteStore {
     async fn request_start(&self, start: &ManualRequest) -> Result<DateTime<Utc>, StoreError> {
         let mut transaction = self.begin("request a run").await?;
         let at = transaction.one(insert_request(start)).await?.time("at")?;
+        transaction.record(&NewEntry::of_request(start)).await?;
         transaction.commit_and_return(at).await.inspect(|_| self.new_request.send())
     }
 
@@ -127,6 +130,9 @@ impl Starts for SqliteStore {
                 .bind(cancelled.cancel.describe())
                 .bind(cancelled.resource.as_str());
             is_cancelled = transaction.optional(query).await?.is_some();
+        }
+        if is_cancelled {
+            transaction.record(&NewEntry::of_cancel(cancelled.run, &cancelled.cancel)).await?;
         }
         transaction.commit_and_return(is_cancelled).await
     }
@@ -166,6 +172,7 @@ impl Submissions for SqliteStore {
             let host = host.as_ref().map(HostName::as_str);
             transaction.all(sqlx::query(sql::COPY_START).bind(&id).bind(copy.to_string()).bind(host)).await?;
         }
+        transaction.record(&NewEntry::of_submission(first, others.len())).await?;
         transaction.commit_and_return(Some(at)).await.inspect(|_| self.new_request.send())
     }
 

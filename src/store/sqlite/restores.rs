@@ -8,6 +8,7 @@ use super::encoding::{saturating_add, timestamp};
 use super::transaction::Transaction;
 use super::{SqliteStore, sql};
 use crate::lock::{FencingToken, PublicOwner};
+use crate::store::activity::NewEntry;
 use crate::store::members::MARK_RESTORED;
 use crate::store::rows::{self, Row, between, column};
 use crate::store::{Acquire, Holder, Restore, RestoreGap, Restored, Restores, StoreError, TokenCounter};
@@ -26,9 +27,14 @@ impl Restores for SqliteStore {
     }
 
     async fn restore(&self, restore: &Restore<'_>) -> Result<Restored, StoreError> {
+        self.restore_recorded_as(restore, &restore.entry(None)).await
+    }
+
+    async fn restore_recorded_as(&self, restore: &Restore<'_>, entry: &NewEntry) -> Result<Restored, StoreError> {
         let mut transaction = self.begin("recover from a restore").await?;
         let restored = transaction.restore(restore).await?;
         if !restore.dry_run {
+            transaction.record(entry).await?;
             transaction.commit().await?;
         }
         Ok(restored)

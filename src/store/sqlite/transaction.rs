@@ -3,10 +3,13 @@
 use chrono::{DateTime, Utc};
 use sqlx::sqlite::{SqliteConnection, SqliteRow};
 
+use super::backend::bound;
 use super::gate::WritePermit;
 use super::{SqliteStore, Statement, execute, sql};
 use crate::clock::BootInstant;
 use crate::store::StoreError;
+use crate::store::activity::NewEntry;
+use crate::store::backend::Dialect;
 use crate::store::pool::Call;
 use crate::store::rows::Row;
 
@@ -86,6 +89,12 @@ impl Transaction {
 
     pub(super) async fn one(&mut self, query: Statement<'_>) -> Result<SqliteRow, StoreError> {
         self.call.run(|connection| query.fetch_one(connection)).await
+    }
+
+    /// Adds an entry to the activity log.
+    pub(super) async fn record(&mut self, entry: &NewEntry) -> Result<(), StoreError> {
+        let insert = entry.insert();
+        self.all(bound(insert.sql.text(Dialect::Sqlite), insert.parameters)).await.map(drop)
     }
 
     /// Ends a transaction that its first statement has already committed.

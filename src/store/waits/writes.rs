@@ -4,6 +4,7 @@ use chrono::{DateTime, Utc};
 
 use super::{Applied, Decided};
 use crate::job::JobName;
+use crate::store::activity::{Action, NewEntry, Object};
 use crate::store::backend::{Backend, Column, Dialect, List, Sql};
 use crate::store::rows::{self, column};
 use crate::store::{Cancel, Holder, OverdueRun, StoreError};
@@ -44,7 +45,8 @@ pub(super) async fn cancel_waiting(
     cancel: &Cancel,
 ) -> Result<Vec<RunId>, StoreError> {
     let query = backend.write("cancel waiting runs", CANCEL).unprepared().bind(job).bind(cancel.describe());
-    query.map(|row| column(row, "id")).await
+    let entry = NewEntry::new(Action::Cancel, Object::Job(job.as_str()), cancel.into());
+    query.recorded_as(entry).map(|row| column(row, "id")).await
 }
 
 fn grant<'a>(decided: &'a Decided<'_>) -> Option<(&'a str, i64, Option<RunId>)> {

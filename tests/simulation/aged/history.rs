@@ -143,10 +143,14 @@ impl History {
              SELECT 'busy', 'missed', 'not_running', {at}, {at}, 1, {ended} {}; \
              INSERT INTO holds (resource, owner, token, acquired_at, ended_at, ending) \
              SELECT 'deploy', 'client', -n, {at}, {ended}, 'released' {}; \
-             INSERT INTO pauses (job, paused_from, paused_until, paused_by) SELECT 'busy', {at}, {ended}, 'operator' {}",
+             INSERT INTO pauses (job, paused_from, paused_until, paused_by) SELECT 'busy', {at}, {ended}, 'operator' {}; \
+             INSERT INTO activity (id, made_at, made_by, action, object_type, object, job) \
+             SELECT {id}, {at}, 'operator', CASE n % 300 WHEN 0 THEN 'changed' ELSE 'trigger' END, 'job', 'busy', 'busy' {}",
             every(10),
             every(10),
-            every(3_600)
+            every(3_600),
+            every(5),
+            id = self.id("n", STARTS),
         )
     }
 

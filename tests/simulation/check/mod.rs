@@ -6,6 +6,7 @@
 //! `exemptions` lists everything else that the checker lets pass.
 
 mod absent_hosts;
+mod activity;
 mod alerts;
 mod cluster_alerts;
 mod definition;
@@ -68,6 +69,7 @@ pub fn all(scenario: &Scenario, trace: &Trace, now: Time) -> Vec<Violation> {
         progress::CHECKS,
         stopping::CHECKS,
         stopping::PROGRESS,
+        activity::CHECKS,
         restarts::CHECKS,
         host_choice::CHECKS,
         history::CHECKS,

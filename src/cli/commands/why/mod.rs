@@ -16,6 +16,7 @@ use crate::cli::lookup::unknown_job;
 use crate::cli::{Database, Failure, print, print_json, timestamp};
 use crate::job::instant::parse;
 use crate::job::{JobName, TypedJob};
+use crate::operator::definition_change::DefinitionChange;
 use crate::operator::downtime::Uptime;
 use crate::operator::failure_streaks;
 use crate::operator::history::chain::Graph;
@@ -77,7 +78,10 @@ impl Why {
             return Err(unknown_job(&db, &self.job, path));
         }
         let mut current = db.query(async |store| current_findings(store, &subject, since).await)?;
-        // The JSON about a past trigger must stay what earlier releases printed.
+        let until = range.as_ref().map_or(subject.context.now, |range| range.end.min(subject.context.now));
+        let change = db.query(async |store| DefinitionChange::as_of(store, name.as_str(), until).await)?;
+        current.extend(change.map(|change| Finding::new("definition_changed", change.sentence())));
+        // For the history of an earlier release, the JSON must stay what that release printed.
         if !self.json {
             let streaks = db.query(async |store| failure_streaks::of_job(store, &name, subject.context.now).await)?;
             let sentences = streaks.iter().map(|streak| format!("Job {name} {}.", failure_streaks::describe(streak)));

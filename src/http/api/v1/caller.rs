@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use axum::Extension;
 use axum::extract::{Request, State};
 use axum::http::HeaderMap;
 use axum::http::header::{CACHE_CONTROL, CONTENT_TYPE, HOST, ORIGIN};
@@ -9,17 +10,21 @@ use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use serde::Serialize;
 
+use crate::config::tokens::Token;
 use crate::fleet::HostName;
-use crate::http::auth::{Access, HTTP_USER, Peer, bearer_token, is_loopback_host, request_peer};
+use crate::http::api::guard::AdmittedToken;
+use crate::http::auth::{Access, HTTP_USER, Peer, is_loopback_host, out_of_scope, request_peer};
 use crate::http::problem::Problem;
 use crate::operator::redaction::redact_json;
+use crate::store::activity::Attribution;
 
 /// Handlers receive this as an `Extension`.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub struct Caller {
     /// Whether the client may see job output, commands and parameters.
     pub sees_output: bool,
     peer: Peer,
+    token: Option<Token>,
 }
 
 /// Middleware that identifies a client that `require_access` has admitted, and restricts it further.
@@ -29,19 +34,20 @@ pub struct Caller {
 /// request. A page cannot make a browser send a bearer token, and session cookies are ignored.
 pub(super) async fn identify(
     State(access): State<Arc<Access>>,
+    Extension(AdmittedToken(token)): Extension<AdmittedToken>,
     mut request: Request,
     next: Next,
 ) -> Result<Response, Problem> {
     let (peer, headers) = (request_peer(&request)?, request.headers());
-    let has_token = bearer_token(headers).and_then(|token| access.token_scope(token)).is_some();
-    let is_trusted = has_token || access.peer_scope(peer).is_some() && !may_come_from_a_page(headers);
+    let is_trusted = token.is_some() || access.peer_scope(peer).is_some() && !may_come_from_a_page(headers);
     if !is_trusted && (access.has_token_file() || !request.method().is_safe()) {
         return Err(Problem::forbidden(
             "Without a token, a request on the Unix socket must have `Host: localhost` and must not come from a web \
              page. Use the URL http://localhost/, or send a token from `[http] token_file`.",
         ));
     }
-    request.extensions_mut().insert(Caller { sees_output: is_trusted, peer });
+    let sees_output = token.as_ref().map_or(is_trusted, |token| token.scope.general().is_some());
+    request.extensions_mut().insert(Caller { sees_output, peer, token });
     Ok(next.run(request).await)
 }
 
@@ -54,7 +60,7 @@ fn may_come_from_a_page(headers: &HeaderMap) -> bool {
 
 impl Caller {
     /// Builds a 200 response without the fields that the client may not see.
-    pub fn json(self, body: &impl Serialize) -> Result<Response, Problem> {
+    pub fn json(&self, body: &impl Serialize) -> Result<Response, Problem> {
         let redacted = |mut value| {
             redact_json(&mut value);
             serde_json::to_vec(&value)
@@ -66,7 +72,7 @@ impl Caller {
     }
 
     /// Like [`Self::json`], with a `Cronlatch-Warning` header for each warning. An object also lists them in `warnings`.
-    pub fn json_with_warnings(self, body: &impl Serialize, warnings: &[String]) -> Result<Response, Problem> {
+    pub fn json_with_warnings(&self, body: &impl Serialize, warnings: &[String]) -> Result<Response, Problem> {
         if warnings.is_empty() {
             return self.json(body);
         }
@@ -81,8 +87,24 @@ impl Caller {
         Ok(response)
     }
 
-    /// Returns the name for the history: `anna@web-1` for a local user, or `http@10.0.0.7` for a client on TCP.
-    pub async fn name(self, host: &HostName) -> String {
+    /// Refuses a token with a narrow scope unless `is_allowed` says otherwise.
+    pub(super) fn restrict(&self, is_allowed: impl FnOnce(&Token) -> bool) -> Result<(), Problem> {
+        match &self.token {
+            Some(token) if token.scope.general().is_none() && !is_allowed(token) => Err(out_of_scope(token, self.peer)),
+            _ => Ok(()),
+        }
+    }
+
+    pub(super) async fn attribution(&self, host: &HostName, reason: Option<String>) -> Attribution {
+        Attribution { by: self.name(host).await, reason }
+    }
+
+    /// Returns the name for the history: that of the token, `anna@web-1` for a local user, or `http@10.0.0.7` for a client
+    /// on TCP.
+    pub async fn name(&self, host: &HostName) -> String {
+        if let Some(name) = self.token.as_ref().and_then(|token| token.name.clone()) {
+            return name;
+        }
         let uid = match self.peer {
             Peer::Tcp(address) => return format!("{HTTP_USER}@{}", address.ip()),
             Peer::Unix(uid) => uid.as_raw(),

@@ -110,6 +110,15 @@ impl Input {
         texts.filter_map(|text| instant::parse(text).ok()?.months_warning()).map(|text| sentence(&text)).collect()
     }
 
+    /// Reads the size of a page.
+    pub(super) fn limit(&self) -> Result<Option<u32>, Problem> {
+        const MAX_LIMIT: u32 = 1_000;
+        self.text("limit", |text| {
+            let limit = text.parse().ok().filter(|limit| (1..=MAX_LIMIT).contains(limit));
+            limit.ok_or_else(|| format!("expected a whole number from 1 to {MAX_LIMIT}"))
+        })
+    }
+
     pub(super) fn reason(&self) -> Result<Option<String>, Problem> {
         self.text("reason", parse_reason)
     }

@@ -55,7 +55,7 @@ pub async fn show_job(
     Input::query(&uri, &[])?;
     let name = lookup::job_name(name)?;
     lookup::require_job(&api, &name).await?;
-    job_response(&api, caller, name, &[]).await
+    job_response(&api, &caller, name, &[]).await
 }
 
 /// Why a job is paused, and for how long. By default it stays paused until it is resumed.
@@ -99,7 +99,7 @@ pub async fn pause_job(
     let (from, until) = times.resolve(api.timezone, now).map_err(|it| input.invalid(it.field, &it.error))?;
     let request = PauseRequest { reason: input.reason()?, until, by: caller.name(&api.host).await };
     match pause::pause_job(&api.store, &name, from, &request, now, "it is resumed").await? {
-        Outcome::Done(_) => job_response(&api, caller, name, &times.warnings(api.timezone, now)).await,
+        Outcome::Done(_) => job_response(&api, &caller, name, &times.warnings(api.timezone, now)).await,
         Outcome::Over => {
             let error = format!("the pause would end in the past; the database time is {}", timestamp::utc(now));
             Err(input.invalid(if duration.is_some() { "for" } else { "until" }, &error))
@@ -108,10 +108,14 @@ pub async fn pause_job(
     }
 }
 
-/// This action has no fields.
+/// Why a job is resumed.
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
-struct ResumeBody {}
+#[expect(dead_code, reason = "only used in the OpenAPI document")]
+struct ResumeBody {
+    /// One line of text for the activity log.
+    reason: Option<String>,
+}
 
 /// Resume a job.
 ///
@@ -129,17 +133,17 @@ pub async fn resume_job(
     name: Segment,
     request: Request,
 ) -> Result<Response, Problem> {
-    Input::body(request, &[]).await?;
+    let by = caller.attribution(&api.host, Input::body(request, &["reason"]).await?.reason()?).await;
     let name = lookup::job_name(name)?;
-    match pause::resume_job(&api.store, &name).await? {
-        Some(_) => job_response(&api, caller, name, &[]).await,
+    match pause::resume_job(&api.store, &name, &by).await? {
+        Some(_) => job_response(&api, &caller, name, &[]).await,
         None => Err(lookup::unknown_job(&api, &name).await),
     }
 }
 
 pub(super) async fn job_response(
     api: &ApiState,
-    caller: Caller,
+    caller: &Caller,
     name: JobName,
     warnings: &[String],
 ) -> Result<Response, Problem> {

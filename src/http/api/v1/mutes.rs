@@ -55,13 +55,17 @@ pub async fn mute_job(
     let until = until.ok_or_else(|| input.invalid("for", "it is required; send a duration such as 2h"))?;
     let mute = Mute { job: name.to_string(), until, reason: input.reason()?, by: caller.name(&api.host).await };
     mute::mute_job(&api.store, &mute).await?;
-    job_response(&api, caller, name, &input.time_warnings(&["for"])).await
+    job_response(&api, &caller, name, &input.time_warnings(&["for"])).await
 }
 
-/// This action has no fields.
+/// Why a job is unmuted.
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
-struct UnmuteBody {}
+#[expect(dead_code, reason = "only used in the OpenAPI document")]
+struct UnmuteBody {
+    /// One line of text for the activity log.
+    reason: Option<String>,
+}
 
 /// Unmute a job.
 ///
@@ -78,9 +82,9 @@ pub async fn unmute_job(
     name: Segment,
     request: Request,
 ) -> Result<Response, Problem> {
-    Input::body(request, &[]).await?;
+    let by = caller.attribution(&api.host, Input::body(request, &["reason"]).await?.reason()?).await;
     let name = lookup::job_name(name)?;
     lookup::registered_job(&api, &name).await?;
-    mute::unmute_job(&api.store, &name).await?;
-    job_response(&api, caller, name, &[]).await
+    mute::unmute_job(&api.store, &name, &by).await?;
+    job_response(&api, &caller, name, &[]).await
 }

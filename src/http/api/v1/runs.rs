@@ -19,6 +19,7 @@ use crate::http::problem::Problem;
 use crate::job::JobName;
 use crate::job::instant::TimeDirection;
 use crate::operator::cancel::{cancel_pending_typed, describe_outcome};
+use crate::operator::definition_change::DefinitionChange;
 use crate::operator::history::json::{DetailsJson, EntryJson};
 use crate::operator::history::line::Line;
 use crate::operator::history::page::{PageFilter, Position};
@@ -28,7 +29,6 @@ use crate::run::{Transcript, missing_output};
 use crate::store::{Cancel, CancelOutcome, RunRow};
 
 const DEFAULT_LIMIT: u32 = 20;
-const MAX_LIMIT: u32 = 1_000;
 
 /// A host stores the end of the output independently of the result. It is no longer expected after this time.
 const OUTPUT_END_WAIT: TimeDelta = TimeDelta::seconds(30);
@@ -78,10 +78,7 @@ pub async fn list_runs(
 
 fn page_filter(api: &ApiState, input: &Input) -> Result<PageFilter, Problem> {
     let states = input.text("state", |text| text.split(',').map(parse_state_filter).collect::<Result<Vec<_>, _>>())?;
-    let limit = input.text("limit", |text| {
-        let limit = text.parse().ok().filter(|limit| (1..=MAX_LIMIT).contains(limit));
-        limit.ok_or_else(|| format!("expected a whole number from 1 to {MAX_LIMIT}"))
-    })?;
+    let limit = input.limit()?;
     let (since, until) = (input.time("since", api, TimeDirection::Past)?, input.last_time("until", api)?);
     if since.zip(until).is_some_and(|(since, until)| since > until) {
         return Err(input.invalid("until", "it is before `since`; swap or change them"));
@@ -112,12 +109,13 @@ pub async fn show_run(
 ) -> Result<Response, Problem> {
     Input::query(&uri, &[])?;
     let row = lookup::run(&api, &lookup::decode(id)?).await?;
-    details_response(&api, caller, &row).await
+    details_response(&api, &caller, &row).await
 }
 
-async fn details_response(api: &ApiState, caller: Caller, row: &RunRow) -> Result<Response, Problem> {
+async fn details_response(api: &ApiState, caller: &Caller, row: &RunRow) -> Result<Response, Problem> {
     let context = RunContext::read(&api.store, row).await?;
-    caller.json(&DetailsJson::new(row, &context))
+    let change = DefinitionChange::before_run(&api.store, row).await?;
+    caller.json(&DetailsJson::new(row, &context, change.as_ref()))
 }
 
 /// What the database has of a run's output.
@@ -225,7 +223,7 @@ pub async fn cancel_run(
             let row =
                 row.ok_or_else(|| Problem::conflict("The request's run has ended and is no longer in the history."))?;
             if is_withdrawn {
-                return details_response(&api, caller, &row).await;
+                return details_response(&api, &caller, &row).await;
             }
             row
         }
@@ -234,7 +232,7 @@ pub async fn cancel_run(
     describe_outcome(&row, outcome).map_err(|refusal| Problem::conflict(sentence(&refusal.text)))?;
     let status = if outcome == CancelOutcome::Asked { StatusCode::ACCEPTED } else { StatusCode::OK };
     let row = run_by_id(&api.store, row.run).await?.unwrap_or(row);
-    Ok((status, details_response(&api, caller, &row).await?).into_response())
+    Ok((status, details_response(&api, &caller, &row).await?).into_response())
 }
 
 #[cfg(test)]

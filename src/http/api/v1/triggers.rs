@@ -112,10 +112,13 @@ pub async fn trigger_job(
 ) -> Result<Response, Problem> {
     let key = idempotency_key(request.headers())?;
     let input = Input::body(request, &["parameters", "host", "at", "reason", "even_if_paused"]).await?;
+    if input.flag("even_if_paused")? {
+        caller.restrict(|_| false)?;
+    }
     let name = lookup::job_name(name)?;
     let submission = Submission::new(key.as_deref(), &format!("trigger\n{name}\n{}", input.canonical()));
-    let plan = plan_trigger(&api, caller, name, &input).await;
-    submit(&api, caller, submission, plan).await
+    let plan = plan_trigger(&api, &caller, name, &input).await;
+    submit(&api, &caller, submission, plan).await
 }
 
 /// A validated call. Nothing has been stored yet.
@@ -125,7 +128,7 @@ struct Plan {
     warnings: Vec<String>,
 }
 
-async fn plan_trigger(api: &ApiState, caller: Caller, job: JobName, input: &Input) -> Result<Plan, Problem> {
+async fn plan_trigger(api: &ApiState, caller: &Caller, job: JobName, input: &Input) -> Result<Plan, Problem> {
     // An unknown job is reported before an invalid host.
     let host = input.host();
     let row = lookup::job_to_run(api, &job, host.as_ref().ok().and_then(Option::as_ref)).await?;
@@ -180,11 +183,11 @@ pub async fn rerun_run(
     let input = Input::body(request, &["host", "reason", "even_if_paused"]).await?;
     let id = lookup::decode(id)?;
     let submission = Submission::new(key.as_deref(), &format!("rerun\n{id}\n{}", input.canonical()));
-    let plan = plan_rerun(&api, caller, &id, &input).await;
-    submit(&api, caller, submission, plan).await
+    let plan = plan_rerun(&api, &caller, &id, &input).await;
+    submit(&api, &caller, submission, plan).await
 }
 
-async fn plan_rerun(api: &ApiState, caller: Caller, id: &str, input: &Input) -> Result<Plan, Problem> {
+async fn plan_rerun(api: &ApiState, caller: &Caller, id: &str, input: &Input) -> Result<Plan, Problem> {
     let (reason, even_if_paused) = (input.reason()?, input.flag("even_if_paused")?);
     let original = lookup::run(api, id).await?;
     let mut repetition = Repetition::of_run(&api.store, &original).await?.map_err(conflict)?;
@@ -222,7 +225,7 @@ pub(super) fn in_api_terms(text: &str) -> String {
 /// Stores the plan and answers from it, or from what an earlier call with the same key has stored.
 async fn submit(
     api: &ApiState,
-    caller: Caller,
+    caller: &Caller,
     submission: Submission,
     plan: Result<Plan, Problem>,
 ) -> Result<Response, Problem> {
@@ -251,7 +254,7 @@ async fn submit(
     respond(caller, earlier, true)
 }
 
-fn respond(caller: Caller, accepted: Accepted, is_replayed: bool) -> Result<Response, Problem> {
+fn respond(caller: &Caller, accepted: Accepted, is_replayed: bool) -> Result<Response, Problem> {
     let Accepted { request, job, at, receipt } = accepted;
     let requested = |(id, host): (uuid::Uuid, _)| RequestedRun { request: id.to_string(), host };
     let body = Triggered {
@@ -303,6 +306,7 @@ pub async fn show_request(
     let unknown =
         || Problem::not_found(format!("Request {id:?} does not exist. Check the ID; old requests are pruned."));
     let (job, stored) = find_request(&api, &id).await?.ok_or_else(unknown)?;
+    caller.restrict(|token| token.covers(job.as_str()))?;
     // A request is closed no earlier than its run is inserted, and a failed attempt ends together with queuing its retry.
     let run = run_of_request(&api, &job, &stored).await?;
     let finished = run.as_ref().map_or(stored.is_closed, |run| run.state.is_final());

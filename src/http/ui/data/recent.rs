@@ -8,11 +8,13 @@ use super::runs::RunListQuery;
 use super::snapshot::SnapshotState;
 use crate::http::ui::state::UiState;
 use crate::job::JobName;
+use crate::operator::activity;
 use crate::operator::failure_streaks;
 use crate::operator::history::Entry;
 use crate::operator::history::latest::read_latest;
 use crate::operator::history::line::Line;
 use crate::store::RunRow;
+use crate::store::activity::{ActivityEntry, ActivityFilter};
 use crate::store::alerts::FailureStreak;
 
 const RECENT_RUNS: u32 = 16;
@@ -69,4 +71,13 @@ pub async fn load_omitted_streaks(
     let snapshot = latest.snapshot.as_deref().filter(|it| !it.jobs.failure_streaks.contains_key(job.as_str()))?;
     let load = failure_streaks::of_job(&ui.store, job, snapshot.at);
     ui.data.failure_streaks.get_or_load(latest, job.clone(), load).await
+}
+
+/// Returns `None` if the database is unreachable and nothing is cached.
+pub async fn load_activity(
+    ui: &UiState,
+    latest: &SnapshotState,
+    filter: &ActivityFilter,
+) -> Option<Arc<Vec<ActivityEntry>>> {
+    ui.data.activity.get_or_load(latest, filter.clone(), activity::read(&ui.store, filter)).await
 }

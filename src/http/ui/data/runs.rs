@@ -8,6 +8,7 @@ use crate::fleet::HostName;
 use crate::http::ui::fields::Fields;
 use crate::job::JobName;
 use crate::job::instant::{self, TimeDirection};
+use crate::operator::definition_change::DefinitionChange;
 use crate::operator::downtime::Uptime;
 use crate::operator::history::line::Line;
 use crate::operator::history::page::{PageFilter, Position};
@@ -99,6 +100,7 @@ pub enum RunLookup {
 pub struct RunDetails {
     pub row: RunRow,
     pub context: RunContext,
+    pub(crate) change: Option<DefinitionChange>,
     /// All attempts for the same trigger, including this one.
     pub attempts: Vec<Line>,
     /// The explanation of the trigger's outcome.
@@ -130,5 +132,6 @@ pub async fn look_up_run(
         let evidence = Evidence::gather(store, &name, at, all, standing).await?;
         findings = evidence.explain(plan.find_typed(&name).map(AsRef::as_ref), Vec::new(), &Uptime::read(store).await?);
     }
-    Ok(RunLookup::One(Box::new(RunDetails { row, context, attempts, findings })))
+    let change = DefinitionChange::before_run(store, &row).await?;
+    Ok(RunLookup::One(Box::new(RunDetails { row, context, change, attempts, findings })))
 }

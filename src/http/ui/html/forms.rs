@@ -67,6 +67,17 @@ fn reason_input(is_required: bool, submitted: Option<&Fields>) -> Markup {
     }
 }
 
+/// The content of a form that needs no explanation.
+fn button_with_reason(label: &str) -> Markup {
+    html! {
+        .inline {
+            button { (label) }
+            input type="text" name="reason" maxlength=(MAX_REASON_CHARS) placeholder="Reason (optional)"
+                aria-label="Reason, optional";
+        }
+    }
+}
+
 pub fn trigger(viewer: &Viewer, name: &str, job: Option<&TypedJob>, is_paused: bool, back: &str) -> Markup {
     let parameters = job.map(|job| job.parameters.as_slice()).unwrap_or_default();
     let content = |submitted: Option<&Fields>| {
@@ -130,7 +141,7 @@ pub fn pause(viewer: &Viewer, job: &str, back: &str) -> Markup {
 }
 
 pub fn resume(viewer: &Viewer, job: &str, back: &str) -> Markup {
-    form(viewer, ("resume", ("job", job)), back, html! { button { "Resume" } })
+    form(viewer, ("resume", ("job", job)), back, button_with_reason("Resume"))
 }
 
 pub fn mute(viewer: &Viewer, job: &str, back: &str) -> Markup {
@@ -150,13 +161,13 @@ pub fn mute(viewer: &Viewer, job: &str, back: &str) -> Markup {
 }
 
 pub fn unmute(viewer: &Viewer, job: &str, back: &str) -> Markup {
-    form(viewer, ("unmute", ("job", job)), back, html! { button { "Unmute" } })
+    form(viewer, ("unmute", ("job", job)), back, button_with_reason("Unmute"))
 }
 
 /// Ends the maintenance window, or withdraws the planned pauses of the same job or of all jobs.
 pub fn end_window(viewer: &Viewer, window: &PauseWindow, back: &str) -> Markup {
     let (action, label) = if window.has_started { ("end-window", "End window") } else { ("withdraw", "Withdraw") };
-    form(viewer, (action, ("job", window.job.as_deref().unwrap_or_default())), back, html! { button { (label) } })
+    form(viewer, (action, ("job", window.job.as_deref().unwrap_or_default())), back, button_with_reason(label))
 }
 
 pub fn cancel(viewer: &Viewer, run: &RunRow, back: &str) -> Markup {
@@ -199,7 +210,7 @@ fn rerun_inputs(submitted: Option<&Fields>) -> Markup {
 }
 
 pub fn cancel_request(viewer: &Viewer, open: &OpenStart, back: &str) -> Markup {
-    form(viewer, ("take-back", ("request", &open.request.to_string())), back, html! { button { "Cancel request" } })
+    form(viewer, ("take-back", ("request", &open.request.to_string())), back, button_with_reason("Cancel request"))
 }
 
 pub fn release(viewer: &Viewer, holder: &Holder, back: &str) -> Markup {

@@ -38,13 +38,15 @@ pub enum NavSection {
     Overview,
     Runs,
     Timeline,
+    Activity,
     Other,
 }
 
-const NAVIGATION: [(NavSection, &str, &str); 3] = [
+const NAVIGATION: [(NavSection, &str, &str); 4] = [
     (NavSection::Overview, "/", "Overview"),
     (NavSection::Runs, "/runs", "Runs"),
     (NavSection::Timeline, "/timeline", "Locks"),
+    (NavSection::Activity, "/activity", "Activity"),
 ];
 
 /// A builder for a page with the standard header and footer.

@@ -12,11 +12,12 @@ use chrono::{DateTime, Utc};
 use chrono_tz::Tz;
 use maud::{Markup, html};
 
+use super::activity::{self, activity_table};
 use super::job_definition::definition;
 use super::runs::{run_list, state_select};
 use crate::http::problem::Problem;
 use crate::http::ui::data::jobs::{JobIndex, JobSummary};
-use crate::http::ui::data::recent::{RecentRuns, load_omitted_streaks, load_runs};
+use crate::http::ui::data::recent::{RecentRuns, load_activity, load_omitted_streaks, load_runs};
 use crate::http::ui::data::runs::{RUNS_PER_PAGE, RunListQuery};
 use crate::http::ui::data::snapshot::SnapshotState;
 use crate::http::ui::fields::Fields;
@@ -33,10 +34,11 @@ use crate::http::ui::html::prose::with_local_times;
 use crate::http::ui::html::run_table::JobColumn;
 use crate::http::ui::html::triggers::{last_trigger, next_trigger};
 use crate::http::ui::live::Topic;
-use crate::http::ui::paths::{add_query, job_path};
+use crate::http::ui::paths::{add_query, job_path, with_query};
 use crate::http::ui::state::UiState;
 use crate::http::ui::viewer::Viewer;
 use crate::job::JobName;
+use crate::operator::activity::latest_of;
 use crate::operator::failure_streaks;
 use crate::operator::history::Entry;
 use crate::operator::history::line::Line;
@@ -80,6 +82,7 @@ pub async fn job_page(
     } else {
         (RecentRuns::default(), None)
     };
+    let entries = if found.is_some() { load_activity(&ui, &latest, &latest_of(&name)).await } else { None };
     let may_be_failing = found.is_some() && !summary.problems.is_empty();
     let streaks = if may_be_failing { load_omitted_streaks(&ui, &latest, &name).await } else { None };
     Ok(Page::new(&ui, &viewer, NavSection::Other, name.as_str()).live(Topic::Job(name.clone()).stream_url(snapshot)).render(html! {
@@ -111,6 +114,11 @@ pub async fn job_page(
                         Some(runs) => (duration_chart(runs.iter(), zone)),
                         None => p.soft { "Cannot load the run history." },
                     }
+                }
+                section #activity .part data-part aria-labelledby="activity-title" {
+                    h2 #activity-title { "Latest activity" }
+                    (activity_table(entries.as_deref(), zone, now))
+                    p { a href=(with_query(activity::PATH, &[("job", Some(name.as_str()))])) { "All activity of this job" } }
                 }
                 section.part aria-labelledby="runs-title" {
                     h2 #runs-title { "Runs" }

@@ -1,5 +1,6 @@
 //! One module per page.
 
+pub mod activity;
 pub mod download;
 pub mod error;
 pub mod job;

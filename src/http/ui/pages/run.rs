@@ -22,6 +22,7 @@ use crate::http::ui::html::forms;
 use crate::http::ui::html::layout::{NavSection, Page, redirect};
 use crate::http::ui::html::output::output_markup;
 use crate::http::ui::html::prose::prose;
+use crate::http::ui::html::prose::with_local_times;
 use crate::http::ui::html::run_table::{JobColumn, run_table};
 use crate::http::ui::live::Topic;
 use crate::http::ui::paths::{link, run_path};
@@ -229,7 +230,7 @@ fn attempts(details: &RunDetails, zone: Tz, now: DateTime<Utc>) -> Markup {
 
 /// Lists the same fields as `cronlatch runs show`.
 fn detail_list(
-    RunDetails { row, context, .. }: &RunDetails,
+    RunDetails { row, context, change, .. }: &RunDetails,
     snapshot: Option<&Snapshot>,
     zone: Tz,
     now: DateTime<Utc>,
@@ -245,6 +246,7 @@ fn detail_list(
         ("Job", Some(job_link(&row.job))),
         ("State", Some(state_badge(row.state))),
         ("Reason", Some(why).filter(|why| !why.0.is_empty())),
+        ("Definition", text(change.as_ref().map(|change| with_local_times(&change.describe(), zone)))),
         ("Queue", text(snapshot.and_then(|snapshot| queue_place(snapshot, row)))),
         ("Scheduled", at(Some(row.scheduled_at))),
         ("Trigger", text(Some(row.kind.to_string()))),

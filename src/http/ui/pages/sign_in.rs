@@ -93,11 +93,12 @@ pub async fn sign_in(State(ui): State<Arc<UiState>>, request: Request) -> Result
     let public_url = ui.auth.access.public_url();
     check_origin(request.headers(), public_url.as_ref())?;
     let attributes = cookie_attributes(request.headers(), public_url.as_ref());
+    let peer = request_peer(&request)?;
     let fields = Fields::from_form(request).await?;
     let back = local_path(fields.get("back"));
     let token = fields.get("token").unwrap_or_default();
-    if ui.auth.access.token_scope(token).is_none() {
-        let error = "This token is not valid.";
+    if ui.auth.check_token(token, peer).is_err() {
+        let error = "This token is not valid. Use a `read` or `write` token.";
         return Ok(sign_in_form(&ui.host, &back, StatusCode::FORBIDDEN, Some(error)));
     }
     let name = fields.get("name").and_then(sanitize_name);

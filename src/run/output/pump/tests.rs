@@ -54,7 +54,7 @@ fn start(output: OutputTo, file: Option<FileOutput>) -> Piped {
     let [(out_reader, stdout), (err_reader, stderr)] = ends;
     let receiver = |reader: PipeReader| pipe::Receiver::from_owned_fd(OwnedFd::from(reader)).unwrap();
     let output_of_job = Output { stdout: receiver(out_reader), stderr: receiver(err_reader) };
-    let pump = Pump::start(output_of_job, source(output), file, &LiveOutputs::default());
+    let pump = Pump::start(output_of_job, source(output), file, Masker::default(), &LiveOutputs::default());
     Piped { stdout, stderr, pump }
 }
 
@@ -228,7 +228,26 @@ async fn no_output_is_lost_across_a_pause_and_a_handover() {
     let snapshot: ReaderSnapshot = serde_json::from_str(&snapshot).unwrap();
     stdout.write_all(b"ur\n").unwrap();
     drop(stdout);
-    let next = Pump::restore(snapshot, source(to_file()), None, &mut descriptors).unwrap();
+    let next = Pump::restore(snapshot, source(to_file()), None, Masker::default(), &mut descriptors).unwrap();
     assert_eq!(next.finish().await.as_deref(), Some("one\ntwo\nthree\nfour\n"));
     assert_eq!(lines.recv().await.unwrap(), "four");
+}
+
+#[tokio::test]
+async fn output_from_before_a_secret_was_known_is_masked_in_the_tail() {
+    let Piped { mut stdout, stderr, mut pump } = start(OutputTo::Discard, None);
+    stdout.write_all(b"before hunter2!\nsplit hunt").unwrap();
+    while pump.tail().lock().text().is_none() {
+        tokio::task::yield_now().await;
+    }
+    pump.pause().await;
+    let mut descriptors = Descriptors::default();
+    let snapshot = pump.into_snapshot(&mut descriptors).unwrap().unwrap();
+    stdout.write_all(b"er2!\n").unwrap();
+    drop((stdout, stderr));
+    let variables = crate::shim::ChildVariables::default();
+    variables.add([("PASSWORD".to_owned(), "hunter2!".to_owned())]);
+    let masker = Masker::with_variables(None, variables);
+    let next = Pump::restore(snapshot, source(OutputTo::Discard), None, masker, &mut descriptors).unwrap();
+    assert_eq!(next.finish().await.as_deref(), Some("before ********\nsplit ********\n"));
 }

@@ -6,7 +6,7 @@ use super::{Action, Phase, RunLoop};
 use crate::clock::BootInstant;
 use crate::shim::socket::{self, Received};
 use crate::shim::supervisor::MainProcess;
-use crate::shim::wire::setup::{EXECUTING, GO, READY, RETRY};
+use crate::shim::wire::setup::{EXECUTING, GO, READY, RETRY, VARIABLES};
 use crate::shim::wire::{Cause, Exit, NotStarted, Report, decode};
 use crate::trigger::TerminationSignal;
 
@@ -46,6 +46,7 @@ impl RunLoop<'_, '_> {
                         return true;
                     }
                 }
+                Ok(Received::Message(message, _)) if message == VARIABLES => self.shim.pass_on_variables(),
                 Ok(Received::Message(message, _)) if message == READY => self.approve_or_abort(),
                 Ok(Received::Message(message, _)) if message == EXECUTING => self.mark_executing(),
                 Ok(Received::Message(message, _)) => {

@@ -1,0 +1,236 @@
+//! Selects the secrets among a job's variables, and masks them in its output.
+//!
+//! A secret is recognized only as it is: one that is encoded, quoted or otherwise transformed is not.
+
+use std::collections::BTreeSet;
+use std::fmt;
+use std::sync::LazyLock;
+
+use aho_corasick::{AhoCorasick, Input, MatchKind};
+use percent_encoding::percent_decode_str;
+use regex::Regex;
+use serde::{Deserialize, Serialize};
+
+/// Shown instead of a secret.
+pub(crate) const MASK: &str = "********";
+
+/// Masking a shorter value, such as `true` or `5432`, would garble the output and thereby reveal it.
+const MIN_CHARS: usize = 6;
+
+/// Parts of variable names that usually indicate a secret.
+const SECRET_NAME_PARTS: [&str; 8] = ["PASS", "_PWD", "SECRET", "TOKEN", "KEY", "CREDENTIAL", "AUTH", "DSN"];
+
+/// The `mask` key, unless it has its default.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Masking {
+    Off,
+    /// The values of these variables are masked too.
+    Also(BTreeSet<String>),
+}
+
+pub(crate) fn has_secret_name(name: &str) -> bool {
+    // `GIT_AUTHOR_NAME` is no secret.
+    let name = name.to_uppercase().replace("AUTHORIZ", "AUTH").replace("AUTHOR", "");
+    SECRET_NAME_PARTS.iter().any(|part| name.contains(part))
+}
+
+/// Whether a variable only says where to find a secret or a service, as `PGPASSFILE` and `AUTH_HOST` do.
+fn is_location(name: &str, value: &str) -> bool {
+    let name = name.to_uppercase();
+    let names_a_path = ["FILE", "PATH", "DIR", "SOCK"].iter().any(|end| name.ends_with(end));
+    name.ends_with("_HOST") || names_a_path && value.starts_with('/')
+}
+
+/// Matches a password in a URL, a token in place of its user, and a quoted or plain password in a connection string.
+const PASSWORD_PATTERN: &str = r#"(?x)
+      ://[^/:\s]*:([^/\s]+)@
+    | ://([^/:@\s]{20,})@
+    | (?i-u:password|pwd)\s*=\s*(?:'([^']+)'|"([^"]+)"|([^&;\s]+))"#;
+
+/// Returns the passwords in the URLs and connection strings in `value`, as they are written and decoded.
+fn passwords_in(value: &str) -> impl Iterator<Item = String> {
+    static PASSWORD: LazyLock<Regex> = LazyLock::new(|| Regex::new(PASSWORD_PATTERN).expect("a valid pattern"));
+    // Most values have neither character, and then the pattern need not be compiled.
+    let found = value.contains(['@', '=']).then(|| PASSWORD.captures_iter(value)).into_iter().flatten();
+    let written = found.filter_map(|found| found.iter().skip(1).flatten().next()).map(|password| password.as_str());
+    written.flat_map(|password| [password.to_owned(), percent_decode_str(password).decode_utf8_lossy().into_owned()])
+}
+
+/// The texts to mask. The `Debug` output omits them.
+#[derive(Clone, Default, Serialize, Deserialize)]
+#[serde(from = "BTreeSet<String>", into = "BTreeSet<String>")]
+pub(crate) struct Secrets {
+    texts: BTreeSet<String>,
+    /// `None` if there are no texts.
+    matcher: Option<AhoCorasick>,
+}
+
+impl fmt::Debug for Secrets {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Secrets").field("count", &self.texts.len()).finish_non_exhaustive()
+    }
+}
+
+impl From<BTreeSet<String>> for Secrets {
+    fn from(texts: BTreeSet<String>) -> Self {
+        let build = || AhoCorasick::builder().match_kind(MatchKind::LeftmostLongest).build(&texts);
+        let matcher = (!texts.is_empty()).then(|| build().expect("an environment is far below the matcher's limits"));
+        Self { texts, matcher }
+    }
+}
+
+impl From<Secrets> for BTreeSet<String> {
+    fn from(secrets: Secrets) -> Self {
+        secrets.texts
+    }
+}
+
+impl Secrets {
+    /// Adds the secrets among these variables. Each line of a value also counts by itself, because programs indent lines
+    /// and change their endings.
+    pub(crate) fn add(&mut self, masking: Option<&Masking>, variables: &[(String, String)]) {
+        let named = match masking {
+            Some(Masking::Off) => return,
+            Some(Masking::Also(names)) => names,
+            None => &BTreeSet::new(),
+        };
+        let mut found = BTreeSet::new();
+        for (name, value) in variables {
+            let identifies_run = name.starts_with("CRONLATCH_") && !name.starts_with("CRONLATCH_PARAM_");
+            if named.contains(name) || has_secret_name(name) && !is_location(name, value) && !identifies_run {
+                found.extend(value.lines().chain([value.as_str()]).map(|text| text.trim().to_owned()));
+            }
+            found.extend(passwords_in(value));
+        }
+        found.retain(|text| text.chars().count() >= MIN_CHARS && !self.texts.contains(text));
+        if !found.is_empty() {
+            found.append(&mut self.texts);
+            *self = found.into();
+        }
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.texts.is_empty()
+    }
+
+    /// Masks the secrets in `bytes[from..]`. Returns the length of the part of `bytes` that is final. Unless the stream
+    /// `has_ended`, the rest is the start of a possible secret, and the next call must continue from there.
+    pub(crate) fn mask(&self, bytes: &mut Vec<u8>, from: usize, has_ended: bool) -> usize {
+        let Some(matcher) = &self.matcher else { return bytes.len() };
+        let undecided_from = |at: usize| if has_ended { bytes.len() } else { self.first_open_match(bytes, at) };
+        let (mut masked, mut copied, mut undecided) = (Vec::new(), from, undecided_from(from));
+        for found in matcher.find_iter(Input::new(bytes.as_slice()).range(from..)) {
+            if found.start() >= undecided {
+                break;
+            }
+            masked.extend_from_slice(&bytes[copied..found.start()]);
+            masked.extend_from_slice(MASK.as_bytes());
+            copied = found.end();
+            if copied > undecided {
+                undecided = undecided_from(copied);
+            }
+        }
+        let held_back = bytes.len() - undecided;
+        if copied > from {
+            bytes.splice(from..copied, masked);
+        }
+        bytes.len() - held_back
+    }
+
+    /// Returns the first position from `from` on at which `bytes` ends with an incomplete secret, or else its length.
+    fn first_open_match(&self, bytes: &[u8], from: usize) -> usize {
+        let start_of = |secret: &String| {
+            let (secret, earliest) = (secret.as_bytes(), from.max((bytes.len() + 1).saturating_sub(secret.len())));
+            (earliest..bytes.len()).find(|at| secret.first() == Some(&bytes[*at]) && secret.starts_with(&bytes[*at..]))
+        };
+        self.texts.iter().filter_map(start_of).min().unwrap_or(bytes.len())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn secrets(masking: Option<&Masking>, variables: &[(&str, &str)]) -> Secrets {
+        let mut secrets = Secrets::default();
+        secrets
+            .add(masking, &Vec::from_iter(variables.iter().map(|(name, value)| (name.to_string(), value.to_string()))));
+        secrets
+    }
+
+    /// Masks a stream that arrives in these pieces.
+    fn masked(secrets: &Secrets, pieces: &[&str]) -> String {
+        let (mut bytes, mut done) = (Vec::new(), 0);
+        for piece in pieces {
+            bytes.extend_from_slice(piece.as_bytes());
+            let before = bytes[..done].to_vec();
+            done = secrets.mask(&mut bytes, done, false);
+            assert!(bytes[..done].starts_with(&before), "a final part has changed");
+        }
+        assert_eq!(secrets.mask(&mut bytes, done, true), bytes.len());
+        String::from_utf8(bytes).unwrap()
+    }
+
+    #[test]
+    fn selects_secret_names_and_passwords_but_not_paths_hosts_or_short_values() {
+        let variables = [
+            ("db_password", "hunter2!"),
+            ("MYSQL_PWD", "swordfish"),
+            ("AWS_SECRET_ACCESS_KEY", "/starts+with/a/slash"),
+            ("DATABASE_URL", "postgres://app:p%40ssword@db.internal/app"),
+            ("CONNINFO", "host=db password=letmein1"),
+            ("CRONLATCH_PARAM_TOKEN", "from-a-trigger"),
+            ("QUOTED", "host=db password = 'two words' user=app"),
+            ("ODBC", "Server=db;Pwd=odbc-word;"),
+            ("REMOTE", "https://token-0123456789abcdef@git.internal/app"),
+            ("HTTP_AUTHORIZATION", "Bearer 123"),
+            ("GIT_AUTHOR_NAME", "backup"),
+            ("PGPASSFILE", "/etc/app/pgpass"),
+            ("AUTH_HOST", "login.internal"),
+            ("DATA_DIR", "/srv/data"),
+            ("API_URL", "https://api.internal:8443/users/a@b"),
+            ("USE_AUTH", "false"),
+            ("CRONLATCH_FENCING_TOKEN", "1234567"),
+        ];
+        let expected = [
+            "/starts+with/a/slash",
+            "Bearer 123",
+            "from-a-trigger",
+            "hunter2!",
+            "letmein1",
+            "odbc-word",
+            "p%40ssword",
+            "p@ssword",
+            "swordfish",
+            "token-0123456789abcdef",
+            "two words",
+        ];
+        assert_eq!(Vec::from_iter(secrets(None, &variables).texts), expected);
+        assert!(secrets(Some(&Masking::Off), &variables).is_empty());
+        let also = secrets(Some(&Masking::Also(["DATA_DIR".to_owned()].into())), &variables);
+        assert!(also.texts.contains("/srv/data") && also.texts.contains("hunter2!"));
+        assert!(!format!("{also:?}").contains("hunter"));
+    }
+
+    #[test]
+    fn the_result_does_not_depend_on_where_the_stream_is_split() {
+        let key = "BEGIN KEY\nfirst-line-of-key\nab\nEND KEY\n";
+        let variables = [("A_KEY", "secret"), ("B_KEY", "secret-and-more"), ("C_KEY", "aaaaab"), ("D_KEY", key)];
+        let secrets = secrets(None, &variables);
+        let text = format!("secretsecret-and-more secret-and-less aaaaaaab\n{key}  first-line-of-key\r\nsecre");
+        let expected = "**************** ********-and-less aa********\n********\n  ********\r\nsecre";
+        for first in 0..text.len() {
+            for second in first..text.len() {
+                assert_eq!(masked(&secrets, &[&text[..first], &text[first..second], &text[second..]]), expected);
+            }
+        }
+    }
+
+    #[test]
+    fn only_the_start_of_a_secret_is_held_back() {
+        let secrets = secrets(None, &[("TOKEN", "secret")]);
+        for (text, done) in [("progress 50%", 12), ("a sec", 2), ("a secret", 10), ("secre\n", 6)] {
+            assert_eq!(secrets.mask(&mut text.into(), 0, false), done, "{text}");
+        }
+    }
+}
