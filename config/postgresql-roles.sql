@@ -50,13 +50,14 @@ GRANT SELECT ON
     distributed_locks, forced_releases, grant_log, holds, host_drains, host_jobs, hosts, incidents, job_definitions,
     job_policies, job_progress, job_upstreams, jobs, lock_limits, lock_slots, lock_waiters, notices, notifications,
     outages, pauses, requests, restores, run_output_chunks, run_outputs, runs, scheduled_jobs, schedules_read, sign_outs,
-    former_schedules, silences, start_watches, subscriptions, time_zone_rules, trigger_ranges, activity, definition_hashes
+    former_schedules, silences, start_watches, subscriptions, time_zone_rules, trigger_ranges, activity, definition_hashes,
+    lock_refusals
 TO cronlatch_daemon, cronlatch_reader;
 
 GRANT INSERT, UPDATE, DELETE ON
     cleanups, distributed_locks, holds, host_drains, host_jobs, hosts, incidents, job_policies, job_progress,
     lock_limits, lock_slots, lock_waiters, notices, notifications, pauses, requests, run_output_chunks, run_outputs, runs,
-    pause_windows, schedules_read, silences, start_watches, definition_hashes
+    pause_windows, schedules_read, silences, start_watches, definition_hashes, lock_refusals
 TO cronlatch_daemon;
 GRANT INSERT, UPDATE ON jobs TO cronlatch_daemon;
 GRANT INSERT, DELETE ON forced_releases, job_upstreams, outages, scheduled_jobs, sign_outs, subscriptions, trigger_ranges

@@ -11,7 +11,7 @@ use crate::store::rows::column;
 use crate::store::{ActivityFacts, Checkup, DatabaseFacts, PostgresFacts, SchemaFacts, SnapshotHolder, StoreError};
 
 /// The privileges that the daemon and the CLI need on each table and view. `config/postgresql-roles.sql` grants them.
-pub(super) const PRIVILEGES: [(&str, &str); 47] = [
+pub(super) const PRIVILEGES: [(&str, &str); 48] = [
     ("activity", "SELECT INSERT DELETE"),
     ("cleanups", "SELECT INSERT UPDATE DELETE"),
     ("cronlatch_hold_ends_v1", "SELECT"),
@@ -38,6 +38,7 @@ pub(super) const PRIVILEGES: [(&str, &str); 47] = [
     ("job_upstreams", "SELECT INSERT DELETE"),
     ("jobs", "SELECT INSERT UPDATE"),
     ("lock_limits", "SELECT INSERT UPDATE DELETE"),
+    ("lock_refusals", "SELECT INSERT UPDATE DELETE"),
     ("lock_slots", "SELECT INSERT UPDATE DELETE"),
     ("lock_waiters", "SELECT INSERT UPDATE DELETE"),
     ("notices", "SELECT INSERT UPDATE DELETE"),

@@ -63,6 +63,7 @@ pub(super) const MIGRATIONS: &[Migration] = &[
     Migration { version: 33, min_reader: 2, sql: include_str!("../../../migrations/sqlite/0033_blockers_by_host.sql") },
     Migration { version: 34, min_reader: 2, sql: include_str!("../../../migrations/sqlite/0034_aged_history.sql") },
     Migration { version: 35, min_reader: 2, sql: include_str!("../../../migrations/sqlite/0035_activity.sql") },
+    Migration { version: 36, min_reader: 2, sql: include_str!("../../../migrations/sqlite/0036_lock_clients.sql") },
 ];
 
 #[async_trait]

@@ -79,6 +79,22 @@ CREATE INDEX holds_open ON holds (token) WHERE ended_at IS NULL;
 CREATE INDEX holds_by_instant ON holds (acquired_at);
 CREATE INDEX holds_exclusive ON holds (acquired_at) WHERE exclusive;
 
+-- How often the lock API refused a lock. A row counts one client's requests to one daemon for about ten minutes.
+CREATE TABLE lock_refusals (
+    -- Chosen by the daemon, so that it can repeat a write and raise the count.
+    id       uuid        PRIMARY KEY,
+    resource text        NOT NULL,
+    -- The client's label, or else its owner.
+    client   text        NOT NULL,
+    count    bigint      NOT NULL,
+    first_at timestamptz NOT NULL,
+    last_at  timestamptz NOT NULL,
+    -- The holder at the last refusal: its host or owner, and its fencing token.
+    holder   text        NOT NULL,
+    token    bigint      NOT NULL
+);
+CREATE INDEX lock_refusals_by_time ON lock_refusals (last_at);
+
 -- Locks that an operator took from their holder. The lock's row becomes a tombstone with a new token, and keeps its
 -- expiry so that the holder has time to stop.
 CREATE TABLE forced_releases (

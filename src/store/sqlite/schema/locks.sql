@@ -83,6 +83,22 @@ LEFT JOIN forced_releases f ON f.resource = h.resource AND f.from_token = h.toke
 LEFT JOIN distributed_locks l ON l.resource = h.resource
 WHERE h.ended_at IS NULL;
 
+-- How often the lock API refused a lock. A row counts one client's requests to one daemon for about ten minutes.
+CREATE TABLE lock_refusals (
+    -- Chosen by the daemon, so that it can repeat a write and raise the count.
+    id       TEXT    NOT NULL PRIMARY KEY,
+    resource TEXT    NOT NULL,
+    -- The client's label, or else its owner.
+    client   TEXT    NOT NULL,
+    count    INTEGER NOT NULL,
+    first_at TEXT    NOT NULL CHECK (first_at GLOB '????-??-??T??:??:??.???Z'),
+    last_at  TEXT    NOT NULL CHECK (last_at GLOB '????-??-??T??:??:??.???Z'),
+    -- The holder at the last refusal: its host or owner, and its fencing token.
+    holder   TEXT    NOT NULL,
+    token    INTEGER NOT NULL
+);
+CREATE INDEX lock_refusals_by_time ON lock_refusals (last_at);
+
 -- Locks that an operator took from their holder. The lock's row becomes a tombstone with a new token, and keeps its
 -- expiry so that the holder has time to stop.
 CREATE TABLE forced_releases (
