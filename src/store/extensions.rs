@@ -36,8 +36,8 @@ use super::sessions::SharedSessions;
 use super::waits::Waits;
 use super::watches::Watches;
 use super::{
-    Acquire, Attempt, CommandHolder, Fleet, HeldBy, HostHeartbeat, ManualRequest, MissedRow, OutcomeSubject, RunRow,
-    SharedStore, Silence, StoreError, StoredStart, TimeZones,
+    Acquire, Acquired, Attempt, CommandHolder, Fleet, HeldBy, HostHeartbeat, ManualRequest, MissedRow, OutcomeSubject,
+    RunRow, SharedStore, Silence, StoreError, StoredStart, TimeZones,
 };
 use crate::contention::SharedUse;
 use crate::fleet::{HostName, InstanceId};
@@ -173,6 +173,18 @@ impl<'a> Extensions<'a> {
         self.0.backfills().ok_or_else(|| unsupported("rerun a period"))
     }
 
+    /// See [`LockQueues::hold_unless_reserved`]. A store without queues reserves no lock.
+    pub(crate) async fn hold_unless_reserved(
+        self,
+        acquire: &Acquire,
+        holder: &CommandHolder,
+    ) -> Result<Option<Acquired>, StoreError> {
+        match self.0.queues() {
+            Some(queues) => queues.hold_unless_reserved(acquire, holder).await,
+            None => self.0.hold(acquire, holder).await.map(Some),
+        }
+    }
+
     /// Records a heartbeat, with the tzdata version if the store keeps it.
     pub(crate) async fn beat(self, beat: &HostHeartbeat, tzdata_version: &str) -> Result<Fleet, StoreError> {
         match self.0.time_zones() {
@@ -223,6 +235,10 @@ impl Backend for NoTables {
 impl LockQueues for NoTables {
     async fn hold_in_turn(&self, _: &Acquire, _: &CommandHolder, _: &CommandTurn) -> Result<HeldInTurn, StoreError> {
         Err(unsupported("queue a command for a lock"))
+    }
+
+    async fn hold_unless_reserved(&self, _: &Acquire, _: &CommandHolder) -> Result<Option<Acquired>, StoreError> {
+        Err(unsupported("look at the queue of a lock"))
     }
 
     async fn leave_queue(&self, _: &Resource, _: Uuid) -> Result<(), StoreError> {

@@ -4,7 +4,7 @@
 //! second, and each host those of the first [`confirmed_places`] runs that it could start. A waiter that has not been
 //! confirmed for [`PRESENCE`] keeps its place but is passed over, so a dead command or a run that no host can start
 //! blocks nobody. [`Locks::acquire`](super::Locks::acquire) and [`Holds::hold`](super::Holds::hold)
-//! ignore the queue, as the lock contract requires.
+//! ignore the queue. [`LockQueues::hold_unless_reserved`] respects it without joining it.
 //!
 //! A lock with several slots is several ordinary locks (see `lock/slots.rs`). A slot is granted only while the number
 //! of holders is below the lowest limit of the caller, the live daemons, the holders and the waiters ahead.
@@ -23,8 +23,11 @@ use crate::fleet::InstanceId;
 use crate::lock::Resource;
 use crate::trigger::RunId;
 
-/// How long a confirmation lasts. Also in `cronlatch_is_present_v1` and SQLite's `cronlatch_queue_v1`.
+/// How long a confirmation lasts. Also in `cronlatch_is_present_v1`, and SQLite's `cronlatch_queue_v1` and `HOLD_BATCH`.
 pub(crate) const PRESENCE: Duration = Duration::from_secs(3);
+
+/// How often a waiter looks at its lock if it cannot be woken. An HTTP client leaves it a free lock for twice as long.
+pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Waiters beyond a lock's slots are counted only up to this number.
 pub(super) const NEAR_THE_FRONT: u32 = 8;
@@ -136,15 +139,24 @@ pub trait LockQueues: Send + Sync {
         turn: &CommandTurn,
     ) -> Result<HeldInTurn, StoreError>;
 
+    /// Like [`Holds::hold`](super::Holds::hold), but returns `None` if the lock is free and has a waiter that could take it.
+    /// It then wakes the waiters, because nothing tells them when a lock expires. Without a waiter, it sends no more
+    /// statements than `hold` does.
+    async fn hold_unless_reserved(
+        &self,
+        acquire: &Acquire,
+        holder: &CommandHolder,
+    ) -> Result<Option<Acquired>, StoreError>;
+
     /// Removes a command from the queue. Idempotent.
     async fn leave_queue(&self, lock: &Resource, waiter: Uuid) -> Result<(), StoreError>;
 
     /// Adds runs to the end of their queues, or confirms their places. Idempotent.
     async fn keep_places(&self, places: &[Place]) -> Result<(), StoreError>;
 
-    /// Waits until a lock that has waiters may have been released. On PostgreSQL that needs a
-    /// [`Listener`](super::Listener) that is being polled. A release can go unnoticed, so callers also retry once a
-    /// second. Cancel safe.
+    /// Waits until a lock that has waiters may have been released. On PostgreSQL, an open
+    /// [`Listener`](super::Listener) must be polled meanwhile. A store that cannot be woken returns after
+    /// [`POLL_INTERVAL`]. A release can go unnoticed, so callers also retry once a second. Cancel safe.
     async fn released(&self);
 
     /// Returns all queues, ordered by lock and place.

@@ -61,6 +61,7 @@ const POSTGRES: Guards = &[
             ("waiting_command", "lock_waiters WHERE lock = p_resources[n]", "lock_waiters WHERE false"),
         ],
     ),
+    (HOLDS, &[("waiting_command", "cronlatch_has_waiters_v1(p_resources[i])", "false")]),
     (
         RESULTS,
         &[
@@ -154,7 +155,14 @@ const SQLITE: Guards = &[
             ("new_lock", "AND l.resource NOT GLOB 'job:*'", ""),
         ],
     ),
-    (HOLDS, &[(REJECTED, "AND l.token > (SELECT last FROM fencing_tokens WHERE id = 1)", "")]),
+    (
+        HOLDS,
+        &[
+            (REJECTED, "AND l.token > (SELECT last FROM fencing_tokens WHERE id = 1)", ""),
+            ("waiting_command", "w.lock IN (i.resource, i.lock)", "false"),
+            ("waiter_of_the_slots_lock", "IN (i.resource, i.lock)", "= i.resource"),
+        ],
+    ),
     (
         RESULTS,
         &[

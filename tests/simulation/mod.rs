@@ -16,6 +16,7 @@ mod cluster;
 mod forecast;
 mod generate;
 mod host;
+mod lock_calls;
 mod operator;
 mod overlay;
 mod overload;

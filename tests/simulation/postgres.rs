@@ -73,3 +73,10 @@ fn ten_times_the_history_costs_at_most_twice_as_much_on_postgres() {
 fn a_round_prunes_every_job_that_it_can_on_postgres() {
     assert_passes("simulation::aged::rounds::a_round_prunes_every_job_that_it_can", &start_server());
 }
+
+#[test]
+#[ignore = "needs PostgreSQL and the simulator"]
+fn an_acquire_with_no_queue_costs_no_extra_statement_on_postgres() {
+    let server = start_with(&[("shared_preload_libraries", "pg_stat_statements")]);
+    assert_passes("simulation::lock_calls::an_acquire_with_no_queue_costs_no_extra_statement", &server);
+}

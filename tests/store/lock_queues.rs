@@ -1,11 +1,12 @@
 //! Waiting runs get a lock in the order in which they began to wait.
 
 use chrono::TimeDelta;
-use cronlatch::store::{BlockedOutcome, Claim, Claimed, RunKey, Taken, WhenHeld};
+use cronlatch::store::{Acquired, BlockedOutcome, Claim, Claimed, RunKey, Taken, WhenHeld};
 use cronlatch::trigger::RunId;
 
 use super::database::TestDb;
 use super::fixtures::*;
+use super::holding::command_holder;
 
 on_both_databases!(
     waiters_are_served_in_order,
@@ -14,6 +15,8 @@ on_both_databases!(
     a_place_confirmed_before_a_backward_clock_step_blocks_nobody,
     a_cancelled_or_expired_waiter_blocks_nobody,
     a_plain_acquisition_ignores_the_queue,
+    a_client_is_answered_at_once_unless_the_lock_is_free_and_has_a_waiter,
+    a_waiter_that_cannot_start_reserves_nothing_against_a_client,
     a_replacing_run_waits_for_an_earlier_waiter,
     pruning_keeps_the_places_of_waiting_runs,
 );
@@ -124,6 +127,39 @@ async fn a_plain_acquisition_ignores_the_queue(db: &TestDb) {
     finish(&host, &holder).await;
     acquire(&host.store, "db", "client").await;
     assert!(matches!(try_take(&host, waiter).await, Taken::Held(_)));
+}
+
+async fn try_hold(host: &Host, owner: &str) -> Option<Acquired> {
+    host.store.queues().unwrap().hold_unless_reserved(&attempt("db", owner), &command_holder()).await.unwrap()
+}
+
+async fn a_client_is_answered_at_once_unless_the_lock_is_free_and_has_a_waiter(db: &TestDb) {
+    let host = Host::new(db, "web-1");
+    let (holder, [waiter]) = queue(db, &host, ["a"]).await;
+    let refusal = host.store.hold(&attempt("db", "client"), &command_holder()).await.unwrap();
+    assert!(matches!(&refusal, Acquired::Held(by) if by.run == Some(holder.run)), "{refusal:?}");
+    assert_eq!(try_hold(&host, "client").await, Some(refusal));
+    finish(&host, &holder).await;
+    assert_eq!(try_hold(&host, "client").await, None);
+
+    let passed = host.store.hold(&attempt("db", "client"), &command_holder()).await.unwrap().granted();
+    assert_eq!(try_hold(&host, "client").await.unwrap().granted().token, passed.token);
+    db.let_expire("db").await;
+    assert_eq!(try_hold(&host, "client").await, None, "its own expired lock is free");
+    host.take(waiter, "db").await;
+    assert!(matches!(try_hold(&host, "client").await, Some(Acquired::Held(by)) if by.run == Some(waiter)));
+}
+
+async fn a_waiter_that_cannot_start_reserves_nothing_against_a_client(db: &TestDb) {
+    let host = Host::new(db, "web-1");
+    let (holder, [cancelled, unconfirmed]) = queue(db, &host, ["a", "b"]).await;
+    finish(&host, &holder).await;
+    host.store.request_cancel(cancelled, &cancel()).await.unwrap();
+    assert_eq!(try_hold(&host, "client").await, None);
+    let long_ago = "2000-01-01T00:00:00.000Z";
+    db.sql(format!("UPDATE lock_waiters SET seen_at = '{long_ago}' WHERE waiter = '{unconfirmed}'")).await;
+    try_hold(&host, "client").await.unwrap().granted();
+    assert_eq!(db.count("holds", "owner = 'client'").await, 1);
 }
 
 async fn a_replacing_run_waits_for_an_earlier_waiter(db: &TestDb) {

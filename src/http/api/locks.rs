@@ -13,6 +13,7 @@ use serde::Serialize;
 
 use super::schema::{AcquireAnswer, AcquireBody, Lock, LockPath, ReleaseBody, RenewBody, WholeNumber};
 use super::state::ApiState;
+use super::turn::hold_after_waiters;
 use crate::events;
 use crate::http::auth::HTTP_USER;
 use crate::http::body;
@@ -27,9 +28,10 @@ type PathResult = Result<Path<String>, PathRejection>;
 
 /// Acquire a lock.
 ///
-/// Tries once and does not wait for the current holder. If the holder repeats the request, the lock is granted again
-/// with the same fencing token. The caller may rely on the lock for `ttl_seconds` from the moment it sent the request,
-/// minus the time it needs to stop its work.
+/// Does not wait for the current holder. If the lock is free and a job or command waits for it, that waiter gets up to
+/// half a second to take it first. If the holder repeats the request, the lock is granted again with the same fencing
+/// token. The caller may rely on the lock for `ttl_seconds` from the moment it sent the request, minus the time it
+/// needs to stop its work.
 #[utoipa::path(post, path = "/locks/{resource}", operation_id = "acquire_lock", tag = "locks", params(LockPath),
     request_body = AcquireBody, responses(
     (status = 200, description = "The lock was granted, or another owner holds it.", body = AcquireAnswer, links(
@@ -52,7 +54,7 @@ pub async fn acquire(
         CommandHolder { host: api.host.clone(), user: HTTP_USER.to_owned(), command: public_owner.clone(), pid: None };
     let expected_now = api.clock.expected();
     let acquire = Acquire { resource, owner, ttl, expected_now };
-    match api.store.hold(&acquire, &holding).await? {
+    match hold_after_waiters(&api.store, &acquire, &holding).await? {
         Acquired::Granted(grant) => {
             let from = grant.taken_from.as_ref().map(|from| &from.owner);
             events::hold_acquired(&acquire.resource, &acquire.owner.public(), grant.token, from);

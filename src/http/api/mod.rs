@@ -11,4 +11,5 @@ mod openapi;
 pub mod routes;
 mod schema;
 pub mod state;
+mod turn;
 pub mod v1;

@@ -3,10 +3,12 @@
 use std::collections::BTreeMap;
 
 use async_trait::async_trait;
+use sqlx::postgres::PgRow;
 
 use super::batches::Batched;
 use super::decode::acquired;
 use super::{PostgresStore, Statement, Timing, sql};
+use crate::clock::BootInstant;
 use crate::lock::{FencingToken, Owner, Resource};
 use crate::store::rows::{self, column};
 use crate::store::{Acquire, Acquired, CommandHolder, Holds, Locks, Released, StoreError};
@@ -14,11 +16,7 @@ use crate::store::{Acquire, Acquired, CommandHolder, Holds, Locks, Released, Sto
 #[async_trait]
 impl Holds for PostgresStore {
     async fn hold(&self, acquire: &Acquire, holding: &CommandHolder) -> Result<Acquired, StoreError> {
-        let query = |timing| self.hold_query(sql::HOLD, acquire, holding, timing);
-        let (row, sent) = match self.batched(&self.batches.holds, (acquire.clone(), holding.clone())).await? {
-            Batched::Settled(row, sent) => (row, sent),
-            Batched::Alone(call) => self.acquire_in_time(call, acquire.expected_now, query).await?,
-        };
+        let (row, sent) = self.send_hold(sql::HOLD, acquire, holding).await?;
         acquired(&row, sent)
     }
 
@@ -56,6 +54,20 @@ impl Holds for PostgresStore {
 }
 
 impl PostgresStore {
+    /// Sends a request in a batch, or alone as `sql`. Returns its row and when it was sent.
+    pub(super) async fn send_hold(
+        &self,
+        sql: &'static str,
+        acquire: &Acquire,
+        holding: &CommandHolder,
+    ) -> Result<(PgRow, BootInstant), StoreError> {
+        let query = |timing| self.hold_query(sql, acquire, holding, timing);
+        match self.batched(&self.batches.holds, (acquire.clone(), holding.clone())).await? {
+            Batched::Settled(row, sent) => Ok((row, sent)),
+            Batched::Alone(call) => self.acquire_in_time(call, acquire.expected_now, query).await,
+        }
+    }
+
     /// Builds a statement whose first parameters are those of `cronlatch_hold_v1`.
     pub(super) fn hold_query<'q>(
         &'q self,

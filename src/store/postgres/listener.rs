@@ -84,6 +84,17 @@ impl PostgresStore {
         Ok(Some(Box::new(listener)))
     }
 
+    pub(super) fn is_listening(&self) -> bool {
+        self.listener_pool.lock().as_ref().is_some_and(|pool| !pool.is_closed())
+    }
+
+    /// Makes the waiters of all locks try again.
+    pub(super) async fn wake_waiters(&self) {
+        if let Err(error) = self.fetch_all("wake the waiters of a lock", self.query(sql::NOTIFY).bind(RELEASED)).await {
+            tracing::debug!("The waiters will find their lock free at their next poll: {error}");
+        }
+    }
+
     /// Sends a unique notification on another connection and waits for it to arrive.
     async fn probe(&self, listener: &mut PostgresListener) -> Result<(), StoreError> {
         let probe_id = Uuid::now_v7().to_string();

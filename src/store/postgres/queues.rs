@@ -13,7 +13,7 @@ use crate::lock::Resource;
 use crate::store::queues::{self, CommandTurn, HeldInTurn, Limits, LockQueues, NEAR_THE_FRONT, Place, Waiter};
 use crate::store::rows::{Row, column};
 use crate::store::waits::Waits;
-use crate::store::{Acquire, CommandHolder, StoreError};
+use crate::store::{Acquire, Acquired, CommandHolder, StoreError};
 
 #[async_trait]
 impl LockQueues for PostgresStore {
@@ -45,6 +45,19 @@ impl LockQueues for PostgresStore {
         })
     }
 
+    async fn hold_unless_reserved(
+        &self,
+        acquire: &Acquire,
+        holder: &CommandHolder,
+    ) -> Result<Option<Acquired>, StoreError> {
+        let (row, sent) = self.send_hold(sql::HOLD_UNLESS_RESERVED, acquire, holder).await?;
+        if row.text("lock_outcome")? == "queued" {
+            self.wake_waiters().await;
+            return Ok(None);
+        }
+        acquired(&row, sent).map(Some)
+    }
+
     async fn leave_queue(&self, lock: &Resource, waiter: Uuid) -> Result<(), StoreError> {
         let query = self.query(sql::LEAVE_QUEUE).bind(lock.as_str()).bind(waiter);
         self.release_and_notify(self.work.call("leave a lock's queue").await?, query).await.map(drop)
@@ -60,7 +73,16 @@ impl LockQueues for PostgresStore {
     }
 
     async fn released(&self) {
-        self.released.notified().await;
+        // Simulated daemons poll only once a second, which keeps simulations short.
+        #[cfg(test)]
+        if self.work.link.is_simulated() {
+            return std::future::pending().await;
+        }
+        if self.is_listening() {
+            return self.released.notified().await;
+        }
+        // A listener may open meanwhile.
+        tokio::time::timeout(queues::POLL_INTERVAL, self.released.notified()).await.ok();
     }
 
     async fn waiters(&self) -> Result<Vec<Waiter>, StoreError> {

@@ -12,6 +12,7 @@ use tokio::time::Instant;
 use super::encoding::{raw_token, timestamp, ttl_modifier};
 use super::transaction::Transaction;
 use super::{SqliteStore, sql};
+use crate::lock::split_slot;
 use crate::store::batch::{ClaimRequest, FinishRequest, HoldRequest, Queue, ReleaseRequest, Reply, Role};
 use crate::store::rows::millis;
 use crate::store::{Claim, StoreError, WhenHeld, json_table};
@@ -147,6 +148,7 @@ impl Request for HoldRequest {
         json!({
             "place": place,
             "resource": acquire.resource.as_str(),
+            "lock": split_slot(acquire.resource.as_str()).0,
             "owner": acquire.owner.reveal(),
             "ttl_modifier": ttl_modifier(acquire.ttl),
             "public_owner": acquire.owner.public().as_str(),

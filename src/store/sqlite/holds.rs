@@ -10,13 +10,13 @@ use super::transaction::Transaction;
 use super::{SqliteStore, sql};
 use crate::lock::{FencingToken, Owner, Resource};
 use crate::store::rows::{self, column};
-use crate::store::{Acquire, Acquired, CommandHolder, Holds, Released, StoreError};
+use crate::store::{Acquire, Acquired, CommandHolder, Grant, Holds, Released, StoreError};
 
 #[async_trait]
 impl Holds for SqliteStore {
     async fn hold(&self, acquire: &Acquire, holding: &CommandHolder) -> Result<Acquired, StoreError> {
-        if let Some((row, sent)) = self.batched(&self.batches.holds, (acquire.clone(), holding.clone())).await? {
-            return free_grant(&row, sent).map(Acquired::Granted);
+        if let Some(grant) = self.hold_free(acquire, holding).await? {
+            return Ok(Acquired::Granted(grant));
         }
         let (mut transaction, restore_blocker) = self.begin_acquiring(acquire).await?;
         let outcome = match restore_blocker {
@@ -78,13 +78,34 @@ impl Holds for SqliteStore {
     }
 }
 
+impl SqliteStore {
+    /// Fast path: holds a lock that has no waiter, and is new or was released.
+    pub(super) async fn hold_free(
+        &self,
+        acquire: &Acquire,
+        holding: &CommandHolder,
+    ) -> Result<Option<Grant>, StoreError> {
+        let reply = self.batched(&self.batches.holds, (acquire.clone(), holding.clone())).await?;
+        reply.map(|(row, sent)| free_grant(&row, sent)).transpose()
+    }
+}
+
 impl Transaction {
     /// Grants a lock to a command and records the hold.
     pub(super) async fn hold(&mut self, acquire: &Acquire, holding: &CommandHolder) -> Result<Acquired, StoreError> {
         let outcome = self.grant(acquire).await?;
-        let Acquired::Granted(grant) = &outcome else {
-            return Ok(outcome);
-        };
+        if let Acquired::Granted(grant) = &outcome {
+            self.record_hold(acquire, holding, grant).await?;
+        }
+        Ok(outcome)
+    }
+
+    pub(super) async fn record_hold(
+        &mut self,
+        acquire: &Acquire,
+        holding: &CommandHolder,
+        grant: &Grant,
+    ) -> Result<(), StoreError> {
         if let Some(from) = &grant.taken_from {
             let expired = sqlx::query(sql::HOLD_EXPIRED).bind(from.token.get()).bind(timestamp(from.expired_at));
             self.all(expired).await?;
@@ -97,7 +118,6 @@ impl Transaction {
             .bind(holding.host.as_str())
             .bind(&holding.user)
             .bind(&holding.command);
-        self.all(query).await?;
-        Ok(outcome)
+        self.all(query).await.map(drop)
     }
 }

@@ -10,7 +10,7 @@ use super::encoding::{raw_token, saturating_add, timestamp, ttl_modifier};
 use super::transaction::Transaction;
 use super::{SqliteStore, Statement, sql};
 use crate::clock::BootInstant;
-use crate::lock::{FencingToken, Owner, PublicOwner, Resource, Ttl};
+use crate::lock::{FencingToken, Owner, PublicOwner, Resource, Ttl, split_slot};
 use crate::store::activity::NewEntry;
 use crate::store::rows::{self, Row, between, column};
 use crate::store::{
@@ -155,7 +155,24 @@ async fn renew_one(transaction: &mut Transaction, renewal: &Renewal) -> Result<R
 impl Transaction {
     /// Grants a lock, or returns the reason why it cannot be granted.
     pub(super) async fn grant(&mut self, acquire: &Acquire) -> Result<Acquired, StoreError> {
-        match self.availability(acquire).await? {
+        let availability = self.availability(acquire).await?;
+        self.grant_if_free(acquire, availability).await
+    }
+
+    /// Like `grant`, but returns `None` if the lock is free and has a waiter that could take it.
+    pub(super) async fn grant_unless_reserved(&mut self, acquire: &Acquire) -> Result<Option<Acquired>, StoreError> {
+        let availability = self.availability(acquire).await?;
+        if let Availability::Free(FreeLock { kept: None, may_have_waiters: true, .. }) = availability {
+            let name = acquire.resource.as_str();
+            if self.optional(sqlx::query(sql::READY_WAITER).bind(name).bind(split_slot(name).0)).await?.is_some() {
+                return Ok(None);
+            }
+        }
+        self.grant_if_free(acquire, availability).await.map(Some)
+    }
+
+    async fn grant_if_free(&mut self, acquire: &Acquire, availability: Availability) -> Result<Acquired, StoreError> {
+        match availability {
             Availability::Free(free) => {
                 let written = self.all(free.acquire_query(sql::ACQUIRE, acquire)).await?;
                 free.granted(self.sent, acquire.ttl, &written)
@@ -178,8 +195,8 @@ impl Transaction {
 
     async fn availability(&mut self, acquire: &Acquire) -> Result<Availability, StoreError> {
         let Acquire { resource, owner, expected_now, .. } = acquire;
-        let lookup = sqlx::query(sql::LOCK_STATE).bind(resource.as_str());
-        let mut taken_from = None;
+        let lookup = sqlx::query(sql::LOCK_STATE).bind(resource.as_str()).bind(split_slot(resource.as_str()).0);
+        let (mut taken_from, mut may_have_waiters) = (None, true);
         let (now, kept) = match self.optional(lookup).await? {
             None => (self.now().await?, None),
             Some(row) => {
@@ -203,10 +220,11 @@ impl Transaction {
                         expired_at: found.holder.expires_at,
                     });
                 }
+                may_have_waiters = column(&row, "has_waiters")?;
                 (now, live.then_some(found.holder.token))
             }
         };
-        Ok(Availability::Free(FreeLock { now, kept, taken_from }))
+        Ok(Availability::Free(FreeLock { now, kept, taken_from, may_have_waiters }))
     }
 
     async fn force_release(&mut self, release: &ForcedRelease) -> Result<Forced, StoreError> {
@@ -293,6 +311,7 @@ struct FreeLock {
     /// The current token, if the requesting owner already holds the lock.
     kept: Option<FencingToken>,
     taken_from: Option<PreviousOwner>,
+    may_have_waiters: bool,
 }
 
 impl FreeLock {

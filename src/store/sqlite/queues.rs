@@ -1,7 +1,6 @@
 //! Implements [`LockQueues`], and decides whose turn it is. Mirrors `functions/queues.sql` on PostgreSQL.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use async_trait::async_trait;
 use chrono::TimeDelta;
@@ -13,14 +12,13 @@ use super::{SqliteStore, sql};
 use crate::clock::{BootInstant, Expected};
 use crate::fleet::InstanceId;
 use crate::lock::{EXCLUSIVE, FencingToken, Resource};
-use crate::store::queues::{self, CommandTurn, HeldInTurn, Limits, LockQueues, NEAR_THE_FRONT, Place, Waiter};
+use crate::store::queues::{
+    self, CommandTurn, HeldInTurn, Limits, LockQueues, NEAR_THE_FRONT, POLL_INTERVAL, Place, Waiter,
+};
 use crate::store::rows::{self, Row, column};
 use crate::store::waits::Waits;
 use crate::store::{Acquire, Acquired, CommandHolder, Holder, StoreError, json_table};
 use crate::trigger::{RunId, Trigger};
-
-/// How often a waiter polls if it cannot be woken.
-const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Whether a caller may have a slot now. A refusal comes with the oldest holder.
 pub(super) enum Verdict {
@@ -94,6 +92,29 @@ impl LockQueues for SqliteStore {
         let near = limit + NEAR_THE_FRONT;
         let is_near_the_front = transaction.ahead(lock, turn.waiter, near).await?.0 < i64::from(near);
         transaction.commit_and_return(HeldInTurn { acquired, resource, is_near_the_front }).await
+    }
+
+    async fn hold_unless_reserved(
+        &self,
+        acquire: &Acquire,
+        holder: &CommandHolder,
+    ) -> Result<Option<Acquired>, StoreError> {
+        if let Some(grant) = self.hold_free(acquire, holder).await? {
+            return Ok(Some(Acquired::Granted(grant)));
+        }
+        let (mut transaction, restore_blocker) = self.begin_acquiring(acquire).await?;
+        let acquired = match restore_blocker {
+            Some(holder) => Some(Acquired::Held(holder)),
+            None => transaction.grant_unless_reserved(acquire).await?,
+        };
+        if let Some(Acquired::Granted(grant)) = &acquired {
+            transaction.record_hold(acquire, holder, grant).await?;
+        }
+        transaction.commit().await?;
+        if acquired.is_none() {
+            self.lock_release.send();
+        }
+        Ok(acquired)
     }
 
     async fn leave_queue(&self, lock: &Resource, waiter: Uuid) -> Result<(), StoreError> {

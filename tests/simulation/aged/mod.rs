@@ -108,7 +108,7 @@ fn history_before(scenario: &Scenario, location: &Location, minutes: i64) -> His
     History { is_postgres: matches!(location, Location::Postgres { .. }), end, minutes }
 }
 
-async fn execute(location: &Location, script: &str) {
+pub(super) async fn execute(location: &Location, script: &str) {
     match location {
         Location::Postgres { url, .. } => administer_postgres(url, script).await,
         Location::Sqlite { path } => {

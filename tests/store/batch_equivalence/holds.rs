@@ -21,6 +21,8 @@ async fn a_batch_equals_single_holds(db: &TestDb) {
             released_lock => "Granted",
             forced_lock => "Held",
             without_a_hold => "Granted",
+            waiting_command => "None",
+            waiter_of_the_slots_lock => "None",
             quoted_name => "Granted",
             new_lock => "Granted",
             rejected => "",
@@ -54,7 +56,8 @@ async fn a_batch_equals_single_releases(db: &TestDb) {
 impl Request for Acquire {
     async fn send(&self, store: &SharedStore) -> Result<String, StoreError> {
         let expected_now = self.expected_now.or_else(|| Some(Expected::new(noon())));
-        describe(store.hold(&Self { expected_now, ..self.clone() }, &command_holder()).await)
+        let request = Self { expected_now, ..self.clone() };
+        describe(store.queues().unwrap().hold_unless_reserved(&request, &command_holder()).await)
     }
 }
 
@@ -74,6 +77,16 @@ impl Request for Release {
 
 pub async fn new_lock(stage: &Stage<'_>) -> Acquire {
     attempt(&stage.lock, "caller")
+}
+
+async fn waiting_command(stage: &Stage<'_>) -> Acquire {
+    let insert = "INSERT INTO lock_waiters (waiter, lock, since, seen_at, slots, command)";
+    stage.sql(&format!("{insert} VALUES ('{}', $lock, $now, $now, 1, 'deploy')", stage.next_id())).await;
+    new_lock(stage).await
+}
+
+async fn waiter_of_the_slots_lock(stage: &Stage<'_>) -> Acquire {
+    Acquire { resource: resource(&format!("{}#slot2", stage.lock)), ..waiting_command(stage).await }
 }
 
 async fn quoted_name(_: &Stage<'_>) -> Acquire {

@@ -7,6 +7,12 @@ pub const HOLD_IN_TURN: &str = concat!(
 FROM cronlatch_hold_in_turn_v1($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13) AS g"
 );
 
+pub const HOLD_UNLESS_RESERVED: &str = concat!(
+    "SELECT ",
+    grant_columns!("g"),
+    " FROM cronlatch_hold_unless_reserved_v1($1, $2, $3, $4, $5, $6, $7, $8, $9) AS g"
+);
+
 pub const LEAVE_QUEUE: &str = "
 WITH gone AS (DELETE FROM lock_waiters WHERE waiter = $2 AND lock = $1 RETURNING 1)
 SELECT EXISTS (SELECT FROM gone) AND cronlatch_has_waiters_v1($1) AS has_waiters";

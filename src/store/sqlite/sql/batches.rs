@@ -51,12 +51,18 @@ COMMIT"
 
 macro_rules! hold_requests {
     () => {
-        json_table!("$1", [place, resource, owner, ttl_modifier, public_owner, host, user, command])
+        json_table!("$1", [place, resource, lock, owner, ttl_modifier, public_owner, host, user, command])
     };
 }
 
+/// Leaves out locks with a waiter that may be present. `lock` is the lock of which `resource` is a slot.
 pub const HOLD_BATCH: &str = concat!(
-    grant_free!(hold_requests!(), ""),
+    grant_free!(
+        hold_requests!(),
+        "
+  AND NOT EXISTS (SELECT 1 FROM lock_waiters w WHERE w.lock IN (i.resource, i.lock)
+                  AND w.seen_at > strftime('%Y-%m-%dT%H:%M:%fZ', c.now, '-3 seconds'))"
+    ),
     "
 INSERT INTO holds (resource, owner, token, acquired_at, host, made_by, command)
 SELECT l.resource, i.public_owner, l.token, l.acquired_at, i.host, i.user, i.command",

@@ -1,8 +1,9 @@
 //! Statements for acquiring, renewing, releasing and force-releasing locks.
 
+/// `$2` is the lock of which `$1` is a slot.
 pub const LOCK_STATE: &str = "
 SELECT l.resource, l.owner, l.token, l.acquired_at, l.renewed_at, l.expires_at, l.released_at, r.id AS lock_run,
-       c.now
+       c.now, EXISTS (SELECT 1 FROM lock_waiters WHERE lock IN ($1, $2)) AS has_waiters
 FROM distributed_locks l CROSS JOIN cronlatch_now_v1 c
 LEFT JOIN runs r ON r.resource = l.resource AND r.token = l.token AND r.state IN ('waiting', 'claimed', 'running')
                 AND r.state <> 'waiting'

@@ -43,6 +43,10 @@ SELECT count(*) AS ahead, min(slots) AS slots FROM (
       AND (q.since, q.waiter) < (coalesce((SELECT since FROM lock_waiters WHERE waiter = $2 AND lock = $1), 'z'), $2)
     LIMIT $3)";
 
+/// Returns a row if a waiter could take the slot `$1` of the lock `$2`.
+pub const READY_WAITER: &str =
+    "SELECT 1 FROM cronlatch_queue_v1 WHERE lock IN ($1, $2) AND is_present AND is_ready LIMIT 1";
+
 /// A caller that asked for a slot by its own name leaves the record of that slot's lock alone.
 pub const END_TURN: &str = "
 DELETE FROM lock_waiters WHERE waiter = $4;
