@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::{BlockedTrigger, Blocker, Command, Holder};
+use crate::lock::HTTP_USER;
 
 /// Formats a count as `once` or, for example, `3 times`.
 pub fn times(count: usize) -> String {
@@ -12,6 +13,8 @@ pub fn times(count: usize) -> String {
 /// Formats a holder as `backup on web-1`, leaving out the unknown parts.
 pub fn format_holder(purpose: Option<&str>, host: Option<&str>) -> String {
     match (purpose, host) {
+        // An HTTP client has its name in place of a host.
+        (Some(purpose), Some(host)) if purpose.split_once(": ") == Some((HTTP_USER, host)) => purpose.to_owned(),
         (Some(purpose), Some(host)) => format!("{purpose} on {host}"),
         (Some(one), None) | (None, Some(one)) => one.to_owned(),
         (None, None) => "an unknown holder".to_owned(),

@@ -11,9 +11,6 @@ use crate::lock::{FencingToken, PublicOwner, Resource, split_slot};
 use crate::metrics::{self, Margin};
 use crate::trigger::{RunId, RunState};
 
-/// The job name under which metrics count HTTP clients.
-const NO_JOB: &str = "";
-
 /// The lock holder that blocked a trigger.
 #[derive(Clone, Copy, Debug)]
 pub struct Contention<'a> {
@@ -242,22 +239,4 @@ pub fn lock_outlived(label: RunLabel<'_>, found: &str) {
         token = label.token.map(FencingToken::get), reason = found,
     }, "Job {} no longer held lock {} when it ended: {found}. Check whether another run overlapped with it.",
         scheduled(label.trigger), label.lock);
-}
-
-/// An HTTP client acquired a lock. `holder` is the previous owner, if it let the lock expire.
-pub fn hold_acquired(lock: &Resource, owner: &PublicOwner, token: FencingToken, holder: Option<&PublicOwner>) {
-    let count = if holder.is_some() { metrics::lock_taken_over } else { metrics::lock_granted };
-    count(NO_JOB);
-    event!(debug, "hold.acquired", {
-        lock = lock.as_str(), owner = owner.as_str(), token = token.get(), holder = holder.map(PublicOwner::as_str),
-    }, "HTTP client {owner} acquired lock {lock}.");
-}
-
-/// An HTTP client found a lock held.
-pub fn hold_contended(lock: &Resource, owner: &PublicOwner, holder: &PublicOwner, held: Duration, remaining: Duration) {
-    metrics::lock_contended(NO_JOB);
-    event!(debug, "hold.contended", {
-        lock = lock.as_str(), owner = owner.as_str(), holder = holder.as_str(), holder_host = holder.host(),
-        held_ms = ms(held), remaining_ms = ms(remaining),
-    }, "HTTP client {owner} is blocked: lock {lock} has been held by {} for {}.", holder.describe(), human(held));
 }

@@ -39,10 +39,12 @@ impl HeldLock {
         Ok(rows.into_iter().map(held).collect())
     }
 
-    /// Returns the holder's host, or the owner's name if the owner is neither a host nor a forced release.
+    /// Returns the holder's host, or the owner's name if the owner is neither a host nor a forced release. An HTTP
+    /// client with a label has none, because [`Self::describe`] names it.
     pub fn location(&self) -> Option<&str> {
         let owner = &self.row.holder.owner;
-        owner.host().or_else(|| owner.forced_by().is_none().then(|| owner.as_str()))
+        let has_label = self.holding.as_ref().is_some_and(|holding| holding.label(owner).is_some());
+        owner.host().or_else(|| (owner.forced_by().is_none() && !has_label).then(|| owner.as_str()))
     }
 
     /// Names the job or command, and the user who force-released the lock, if any.

@@ -11,6 +11,7 @@ use super::timestamp::elapsed;
 use super::why::{describe_missed_reason, describe_reason};
 use crate::clock::human;
 use crate::job::{JobName, TypedJob};
+use crate::lock::HTTP_USER;
 use crate::store::{CommandHolder, HeldBy, RunRow, SharedStore, StartedBy, StoreError};
 use crate::trigger::{MissedReason, RangeKind, Reason, RunId, RunState, SkipReason, TerminationSignal, TriggerKind};
 
@@ -91,7 +92,10 @@ pub fn describe_holder(held: &HeldBy) -> String {
     let job = held.job.as_deref().map(|job| format!("of {job}"));
     let command = held.holding.as_ref().map(describe_command);
     let is_named = run.is_some() || command.is_some();
-    let host = held.host.as_deref().map(|host| if is_named { format!("on {host}") } else { host.to_owned() });
+    // An HTTP client has its name in place of a host.
+    let is_client = |host: &&str| held.holding.as_ref().is_some_and(|it| it.user == HTTP_USER && it.command == *host);
+    let host = held.host.as_deref().filter(|host| !is_client(host));
+    let host = host.map(|host| if is_named { format!("on {host}") } else { host.to_owned() });
     [run, job, command, host].into_iter().flatten().collect::<Vec<_>>().join(" ")
 }
 

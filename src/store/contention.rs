@@ -10,7 +10,14 @@ use crate::lock::{FencingToken, split_slot};
 use crate::trigger::reason::Summary;
 use crate::trigger::{Reason, RunState, SkipReason};
 
-type Commands = HashMap<(String, DateTime<Utc>), CommandHolder>;
+/// The commands and HTTP clients that held locks.
+#[derive(Default)]
+struct Commands {
+    /// By lock name and acquisition time.
+    by_time: HashMap<(String, DateTime<Utc>), CommandHolder>,
+    /// For a client that has repeated its acquisition, and so has changed that time.
+    by_label: HashMap<String, CommandHolder>,
+}
 
 /// Builds contention statistics from database rows. A blocking command is identified if its hold is in `holds`.
 pub fn tally(uses: Vec<LockUse>, holds: Vec<HoldRow>) -> Tally {
@@ -108,13 +115,14 @@ fn command(holding: CommandHolder) -> Command {
     Command { user: holding.user, program: holding.command, pid: holding.pid }
 }
 
-/// Indexes the commands that held locks by lock name and acquisition time. A blocked run may record the lock's own
-/// name for a holder in any slot.
+/// A blocked run may record the lock's own name for a holder in any slot.
 fn index_commands(holds: &[HoldRow]) -> Commands {
-    let mut commands = Commands::new();
+    let mut commands = Commands::default();
     for (hold, command) in holds.iter().filter_map(|hold| Some((hold, hold.holding.as_ref()?))) {
-        commands.insert((hold.resource.clone(), hold.acquired_at), command.clone());
-        commands.entry((split_slot(&hold.resource).0.to_owned(), hold.acquired_at)).or_insert_with(|| command.clone());
+        let lock = split_slot(&hold.resource).0.to_owned();
+        commands.by_time.insert((hold.resource.clone(), hold.acquired_at), command.clone());
+        commands.by_time.entry((lock, hold.acquired_at)).or_insert_with(|| command.clone());
+        commands.by_label.extend(command.label(&hold.owner).map(|label| (label.to_owned(), command.clone())));
     }
     commands
 }
@@ -123,7 +131,8 @@ fn index_commands(holds: &[HoldRow]) -> Commands {
 fn with_command(mut row: LockUse, commands: &Commands) -> LockUse {
     if let Some(held) = row.held.as_mut().filter(|held| held.run.is_none()) {
         let key = held.resource.clone().zip(held.since);
-        held.holding = key.and_then(|key| commands.get(&key).cloned());
+        let by_label = || commands.by_label.get(held.host.as_ref()?);
+        held.holding = key.and_then(|key| commands.by_time.get(&key).or_else(by_label)).cloned();
     }
     row
 }
@@ -135,10 +144,11 @@ fn hold_facts(row: HoldRow) -> Vec<Fact> {
         Some("forced") => Some(Fact::TakenAway { lock, token, why: row.forced.unwrap_or_default() }),
         _ => None,
     };
+    let label = row.holding.as_ref().and_then(|holding| holding.label(&row.owner));
     let held = Fact::Held(Hold {
         lock: row.resource,
         token,
-        host: Some(row.owner.describe().into_owned()),
+        host: Some(label.map_or_else(|| row.owner.describe().into_owned(), str::to_owned)),
         job: None,
         command: row.holding.map(command),
         run: None,

@@ -130,11 +130,12 @@ WHERE resource {} AND released_at IS NULL AND expires_at > (SELECT cronlatch_now
     )
 });
 
-const HOLDER_OF: Sql = Sql::Same(
-    "SELECT id AS run, job, host, NULL AS hold_host, NULL AS hold_user, NULL AS hold_command, NULL AS hold_pid
+#[rustfmt::skip]
+const HOLDER_OF: Sql = Sql::Same(concat!("
+SELECT id AS run, job, host, NULL AS hold_host, NULL AS hold_user, NULL AS hold_command, NULL AS hold_pid
 FROM runs WHERE resource = $1 AND token = $2 AND state IN ('waiting', 'claimed', 'running')
-UNION ALL SELECT NULL, NULL, host, host, made_by, command, pid FROM holds WHERE token = $2",
-);
+UNION ALL SELECT NULL, NULL, CASE WHEN ", has_label!(), " THEN command ELSE host END, host, made_by, command, pid
+FROM holds h WHERE token = $2"));
 
 const EXCLUSIVE_WAITER: Sql = Sql::Same(
     "SELECT CASE WHEN job IS NOT NULL THEN waiter END AS run, job, host, host AS hold_host, made_by AS hold_user,

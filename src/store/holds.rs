@@ -6,7 +6,7 @@ use async_trait::async_trait;
 
 use super::{Acquire, Acquired, Released, StoreError};
 use crate::fleet::HostName;
-use crate::lock::{FencingToken, Owner, Resource};
+use crate::lock::{FencingToken, HTTP_USER, Owner, PublicOwner, Resource};
 
 /// The command that holds a lock, as shown to those that it blocks.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -15,10 +15,19 @@ pub struct CommandHolder {
     pub host: HostName,
     /// The user who started the command.
     pub user: String,
-    /// The program. Arguments are omitted because they may contain secrets.
+    /// The program, or the name of an HTTP client. Arguments are omitted because they may contain secrets.
     pub command: String,
     /// The process ID, once the command has started.
     pub pid: Option<i32>,
+}
+
+impl CommandHolder {
+    /// Returns the label, if this is an HTTP client that has one. `owner` is the owner of its hold. A client has the user
+    /// `http`, and its label or else its owner as the command. A command of a Unix user `http` has its host in its owner.
+    pub(crate) fn label(&self, owner: &PublicOwner) -> Option<&str> {
+        let is_client = self.user == HTTP_USER && owner.host() != Some(self.host.as_str());
+        (is_client && self.command != owner.as_str()).then_some(&self.command)
+    }
 }
 
 /// Acquiring and releasing locks on behalf of ad hoc commands.

@@ -71,3 +71,22 @@ macro_rules! host_has_restarted {
     WHERE n.name = ", $host, ".name AND n.instance <> ", $host, ".instance AND n.started_at >= ", $host, ".seen_at)")
     };
 }
+
+/// Whether the hold `h` is that of an HTTP client with a label, which is then its `command`. Only the owners of daemons
+/// and commands have a secret part.
+macro_rules! has_label {
+    () => {
+        "h.made_by = 'http' AND h.secret_owner IS NULL AND h.command <> h.owner"
+    };
+}
+
+/// The host of the run `b` that blocked the run `r`, or the label of the HTTP client that did. A repeated acquisition
+/// moves the start of a hold forward, so the hold is the first one since the time that the run recorded.
+#[rustfmt::skip]
+macro_rules! blocker_host {
+    () => {
+        concat!("CASE WHEN r.blocked_by IS NOT NULL OR r.held_since IS NULL THEN b.host ELSE (
+    SELECT CASE WHEN h.owner = r.held_by AND ", has_label!(), " THEN h.command END FROM holds h
+    WHERE h.resource = r.held_lock AND h.acquired_at >= r.held_since ORDER BY h.resource, h.acquired_at LIMIT 1) END")
+    };
+}

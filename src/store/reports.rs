@@ -62,7 +62,7 @@ pub struct HeldBy {
     pub run: Option<RunId>,
     /// The blocking run's job, while that run is in the history.
     pub job: Option<String>,
-    /// The holder's host, or the whole owner string if cronlatch did not generate it.
+    /// The holder's host, the label of an HTTP client, or else the whole owner string.
     pub host: Option<String>,
     /// The name of the held lock, which can differ from the blocked job's lock.
     pub resource: Option<String>,

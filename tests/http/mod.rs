@@ -19,6 +19,7 @@ mod job_api;
 mod job_pages;
 mod listening;
 mod live_updates;
+mod lock_clients;
 mod lock_queue;
 mod malformed;
 mod metrics;

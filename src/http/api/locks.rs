@@ -3,22 +3,23 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::Json;
 use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, Request, State};
 use axum::http::header::{CACHE_CONTROL, CONTENT_TYPE};
 use axum::http::{HeaderValue, StatusCode};
 use axum::response::{IntoResponse, Response};
+use axum::{Extension, Json};
 use serde::Serialize;
 
+use super::guard::AdmittedToken;
 use super::schema::{AcquireAnswer, AcquireBody, Lock, LockPath, ReleaseBody, RenewBody, WholeNumber};
 use super::state::ApiState;
 use super::turn::hold_after_waiters;
-use crate::events;
+use crate::events::{self, HttpClient};
 use crate::http::auth::HTTP_USER;
 use crate::http::body;
 use crate::http::problem::Problem;
-use crate::lock::{FencingToken, Owner, PublicOwner, Resource, Ttl};
+use crate::lock::{FencingToken, InvalidOwner, Owner, PublicOwner, Resource, Ttl};
 use crate::store::{Acquire, Acquired, CommandHolder, Loss, Released, Renewal, Renewed};
 
 /// The prefix of the jobs' default lock names.
@@ -44,34 +45,29 @@ type PathResult = Result<Path<String>, PathRejection>;
 ))]
 pub async fn acquire(
     State(api): State<Arc<ApiState>>,
+    Extension(AdmittedToken(token)): Extension<AdmittedToken>,
     resource: PathResult,
     request: Request,
 ) -> Result<Response, Problem> {
     let resource = parse_unreserved_name(resource)?;
-    let (owner, ttl) = parse_acquire(request).await?;
-    let public_owner = owner.public().to_string();
-    let holding =
-        CommandHolder { host: api.host.clone(), user: HTTP_USER.to_owned(), command: public_owner.clone(), pid: None };
+    let (owner, ttl, label) = parse_acquire(request).await?;
+    let client = HttpClient { owner: owner.public(), label: label.or_else(|| token?.name) };
+    let (host, command) = (api.host.clone(), client.name().to_owned());
+    let holding = CommandHolder { host, user: HTTP_USER.to_owned(), command, pid: None };
     let expected_now = api.clock.expected();
     let acquire = Acquire { resource, owner, ttl, expected_now };
     match hold_after_waiters(&api.store, &acquire, &holding).await? {
         Acquired::Granted(grant) => {
             let from = grant.taken_from.as_ref().map(|from| &from.owner);
-            events::hold_acquired(&acquire.resource, &acquire.owner.public(), grant.token, from);
+            events::hold_acquired_by(&acquire.resource, &client, grant.token, from);
             if grant.valid_until.has_passed() {
                 let detail = "The lock was granted but expired before the response was sent. Acquire it again.";
                 return Err(Problem::unavailable(detail));
             }
-            Ok(json_response(&AcquireAnswer::granted(&acquire.resource, public_owner, grant)))
+            Ok(json_response(&AcquireAnswer::granted(&acquire.resource, client.owner.to_string(), grant)))
         }
         Acquired::Held(holder) => {
-            events::hold_contended(
-                &acquire.resource,
-                &acquire.owner.public(),
-                &holder.owner,
-                holder.held,
-                holder.remaining,
-            );
+            events::hold_contended_by(&acquire.resource, &client, &holder.owner, holder.held, holder.remaining);
             Ok(json_response(&AcquireAnswer::refused(holder)))
         }
         Acquired::ClockStepped { .. } => Err(Problem::unavailable(
@@ -167,9 +163,9 @@ pub async fn validate_lock_body(body: Vec<u8>) -> [Option<String>; 3] {
     ]
 }
 
-async fn parse_acquire(request: Request) -> Result<(Owner, Ttl), Problem> {
+async fn parse_acquire(request: Request) -> Result<(Owner, Ttl, Option<String>), Problem> {
     let body: AcquireBody = body::json(request).await?;
-    Ok((parse_owner(body.owner)?, parse_ttl(body.ttl_seconds)?))
+    Ok((parse_owner(body.owner)?, parse_ttl(body.ttl_seconds)?, body.label.map(parse_label).transpose()?))
 }
 
 async fn parse_renew(request: Request) -> Result<(Owner, Ttl, Option<FencingToken>), Problem> {
@@ -211,6 +207,17 @@ fn parse_owner(owner: String) -> Result<Owner, Problem> {
         ));
     }
     Ok(owner)
+}
+
+/// A label replaces the owner in reports, so it has the same limits.
+fn parse_label(label: String) -> Result<String, Problem> {
+    let problem = match Owner::new(label.as_str()) {
+        Ok(_) => return Ok(label),
+        Err(InvalidOwner::Blank) => "cannot be blank. Name the program, or leave it out".to_owned(),
+        Err(InvalidOwner::TooLong(chars)) => format!("can have at most {} characters, not {chars}", Owner::MAX_CHARS),
+        Err(InvalidOwner::Control(at)) => format!("cannot contain control characters (found at position {at})"),
+    };
+    Err(Problem::unprocessable(format!("The value of `label` {problem}.")))
 }
 
 fn parse_ttl(WholeNumber(seconds): WholeNumber) -> Result<Ttl, Problem> {

@@ -78,6 +78,10 @@ pub struct AcquireBody {
     /// The number of seconds until the lock expires unless it is renewed.
     #[schema(value_type = i64, minimum = 1, maximum = 604_800)]
     pub ttl_seconds: WholeNumber,
+    /// The name of the program in logs, reports and the timeline, which is the same for all its owners. Any reader can
+    /// see it. The default is the name of the bearer token, or else the owner.
+    #[schema(value_type = Option<Name>)]
+    pub label: Option<String>,
 }
 
 /// A request to renew a lock.

@@ -5,7 +5,7 @@
 use chrono::{DateTime, TimeDelta, Utc};
 
 use crate::job::JobName;
-use crate::lock::{Resource, split_slot};
+use crate::lock::{HTTP_USER, Resource, split_slot};
 use crate::operator::health::argument;
 use crate::operator::redaction::Redact;
 use crate::operator::run_details::describe_holder;
@@ -87,6 +87,7 @@ async fn current_holder(store: &SharedStore, lock: &str) -> Result<Option<String
 
 fn name(held: HeldBy) -> String {
     match (&held.holding, &held.host) {
+        (Some(client), Some(label)) if client.user == HTTP_USER && client.command == *label => describe_holder(&held),
         (Some(command), Some(host)) => {
             let pid = command.pid.map(|pid| format!(" (pid {pid})")).unwrap_or_default();
             format!("{} on {host}{pid}", command.user)
