@@ -4,8 +4,10 @@ use std::time::Duration;
 
 use chrono::{DateTime, Datelike, TimeDelta, Utc};
 use serde_json::{Map, Value};
+use uuid::Uuid;
 
 use super::fact::{Blocker, Command, Fact, Hold, HoldEnd, LockConflict, Loss};
+use super::refusals::Refusals;
 use super::sharing::SharedUse;
 use super::wrappers::LogParser;
 use crate::lock::HTTP_USER;
@@ -34,6 +36,14 @@ pub(crate) struct Event {
     pub(crate) lock: Option<String>,
     pub(crate) facts: Vec<Fact>,
     pub(crate) shared_use: Option<SharedUse>,
+    pub(crate) refusals: Option<Refusals>,
+}
+
+impl Event {
+    /// Whether the event adds anything to a report.
+    pub(crate) fn is_lock_activity(&self) -> bool {
+        !self.facts.is_empty() || self.refusals.is_some()
+    }
 }
 
 /// Why a line is not an event, least significant first. From `Labeled` on, an event may have been missed.
@@ -123,6 +133,7 @@ pub(super) fn parse_event(object: &Map<String, Value>) -> Result<Event, Skipped>
             lock: fields.name("lock"),
             facts: fields.facts(&event, at),
             shared_use: fields.shared_use(),
+            refusals: if event == "hold.contended" { fields.refusals(at) } else { None },
         }),
         None if is_own => Err(Skipped::NoTimestamp),
         Some(_) => Err(Skipped::ForeignEvent),
@@ -280,6 +291,22 @@ impl Fields<'_> {
                 left: self.duration("remaining_ms"),
             },
             granted_at: None,
+        })
+    }
+
+    /// The debug event for each single request has no `count`, and is left out because a later line counts it.
+    fn refusals(&self, at: DateTime<Utc>) -> Option<Refusals> {
+        let client_holder = self.name("holder_job").and_then(|name| Some(name.strip_prefix(HTTP_CLIENT)?.to_owned()));
+        let last_at = parse_time(self.value("last_at")).unwrap_or(at);
+        Some(Refusals {
+            id: Uuid::nil(),
+            lock: self.name("lock")?,
+            client: self.name("label").or_else(|| self.name("owner"))?,
+            count: u64::try_from(self.number("count")?).ok().filter(|count| *count > 0)?,
+            first_at: parse_time(self.value("first_at")).unwrap_or(last_at),
+            last_at,
+            holder: client_holder.or_else(|| self.name("holder_host")).or_else(|| self.name("holder"))?,
+            token: self.number("holder_token")?,
         })
     }
 

@@ -7,6 +7,7 @@ use std::time::Duration;
 use chrono::{DateTime, TimeDelta, Utc};
 
 use super::fact::{Command, Fact, Hold, HoldEnd, LockConflict, Loss};
+use super::refusals::RefusalCounts;
 use super::report::{BlockedTrigger, DurationStats, Holder, HostShare, LockReport, WaitOutcome};
 use super::sharing::Sharing;
 use crate::lock::split_slot;
@@ -45,6 +46,7 @@ pub struct Tally {
     blocked: BTreeMap<String, LockConflict>,
     closed: HashMap<String, (DateTime<Utc>, RunState, String)>,
     pub(crate) sharing: Sharing,
+    pub(crate) refusals: RefusalCounts,
 }
 
 /// The merged facts about one hold.
@@ -144,7 +146,13 @@ impl Tally {
         let locks = self.holds.keys().chain(self.taken_over.keys().map(|(lock, _)| lock));
         let lost = self.lost.keys().map(|(lock, _)| lock);
         let blocked = self.blocked.values().map(|conflict| &conflict.lock);
-        locks.chain(lost).chain(blocked).map(String::as_str).collect::<BTreeSet<_>>().into_iter()
+        locks
+            .chain(lost)
+            .chain(blocked)
+            .chain(self.refusals.locks())
+            .map(String::as_str)
+            .collect::<BTreeSet<_>>()
+            .into_iter()
     }
 
     /// Returns whether a hold is known to last beyond `at`.

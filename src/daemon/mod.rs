@@ -54,6 +54,7 @@ mod wakeups;
 
 #[doc(hidden)]
 pub use compat::*;
+pub(crate) use holders::holder_name;
 pub use jobs::{ConfigValidity, JobSet};
 pub use lifecycle::{ControlMessage, Daemon, DaemonError, DaemonExit, HandoverState, PreparedUpgrade, STATE_VERSION};
 pub use maintenance::unknown_triggers;

@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-use super::{event, human, ms};
+use chrono::{DateTime, Utc};
+
+use super::{HolderName, at, event, human, ms};
 use crate::lock::{FencingToken, PublicOwner, Resource};
 use crate::metrics;
 
@@ -66,4 +68,35 @@ pub(crate) fn hold_contended_by(
         holder_host = holder.host(), held_ms = ms(held), remaining_ms = ms(remaining),
     }, "HTTP client {} is blocked: lock {lock} has been held by {} for {}.", client.name(), holder.describe(),
         human(held));
+}
+
+/// Requests of one client for one lock that were refused, with the holder at the last of them.
+#[derive(Clone, Debug)]
+pub(crate) struct RefusedRequests {
+    pub lock: String,
+    pub client: HttpClient,
+    pub count: u64,
+    pub first_at: DateTime<Utc>,
+    pub last_at: DateTime<Utc>,
+    pub holder: PublicOwner,
+    pub holder_token: FencingToken,
+    pub held: Duration,
+    pub remaining: Duration,
+}
+
+/// Sums up the requests that [`hold_contended_by`] has logged at debug level and counted in the metrics.
+pub(crate) fn hold_contended_repeatedly(refused: &RefusedRequests, name: HolderName) {
+    let RefusedRequests { lock, client, count, first_at, last_at, holder, holder_token, held, remaining } = refused;
+    let name = name.or_owner(holder);
+    let how_often = match count {
+        1 => ",".to_owned(),
+        _ => format!(" {count} times in {}, most recently", human((*last_at - *first_at).to_std().unwrap_or_default())),
+    };
+    event!(info, "hold.contended", {
+        lock, owner = client.owner.as_str(), label = client.label, count, first_at = at(*first_at),
+        last_at = at(*last_at), holder = holder.as_str(), holder_job = name.job, holder_host = holder.host(),
+        holder_run = name.run_id(), holder_token = holder_token.get(), held_ms = ms(*held),
+        remaining_ms = ms(*remaining),
+    }, "HTTP client {} was refused lock {lock}{how_often} held by {name} for {}{}.", client.name(), human(*held),
+        name.citation());
 }

@@ -4,6 +4,7 @@ use std::fmt;
 use std::time::Duration;
 
 use crate::job::TypedJob;
+use crate::lock::PublicOwner;
 use crate::trigger::RunId;
 
 /// The holder of a lock, as far as it is known. It is displayed as `backup on web-1`.
@@ -16,6 +17,11 @@ pub(crate) struct HolderName {
 }
 
 impl HolderName {
+    /// Falls back on the owner, which names the host of a run or command.
+    pub(super) fn or_owner(self, owner: &PublicOwner) -> Self {
+        if self.job.is_some() { self } else { Self { host: Some(owner.describe().into_owned()), ..self } }
+    }
+
     pub(super) fn run_id(&self) -> Option<String> {
         self.run.map(|run| run.to_string())
     }

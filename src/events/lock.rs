@@ -69,7 +69,7 @@ pub fn lock_taken_over(label: RunLabel<'_>, from: Takeover<'_>) {
 /// Like [`lock_taken_over`], with what else is known about the previous holder.
 pub(crate) fn lock_taken_over_from(label: RunLabel<'_>, from: Takeover<'_>, name: HolderName) {
     metrics::lock_taken_over(label.trigger.job.as_str());
-    let name = or_owner(name, from.holder);
+    let name = name.or_owner(from.holder);
     event!(warn, "lock.taken_over", {
         job = label.trigger.job.as_str(), run = %label.run, lock = label.lock.as_str(),
         token = label.token.map(FencingToken::get), holder = from.holder.as_str(), holder_job = name.job,
@@ -77,11 +77,6 @@ pub(crate) fn lock_taken_over_from(label: RunLabel<'_>, from: Takeover<'_>, name
         held_ms = ms(from.held),
     }, "Job {} took over expired lock {} from {name}{}. The previous holder may have crashed or lost its database \
         connection.", scheduled(label.trigger), label.lock, name.citation());
-}
-
-/// Falls back on the owner, which names the host of a run or command.
-fn or_owner(name: HolderName, owner: &PublicOwner) -> HolderName {
-    if name.job.is_some() { name } else { HolderName { host: Some(owner.describe().into_owned()), ..name } }
 }
 
 /// A trigger found its lock held.
@@ -105,7 +100,7 @@ pub(crate) fn lock_contended_by(label: RunLabel<'_>, by: Contention<'_>, details
     let ContentionDetails { action, holder: name, behind, settings } = details;
     let queue = behind.as_ref().map(|waiter| format!(" It cannot pass {waiter}, which waits for all slots."));
     metrics::lock_contended(label.trigger.job.as_str());
-    let name = or_owner(HolderName { run: by.holder_run, ..name }, by.holder);
+    let name = HolderName { run: by.holder_run, ..name }.or_owner(by.holder);
     let state = match by.holder.forced_by() {
         Some(user) => format!("which was force-released by {user} and will be free in at most {}", human(by.remaining)),
         None => format!("held by {name} for {}{}", human(by.held), name.citation()),

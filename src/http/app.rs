@@ -6,6 +6,7 @@ use std::time::Duration;
 use chrono_tz::Tz;
 
 use super::api::metrics_cache::MetricsCache;
+use super::api::refusals::RefusalRecorder;
 use super::api::state::{ApiState, Readiness};
 use super::api::v1::Workers;
 use super::auth::Access;
@@ -52,8 +53,20 @@ impl App {
             clock: clock.clone(),
             data: pages,
         };
-        let (metrics, workers) = (Arc::new(tables), Workers::default());
-        let api = ApiState { access, host, timezone, store, clock, vitals, call_timeout, readiness, metrics, workers };
+        let (metrics, workers, refusals) = (Arc::new(tables), Workers::default(), RefusalRecorder::default());
+        let api = ApiState {
+            access,
+            host,
+            timezone,
+            store,
+            clock,
+            vitals,
+            call_timeout,
+            readiness,
+            metrics,
+            workers,
+            refusals,
+        };
         (Arc::new(api), Arc::new(ui))
     }
 }

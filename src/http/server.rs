@@ -174,6 +174,7 @@ impl Server {
             never = ui.data.poller.run(&ui.store, &ui.clock) => match never {},
             never = ui.auth.sign_outs.run(&ui.store) => match never {},
             never = self.access.report_token_file(&ui.store, &ui.host) => match never {},
+            never = api.refusals.run(&api.store) => match never {},
             reason = stop => reason,
         };
         // Event streams never end by themselves and would use up the grace period.
@@ -191,6 +192,7 @@ impl Server {
             tasks.wait().await;
         };
         tokio::time::timeout(grace, done).await.ok();
+        api.refusals.flush(&api.store, grace).await;
         socket
     }
 

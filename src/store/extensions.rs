@@ -29,6 +29,7 @@ use super::pages::HistoryPages;
 use super::pause_windows::PauseWindows;
 use super::problems::ProblemRecords;
 use super::queues::{CommandTurn, HeldInTurn, Limits, LockQueues, Place, Waiter};
+use super::refusals::RefusalLog;
 use super::runs::backfills::Backfills;
 use super::runs::chains::Chains;
 use super::runs::policies::Policies;
@@ -157,6 +158,10 @@ impl<'a> Extensions<'a> {
 
     pub(crate) fn holders(self) -> &'a dyn Holders {
         self.0.holders().unwrap_or(self.0)
+    }
+
+    pub(crate) fn refusals(self) -> &'a dyn RefusalLog {
+        self.holders().refusals().unwrap_or(&NoTables)
     }
 
     pub(crate) fn submissions(self) -> &'a dyn Submissions {

@@ -7,6 +7,7 @@ use chrono::{DateTime, Utc};
 
 use super::backend::{Backend, Dialect, List, Parameter, Sql};
 use super::outcomes::ended_as;
+use super::refusals::RefusalLog;
 use super::reports::scan_start;
 use super::rows::{self, ATTEMPT_COLUMNS, RUN_COLUMNS, Row, column};
 use super::{Attempt, HeldBy, StoreError};
@@ -27,6 +28,10 @@ pub struct PastHold {
 
 #[async_trait]
 pub trait Holders: Send + Sync {
+    fn refusals(&self) -> Option<&dyn RefusalLog> {
+        None
+    }
+
     /// Returns those of `runs` that exist, each with the first holder that blocked it, in no particular order.
     async fn with_blockers(&self, runs: &[RunId]) -> Result<Vec<Attempt>, StoreError>;
 
@@ -49,6 +54,10 @@ pub trait Holders: Send + Sync {
 
 #[async_trait]
 impl<B: Backend> Holders for B {
+    fn refusals(&self) -> Option<&dyn RefusalLog> {
+        Some(self)
+    }
+
     async fn with_blockers(&self, runs: &[RunId]) -> Result<Vec<Attempt>, StoreError> {
         if runs.is_empty() {
             return Ok(Vec::new());

@@ -87,6 +87,7 @@ pub(crate) mod problems;
 pub(crate) mod pruning;
 pub(crate) mod queues;
 mod receipts;
+mod refusals;
 mod reports;
 mod requests;
 mod restores;

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use super::backend::{Backend, Sql};
 use super::rows::{column, millis};
-use super::{Pruned, Retention, StoreError, activity, daemons, members};
+use super::{Pruned, Retention, StoreError, activity, daemons, members, refusals};
 use crate::job::JobName;
 
 pub(super) const OPERATION: &str = "prune the history";
@@ -52,6 +52,7 @@ pub(super) async fn step(db: &impl PruningParts, retention: &Retention) -> Pruni
         step.pruned.runs += step.count(db.prune_by_age(retention.keep, retention.horizon).await);
         step.count(prune_records(db, retention).await);
         step.count(activity::prune(db, retention.keep).await);
+        step.count(refusals::prune(db, retention.keep).await);
     }
     let query = db.read(OPERATION, NEXT_JOBS).bind(retention.after.as_ref().map_or("", JobName::as_str));
     let jobs: Vec<JobName> = match query.bind(JOBS_PER_STEP).map(|row| column(row, "name")).await {

@@ -21,6 +21,7 @@ mod listening;
 mod live_updates;
 mod lock_clients;
 mod lock_queue;
+mod lock_refusals;
 mod malformed;
 mod metrics;
 mod openapi;

@@ -58,6 +58,7 @@ mod names;
 mod postgres_forced_release;
 mod racing;
 mod reading;
+mod refusals;
 mod releasing;
 mod renewer;
 mod renewing;

@@ -8,7 +8,7 @@ use chrono::{DateTime, Utc};
 
 use super::{HoldInterval, Tally, Window, by_activity, elapsed, has_activity};
 use crate::contention::advice::{self, Activity, Suggestion, Usage};
-use crate::contention::{BlockedTrigger, LockReport};
+use crate::contention::{BlockedTrigger, Blocker, LockReport, Refusals, RefusedClient};
 use crate::lock::split_slot;
 
 /// The report on a lock with all its slots. It extends [`LockReport`], whose fields are fixed by the released API.
@@ -23,6 +23,14 @@ pub(crate) struct LockSummary {
     /// The number of holds that took all slots, and their total time.
     pub exclusive: (usize, Duration),
     pub suggestions: Vec<Suggestion>,
+    /// The HTTP clients that were refused the lock, the most often refused first.
+    pub refused: Vec<RefusedClient>,
+}
+
+impl LockSummary {
+    pub(crate) fn refused_requests(&self) -> u64 {
+        self.refused.iter().map(|client| client.count).fold(0, u64::saturating_add)
+    }
 }
 
 impl Deref for LockSummary {
@@ -55,8 +63,9 @@ impl Tally {
             triggers.sort_by(|a, b| (a.at, &a.run).cmp(&(b.at, &b.run)));
             self.summary(lock, &slots, triggers, window)
         });
-        let mut summaries: Vec<_> = summaries.filter(|summary| has_activity(summary)).collect();
-        summaries.sort_by(|a, b| by_activity(a, b));
+        let mut summaries: Vec<_> = summaries.filter(|it| has_activity(it) || !it.refused.is_empty()).collect();
+        let blocked = |summary: &LockSummary| (summary.held_off.len(), summary.refused_requests());
+        summaries.sort_by(|a, b| blocked(b).cmp(&blocked(a)).then_with(|| by_activity(a, b)));
         advice::reconcile(summaries.iter_mut().flat_map(|summary| &mut summary.suggestions).collect());
         summaries
     }
@@ -90,7 +99,19 @@ impl Tally {
         let exclusive = holds.iter().filter(|hold| self.sharing.is_exclusive_hold(hold.token));
         let time = |hold: &HoldInterval<'_>| elapsed(hold.from.max(window.from), hold.to.unwrap_or(window.to));
         let exclusive = (exclusive.clone().count(), exclusive.map(time).sum());
-        LockSummary { report, slots, peak_holders: peak_holders(&holds), exclusive, suggestions }
+        let refused = self.refusals.by_client(&names, window.from, |refusals| self.last_holder(refusals));
+        LockSummary { report, slots, peak_holders: peak_holders(&holds), exclusive, suggestions, refused }
+    }
+
+    /// Returns the holder at the last refusal, with its job or command if its hold is known.
+    fn last_holder(&self, refusals: &Refusals) -> Blocker {
+        let record = self.holds.get(&refusals.lock).and_then(|holds| holds.get(&refusals.token));
+        Blocker {
+            job: record.and_then(|record| record.job.clone()),
+            command: record.and_then(|record| record.command.clone()),
+            host: record.and_then(|record| record.host.clone()).or_else(|| Some(refusals.holder.clone())),
+            ..Blocker::default()
+        }
     }
 }
 

@@ -67,7 +67,7 @@ pub async fn acquire(
             Ok(json_response(&AcquireAnswer::granted(&acquire.resource, client.owner.to_string(), grant)))
         }
         Acquired::Held(holder) => {
-            events::hold_contended_by(&acquire.resource, &client, &holder.owner, holder.held, holder.remaining);
+            api.refusals.record(client, &holder, api.clock.now());
             Ok(json_response(&AcquireAnswer::refused(holder)))
         }
         Acquired::ClockStepped { .. } => Err(Problem::unavailable(

@@ -8,6 +8,7 @@ pub mod locks;
 pub mod metrics_cache;
 mod monitoring;
 mod openapi;
+pub mod refusals;
 pub mod routes;
 mod schema;
 pub mod state;

@@ -7,6 +7,7 @@ use chrono_tz::Tz;
 use tokio::sync::Mutex;
 
 use super::metrics_cache::MetricsCache;
+use super::refusals::RefusalRecorder;
 use super::v1::Workers;
 use crate::clock::DatabaseClock;
 use crate::daemon::Vitals;
@@ -27,6 +28,7 @@ pub struct ApiState {
     pub readiness: Readiness,
     pub metrics: Arc<MetricsCache>,
     pub workers: Workers,
+    pub refusals: RefusalRecorder,
 }
 
 /// Caching keeps unauthenticated clients from putting load on the database.

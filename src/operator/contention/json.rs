@@ -6,7 +6,8 @@ use serde::ser::{Serialize, SerializeMap, Serializer};
 use serde_json::{Value, json};
 
 use crate::contention::{
-    BlockedTrigger, Change, Holder, HostShare, LockReport, LockSummary, Loss, Suggestion, WaitOutcome, Window,
+    BlockedTrigger, Change, Holder, HostShare, LockReport, LockSummary, Loss, RefusedClient, Suggestion, WaitOutcome,
+    Window,
 };
 use crate::operator::timestamp;
 
@@ -29,6 +30,7 @@ impl Serialize for Report<'_> {
             match name.as_str() {
                 "hosts" => map.serialize_entry(name, &Array(&report.hosts, host_json))?,
                 "held_off_triggers" => map.serialize_entry(name, &Array(&report.held_off, trigger_json))?,
+                "refused_clients" => map.serialize_entry(name, &Array(&report.refused, refused_json))?,
                 "lost_runs" => map.serialize_entry(name, &Array(&report.lost, lost_run_json))?,
                 "slots" => map.serialize_entry(name, &Array(&report.slots, slot_json))?,
                 "suggestions" => map.serialize_entry(name, &Array(&report.suggestions, suggestion_json))?,
@@ -74,6 +76,8 @@ fn report_json(report: &LockSummary, window: Window) -> Value {
         "wait_median_ms": millis(report.waits.median),
         "wait_p99_ms": millis(report.waits.p99),
         "wait_longest_ms": millis(report.waits.longest),
+        "refused": report.refused_requests(),
+        "refused_clients": [],
         "expired": report.expired,
         "taken_over": report.taken_over,
         "lost": report.lost.len(),
@@ -155,6 +159,20 @@ fn trigger_json(trigger: &BlockedTrigger) -> Value {
         "forced_by": trigger.by.forced_by,
         "held_ms": trigger.by.held.map(millis),
         "remaining_ms": trigger.by.left.map(millis),
+    })
+}
+
+fn refused_json(refused: &RefusedClient) -> Value {
+    let command = refused.by.command.as_ref();
+    json!({
+        "client": refused.client,
+        "count": refused.count,
+        "first_at": timestamp::json(refused.first_at),
+        "last_at": timestamp::json(refused.last_at),
+        "holder_job": refused.by.job,
+        "holder_host": refused.by.host,
+        "holder_user": command.map(|command| &command.user),
+        "holder_command": command.map(|command| &command.program),
     })
 }
 

@@ -33,6 +33,7 @@ pub(crate) async fn read(
     }
     let mut tally = store::tally(uses, holds);
     Extensions::of(store).holders().shared_uses(from, true).await?.into_iter().for_each(|it| tally.sharing.add(it));
+    Extensions::of(store).refusals().refusals_since(from).await?.into_iter().for_each(|it| tally.refusals.add(it));
     Ok((tally, Window { from, to: Utc::now().max(from), parts: SPARKLINE_BARS }))
 }
 

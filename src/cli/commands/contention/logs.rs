@@ -16,7 +16,8 @@ use crate::shim::CommandReader;
 use crate::text::describe_size;
 
 /// The events that concern locks.
-const EVENTS: [&str; 14] = [
+const EVENTS: [&str; 15] = [
+    "hold.contended",
     "lock.acquired",
     "lock.taken_over",
     "lock.released",
@@ -186,11 +187,17 @@ impl LogEvents {
                 self.budget.charge_shared_use(&shared_use);
                 self.tally.sharing.add(shared_use);
             }
+            if let Some(refusals) = event.refusals {
+                self.budget.charge_name(&format!("{refusals:?}"));
+                self.tally.refusals.add(refusals);
+            }
             for fact in event.facts {
                 self.budget.charge(&fact);
                 self.tally.add(fact);
             }
-        } else if let Some(lock) = event.lock.filter(|_| !event.facts.is_empty()) {
+        } else if event.is_lock_activity()
+            && let Some(lock) = event.lock
+        {
             self.budget.charge_name(&lock);
             self.other_locks.insert(lock);
         }

@@ -89,8 +89,8 @@ impl FileSummary {
         self.has_wrapped_events |= parsed.is_wrapped;
         for event in &parsed.events {
             self.span = Some(extend(self.span, event.at));
-            self.has_facts |= !event.facts.is_empty();
-            if event.facts.is_empty() || !selection.includes_lock_of(event) {
+            self.has_facts |= event.is_lock_activity();
+            if !event.is_lock_activity() || !selection.includes_lock_of(event) {
                 continue;
             }
             self.last_selected = self.last_selected.max(Some(event.at));

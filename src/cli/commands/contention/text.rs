@@ -9,8 +9,8 @@ use crate::cli::table::{Column, Overflow, table};
 use crate::cli::wrap::{LabeledLine, wrap_line};
 use crate::clock::{counted, human};
 use crate::contention::{
-    BlockedTrigger, Blocker, DurationStats, LockReport, LockSummary, Window, bar, format_holder, spark_line,
-    summarize_outcomes, times,
+    BlockedTrigger, Blocker, DurationStats, LockReport, LockSummary, RefusedClient, Window, bar, format_holder,
+    spark_line, summarize_outcomes, times,
 };
 
 /// The table of locks without contention.
@@ -73,6 +73,7 @@ fn suggestions(reports: &[LockSummary], width: Option<usize>) -> String {
 fn needs_section(report: &LockSummary) -> bool {
     !report.slots.is_empty()
         || !report.held_off.is_empty()
+        || !report.refused.is_empty()
         || !report.lost.is_empty()
         || report.taken_over + report.expired > 0
 }
@@ -93,11 +94,16 @@ fn cells(report: &LockReport) -> Vec<String> {
 fn lock_section(report: &LockSummary, window: Window, width: Option<usize>) -> String {
     let now = window.to;
     let blocked = counted(report.held_off.len(), "trigger");
-    let head = format!("Lock {}: acquired {}, {blocked} blocked", report.lock, times(report.grants));
+    let refused = match saturating_usize(report.refused_requests()) {
+        0 => String::new(),
+        count => format!(", {} refused", counted(count, "HTTP request")),
+    };
+    let head = format!("Lock {}: acquired {}, {blocked} blocked{refused}", report.lock, times(report.grants));
     let mut lines: Vec<LabeledLine> = vec![(None, head)];
     lines.extend(blocked_lines(&report.held_off, now));
     let waited = format!(" ({} waited)", counted(report.waits.count, "trigger"));
     lines.extend(distribution_line("  wait time", report.waits, &waited));
+    lines.extend(refused_lines(&report.refused, now));
     let in_slots = report.slots.iter().map(|(number, slot)| (format!(" in slot {number}"), slot));
     let holders = in_slots.chain(report.slots.is_empty().then(|| (String::new(), &**report)));
     for (place, holder) in holders.filter_map(|(place, slot)| Some((place, slot.holder.as_ref()?))) {
@@ -177,6 +183,19 @@ fn blocked_lines(all: &[BlockedTrigger], now: DateTime<Utc>) -> Vec<LabeledLine>
         [(Some("  blocked"), head)].into_iter().chain(latest)
     });
     lines.chain(omitted_line(count, "job/holder pair")).collect()
+}
+
+fn refused_lines(clients: &[RefusedClient], now: DateTime<Utc>) -> Vec<LabeledLine> {
+    let lines = clients.iter().take(MAX_LISTED).flat_map(|RefusedClient { client, count, last_at, by, .. }| {
+        let head = format!("HTTP client {client} was refused {}", times(saturating_usize(*count)));
+        let latest = format!("most recently at {}, lock held by {}", time_with_age(*last_at, now), by.describe());
+        [(Some("  refused"), head), (Some(""), latest)]
+    });
+    lines.chain(omitted_line(clients.len(), "client")).collect()
+}
+
+fn saturating_usize(count: u64) -> usize {
+    usize::try_from(count).unwrap_or(usize::MAX)
 }
 
 fn describe_latest(last: &BlockedTrigger, now: DateTime<Utc>) -> String {
