@@ -1,6 +1,7 @@
 //! Text and small charts that `cronlatch contention` and the web timeline share.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use super::{BlockedTrigger, Blocker, Command, Holder};
 use crate::lock::HTTP_USER;
@@ -37,12 +38,19 @@ impl Command {
 }
 
 impl Blocker {
-    /// Describes the holder, or the forced release that kept the lock unavailable.
+    /// Describes the holder, the waiter for all slots, or the forced release that kept the lock unavailable.
     pub fn describe(&self) -> String {
+        let name = format_holder(purpose(self.job.as_ref(), self.command.as_ref()).as_deref(), self.host.as_deref());
         match &self.forced_by {
             Some(forced_by) => format!("{forced_by}'s force-release"),
-            None => format_holder(purpose(self.job.as_ref(), self.command.as_ref()).as_deref(), self.host.as_deref()),
+            None if self.is_waiter() => format!("{name} (waiting for all slots)"),
+            None => name,
         }
+    }
+
+    /// Whether this is a waiter for all slots, which blocked the trigger without holding any. It has no lease.
+    pub(crate) fn is_waiter(&self) -> bool {
+        self.held.is_none() && self.left == Some(Duration::ZERO)
     }
 }
 

@@ -172,6 +172,12 @@ fn command(name: &str) -> Option<Command> {
     Some(Command { user: user.to_owned(), program: program.to_owned(), pid: None })
 }
 
+/// Returns the run, command or HTTP client with this name.
+fn party(run: Option<String>, name: Option<String>) -> Blocker {
+    let command = name.as_deref().filter(|_| run.is_none()).and_then(command);
+    Blocker { run, job: name.filter(|_| command.is_none()), command, ..Blocker::default() }
+}
+
 struct Fields<'a> {
     object: &'a Map<String, Value>,
     prefix: &'static str,
@@ -215,7 +221,10 @@ impl Fields<'_> {
         let measured_end = || Some(HoldEnd { at, held: self.duration("held_ms") });
         let facts = match event {
             "lock.acquired" | "run.retrying" => [self.held(Some(at), None), None],
-            "run.started" => [self.held(Some(at), None), self.waited(at, true)],
+            // A run that waited only for its own backlog names no holder.
+            "run.started" => {
+                [self.held(Some(at), None), self.waited(at, true).filter(|_| self.holder() != Blocker::default())]
+            }
             "lock.taken_over" => [self.held(Some(at), None), self.taken_over()],
             "lock.released" => [self.held(None, measured_end()), None],
             "run.succeeded" | "run.failed" | "run.timed_out" | "run.cancelled" => {
@@ -272,26 +281,36 @@ impl Fields<'_> {
     }
 
     fn conflict(&self, at: DateTime<Utc>) -> Option<LockConflict> {
-        let (run, name) = (self.name("holder_run"), self.name("holder_job"));
-        let (job, other) = if run.is_some() { (name, None) } else { (None, name) };
-        let is_http_client = other.as_ref().is_some_and(|name| name.starts_with(HTTP_CLIENT));
         Some(LockConflict {
             lock: self.name("lock")?,
             run: self.name("run")?,
             job: self.name("job")?,
             scheduled_at: parse_time(self.value("scheduled_at")),
             at,
-            by: Blocker {
-                run,
-                job,
-                command: other.as_deref().and_then(command),
-                forced_by: self.name("forced_by"),
-                host: self.name("holder_host").or_else(|| self.name("holder")).filter(|_| !is_http_client),
-                held: self.duration("held_ms"),
-                left: self.duration("remaining_ms"),
-            },
+            by: self.exclusive_waiter().unwrap_or_else(|| self.holder()),
             granted_at: None,
         })
+    }
+
+    fn holder(&self) -> Blocker {
+        let (run, name) = (self.name("holder_run"), self.name("holder_job"));
+        let is_http_client = run.is_none() && name.as_ref().is_some_and(|name| name.starts_with(HTTP_CLIENT));
+        Blocker {
+            forced_by: self.name("forced_by"),
+            host: self.name("holder_host").or_else(|| self.name("holder")).filter(|_| !is_http_client),
+            held: self.duration("held_ms"),
+            left: self.duration("remaining_ms"),
+            ..party(run, name)
+        }
+    }
+
+    /// Returns the waiter for all slots that kept the run from a free one. Older logs do not say whether one was free.
+    fn exclusive_waiter(&self) -> Option<Blocker> {
+        // The journal has only strings.
+        let was_full = self.value("has_free_slot").is_some_and(|value| *value == false || *value == "false");
+        let name = self.name("behind_job").filter(|_| !was_full)?;
+        let waiter = party(self.name("behind_run"), Some(name));
+        Some(Blocker { host: self.name("behind_host"), left: Some(Duration::ZERO), ..waiter })
     }
 
     /// The debug event for each single request has no `count`, and is left out because a later line counts it.

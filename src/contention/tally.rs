@@ -100,7 +100,8 @@ impl Tally {
                 let known = self.blocked.entry(conflict.run.clone()).or_insert_with(|| conflict.clone());
                 let granted_at = known.granted_at.into_iter().chain(conflict.granted_at).min();
                 // The report of a finished wait says less about the holder than that of its beginning.
-                if (conflict.by.held.is_none(), conflict.at) < (known.by.held.is_none(), known.at) {
+                let rank = |it: &LockConflict| (it.by.held.is_none() && !it.by.is_waiter(), it.at);
+                if rank(&conflict) < rank(known) {
                     *known = conflict;
                 }
                 known.granted_at = granted_at;

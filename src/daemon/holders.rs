@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use super::database::Database;
 use crate::events::HolderName;
-use crate::lock::{FencingToken, HTTP_USER, Resource};
-use crate::store::{Attempt, CommandHolder, HeldBy, StoreError};
+use crate::lock::{FencingToken, HTTP_USER, Resource, split_slot};
+use crate::store::{Attempt, CommandHolder, HeldBy, Holder, LockRow, StoreError};
 use crate::trigger::RunId;
 
 /// A granted run waits for the lookup, so a slow database costs the name rather than the lease.
@@ -22,10 +22,19 @@ impl Database {
         holder_name(best_effort(self.extensions().holders().holder_of(lock, token)).await.as_ref())
     }
 
-    /// Names the first waiter for all slots of a lock, if there is one. Cancel safe.
-    pub(crate) async fn exclusive_waiter(&self, lock: &Resource) -> Option<HolderName> {
-        let waiter = best_effort(self.extensions().holders().exclusive_waiter(lock)).await;
+    /// Names the first waiter for all slots of a lock that comes before a run, if there is one. Cancel safe.
+    pub(crate) async fn exclusive_waiter(&self, lock: &Resource, run: RunId) -> Option<HolderName> {
+        let waiter = best_effort(self.extensions().holders().exclusive_waiter(lock, run)).await;
         waiter.map(|waiter| holder_name(Some(&waiter)))
+    }
+
+    /// Returns the oldest holder of the slots of a lock, with its name. Cancel safe.
+    pub(crate) async fn oldest_holder(&self, lock: &Resource) -> Option<(Holder, HolderName)> {
+        let live = best_effort(self.store.locks()).await.into_iter().filter(LockRow::is_live).map(|row| row.holder);
+        let holders = live.filter(|holder| split_slot(holder.resource.as_str()).0 == lock.as_str());
+        let oldest = holders.min_by_key(|holder| holder.acquired_at)?;
+        let name = self.holder_of(&oldest.resource, oldest.token).await;
+        Some((oldest, name))
     }
 }
 

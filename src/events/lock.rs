@@ -93,12 +93,15 @@ pub(crate) struct ContentionDetails {
     pub holder: HolderName,
     /// The waiter for all slots that the trigger cannot pass.
     pub behind: Option<HolderName>,
+    /// Whether only that waiter is in its way.
+    pub has_free_slot: bool,
     pub settings: LockSettings,
 }
 
 pub(crate) fn lock_contended_by(label: RunLabel<'_>, by: Contention<'_>, details: ContentionDetails) {
-    let ContentionDetails { action, holder: name, behind, settings } = details;
+    let ContentionDetails { action, holder: name, behind, has_free_slot, settings } = details;
     let queue = behind.as_ref().map(|waiter| format!(" It cannot pass {waiter}, which waits for all slots."));
+    let (has_free_slot, behind) = (behind.is_some().then_some(has_free_slot), behind.unwrap_or_default());
     metrics::lock_contended(label.trigger.job.as_str());
     let name = HolderName { run: by.holder_run, ..name }.or_owner(by.holder);
     let state = match by.holder.forced_by() {
@@ -111,7 +114,7 @@ pub(crate) fn lock_contended_by(label: RunLabel<'_>, by: Contention<'_>, details
         holder = by.holder.forced_by().is_none().then_some(by.holder.as_str()), holder_job = name.job,
         holder_host = by.holder.host(), holder_run = name.run_id(), forced_by = by.holder.forced_by(),
         held_ms = ms(by.held), remaining_ms = ms(by.remaining), became = by.became,
-        behind_job = behind.and_then(|waiter| waiter.job),
+        behind_job = behind.job, behind_host = behind.host, behind_run = behind.run_id(), has_free_slot,
     }, "Job {} {action} lock {}, {state}.{}", label.trigger.job, split_slot(by.held_lock.as_str()).0,
         queue.unwrap_or_default());
 }

@@ -129,7 +129,7 @@ fn index_commands(holds: &[HoldRow]) -> Commands {
 
 /// Fills in the command that blocked the run, if the blocker was not another run.
 fn with_command(mut row: LockUse, commands: &Commands) -> LockUse {
-    if let Some(held) = row.held.as_mut().filter(|held| held.run.is_none()) {
+    if let Some(held) = row.held.as_mut().filter(|held| held.run.is_none() && !held.is_waiter()) {
         let key = held.resource.clone().zip(held.since);
         let by_label = || commands.by_label.get(held.host.as_ref()?);
         held.holding = key.and_then(|key| commands.by_time.get(&key).or_else(by_label)).cloned();

@@ -320,7 +320,7 @@ impl Holders for SharedStore {
         Ok(None)
     }
 
-    async fn exclusive_waiter(&self, _: &Resource) -> Result<Option<HeldBy>, StoreError> {
+    async fn exclusive_waiter(&self, _: &Resource, _: RunId) -> Result<Option<HeldBy>, StoreError> {
         Ok(None)
     }
 

@@ -41,8 +41,9 @@ pub trait Holders: Send + Sync {
     /// Returns the run or command that was granted a lock with this token. A run is found only until it is closed.
     async fn holder_of(&self, lock: &Resource, token: FencingToken) -> Result<Option<HeldBy>, StoreError>;
 
-    /// Returns the first run or command that waits for all slots of a lock, and so keeps others from the free ones.
-    async fn exclusive_waiter(&self, lock: &Resource) -> Result<Option<HeldBy>, StoreError>;
+    /// Returns the first run or command that waits for all slots of a lock, if it comes before `run` and so keeps that from
+    /// the free ones.
+    async fn exclusive_waiter(&self, lock: &Resource, run: RunId) -> Result<Option<HeldBy>, StoreError>;
 
     /// Returns the exclusive runs and commands of a period and, if `with_hosts` is set, the runs of jobs whose hosts
     /// share one lock.
@@ -80,8 +81,8 @@ impl<B: Backend> Holders for B {
             .await
     }
 
-    async fn exclusive_waiter(&self, lock: &Resource) -> Result<Option<HeldBy>, StoreError> {
-        self.read("name an exclusive waiter", EXCLUSIVE_WAITER).unprepared().bind(lock).optional(party).await
+    async fn exclusive_waiter(&self, lock: &Resource, run: RunId) -> Result<Option<HeldBy>, StoreError> {
+        self.read("name an exclusive waiter", EXCLUSIVE_WAITER).unprepared().bind(lock).bind(run).optional(party).await
     }
 
     async fn shared_uses(&self, since: DateTime<Utc>, with_hosts: bool) -> Result<Vec<SharedUse>, StoreError> {
@@ -149,7 +150,9 @@ FROM holds h WHERE token = $2"));
 const EXCLUSIVE_WAITER: Sql = Sql::Same(
     "SELECT CASE WHEN job IS NOT NULL THEN waiter END AS run, job, host, host AS hold_host, made_by AS hold_user,
        command AS hold_command, pid AS hold_pid
-FROM cronlatch_queue_v1 WHERE lock = $1 AND slots = 1 AND is_present AND is_ready ORDER BY since LIMIT 1",
+FROM cronlatch_queue_v1 q WHERE lock = $1 AND slots = 1 AND is_present AND is_ready
+  AND NOT EXISTS (SELECT 1 FROM lock_waiters w WHERE w.waiter = $2 AND w.lock = $1 AND w.since <= q.since)
+ORDER BY since LIMIT 1",
 );
 
 /// Without statistics, PostgreSQL uses the indexes only for a range that has both ends.

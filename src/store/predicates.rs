@@ -90,3 +90,16 @@ macro_rules! blocker_host {
     WHERE h.resource = r.held_lock AND h.acquired_at >= r.held_since ORDER BY h.resource, h.acquired_at LIMIT 1) END")
     };
 }
+
+/// When the run `r` was created or, if it was blocked, when it could first have started. That is after its retry delay or
+/// catch-up spacing, unless its claim has moved `not_before`. The runs of a backlog are created together, and each could
+/// have started at about the time when its blocker came between it and the run before it.
+macro_rules! wait_began_at {
+    () => {
+        "CASE WHEN r.held_since IS NULL THEN r.created_at
+     WHEN r.not_before > r.created_at AND coalesce(r.not_before < r.claimed_at, true)
+          AND (r.not_before > r.held_since OR NOT r.backlog) THEN r.not_before
+     WHEN r.backlog AND r.trigger <> 'schedule' AND r.held_since > r.created_at THEN r.held_since
+     ELSE r.created_at END"
+    };
+}

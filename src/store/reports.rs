@@ -14,6 +14,7 @@ use super::history::{MissedRow, RunRow};
 use super::holders::Holders;
 use super::holds::CommandHolder;
 use super::pages::HistoryPages;
+use super::queues::EXCLUSIVE_WAITER;
 use crate::fleet::{HostName, HostRow, InstanceId};
 use crate::job::JobName;
 use crate::lock::{FencingToken, PublicOwner, Resource};
@@ -39,7 +40,7 @@ pub struct LockUse {
     pub host: Option<String>,
     /// The run's state.
     pub state: RunState,
-    /// When the run was created.
+    /// When the run was created or, if it was blocked after a delay or behind its own backlog, when that wait began.
     pub created_at: DateTime<Utc>,
     /// When the lock was granted.
     pub claimed_at: Option<DateTime<Utc>>,
@@ -66,7 +67,7 @@ pub struct HeldBy {
     pub host: Option<String>,
     /// The name of the held lock, which can differ from the blocked job's lock.
     pub resource: Option<String>,
-    /// When the holder acquired the lock.
+    /// When the holder acquired the lock. `None` for a waiter for all slots.
     pub since: Option<DateTime<Utc>>,
     /// The time that remained until the lock's expiry.
     pub left: Option<Duration>,
@@ -74,6 +75,19 @@ pub struct HeldBy {
     pub holding: Option<CommandHolder>,
     /// The user who force-released the lock, if the holder was the resulting placeholder.
     pub forced_by: Option<String>,
+}
+
+impl HeldBy {
+    /// Whether this is a waiter for all slots, which blocked the run without holding any. It has no lease.
+    pub(crate) fn is_waiter(&self) -> bool {
+        self.since.is_none() && self.left.is_some()
+    }
+
+    /// Returns this run or command as a waiter for all slots. A run has no host while it waits.
+    pub(crate) fn into_waiter(self) -> Self {
+        let host = self.holding.as_ref().map(|command| command.host.to_string());
+        Self { host, since: None, left: Some(Duration::ZERO), ..self }
+    }
 }
 
 /// A period in which a lock was held by something other than a run.
@@ -104,7 +118,7 @@ pub struct Attempt {
     pub row: RunRow,
     /// The daemon instance that claimed the run.
     pub instance: Option<InstanceId>,
-    /// When the run was created.
+    /// When the run was created or, if it was blocked after a delay or behind its own backlog, when that wait began.
     pub created_at: DateTime<Utc>,
     /// The holder that blocked the run.
     pub held: Option<HeldBy>,
@@ -243,6 +257,9 @@ pub(super) fn scan_start(since: DateTime<Utc>) -> DateTime<Utc> {
 /// `held.host` comes from the blocking run's row and takes precedence over the host in `owner`. A retry that was
 /// waiting has no host, wherever it ran later.
 pub(super) fn held_by(held: HeldBy, owner: Option<&str>, left_ms: Option<i64>) -> Option<HeldBy> {
+    if let Some(command) = owner.and_then(|owner| owner.strip_prefix(EXCLUSIVE_WAITER)).filter(|_| left_ms == Some(0)) {
+        return Some(HeldBy { holding: waiting_command(command), ..held }.into_waiter());
+    }
     let is_waiting_retry = held.run.is_some() && owner.is_some_and(|it| it.starts_with("the waiting retry of job "));
     let owner = owner.map(PublicOwner::of);
     let forced_by = owner.as_ref().and_then(PublicOwner::forced_by).map(str::to_owned);
@@ -251,4 +268,16 @@ pub(super) fn held_by(held: HeldBy, owner: Option<&str>, left_ms: Option<i64>) -
     let left = left_ms.map(|ms| Duration::from_millis(u64::try_from(ms).unwrap_or_default()));
     let has_blocker = held.run.is_some() || host.is_some() || forced_by.is_some();
     has_blocker.then_some(HeldBy { host, left, forced_by, ..held })
+}
+
+/// Parses ` HOST USER: PROGRAM`, which follows [`EXCLUSIVE_WAITER`] unless the waiter is a run.
+fn waiting_command(text: &str) -> Option<CommandHolder> {
+    let (host, text) = text.strip_prefix(' ')?.split_once(' ')?;
+    let (user, command) = text.split_once(": ")?;
+    Some(CommandHolder {
+        host: HostName::new(host).ok()?,
+        user: user.to_owned(),
+        command: command.to_owned(),
+        pid: None,
+    })
 }

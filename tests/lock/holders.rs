@@ -12,6 +12,7 @@ use crate::support::wait::{WAIT_TIMEOUT, eventually};
 on_both_databases!(
     the_blocked_hosts_log_tells_the_whole_story,
     a_command_is_named_with_its_user_and_is_not_starved_if_exclusive,
+    an_exclusive_waiter_is_blamed_for_a_skip_and_for_a_wait_that_times_out,
     all_hosts_back_up_two_at_a_time_and_one_prunes_alone,
 );
 
@@ -120,6 +121,8 @@ fn a_command_is_named_with_its_user_and_is_not_starved_if_exclusive(stage: &Fixt
     );
     assert!(message(&blocked).ends_with("on web-1, which waits for all slots.") && blocked["behind_job"] == holder);
     assert_eq!(report_from_log(stage, &daemon)["held_off_triggers"][0]["holder_command"], "sh");
+    let why = stage.ask(&["why", "report"]).stdout.split_whitespace().collect::<Vec<_>>().join(" ");
+    assert!(why.contains("It cannot pass ") && why.contains("on web-1, which waits for all slots."), "{why}");
 
     fs::write(stage.file("go"), "").unwrap();
     stage.wait_for("alone");
@@ -128,6 +131,29 @@ fn a_command_is_named_with_its_user_and_is_not_starved_if_exclusive(stage: &Fixt
     assert_eq!([first, exclusive].map(|it| it.answer(WAIT_TIMEOUT).code), [0, 0]);
     event(&daemon, "run.succeeded", "report");
     assert_eq!(stage.ask(&["contention", "shared", "--json"]).objects()[0]["exclusive_holds"], 1);
+}
+
+fn an_exclusive_waiter_is_blamed_for_a_skip_and_for_a_wait_that_times_out(stage: &Fixture) {
+    let schedule = stage.schedule.clone().job("backup", NEVER, &until(stage, "go"), &WAITS);
+    let schedule = schedule.job("prune", NEVER, "true", &[&WAITS[..], &["lock_mode = \"exclusive\""]].concat());
+    let schedule = schedule.job("report", NEVER, "true", &WAITS[..1]);
+    let schedule = schedule.job("hasty", NEVER, "true", &[WAITS[0], WAITS[1], "wait_for = \"1s\""]);
+    let daemon = start(stage, &schedule, "web-1", 2);
+    ["backup", "prune", "report", "hasty"].into_iter().for_each(|job| trigger(stage, job));
+    for job in ["report", "hasty"] {
+        let blocked = event(&daemon, "lock.contended", job);
+        assert_eq!([&blocked["holder_job"], &blocked["behind_job"]], ["backup", "prune"]);
+        event(&daemon, "run.skipped", job);
+        let finding = stage.ask(&["why", job, "--json"]).objects().remove(0);
+        let sentence = finding["sentence"].as_str().unwrap();
+        assert!(sentence.contains("of prune was waiting for all slots of lock shared"), "{finding}");
+        assert_eq!(finding["holder_job"], "prune");
+    }
+    for report in [stage.ask(&["contention", "shared", "--json"]).objects().remove(0), report_from_log(stage, &daemon)]
+    {
+        let blockers = report["held_off_triggers"].as_array().unwrap().iter().map(|it| &it["holder_job"]);
+        assert_eq!(Vec::from_iter(blockers), ["backup", "prune", "prune"], "{report}");
+    }
 }
 
 fn all_hosts_back_up_two_at_a_time_and_one_prunes_alone(stage: &Fixture) {

@@ -69,6 +69,7 @@ mod alert_state;
 mod backfills;
 mod batch_equivalence;
 mod batches;
+mod blockers;
 mod cancelling;
 mod cancelling_requests;
 mod catching_up;

@@ -134,7 +134,7 @@ fn unrecorded_holds<'a>(activity: &Activity<'a>) -> Vec<Request<'a>> {
     };
     let mut holds: Vec<Request<'a>> = Vec::new();
     let mut latest = HashMap::new();
-    for trigger in activity.report.held_off.iter().filter(|trigger| !is_recorded(trigger)) {
+    for trigger in activity.report.held_off.iter().filter(|trigger| !trigger.by.is_waiter() && !is_recorded(trigger)) {
         let (holder, arrival) = ((&trigger.by.run, &trigger.by.host), blocker_start(trigger));
         let is_same = |index: &usize| elapsed(holds[*index].arrival, arrival) <= CLOCK_TOLERANCE;
         let index = latest.get(&holder).copied().filter(is_same).unwrap_or(holds.len());

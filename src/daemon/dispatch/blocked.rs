@@ -73,10 +73,18 @@ impl BlockedRuns {
         let (name, now) =
             (holder_name(run.as_ref().and_then(|run| run.held.as_ref())), holder.acquired_at + holder.held);
         let (became, action) = describe(outcome, run.and_then(|run| run.row.wait_until), now);
-        let Holder { ref owner, run, ref resource, held, remaining, .. } = *holder;
-        let by = Contention { holder: owner, holder_run: run, held_lock: resource, held, remaining, became: &became };
-        let behind = if job.lock_limit() > 1 { db.exclusive_waiter(&claim.claimant.resource).await } else { None };
-        let details = ContentionDetails { action, holder: name.clone(), behind, settings: LockSettings::of(job) };
+        // The run records an exclusive waiter as its blocker. The event names both that and the holder.
+        let (lock, has_free_slot) = (&claim.claimant.resource, holder.is_waiter());
+        let oldest = if has_free_slot { db.oldest_holder(lock).await } else { None };
+        let (Holder { owner, run, resource, held, remaining, .. }, holder) =
+            oldest.unwrap_or_else(|| (holder.clone(), name.clone()));
+        let by = Contention { holder: &owner, holder_run: run, held_lock: &resource, held, remaining, became: &became };
+        let behind = match has_free_slot {
+            true => Some(name.clone()),
+            false if job.lock_limit() > 1 => db.exclusive_waiter(lock, claim.run).await,
+            false => None,
+        };
+        let details = ContentionDetails { action, holder, behind, has_free_slot, settings: LockSettings::of(job) };
         events::lock_contended_by(label(claim), by, details);
         if let BlockedOutcome::Skipped(reason) = outcome {
             events::run_skipped_at_once(label(claim), reason, &name);

@@ -68,12 +68,16 @@ fn is_lasting(streak: &[&Attempt], now: DateTime<Utc>) -> bool {
 fn starved(newest: &Attempt, streak: &[&Attempt]) -> Problem {
     let run = &newest.row;
     let name = subject(&run.job, run.target.as_str());
-    let holder = newest.held.as_ref().map(|held| format!(" by {}", describe_holder(held))).unwrap_or_default();
+    let state = match &newest.held {
+        Some(held) if held.is_waiter() => format!("reserved for {}, which waited for all slots", describe_holder(held)),
+        Some(held) => format!("held by {}", describe_holder(held)),
+        None => "held".to_owned(),
+    };
     let (triggers, lock) = (counted(streak.len(), "trigger"), argument(&run.resource));
     let cause = match is_behind_waiting_run(newest) {
         true => format!("an earlier run was still waiting for a host or its lock. Check `cronlatch locks {lock}`."),
         false => format!(
-            "lock {} was held{holder}. Check `cronlatch locks {lock}`, and change the schedules or let the job wait \
+            "lock {} was {state}. Check `cronlatch locks {lock}`, and change the schedules or let the job wait \
              with `overlap` and `wait_for`.",
             run.resource
         ),

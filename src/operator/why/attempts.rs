@@ -193,6 +193,9 @@ fn describe_lock(held: &HeldBy, at: DateTime<Utc>) -> String {
         let left = held.left.map(|left| format!(" (for up to {} more)", human(left))).unwrap_or_default();
         return format!("{lock} had been force-released by {by} and was not free yet{left}");
     }
+    if held.is_waiter() {
+        return format!("{} was waiting for all slots of {lock}", describe_holder(held));
+    }
     if let (Some(run), Some(job), None, Some(_)) = (held.run, &held.job, &held.host, held.since) {
         return format!("a retry of {job} was waiting (run {run})");
     }

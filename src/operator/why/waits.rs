@@ -1,5 +1,7 @@
 //! Explains why a run is waiting at this moment, with the decision that the daemons make.
 
+use std::collections::HashMap;
+
 use chrono::{DateTime, Utc};
 
 use super::Finding;
@@ -33,6 +35,8 @@ pub(crate) struct WaitEvidence<'a> {
     drains: Vec<HostDrain>,
     /// The present holders of their locks, and the job's own active runs.
     holders: Vec<HeldBy>,
+    /// The earlier waiter for all slots that each run cannot pass.
+    exclusive_waiters: HashMap<RunId, HeldBy>,
     cleanups: Vec<OwedCleanup>,
     /// Whether a live host has the job.
     is_loaded: bool,
@@ -74,7 +78,8 @@ impl<'a> WaitEvidence<'a> {
             }
         }
         let is_loaded = runs.is_empty() || store.job(name).await?.is_some_and(|row| !row.hosts.is_empty());
-        Ok(Self { job, hosts, runs, open, claimed_retries, drains, holders, cleanups, is_loaded })
+        let exclusive_waiters = read_exclusive_waiters(store, &runs).await?;
+        Ok(Self { job, hosts, runs, open, claimed_retries, drains, holders, exclusive_waiters, cleanups, is_loaded })
     }
 
     /// Adds the present cause to the finding about a waiting run. Its record only says how the wait began.
@@ -92,7 +97,7 @@ impl<'a> WaitEvidence<'a> {
         let first_holder = finding.more.get("held_since").and_then(|since| since.as_str());
         let is_first_holder =
             self.holder(run).and_then(|held| held.since).map(timestamp::json).as_deref() == first_holder;
-        if cause != "lock" || !is_first_holder {
+        if cause != "lock" || !is_first_holder || self.exclusive_waiters.contains_key(&run.run) {
             finding.sentence = prefix(run) + &sentence;
         }
         finding.more.insert("cause".to_owned(), cause.into());
@@ -126,7 +131,7 @@ impl<'a> WaitEvidence<'a> {
         let finding =
             Finding::new("waiting", sentence).with("scheduled_at", timestamp::json(time)).with("cause", cause);
         let row = self.open.iter().find(|row| row.run == run.run)?;
-        Some(with_run(finding, row, self.holder(run).filter(|_| cause == "lock")))
+        Some(with_run(finding, row, self.blocker(run).filter(|_| cause == "lock")))
     }
 
     /// Returns the value of the field `cause`, and a sentence.
@@ -205,10 +210,20 @@ impl<'a> WaitEvidence<'a> {
                     describe_holder(held),
                     since.unwrap_or_default()
                 );
-                ("lock", format!("Waiting for its lock ({details}). {holder}."))
+                let waiter = self.exclusive_waiters.get(&run.run).map(describe_holder);
+                let waiter = waiter.map(|waiter| format!(" It cannot pass {waiter}, which waits for all slots."));
+                ("lock", format!("Waiting for its lock ({details}).{} {holder}.", waiter.unwrap_or_default()))
             }
             None => ("turn", format!("Waiting for a host with a free run slot to take it ({details}).")),
         }
+    }
+
+    /// Returns the waiter for all slots that keeps the run from a free one, or else the holder.
+    fn blocker(&self, run: &WaitFacts) -> Option<&HeldBy> {
+        let (lock, slots) = run.lock();
+        let holds = |held: &&HeldBy| is_same_lock(lock.as_str(), held.resource.as_deref().unwrap_or_default());
+        let has_free_slot = self.holders.iter().filter(holds).count() < slots as usize;
+        self.exclusive_waiters.get(&run.run).filter(|_| has_free_slot).or_else(|| self.holder(run))
     }
 
     fn holder(&self, run: &WaitFacts) -> Option<&HeldBy> {
@@ -269,6 +284,17 @@ impl<'a> WaitEvidence<'a> {
             (None, false) => format!("every eligible host is drained ({})", live.join(", ")),
         })
     }
+}
+
+/// Looks only at the first runs that could start if they had one of several slots.
+async fn read_exclusive_waiters(store: &SharedStore, runs: &[WaitFacts]) -> Result<HashMap<RunId, HeldBy>, StoreError> {
+    let shares_lock = |run: &&WaitFacts| run.queues.last().is_some_and(|entry| entry.slots > 1 && entry.is_ready);
+    let mut waiters = HashMap::new();
+    for run in runs.iter().filter(shares_lock).take(2 * MAX_EXPLAINED) {
+        let waiter = Extensions::of(store).holders().exclusive_waiter(run.lock().0, run.run).await?;
+        waiters.extend(waiter.map(|waiter| (run.run, waiter.into_waiter())));
+    }
+    Ok(waiters)
 }
 
 async fn read_claimed_retries(

@@ -119,10 +119,11 @@ pub fn select_lock_uses(dialect: Dialect) -> String {
     ON r.blocked_by IS NOT NULL",
         "runs b ON b.id = r.blocked_by",
     );
-    let blocker_host = blocker_host!();
+    let (blocker_host, began_at) = (blocker_host!(), wait_began_at!());
     format!(
-        "SELECT r.id AS id, r.job, r.scheduled_at, r.resource, r.token, r.host, r.state, r.created_at, r.claimed_at,
-       r.finished_at, r.expired_at, r.reason, r.taken_from, r.blocked_by, b.job AS held_job, {blocker_host} AS held_host,
+        "SELECT r.id AS id, r.job, r.scheduled_at, r.resource, r.token, r.host, r.state, {began_at} AS created_at,
+       r.claimed_at, r.finished_at, r.expired_at, r.reason, r.taken_from, r.blocked_by, b.job AS held_job,
+       {blocker_host} AS held_host,
        coalesce(r.held_lock, b.resource) AS held_lock, r.held_by, r.held_since, r.held_left_ms
 FROM runs r LEFT JOIN {blocker}"
     )

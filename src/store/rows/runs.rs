@@ -104,16 +104,19 @@ pub fn overdue_run(row: &impl Row) -> Result<OverdueRun, StoreError> {
 /// What [`attempt`] needs besides [`RUN_COLUMNS`]. `b` is the run that blocked `r`, and `h` the hold that did.
 #[rustfmt::skip]
 pub const ATTEMPT_COLUMNS: &str = concat!("
-NULL AS output_tail, r.instance, r.created_at, b.job AS held_job, ", blocker_host!(), " AS held_host,
+NULL AS output_tail, r.instance, ", wait_began_at!(), " AS created_at, b.job AS held_job,
+", blocker_host!(), " AS held_host,
 coalesce(r.held_lock, b.resource) AS held_lock, r.held_by, coalesce(r.held_since, b.claimed_at) AS held_since,
 r.held_left_ms, h.host AS hold_host, h.made_by AS hold_user, h.command AS hold_command, h.pid AS hold_pid");
 
 pub fn attempt(row: &impl Row) -> Result<Attempt, StoreError> {
+    // A blocker that was only waiting has no hold.
+    let with_hold = |held: HeldBy| Ok::<_, StoreError>(HeldBy { holding: holding(row)?.or(held.holding), ..held });
     Ok(Attempt {
         row: run_row(row)?,
         instance: column(row, "instance")?,
         created_at: column(row, "created_at")?,
-        held: blocker(row)?.map(|held| Ok::<_, StoreError>(HeldBy { holding: holding(row)?, ..held })).transpose()?,
+        held: blocker(row)?.map(with_hold).transpose()?,
     })
 }
 

@@ -27,7 +27,7 @@ pub(super) enum Verdict {
     Full(Holder),
     /// The lower limit of an earlier waiter is reached, or the caller's job is still running.
     Held(Holder),
-    /// The free slots are reserved for earlier waiters.
+    /// The free slots are reserved for earlier waiters, or the caller waits for its own backlog.
     Queued(Option<Holder>),
 }
 
@@ -161,6 +161,9 @@ impl Transaction {
     /// A run is refused while its job is active in another slot or under another lock. Unless `host` is `None`, as it is
     /// for an owed run, a waiting retry that this host may take blocks it too. With an empty name, only a retry that is
     /// tied to no host does.
+    ///
+    /// A refusal comes with what is to blame for it, because the caller records that with the run. If a slot is free, it is
+    /// an earlier waiter for all slots. A run of a backlog that waits for the one before it has no blocker.
     pub(super) async fn run_turn(
         &mut self,
         run: RunId,
@@ -174,10 +177,31 @@ impl Transaction {
         if let (None, Some(host)) = (&blocker, host) {
             blocker = self.optional(query(sql::WAITING_RETRY).bind(host)).await?;
         }
-        match blocker {
-            Some(row) => rows::holder(&row).map(Verdict::Held),
-            None => self.turn(asker, *run.as_uuid()).await,
+        let verdict = match blocker {
+            Some(row) => Verdict::Held(rows::holder(&row)?),
+            None => match self.turn(asker, *run.as_uuid()).await? {
+                Verdict::Held(holder) => Verdict::Held(self.exclusive_waiter(asker.lock, run).await?.unwrap_or(holder)),
+                verdict => verdict,
+            },
+        };
+        if let (None, Verdict::Full(holder) | Verdict::Held(holder) | Verdict::Queued(Some(holder))) = (host, &verdict)
+            && let Some(other) = holder.run
+            && self.is_same_backlog(run, other).await?
+        {
+            return Ok(Verdict::Queued(None));
         }
+        Ok(verdict)
+    }
+
+    /// Returns the first waiter for all slots that comes before `run`, in the form of a holder without a lease.
+    async fn exclusive_waiter(&mut self, lock: &Resource, run: RunId) -> Result<Option<Holder>, StoreError> {
+        let query = sqlx::query(sql::EXCLUSIVE_WAITER).bind(lock.as_str()).bind(run.to_string());
+        self.optional(query).await?.as_ref().map(rows::holder).transpose()
+    }
+
+    async fn is_same_backlog(&mut self, run: RunId, holder: RunId) -> Result<bool, StoreError> {
+        let query = sqlx::query(sql::SAME_BACKLOG).bind(run.to_string()).bind(holder.to_string());
+        Ok(self.optional(query).await?.is_some())
     }
 
     /// After a clock step, the holder of an expired slot may still be running. That slot is then named, and its grant

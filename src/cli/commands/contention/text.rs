@@ -203,6 +203,7 @@ fn describe_latest(last: &BlockedTrigger, now: DateTime<Utc>) -> String {
     let pid = command.as_ref().and_then(|command| command.pid).map(|pid| format!(" by pid {pid}"));
     let run = run.as_deref().map(|run| format!(" by run {run}")).or(pid).unwrap_or_default();
     let held = held.map(|held| format!(", lock held for {}", human(held))).unwrap_or_default();
+    let left = left.filter(|_| !last.by.is_waiter());
     let left = left.map(|left| format!(", {} left on the lease", human(left))).unwrap_or_default();
     format!("most recently at {}{run}{held}{left}", time_with_age(last.at, now))
 }

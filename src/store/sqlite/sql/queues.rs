@@ -43,6 +43,23 @@ SELECT count(*) AS ahead, min(slots) AS slots FROM (
       AND (q.since, q.waiter) < (coalesce((SELECT since FROM lock_waiters WHERE waiter = $2 AND lock = $1), 'z'), $2)
     LIMIT $3)";
 
+/// The first waiter for all slots that comes before `$2`, in the form of a holder. `held_by` reads the owner's text.
+pub const EXCLUSIVE_WAITER: &str = "
+SELECT c.now, q.lock AS resource, 0 AS token, q.since AS acquired_at, c.now AS expires_at,
+       'the exclusive waiter' || coalesce(' ' || q.host || ' ' || q.made_by || ': ' || q.command, '') AS owner,
+       CASE WHEN q.job IS NOT NULL THEN q.waiter END AS lock_run
+FROM cronlatch_queue_v1 q CROSS JOIN cronlatch_now_v1 c
+WHERE q.lock = $1 AND q.slots = 1 AND q.is_present AND q.is_ready
+  AND (q.since, q.waiter) < (coalesce((SELECT since FROM lock_waiters WHERE waiter = $2 AND lock = $1), 'z'), $2)
+ORDER BY q.since, q.waiter LIMIT 1";
+
+/// Returns a row if the run `$1` and the holder `$2` belong to the backlog of one job, such as a backfill. A trigger that
+/// a backlog holds up joins it, but was due on its own, so that is contention.
+pub const SAME_BACKLOG: &str = "
+SELECT 1 FROM runs r CROSS JOIN runs h
+WHERE r.id = $1 AND h.id = $2 AND r.backlog AND r.trigger <> 'schedule' AND h.backlog
+  AND h.job = r.job AND h.target = r.target";
+
 /// Returns a row if a waiter could take the slot `$1` of the lock `$2`.
 pub const READY_WAITER: &str =
     "SELECT 1 FROM cronlatch_queue_v1 WHERE lock IN ($1, $2) AND is_present AND is_ready LIMIT 1";
