@@ -85,14 +85,13 @@ END $$;
 -- p_host is NULL, as it is for an owed run, a waiting retry that this host may take blocks the run too.
 --
 -- A refusal comes with what is to blame for it, because the caller records that with the run. If a slot is free, it is an
--- earlier waiter for all slots. A run of a backlog that waits for the one before it has no blocker and is 'queued'.
+-- earlier waiter for all slots.
 CREATE OR REPLACE FUNCTION cronlatch_run_turn_v2(
     p_run uuid, p_job text, p_target text, p_lock text, p_slots integer, p_owner text, p_expected_now timestamptz,
     p_host text
 ) RETURNS cronlatch_grant_v1 LANGUAGE plpgsql AS $$
 DECLARE
     g cronlatch_grant_v1 := cronlatch_other_run_v1(p_job, p_target, CASE WHEN p_slots > 1 THEN '' ELSE p_lock END);
-    queued cronlatch_grant_v1;
 BEGIN
     IF g.outcome IS NULL AND p_host IS NOT NULL THEN
         g := cronlatch_waiting_retry_v1(p_job, p_target, p_host);
@@ -101,13 +100,6 @@ BEGIN
         g := cronlatch_turn_v1(p_lock, p_slots, p_run, p_owner, p_expected_now);
         IF g.outcome = 'held' THEN
             g := cronlatch_exclusive_waiter_v1(p_lock, p_run, g);
-        END IF;
-    END IF;
-    IF p_host IS NULL AND g.run IS NOT NULL THEN
-        IF cronlatch_is_same_backlog_v1(p_run, g.run) THEN
-            queued.outcome := 'queued';
-            queued.now := g.now;
-            RETURN queued;
         END IF;
     END IF;
     RETURN g;
@@ -143,4 +135,36 @@ BEGIN
     END IF;
     RETURN cronlatch_hold_v1(p_resource, p_owner, p_public_owner, p_ttl_ms, p_expected_now, p_give_up_at, p_host,
                              p_made_by, p_command);
+END $$;
+
+-- Puts a waiting run that was refused its lock into the lock's queue, and records its first known holder, unless that
+-- belongs to the same backlog. From then on, a perishable run waits for the job's wait_for, if it has one.
+CREATE OR REPLACE FUNCTION cronlatch_block_v1(r runs, p_lock text, p_slots integer, g cronlatch_grant_v1) RETURNS void
+LANGUAGE plpgsql
+SET enable_seqscan = off SET jit = off AS $$
+DECLARE
+    t timestamptz := cronlatch_now_v1();
+    is_new boolean := NOT EXISTS (SELECT FROM lock_waiters WHERE waiter = r.id);
+BEGIN
+    IF r.backlog AND cronlatch_is_same_backlog_v1(r.id, g.run) THEN
+        g := NULL;
+    END IF;
+    IF NOT is_new AND r.is_queued AND (r.held_lock IS NOT NULL OR g.owner IS NULL) THEN
+        RETURN;
+    END IF;
+    PERFORM FROM runs WHERE id = r.id AND state = 'waiting' AND wait_until > t FOR UPDATE SKIP LOCKED;
+    IF NOT FOUND THEN
+        RETURN;
+    END IF;
+    UPDATE runs
+    SET blocked_by = g.run, held_by = h.held_by, held_lock = h.held_lock, held_since = h.held_since,
+        held_left_ms = h.held_left_ms
+    FROM cronlatch_held_v1(g) AS h WHERE id = r.id AND runs.held_lock IS NULL;
+    UPDATE runs SET is_queued = true WHERE id = r.id AND NOT is_queued;
+    IF is_new THEN
+        INSERT INTO lock_waiters (waiter, lock, since, seen_at, slots) VALUES (r.id, p_lock, t, t, p_slots)
+        ON CONFLICT DO NOTHING;
+        UPDATE runs SET wait_until = t + p.lock_wait_ms * interval '1 millisecond' FROM cronlatch_policy_v1(r.job) AS p
+        WHERE id = r.id AND NOT owed AND p.lock_wait_ms IS NOT NULL;
+    END IF;
 END $$;

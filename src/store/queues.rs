@@ -67,7 +67,8 @@ pub enum Turn {
 pub struct EarlierWait {
     /// When the run joined the queue of a lock, if it has.
     pub queued_at: Option<DateTime<Utc>>,
-    /// Whether a holder that blocked it has been recorded.
+    /// Whether a holder that blocked it has been recorded, or the present one will not be because it belongs to the same
+    /// backlog. Either way, there is no new contention to report.
     pub has_blocker: bool,
 }
 

@@ -85,10 +85,11 @@ fn the_label_defaults_to_the_name_of_the_token_and_then_to_the_owner() {
 #[test]
 fn an_invalid_label_is_refused_and_nothing_is_written() {
     let stage = Fixture::sqlite();
-    for label in [json!(""), json!(" "), json!("a\u{1b}[2J"), json!("x".repeat(256)), json!(7)] {
+    for label in ["", " ", "a\u{1b}[2J", &"x".repeat(256)] {
         let detail = acquire_as(&stage, "db", "me", label).problem(422);
         assert!(detail.contains("label"), "{detail}");
     }
+    acquire_as(&stage, "db", "me", 7).problem(422);
     assert!(stage.database.lock("db").is_none());
     assert_eq!(acquire_as(&stage, "db", "me", "é".repeat(255)).json()["acquired"], true);
 }

@@ -47,8 +47,9 @@ async fn a_backfill_is_blocked_by_others_but_not_by_itself(db: &TestDb) {
     host.store.backfills().unwrap().queue_backfill(&request(), &[30, 20, 10].map(rerun), false).await.unwrap();
     for _ in 0..2 {
         let running = host.take(next_waiting(&host).await, "job:up").await;
-        let next = host.store.take(next_waiting(&host).await, &host.claimant("job:up")).await.unwrap();
-        assert_eq!(next, Taken::NotNow);
+        let next = next_waiting(&host).await;
+        let (taken, _, earlier) = host.store.take_slot(next, &host.claimant("job:up"), 1).await.unwrap();
+        assert!(matches!(taken, Taken::Held(_)) && earlier.has_blocker, "the daemon would log contention");
         advance(db, 20).await;
         succeed(&host, &running).await;
     }

@@ -85,8 +85,8 @@ impl Transaction {
         Ok(deadline)
     }
 
-    /// Puts a waiting run that was refused its lock into the lock's queue, and records its first known holder. `row` is
-    /// the result of `TAKE_STATE`.
+    /// Puts a waiting run that was refused its lock into the lock's queue, and records its first known holder, unless that
+    /// belongs to the same backlog. `row` is the result of `TAKE_STATE`.
     pub(super) async fn block(
         &mut self,
         place: Place,
@@ -96,6 +96,7 @@ impl Transaction {
         let run = place.run.to_string();
         if let Some(holder) = held
             && !column::<bool>(row, "has_blocker")?
+            && !self.is_same_backlog(place.run, holder).await?
         {
             let query = sqlx::query(sql::RECORD_HOLDER).bind(&run).bind(holder.run.map(|run| run.to_string()));
             self.all(bind_holder(query, held)).await?;

@@ -217,8 +217,12 @@ impl Transaction {
         let Some(row) = self.optional(lookup).await? else {
             return Ok((Taken::Gone, Turn::Absent, EarlierWait::default()));
         };
-        let earlier = EarlierWait::of(&row)?;
-        self.take_in_turn(run, claimant, slots, row).await.map(|(taken, turn)| (taken, turn, earlier))
+        let mut earlier = EarlierWait::of(&row)?;
+        let (taken, turn) = self.take_in_turn(run, claimant, slots, row).await?;
+        if let (Taken::Held(holder), false) = (&taken, earlier.has_blocker) {
+            earlier.has_blocker = self.is_same_backlog(run, holder).await?;
+        }
+        Ok((taken, turn, earlier))
     }
 
     /// `row` is the result of `TAKE_STATE`.

@@ -27,7 +27,7 @@ pub(super) enum Verdict {
     Full(Holder),
     /// The lower limit of an earlier waiter is reached, or the caller's job is still running.
     Held(Holder),
-    /// The free slots are reserved for earlier waiters, or the caller waits for its own backlog.
+    /// The free slots are reserved for earlier waiters.
     Queued(Option<Holder>),
 }
 
@@ -163,7 +163,7 @@ impl Transaction {
     /// tied to no host does.
     ///
     /// A refusal comes with what is to blame for it, because the caller records that with the run. If a slot is free, it is
-    /// an earlier waiter for all slots. A run of a backlog that waits for the one before it has no blocker.
+    /// an earlier waiter for all slots.
     pub(super) async fn run_turn(
         &mut self,
         run: RunId,
@@ -177,20 +177,13 @@ impl Transaction {
         if let (None, Some(host)) = (&blocker, host) {
             blocker = self.optional(query(sql::WAITING_RETRY).bind(host)).await?;
         }
-        let verdict = match blocker {
-            Some(row) => Verdict::Held(rows::holder(&row)?),
-            None => match self.turn(asker, *run.as_uuid()).await? {
-                Verdict::Held(holder) => Verdict::Held(self.exclusive_waiter(asker.lock, run).await?.unwrap_or(holder)),
-                verdict => verdict,
-            },
-        };
-        if let (None, Verdict::Full(holder) | Verdict::Held(holder) | Verdict::Queued(Some(holder))) = (host, &verdict)
-            && let Some(other) = holder.run
-            && self.is_same_backlog(run, other).await?
-        {
-            return Ok(Verdict::Queued(None));
+        if let Some(row) = blocker {
+            return rows::holder(&row).map(Verdict::Held);
         }
-        Ok(verdict)
+        Ok(match self.turn(asker, *run.as_uuid()).await? {
+            Verdict::Held(holder) => Verdict::Held(self.exclusive_waiter(asker.lock, run).await?.unwrap_or(holder)),
+            verdict => verdict,
+        })
     }
 
     /// Returns the first waiter for all slots that comes before `run`, in the form of a holder without a lease.
@@ -199,7 +192,8 @@ impl Transaction {
         self.optional(query).await?.as_ref().map(rows::holder).transpose()
     }
 
-    async fn is_same_backlog(&mut self, run: RunId, holder: RunId) -> Result<bool, StoreError> {
+    pub(super) async fn is_same_backlog(&mut self, run: RunId, holder: &Holder) -> Result<bool, StoreError> {
+        let Some(holder) = holder.run else { return Ok(false) };
         let query = sqlx::query(sql::SAME_BACKLOG).bind(run.to_string()).bind(holder.to_string());
         Ok(self.optional(query).await?.is_some())
     }

@@ -166,8 +166,8 @@ BEGIN
               AND (target = p_target OR state <> 'waiting' AND '' IN (target, p_target)));
 END $$;
 
--- Puts a waiting run that was refused its lock into the lock's queue, and records its first known holder. From then on,
--- a perishable run waits for the job's wait_for, if it has one.
+-- Puts a waiting run that was refused its lock into the lock's queue, and records its first known holder, unless that
+-- belongs to the same backlog. From then on, a perishable run waits for the job's wait_for, if it has one.
 CREATE OR REPLACE FUNCTION cronlatch_block_v1(r runs, p_lock text, p_slots integer, g cronlatch_grant_v1) RETURNS void
 LANGUAGE plpgsql
 SET enable_seqscan = off SET jit = off AS $$
@@ -175,6 +175,9 @@ DECLARE
     t timestamptz := cronlatch_now_v1();
     is_new boolean := NOT EXISTS (SELECT FROM lock_waiters WHERE waiter = r.id);
 BEGIN
+    IF r.backlog AND cronlatch_is_same_backlog_v1(r.id, g.run) THEN
+        g := NULL;
+    END IF;
     IF NOT is_new AND r.is_queued AND (r.held_lock IS NOT NULL OR g.owner IS NULL) THEN
         RETURN;
     END IF;

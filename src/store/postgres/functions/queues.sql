@@ -161,14 +161,13 @@ END $$;
 -- p_host is NULL, as it is for an owed run, a waiting retry that this host may take blocks the run too.
 --
 -- A refusal comes with what is to blame for it, because the caller records that with the run. If a slot is free, it is an
--- earlier waiter for all slots. A run of a backlog that waits for the one before it has no blocker and is 'queued'.
+-- earlier waiter for all slots.
 CREATE OR REPLACE FUNCTION cronlatch_run_turn_v2(
     p_run uuid, p_job text, p_target text, p_lock text, p_slots integer, p_owner text, p_expected_now timestamptz,
     p_host text
 ) RETURNS cronlatch_grant_v1 LANGUAGE plpgsql AS $$
 DECLARE
     g cronlatch_grant_v1 := cronlatch_other_run_v1(p_job, p_target, CASE WHEN p_slots > 1 THEN '' ELSE p_lock END);
-    queued cronlatch_grant_v1;
 BEGIN
     IF g.outcome IS NULL AND p_host IS NOT NULL THEN
         g := cronlatch_waiting_retry_v1(p_job, p_target, p_host);
@@ -177,13 +176,6 @@ BEGIN
         g := cronlatch_turn_v1(p_lock, p_slots, p_run, p_owner, p_expected_now);
         IF g.outcome = 'held' THEN
             g := cronlatch_exclusive_waiter_v1(p_lock, p_run, g);
-        END IF;
-    END IF;
-    IF p_host IS NULL AND g.run IS NOT NULL THEN
-        IF cronlatch_is_same_backlog_v1(p_run, g.run) THEN
-            queued.outcome := 'queued';
-            queued.now := g.now;
-            RETURN queued;
         END IF;
     END IF;
     RETURN g;

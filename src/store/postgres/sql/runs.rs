@@ -45,6 +45,7 @@ pub const TAKE: &str = concat!(
     claim_columns!(),
     grant_columns!("c.lock"),
     ", (SELECT min(since) FROM lock_waiters WHERE waiter = $1) AS queued_at,
-    EXISTS (SELECT FROM runs WHERE id = $1 AND held_lock IS NOT NULL) AS has_blocker
+    EXISTS (SELECT FROM runs WHERE id = $1 AND held_lock IS NOT NULL)
+    OR (c.lock).run IS NOT NULL AND cronlatch_is_same_backlog_v1($1, (c.lock).run) AS has_blocker
 FROM cronlatch_take_v5($1, $2, $3, $4, $5, $6, $7, $8, $9, $10) AS c"
 );
