@@ -1,16 +1,18 @@
 //! An HTTP client that releases a lock and acquires it again does not pass the jobs and commands that wait for it.
 
 use std::process::{Child, Command, Stdio};
+use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process};
 
 use crate::http::fixtures::{Fixture, idle};
 use crate::support::daemon::{BINARY, Daemon};
 use crate::support::schedule::NEVER;
-use crate::support::wait::{WAIT_TIMEOUT, eventually};
+use crate::support::wait::{WAIT_TIMEOUT, eventually, stays};
 
 crate::http::fixtures::on_both!(
     a_job_on_another_host_comes_first,
+    a_job_is_not_starved_while_its_host_leaves_it_to_a_preferred_one,
     a_command_comes_first_after_a_release_or_an_expiry,
     a_waiter_that_does_not_take_the_lock_is_passed,
 );
@@ -36,8 +38,8 @@ fn next_owner(stage: &Fixture, free: fn(&Fixture)) -> String {
 }
 
 /// Starts the host `web-2` with a job that waits for `db`, which the client holds.
-fn queue_job(stage: &Fixture, database_keys: &str) -> Daemon {
-    let keys = ["lock = \"db\"", "overlap = \"wait\"", "wait_for = \"5m\""];
+fn queue_job(stage: &Fixture, database_keys: &str, job_keys: &str) -> Daemon {
+    let keys = ["lock = \"db\"", "overlap = \"wait\"", "wait_for = \"5m\"", job_keys];
     let schedule = idle(&stage.fleet, &stage.database).job("report", NEVER, "sleep 600", &keys);
     stage
         .fleet
@@ -51,8 +53,18 @@ fn queue_job(stage: &Fixture, database_keys: &str) -> Daemon {
 }
 
 fn a_job_on_another_host_comes_first(stage: &Fixture) {
-    let _daemon = queue_job(stage, "");
+    let _daemon = queue_job(stage, "", "");
     assert!(next_owner(stage, release).starts_with("web-2/"));
+}
+
+/// The preferred host lacks the job. The client works for longer than a poll, so the other host sees each of its holds.
+fn a_job_is_not_starved_while_its_host_leaves_it_to_a_preferred_one(stage: &Fixture) {
+    let _daemon = queue_job(stage, "", "prefer_hosts = \"web-1\"");
+    eventually("the job gets the lock", WAIT_TIMEOUT, || {
+        stays("the client works", Duration::from_millis(1_200), || true);
+        release(stage);
+        stage.acquire("db", "client", 600).json()["acquired"] == false
+    });
 }
 
 /// A command that waits for `db`, and then holds it until it is dropped.
@@ -98,6 +110,6 @@ fn a_waiter_that_does_not_take_the_lock_is_passed(stage: &Fixture) {
 fn a_job_whose_daemon_gets_no_notifications_comes_first() {
     let stage = Fixture::postgres();
     // The fourth connection would listen.
-    let _daemon = queue_job(&stage, "max_connections = 3");
+    let _daemon = queue_job(&stage, "max_connections = 3", "");
     assert!(next_owner(&stage, release).starts_with("web-2/"));
 }
