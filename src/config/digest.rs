@@ -235,6 +235,7 @@ mod tests {
     #[test]
     fn digests_are_stable_across_versions() {
         let mut builder = DigestBuilder::default();
+        assert_eq!(builder.digest().to_string(), crate::fleet::NO_JOBS_DIGEST);
         builder.add("command", "/usr/bin/true");
         assert_eq!(builder.digest().to_string(), "42e3822a80c6ed0b");
     }

@@ -23,6 +23,8 @@ pub struct HttpKeys {
     pub public_url: Option<PublicUrl>,
     /// What `check` reports about access through the proxy.
     pub warning: Option<Problem>,
+    /// Whether `listen` is set, even to an invalid value.
+    pub listens: bool,
 }
 
 /// The settings are `None` without `listen`.
@@ -70,7 +72,8 @@ pub fn read(section: &mut Section<'_>) -> (Option<HttpSettings>, HttpKeys) {
         };
         located.location.problem(message, "Set `token_file` in [http], unless the proxy authenticates its clients.")
     });
-    (settings, HttpKeys { token_file, public_url: public_url.value(), warning: warning.or(unused_writers) })
+    let (warning, listens) = (warning.or(unused_writers), !listen.is_absent());
+    (settings, HttpKeys { token_file, public_url: public_url.value(), warning, listens })
 }
 
 fn read_listen(value: &Value<'_>) -> Result<Listen, InvalidValue> {

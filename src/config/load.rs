@@ -107,6 +107,8 @@ impl Purpose {
 struct LoadedFile {
     path: PathBuf,
     scope: Scope,
+    /// Whether the file has nothing but white space, as when it is being rewritten.
+    is_blank: bool,
     /// `None` if the file could not be read.
     syntax_errors: Option<SyntaxErrors>,
 }
@@ -170,7 +172,7 @@ impl Loader {
             self.check_webhooks(&main.inherited, all_files_parsed);
         }
         if self.purpose != Purpose::Read || !main_file_is_optional(path) {
-            self.require_a_job(path, &dir);
+            self.require_a_job(path, &dir, main.listens);
         }
         self.finish(main.settings)
     }
@@ -178,7 +180,7 @@ impl Loader {
     fn load_jobs(mut self, name: &Path, text: String) -> Loaded {
         let scope = Scope::JobFile(name.to_owned());
         let source = Source::from_text(name, scope.clone(), text, &self.budget);
-        self.files.push(LoadedFile { path: name.to_owned(), scope, syntax_errors: None });
+        self.files.push(LoadedFile { path: name.to_owned(), scope, is_blank: false, syntax_errors: None });
         self.read_source(&source, &JOB_FILE, |loader, top, jobs| loader.add_jobs(top, jobs, &Inherited::default()));
         self.problems.extend(self.index.problems(true));
         self.finish(None)
@@ -198,7 +200,7 @@ impl Loader {
             Source::read(path, scope.clone(), self.is_root, &self.budget)
         };
         self.problems.extend(problems);
-        self.files.push(LoadedFile { path: path.to_owned(), scope, syntax_errors: None });
+        self.files.push(LoadedFile { path: path.to_owned(), scope, is_blank: false, syntax_errors: None });
         Some(self.read_source(&source?, keys, read))
     }
 
@@ -213,6 +215,7 @@ impl Loader {
         let jobs = table.remove_entry("jobs");
         self.syntax_problems.extend(syntax_problems);
         if let Some(file) = self.files.last_mut() {
+            file.is_blank = source.text.trim().is_empty();
             file.syntax_errors = Some(syntax_errors);
         }
         let mut top = Section::top(source, &table, keys);
@@ -285,20 +288,31 @@ impl Loader {
         }
     }
 
-    fn require_a_job(&mut self, main: &Path, dir: &Path) {
+    /// A daemon that listens needs no jobs. An empty job file is more likely a failed or unfinished copy than a wish to
+    /// drop the last job, so it is refused even then.
+    fn require_a_job(&mut self, main: &Path, dir: &Path, listens: bool) {
         let concerns_jobs = |problem: &Problem| {
             problem.scope != Scope::Settings || problem.key.as_ref().is_some_and(|key| key.starts_with("jobs"))
         };
-        if self.index.is_empty()
-            && self.syntax_problems.as_slice().is_empty()
-            && !self.problems.as_slice().iter().any(concerns_jobs)
+        if !self.index.is_empty()
+            || !self.syntax_problems.as_slice().is_empty()
+            || self.problems.as_slice().iter().any(concerns_jobs)
         {
-            let remedy = format!(
-                "Add a [jobs.NAME] table with `schedule` and `command` to this file or to `{}`.",
-                dir.join("NAME.toml").display()
-            );
-            self.problems.push(Problem::for_file(Scope::Settings, main.to_owned(), "No jobs are defined.", remedy));
+            return;
         }
+        let remedy = match (listens, self.files.iter().find(|file| file.is_blank)) {
+            (true, None) => return,
+            (true, Some(file)) => format!(
+                "The file `{}` is empty. Restore its jobs, or delete it to run the daemon as a lock service.",
+                file.path.display()
+            ),
+            (false, _) => format!(
+                "Add a [jobs.NAME] table with `schedule` and `command` to this file or to `{}`. For a lock service \
+                 without jobs, set `listen` in [http].",
+                dir.join("NAME.toml").display()
+            ),
+        };
+        self.problems.push(Problem::for_file(Scope::Settings, main.to_owned(), "No jobs are defined.", remedy));
     }
 
     fn finish(self, settings: Option<Settings>) -> Loaded {

@@ -71,12 +71,15 @@ impl Loaded {
         Self { settings, jobs, problems, warnings, words, keys, typed_jobs: OnceLock::new(), digests, reloadable }
     }
 
-    /// Returns whether a daemon can start: the main file is valid and there is at least one job.
+    /// Returns whether a daemon can start: the main file is valid and there is at least one job. A daemon with an HTTP
+    /// listener needs no job if no file has a problem.
     ///
-    /// Job files may still have problems. `cronlatch check` and a reload reject those too.
+    /// Otherwise job files may still have problems. `cronlatch check` and a reload reject those too.
     pub fn is_usable(&self) -> bool {
         let fatal = self.problems.iter().any(|problem| problem.scope == Scope::Settings);
-        !fatal && self.settings.is_some() && !self.jobs.is_empty()
+        let has_work =
+            |settings: &Settings| !self.jobs.is_empty() || settings.http.is_some() && self.problems.is_empty();
+        !fatal && self.settings.as_ref().is_some_and(has_work)
     }
 
     /// Returns the longest TTL of any job. After that time, all leases of a dead daemon have expired.

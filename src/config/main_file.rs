@@ -38,6 +38,8 @@ pub struct MainFile {
     pub database: DatabaseKeys,
     pub token_file: Field<PathBuf>,
     pub http_warning: Option<Problem>,
+    /// Whether `[http]` has `listen`, valid or not.
+    pub listens: bool,
     pub reloadable: ReloadableSettings,
 }
 
@@ -73,7 +75,7 @@ impl MainFile {
         }
         let timing = defaults.timing.with_defaults(&lock_keys);
         let database = database_keys.unwrap_or_default();
-        let http::HttpKeys { token_file, public_url, warning: http_warning } = http_keys.unwrap_or_default();
+        let http::HttpKeys { token_file, public_url, warning: http_warning, listens } = http_keys.unwrap_or_default();
         let reloadable = ReloadableSettings {
             watch: watch.value_or(false),
             alerts,
@@ -85,7 +87,7 @@ impl MainFile {
         };
         let (zone, cache) = (zone.unwrap_or_default(), ScheduleCache::default());
         let inherited = Inherited { timing, defaults, zone, host, cache, webhooks, lock_slots };
-        Self { settings: settings.flatten(), inherited, database, token_file, http_warning, reloadable }
+        Self { settings: settings.flatten(), inherited, database, token_file, http_warning, listens, reloadable }
     }
 }
 

@@ -87,6 +87,9 @@ impl fmt::Display for InstanceId {
     }
 }
 
+/// The schedule digest of a configuration without jobs.
+pub(crate) const NO_JOBS_DIGEST: &str = "608fcbe24fdb8dc6";
+
 /// A daemon as recorded in the `hosts` table.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HostRow {
@@ -113,6 +116,11 @@ pub struct HostRow {
 }
 
 impl HostRow {
+    /// Whether the daemon has no jobs and only serves HTTP. It is not expected to have the other hosts' jobs.
+    pub(crate) fn is_lock_service(&self) -> bool {
+        self.schedule_digest == NO_JOBS_DIGEST
+    }
+
     /// Whether the daemon is of release 0.3.0 or earlier, which knows neither late jobs nor lasting problems.
     pub(crate) fn predates_alert_rules(&self) -> bool {
         ["0.1.", "0.2.", "0.3."].iter().any(|release| self.version.starts_with(release))

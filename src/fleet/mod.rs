@@ -11,6 +11,7 @@ mod label;
 mod pattern;
 
 pub use cluster::{ClusterName, InvalidClusterName};
+pub(crate) use host::NO_JOBS_DIGEST;
 pub use host::{HostName, HostRow, InstanceId, InvalidHostName};
 pub use label::{InvalidLabel, Label};
 pub use pattern::{HostPattern, InvalidHostPattern};

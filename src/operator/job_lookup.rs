@@ -37,6 +37,8 @@ impl JobLookup<'_> {
             let is_eligible = |daemon: &&HostRow| {
                 job.enabled
                     && !daemon.draining
+                    // If no host has the job yet, a daemon without jobs may be about to load it.
+                    && !(daemon.is_lock_service() && row.is_some_and(|row| !row.hosts.is_empty()))
                     && host.is_none_or(|host| *host == daemon.name)
                     && job.placement.admits(&daemon.name, &daemon.labels)
             };

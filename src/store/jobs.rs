@@ -180,7 +180,8 @@ pub trait Jobs: Send + Sync {
     }
 
     /// Returns those of [`Self::job_names`] that no known daemon, live or dead, has any more: the job was removed while
-    /// its daemon was down, or its host was stopped. Empty if no known daemon has registered any job.
+    /// its daemon was down, or its host was stopped. Empty if no known daemon has registered any job, unless
+    /// one of them is configured without jobs.
     async fn former_jobs(&self) -> Result<Vec<JobName>, StoreError>;
 
     /// Returns the pauses in effect, ordered by job.

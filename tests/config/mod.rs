@@ -279,7 +279,7 @@ fn an_empty_main_file_reports_the_missing_database_and_jobs() {
             "cronlatch.toml: database.url: This key is required. Set `url = \"postgres://USER@HOST/DATABASE\"` in \
              [database]. All hosts must use the same database.",
             "cronlatch.toml: No jobs are defined. Add a [jobs.NAME] table with `schedule` and `command` to this \
-             file or to `jobs.d/NAME.toml`.",
+             file or to `jobs.d/NAME.toml`. For a lock service without jobs, set `listen` in [http].",
         ]
     );
 }

@@ -59,6 +59,7 @@ mod leaks;
 mod lease;
 mod left_behind;
 mod listening;
+mod lock_service;
 mod logging;
 mod logs;
 mod lost_responses;

@@ -11,7 +11,7 @@ use crate::support::fleet::Fleet;
 use crate::support::schedule::{NEVER, Schedule};
 use crate::support::scratch::{CleanupSignal, Scratch};
 
-/// Returns a schedule with one job that never runs, because a daemon without jobs does not start.
+/// Returns a schedule with one job that never runs.
 pub fn idle(fleet: &Fleet, database: &Database) -> Schedule {
     Schedule::new(fleet, database).job("idle", NEVER, "true", &[])
 }

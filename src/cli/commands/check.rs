@@ -99,7 +99,12 @@ fn summary(path: &Path, loaded: &Loaded, settings: &Settings) -> String {
         0 => String::new(),
         number => format!(", {}", counted(number, "warning")),
     };
-    format!("{}: {jobs}, no problems{warnings}\n{}\n", path.display(), outage_tolerance(loaded, settings))
+    let outlook = if loaded.jobs.is_empty() {
+        "A daemon with this configuration runs no jobs, and serves only HTTP.".to_owned()
+    } else {
+        outage_tolerance(loaded, settings)
+    };
+    format!("{}: {jobs}, no problems{warnings}\n{outlook}\n", path.display())
 }
 
 /// States the longest database outage that every job survives. Names the limiting job if it overrides the timing.

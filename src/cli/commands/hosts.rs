@@ -259,8 +259,9 @@ fn jobs_without_fallback(db: &Database, host: &HostState, known: &[HostState]) -
     let others: Vec<&HostRow> = known.iter().filter(is_available).filter_map(|other| other.newest.as_ref()).collect();
     let jobs = db.config().jobs.iter().filter(|job| {
         let placement = &job.placement;
-        let elsewhere = || others.iter().any(|other| placement.admits(&other.name, &other.labels));
-        placement.admits(&row.name, &row.labels) && (placement.run_on == RunOn::Every || !elsewhere())
+        let may_run = |host: &HostRow| !host.is_lock_service() && placement.admits(&host.name, &host.labels);
+        let elsewhere = || others.iter().any(|other| may_run(other));
+        may_run(row) && (placement.run_on == RunOn::Every || !elsewhere())
     });
     jobs.map(|job| job.name.to_string()).collect()
 }

@@ -10,7 +10,7 @@ use tokio::sync::Notify;
 use crate::daemon::context::Context;
 use crate::daemon::database::Database;
 use crate::daemon::host::Host;
-use crate::fleet::{HostName, HostRow, InstanceId};
+use crate::fleet::{HostName, HostRow, InstanceId, NO_JOBS_DIGEST};
 use crate::job::Job;
 use crate::store::HostDrain;
 
@@ -23,6 +23,12 @@ pub(crate) struct Peer {
     pub started_at: DateTime<Utc>,
     /// The digest of its jobs. Empty until its first heartbeat.
     pub schedule_digest: String,
+}
+
+impl Peer {
+    pub(crate) fn is_lock_service(&self) -> bool {
+        self.schedule_digest == NO_JOBS_DIGEST
+    }
 }
 
 #[derive(Debug)]
@@ -101,17 +107,24 @@ impl Membership {
         live
     }
 
-    /// Returns the live daemons on hosts that are not drained.
+    /// Returns the live daemons on hosts that are not drained, except other daemons that have no jobs. This one may
+    /// have loaded its first job since its last heartbeat.
     pub(crate) fn eligible_peers(&self) -> Vec<Peer> {
         let (mut peers, view) = (self.live(), self.view.lock());
         peers.retain(|peer| !view.drains.contains_key(&peer.host.name));
+        peers.retain(|peer| !peer.is_lock_service() || peer.instance == self.ctx.instance);
         peers
     }
 
     /// Whether this is the oldest live daemon, which does the work that only one needs to do. The oldest is chosen because
     /// one that keeps restarting would never get to it. Two daemons can lead for a moment, so that must be harmless.
+    ///
+    /// Some of that work uses the leader's jobs, so a daemon without any comes last. Earlier releases do not know that
+    /// rule, and beside them no daemon might lead.
     pub(crate) fn is_leader(&self) -> bool {
-        self.live().iter().map(|peer| peer.instance).min() == Some(self.ctx.instance)
+        let prefers_jobs = self.all_register_watches();
+        let leader = self.live().into_iter().min_by_key(|peer| (prefers_jobs && peer.is_lock_service(), peer.instance));
+        leader.is_some_and(|leader| leader.instance == self.ctx.instance)
     }
 
     /// Whether this daemon does the recurring work for all that have the jobs with this digest. That is the oldest of

@@ -41,7 +41,7 @@ pub(crate) async fn read_situation(
     let mut situation = empty_situation(host, now);
     let (mut live, drains) = (store.hosts().await?, store.drains().await?);
     if !live.is_empty() {
-        live.retain(|host| drains.iter().all(|drain| drain.host != host.name));
+        live.retain(|host| !host.is_lock_service() && drains.iter().all(|drain| drain.host != host.name));
         live.sort_by(|a, b| a.name.cmp(&b.name));
         live.dedup_by(|a, b| a.name == b.name);
         situation.hosts = live.into_iter().map(|it| ForecastHost { name: it.name, labels: Some(it.labels) }).collect();

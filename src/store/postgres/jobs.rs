@@ -7,7 +7,7 @@ use sqlx::postgres::PgRow;
 
 use super::activity::if_outcome;
 use super::{PostgresStore, sql};
-use crate::fleet::InstanceId;
+use crate::fleet::{InstanceId, NO_JOBS_DIGEST};
 use crate::job::JobName;
 use crate::store::activity::{Action, Attribution, NewEntry, Object};
 use crate::store::backend::Access;
@@ -39,7 +39,8 @@ impl Jobs for PostgresStore {
     }
 
     async fn disagreements(&self) -> Result<Vec<Disagreement>, StoreError> {
-        rows::disagreements(&self.fetch_all("compare jobs across hosts", self.query(sql::DISAGREEMENTS)).await?)
+        let query = self.query(sql::DISAGREEMENTS).bind(NO_JOBS_DIGEST);
+        rows::disagreements(&self.fetch_all("compare jobs across hosts", query).await?)
     }
 
     async fn pause(&self, job: &JobName, pausing: &PauseRequest) -> Result<Paused, StoreError> {
@@ -97,7 +98,8 @@ impl Jobs for PostgresStore {
     }
 
     async fn former_jobs(&self) -> Result<Vec<JobName>, StoreError> {
-        self.fetch_map("list removed jobs", self.query(sql::FORMER_JOBS), |row| column(row, "job")).await
+        let query = self.query(sql::FORMER_JOBS).bind(NO_JOBS_DIGEST);
+        self.fetch_map("list removed jobs", query, |row| column(row, "job")).await
     }
 
     async fn paused_jobs(&self) -> Result<Vec<PausedJob>, StoreError> {

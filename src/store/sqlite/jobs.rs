@@ -9,7 +9,7 @@ use serde_json::json;
 use super::encoding::timestamp;
 use super::transaction::Transaction;
 use super::{SqliteStore, run_last, sql};
-use crate::fleet::InstanceId;
+use crate::fleet::{InstanceId, NO_JOBS_DIGEST};
 use crate::job::JobName;
 use crate::store::activity::{Action, Attribution, NewEntry, Object};
 use crate::store::rows::{self, Row, column, millis};
@@ -52,7 +52,8 @@ impl Jobs for SqliteStore {
     }
 
     async fn disagreements(&self) -> Result<Vec<Disagreement>, StoreError> {
-        rows::disagreements(&self.fetch_all("compare jobs across hosts", sqlx::query(sql::DISAGREEMENTS)).await?)
+        let query = sqlx::query(sql::DISAGREEMENTS).bind(NO_JOBS_DIGEST);
+        rows::disagreements(&self.fetch_all("compare jobs across hosts", query).await?)
     }
 
     async fn pause(&self, job: &JobName, pausing: &PauseRequest) -> Result<Paused, StoreError> {
@@ -124,7 +125,8 @@ impl Jobs for SqliteStore {
     }
 
     async fn former_jobs(&self) -> Result<Vec<JobName>, StoreError> {
-        self.fetch_map("list removed jobs", sqlx::query(sql::FORMER_JOBS), |row| column(row, "job")).await
+        let query = sqlx::query(sql::FORMER_JOBS).bind(NO_JOBS_DIGEST);
+        self.fetch_map("list removed jobs", query, |row| column(row, "job")).await
     }
 
     async fn paused_jobs(&self) -> Result<Vec<PausedJob>, StoreError> {

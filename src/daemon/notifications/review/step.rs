@@ -88,7 +88,7 @@ impl View<'_> {
         let is_late = row.event == AlertEvent::Late.as_str();
         row.event != AlertEvent::Overdue.as_str()
             && self.job(row).is_some_and(|job| !job.has_alerts() || is_late && job.late_after().is_none())
-            && self.peers.iter().all(|peer| peer.schedule_digest == self.jobs.digest)
+            && self.peers.iter().all(|peer| peer.is_lock_service() || peer.schedule_digest == self.jobs.digest)
     }
 
     fn is_reminder_due(&self, row: &IncidentRow, is_own_destination: bool) -> bool {

@@ -3,11 +3,12 @@
 pub const REGISTER: &str = "SELECT cronlatch_register_v3($1, $2, $3, $4, $5, $6, $7, $8)";
 
 /// Each live daemon's digest of the jobs that differ between daemons. Reads only `hosts` if all schedule digests match.
+/// Daemons with the schedule digest `$1` are left out.
 #[rustfmt::skip]
 pub const DISAGREEMENTS: &str = concat!("
 WITH live AS MATERIALIZED (
     SELECT instance, name, schedule_digest
-    FROM hosts WHERE ", host_is_live!(postgres, "hosts"), "
+    FROM hosts WHERE ", host_is_live!(postgres, "hosts"), " AND schedule_digest <> $1
 ), odd AS (
     SELECT d.job FROM job_definitions d JOIN live l ON l.instance = d.instance
     WHERE (SELECT min(schedule_digest) <> max(schedule_digest) FROM live)
@@ -65,6 +66,7 @@ SELECT j.name AS job FROM jobs j
 WHERE ", job_is_active!("j.name"), " ORDER BY j.name COLLATE \"C\"");
 
 /// Jobs that no daemon defines any more. The definitions of a dead daemon do not count once its host has restarted.
+/// `$1` is the schedule digest of a daemon that has no jobs to register.
 #[rustfmt::skip]
 pub const FORMER_JOBS: &str = concat!("
 WITH had AS MATERIALIZED (
@@ -73,7 +75,8 @@ WITH had AS MATERIALIZED (
 )
 SELECT j.name AS job FROM jobs j
 WHERE ", job_is_active!("j.name"), "
-  AND NOT EXISTS (SELECT FROM had WHERE had.job = j.name) AND EXISTS (SELECT FROM had)
+  AND NOT EXISTS (SELECT FROM had WHERE had.job = j.name)
+  AND (EXISTS (SELECT FROM had) OR EXISTS (SELECT FROM hosts WHERE schedule_digest = $1))
 ORDER BY j.name COLLATE \"C\"");
 
 #[rustfmt::skip]

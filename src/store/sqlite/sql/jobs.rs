@@ -104,11 +104,12 @@ WHERE job = $1 AND ", watermark_is_active!("job_progress"), "
                h.name IS NOT NULL OR d.seen_at > strftime('%Y-%m-%dT%H:%M:%fZ', (SELECT now FROM cronlatch_now_v1), '-1 minute'))))");
 
 /// Each live daemon's digest of the jobs that differ between daemons. Reads only `hosts` if all schedule digests match.
+/// Daemons with the schedule digest `$1` are left out.
 #[rustfmt::skip]
 pub const DISAGREEMENTS: &str = concat!("
 WITH live AS MATERIALIZED (
     SELECT instance, name, schedule_digest FROM hosts
-    WHERE ", host_is_live!(sqlite, "hosts"), "
+    WHERE ", host_is_live!(sqlite, "hosts"), " AND schedule_digest <> $1
 ), odd AS (
     SELECT d.job FROM job_definitions d JOIN live l ON l.instance = d.instance
     WHERE (SELECT min(schedule_digest) <> max(schedule_digest) FROM live)
@@ -212,6 +213,7 @@ SELECT j.name AS job FROM jobs j
 WHERE ", job_is_active!("j.name"), " ORDER BY j.name");
 
 /// Jobs that no daemon defines any more. The definitions of a dead daemon do not count once its host has restarted.
+/// `$1` is the schedule digest of a daemon that has no jobs to register.
 #[rustfmt::skip]
 pub const FORMER_JOBS: &str = concat!("
 WITH had AS MATERIALIZED (
@@ -220,7 +222,8 @@ WITH had AS MATERIALIZED (
 )
 SELECT j.name AS job FROM jobs j
 WHERE ", job_is_active!("j.name"), "
-  AND NOT EXISTS (SELECT 1 FROM had WHERE had.job = j.name) AND EXISTS (SELECT 1 FROM had)
+  AND NOT EXISTS (SELECT 1 FROM had WHERE had.job = j.name)
+  AND (EXISTS (SELECT 1 FROM had) OR EXISTS (SELECT 1 FROM hosts WHERE schedule_digest = $1))
 ORDER BY j.name");
 
 pub const PAUSED_JOBS: &str = concat!(pause_columns!(), "WHERE ", paused_now!("j", "c.now"), " ORDER BY j.name");
