@@ -6,7 +6,7 @@ use super::database::Database;
 use crate::events::HolderName;
 use crate::lock::{FencingToken, HTTP_USER, Resource, split_slot};
 use crate::store::{Attempt, CommandHolder, HeldBy, Holder, LockRow, StoreError};
-use crate::trigger::RunId;
+use crate::trigger::{EnclosingRun, RunId};
 
 /// A granted run waits for the lookup, so a slow database costs the name rather than the lease.
 const TIMEOUT: Duration = Duration::from_millis(500);
@@ -50,6 +50,9 @@ pub(crate) fn holder_name(held: Option<&HeldBy>) -> HolderName {
             (Some(format!("HTTP client {command}")), None)
         }
         Some(CommandHolder { user, command, host, .. }) => {
+            if let Some(EnclosingRun { job, run }) = EnclosingRun::of_command(command) {
+                return HolderName { job: Some(job.to_string()), host: Some(host.to_string()), run: Some(run) };
+            }
             // `cronlatch run` records its arguments, a daemon its cleanup, and `cronlatch lock` its program.
             let subcommand =
                 if command.starts_with("run ") || command.starts_with("on_stop of ") { "" } else { "lock -- " };

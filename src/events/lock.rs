@@ -103,7 +103,7 @@ pub(crate) fn lock_contended_by(label: RunLabel<'_>, by: Contention<'_>, details
     let queue = behind.as_ref().map(|waiter| format!(" It cannot pass {waiter}, which waits for all slots."));
     let (has_free_slot, behind) = (behind.is_some().then_some(has_free_slot), behind.unwrap_or_default());
     metrics::lock_contended(label.trigger.job.as_str());
-    let name = HolderName { run: by.holder_run, ..name }.or_owner(by.holder);
+    let name = HolderName { run: by.holder_run.or(name.run), ..name }.or_owner(by.holder);
     let state = match by.holder.forced_by() {
         Some(user) => format!("which was force-released by {user} and will be free in at most {}", human(by.remaining)),
         None => format!("held by {name} for {}{}", human(by.held), name.citation()),

@@ -24,6 +24,7 @@
 //! A retry or rerun is a new run with the next attempt number. The store enforces the transitions.
 
 mod compat;
+mod enclosing;
 mod id;
 mod manual;
 pub(crate) mod outcome;
@@ -35,6 +36,7 @@ pub(crate) mod waiting;
 
 #[doc(hidden)]
 pub use compat::*;
+pub(crate) use enclosing::EnclosingRun;
 pub use id::{Origin, RunId, RunIdSuffix, Target, Trigger};
 pub use manual::{ManualDetails, RerunOf};
 pub(crate) use rank::is_standby;

@@ -25,6 +25,7 @@ mod fixtures;
 mod holders;
 mod inheritance;
 mod linger;
+mod nested;
 mod queue;
 mod signals;
 mod slots;

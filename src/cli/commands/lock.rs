@@ -30,7 +30,7 @@ const MAX_COMMAND_LENGTH: usize = 200;
 Exit status is the command's own, 128+N if signal N killed it, or:
   69   The database is unavailable; the command did not run
   70   The shim process that supervises the command was killed or could not start
-  75   The lock is already held; the command did not run
+  75   The lock is already held, possibly by the job that runs this command; the command did not run
   76   The lock was lost and the command was terminated
   126  The command cannot be executed
   127  The command was not found")]

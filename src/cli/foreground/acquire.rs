@@ -6,6 +6,7 @@ use tokio::sync::mpsc;
 use tokio::time::timeout;
 use uuid::Uuid;
 
+use super::nesting::{Nesting, SelfWait, SlotStates};
 use super::signals::{ReceivedSignal, is_termination};
 use crate::cli::Failure;
 use crate::cli::database::{IfMissing, database_time, open_store};
@@ -40,7 +41,10 @@ pub(in crate::cli) struct LockRequest {
     pub(super) resource: Resource,
     pub(super) owner: Owner,
     pub(super) timing: LeaseTiming,
-    pub(super) holding: CommandHolder,
+    /// The name of the command in this process's own messages.
+    pub(super) command: String,
+    pub(super) nesting: Nesting,
+    holding: CommandHolder,
     turn: CommandTurn,
     retry_until: BootInstant,
 }
@@ -50,6 +54,8 @@ pub(super) enum AcquireOutcome {
     Granted(Resource, Grant),
     /// Another owner still held the lock at the deadline.
     Held(Box<Holder>),
+    /// The lock cannot be granted before a run or command that encloses this process releases it.
+    HeldByEnclosing,
     /// The lock was still reserved for earlier waiters at the deadline.
     Reserved,
     /// The database clock stepped, so lock expiry times are temporarily unreliable.
@@ -60,7 +66,7 @@ pub(super) enum AcquireOutcome {
 }
 
 impl LockRequest {
-    /// Opens the store and starts the wait. `command` is recorded as the description of the holder.
+    /// Opens the store and starts the wait. `command` is recorded as the holder, with the run that encloses it.
     pub(in crate::cli) fn new(
         settings: &Settings,
         resource: Resource,
@@ -72,14 +78,16 @@ impl LockRequest {
         let store = open_store(settings, timing.call_timeout(), IfMissing::Fail)?;
         let host = settings.daemon.host.clone();
         let owner = Owner::generate(&host, InstanceId::generate());
-        let holding = CommandHolder { host, user: requesting_user(), command, pid: None };
+        let nesting = Nesting::of_this_process(&resource);
+        let description = nesting.run.as_ref().map_or_else(|| command.clone(), |run| run.describe(&command));
+        let holding = CommandHolder { host, user: requesting_user(), command: description, pid: None };
         let retry_until = match wait {
             Wait::Within(wait) => BootInstant::now() + wait,
             Wait::Infinite => BootInstant::NEVER,
         };
         let (pid, waits) = (rustix::process::getpid().as_raw_pid(), wait != Wait::Within(Duration::ZERO));
         let turn = CommandTurn { waiter: Uuid::now_v7(), slots, pid, waits };
-        Ok(Self { store, resource, owner, timing, holding, turn, retry_until })
+        Ok(Self { store, resource, owner, timing, command, nesting, holding, turn, retry_until })
     }
 
     /// Retries until the lock is granted, the wait ends, or a termination signal arrives. This process holds the lock
@@ -114,13 +122,14 @@ impl LockRequest {
 
     async fn retry(&self, queues: &dyn LockQueues, signals: &mut mpsc::Receiver<ReceivedSignal>) -> AcquireOutcome {
         let clock = DatabaseClock::new();
-        let mut interrupted = None;
+        let (mut interrupted, mut suspected) = (None, None);
         let mut releases = Releases { store: &self.store, queues, listener: None, has_tried: false };
         // A dead waiter must not turn away a command that does not wait.
         let reserved_until = BootInstant::now() + PRESENCE + RETRY_INTERVAL;
         loop {
             let began = BootInstant::now();
-            let attempt = await_interruptibly(self.try_once(queues, &clock), signals, &mut interrupted).await;
+            let attempt = self.try_once(queues, &clock, &mut suspected);
+            let attempt = await_interruptibly(attempt, signals, &mut interrupted).await;
             let (Some((outcome, is_near_the_front)), None) = (attempt, interrupted) else {
                 return AcquireOutcome::Interrupted(interrupted.unwrap_or_default());
             };
@@ -128,7 +137,7 @@ impl LockRequest {
             let pause = match outcome {
                 // Acquiring the lock again extends a lease that is too close to its end to be used.
                 AcquireOutcome::Granted(_, grant) if is_too_late(&grant) => continue,
-                AcquireOutcome::Granted(..) => return outcome,
+                AcquireOutcome::Granted(..) | AcquireOutcome::HeldByEnclosing => return outcome,
                 AcquireOutcome::Failed(ref error) if !error.is_transient() => return outcome,
                 _ if !self.retry_until.has_passed() => RETRY_INTERVAL.min(self.retry_until.remaining()),
                 AcquireOutcome::Reserved if !reserved_until.has_passed() => RESERVED_INTERVAL,
@@ -146,8 +155,13 @@ impl LockRequest {
         }
     }
 
-    /// Also returns whether this command is near the front of the queue.
-    async fn try_once(&self, queues: &dyn LockQueues, clock: &DatabaseClock) -> (AcquireOutcome, bool) {
+    /// Also returns whether this command is near the front of the queue. See [`Self::refusal`] for `suspected`.
+    async fn try_once(
+        &self,
+        queues: &dyn LockQueues,
+        clock: &DatabaseClock,
+        suspected: &mut Option<SlotStates>,
+    ) -> (AcquireOutcome, bool) {
         if let Err(error) = self.store.check_schema().await {
             return (AcquireOutcome::Failed(error), false);
         }
@@ -168,12 +182,28 @@ impl LockRequest {
             Some(Acquired::Held(holder)) => {
                 let sample = Sample { sent, received: BootInstant::now(), at: database_time(&holder) };
                 clock.sample(sample, self.timing.ttl().get());
-                AcquireOutcome::Held(Box::new(holder))
+                self.refusal(holder, suspected).await
             }
             Some(Acquired::ClockStepped { .. }) => AcquireOutcome::ClockStepped,
             None => AcquireOutcome::Reserved,
         };
         (outcome, is_near_the_front)
+    }
+
+    /// Tells a wait for an enclosing holder from an ordinary one. `suspected` carries [`SelfWait::Likely`] from one
+    /// refusal to the next.
+    async fn refusal(&self, holder: Holder, suspected: &mut Option<SlotStates>) -> AcquireOutcome {
+        // After an error, the next attempt decides.
+        if self.nesting.may_hold_the_lock()
+            && let Ok(rows) = self.store.locks().await
+        {
+            match self.nesting.self_wait(self.turn.slots, &holder, &rows) {
+                SelfWait::No => *suspected = None,
+                SelfWait::Likely(states) if suspected.as_ref() != Some(&states) => *suspected = Some(states),
+                SelfWait::Likely(_) | SelfWait::Certain => return AcquireOutcome::HeldByEnclosing,
+            }
+        }
+        AcquireOutcome::Held(Box::new(holder))
     }
 }
 

@@ -85,6 +85,7 @@ impl ForegroundCommand<'_> {
             AcquireOutcome::Interrupted(number) => Ok(Termination::from_signal(number)),
             AcquireOutcome::Failed(error) => Err(error.into()),
             _ if self.is_quiet => Err(Failure::lock_held("")),
+            AcquireOutcome::HeldByEnclosing => Err(Failure::lock_held(describe_self_wait(&self.lock))),
             AcquireOutcome::Reserved => Err(Failure::lock_held(format!(
                 "lock {resource} is reserved for earlier waiters; `cronlatch locks` shows the queue"
             ))),
@@ -112,7 +113,7 @@ impl ForegroundCommand<'_> {
         grant: &Grant,
         signals: &mut mpsc::Receiver<ReceivedSignal>,
     ) -> Result<Termination, Failure> {
-        let LockRequest { store, owner, timing, holding, .. } = &self.lock;
+        let LockRequest { store, owner, timing, command: name, .. } = &self.lock;
         let renewer = LeaseRenewer::start(store.clone());
         let handle = renewer.handle();
         let prepared =
@@ -137,7 +138,7 @@ impl ForegroundCommand<'_> {
         let has_terminal = self.payload.has_terminal();
         let mut stop_signal = None;
         let (sender, mut forwarded) = mpsc::channel(64);
-        let on_event = |event| print_notice(&describe_event(resource, &holding.command, &event));
+        let on_event = |event| print_notice(&describe_event(resource, name, &event));
         let job = match self.payload {
             Payload::Job(_, job, identity) if job.has_on_stop() => Some((job, identity)),
             _ => None,
@@ -170,6 +171,14 @@ impl ForegroundCommand<'_> {
         };
         print_notice(&message);
     }
+}
+
+fn describe_self_wait(LockRequest { resource, nesting, .. }: &LockRequest) -> String {
+    let place = nesting.run.as_ref().map(|it| format!(" (in job {}, run {})", it.job, it.run)).unwrap_or_default();
+    format!(
+        "lock {resource} is already held by this command's own run or by an enclosing `cronlatch lock`{place}, so the \
+         command would wait for itself\n  run the command without taking the lock again, or use another lock"
+    )
 }
 
 /// Describes the holder of a lock. Details that need another query are omitted if that query fails.

@@ -6,6 +6,7 @@
 
 mod acquire;
 mod locked;
+mod nesting;
 mod signals;
 
 use std::ffi::OsString;

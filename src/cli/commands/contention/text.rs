@@ -12,6 +12,7 @@ use crate::contention::{
     BlockedTrigger, Blocker, DurationStats, LockReport, LockSummary, RefusedClient, Window, bar, format_holder,
     spark_line, summarize_outcomes, times,
 };
+use crate::trigger::EnclosingRun;
 
 /// The table of locks without contention.
 const UNCONTENDED: [Column<'static>; 6] = [
@@ -168,7 +169,7 @@ fn omitted_line(count: usize, noun: &str) -> Option<LabeledLine> {
 fn blocked_lines(all: &[BlockedTrigger], now: DateTime<Utc>) -> Vec<LabeledLine> {
     let mut groups: BTreeMap<(&str, String), Vec<&BlockedTrigger>> = BTreeMap::new();
     for trigger in all {
-        groups.entry((&trigger.job, trigger.by.describe())).or_default().push(trigger);
+        groups.entry((&trigger.job, group_name(&trigger.by))).or_default().push(trigger);
     }
     let mut groups: Vec<_> = groups.into_iter().collect();
     groups.sort_by_key(|(_, triggers)| std::cmp::Reverse(triggers.len()));
@@ -198,10 +199,24 @@ fn saturating_usize(count: u64) -> usize {
     usize::try_from(count).unwrap_or(usize::MAX)
 }
 
+/// The commands inside all runs of one job count as one holder.
+fn group_name(blocker: &Blocker) -> String {
+    match enclosing_run(blocker) {
+        Some(EnclosingRun { job, .. }) => format_holder(Some(job.as_str()), blocker.host.as_deref()),
+        None => blocker.describe(),
+    }
+}
+
+fn enclosing_run(blocker: &Blocker) -> Option<EnclosingRun> {
+    let command = blocker.command.as_ref().filter(|_| blocker.forced_by.is_none());
+    EnclosingRun::of_command(&command?.program)
+}
+
 fn describe_latest(last: &BlockedTrigger, now: DateTime<Utc>) -> String {
     let Blocker { run, held, left, command, .. } = &last.by;
     let pid = command.as_ref().and_then(|command| command.pid).map(|pid| format!(" by pid {pid}"));
-    let run = run.as_deref().map(|run| format!(" by run {run}")).or(pid).unwrap_or_default();
+    let run = run.clone().or_else(|| Some(enclosing_run(&last.by)?.run.to_string()));
+    let run = run.map(|run| format!(" by run {run}")).or(pid).unwrap_or_default();
     let held = held.map(|held| format!(", lock held for {}", human(held))).unwrap_or_default();
     let left = left.filter(|_| !last.by.is_waiter());
     let left = left.map(|left| format!(", {} left on the lease", human(left))).unwrap_or_default();
