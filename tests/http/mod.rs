@@ -27,6 +27,7 @@ mod metrics;
 mod openapi;
 mod pages;
 mod proxied;
+mod python_client;
 mod redaction;
 mod renewal_margin;
 mod scopes;
