@@ -4,6 +4,7 @@ mod commands;
 mod examples;
 mod links;
 mod played;
+mod recipes;
 
 use std::path::Path;
 

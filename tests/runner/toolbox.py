@@ -20,6 +20,7 @@ class Tool:
 
 # tests/install knows the same names.
 TOOLS = {
+    "bubblewrap": Tool(("bwrap",)),
     "Chromium": Tool(("chromium", "node", "npm"), ("CRONLATCH_TEST_BROWSER_TOOLS",)),
     "Docker": Tool(variables=("CRONLATCH_TEST_ENGINES",)),
     "Exim": Tool(("exim4", "sendmail")),
