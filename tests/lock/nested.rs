@@ -64,7 +64,8 @@ fn a_command_does_not_wait_for_an_enclosing_command(stage: &Fixture) {
         stage.command(&["lock", "other", "--", "sh", "-c", &format!(". ./earlier; {same} true")]).spawn().unwrap();
     wait_for_waiter(stage);
     fs::write(stage.file("go"), "").unwrap();
-    assert!(holder.answer(WAIT_TIMEOUT).code == 0 && waiter.wait().unwrap().success());
+    assert!(waiter.wait().unwrap().success());
+    assert_eq!(holder.answer(WAIT_TIMEOUT).code, 0);
 }
 
 fn a_free_slot_is_granted_unless_only_the_enclosing_holder_could_make_it_available(stage: &Fixture) {
