@@ -1,6 +1,7 @@
 //! The result of loading the configuration.
 
 use std::collections::BTreeMap;
+use std::path::Path;
 use std::sync::{Arc, OnceLock};
 
 use super::cluster_alerts::ClusterAlerts;
@@ -80,6 +81,15 @@ impl Loaded {
         let has_work =
             |settings: &Settings| !self.jobs.is_empty() || settings.http.is_some() && self.problems.is_empty();
         !fatal && self.settings.as_ref().is_some_and(has_work)
+    }
+
+    /// Adds a problem if there is no job, for the reload of a daemon that has some. Files that have all vanished are more
+    /// likely a failed deployment than a wish for a lock service, and dropping their jobs would cause no alert.
+    pub(crate) fn require_a_job(&mut self, main: &Path) {
+        if self.jobs.is_empty() && self.problems.is_empty() {
+            let remedy = "Restore the job files, or restart the daemon to run it as a lock service.";
+            self.problems.push(Problem::for_file(Scope::Settings, main.to_owned(), "No jobs are defined.", remedy));
+        }
     }
 
     /// Returns the longest TTL of any job. After that time, all leases of a dead daemon have expired.

@@ -16,7 +16,7 @@ use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 on_both_databases!(
     serves_locks_and_is_healthy_across_an_upgrade,
-    reloads_to_and_from_no_jobs_but_not_from_an_empty_or_broken_file,
+    a_reload_adds_the_first_job_but_only_a_restart_removes_the_last,
     is_not_mistaken_for_a_host_that_can_run_the_jobs_of_others,
 );
 
@@ -51,8 +51,8 @@ fn serves_locks_and_is_healthy_across_an_upgrade(fleet: Fleet, database: &Databa
     assert!(findings.iter().any(|it| it["check"] == "configuration" && it["status"] == "ok"), "{findings:?}");
 }
 
-fn reloads_to_and_from_no_jobs_but_not_from_an_empty_or_broken_file(fleet: Fleet, database: &Database) {
-    let daemon = launch(&fleet, "locks", &service(&fleet, database).0);
+fn a_reload_adds_the_first_job_but_only_a_restart_removes_the_last(fleet: Fleet, database: &Database) {
+    let mut daemon = launch(&fleet, "locks", &service(&fleet, database).0);
     let (config, file) = (fleet.config_path("locks"), fleet.folder().join("locks/jobs.d/tick.toml"));
     let job = format!("[jobs.tick]\nschedule = {EVERY_SECOND:?}\nshell = 'true'\ncatch_up = 'none'\n");
     fs::create_dir(file.parent().unwrap()).unwrap();
@@ -68,7 +68,11 @@ fn reloads_to_and_from_no_jobs_but_not_from_an_empty_or_broken_file(fleet: Fleet
     database.wait_for_run("tick", "still runs", |run| run.scheduled_at > refused_at && run.state == "succeeded");
 
     fs::remove_file(&file).unwrap();
-    assert_eq!(reload(&daemon, "daemon.reloaded")["jobs"], 0);
+    reload(&daemon, "daemon.reload_refused");
+    daemon.signal(Signal::TERM);
+    daemon.wait_exit(WAIT_TIMEOUT);
+    let daemon = Daemon::start("locks", &config);
+    daemon.wait_for_event("daemon.started", |_| true);
     eventually("status is clean", WAIT_TIMEOUT, || run_cli(&config, &["status", "--check"]).code == 0);
     fs::write(&file, "# No jobs on this host.\n").unwrap();
     assert_eq!(reload(&daemon, "daemon.reloaded")["jobs"], 0);

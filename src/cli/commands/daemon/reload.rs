@@ -68,7 +68,12 @@ impl Reloader<'_> {
 
     async fn reload_repeatedly(&self, requested: &Notify, job_sets: mpsc::Sender<Arc<JobSet>>) {
         loop {
-            let loaded = self.next_load(requested).await;
+            let mut loaded = self.next_load(requested).await;
+            if let Some(loaded) = &mut loaded
+                && !self.jobs.job_set.borrow().is_empty()
+            {
+                loaded.require_a_job(self.path);
+            }
             let problem = summarize("a reload was refused, and the previous jobs continue", loaded.as_ref());
             let loaded = loaded.filter(|loaded| validate(loaded, self.settings));
             self.config_valid.set_problem(loaded.is_none().then_some(problem));
