@@ -1,7 +1,8 @@
 //! The file in the state directory in which a running daemon records what it has loaded.
 //!
 //! There is one file for each configuration path. The daemon holds a lock on it, which the kernel releases when the
-//! daemon exits or executes another binary. A file without a lock is out of date and is ignored.
+//! daemon exits or executes another binary. A file without a lock is out of date, and only shows whether the last
+//! daemon had jobs.
 
 use std::fs::{self, File};
 use std::hash::Hasher;
@@ -30,6 +31,9 @@ pub(crate) struct LoadRecord {
     pub(super) settings: Fingerprint,
     /// From the last successful load.
     pub(super) reloadable: Fingerprint,
+    /// Earlier releases did not start without jobs.
+    #[serde(default)]
+    is_lock_service: bool,
 }
 
 impl LoadRecord {
@@ -40,6 +44,7 @@ impl LoadRecord {
             uid: rustix::process::geteuid().as_raw(),
             settings: Fingerprint::of_settings(settings),
             reloadable: Fingerprint::of_reloadable(loaded),
+            is_lock_service: loaded.jobs.is_empty(),
         }
     }
 
@@ -59,6 +64,16 @@ impl LoadRecord {
         if flock(&file, FlockOperation::NonBlockingLockShared) != Err(Errno::WOULDBLOCK) {
             return None;
         }
+        Self::parse(file)
+    }
+
+    /// Whether the last daemon that used `config` is known to have had jobs.
+    pub(crate) fn had_jobs(state_dir: &Path, config: &Path) -> bool {
+        let file = record_path(state_dir, config).ok().and_then(|path| open_regular(&path).ok());
+        file.and_then(|(file, _)| Self::parse(file)).is_some_and(|record| !record.is_lock_service)
+    }
+
+    fn parse(file: File) -> Option<Self> {
         serde_json::from_reader(io::BufReader::new(file.take(MAX_BYTES))).ok()
     }
 }

@@ -52,7 +52,8 @@ fn serves_locks_and_is_healthy_across_an_upgrade(fleet: Fleet, database: &Databa
 }
 
 fn a_reload_adds_the_first_job_but_only_a_restart_removes_the_last(fleet: Fleet, database: &Database) {
-    let mut daemon = launch(&fleet, "locks", &service(&fleet, database).0);
+    let (text, door) = service(&fleet, database);
+    let mut daemon = launch(&fleet, "locks", &text);
     let (config, file) = (fleet.config_path("locks"), fleet.folder().join("locks/jobs.d/tick.toml"));
     let job = format!("[jobs.tick]\nschedule = {EVERY_SECOND:?}\nshell = 'true'\ncatch_up = 'none'\n");
     fs::create_dir(file.parent().unwrap()).unwrap();
@@ -73,9 +74,13 @@ fn a_reload_adds_the_first_job_but_only_a_restart_removes_the_last(fleet: Fleet,
     daemon.wait_exit(WAIT_TIMEOUT);
     let daemon = Daemon::start("locks", &config);
     daemon.wait_for_event("daemon.started", |_| true);
+    let is_valid =
+        || String::from_utf8_lossy(&door.ask("GET", "/metrics", None).body).contains("cronlatch_config_valid 1");
+    assert!(!is_valid(), "the loss of the jobs is reported");
     eventually("status is clean", WAIT_TIMEOUT, || run_cli(&config, &["status", "--check"]).code == 0);
     fs::write(&file, "# No jobs on this host.\n").unwrap();
     assert_eq!(reload(&daemon, "daemon.reloaded")["jobs"], 0);
+    eventually("the reload has confirmed it", WAIT_TIMEOUT, is_valid);
 
     let lost_by = chrono::Utc::now() + chrono::TimeDelta::seconds(2);
     eventually("a scheduled time passes", WAIT_TIMEOUT, || chrono::Utc::now() > lost_by);

@@ -58,7 +58,7 @@ pub(super) fn run(path: &Path) -> Result<(), Failure> {
             events::config_exposed(&exposed.path.to_string_lossy(), &exposed.to_string(), &exposed.remedy());
         }
     }
-    let jobs = LoadedJobs::new(loaded, &settings, watcher);
+    let jobs = LoadedJobs::new(path, loaded, &settings, watcher);
     shim::trim_heap();
     let workers = std::thread::available_parallelism().map_or(2, std::num::NonZero::get).clamp(2, 8);
     let result = loop {

@@ -26,11 +26,11 @@ pub(super) struct LoadedJobs {
 }
 
 impl LoadedJobs {
-    pub(super) fn new(loaded: Loaded, settings: &Settings, watcher: Watcher) -> Self {
+    pub(super) fn new(path: &Path, loaded: Loaded, settings: &Settings, watcher: Watcher) -> Self {
+        let invalid =
+            (!loaded.problems.is_empty()).then(|| summarize("the jobs of invalid files do not run", Some(&loaded)));
         Self {
-            problem: RefCell::new(
-                (!loaded.problems.is_empty()).then(|| summarize("the jobs of invalid files do not run", Some(&loaded))),
-            ),
+            problem: RefCell::new(invalid.or_else(|| report_vanished_jobs(path, &loaded, settings))),
             is_watching: Cell::new(loaded.reloadable.watch),
             watcher,
             record: watch::Sender::new(LoadRecord::new(settings, &loaded)),
@@ -122,6 +122,18 @@ impl Reloader<'_> {
             records.changed().await.ok();
         }
     }
+}
+
+/// A daemon that listens starts even if all its job files have vanished, as when their file system is not mounted. That
+/// counts as a problem until a reload confirms it.
+fn report_vanished_jobs(path: &Path, loaded: &Loaded, settings: &Settings) -> Option<String> {
+    if !loaded.jobs.is_empty() || !LoadRecord::had_jobs(&state_dir(settings)?, path) {
+        return None;
+    }
+    let problem = "the daemon had jobs before it started, and now has none. Restore the job files and reload it, or only \
+                   reload it to confirm that it is now a lock service";
+    events::schedule_problem(&format!("{}: {problem}.", path.display()));
+    Some(problem.to_owned())
 }
 
 /// Describes invalid files for an alert. It gives only the place, because a message can quote a job's command.
