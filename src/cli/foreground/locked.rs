@@ -177,7 +177,8 @@ fn describe_self_wait(LockRequest { resource, nesting, .. }: &LockRequest) -> St
     let place = nesting.run.as_ref().map(|it| format!(" (in job {}, run {})", it.job, it.run)).unwrap_or_default();
     format!(
         "lock {resource} is already held by this command's own run or by an enclosing `cronlatch lock`{place}, so the \
-         command would wait for itself\n  run the command without taking the lock again, or use another lock"
+         command would wait for itself\n  run the command without taking the lock again, or use another lock; \
+         a process that has left its run, as through `at`, must unset CRONLATCH_LOCK"
     )
 }
 
