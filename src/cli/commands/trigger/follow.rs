@@ -89,10 +89,12 @@ impl Request {
     }
 
     async fn fetch_run(&self, store: &SharedStore, job: &JobName) -> Result<Option<RunRow>, StoreError> {
-        match store.run_of_start(job, self.at, self.id).await? {
-            Some(run) => run_by_id(store, run).await,
-            None => Ok(None),
-        }
+        let Some(run) = store.run_of_start(job, self.at, self.id).await? else { return Ok(None) };
+        let row = run_by_id(store, run).await?;
+        // The attempt may have ended between the two statements, and have a successor by now.
+        let has_ended = row.as_ref().is_some_and(|row| row.state.is_final());
+        let is_outdated = has_ended && store.run_of_start(job, self.at, self.id).await? != Some(run);
+        Ok(row.filter(|_| !is_outdated))
     }
 
     /// Converts the run's outcome to the command's result.
