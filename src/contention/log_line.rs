@@ -227,7 +227,7 @@ impl Fields<'_> {
             }
             "lock.taken_over" => [self.held(Some(at), None), self.taken_over()],
             "lock.released" => [self.held(None, measured_end()), None],
-            "run.succeeded" | "run.failed" | "run.timed_out" | "run.cancelled" => {
+            "run.succeeded" | "run.failed" | "run.timed_out" | "run.cancelled" | "run.declined" => {
                 let took = TimeDelta::from_std(self.duration("duration_ms").unwrap_or_default()).unwrap_or_default();
                 [self.held(Some(at - took), Some(HoldEnd { at, held: None })), self.closed(at, event)]
             }

@@ -194,6 +194,30 @@ pub fn run_succeeded(label: RunLabel<'_>, ended: &RunEnded<'_>) {
     );
 }
 
+/// The job exited with one of its `decline_codes`. Other hosts get the trigger, unless it is this host's own copy.
+pub(crate) fn run_declined(label: RunLabel<'_>, ended: &RunEnded<'_>) {
+    if !label.trigger.target.as_str().is_empty() {
+        label.count(Outcome::Skipped, None);
+    }
+    run_event!(
+        info, "run.declined", label, { duration_ms = ms(ended.duration), exit_code = ended.exit_code, },
+        "Job {} declined to run on this host (run {}).", scheduled(label.trigger), label.run.short()
+    );
+}
+
+/// Every eligible host has declined the trigger.
+pub(crate) fn run_declined_everywhere(label: RunLabel<'_>) {
+    label.count(Outcome::Skipped, None);
+    run_event!(
+        warn,
+        "run.declined_everywhere",
+        label,
+        {},
+        "Job {} was skipped, because it declined to run on every eligible host.",
+        scheduled(label.trigger)
+    );
+}
+
 /// The run failed or could not be started.
 pub fn run_failed(label: RunLabel<'_>, ended: &RunEnded<'_>) {
     label.count(Outcome::Failed, ended.process_duration());

@@ -24,6 +24,8 @@ pub(crate) enum AlertEvent {
     OnStopFailed,
     /// The job has started no run within `alert_if_late` of a due time.
     Late,
+    /// A successful run of a job with `alert_on_output` has printed something.
+    Output,
     /// A host has not reached the database for `alert_after`.
     DatabaseDown,
     DatabaseUp,
@@ -43,9 +45,9 @@ pub(crate) enum AlertEvent {
 
 impl AlertEvent {
     #[rustfmt::skip]
-    pub(crate) const ALL: [Self; 18] = [
+    pub(crate) const ALL: [Self; 19] = [
         Self::Failure, Self::Overdue, Self::TooLong, Self::TooShort, Self::Recovery, Self::Success, Self::OnStopFailed,
-        Self::Late,
+        Self::Late, Self::Output,
         Self::DatabaseDown, Self::DatabaseUp, Self::DatabaseBehind, Self::DatabaseRestored,
         Self::HostDown, Self::HostUp, Self::ConfigInvalid, Self::ConfigValid, Self::Problem, Self::ProblemEnded,
     ];
@@ -58,6 +60,7 @@ impl AlertEvent {
             Self::TooLong => "too_long",
             Self::TooShort => "too_short",
             Self::OnStopFailed => "on_stop_failed",
+            Self::Output => "output",
             Self::Recovery => "recovery",
             Self::Success => "success",
             Self::DatabaseDown => "database_down",
@@ -80,6 +83,11 @@ impl AlertEvent {
     /// Whether the event reports a problem. These are the events for which `on_failure` runs.
     pub(crate) fn is_problem(self) -> bool {
         !self.is_recovery() && self != Self::Success
+    }
+
+    /// Whether the event is a problem that concerns one run and has no recovery.
+    pub(crate) fn concerns_one_run(self) -> bool {
+        matches!(self, Self::TooLong | Self::TooShort | Self::OnStopFailed | Self::Output)
     }
 
     /// Whether the event ends a problem.

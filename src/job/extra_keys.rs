@@ -75,6 +75,15 @@ pub(crate) struct ExtraKeys {
     /// `mask`, unless it is the default.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub mask: Option<Masking>,
+    /// `on_background_kill`.
+    #[serde(skip_serializing_if = "OnBackgroundKill::is_default")]
+    pub on_background_kill: OnBackgroundKill,
+    /// `alert_on_output`, if the job has a destination for the event.
+    #[serde(skip_serializing_if = "Not::not")]
+    pub alert_on_output: bool,
+    /// The exit codes that mean "not on this host".
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub decline_codes: BTreeSet<u8>,
     #[serde(skip)]
     pub tolerances: Tolerances,
     /// Whether the configuration sets `catch_up_max_age`, whose default depends on the time of loading.
@@ -93,6 +102,23 @@ pub(crate) struct ExtraKeys {
 pub(crate) struct ExpectedDuration {
     pub min: Option<Duration>,
     pub max: Option<Duration>,
+}
+
+/// What it means that processes were killed after the main process of a run had succeeded.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum OnBackgroundKill {
+    /// The run succeeds, and `status` warns.
+    #[default]
+    Warn,
+    Ignore,
+    Fail,
+}
+
+impl OnBackgroundKill {
+    pub(super) fn is_default(&self) -> bool {
+        *self == Self::default()
+    }
 }
 
 /// An entry of [`Job::env`] cannot be decoded. The message omits its value, which can contain a command.

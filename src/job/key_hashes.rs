@@ -187,6 +187,8 @@ impl Builder<'_> {
 
     fn add_outcome(&mut self, job: &TypedJob) {
         self.add("success_codes", &job.success_codes);
+        self.add("decline_codes", &job.keys().decline_codes);
+        self.add("on_background_kill", Some(job.keys().on_background_kill).filter(|policy| !policy.is_default()));
         self.add("retries", job.retries.most);
         self.add("retry_delay", job.retries.delay);
         self.add("retry_max_delay", job.retries.longest_delay);
@@ -216,6 +218,7 @@ impl Builder<'_> {
         self.add("ping_url", notices.and_then(|notices| notices.ping_url.as_ref()));
         self.add("alert_if_late", keys.alert_if_late);
         self.add("alert_if_no_success", job.alert_if_no_success);
+        self.add("alert_on_output", keys.alert_on_output);
         self.add("expect_duration", keys.expect_duration);
     }
 }

@@ -67,6 +67,9 @@ pub(crate) struct StartRule {
     pub late_after: Option<Duration>,
     pub hang_limit: HangLimit,
     pub has_alerts: bool,
+    /// Whether the job has `decline_codes`, so that a process that is running may yet turn out to be no start.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub may_decline: bool,
 }
 
 impl StartRule {
@@ -79,6 +82,7 @@ impl StartRule {
             late_after: job.late_after().filter(|_| job.enabled),
             hang_limit: job.hang_limit(),
             has_alerts: job.has_alerts(),
+            may_decline: !job.keys().decline_codes.is_empty(),
         }
     }
 

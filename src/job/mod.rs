@@ -38,7 +38,7 @@ pub(crate) use alert::{ALERT_FIELDS, AlertEvent, CLUSTER};
 #[doc(hidden)]
 pub use compat::*;
 pub use definition::{Command, Job};
-pub(crate) use extra_keys::{ExpectedDuration, ExtraKeys, UndecodableJob};
+pub(crate) use extra_keys::{ExpectedDuration, ExtraKeys, OnBackgroundKill, UndecodableJob};
 pub use moment::{InvalidMoment, Moment};
 pub use name::{InvalidJobName, JobName};
 pub use notifications::{JobNotifications, PingUrl};

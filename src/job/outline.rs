@@ -11,7 +11,7 @@ use chrono::{DateTime, Utc};
 use serde::{Deserialize, Serialize};
 use siphasher::sip::SipHasher13;
 
-use super::{ExpectedDuration, Placement, RunOn, TypedJob};
+use super::{ExpectedDuration, OnBackgroundKill, Placement, RunOn, TypedJob};
 use crate::fleet::{HostName, HostRow};
 
 /// Starts the digest of an [amended](HostJobs::is_amended) record. The view `cronlatch_silences_v1` also tests for it.
@@ -30,6 +30,8 @@ pub struct JobOutline {
     pub(crate) watched_on_each_host: bool,
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) expect_duration: ExpectedDuration,
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) ignores_background_kill: bool,
     /// Set only if the job runs on every host.
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) alert_if_no_success: Option<Duration>,
@@ -50,6 +52,7 @@ impl JobOutline {
                 && (job.has_alerts() || job.alert_if_no_success.is_some()),
             alert_if_no_success: job.alert_if_no_success.filter(|_| job.placement.run_on == RunOn::Every),
             expect_duration: job.keys().expect_duration.unwrap_or_default(),
+            ignores_background_kill: job.keys().on_background_kill == OnBackgroundKill::Ignore,
             not_loaded: false,
         }
     }

@@ -146,6 +146,7 @@ kinds! {
     Missed = "missed", Warning, OwnEvent;
     TooLong = "too_long", Warning, OwnEvent;
     TooShort = "too_short", Warning, OwnEvent;
+    BackgroundKilled = "background_killed", Warning, StatusOnly;
     Starved = "starved", Warning, ThroughJobs;
     Late = "late", Warning, OwnEvent;
     Replaced = "replaced", Warning, After(Hours(1));

@@ -17,16 +17,17 @@ const PROBLEMS: &[AlertEvent] = &[
 
 /// Lists where the job's alerts go.
 pub(crate) fn describe_destinations(job: &TypedJob, webhooks: &Webhooks) -> String {
-    let mut destinations = Vec::from_iter(job.keys().notify.iter().map(|name| describe_webhook(name, webhooks)));
+    let mut destinations = Vec::from_iter(job.keys().notify.iter().map(|name| describe_webhook(name, job, webhooks)));
     for event in [AlertEvent::Failure, AlertEvent::Recovery] {
         destinations.extend(job.command_for(event).map(|(key, _)| format!("{key} command")));
     }
     if destinations.is_empty() { "none; set notify or on_failure".to_owned() } else { destinations.join(", ") }
 }
 
-fn describe_webhook(name: &str, webhooks: &Webhooks) -> String {
+fn describe_webhook(name: &str, job: &TypedJob, webhooks: &Webhooks) -> String {
     let is_left_out = |event: &&AlertEvent| webhooks.get(name).is_some_and(|webhook| !webhook.wants(**event));
-    let left_out = Vec::from_iter(PROBLEMS.iter().filter(is_left_out).map(|event| event.as_str()));
+    let problems = PROBLEMS.iter().chain(job.keys().alert_on_output.then_some(&AlertEvent::Output));
+    let left_out = Vec::from_iter(problems.filter(is_left_out).map(|event| event.as_str()));
     if left_out.is_empty() {
         return format!("webhook {name}");
     }
@@ -52,6 +53,7 @@ pub(crate) fn describe_thresholds(job: &TypedJob) -> String {
         job.alert_if_no_success.map(|limit| format!("no success for {}", human(limit))),
         too_long,
         expected.min.map(|min| format!("a success shorter than {}", human(min))),
+        job.keys().alert_on_output.then(|| "any output".to_owned()),
     ];
     Vec::from_iter(thresholds.into_iter().flatten()).join("; ")
 }

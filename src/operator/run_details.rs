@@ -175,6 +175,7 @@ pub fn explain_state(row: &RunRow, now: DateTime<Utc>) -> Option<String> {
         SkipReason::Superseded => "it was superseded by a later trigger of the job",
     });
     match row.state {
+        RunState::Skipped if row.is_declined() => reason.map(describe_reason),
         RunState::Skipped => skipped.map(str::to_owned),
         RunState::Missed => describe_miss(row),
         RunState::Waiting if skipped.is_some() || row.blocked_by.is_some() => Some("its lock is held".to_owned()),

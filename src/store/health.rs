@@ -159,7 +159,8 @@ pub(super) fn latest_runs(dialect: Dialect, is_covered: &str) -> String {
     ORDER BY q.scheduled_at DESC, q.target DESC, q.origin DESC, q.attempt DESC LIMIT 1",
         is_original(dialect, "q")
     );
-    let is_displaced = "CASE q.state WHEN 'skipped' THEN true WHEN 'cancelled' THEN q.reason LIKE 'replaced%' END";
+    let is_displaced = "CASE q.state WHEN 'skipped' THEN coalesce(q.reason, '') NOT IN ('declined', 'all_declined')
+    WHEN 'cancelled' THEN q.reason LIKE 'replaced%' END";
     let since = format!("{of_latest} AND q.scheduled_at >= l.since");
     let displaced = format!("{since} AND {is_displaced} ORDER BY q.scheduled_at DESC LIMIT $1");
     // Few jobs have displaced runs, and the search for the outcomes shows which.

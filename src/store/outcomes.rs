@@ -14,6 +14,11 @@ impl RunRow {
         Reason::parse(self.reason.as_deref()?).code()
     }
 
+    /// Whether the job declined this attempt on its host, or had declined the trigger on every host.
+    pub(crate) fn is_declined(&self) -> bool {
+        matches!(self.reason_code(), Some(ReasonCode::Declined | ReasonCode::AllDeclined))
+    }
+
     pub(crate) fn verdict(&self) -> Verdict {
         Verdict::of(self.state, self.reason.as_deref())
     }

@@ -92,3 +92,22 @@ fn check_warns_about_on_lease_lost_continue_and_a_short_replace_wait() {
     );
     assert_eq!(warnings(&job("overlap = \"replace\"\nwait_for = \"16s\"")), [""; 0]);
 }
+
+#[test]
+fn keys_about_doubtful_successes_are_checked_against_the_others() {
+    for (keys, expected) in [
+        ("decline_codes = [0]", "Exit code 0 cannot both"),
+        ("success_codes = [0, 75]\n[defaults]\ndecline_codes = [75]", "Exit code 75 cannot both"),
+        ("decline_codes = [256]", "from 0 to 255"),
+        ("on_background_kill = 'error'", "\"fail\""),
+        ("alert_on_output = true\non_recovery = 'true'", "no effect without `on_failure` or `notify`"),
+    ] {
+        let problems = problems_of(&job(keys));
+        assert!(matches!(&problems[..], [only] if only.contains(expected)), "{keys}: {problems:?}");
+    }
+    for keys in
+        ["success_codes = [1]\ndecline_codes = [0]", "[defaults]\nalert_on_output = true", "alert_on_output = false"]
+    {
+        assert_eq!(problems_of(&job(keys)), Vec::<String>::new(), "{keys}");
+    }
+}

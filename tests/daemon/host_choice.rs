@@ -11,9 +11,13 @@ use crate::support::fleet::Fleet;
 use crate::support::schedule::{EVERY_SECOND, NEVER, Schedule, once_in};
 use crate::support::wait::{WAIT_TIMEOUT, eventually, eventually_some};
 
-/// Starts the hosts, and waits until each has had a heartbeat that shows the others.
 fn start(fleet: &mut Fleet, database: &Database, hosts: &[&str], schedule: &Schedule) {
     fleet.start(hosts, |host| schedule.on(host));
+    wait_until_acquainted(fleet, database);
+}
+
+/// Waits until each host has had a heartbeat that shows the others.
+pub(super) fn wait_until_acquainted(fleet: &Fleet, database: &Database) {
     fleet.wait_until_up();
     let after = Utc::now() + TimeDelta::milliseconds(100);
     let has_beaten = |row: &serde_json::Value| crate::support::database::parse_timestamp(&row["seen_at"]) > Some(after);

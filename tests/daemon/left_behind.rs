@@ -1,9 +1,67 @@
-//! The `run.left_behind` warning advises raising `linger` only when a longer one would have helped.
+//! Processes that outlive the main one: their kill is recorded, and the log advises raising `linger` only when a longer
+//! one would have helped.
 
-use crate::support::database::Database;
+use std::fs;
+
+use super::upgrade::{launch, upgrade};
+use crate::support::cli::run_cli;
+use crate::support::database::{Database, Run};
 use crate::support::fleet::Fleet;
 use crate::support::schedule::{NEVER, Schedule};
 use crate::support::wait::WAIT_TIMEOUT;
+
+on_both_databases! {
+    a_kill_is_recorded_and_has_the_effect_that_the_job_chooses,
+}
+
+const SHORT: &str = "linger = '200ms'";
+
+fn a_kill_is_recorded_and_has_the_effect_that_the_job_chooses(mut fleet: Fleet, database: &Database) {
+    let work = "test -e quick || { sleep 600 & }";
+    let schedule = Schedule::new(&fleet, database)
+        .job("warns", NEVER, work, &[SHORT])
+        .job("ignores", NEVER, work, &[SHORT, "on_background_kill = 'ignore'"])
+        .job("fails", NEVER, work, &[SHORT, "on_background_kill = 'fail'"])
+        .job("finishes", NEVER, "sleep 0.1 &", &["linger = '1m'", "on_background_kill = 'fail'"])
+        .job("exits", NEVER, "sleep 600 & exit 3", &[SHORT]);
+    fleet.start(&["a"], |host| schedule.on(host));
+    let cli = |arguments: &[&str]| run_cli(&fleet.config_path("a"), arguments);
+    for (job, state, is_recorded) in [
+        ("warns", "succeeded", true),
+        ("ignores", "succeeded", true),
+        ("fails", "failed", true),
+        ("finishes", "succeeded", false),
+        ("exits", "failed", false),
+    ] {
+        fleet.trigger("a", job);
+        let run = database.wait_for_run(job, "has ended", Run::is_final);
+        let has_kill = run.reason.as_ref().is_some_and(|reason| reason.starts_with("background_killed; "));
+        assert_eq!((run.state.as_str(), has_kill), (state, is_recorded), "{job}: {:?}", run.reason);
+    }
+    assert!(cli(&["runs", "show", "warns"]).stdout.contains("background_killed; "));
+    let status = cli(&["status", "--check"]).stdout;
+    assert!(status.contains("background work of warns was killed") && status.contains("fails failed"), "{status}");
+    assert!(!status.contains("ignores"), "{status}");
+
+    fs::write(fleet.folder().join("quick"), "").unwrap();
+    assert_eq!(cli(&["trigger", "warns", "--wait"]).code, 0);
+    assert!(!cli(&["status", "--check"]).stdout.contains("warns"));
+}
+
+#[test]
+fn a_kill_that_began_before_an_upgrade_is_recorded() {
+    let fleet = Fleet::new();
+    let database = Database::sqlite_in(fleet.folder());
+    let work = "trap '' TERM; until test -e go; do sleep 0.1; done &";
+    let schedule = Schedule::new(&fleet, &database).timing(180_000, 1_000, 60_000).job("job", NEVER, work, &[SHORT]);
+    let daemon = launch(&fleet, "a", &schedule.on("a"));
+    fleet.trigger("a", "job");
+    daemon.wait_for_event("run.left_behind", |_| true);
+    upgrade(&fleet, &daemon);
+    fs::write(fleet.folder().join("go"), "").unwrap();
+    let run = database.wait_for_run("job", "has ended", Run::is_final);
+    assert!(run.reason.as_ref().is_some_and(|reason| reason.starts_with("background_killed")), "{:?}", run.reason);
+}
 
 /// Runs a job that exits and leaves a process behind, and returns the warning's message.
 fn warning_with(keys: &[&str]) -> String {

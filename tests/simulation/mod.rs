@@ -143,7 +143,7 @@ fn a_seed_gives_the_same_events_every_time() {
 #[test]
 fn the_generator_uses_every_key() {
     const WITHOUT_EFFECT: &str = "command shell user group directory umask env env_file pass_env stdin nice linger \
-                                  store_output output_keep mask notify";
+                                  store_output output_keep mask notify alert_on_output";
     let template = Template::new();
     let text: String = (0..300).map(|seed| template.generate(seed).to_text()).collect();
     let keys =

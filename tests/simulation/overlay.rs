@@ -1,5 +1,5 @@
-//! Adds `on_stop`, provable crashes, the choice of hosts, more options of commands and a short `alert_if_late` to some
-//! generated scenarios.
+//! Adds `on_stop`, provable crashes, the choice of hosts, more options of commands, a short `alert_if_late`, declines and
+//! background processes to some generated scenarios.
 //!
 //! It has its own random numbers, so the rest of a seed's scenario does not depend on it.
 
@@ -11,6 +11,7 @@ use serde_json::{Value, json};
 use super::generate::{LENGTH, keys};
 use super::host;
 use super::scenario::{Action, Halt, Job, Keys, SECOND, Scenario, Step};
+use super::script::DECLINE_CODE;
 use crate::store::test_support::LinkFault;
 
 struct Overlay<'a> {
@@ -41,6 +42,9 @@ pub fn apply(scenario: Scenario, directory: &Path) -> Scenario {
     }
     jobs.iter().for_each(|job| _ = overlay.add_keys(job, 35, json!({ "same_host": true })));
     overlay.vary_commands();
+    if overlay.percent(25) {
+        jobs.iter().for_each(|job| overlay.unreliable_success(job));
+    }
     overlay.scenario
 }
 
@@ -132,6 +136,12 @@ impl Overlay<'_> {
                 _ => {}
             }
         }
+    }
+
+    fn unreliable_success(&mut self, job: &str) {
+        let (standbys, policy) = (self.pick([40, 70, 100]), self.pick(["warn", "ignore", "fail"]));
+        self.add_keys(job, 70, json!({ "decline_codes": [DECLINE_CODE], "_declines": standbys }));
+        self.add_keys(job, 30, json!({ "on_background_kill": policy, "_leaves_process": 50 }));
     }
 
     fn host_choice(&mut self, job: &str) {

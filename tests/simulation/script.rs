@@ -16,11 +16,19 @@ use super::trace::{Execution, NEVER, OnStop, State, Trace};
 use crate::shim::test_support::{Caller, OnExit, Script};
 use crate::shim::{Exit, SpawnRequest};
 
+pub const DECLINE_CODE: i32 = 75;
+
 pub fn script(cluster: &Arc<Cluster>, host: &str, request: &SpawnRequest, caller: Caller) -> Script {
     let variable = |name: &str| request.env.iter().find(|(key, _)| key == name).map(|(_, value)| value.clone());
     let Some(run) = variable("CRONLATCH_RUN_ID").filter(|_| variable("CRONLATCH_NOTIFICATION_ID").is_none()) else {
         // An alert command, or the check before an upgrade.
-        return Script { duration: millis(50), exit_code: 0, ignores_term: false, on_exit: Box::new(|_, _| ()) };
+        return Script {
+            duration: millis(50),
+            exit_code: 0,
+            ignores_term: false,
+            leaves_process: false,
+            on_exit: Box::new(|_, _| ()),
+        };
     };
     let required = |name: &str| variable(&format!("CRONLATCH_{name}")).unwrap();
     let process = Execution {
@@ -37,6 +45,7 @@ pub fn script(cluster: &Arc<Cluster>, host: &str, request: &SpawnRequest, caller
         end: NEVER,
         exit_code: None,
         had_term: false,
+        leaves_process: false,
     };
     let Some(reason) = variable("CRONLATCH_STOP_REASON") else { return job(cluster, process) };
     let (named_host, host, is_owed) = (required("STOP_HOST"), host.to_owned(), caller == Caller::Daemon);
@@ -54,9 +63,23 @@ fn job(cluster: &Arc<Cluster>, execution: Execution) -> Script {
     let duration = millis(hangs.map(|hang| hang.to - now()).fold(takes, Time::max));
     let (fails, ignores_term) = (random.i64(0..100) < job.number("_fails", 0), job.has("_ignores_term"));
     let exit_code = i32::from(fails) * if job.has("no_retry_codes") { random.i32(1..=2) } else { 1 };
+    let leaves_process = random.i64(0..100) < job.number("_leaves_process", 0);
+    // A guard that declines is quick, but may run for long enough that its start is recorded.
+    let (duration, exit_code) = match declines(cluster, &execution) {
+        true => (millis(random.choice([20, 1_500]).unwrap()), DECLINE_CODE),
+        false => (duration, exit_code),
+    };
     let index = trace.executions.len();
-    trace.executions.push(execution);
-    Script { duration, exit_code, ignores_term, on_exit: record_end(cluster, move |it| &mut it.executions[index]) }
+    trace.executions.push(Execution { leaves_process, ..execution });
+    let on_exit = record_end(cluster, move |it| &mut it.executions[index]);
+    Script { duration, exit_code, ignores_term, leaves_process, on_exit }
+}
+
+/// Each host is a standby with the chance `_declines`, and that changes every minute.
+fn declines(cluster: &Cluster, process: &Execution) -> bool {
+    let mut hasher = DefaultHasher::new();
+    (cluster.scenario.seed, &process.host, process.start / (60 * SECOND)).hash(&mut hasher);
+    Rng::with_seed(hasher.finish()).i64(0..100) < process.definition.number("_declines", 0)
 }
 
 fn on_stop(cluster: &Arc<Cluster>, stop: OnStop) -> Script {
@@ -70,7 +93,7 @@ fn on_stop(cluster: &Arc<Cluster>, stop: OnStop) -> Script {
     let index = trace.stops.len();
     trace.stops.push(stop);
     let on_exit = record_end(cluster, move |trace| &mut trace.stops[index].process);
-    Script { duration: millis(takes), exit_code: i32::from(fails), ignores_term: true, on_exit }
+    Script { duration: millis(takes), exit_code: i32::from(fails), ignores_term: true, leaves_process: false, on_exit }
 }
 
 fn random(cluster: &Cluster, process: &Execution, more: impl Hash) -> Rng {

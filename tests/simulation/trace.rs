@@ -109,6 +109,8 @@ pub struct Execution {
     pub exit_code: Option<i32>,
     /// A job can exit by itself after it was told to stop.
     pub had_term: bool,
+    /// Whether a background process is killed if it exits by itself.
+    pub leaves_process: bool,
 }
 
 /// One process of an `on_stop` command.

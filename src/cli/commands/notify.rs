@@ -128,6 +128,7 @@ fn sample(webhook: &str, host: &str, event: Option<AlertEvent>) -> Value {
     let (incident, mut sample) = match event.unwrap_or(Failure) {
         event @ (Failure | Recovery | Success) => ("test/job", sample_run(host, event)),
         event @ (TooLong | TooShort) => ("test/duration", sample_run(host, event)),
+        Output => ("test/output", sample_run(host, Output)),
         OnStopFailed => ("test/on_stop", sample_run(host, Failure)),
         event @ (Overdue | Late) => (
             "test/job",

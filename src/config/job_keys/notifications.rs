@@ -27,6 +27,7 @@ key_group! {
         pub failures_before_notice: Field<u32> = key("failures_before_notice", |value| value.integer(1..=MAX_FAILURES)),
         pub alert_if_no_success: Field<Option<Duration>> = key("alert_if_no_success", read_alert),
         pub alert_if_late: Field<Option<Duration>> = key("alert_if_late", read_alert),
+        pub alert_on_output: Field<bool> = key("alert_on_output", Value::boolean),
         pub ping_url: Field<PingUrl> = secret_key("ping_url", read_ping_url),
     }
 }
@@ -57,8 +58,25 @@ impl RawNotifications {
         self.notify.located().is_some_and(|names| !names.value.is_empty())
     }
 
-    /// Rejects `failures_before_notice` in a job without a notification command or webhook.
-    pub fn validate(&self, keys: &Self) -> Option<Problem> {
+    /// In `[defaults]`, `alert_on_output` applies only to the jobs that have a destination for it.
+    pub fn alerts_on_output(&self) -> bool {
+        self.alert_on_output.value_or(false) && (self.on_failure.value().flatten().is_some() || self.has_webhooks())
+    }
+
+    /// Rejects the keys that have no effect without a notification command or webhook. `keys` include the defaults.
+    pub fn validate(&self, keys: &Self) -> Vec<Problem> {
+        self.validate_threshold(keys).into_iter().chain(self.validate_output_alert(keys)).collect()
+    }
+
+    fn validate_output_alert(&self, keys: &Self) -> Option<Problem> {
+        let may_have_destination = keys.alerts_on_output() || keys.on_failure.is_invalid() || keys.notify.is_invalid();
+        if may_have_destination || !self.alert_on_output.value_or(false) {
+            return None;
+        }
+        self.alert_on_output.ineffective_without("alert_on_output", "`on_failure` or `notify`")
+    }
+
+    fn validate_threshold(&self, keys: &Self) -> Option<Problem> {
         let notices = [&keys.on_failure, &keys.on_recovery];
         let has_command = notices.iter().any(|notice| notice.is_invalid() || notice.value().flatten().is_some());
         if has_command || keys.notify.is_invalid() || keys.has_webhooks() {

@@ -1,17 +1,19 @@
-//! The keys for success codes, retries and lease loss.
+//! The keys that decide the outcome of a run: exit codes, retries, killed background work and lease loss.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
 use crate::config::document::{Field, InvalidValue, Value, key, key_group};
 use crate::config::problem::Problem;
-use crate::job::{OnLeaseLost, Retries, SuccessCodes};
+use crate::job::{OnBackgroundKill, OnLeaseLost, Retries, SuccessCodes};
 
 /// More retries would hold the lock almost indefinitely.
 const MAX_RETRIES: u32 = 1_000;
 
 const RETRY_ON: [(&str, bool); 2] = [("same_host", false), ("other_host", true)];
 const ON_LEASE_LOST: [(&str, OnLeaseLost); 2] = [("kill", OnLeaseLost::Kill), ("continue", OnLeaseLost::Continue)];
+const ON_BACKGROUND_KILL: [(&str, OnBackgroundKill); 3] =
+    [("warn", OnBackgroundKill::Warn), ("ignore", OnBackgroundKill::Ignore), ("fail", OnBackgroundKill::Fail)];
 
 key_group! {
     pub struct RawOutcome {
@@ -22,6 +24,10 @@ key_group! {
         pub no_retry_codes: Field<BTreeSet<u8>> =
             key("no_retry_codes", |value| value.integers(0..=u8::MAX, 2).map(BTreeSet::from_iter)),
         pub success_codes: Field<SuccessCodes> = key("success_codes", read_codes),
+        pub decline_codes: Field<BTreeSet<u8>> =
+            key("decline_codes", |value| value.integers(0..=u8::MAX, 75).map(BTreeSet::from_iter)),
+        pub on_background_kill: Field<OnBackgroundKill> =
+            key("on_background_kill", |value| value.keyword(&ON_BACKGROUND_KILL)),
         pub on_lease_lost: Field<OnLeaseLost> = key("on_lease_lost", |value| value.keyword(&ON_LEASE_LOST)),
     }
 }
@@ -38,8 +44,25 @@ impl RawOutcome {
         }
     }
 
-    /// Rejects retry keys that have no effect, and delays that are out of order.
+    /// `keys` include the defaults.
     pub fn validate(&self, keys: &Self) -> Vec<Problem> {
+        self.validate_retries(keys).into_iter().chain(self.validate_decline_codes(keys)).collect()
+    }
+
+    /// Rejects an exit code with two meanings. The problem points to the job's own key, if it sets either.
+    fn validate_decline_codes(&self, keys: &Self) -> Option<Problem> {
+        let declines = keys.decline_codes.located().filter(|_| !keys.success_codes.is_invalid())?;
+        let successes = keys.success_codes.value_or(SuccessCodes::default());
+        let code = declines.value.iter().find(|code| successes.has(i32::from(**code)))?;
+        let own_successes = self.success_codes.located().filter(|_| self.decline_codes.is_absent());
+        let message = format!("Exit code {code} cannot both decline a run and mean that it succeeded.");
+        let remedy =
+            "Let the job's guard exit with a code of its own, and list only that, as in `decline_codes = [75]`.";
+        Some(own_successes.map_or(&declines.location, |own| &own.location).problem(message, remedy).cross_key())
+    }
+
+    /// Rejects retry keys that have no effect, and delays that are out of order.
+    fn validate_retries(&self, keys: &Self) -> Vec<Problem> {
         const RETRIES: &str = "`retries`";
         if keys.retries.value_or(0) == 0 && !keys.retries.is_invalid() {
             let ineffective = [

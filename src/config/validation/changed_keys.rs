@@ -39,6 +39,9 @@ wait_for | - | "1h" | overlap = "wait"
 timeout | - | "1h"
 expect_duration | - | { max = "1h" }
 success_codes | - | [0, 3]
+decline_codes | - | [75]
+on_background_kill | - | "fail"
+alert_on_output | - | true | on_failure = "true"
 retries | - | 2
 retry_delay | - | "1m" | retries = 2
 retry_max_delay | - | "1h" | retries = 2

@@ -256,7 +256,7 @@ mod tests {
             events.map(AlertEvent::as_str).collect::<Vec<_>>().join(" ")
         };
         assert_eq!(wanted(""), wanted("events = ['failure', 'recovery']"));
-        let problems = "failure overdue too_long too_short on_stop_failed late database_down database_behind host_down \
+        let problems = "failure overdue too_long too_short on_stop_failed late output database_down database_behind host_down \
              config_invalid problem";
         assert_eq!(wanted("events = ['failure']"), problems);
         assert_eq!(

@@ -1,4 +1,4 @@
-//! Orders the hosts for a run by `retry_on`, `prefer_hosts` and `balance`, in this order of importance.
+//! Orders the hosts for a run by `decline_codes`, `retry_on`, `prefer_hosts` and `balance`, in this order of importance.
 //!
 //! A host that comes later only waits a little before it claims, so no guarantee depends on the order, and an error
 //! while reading its inputs is ignored.
@@ -31,9 +31,18 @@ const MAX_BALANCE_DELAY: Duration = Duration::from_millis(2_500);
 /// A number for each host name: its active runs, or its failed attempts at a trigger.
 pub(super) type Counts = HashMap<String, usize>;
 
+/// What the hosts have done with the earlier attempts at a trigger.
+#[derive(Default)]
+struct EarlierAttempts {
+    declined_by: BTreeSet<String>,
+    /// Empty unless the job has `retry_on = "other_host"`.
+    failures: Counts,
+}
+
 /// A host with a lower standing comes first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Standing {
+    has_declined: bool,
     failures: usize,
     /// The position of the first entry of `prefer_hosts` that matches, or the number of entries.
     preference: usize,
@@ -65,7 +74,11 @@ impl HostChoice {
     /// Whether the job has a preference for this attempt.
     pub(super) fn applies(job: &TypedJob, attempt: u32) -> bool {
         let keys = job.keys();
-        keys.is_balanced || !keys.prefer_hosts.is_empty() || keys.retries_elsewhere && attempt > 1
+        keys.is_balanced || !keys.prefer_hosts.is_empty() || Self::depends_on_earlier(keys, attempt)
+    }
+
+    fn depends_on_earlier(keys: &ExtraKeys, attempt: u32) -> bool {
+        attempt > 1 && (keys.retries_elsewhere || !keys.decline_codes.is_empty())
     }
 
     /// Whether a run that must start by `deadline` cannot afford a delay.
@@ -85,7 +98,7 @@ impl HostChoice {
         if !Self::applies(job, 1) {
             return rank(trigger, self.ctx.instance, &Vec::from_iter(rivals.iter().map(|peer| peer.instance)));
         }
-        self.order(job, trigger, rivals, &Counts::new(), loads).0
+        self.order(job, trigger, rivals, &EarlierAttempts::default(), loads).0
     }
 
     /// Returns how long this host leaves a waiting run or a request to others, once it could start.
@@ -101,11 +114,10 @@ impl HostChoice {
             if keys.is_balanced && burst.loads.is_empty() {
                 burst.loads = self.loads(Vec::new()).await;
             }
-            let failures =
-                if keys.retries_elsewhere && attempt > 1 { self.failures(trigger).await } else { Counts::new() };
+            let earlier = self.earlier_attempts(keys, trigger, attempt).await;
             let peers = self.membership.eligible_peers();
             let rivals: Vec<_> = peers.iter().filter(|peer| peer.host.may_run(job)).collect();
-            let (place, better) = self.order(job, trigger, &rivals, &failures, &mut burst.loads);
+            let (place, better) = self.order(job, trigger, &rivals, &earlier, &mut burst.loads);
             let steps = |count: usize| STEP.saturating_mul(u32::try_from(count).unwrap_or(u32::MAX));
             let delay = match (keys.is_balanced, better) {
                 // Hosts of equal standing can race.
@@ -118,15 +130,21 @@ impl HostChoice {
         burst.delays[&key]
     }
 
-    async fn failures(&self, trigger: &Trigger) -> Counts {
+    async fn earlier_attempts(&self, keys: &ExtraKeys, trigger: &Trigger, attempt: u32) -> EarlierAttempts {
+        let mut earlier = EarlierAttempts::default();
+        if !Self::depends_on_earlier(keys, attempt) {
+            return earlier;
+        }
         let range = trigger.scheduled_at..trigger.scheduled_at + TimeDelta::milliseconds(1);
-        let mut failures = Counts::new();
-        for row in self.db.store.attempts(&trigger.job, &range).await.into_iter().flatten().map(|attempt| attempt.row) {
-            if row.origin == trigger.origin && matches!(row.state, RunState::Failed | RunState::Lost) {
-                *failures.entry(row.host.unwrap_or_default()).or_default() += 1;
+        let rows = self.db.store.attempts(&trigger.job, &range).await.into_iter().flatten().map(|attempt| attempt.row);
+        for row in rows.filter(|row| row.origin == trigger.origin) {
+            if row.is_declined() {
+                earlier.declined_by.extend(row.host);
+            } else if keys.retries_elsewhere && matches!(row.state, RunState::Failed | RunState::Lost) {
+                *earlier.failures.entry(row.host.unwrap_or_default()).or_default() += 1;
             }
         }
-        failures
+        earlier
     }
 
     /// Returns this host's place, and the number of standings that are better than its own whatever their load.
@@ -138,14 +156,19 @@ impl HostChoice {
         job: &TypedJob,
         trigger: &Trigger,
         rivals: &[&Peer],
-        failures: &Counts,
+        earlier: &EarlierAttempts,
         loads: &mut Counts,
     ) -> (usize, usize) {
         let (keys, all) = (job.keys(), Vec::from_iter(rivals.iter().map(|peer| peer.instance)));
         let standing = |peer: &Peer| {
             let count = |counts: &Counts| counts.get(peer.host.name.as_str()).copied().unwrap_or(0);
             let preference = keys.prefer_hosts.iter().take_while(|pattern| !pattern.matches(&peer.host.name)).count();
-            Standing { failures: count(failures), preference, load: if keys.is_balanced { count(loads) } else { 0 } }
+            Standing {
+                has_declined: earlier.declined_by.contains(peer.host.name.as_str()),
+                failures: count(&earlier.failures),
+                preference,
+                load: if keys.is_balanced { count(loads) } else { 0 },
+            }
         };
         let mut order: Vec<_> =
             rivals.iter().map(|peer| (standing(peer), rank(trigger, peer.instance, &all), *peer)).collect();
@@ -156,7 +179,7 @@ impl HostChoice {
         let (own, by_hash, _) = order[place];
         let better: Vec<_> = order.iter().filter(|(other, ..)| *other < own).collect();
         let names = Vec::from_iter(better.iter().map(|(.., peer)| peer.host.name.as_str()));
-        let sentence = format!("Host {} took the run: {}", self.ctx.host.name, explain(keys, own, failures, &names));
+        let sentence = format!("Host {} took the run: {}", self.ctx.host.name, explain(keys, own, earlier, &names));
         self.reasons.lock().insert(job.name.clone(), (trigger.clone(), sentence));
         if keys.is_balanced {
             *loads.entry(order[0].2.host.name.to_string()).or_default() += 1;
@@ -167,8 +190,8 @@ impl HostChoice {
                 place = peers;
             }
         }
-        let kinds = BTreeSet::from_iter(better.iter().map(|(other, ..)| (other.failures, other.preference)));
-        (place, kinds.range(..(own.failures, own.preference)).count())
+        let kinds = BTreeSet::from_iter(better.iter().map(|(other, ..)| Standing { load: 0, ..*other }));
+        (place, kinds.range(..Standing { load: 0, ..own }).count())
     }
 
     /// Stores with a granted run why this host took it, if the job has a preference.
@@ -182,9 +205,13 @@ impl HostChoice {
 }
 
 /// `better` are the hosts with a better standing than `own`.
-fn explain(keys: &ExtraKeys, own: Standing, failures: &Counts, better: &[&str]) -> String {
+fn explain(keys: &ExtraKeys, own: Standing, earlier: &EarlierAttempts, better: &[&str]) -> String {
     let reasons = [
-        (!failures.is_empty()).then(|| match own.failures {
+        (!earlier.declined_by.is_empty()).then(|| match own.has_declined {
+            false => "it had not declined this trigger (`decline_codes`)".to_owned(),
+            true => "it had declined this trigger before it ran elsewhere (`decline_codes`)".to_owned(),
+        }),
+        (!earlier.failures.is_empty()).then(|| match own.failures {
             0 => "it had not failed this trigger (`retry_on`)".to_owned(),
             count => format!("it had failed this trigger {} (`retry_on`)", counted(count, "time")),
         }),

@@ -74,6 +74,8 @@ struct PollState {
     seen_blocked: HashSet<RunId>,
     /// Since when this host has left each listed run to hosts that the job prefers, and how many lock slots were held.
     yielding: HashMap<RunId, (BootInstant, usize)>,
+    /// The listed runs whose free lock went to an HTTP client or a command while this host left them to others.
+    passed: HashSet<RunId>,
     /// The jobs of the listed runs.
     listed: BTreeSet<JobName>,
     /// Those of them that have a waiting retry, which blocks their perishable runs.
@@ -174,6 +176,7 @@ impl WaitingRuns {
         let ids: HashSet<RunId> = listed.iter().map(|run| run.run).collect();
         state.seen_blocked.retain(|run| ids.contains(run));
         state.yielding.retain(|run, _| ids.contains(run));
+        state.passed.retain(|run| ids.contains(run));
         let own = Vec::from_iter(listed.iter().filter(|run| run.is_for(&self.ctx.host.name)));
         (state.listed, state.held) = (own.iter().map(|run| run.trigger.job.clone()).collect(), None);
         let retries = own.iter().filter(|run| run.kind == TriggerKind::Retry && !run.has_expired());
@@ -204,6 +207,10 @@ impl WaitingRuns {
             // Until its wait has ended, it keeps the job's next trigger from waiting.
             Decision::Hold(HoldCause::Deadline, _) => requests.request_expired(),
             _ if decision.needs_write() => requests.request(&run.trigger.job),
+            // A host that has declined the trigger watches whether any other is left.
+            _ if run.declined_by.iter().any(|host| host == self.ctx.host.name.as_str()) => {
+                requests.request(&run.trigger.job);
+            }
             // Only all runs of the job show whether too many are waiting behind this one.
             _ if is_full_list && run.is_owed && run.kind == TriggerKind::After => requests.request(&run.trigger.job),
             _ => {}
@@ -313,15 +320,17 @@ impl WaitingRuns {
     }
 
     /// Whether this host still leaves a run to others. While the run keeps its place in the queue of a held lock or
-    /// behind a retry, the time starts anew.
+    /// behind a retry, the time starts anew. An HTTP client waits less long for it, so it would pass the run each time.
     async fn yields(&self, waiting: &WaitFacts, job: &TypedJob, state: &mut PollState) -> bool {
-        if !HostChoice::applies(job, waiting.attempt) {
+        if !HostChoice::applies(job, waiting.attempt) || state.passed.contains(&waiting.run) {
             return false;
         }
         let (now, held) = (BootInstant::now(), self.held_slots(job, state).await);
         let is_behind_retry = !waiting.is_owed && state.retrying.contains(&job.name);
         if is_behind_retry || job.lock_limit() == 1 && held > 0 {
-            state.yielding.remove(&waiting.run);
+            if state.yielding.remove(&waiting.run).is_some() && self.is_held_without_run(job).await {
+                state.passed.insert(waiting.run);
+            }
             // The first attempt puts the run into the queue, and those of a replacing run cancel the holder.
             return state.seen_blocked.contains(&waiting.run)
                 && !matches!(job.overlap, Overlap::Replace(_))
@@ -334,6 +343,11 @@ impl WaitingRuns {
             (*since, *held_then) = (now, held);
         }
         now.since(*since) < delay && !self.choice.is_urgent(waiting.wait_until)
+    }
+
+    async fn is_held_without_run(&self, job: &TypedJob) -> bool {
+        let lock = self.db.store.lock(&job.resource_on(&self.ctx.host.name)).await;
+        lock.ok().flatten().is_some_and(|lock| lock.holder.run.is_none())
     }
 
     /// Asks for all listed jobs at once, because the poll considers their runs one after another.

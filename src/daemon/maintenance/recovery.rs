@@ -7,6 +7,7 @@
 use std::collections::HashMap;
 use std::time::Duration;
 
+use chrono::TimeDelta;
 use futures_util::future::OptionFuture;
 
 use super::waits::WaitDecisions;
@@ -25,7 +26,7 @@ use crate::store::waits::{Applied, Scope};
 use crate::store::{LostRun, OverdueRun, Recovered};
 use crate::trigger::outcome::Verdict;
 use crate::trigger::waiting::DropCause;
-use crate::trigger::{RunState, SkipReason, Trigger};
+use crate::trigger::{ReasonCode, RunState, SkipReason, Trigger};
 
 /// How long one pass waits for this host's own results, and the shortest time until a deferred pass is repeated.
 const RECHECK: Duration = Duration::from_secs(1);
@@ -127,6 +128,9 @@ impl Recovery<'_> {
             self.blocked.forget(*run);
             if Verdict::of(*state, Some(reason)) == Verdict::Problem {
                 self.notify(trigger, RunState::Missed, reason);
+            } else if reason == ReasonCode::AllDeclined.as_str() && self.has_failed(trigger).await {
+                // The failure is only now the trigger's outcome, so no host has sent its ping.
+                self.notify(trigger, RunState::Failed, reason);
             }
         }
         let blocked = self.db.with_blockers(&Vec::from_iter(runs.iter().map(|it| it.run))).await;
@@ -135,10 +139,20 @@ impl Recovery<'_> {
             let label = RunLabel { trigger, run: *run, attempt: *attempt, lock: resource, token: None };
             let holder = holder_name(blockers.get(run).copied());
             match state {
+                RunState::Skipped if reason == ReasonCode::AllDeclined.as_str() => {
+                    events::run_declined_everywhere(label)
+                }
                 RunState::Skipped => events::run_skipped_behind(label, SkipReason::WaitTimedOut, &holder),
                 _ => events::run_missed_behind(label, reason, &holder),
             }
         }
+    }
+
+    async fn has_failed(&self, trigger: &Trigger) -> bool {
+        let range = trigger.scheduled_at..trigger.scheduled_at + TimeDelta::milliseconds(1);
+        let attempts = self.db.health.on_error(self.db.store.attempts(&trigger.job, &range).await);
+        let mut rows = attempts.into_iter().flatten().map(|attempt| attempt.row);
+        rows.any(|row| row.origin == trigger.origin && row.verdict() == Verdict::Problem)
     }
 
     fn notify(&self, trigger: &Trigger, state: RunState, reason: &str) {

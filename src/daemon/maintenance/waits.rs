@@ -14,7 +14,9 @@ use crate::store::StoreError;
 use crate::store::waits::{Applied, Decided, Scope};
 use crate::store::watches::Subject;
 use crate::trigger::TriggerKind;
-use crate::trigger::waiting::{AtDeadline, Decision, Definition, HoldCause, SwitchedOff, WaitFacts, decide};
+use crate::trigger::waiting::{
+    AtDeadline, Decision, Definition, HoldCause, RemainingHosts, SwitchedOff, WaitFacts, after_decline, decide,
+};
 
 /// How long a host that lacks a job leaves its expired runs to the hosts that have it, which can catch them up.
 const LEFT_TO_OTHERS: TimeDelta = TimeDelta::seconds(10);
@@ -36,6 +38,13 @@ impl WaitDecisions<'_> {
         let (runs, mut agreed, mut decided) = (waits.list(scope).await?, HashMap::new(), Vec::new());
         for run in runs.iter().filter(|run| is_registered(&run.trigger.job)) {
             let definition = self.jobs.definition(&jobs, run);
+            let job = definition.map(|definition| &**definition.job);
+            if !run.declined_by.is_empty()
+                && let Some(cause) = after_decline(run, job, self.remaining_hosts(&jobs, job, run).await?)
+            {
+                decided.push(Decided { run, decision: Decision::Drop(cause), holder: None });
+                continue;
+            }
             if !decide(run, definition, None).needs_write() {
                 continue;
             }
@@ -85,11 +94,41 @@ impl WaitDecisions<'_> {
     }
 
     fn available_hosts(&self, job: &Job, run: &WaitFacts) -> Vec<HostName> {
-        let may_take = |peer: &Peer| {
+        self.available_peers(job, run).map(|peer| peer.host.name).collect()
+    }
+
+    fn available_peers(&self, job: &Job, run: &WaitFacts) -> impl Iterator<Item = Peer> {
+        self.membership.eligible_peers().into_iter().filter(move |peer| {
             let is_stopping = peer.instance == self.ctx.instance && self.ctx.is_stopping();
             peer.host.may_run(job) && run.is_for(&peer.host.name) && !is_stopping
+        })
+    }
+
+    /// The cached list of daemons can only show that a host is left. It may lack one that has just started, and it does
+    /// not have the jobs of a host with other files.
+    async fn remaining_hosts(
+        &self,
+        jobs: &JobSet,
+        job: Option<&Job>,
+        run: &WaitFacts,
+    ) -> Result<RemainingHosts, StoreError> {
+        if job.is_some_and(|job| self.available_peers(job, run).any(|peer| peer.schedule_digest == jobs.digest)) {
+            return Ok(RemainingHosts::Available);
+        }
+        self.membership.set_live(&self.db.store.hosts().await?);
+        let (hosts, peers) = (self.db.extensions().watches().availability(run.now).await?, self.membership.live());
+        let subject = Subject::new(run.trigger.job.as_str(), &run.trigger.target);
+        let standing = |host: &HostName| {
+            let is_live = peers.iter().any(|peer| peer.host.name == *host);
+            if is_live && hosts.can_run(host, &subject, run.now) {
+                RemainingHosts::Available
+            } else {
+                RemainingHosts::Unavailable
+            }
         };
-        self.membership.eligible_peers().into_iter().filter(may_take).map(|peer| peer.host.name).collect()
+        let remaining =
+            hosts.eligible_hosts(&subject).into_iter().map(|(host, _)| host).filter(|host| run.is_for(host));
+        Ok(remaining.map(standing).max().unwrap_or(RemainingHosts::None))
     }
 
     /// A job that is in an invalid file, or that a stopped host still has, is not switched off.

@@ -53,7 +53,7 @@ pub(crate) async fn subscribe(outbox: &dyn Outbox, jobs: &JobSet) -> Result<(), 
     let needs_successes = |job: &TypedJob| {
         let (keys, webhooks) = (job.keys(), &jobs.settings.webhooks);
         let wants_success = |name| webhooks.get(name).is_some_and(|webhook| webhook.wants(AlertEvent::Success));
-        keys.expect_duration.is_some() || keys.notify.iter().any(wants_success)
+        keys.expect_duration.is_some() || keys.alert_on_output || keys.notify.iter().any(wants_success)
     };
     let with_alerts = jobs.typed_jobs().filter(|job| job.has_alerts());
     let entries: Vec<_> = with_alerts

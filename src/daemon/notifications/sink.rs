@@ -30,11 +30,6 @@ pub(super) fn without_output(mut payload: Value) -> Value {
     payload
 }
 
-/// Whether a problem concerns one run and has no recovery.
-pub(super) fn concerns_one_run(event: AlertEvent) -> bool {
-    matches!(event, AlertEvent::TooLong | AlertEvent::TooShort | AlertEvent::OnStopFailed)
-}
-
 /// Returns the job's destinations, whichever events they select.
 pub(super) fn destinations(job: &TypedJob) -> Vec<Destination> {
     let command = job.command_for(AlertEvent::Failure).or_else(|| job.command_for(AlertEvent::Recovery));
@@ -86,7 +81,7 @@ impl OutboxSink<'_> {
 
     async fn raise(&self, event: AlertEvent, alert: &NewNotification<'_>, run: &str) -> Result<(), StoreError> {
         let (destinations, is_muted) = (destinations(self.job), self.outbox.is_muted(&self.job.name).await?);
-        let name = match concerns_one_run(event) {
+        let name = match event.concerns_one_run() {
             true if !is_muted => return self.enqueue(event, alert, &destinations).await,
             true => format!("{}/{run}", alert.event),
             false => incident_name(alert.job, alert.target),

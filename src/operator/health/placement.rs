@@ -83,10 +83,18 @@ impl<'a> Definitions<'a> {
         self.outlines(job).next().is_some() && self.outlines(job).all(|(_, outline)| outline.disabled)
     }
 
-    /// Returns `expect_duration` as the run's host defines it, or else as another host does.
-    pub(super) fn expected_duration(&self, run: &RunRow) -> ExpectedDuration {
+    /// Returns the job as the run's host defines it, or else as another host does.
+    fn outline_of(&self, run: &RunRow) -> Option<&JobOutline> {
         let own = self.outlines(&run.job).find(|(host, _)| run.host.as_deref() == Some(host.name.as_str()));
-        own.or_else(|| self.outlines(&run.job).next()).map(|(_, outline)| outline.expect_duration).unwrap_or_default()
+        own.or_else(|| self.outlines(&run.job).next()).map(|(_, outline)| outline)
+    }
+
+    pub(super) fn expected_duration(&self, run: &RunRow) -> ExpectedDuration {
+        self.outline_of(run).map(|outline| outline.expect_duration).unwrap_or_default()
+    }
+
+    pub(super) fn ignores_background_kill(&self, run: &RunRow) -> bool {
+        self.outline_of(run).is_some_and(|outline| outline.ignores_background_kill)
     }
 
     /// Returns nothing if no host at all starts runs, which is a single, critical problem.

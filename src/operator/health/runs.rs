@@ -13,7 +13,7 @@ use crate::operator::run_details::{describe_cause, describe_miss};
 use crate::operator::why::describe_missed_reason;
 use crate::operator::{ClusterStatus, failure_streaks, timestamp};
 use crate::store::{Attempt, RunRow};
-use crate::trigger::{MissedReason, RunState};
+use crate::trigger::{MissedReason, ReasonCode, RunState};
 
 /// The latest triggers of one job and target.
 #[derive(Default)]
@@ -78,6 +78,16 @@ fn outcome_problem(run: &RunRow, streak: &str, definitions: &Definitions<'_>, no
             let text =
                 format!("{what} and was not rerun.{streak} Check for partial work, then run `cronlatch rerun {id}`.");
             Problem::new(Kind::Interrupted, format!("{name} was stopped by a shutdown"), text)
+        }
+        RunState::Succeeded
+            if run.reason_code() == Some(ReasonCode::BackgroundKilled) && !definitions.ignores_background_kill(run) =>
+        {
+            let text = format!(
+                "{}, but {}. If they do the job's work, raise `linger`. If not, set `on_background_kill = \"ignore\"`.",
+                last_run("succeeded"),
+                describe_cause(run)?
+            );
+            Problem::new(Kind::BackgroundKilled, format!("background work of {name} was killed"), text)
         }
         RunState::Succeeded => {
             let took = (run.finished_at? - run.started_at?).to_std().unwrap_or_default();

@@ -21,7 +21,7 @@ const VERY_LONG: TimeDelta = TimeDelta::hours(26);
 
 /// Whether another run or lock holder kept this run from finishing its work.
 pub(super) fn is_displaced(run: &RunRow) -> bool {
-    run.state == RunState::Skipped || is_replaced(run)
+    run.state == RunState::Skipped && !run.is_declined() || is_replaced(run)
 }
 
 fn is_replaced(run: &RunRow) -> bool {

@@ -73,7 +73,8 @@ fn no_host(watch: &Watch, hosts: &Availability) -> String {
 async fn due_attempt(store: &SharedStore, watch: &Watch) -> Result<Option<Attempt>, StoreError> {
     let (Some(due), Ok(job)) = (watch.due, JobName::new(&watch.subject.job)) else { return Ok(None) };
     let attempts = store.attempts(&job, &(due.scheduled_at..due.scheduled_at + TimeDelta::milliseconds(1))).await?;
-    let is_unstarted = |it: &Attempt| it.row.target == watch.subject.target && it.row.started_at.is_none();
+    let is_unstarted =
+        |it: &Attempt| it.row.target == watch.subject.target && (it.row.started_at.is_none() || it.row.is_declined());
     Ok(attempts.into_iter().filter(is_unstarted).max_by_key(|it| it.row.attempt))
 }
 

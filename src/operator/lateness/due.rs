@@ -23,6 +23,10 @@ const MAX_INTERVAL: Duration = Duration::from_secs(24 * 3_600);
 /// How long after its end a success may be recorded, as after an outage, and still make a downstream job due.
 const MAX_RESULT_DELAY: Duration = Duration::from_secs(24 * 3_600);
 
+/// A run of a job with `decline_codes` counts as a start once it has ended or has been running this long. Until then, the
+/// lock that it holds keeps the job from becoming late.
+const DECLINE_WITHIN: Duration = Duration::from_secs(60);
+
 /// Updates `due` in each watch, and plans a check for when it can first be late. Returns the excuses of those that are
 /// due. Cancel safe.
 pub(super) async fn update(
@@ -31,7 +35,7 @@ pub(super) async fn update(
     now: DateTime<Utc>,
 ) -> Result<ExcusesByJob, StoreError> {
     watches.iter_mut().for_each(|watch| settle_unwatched(watch, now));
-    settle_started(records, watches).await?;
+    settle_started(records, watches, Some(now)).await?;
     let upstream: Vec<_> = watches.iter().flat_map(upstream_jobs).collect();
     let upstream = records.started_runs(&upstream, NEWEST_UPSTREAM_RUNS).await?;
     let pending = watches.iter().filter(|watch| !candidates(watch, &upstream, &Periods::default(), now).is_empty());
@@ -52,13 +56,22 @@ pub(super) async fn update(
     Ok(excuses)
 }
 
-/// Settles the due times that a start has followed. Cancel safe.
-pub(super) async fn settle_started(records: &dyn Watches, watches: &mut [Watch]) -> Result<(), StoreError> {
+/// Settles the due times that a start has followed. Without `now`, a run that may yet decline is left to the next check.
+/// Cancel safe.
+pub(super) async fn settle_started(
+    records: &dyn Watches,
+    watches: &mut [Watch],
+    now: Option<DateTime<Utc>>,
+) -> Result<(), StoreError> {
     let since: Vec<_> = watches.iter().map(|watch| (watch.subject.clone(), watch.settled_through)).collect();
     let runs = records.started_runs(&since, NEWEST_STARTS).await?;
     for watch in watches {
         let late_since = watch.late_since;
         for run in runs.get(&watch.subject).into_iter().flatten() {
+            let is_young = now.is_none_or(|now| now < run.started_at + DECLINE_WITHIN);
+            if watch.rule.may_decline && run.finished_at.is_none() && is_young {
+                continue;
+            }
             // Any success sends the recovery, even that of a run that began before the job was due.
             let recovery =
                 run.finished_at.filter(|at| run.has_succeeded && late_since.is_some_and(|since| since < *at));
@@ -164,8 +177,10 @@ fn first_scheduled(watch: &Watch, version: &Version<'_>, pauses: &Periods) -> Op
 
 /// Makes the earliest real candidate the watch's due time.
 fn choose(watch: &mut Watch, candidates: &[Candidate], progress: &ProgressByTime, now: DateTime<Utc>) {
+    let may_decline = watch.rule.may_decline;
     let progress_of = |subject: &Subject, due: Due| -> Progress {
-        progress.get(&(subject.clone(), due.scheduled_at)).copied().unwrap_or_default()
+        let found = progress.get(&(subject.clone(), due.scheduled_at)).copied().unwrap_or_default();
+        if may_decline { Progress { last_start: found.last_ended_start, ..found } } else { found }
     };
     // A downstream job runs once for each scheduled time, when the last of its upstream jobs first succeeds.
     let is_real = |Candidate { due, upstream }: &&Candidate| {

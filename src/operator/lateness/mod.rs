@@ -61,7 +61,7 @@ pub(crate) async fn late_jobs(store: &SharedStore, only: Option<&Subject>) -> Re
     let records = Extensions::of(store).watches();
     let mut watches = records.late_watches(only).await?;
     watches.retain(|watch| watch.rule.late_after.is_some());
-    due::settle_started(records, &mut watches).await?;
+    due::settle_started(records, &mut watches, None).await?;
     Ok(watches.iter().filter_map(LateJob::of).collect())
 }
 

@@ -34,7 +34,7 @@ pub(super) async fn consider(
     let does_its_work =
         |run: &RunRow| run.target.as_str() != target && (target.is_empty() || run.host.as_deref() == Some(target));
     let mut runs = store.history(&RunFilter { job: Some(job), ..newest(RECENT_RUNS) }).await?;
-    runs.retain(|run| run.started_at.is_some() && does_its_work(run));
+    runs.retain(|run| run.started_at.is_some() && !run.is_declined() && does_its_work(run));
     let holds = runs.iter().filter_map(|run| Some(run.claimed_at?..run.finished_at?));
     circumstances.lock_held = circumstances.lock_held.union(&holds.collect());
     // A host only estimates the database's clock, so a start can seem to precede its scheduled time.

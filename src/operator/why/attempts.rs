@@ -26,6 +26,7 @@ pub(super) fn finding(evidence: &Evidence, attempt: &Attempt, job: Option<&Typed
             ("lost", format!("Was waiting for a host, and {}.", describe_end(attempt)))
         }
         RunState::Lost => ("lost", describe_run(evidence, attempt, job)),
+        RunState::Skipped if row.is_declined() => ("skipped", describe_declined(row)),
         RunState::Skipped => ("skipped", describe_skipped(attempt)),
         RunState::Missed => ("missed", describe_missed(evidence, attempt, job) + &describe_blocker(attempt)),
     };
@@ -83,6 +84,7 @@ fn describe_run(evidence: &Evidence, attempt: &Attempt, job: Option<&TypedJob>) 
         TriggerKind::Manual if row.scheduled_at != evidence.at => "rerun manually".to_owned(),
         TriggerKind::Manual => "requested manually".to_owned(),
         TriggerKind::CatchUp => "caught up, because no host could run it on time".to_owned(),
+        TriggerKind::Retry if follows_decline(evidence, row) => "after another host declined it".to_owned(),
         TriggerKind::Retry => "retried after a failed attempt".to_owned(),
         TriggerKind::Rerun => "rerun after a lost attempt".to_owned(),
         TriggerKind::After => "after its upstream job succeeded".to_owned(),
@@ -137,6 +139,9 @@ fn phrase_for(code: ReasonCode) -> Option<&'static str> {
             "the history of this time was pruned before an upstream job was rerun, so it is unknown whether the job \
              still has to run; if it does, rerun it"
         }
+        ReasonCode::BackgroundKilled => "its background processes were killed before they had finished",
+        ReasonCode::Declined => "the job declined to run on that host, with one of its `decline_codes`",
+        ReasonCode::AllDeclined => "the job declined to run on every eligible host",
         ReasonCode::Disabled => "the job was disabled or removed while the run waited",
         ReasonCode::Drained => "its daemon was shut down",
         ReasonCode::Replaced => "it was replaced by a newer trigger of the job",
@@ -164,7 +169,9 @@ fn describe_rank(evidence: &Evidence, attempt: &Attempt, job: Option<&TypedJob>)
     if job.map(TypedJob::keys).is_some_and(|keys| keys.is_balanced || !keys.prefer_hosts.is_empty()) {
         return None;
     }
-    let may_run = |host: &HostRow| job.is_none_or(|job| job.placement.admits(&host.name, &host.labels));
+    let may_run = |host: &HostRow| {
+        !host.is_lock_service() && job.is_none_or(|job| job.placement.admits(&host.name, &host.labels))
+    };
     // A host counts as live if the trigger falls between its start and the expiry of its last heartbeat.
     let live: Vec<_> =
         evidence.hosts.iter().filter(|host| host.was_alive_at(row.scheduled_at)).filter(|host| may_run(host)).collect();
@@ -212,6 +219,22 @@ fn describe_blocker(attempt: &Attempt) -> String {
     let Some(held) = &attempt.held else { return String::new() };
     let when = if held.since > Some(attempt.created_at) { "While it waited" } else { "When it became due" };
     format!(" {when}, {}.", describe_lock(held, attempt.created_at))
+}
+
+fn follows_decline(evidence: &Evidence, row: &RunRow) -> bool {
+    evidence.attempts.iter().map(|attempt| &attempt.row).any(|earlier| {
+        (earlier.scheduled_at, &earlier.origin, earlier.attempt + 1) == (row.scheduled_at, &row.origin, row.attempt)
+            && earlier.is_declined()
+    })
+}
+
+fn describe_declined(row: &RunRow) -> String {
+    match (&row.host, row.exit_code) {
+        (Some(host), Some(code)) => {
+            format!("Declined on {host} (exit code {code}, in `decline_codes`; run {}).", row.run)
+        }
+        _ => "Skipped: the job declined to run on every eligible host.".to_owned(),
+    }
 }
 
 fn describe_skipped(attempt: &Attempt) -> String {

@@ -100,9 +100,11 @@ impl Cause {
         }
     }
 
-    /// Judges a trigger by its first and last attempts. `splay` is `None` if the job's definition is unknown.
-    pub(super) fn of_attempts(first: &Attempt, last: &Attempt, splay: Option<TimeDelta>) -> Self {
+    /// Judges a trigger by its attempts, of which there is at least one. `splay` is `None` if the job's definition is unknown.
+    pub(super) fn of_attempts(attempts: &[Attempt], splay: Option<TimeDelta>) -> Self {
+        let (first, last) = (&attempts[0], &attempts[attempts.len() - 1]);
         let row = &last.row;
+        let declines = attempts.iter().filter(|attempt| attempt.row.is_declined()).count();
         let reason = row.reason.as_deref().map(|reason| Reason::parse(reason).summary.to_string());
         let is_manual = first.row.kind == TriggerKind::Manual;
         // A manual trigger cannot be late, but it can be left out.
@@ -116,7 +118,7 @@ impl Cause {
             RunState::Missed => missed(reason.as_deref().unwrap_or_default()),
             RunState::Waiting => Outcome::Waiting,
             _ if is_off_schedule => Outcome::Late,
-            _ if row.attempt > 1 => Outcome::Retried,
+            _ if row.attempt as usize > declines + 1 => Outcome::Retried,
             _ if is_manual => Outcome::Manual,
             _ => Outcome::OnTime,
         };

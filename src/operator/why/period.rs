@@ -154,9 +154,9 @@ impl Subject<'_> {
                 (a.scheduled_at, &a.target, &a.origin) == (b.scheduled_at, &b.target, &b.origin)
             };
             for attempts in page.chunk_by(is_same_trigger) {
-                let (first, last) = (&attempts[0], &attempts[attempts.len() - 1]);
+                let first = &attempts[0];
                 let splay = self.job.map(|job| splay(Some(job), first.row.target.as_str()));
-                period.0.entry(first.row.scheduled_at).or_default().push(Cause::of_attempts(first, last, splay));
+                period.0.entry(first.row.scheduled_at).or_default().push(Cause::of_attempts(attempts, splay));
             }
         }
         Ok(())

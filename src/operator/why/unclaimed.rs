@@ -204,6 +204,6 @@ pub(super) fn pause_at(standing: &StoredJobState, at: DateTime<Utc>) -> Option<&
 fn no_eligible_host_finding(evidence: &Evidence, job: Option<&TypedJob>) -> Option<Finding> {
     let requirements = placement_requirements(job)?;
     let placement = &job?.placement;
-    let none = !evidence.hosts.iter().any(|host| placement.admits(&host.name, &host.labels));
+    let none = !evidence.hosts.iter().any(|host| !host.is_lock_service() && placement.admits(&host.name, &host.labels));
     none.then(|| Finding::new("no_host", format!("No host with a daemon is eligible to run it.{requirements}")))
 }

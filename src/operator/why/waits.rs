@@ -143,7 +143,11 @@ impl<'a> WaitEvidence<'a> {
             upstream_backlog: 0,
         });
         let (id, at) = (run.run, timestamp::display);
-        let details = format!("deadline {}; run {id}", at(run.wait_until));
+        let details = match &run.declined_by[..] {
+            [] => format!("deadline {}; run {id}", at(run.wait_until)),
+            // Its deadline depends on the other hosts.
+            hosts => format!("declined on {}; run {id}", hosts.join(", ")),
+        };
         let held = |until: String| format!("Held until {until} (run {id}). It starts afterwards.");
         match decide(run, definition, None) {
             Decision::Hold(HoldCause::Pause(Some(end)), _) => ("pause", held(format!("the pause ends at {}", at(end)))),
@@ -250,6 +254,7 @@ impl<'a> WaitEvidence<'a> {
     fn live_hosts(&self, run: &WaitFacts) -> impl Iterator<Item = &HostName> {
         let is_eligible = |host: &&HostRow| {
             host.was_alive_at(run.now)
+                && !host.is_lock_service()
                 && run.is_for(&host.name)
                 && self.job.is_none_or(|job| job.placement.admits(&host.name, &host.labels))
         };
@@ -280,6 +285,7 @@ impl<'a> WaitEvidence<'a> {
             }
             (Some(host), true) => format!("only {host} may take it{tie}, and that has no daemon"),
             (Some(host), false) => format!("only {host} may take it{tie}, and that is drained"),
+            (None, true) if !run.declined_by.is_empty() => "no other eligible host has a daemon".to_owned(),
             (None, true) => "no eligible host has a daemon".to_owned(),
             (None, false) => format!("every eligible host is drained ({})", live.join(", ")),
         })

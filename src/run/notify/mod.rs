@@ -199,9 +199,13 @@ impl Notifier {
         self.ping_with_output(job, trigger, result, result.output_tail.as_deref().filter(|_| !job.withholds_output()));
     }
 
-    /// A cancelled run pings as a failure, because it has not done its work either.
+    /// A cancelled run pings as a failure, because it has not done its work either. A declined one has no outcome.
     pub(super) fn ping_with_output(&self, job: &Job, trigger: &Trigger, result: &RunResult, output: Option<&str>) {
-        let kind = if result.state == RunState::Succeeded { PingKind::Success } else { PingKind::Failure };
+        let kind = match result.state {
+            RunState::Succeeded => PingKind::Success,
+            RunState::Skipped => return,
+            _ => PingKind::Failure,
+        };
         let signal = result.signal.map(|signal| format!("killed by {}", TerminationSignal(signal)));
         let cause = result.reason.clone().or(signal);
         let body = [output, cause.as_deref()].map(Option::unwrap_or_default).concat();

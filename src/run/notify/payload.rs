@@ -66,6 +66,11 @@ impl Alert {
         Self::of_run(AlertEvent::Success, run, "succeeded", None)
     }
 
+    /// Returns a notification if a successful run has printed anything.
+    pub(super) fn output(run: &RunRow) -> Option<Self> {
+        run.output_tail.as_ref().map(|_| Self::of_run(AlertEvent::Output, run, "succeeded but printed output", None))
+    }
+
     /// Builds the notification for a run that decides its trigger's outcome: a failure, or a recovery if it succeeded.
     pub(super) fn outcome(run: &RunRow, failures: u64) -> Self {
         let (reason, cause) = (run.reason.as_deref().map(in_words), describe_cause(run));
@@ -216,7 +221,7 @@ pub(crate) fn payload_to_send(
         .map(|url| text("job").map_or_else(|| format!("{url}/"), |job| url.page_of(job, text("id"))));
     // Added here, so that a notification that an earlier release has queued gets it too.
     let incident = text("job").map(|job| {
-        let kind = text("event").filter(|event| event.starts_with("too_") || *event == "on_stop_failed");
+        let kind = text("event").filter(|event| AlertEvent::parse(event).is_some_and(AlertEvent::concerns_one_run));
         let parts = [kind.unwrap_or("job"), job, text("target").unwrap_or_default()];
         parts.join("/").trim_end_matches('/').to_owned()
     });

@@ -103,6 +103,9 @@ impl Reporter {
             && run.state == RunState::Succeeded
         {
             sink.accept(&Alert::success(run)).await?;
+            if let Some(alert) = Alert::output(run).filter(|_| job.keys().alert_on_output) {
+                sink.accept(&alert).await?;
+            }
             let expected = job.keys().expect_duration.unwrap_or_default();
             if let Some(alert) = Alert::unexpected_duration(run, expected, history.ended_at) {
                 sink.accept(&alert).await?;

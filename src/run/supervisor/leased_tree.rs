@@ -10,7 +10,7 @@ use crate::job::OnLeaseLost;
 use crate::lease::{Deadline, LeaseState};
 use crate::lock::LeaseTiming;
 use crate::run::environment::START_TIMEOUT;
-use crate::shim::{Child, ChildEvent, Remarks, SpawnRequest, StopReason};
+use crate::shim::{Child, ChildEvent, Remarks, SpawnRequest, StopReason, Survivors};
 
 /// The time allowed for finding and killing the processes that a dead shim leaves behind.
 pub(in crate::run) const ORPHAN_CLEANUP_TIME: Duration = Duration::from_secs(3);
@@ -152,6 +152,11 @@ impl LeasedTree {
     /// Sends a signal to the main process only.
     pub(in crate::run) fn signal(&self, signal: i32) {
         self.child.signal(signal);
+    }
+
+    /// Returns the processes that were stopped after the main process had exited.
+    pub(in crate::run) fn left_behind(&self) -> Option<&Survivors> {
+        self.child.left_behind.as_ref()
     }
 
     /// See [`Child::exited_before_stop`].

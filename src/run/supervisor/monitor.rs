@@ -7,7 +7,7 @@ use chrono::{DateTime, Utc};
 use futures_util::FutureExt;
 use tokio::sync::watch;
 
-use super::result::classify_exit;
+use super::result::{classify_background_kill, classify_exit};
 use super::{
     AttemptOutcome, CancelListener, LeasedTree, RunContext, Runner, StopCause, StopLevel, TreeEvent, inject_panic,
     sleep_until,
@@ -15,7 +15,7 @@ use super::{
 use crate::clock::BootInstant;
 use crate::events::{self, RunLabel};
 use crate::run::output::{Pump, is_whole_tail};
-use crate::run::{Assignment, HandoverPhase};
+use crate::run::{HandoverPhase, TypedAssignment};
 use crate::shim::{Child, ChildEvent, Ended, Exit, ShimStopCause};
 use crate::store::{RunKey, RunResult};
 use crate::trigger::{ReasonCode, RunState};
@@ -37,7 +37,7 @@ pub(in crate::run) struct JobProcess {
 
 struct Monitor<'a> {
     runner: &'a Runner,
-    assignment: &'a Assignment,
+    assignment: &'a TypedAssignment,
     key: &'a RunKey,
     cancel: &'a mut CancelListener,
     tree: LeasedTree,
@@ -60,7 +60,7 @@ impl Runner {
     /// being stopped is never detached.
     pub(in crate::run) async fn monitor(
         &self,
-        assignment: &Assignment,
+        assignment: &TypedAssignment,
         context: &RunContext,
         cancel: &mut CancelListener,
         process: JobProcess,
@@ -201,13 +201,8 @@ impl Monitor<'_> {
         }
     }
 
-    fn result(&mut self, ended: &Ended, finished_at: DateTime<Utc>, output_tail: Option<String>) -> RunResult {
-        if self.tree.exited_before_stop() {
-            self.stop_cause = None;
-        } else if ended.by_itself == Some(ShimStopCause::Deadline) {
-            self.stop_cause.get_or_insert(StopCause::LeaseNotRenewed);
-        }
-        let (state, reason) = classify_exit(ended.exit, self.stop_cause.as_ref(), &self.assignment.job.success_codes);
+    fn result(&self, ended: &Ended, finished_at: DateTime<Utc>, output_tail: Option<String>) -> RunResult {
+        let (state, reason) = self.classify(ended);
         let is_out_of_memory = state == RunState::Failed && self.tree.remarks().is_out_of_memory;
         let reason = reason.or_else(|| is_out_of_memory.then(|| ReasonCode::OutOfMemory.to_string()));
         let (exit_code, signal) = match ended.exit {
@@ -216,6 +211,19 @@ impl Monitor<'_> {
         };
         let (started_at, cpu, memory_peak_kib) = (Some(self.started_at), Some(ended.cpu), Some(ended.memory_peak_kib));
         RunResult { state, exit_code, signal, reason, started_at, finished_at, output_tail, cpu, memory_peak_kib }
+    }
+
+    fn classify(&self, ended: &Ended) -> (RunState, Option<String>) {
+        let by_shim = (ended.by_itself == Some(ShimStopCause::Deadline)).then_some(StopCause::LeaseNotRenewed);
+        let (stop, job) = (self.stop_cause.as_ref().or(by_shim.as_ref()), &self.assignment.job);
+        let stop_of_main = stop.filter(|_| !self.tree.exited_before_stop());
+        let outcome = classify_exit(ended.exit, stop_of_main, &job.success_codes, &job.keys().decline_codes);
+        match (outcome, self.tree.left_behind()) {
+            ((RunState::Succeeded, _), Some(killed)) => {
+                classify_background_kill(killed, stop, job.keys().on_background_kill)
+            }
+            (outcome, _) => outcome,
+        }
     }
 
     fn label(&self) -> RunLabel<'_> {

@@ -1,4 +1,5 @@
-//! Retries a failed run under the same lease, or queues the retry for any host if this one cannot run it.
+//! Retries a failed run under the same lease, or queues the retry for any host if this one cannot run it. A declined
+//! attempt is followed by a queued one in the same way.
 
 use std::time::Duration;
 
@@ -40,7 +41,7 @@ pub(super) enum Queued {
 impl Runner {
     /// Records a failure and claims the next attempt, provided that the job has retries left, the daemon is not
     /// shutting down and the lease is still held. A retry that is meant for another host, or must wait for the failed
-    /// attempt's cleanup, is queued instead.
+    /// attempt's cleanup, is queued instead. So is the attempt that follows a declined one.
     pub(super) async fn claim_retry(
         &self,
         current: &TypedAssignment,
@@ -48,6 +49,11 @@ impl Runner {
         context: &RunContext,
         is_cleaned_up: bool,
     ) -> RetryDecision {
+        // A host's own copy of a job has nowhere else to go.
+        if result.state == RunState::Skipped && current.trigger.target.as_str().is_empty() {
+            let (run, reason) = (RunId::generate(), ReasonCode::OtherHost);
+            return RetryDecision::Queue(NextAttempt { run, delay: Duration::ZERO, reason });
+        }
         if result.state != RunState::Failed || current.retries >= current.job.retries.most {
             return RetryDecision::Finish;
         }
@@ -105,6 +111,7 @@ impl Runner {
     ) -> Queued {
         let (key, retries) = (current.key(token), WriteRetries::for_queueing_a_retry());
         match self.repeat_write(retries, || self.store.queue_retry(&key, result, run, delay, reason.as_str())).await {
+            Ok((Retried::Claimed { .. }, _)) if result.state == RunState::Skipped => Queued::Yes,
             Ok((Retried::Claimed { attempt }, _)) => {
                 let next = current.retry(run, attempt);
                 if reason == ReasonCode::OtherHost {

@@ -19,6 +19,8 @@ pub struct Child {
     pub(super) output: Option<Output>,
     pub(super) input: Option<pipe::Sender>,
     exited_before_stop: bool,
+    /// The processes that were stopped after the main process had exited.
+    pub(crate) left_behind: Option<Survivors>,
     /// Complete after [`ChildEvent::Ended`].
     pub(crate) remarks: Remarks,
 }
@@ -41,6 +43,8 @@ pub struct ChildSnapshot {
     pub(super) pid: i32,
     pub(super) shim: i32,
     pub(super) channel: DescriptorNumber,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) left_behind: Option<Survivors>,
 }
 
 /// The read ends of a job's output pipes.
@@ -68,7 +72,7 @@ pub enum ChildEvent {
 
 impl Child {
     pub(super) fn new(shim: ShimHandle, pid: Pid, output: Option<Output>, input: Option<pipe::Sender>) -> Self {
-        Self { shim, pid, output, input, exited_before_stop: false, remarks: Remarks::default() }
+        Self { shim, pid, output, input, exited_before_stop: false, left_behind: None, remarks: Remarks::default() }
     }
 
     /// Returns the PID of the main process, for display only. Signals are sent through the shim.
@@ -98,13 +102,17 @@ impl Child {
         #[cfg(test)]
         if let Some(process) = &mut self.shim.stand_in {
             let (event, remarks) = process.end().await;
-            self.remarks = remarks;
+            (self.remarks, self.left_behind) = (remarks, process.left_behind(&event));
             return event;
         }
         loop {
             let Some(channel) = &mut self.shim.channel else { return ChildEvent::Vanished };
             return match channel.next().await {
-                Ok(Some(Report::LeftBehind(survivors))) => ChildEvent::LeftBehind(survivors),
+                Ok(Some(Report::LeftBehind(survivors))) => {
+                    // A second report concerns the processes of `on_stop`.
+                    self.left_behind.get_or_insert_with(|| survivors.clone());
+                    ChildEvent::LeftBehind(survivors)
+                }
                 Ok(Some(Report::Unkillable(survivors))) => ChildEvent::Unkillable(survivors),
                 Ok(Some(Report::ExitedBeforeStop)) => {
                     self.exited_before_stop = true;
@@ -180,7 +188,7 @@ impl Child {
         }
         let (channel, shim) = self.shim.channel.take()?.into_parts()?;
         let [pid, shim] = [self.pid, shim].map(|pid| pid.as_raw_pid());
-        Some(ChildSnapshot { pid, shim, channel: to.keep(channel) })
+        Some(ChildSnapshot { pid, shim, channel: to.keep(channel), left_behind: self.left_behind.take() })
     }
 
     /// Closes the channel as if the daemon had died, so that the shim stops the job by itself.

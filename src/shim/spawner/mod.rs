@@ -168,7 +168,9 @@ impl Spawner {
         let (pid, shim) = pids.ok_or_else(|| io::Error::other("the inherited run has an invalid process ID"))?;
         let channel = ShimChannel::inherited(channel, shim, self.shims.clone())?;
         let shim = ShimHandle::new(channel, None, self.pool.clone());
-        Ok(Child::new(shim, pid, None, None))
+        let mut child = Child::new(shim, pid, None, None);
+        child.left_behind.clone_from(&snapshot.left_behind);
+        Ok(child)
     }
 
     fn start_with(

@@ -18,7 +18,7 @@ use super::{Child, ChildEvent, ChildSnapshot, SpawnError, Spawner};
 use crate::clock::BootInstant;
 use crate::shim::wire::Control;
 use crate::shim::{
-    Descriptors, Ended, Exit, OnStopFailure, Remarks, ShimStopCause, SpawnRequest, StopReason, current_user,
+    Descriptors, Ended, Exit, OnStopFailure, Remarks, ShimStopCause, SpawnRequest, StopReason, Survivors, current_user,
 };
 
 /// The time that a process takes to exit after TERM.
@@ -31,6 +31,8 @@ pub(crate) struct Script {
     pub duration: Duration,
     pub exit_code: i32,
     pub ignores_term: bool,
+    /// Whether a background process is killed when it ends by itself. That takes no time.
+    pub leaves_process: bool,
     pub on_exit: OnExit,
 }
 
@@ -73,6 +75,7 @@ pub(crate) struct Machine {
 pub(super) struct Process {
     controls: mpsc::UnboundedSender<Control>,
     end: watch::Receiver<Option<(ChildEvent, Remarks)>>,
+    leaves_process: bool,
     daemon: CancellationToken,
 }
 
@@ -129,12 +132,13 @@ impl Machine {
         }
         let ((controls, received), (report, end)) = (mpsc::unbounded_channel(), watch::channel(None));
         let (script, request, this) = ((self.author)(request, Caller::Daemon), request.clone(), self.clone());
+        let leaves_process = script.leaves_process;
         self.tasks.lock().spawn(async move {
             let ended = this.shim(script, &request, received).await;
             let vanished = (ChildEvent::Vanished, Remarks::default());
             report.send_replace(Some(ended.map_or(vanished, |(ended, remarks)| (ChildEvent::Ended(ended), remarks))));
         });
-        self.processes.lock().push(Process { controls, end, daemon: self.daemon.clone() });
+        self.processes.lock().push(Process { controls, end, leaves_process, daemon: self.daemon.clone() });
         let pid = self.processes.lock().len();
         Ok(self.child(pid.try_into().unwrap()))
     }
@@ -184,6 +188,11 @@ impl Process {
         self.controls.send(control).ok();
     }
 
+    pub(super) fn left_behind(&self, end: &ChildEvent) -> Option<Survivors> {
+        let has_exited = matches!(end, ChildEvent::Ended(Ended { exit: Exit::Code(_), .. }));
+        (self.leaves_process && has_exited).then(|| Survivors { count: 1, names: vec!["worker".to_owned()] })
+    }
+
     pub(super) async fn end(&mut self) -> (ChildEvent, Remarks) {
         let end = self.daemon.run_until_cancelled(self.end.wait_for(Option::is_some)).await;
         end.and_then(|end| end.ok()?.clone()).unwrap_or((ChildEvent::Vanished, Remarks::default()))
@@ -191,7 +200,7 @@ impl Process {
 }
 
 pub(super) fn snapshot(pid: i32, to: &mut Descriptors) -> ChildSnapshot {
-    ChildSnapshot { pid, shim: pid, channel: to.keep(fs::File::open("/dev/null").unwrap()) }
+    ChildSnapshot { pid, shim: pid, channel: to.keep(fs::File::open("/dev/null").unwrap()), left_behind: None }
 }
 
 async fn supervise(

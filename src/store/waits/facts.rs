@@ -11,7 +11,7 @@ use crate::store::rows::{self, Row, column};
 use crate::store::sqlite::waits as sqlite;
 use crate::store::{StoreError, WaitingRun};
 use crate::trigger::waiting::{PauseSpan, QueueEntry, WaitFacts};
-use crate::trigger::{OWED_WAIT, RunId};
+use crate::trigger::{OWED_WAIT, RunId, Trigger, TriggerKind};
 
 const OPERATION: &str = "list waiting runs";
 
@@ -34,6 +34,10 @@ pub(super) async fn list(backend: &impl Backend, scope: Scope<'_>) -> Result<Vec
         }
     }
     add_pauses(backend, &mut runs, &paused_jobs).await?;
+    // Only declines and crashes add an attempt that is not a retry, so the history is rarely read.
+    for run in runs.iter_mut().filter(|run| run.kind == TriggerKind::Retry && run.attempt > run.retries + 1) {
+        run.declined_by = declined_by(backend, &run.trigger).await?;
+    }
     count_on_time_runs(&mut runs);
     runs.sort_by_key(|facts| (facts.queued_at().unwrap_or(facts.created_at), facts.run));
     Ok(runs)
@@ -52,6 +56,14 @@ pub(super) async fn in_progress(backend: &impl Backend, jobs: &[&str]) -> Result
             Ok(InProgress { trigger: rows::trigger(row)?, is_waiting, not_before })
         })
         .await
+}
+
+/// Returns the hosts of the declined attempts that follow the trigger's last other one. Earlier declines do not count,
+/// because that attempt may have failed in a failover.
+async fn declined_by(backend: &impl Backend, trigger: &Trigger) -> Result<Vec<String>, StoreError> {
+    let query = backend.read(OPERATION, DECLINES).unprepared().bind(&trigger.job).bind(trigger.scheduled_at);
+    let hosts = query.bind(&trigger.target).bind(trigger.origin.as_str()).map(|row| column(row, "declined_by")).await?;
+    Ok(hosts.into_iter().map_while(|host: Option<String>| host).collect())
 }
 
 async fn add_pauses(backend: &impl Backend, runs: &mut [WaitFacts], jobs: &BTreeSet<String>) -> Result<(), StoreError> {
@@ -120,6 +132,7 @@ fn facts(row: &impl Row) -> Result<WaitFacts, StoreError> {
         on_time_runs_ahead: row.boolean("follows_on_time_run")?.then_some(0),
         is_backlog_full: row.boolean("is_backlog_full")?,
         required_host: column(row, "required_host")?,
+        declined_by: Vec::new(),
         queues: Vec::from_iter(queue_entry(row)?),
         overrides_pause: row.boolean("overrides_pause")?,
         pauses: Vec::new(),
@@ -156,6 +169,11 @@ const EXPIRED: Sql = Sql::Separate {
 };
 
 const IDS: Sql = Sql::Same("SELECT id, is_queued FROM runs WHERE state = 'waiting' AND target IN ('', $1)");
+
+const DECLINES: Sql = Sql::Same(
+    "SELECT CASE WHEN reason = 'declined' THEN host END AS declined_by FROM runs
+WHERE job = $1 AND scheduled_at = $2 AND target = $3 AND origin = $4 AND finished_at IS NOT NULL ORDER BY attempt DESC",
+);
 
 const IN_PROGRESS: Sql = Sql::Composed(|dialect| {
     format!(

@@ -97,6 +97,7 @@ fn facts(waiting: WaitingRun, now: DateTime<Utc>) -> WaitFacts {
         on_time_runs_ahead: None,
         is_backlog_full: false,
         required_host: None,
+        declined_by: Vec::new(),
         queues: Vec::new(),
         overrides_pause: false,
         pauses: Vec::new(),

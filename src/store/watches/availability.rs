@@ -71,6 +71,12 @@ impl Availability {
             .try_fold(DateTime::<Utc>::MIN_UTC, |since, host| Some(since.max(host.unavailable.containing(now)?.start)))
     }
 
+    /// Whether a host has loaded the job, and is neither absent nor drained at `now`.
+    pub(crate) fn can_run(&self, host: &HostName, subject: &Subject, now: DateTime<Utc>) -> bool {
+        let member = self.eligible(subject).find(|member| member.name == *host);
+        member.is_some_and(|member| member.has_loaded(subject) && member.unavailable.containing(now).is_none())
+    }
+
     /// Returns the time in which an expected drain left the job without a host.
     pub(crate) fn expected_drains(&self, subject: &Subject) -> Periods {
         let expected = self.eligible(subject).fold(Periods::default(), |all, host| all.union(&host.expected));

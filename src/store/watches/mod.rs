@@ -114,6 +114,8 @@ pub struct StartedRun {
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Progress {
     pub last_start: Option<DateTime<Utc>>,
+    /// The same among the runs that have ended.
+    pub last_ended_start: Option<DateTime<Utc>>,
     pub first_success: Option<DateTime<Utc>>,
     pub is_cancelled_by_operator: bool,
 }

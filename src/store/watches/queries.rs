@@ -220,6 +220,7 @@ fn started_run(row: &impl Row) -> Result<StartedRun, StoreError> {
 fn progress(row: &impl Row) -> Result<Progress, StoreError> {
     Ok(Progress {
         last_start: column(row, "last_start")?,
+        last_ended_start: column(row, "last_ended_start")?,
         first_success: column(row, "first_success")?,
         is_cancelled_by_operator: column(row, "is_cancelled")?,
     })

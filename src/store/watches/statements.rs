@@ -132,10 +132,11 @@ pub(super) const DEFINITIONS: Sql = Sql::Composed(|dialect| {
 });
 
 /// The start of the run `r`, or null. A host only estimates the database's clock, so a start can seem to precede the
-/// time at which it was due.
+/// time at which it was due. A declined attempt has had a process, but is skipped and is no start.
 fn start(dialect: Dialect) -> String {
     format!(
-        "CASE WHEN r.started_at IS NOT NULL THEN {}(r.started_at, r.scheduled_at, coalesce(r.not_before, r.started_at),
+        "CASE WHEN r.started_at IS NOT NULL AND r.state <> 'skipped'
+    THEN {}(r.started_at, r.scheduled_at, coalesce(r.not_before, r.started_at),
         CASE WHEN r.attempt > 1 OR r.origin <> 'schedule' THEN r.created_at ELSE r.started_at END) END",
         dialect.greatest()
     )
@@ -154,13 +155,15 @@ fn join_runs(dialect: Dialect, selection: &str) -> String {
 pub(super) const STARTED_RUNS: Sql = Sql::Composed(|dialect| {
     let newest = format!(
         "FROM runs n WHERE n.job = i.job AND n.target = i.target AND n.scheduled_at <= (SELECT {})
-        ORDER BY n.scheduled_at DESC LIMIT 5000) s WHERE s.started_at IS NOT NULL LIMIT $1",
+        ORDER BY n.scheduled_at DESC LIMIT 5000) s WHERE s.started_at IS NOT NULL AND s.state <> 'skipped' LIMIT $1",
         dialect.plus("cronlatch_now_v1()", "1 minute")
     );
     let runs = match dialect {
         Dialect::Postgres => format!("LATERAL (SELECT s.* FROM (SELECT n.* {newest}) r"),
         Dialect::Sqlite => {
-            format!("runs r ON r.rowid IN (SELECT s.address FROM (SELECT n.rowid AS address, n.started_at {newest})")
+            format!(
+                "runs r ON r.rowid IN (SELECT s.address FROM (SELECT n.rowid AS address, n.started_at, n.state {newest})"
+            )
         }
     };
     format!(
@@ -175,13 +178,15 @@ FROM {} CROSS JOIN {runs} WHERE r.finished_at IS NULL OR r.finished_at > i.at",
 
 /// The rows of a manual rerun have the time of its request.
 pub(super) const PROGRESS: Sql = Sql::Composed(|dialect| {
+    let start = start(dialect);
     format!(
         "WITH wanted AS MATERIALIZED (SELECT DISTINCT i.job, i.target, i.at FROM {}), times AS MATERIALIZED (
     SELECT w.*, w.at AS row_at FROM wanted w
     UNION ALL
     SELECT w.*, coalesce(q.start_at, q.made_at) FROM wanted w CROSS JOIN requests q WHERE q.rerun_at = w.at AND q.job = w.job
 )
-SELECT t.job, t.target, t.at, max({}) AS last_start,
+SELECT t.job, t.target, t.at, max({start}) AS last_start,
+       max(CASE WHEN r.finished_at IS NOT NULL THEN {start} END) AS last_ended_start,
        min(CASE WHEN r.state = 'succeeded' THEN r.finished_at END) AS first_success,
        count((SELECT 1 FROM requests q
               WHERE q.run = r.id AND q.kind = 'cancel' AND q.replaced_by IS NULL AND t.row_at = t.at)) > 0 AS is_cancelled
@@ -189,7 +194,6 @@ FROM times t {}
 WHERE t.row_at = t.at OR {} = t.at
 GROUP BY t.job, t.target, t.at",
         subjects_table(dialect, 1),
-        start(dialect),
         join_runs(dialect, "WHERE n.job = t.job AND n.scheduled_at = t.row_at AND n.target = t.target"),
         repeats(dialect, "r")
     )

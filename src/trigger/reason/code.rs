@@ -66,7 +66,7 @@ reason_codes! {
     OfflineRun = "offline_run",
     /// The `on_stop` of the previous attempt has to succeed first.
     OnStopFailed = "on_stop_failed",
-    /// It is a retry with `retry_on = "other_host"`.
+    /// It is a retry with `retry_on = "other_host"`, or follows an attempt that its host declined.
     OtherHost = "other_host",
     /// Its inherited parameters could not be read.
     ParametersUnread = "parameters_unread",
@@ -77,8 +77,12 @@ reason_codes! {
 
     // Why a run was skipped or missed. `SkipReason` and `MissedReason` describe the codes without a comment.
 
+    /// It followed a declined attempt, and every eligible host had declined.
+    AllDeclined = "all_declined",
     AlreadyWaiting = "already_waiting",
     Blackout = "blackout",
+    /// It exited with one of the job's `decline_codes`.
+    Declined = "declined",
     /// Its job was disabled or removed while it waited.
     Disabled = "disabled",
     Edited = "edited",
@@ -98,6 +102,9 @@ reason_codes! {
 
     // Why a run failed.
 
+    /// Its main process succeeded, and other processes, which the detail names, were killed. Depending on
+    /// `on_background_kill`, the run has still succeeded.
+    BackgroundKilled = "background_killed",
     OutOfMemory = "out_of_memory",
     Timeout = "timeout",
 

@@ -5,7 +5,7 @@
 
 use chrono::{DateTime, TimeDelta, Utc};
 
-use super::facts::{AtDeadline, Definition, SwitchedOff, WaitFacts, later, next_due};
+use super::facts::{AtDeadline, Definition, RemainingHosts, SwitchedOff, WaitFacts, later, next_due};
 use crate::clock::Periods;
 use crate::job::{CatchUp, Job, OnCrash, RunOn};
 use crate::trigger::{ReasonCode, RunState, TriggerKind};
@@ -21,6 +21,9 @@ const UNATTENDED_AFTER: TimeDelta = TimeDelta::seconds(20);
 
 /// How long the run of a removed job is held beyond its deadline, in case the job's file was only briefly empty.
 const REMOVAL_GRACE: TimeDelta = TimeDelta::hours(1);
+
+/// A declined trigger stops waiting for a host this long before the next one, which may be claimed a second early.
+const DECLINE_MARGIN: TimeDelta = TimeDelta::seconds(3);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Decision {
@@ -78,6 +81,10 @@ pub(crate) enum DropCause {
     BlockedAtDeadline,
     /// Nothing blocks it, but no host has claimed it.
     Unclaimed,
+    /// Every host has declined its trigger.
+    Declined,
+    /// The hosts that have not declined its trigger are unavailable.
+    NoHost,
     Paused,
     Blackout,
     Superseded,
@@ -94,7 +101,9 @@ impl DropCause {
     pub(crate) fn record(self) -> (RunState, ReasonCode) {
         let reason = match self {
             Self::WaitTimedOut => return (RunState::Skipped, ReasonCode::WaitTimedOut),
+            Self::Declined => return (RunState::Skipped, ReasonCode::AllDeclined),
             Self::BlockedAtDeadline | Self::Unclaimed => ReasonCode::StartDeadline,
+            Self::NoHost => ReasonCode::NoHost,
             Self::Paused => ReasonCode::Paused,
             Self::Blackout => ReasonCode::Blackout,
             Self::Superseded => ReasonCode::Superseded,
@@ -135,6 +144,23 @@ pub(crate) fn decide(run: &WaitFacts, definition: Option<Definition<'_>>, deadli
         Some(until) => Decision::Hold(HoldCause::Delay(until), None),
         None if run.is_behind => Decision::Hold(HoldCause::OlderRun, None),
         None => Decision::Start,
+    }
+}
+
+/// Returns why the run that follows a declined attempt is dropped, if it is.
+///
+/// A host that is restarting may be the one that has to do the work, so it gets until `start_deadline`, and the run is then
+/// missed. The run must not block the next trigger meanwhile, because after a failover a host that has declined this one
+/// would accept that.
+pub(crate) fn after_decline(run: &WaitFacts, job: Option<&Job>, remaining: RemainingHosts) -> Option<DropCause> {
+    match remaining {
+        RemainingHosts::None => Some(DropCause::Declined),
+        RemainingHosts::Available => None,
+        RemainingHosts::Unavailable => {
+            let next = job.and_then(|job| next_due(job, run.created_at - job.start_delay, &run.paused_time()));
+            let is_next_due = next.is_some_and(|at| at - DECLINE_MARGIN <= run.now);
+            (is_next_due || later(run.created_at, run.start_deadline) <= run.now).then_some(DropCause::NoHost)
+        }
     }
 }
 

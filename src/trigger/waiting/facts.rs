@@ -51,6 +51,8 @@ pub(crate) struct WaitFacts {
     pub stands_for: DateTime<Utc>,
     /// The only host that may take it, because of `--host` or `same_host`.
     pub required_host: Option<String>,
+    /// The hosts that have declined the trigger since it last ran. They may not take the run.
+    pub declined_by: Vec<String>,
     /// Its places, oldest first. It has several if the lock of its job has changed.
     pub queues: Vec<QueueEntry>,
     pub overrides_pause: bool,
@@ -126,6 +128,15 @@ pub(crate) enum SwitchedOff {
     Removed,
 }
 
+/// The hosts that may run a declined trigger and have not declined it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum RemainingHosts {
+    None,
+    /// Each is drained, stopping or without a daemon.
+    Unavailable,
+    Available,
+}
+
 /// What keeps a run from getting its lock.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Blocker {
@@ -140,10 +151,11 @@ impl WaitFacts {
         self.wait_until <= self.now
     }
 
-    /// Whether neither its target nor its required host keeps this host from taking the run.
+    /// Whether neither its target, its required host nor a decline keeps this host from taking the run.
     pub(crate) fn is_for(&self, host: &HostName) -> bool {
         let hosts = [self.trigger.target.as_str(), self.required_host.as_deref().unwrap_or_default()];
         hosts.iter().all(|name| name.is_empty() || *name == host.as_str())
+            && self.declined_by.iter().all(|name| name != host.as_str())
     }
 
     /// Whether neither a delay nor an older run of its job comes first.

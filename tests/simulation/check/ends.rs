@@ -13,7 +13,7 @@ const RESERVATION: Time = 4 * SECOND;
 
 fn owed_runs_wait(model: &Model<'_>) {
     for row in model.rows().filter(|row| matches!(row.state, "skipped" | "missed") && model.is_owed(row)) {
-        if !model.may_drop_owed_run(row) {
+        if !model.may_drop_owed_run(row) && !model.has_run_out_of_hosts(row) {
             let kind = if model.request(row).is_some() && row.attempt == 1 { "manual_rerun" } else { row.kind };
             let waited = (row.ended() - row.created) / SECOND;
             model.report(&format!("owed_{kind}_dropped"), format!("{} after {waited} s", row.name()));
@@ -23,7 +23,7 @@ fn owed_runs_wait(model: &Model<'_>) {
 
 /// A run is skipped only if another run or a holder still blocks it.
 fn skips(model: &Model<'_>) {
-    for row in model.rows().filter(|row| row.state == "skipped") {
+    for row in model.rows().filter(|row| row.state == "skipped" && !row.is_declined()) {
         let (from, to) = (row.ended() - SECOND, row.ended());
         let is_sibling = |it: &&Row| it.job == row.job && it.id != row.id && it.created <= to;
         let has_cause = match row.reason.as_str() {

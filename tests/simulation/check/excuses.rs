@@ -72,7 +72,7 @@ impl Subject<'_> {
     fn held_by(&self, row: &Row, bound: Bound) -> Spans {
         let model = self.model;
         let claimed = Spans::between(row.claimed.unwrap_or(NEVER), row.ended());
-        let Some(process) = model.execution(row) else {
+        let Some(process) = model.execution(row).filter(|_| !row.is_declined()) else {
             return if bound == Possible { claimed } else { Spans::default() };
         };
         let holder = Subject { model, job: &row.job, target: &row.target };

@@ -56,6 +56,13 @@ impl Model<'_> {
             }
     }
 
+    /// Rule 1, declined attempts: whether a run was declined, or follows a declined one and found no host. `declines`
+    /// verifies that no host was left.
+    pub fn has_run_out_of_hosts(&self, row: &Row) -> bool {
+        let follows_decline = self.attempts(row).iter().any(|it| it.attempt + 1 == row.attempt && it.is_declined());
+        row.is_declined() || follows_decline && row.reason == "no_host"
+    }
+
     /// Whether as many older runs of its job were waiting at its end as the backlog of a job upstream may have.
     fn has_full_queue(&self, row: &Row) -> bool {
         let is_ahead = |it: &&Row| {

@@ -29,8 +29,11 @@ fn results(model: &Model<'_>) {
         };
         let was_stopped = execution.exit_code.is_none() || execution.had_term || row.reason == "lease_not_renewed";
         let is_true = match row.state {
-            "succeeded" => execution.succeeded(),
-            "failed" => !execution.succeeded() || row.reason == "timeout",
+            "succeeded" => {
+                execution.succeeded() && row.reason.starts_with("background_killed") == execution.leaves_process
+            }
+            "failed" => !execution.succeeded() && !execution.declined() || row.reason == "timeout",
+            "skipped" => execution.declined() && row.reason == "declined",
             "cancelled" => match row.reason.as_str() {
                 "drained" => model.was(&execution.host, State::Stopping, execution.start, execution.end),
                 "replaced" => model.ever(&row.job, row.created, execution.end, |job| job.text("overlap") == "replace"),

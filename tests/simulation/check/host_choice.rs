@@ -9,7 +9,7 @@ use crate::simulation::trace::{Row, State};
 pub const CHECKS: &[Check] = &[final_exit_codes, retries_elsewhere, preferred_hosts];
 
 /// How long the other hosts may take to learn that a host is available: two heartbeats.
-const KNOWN_AFTER: Time = 30 * SECOND;
+pub const KNOWN_AFTER: Time = 30 * SECOND;
 
 /// Returns each retry with the attempt before it.
 fn retries<'a>(model: &Model<'a>) -> impl Iterator<Item = (&'a Row, &'a Row)> {
@@ -53,9 +53,12 @@ fn retries_elsewhere(model: &Model<'_>) {
             let mut earlier = model.attempts(retry).iter().filter(|it| it.attempt < retry.attempt);
             earlier.any(|it| it.host.as_deref() == Some(host) && matches!(it.state, "failed" | "lost"))
         };
+        // A host that has declined the trigger comes after those that have failed.
+        let has_declined =
+            |host: &str| model.attempts(retry).iter().any(|it| it.host.as_deref() == Some(host) && it.is_declined());
         if job.text("retry_on") == "other_host"
             && retry.host.as_deref().is_some_and(has_failed)
-            && let Some(other) = hosts.iter().find(|host| !has_failed(host))
+            && let Some(other) = hosts.iter().find(|host| !has_failed(host) && !has_declined(host))
         {
             model.report("retried_on_same_host", format!("{} could have run on {other}", retry.name()));
         }

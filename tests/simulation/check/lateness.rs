@@ -141,7 +141,12 @@ impl Subject<'_> {
     fn next_start(&self, time: Time, bound: Bound) -> Time {
         let is_own = |it: &&Execution| it.job == self.job && (self.target.is_empty() || it.host == self.target);
         let mut later = self.model.trace.executions.iter().filter(is_own).filter(|it| it.start >= time);
-        later.find(|it| bound == Certain || !self.model.may_be_unknown_start(it)).map_or(NEVER, |it| it.start)
+        let is_declined = |it: &Execution| self.model.trace.rows.get(&it.run).is_some_and(Row::is_declined);
+        match later.find(|it| !is_declined(it) && (bound == Certain || !self.model.may_be_unknown_start(it))) {
+            // A run that may yet decline counts after a minute, at the next check.
+            Some(it) if bound == Possible && it.definition.has("decline_codes") => it.end.min(it.start + 120 * SECOND),
+            start => start.map_or(NEVER, |it| it.start),
+        }
     }
 
     /// When the cluster did not have the job or its host, or the check was turned off.
@@ -198,7 +203,8 @@ impl Subject<'_> {
             let is_earlier = |row: &&Row| model.time(row) == model.time(last) && row.ended() <= last.ended();
             let has_succeeded = |job: &&str| successes().filter(is_earlier).any(|row| row.job == *job);
             let has_run = self.rows().any(|row| {
-                model.time(row) == model.time(last) && model.execution(row).is_some_and(|it| it.start < last.ended())
+                let has_started = model.execution(row).is_some_and(|it| it.start < last.ended()) && !row.is_declined();
+                model.time(row) == model.time(last) && has_started
             });
             let runs_again = bound == Possible && self.rows().any(|row| row.origin == last.id);
             if upstream.iter().all(has_succeeded) && (!has_run || runs_again) {

@@ -9,6 +9,7 @@ mod absent_hosts;
 mod activity;
 mod alerts;
 mod cluster_alerts;
+mod declines;
 mod definition;
 mod ends;
 mod excuses;
@@ -72,6 +73,7 @@ pub fn all(scenario: &Scenario, trace: &Trace, now: Time) -> Vec<Violation> {
         activity::CHECKS,
         restarts::CHECKS,
         host_choice::CHECKS,
+        declines::CHECKS,
         history::CHECKS,
         outcome::CHECKS,
         alerts::CHECKS,

@@ -51,6 +51,11 @@ impl Row {
         self.finished.unwrap_or(NEVER)
     }
 
+    /// `declines` verifies these records.
+    pub fn is_declined(&self) -> bool {
+        self.state == "skipped" && ["declined", "all_declined"].contains(&self.reason.as_str())
+    }
+
     /// When it stopped waiting.
     pub fn waited_until(&self) -> Time {
         self.claimed.unwrap_or(self.ended())
@@ -73,6 +78,11 @@ impl Execution {
 
     pub fn succeeded(&self) -> bool {
         self.exit_code.is_some_and(|code| self.definition.is_success(code))
+            && !(self.leaves_process && self.definition.text("on_background_kill") == "fail")
+    }
+
+    pub fn declined(&self) -> bool {
+        !self.had_term && self.exit_code.is_some_and(|code| self.definition.lists_code("decline_codes", code))
     }
 }
 
@@ -186,6 +196,11 @@ impl<'a> Model<'a> {
 
     pub fn attempts(&self, row: &Row) -> &[&'a Row] {
         self.triggers.iter().find(|attempts| attempts.iter().any(|other| other.id == row.id)).unwrap()
+    }
+
+    /// Returns how many retries a trigger has used. The attempt after a declined one is none.
+    pub fn retries_used(&self, attempts: &[&Row]) -> i64 {
+        attempts.windows(2).filter(|pair| pair[1].kind == "retry" && !pair[0].is_declined()).count() as i64
     }
 
     pub fn was_cancelled(&self, row: &Row) -> bool {

@@ -6,7 +6,7 @@ use crate::simulation::runtime::Time;
 use crate::simulation::scenario::{Job, SECOND};
 use crate::simulation::trace::{State, clock};
 
-pub const CHECKS: &[Check] = &[status, rerun_of_latest];
+pub const CHECKS: &[Check] = &[status, killed_background_work, rerun_of_latest];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Verdict {
@@ -40,6 +40,9 @@ impl<'a> Model<'a> {
         let mut outcomes = Vec::new();
         for attempts in self.triggers.iter().filter(|it| it[0].job == job && it[0].target == target) {
             let last = attempts.iter().rfind(|row| row.state == "succeeded").unwrap_or(attempts.last().unwrap());
+            // A failure stands if its retry was declined everywhere, and is the outcome from then on.
+            let ended = last.ended();
+            let last = attempts.iter().rfind(|row| row.attempt <= last.attempt && !row.is_declined()).unwrap_or(last);
             let verdict = match last.state {
                 "succeeded" => Verdict::Success,
                 "failed" | "lost" if !self.was_cancelled(last) => Verdict::Failure,
@@ -50,16 +53,12 @@ impl<'a> Model<'a> {
                 "cancelled" if last.ended() < last.at => continue,
                 _ => Verdict::Unclear,
             };
-            outcomes.push(Outcome { time: self.time(last), ended: last.ended(), verdict, run: &last.id });
+            outcomes.push(Outcome { time: self.time(last), ended, verdict, run: &last.id });
             // A loss that turned out to be wrong may have been reported meanwhile.
             let was_cut = |host: &String| !self.is_healthy(host, last.ended(), last.ended() + SECOND);
             if last.host.as_ref().is_some_and(was_cut) && self.execution(last).is_some_and(|it| it.exit_code.is_some())
             {
-                outcomes.push(Outcome {
-                    verdict: Verdict::Unclear,
-                    ended: last.ended() + 1,
-                    ..outcomes[outcomes.len() - 1]
-                });
+                outcomes.push(Outcome { verdict: Verdict::Unclear, ended: ended + 1, ..outcomes[outcomes.len() - 1] });
             }
         }
         for range in self.trace.ranges.iter().filter(|it| it.job == job && it.target == target && it.kind == "missed") {
@@ -138,6 +137,27 @@ fn status(model: &Model<'_>) {
                     );
                 }
                 _ => {}
+            }
+        }
+    }
+}
+
+/// `status` warns if the latest success of a job had its background processes killed, unless the job ignores that.
+fn killed_background_work(model: &Model<'_>) {
+    for (job, _) in model.subjects().into_iter().filter(|(_, target)| target.is_empty()) {
+        let outcomes = model.outcomes(job, "");
+        for inspection in model.trace.inspections.iter().filter(|it| model.is_settled(job, "", it.time)) {
+            let ended = &outcomes[..outcomes.partition_point(|outcome| outcome.ended <= inspection.time)];
+            let Some((last, definition)) = ended.last().zip(model.stable(job, 0, inspection.time)) else { continue };
+            let is_failing = inspection.problems.iter().any(|(kind, of)| of == job && *kind == "missed");
+            if last.verdict != Verdict::Success || latest(ended) != Some((last.time, Verdict::Success)) || is_failing {
+                continue;
+            }
+            let was_killed = model.execution(&model.trace.rows[last.run]).is_some_and(|it| it.leaves_process);
+            let is_shown = inspection.problems.contains(&("background_killed", job.to_owned()));
+            if is_shown != (was_killed && definition.text("on_background_kill") != "ignore") {
+                let text = format!("status at {} is wrong about the background work of {job}", clock(inspection.time));
+                model.report("status_of_background_work", text);
             }
         }
     }

@@ -128,9 +128,12 @@ fn further_attempts(model: &Model<'_>) {
         if last.state == "failed"
             && let Some(execution) = model.execution(last)
             && always(&|job| !execution.forbids_retry(job))
-            && always(&|job| job.number("retries", 0) > count(&|row| row.kind == "retry"))
+            && always(&|job| job.number("retries", 0) > model.retries_used(attempts))
         {
             model.report("not_retried", format!("{} has retries left", last.name()));
+        }
+        if last.reason == "declined" && last.target.is_empty() {
+            model.report("not_handed_on", format!("{} was not offered to another host", last.name()));
         }
         // An earlier attempt that succeeded was declared lost, and rerun, before its result arrived.
         let losses = count(&|row| row.state == "lost" || row.state == "succeeded" && row.id != last.id);

@@ -36,15 +36,14 @@ fn duplicates(model: &Model<'_>) {
         let is_unrecorded = !model.is_healthy(&earlier.host, earlier.start, earlier.end + SECOND);
         let has_timed_out = job.duration("timeout").is_some_and(|timeout| earlier.end - earlier.start >= timeout);
         let has_failed = !earlier.succeeded() || has_timed_out;
-        let is_repeated = may_rerun && is_unrecorded || has_failed && (may_rerun || may_retry);
+        let is_repeated = may_rerun && is_unrecorded || has_failed && (may_rerun || may_retry) || earlier.declined();
         let is_attempt = first.origin == second.origin && first.attempt < second.attempt && is_repeated;
         if !(is_per_host && earlier.host != later.host || is_requested || is_attempt) {
             model.report("duplicate", format!("{} repeats {}", later.name(), earlier.name()));
         }
     }
     for attempts in &model.triggers {
-        let count = |kind| i64::try_from(attempts.iter().filter(|row| row.kind == kind).count()).unwrap();
-        let (first, retries) = (attempts[0], count("retry"));
+        let (first, retries) = (attempts[0], model.retries_used(attempts));
         let losses = attempts.iter().rev().skip(1).filter(|row| row.state == "lost").count() as i64;
         if !model
             .ever(&first.job, first.at, model.now, |job| job.number("max_reruns", 2) >= losses || job.may_run_offline())

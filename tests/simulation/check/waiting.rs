@@ -153,7 +153,8 @@ fn backfills(model: &Model<'_>) {
 /// A retry waits for its delay, less 25% of jitter, also if it moves to another daemon.
 fn retry_delays(model: &Model<'_>) {
     for pair in model.triggers.iter().flat_map(|attempts| attempts.windows(2)).filter(|pair| pair[1].kind == "retry") {
-        let Some((failed, retry)) = model.execution(pair[0]).zip(model.execution(pair[1])) else { continue };
+        let failed = model.execution(pair[0]).filter(|it| !it.declined());
+        let Some((failed, retry)) = failed.zip(model.execution(pair[1])) else { continue };
         let Some(job) = model.stable(&retry.job, pair[0].created - GRACE, retry.start) else { continue };
         let (delay, waited) = (job.duration("retry_delay").unwrap_or(10 * SECOND), retry.start - failed.end);
         if waited < delay * 3 / 4 - SECOND {

@@ -16,7 +16,7 @@ use crate::shim::CommandReader;
 use crate::text::describe_size;
 
 /// The events that concern locks.
-const EVENTS: [&str; 15] = [
+const EVENTS: [&str; 16] = [
     "hold.contended",
     "lock.acquired",
     "lock.taken_over",
@@ -28,6 +28,7 @@ const EVENTS: [&str; 15] = [
     "run.failed",
     "run.timed_out",
     "run.cancelled",
+    "run.declined",
     "run.lost",
     "run.given_back",
     "run.skipped",

@@ -101,6 +101,7 @@ impl Request {
     pub(super) fn to_result(&self) -> Result<(), Failure> {
         let Some(row) = &self.run else { return Ok(()) };
         let was_blocked = row.state == RunState::Skipped
+            && !row.is_declined()
             && row.reason.as_deref().and_then(SkipReason::from_column) != Some(SkipReason::Superseded);
         match row.state {
             RunState::Succeeded => Ok(()),

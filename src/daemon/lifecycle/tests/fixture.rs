@@ -57,7 +57,13 @@ impl Fixture {
         let requests = spawned.clone();
         let machine = Machine::new(Box::new(move |request, _| {
             requests.lock().push(request.clone());
-            Script { duration: HOUR, exit_code: 0, ignores_term: false, on_exit: Box::new(|_, _| {}) }
+            Script {
+                duration: HOUR,
+                exit_code: 0,
+                ignores_term: false,
+                leaves_process: false,
+                on_exit: Box::new(|_, _| {}),
+            }
         }));
 
         let options = Options { state_dir: Some(directory.path().to_owned()), ..context().options.clone() };

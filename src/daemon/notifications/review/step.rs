@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::ending::Ending;
 use crate::daemon::jobs::JobSet;
 use crate::daemon::membership::Peer;
-use crate::daemon::notifications::sink::{concerns_one_run, destinations};
+use crate::daemon::notifications::sink::destinations;
 use crate::job::{AlertEvent, CLUSTER, JobName, RunOn, TypedJob};
 use crate::store::outbox::{Cause, Destination, IncidentRow};
 
@@ -59,7 +59,7 @@ impl View<'_> {
         if event == Some(AlertEvent::Recovery) {
             return Some(Step::Recover);
         }
-        if event.is_some_and(concerns_one_run) {
+        if event.is_some_and(AlertEvent::concerns_one_run) {
             return match row.cause {
                 Cause::Persists => (!row.is_muted).then_some(Step::ReleaseOnce),
                 _ => Some(Step::Discard),

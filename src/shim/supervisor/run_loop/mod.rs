@@ -130,7 +130,13 @@ impl<'a, 'd> RunLoop<'a, 'd> {
                 }
                 self.terminating = Some(Terminating::start());
             }
-            Action::Kill => self.kill(),
+            Action::Kill => {
+                let is_first_signal = self.terminating.is_none() && self.kill_loop.is_none();
+                if is_first_signal && self.lifetime.exited_before_stop() {
+                    self.report_left_behind();
+                }
+                self.kill();
+            }
         }
     }
 

@@ -17,6 +17,8 @@ ALTER FUNCTION cronlatch_start_v1 SET enable_seqscan = off SET jit = off;
 --
 -- With p_requeues, the caller requeues the next attempt in the same transaction, so no lease is needed. The run may then
 -- also have been marked as lost, unless that queued a rerun.
+--
+-- A declined attempt, which is stored as skipped, uses no retry. No earlier daemon passes that state.
 CREATE OR REPLACE FUNCTION cronlatch_retry_v3(
     p_run uuid, p_owner text, p_public_owner text, p_resource text, p_token bigint, p_state text,
     p_exit_code integer, p_signal integer, p_reason text, p_started_at timestamptz, p_finished_at timestamptz,
@@ -78,7 +80,8 @@ BEGIN
                       backlog)
     VALUES (p_next, r.job, r.scheduled_at, r.target, r.origin, r.attempt + 1, 'retry', 'claimed', t, r.host, r.instance,
             r.owner, r.resource, r.token, t, at, r.start_deadline_ms,
-            at + r.start_deadline_ms * interval '1 millisecond', r.reruns_left, r.retries + 1, r.backlog);
+            at + r.start_deadline_ms * interval '1 millisecond', r.reruns_left,
+            r.retries + (p_state <> 'skipped')::integer, r.backlog);
     outcome := 'claimed';
 END $$;
 

@@ -210,14 +210,14 @@ SELECT c.now, r.state, r.job, r.scheduled_at, r.attempt + 1 AS attempt,
 FROM cronlatch_now_v1 c JOIN runs r ON r.id = $1 AND r.owner = $2 AND r.token = $3";
 
 /// Inserts the next attempt under the same lease. Its host observes the retry delay, so the start deadline counts from
-/// the end of that delay.
+/// the end of that delay. A declined attempt, which is stored as skipped, uses no retry.
 pub const RETRY: &str = "
 INSERT INTO runs (id, job, scheduled_at, target, origin, attempt, trigger, state, created_at, host, instance, owner,
                   resource, token, claimed_at, not_before, start_deadline_ms, start_by, reruns_left, retries, backlog)
 SELECT $2, job, scheduled_at, target, origin, attempt + 1, 'retry', 'claimed', $3, host, instance, owner, resource,
        token, $3, $4, start_deadline_ms,
-       strftime('%Y-%m-%dT%H:%M:%fZ', $4, '+' || (start_deadline_ms / 1000.0) || ' seconds'), reruns_left, retries + 1,
-       backlog
+       strftime('%Y-%m-%dT%H:%M:%fZ', $4, '+' || (start_deadline_ms / 1000.0) || ' seconds'), reruns_left,
+       retries + (state <> 'skipped'), backlog
 FROM runs WHERE id = $1";
 
 #[rustfmt::skip]

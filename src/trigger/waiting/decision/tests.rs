@@ -52,6 +52,7 @@ fn queued(now: i64) -> WaitFacts {
         is_backlog_full: false,
         stands_for: at(0),
         required_host: None,
+        declined_by: Vec::new(),
         queues: vec![QueueEntry { lock, slots: 1, since: at(0), is_ready: true }],
         overrides_pause: false,
         pauses: Vec::new(),
@@ -261,4 +262,19 @@ fn the_start_deadline_counts_from_the_end_of_an_expected_drain() {
     assert_eq!(drained_until(10), new_terms(at(15), None));
     assert_eq!(drained_until(8), new_terms(at(13), None));
     assert_eq!(drained_until(5), Decision::Drop(DropCause::Unclaimed));
+}
+
+#[test]
+fn a_declined_trigger_waits_for_an_unavailable_host_until_its_deadline_or_the_next_trigger() {
+    let (daily, minutely) = (daily(CatchUp::Latest), job("0 * * * * *"));
+    let cause = |seconds, job, remaining| {
+        let run = WaitFacts { now: at(0) + TimeDelta::seconds(seconds), ..owed(TriggerKind::Retry, 0) };
+        after_decline(&run, Some(job), remaining)
+    };
+    assert_eq!(cause(0, &daily, RemainingHosts::None), Some(DropCause::Declined));
+    assert_eq!(cause(3_600, &minutely, RemainingHosts::Available), None);
+    for (job, last_second) in [(&daily, 299), (&minutely, 56)] {
+        assert_eq!(cause(last_second, job, RemainingHosts::Unavailable), None);
+        assert_eq!(cause(last_second + 1, job, RemainingHosts::Unavailable), Some(DropCause::NoHost));
+    }
 }

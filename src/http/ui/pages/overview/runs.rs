@@ -92,7 +92,7 @@ fn waiting_item(view: &Overview<'_>, run: &RunRow) -> Markup {
 /// Returns the number of blocked triggers and the newest one for each job. `blocked` must be ordered newest first.
 fn count_by_job(blocked: &[RunRow]) -> Vec<(usize, &RunRow)> {
     let mut jobs: Vec<(usize, &RunRow)> = Vec::new();
-    for run in blocked {
+    for run in blocked.iter().filter(|run| !run.is_declined()) {
         match jobs.iter_mut().find(|(_, newest)| newest.job == run.job) {
             Some((count, _)) => *count += 1,
             None => jobs.push((1, run)),

@@ -1,0 +1,1 @@
+-- Only PostgreSQL functions change in this version.
