@@ -2,6 +2,7 @@
 
 mod blocked;
 pub(crate) mod chain;
+pub(crate) mod declined;
 pub(crate) mod json;
 pub(crate) mod latest;
 pub(crate) mod line;

@@ -21,7 +21,7 @@ on_both_databases! {
 
 const DECLINES: &str = "decline_codes = [75]";
 const A_FIRST: &str = "prefer_hosts = 'a'";
-const GUARD: &str = "test -e primary-$CRONLATCH_HOST || exit 75";
+const GUARD: &str = "test -e primary-$CRONLATCH_HOST || { echo standby; exit 75; }";
 
 fn start(fleet: &mut Fleet, database: &Database, primary: &str, config: impl Fn(&str) -> String) {
     fs::write(fleet.folder().join(format!("primary-{primary}")), "").unwrap();
@@ -64,6 +64,7 @@ fn a_trigger_that_every_host_declines_is_skipped(mut fleet: Fleet, database: &Da
     let config = fleet.config_path("a");
     assert_eq!(run_cli(&config, &["trigger", "job", "--wait"]).code, 1);
     assert_eq!(attempts(database, "job"), ["a skipped declined", "b skipped declined", "skipped all_declined"]);
+    assert_eq!(run_cli(&config, &["logs", "job"]).stdout, "standby\n");
     assert_eq!(run_cli(&config, &["trigger", "tied", "--host", "b", "--wait"]).code, 1);
     assert_eq!(attempts(database, "tied"), ["b skipped declined", "skipped all_declined"]);
     assert_eq!(run_cli(&config, &["trigger", "each", "--host", "b", "--wait"]).code, 1);
@@ -81,6 +82,8 @@ fn a_job_that_keeps_declining_becomes_late(mut fleet: Fleet, database: &Database
     let schedule = Schedule::new(&fleet, database).job("job", EVERY_SECOND, &work, &keys);
     start(&mut fleet, database, "none", |host| hook.added_to(&schedule.on(host)));
     hook.wait_for("late", "job/job");
+    let why = run_cli(&fleet.config_path("a"), &["why", "job"]).stdout;
+    assert!(!why.contains("No trigger"), "{why}");
 
     fs::write(fleet.folder().join("primary-b"), "").unwrap();
     hook.wait_for("recovery", "job/job");
@@ -113,9 +116,10 @@ fn a_failure_stands_if_its_retry_is_declined_everywhere() {
     let database = Database::sqlite_in(fleet.folder());
     let ping = format!("ping_url = '{}/job'", pings.url);
     let keys = [DECLINES, "retries = 1", "retry_delay = '0s'", "notify = ['hook']", &ping];
-    let schedule = Schedule::new(&fleet, &database).job("job", NEVER, &format!("{GUARD}; ! rm primary-b"), &keys);
+    let schedule =
+        Schedule::new(&fleet, &database).job("job", NEVER, &format!("{GUARD}; echo broken; ! rm primary-b"), &keys);
     start(&mut fleet, &database, "b", |host| hook.added_to(&schedule.on(host)));
-    fleet.trigger("a", "job");
+    assert_eq!(run_cli(&fleet.config_path("a"), &["trigger", "job", "--wait"]).stdout, "broken\n");
     assert_eq!(hook.wait_for("failure", "job/job")["exit_code"], 1);
     eventually("the failure is pinged", WAIT_TIMEOUT, || {
         pings.requests().iter().any(|it| it.endpoint() == "/job/fail")

@@ -100,7 +100,9 @@ fn summary(path: &Path, loaded: &Loaded, settings: &Settings) -> String {
         number => format!(", {}", counted(number, "warning")),
     };
     let outlook = if loaded.jobs.is_empty() {
-        "A daemon with this configuration runs no jobs, and serves only HTTP.".to_owned()
+        "A daemon with this configuration runs no jobs, and serves only HTTP. One that is running with jobs needs a \
+         restart, because it refuses this reload."
+            .to_owned()
     } else {
         outage_tolerance(loaded, settings)
     };

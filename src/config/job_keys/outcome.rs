@@ -25,7 +25,7 @@ key_group! {
             key("no_retry_codes", |value| value.integers(0..=u8::MAX, 2).map(BTreeSet::from_iter)),
         pub success_codes: Field<SuccessCodes> = key("success_codes", read_codes),
         pub decline_codes: Field<BTreeSet<u8>> =
-            key("decline_codes", |value| value.integers(0..=u8::MAX, 75).map(BTreeSet::from_iter)),
+            key("decline_codes", |value| value.integers(0..=u8::MAX, 99).map(BTreeSet::from_iter)),
         pub on_background_kill: Field<OnBackgroundKill> =
             key("on_background_kill", |value| value.keyword(&ON_BACKGROUND_KILL)),
         pub on_lease_lost: Field<OnLeaseLost> = key("on_lease_lost", |value| value.keyword(&ON_LEASE_LOST)),
@@ -57,7 +57,7 @@ impl RawOutcome {
         let own_successes = self.success_codes.located().filter(|_| self.decline_codes.is_absent());
         let message = format!("Exit code {code} cannot both decline a run and mean that it succeeded.");
         let remedy =
-            "Let the job's guard exit with a code of its own, and list only that, as in `decline_codes = [75]`.";
+            "Let the job's guard exit with a code of its own, and list only that, as in `decline_codes = [99]`.";
         Some(own_successes.map_or(&declines.location, |own| &own.location).problem(message, remedy).cross_key())
     }
 

@@ -83,7 +83,8 @@ fn outcome_problem(run: &RunRow, streak: &str, definitions: &Definitions<'_>, no
             if run.reason_code() == Some(ReasonCode::BackgroundKilled) && !definitions.ignores_background_kill(run) =>
         {
             let text = format!(
-                "{}, but {}. If they do the job's work, raise `linger`. If not, set `on_background_kill = \"ignore\"`.",
+                "{}, but {}. If they do the job's work, they need more time than the job's `linger` or `timeout` \
+                 allows. If not, set `on_background_kill = \"ignore\"`.",
                 last_run("succeeded"),
                 describe_cause(run)?
             );

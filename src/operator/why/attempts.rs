@@ -140,8 +140,8 @@ fn phrase_for(code: ReasonCode) -> Option<&'static str> {
              still has to run; if it does, rerun it"
         }
         ReasonCode::BackgroundKilled => "its background processes were killed before they had finished",
-        ReasonCode::Declined => "the job declined to run on that host, with one of its `decline_codes`",
-        ReasonCode::AllDeclined => "the job declined to run on every eligible host",
+        ReasonCode::Declined => "the job declined to run on that host",
+        ReasonCode::AllDeclined => "the job declined to run on every host that could take the run",
         ReasonCode::Disabled => "the job was disabled or removed while the run waited",
         ReasonCode::Drained => "its daemon was shut down",
         ReasonCode::Replaced => "it was replaced by a newer trigger of the job",
@@ -233,7 +233,7 @@ fn describe_declined(row: &RunRow) -> String {
         (Some(host), Some(code)) => {
             format!("Declined on {host} (exit code {code}, in `decline_codes`; run {}).", row.run)
         }
-        _ => "Skipped: the job declined to run on every eligible host.".to_owned(),
+        _ => "Skipped: the job declined to run on every host that could take the run.".to_owned(),
     }
 }
 

@@ -109,7 +109,12 @@ impl Cause {
         let is_manual = first.row.kind == TriggerKind::Manual;
         // A manual trigger cannot be late, but it can be left out.
         let is_left_out = matches!(row.state, RunState::Skipped | RunState::Missed);
-        let is_off_schedule = if is_manual { is_left_out } else { !started_on_time(first, splay) };
+        let is_off_schedule = if is_manual {
+            is_left_out
+        } else {
+            // A declined attempt has started on time, but has not done the work.
+            !started_on_time(first, splay) || is_left_out && first.row.is_declined()
+        };
         let outcome = match row.state {
             RunState::Failed => Outcome::Failed,
             RunState::Lost => Outcome::Lost,

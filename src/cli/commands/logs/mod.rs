@@ -22,6 +22,7 @@ use crate::cli::output::output_tail;
 use crate::cli::{Database, Failure, print, print_notice};
 use crate::clock::BootInstant;
 use crate::job::OutputTo;
+use crate::operator::history::declined::{attempt_with_output, describe_earlier_attempt};
 use crate::operator::history::run_by_id;
 use crate::operator::run_details::printable;
 use crate::run::{Transcript, is_whole_tail, missing_output};
@@ -82,6 +83,12 @@ impl Logs {
             }
             print_notice(&format!("following attempt {next} (run {})", retry.run.short()));
             return self.print_run(&db, retry);
+        }
+        if row.job == self.run
+            && let Some(earlier) = db.query(async |store| attempt_with_output(store, &row).await)?
+        {
+            print_notice(&describe_earlier_attempt(&earlier));
+            return self.print_run(&db, earlier);
         }
         self.print_run(&db, row)
     }

@@ -19,6 +19,7 @@ use crate::clock::human;
 use crate::fleet::HostName;
 use crate::job::JobName;
 use crate::job::instant::{TimeDirection, TimeInput, parse};
+use crate::operator::history::declined::{attempt_with_output, describe_earlier_attempt};
 use crate::operator::history::json::RunJson;
 use crate::operator::job_lookup::JobLookup;
 use crate::operator::manual_run::{RunRequest, TypedLocalJob};
@@ -195,10 +196,13 @@ impl Trigger {
             print_json(&runs.map(|run| json!(RunJson::from(run))).collect::<Vec<_>>())?;
         }
         if self.options.wait {
-            for request in requests.iter().filter(|_| !self.options.json) {
-                let Some((row, tail)) = request.run.as_ref().and_then(|row| Some((row, output_tail(row)?))) else {
-                    continue;
-                };
+            for last in requests.iter().filter_map(|request| request.run.as_ref()).filter(|_| !self.options.json) {
+                let earlier = db.query(async |store| attempt_with_output(store, last).await)?;
+                let row = earlier.as_ref().unwrap_or(last);
+                let Some(tail) = output_tail(row) else { continue };
+                if let Some(earlier) = &earlier {
+                    print_notice(&describe_earlier_attempt(earlier));
+                }
                 print(&tail)?;
                 if !is_whole_tail(&tail) {
                     print_notice(&format!("showing at most the last 8 KiB; see `cronlatch logs {}`", row.run));

@@ -28,8 +28,9 @@ pub fn duration_of(run: &RunRow) -> Option<Duration> {
     Some((run.finished_at? - run.started_at?).to_std().unwrap_or_default())
 }
 
-/// `runs` are ordered newest first. Those without a duration are left out.
+/// `runs` are ordered newest first. Those without a duration are left out, as are declined ones.
 pub fn duration_chart<'a>(runs: impl Iterator<Item = &'a RunRow>, zone: Tz) -> Markup {
+    let runs = runs.filter(|run| !run.is_declined());
     let mut bars: Vec<_> = runs.filter_map(|run| Some((run, duration_of(run)?))).take(MAX_BARS).collect();
     bars.reverse();
     let mut sorted: Vec<_> = bars.iter().map(|(_, took)| *took).collect();
