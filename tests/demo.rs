@@ -112,10 +112,12 @@ fn shows_contention_and_a_takeover_and_cleans_up_after_ctrl_c() {
     eventually("vacuum is skipped", 2 * WAIT_TIMEOUT, || {
         !run_cli(&config, &["runs", "vacuum", "--state", "skipped", "--json"]).objects().is_empty()
     });
+    demo.wait_for(r"web-\d  (Job vacuum .*skip.* lock warehouse, held by .*)\n");
     let timeline = Endpoint::Tcp(address).ask("GET", "/timeline", None);
     assert!(timeline.status == 200 && String::from_utf8_lossy(&timeline.body).contains("job:import"), "{timeline:?}");
 
     assert!(demo.stop(Signal::INT).success());
+    assert!(!Regex::new("Job vacuum .* was skipped: ").unwrap().is_match(&demo.output()), "a skip is shown twice");
     assert_eq!(entries(&demo.tmp), [] as [PathBuf; 0]);
 }
 

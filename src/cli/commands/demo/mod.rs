@@ -28,8 +28,9 @@ use crate::clock::human;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-/// The events of level `info` that are printed. Warnings and errors always are.
-const SHOWN_EVENTS: [&str; 5] = ["run.started", "run.succeeded", "run.skipped", "run.cancelled", "lock.contended"];
+/// The events of level `info` that are printed. Warnings and errors always are. `run.skipped` has that level only if
+/// `lock.contended` has already reported the run.
+const SHOWN_EVENTS: [&str; 3] = ["run.started", "run.succeeded", "run.cancelled"];
 
 #[derive(Args, Debug)]
 #[command(after_help = "\
