@@ -189,3 +189,18 @@ fn check_and_forecast_print_local_times() {
         assert!(utc.contains(":00:00Z") && !utc.contains(":00+0"), "{utc}");
     }
 }
+
+#[test]
+fn a_terminal_of_any_width_shows_the_short_run_id() {
+    let fleet = Fleet::new();
+    let database = Database::sqlite_in(fleet.folder());
+    let listings = Listings::new(&fleet, &database);
+    let id = listings.run("report-a", "2025-10-26T00:30:00.000Z");
+    for (arguments, columns) in [("runs", "100"), ("runs", "80"), ("runs", "40"), ("jobs report-a", "100")] {
+        let mut script = std::process::Command::new("script");
+        script.args(["-qec", &format!("COLUMNS={columns} \"$C\" {arguments}"), "/dev/null"]);
+        script.env("C", crate::support::daemon::BINARY).env("CRONLATCH_CONFIG", &listings.config);
+        let text = String::from_utf8(script.output().unwrap().stdout).unwrap();
+        assert!(text.lines().any(|line| line.trim_end().ends_with(&format!(" {}", &id[28..]))), "{columns}:\n{text}");
+    }
+}

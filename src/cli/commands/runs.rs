@@ -28,7 +28,7 @@ use crate::operator::run_details::{
     name_downtime, name_downtimes, run_duration, state_reason, state_reason_with_attempt,
 };
 use crate::store::{Extensions, RunFilter, RunRow, StartedBy};
-use crate::trigger::{RerunOf, TerminationSignal};
+use crate::trigger::{RerunOf, RunId, TerminationSignal};
 
 #[derive(Args, Debug)]
 #[command(args_conflicts_with_subcommands = true, disable_help_subcommand = true)]
@@ -81,7 +81,7 @@ const COLUMNS: [Column<'static>; 8] = [
     ("HOST", Overflow::Keep),
     ("TOOK", Overflow::Keep),
     ("REASON", Overflow::Wrap),
-    ("ID", Overflow::Omit),
+    ("ID", Overflow::Keep),
 ];
 
 impl Runs {
@@ -110,7 +110,6 @@ impl Runs {
         let entries = db.query(async |store| name_downtimes(store, db.config().typed_jobs(), entries).await)?;
         print(&history_table(&entries))?;
         match entries.iter().rev().find_map(|line| line.entry.id()) {
-            // The ID column may have been omitted on a terminal.
             Some(id) if width().is_some() && entries.len() >= usize::try_from(self.limit).unwrap_or(usize::MAX) => {
                 print(&format!("For older runs, repeat the command with `--before {id}`.\n"))
             }
@@ -185,12 +184,14 @@ fn require_known(db: &Database, job: &JobName, path: &Path) -> Result<(), Failur
     if ran { Ok(()) } else { Err(unknown_job(db, job.as_str(), path)) }
 }
 
+/// A terminal gets the short run IDs, which every command accepts. A script gets the whole ones, which are never ambiguous.
 pub(super) fn history_table(lines: &[Line]) -> String {
-    let now = Utc::now();
-    table(&COLUMNS, &lines.iter().map(|line| entry_cells(line, now)).collect::<Vec<_>>(), width())
+    let (now, width) = (Utc::now(), width());
+    let format_id = if width.is_some() { RunId::short } else { RunId::to_string };
+    table(&COLUMNS, &lines.iter().map(|line| entry_cells(line, format_id, now)).collect::<Vec<_>>(), width)
 }
 
-fn entry_cells(line: &Line, now: DateTime<Utc>) -> Vec<String> {
+fn entry_cells(line: &Line, format_id: fn(&RunId) -> String, now: DateTime<Utc>) -> Vec<String> {
     match &line.entry {
         Entry::Run(row) => vec![
             row.job.clone(),
@@ -203,7 +204,7 @@ fn entry_cells(line: &Line, now: DateTime<Utc>) -> Vec<String> {
                 (reason, Some(remark)) if !reason.is_empty() => format!("{reason}; {remark}"),
                 (reason, remark) => remark.unwrap_or(reason),
             },
-            row.run.to_string(),
+            format_id(&row.run),
         ],
         Entry::Range(missed) => vec![
             missed.job.clone(),
