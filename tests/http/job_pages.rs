@@ -288,7 +288,7 @@ fn problems_come_first_in_a_long_list_and_a_missed_time_can_be_rerun() {
     let page = browser.read("/");
     let rows = page.text.split("<tr data-job=\"j").skip(1).map(|row| &row[..2]);
     assert_eq!(Vec::from_iter(rows.take(4)), ["07", "11", "00", "01"]);
-    page.lacks("cronlatch rerun");
+    page.lacks("cronlatch rerun").lacks("The last run of").lacks("missed its trigger").has("(due 2020-01-01 ");
     browser.act("/jobs/j11", "rerun", &[]).has("Requested a run of j11");
     assert_eq!(stage.database.rows("requests")[0]["rerun_at"], "2020-01-01T00:00:00.000Z");
 }

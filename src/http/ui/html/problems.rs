@@ -3,6 +3,7 @@
 use chrono_tz::Tz;
 use maud::{Markup, html};
 
+use super::causes::cause_first;
 use super::forms;
 use super::layout::severity_name;
 use super::prose::prose;
@@ -43,7 +44,7 @@ impl ProblemList<'_> {
                 p {
                     strong { @if let Some(path) = &path { a href=(path) { (finding.short) } } @else { (finding.short) } }
                     " "
-                    span.soft { (prose(&text, finding.run, self.zone)) }
+                    span.soft { (prose(&cause_first(*kind, &text), finding.run, self.zone)) }
                 }
                 @if let Some(run) = output { a href={ (run_path(run)) "#output" } { "Output" } }
                 @match (rerun, self.links_to_forms) {
