@@ -35,6 +35,7 @@ pub(crate) mod load_record;
 pub(crate) mod lock_listing;
 pub mod manual_run;
 pub(crate) mod mute;
+pub(crate) mod orphans;
 pub mod overdue;
 pub mod pause;
 pub(crate) mod redaction;

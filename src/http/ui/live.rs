@@ -82,7 +82,7 @@ impl Topic {
         };
         let runs = situation.open.iter().chain(&snapshot.blocked).chain(&snapshot.jobs.outcomes);
         for run in runs.filter(|run| is_covered(&run.job, Some(run.run))) {
-            (run.run, run.state, &run.host, run.started_at).hash(&mut hasher);
+            (run.run, run.state, &run.host, run.started_at, snapshot.orphans.includes(run)).hash(&mut hasher);
         }
         for waiter in &snapshot.waiters {
             if let Waiting::Run { run, job, .. } = &waiter.who

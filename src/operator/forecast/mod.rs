@@ -10,8 +10,9 @@ use chrono::{DateTime, Utc};
 
 use super::held_locks::HeldLock;
 use super::history::open_runs;
+use super::orphans::Orphans;
 use crate::contention::forecast::{Durations, ForecastHost, HolderKind, OpenWork, Progress, Situation};
-use crate::fleet::HostName;
+use crate::fleet::{HostName, HostRow};
 use crate::job::{JobName, TypedJob};
 use crate::lock::HTTP_USER;
 use crate::operator::pause::planned_for;
@@ -39,8 +40,9 @@ pub(crate) async fn read_situation(
     now: DateTime<Utc>,
 ) -> Result<Situation, StoreError> {
     let mut situation = empty_situation(host, now);
-    let (mut live, drains) = (store.hosts().await?, store.drains().await?);
-    if !live.is_empty() {
+    let (daemons, drains) = (store.hosts().await?, store.drains().await?);
+    if !daemons.is_empty() {
+        let mut live = daemons.clone();
         live.retain(|host| !host.is_lock_service() && drains.iter().all(|drain| drain.host != host.name));
         live.sort_by(|a, b| a.name.cmp(&b.name));
         live.dedup_by(|a, b| a.name == b.name);
@@ -60,7 +62,7 @@ pub(crate) async fn read_situation(
     read_history(store, jobs, &mut situation).await?;
     let has_pauses = !windows.is_empty() || !situation.pauses.is_empty();
     let overrides = if has_pauses { Extensions::of(store).pause_windows().overrides().await? } else { HashSet::new() };
-    situation.open = open_work(store, jobs, &situation.hosts, &overrides, now).await?;
+    situation.open = open_work(store, jobs, &daemons, &situation.hosts, &overrides, now).await?;
     let is_paused = |it: &OpenStart| {
         situation.pauses.get(&it.job).is_some_and(|end| end.is_none_or(|end| end > it.at))
             || planned_for(&windows, &it.job).any(|pause| pause.contains(it.at))
@@ -113,6 +115,7 @@ fn requested(OpenStart { job, host, at, particulars, .. }: OpenStart, ignores_pa
 async fn open_work(
     store: &SharedStore,
     jobs: &[&TypedJob],
+    daemons: &[HostRow],
     hosts: &[ForecastHost],
     overrides: &HashSet<String>,
     now: DateTime<Utc>,
@@ -120,6 +123,7 @@ async fn open_work(
     let extensions = Extensions::of(store);
     let runs = open_runs(store, None).await?;
     let locks = HeldLock::read(store, store.locks().await?.into_iter().filter(LockRow::is_live).collect()).await?;
+    let orphans = Orphans::read(store, &runs, &locks, daemons).await?;
     let since = locks.iter().map(|lock| lock.row.holder.acquired_at).fold(now, Ord::min);
     let exclusive = extensions.holders().shared_uses(since, false).await?;
     let exclusive: HashSet<i64> = exclusive.into_iter().filter_map(|it| it.token).collect();
@@ -149,17 +153,20 @@ async fn open_work(
             is_exclusive: exclusive.contains(&held.token.get()),
             holder,
         };
-        if let Some(run) = held.run.and_then(|run| by_id.get(&run)) {
+        let run = held.run.and_then(|run| by_id.get(&run));
+        if let Some(run) = run.filter(|run| !orphans.includes(run)) {
             // The lock can be claimed shortly before the run is due.
             let since = run.started_at.filter(|_| run.kind != TriggerKind::Retry).unwrap_or(held.acquired_at);
             return of_run(run, holding(since, HolderKind::Run { is_backlog: is_backlog(run) }));
         }
-        let (name, host) = match &lock.holding {
-            Some(command) if command.user != HTTP_USER => {
+        let (name, host) = match (run, &lock.holding) {
+            // Like a command, it starts no downstream job, and is only known to keep the lock until that expires.
+            (Some(run), _) => (format!("a run of {} whose daemon is dead", run.job), None),
+            (_, Some(command)) if command.user != HTTP_USER => {
                 (format!("a command of {}", command.user), Some(command.host.to_string()))
             }
-            Some(_) => ("an HTTP client".to_owned(), None),
-            None => (held.owner.describe().into_owned(), None),
+            (_, Some(_)) => ("an HTTP client".to_owned(), None),
+            (_, None) => (held.owner.describe().into_owned(), None),
         };
         OpenWork {
             name,

@@ -6,12 +6,13 @@ use std::sync::Arc;
 
 use chrono::{DateTime, Utc};
 
-use super::snapshot::Snapshot;
+use super::snapshot::{Snapshot, orphans};
 use crate::daemon::JobSet;
 use crate::http::ui::fields::Fields;
 use crate::job::{JobName, TypedJob};
 use crate::operator::did_you_mean;
 use crate::operator::health::Problem;
+use crate::operator::orphans::Orphans;
 use crate::operator::pause::next_outside_pauses;
 use crate::store::outbox::Mute;
 use crate::store::pause_windows::PauseWindow;
@@ -23,7 +24,7 @@ pub const JOBS_PER_PAGE: usize = 50;
 /// The most important fact about a job's current state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum JobStatus {
-    /// The job has a problem.
+    /// The job has a problem, or a run whose daemon is dead.
     Failing,
     Running,
     Waiting,
@@ -83,6 +84,8 @@ pub struct JobSummary<'a> {
     pub outcomes: Vec<&'a RunRow>,
     /// The unfinished runs.
     pub open: Vec<&'a RunRow>,
+    /// The runs of all jobs whose daemon is dead.
+    pub orphans: &'a Orphans,
     pub paused: Option<&'a PausedJob>,
     pub mute: Option<&'a Mute>,
     /// The pause windows of all jobs.
@@ -97,7 +100,7 @@ impl JobSummary<'_> {
         if self.paused.is_some() {
             return JobStatus::Paused;
         }
-        if !self.problems.is_empty() {
+        if !self.problems.is_empty() || self.open.iter().any(|run| self.orphans.includes(run)) {
             return JobStatus::Failing;
         }
         if is_open(|state| matches!(state, RunState::Running | RunState::Claimed)) {
@@ -130,6 +133,7 @@ pub struct JobIndex<'a> {
     names: Vec<&'a JobName>,
     outcomes: HashMap<&'a str, Vec<&'a RunRow>>,
     open: HashMap<&'a str, Vec<&'a RunRow>>,
+    orphans: &'a Orphans,
     paused: HashMap<&'a str, &'a PausedJob>,
     mutes: HashMap<&'a str, &'a Mute>,
     windows: &'a [PauseWindow],
@@ -159,6 +163,7 @@ impl<'a> JobIndex<'a> {
             names,
             outcomes: group_by_job(outcomes),
             open: group_by_job(open),
+            orphans: orphans(snapshot),
             paused: paused.map(|paused| (paused.job.as_str(), paused)).collect(),
             mutes: mutes.map(|mute| (mute.job.as_str(), mute)).collect(),
             windows: snapshot.map_or(&[], |snapshot| &snapshot.jobs.pause_windows),
@@ -191,6 +196,7 @@ impl<'a> JobIndex<'a> {
             job: self.plan.find_typed(name),
             outcomes: self.outcomes.get(name.as_str()).cloned().unwrap_or_default(),
             open: self.open.get(name.as_str()).cloned().unwrap_or_default(),
+            orphans: self.orphans,
             paused: self.paused.get(name.as_str()).copied(),
             mute: self.mutes.get(name.as_str()).copied(),
             windows: self.windows,

@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::convert::Infallible;
 use std::panic::RefUnwindSafe;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, LazyLock, OnceLock};
 use std::time::Duration;
 
 use chrono::{DateTime, TimeDelta, Utc};
@@ -21,6 +21,7 @@ use crate::operator::health::{self, HealthInputs, Problem};
 use crate::operator::held_locks::HeldLock;
 use crate::operator::history::line::read_blockers;
 use crate::operator::history::newest;
+use crate::operator::orphans::Orphans;
 use crate::operator::redaction::{Visibility, redact_health};
 use crate::store::queues::Waiter;
 use crate::store::{Extensions, HeldBy, LockRow, RunFilter, RunRow, SharedStore, StoreError};
@@ -54,6 +55,8 @@ pub struct Snapshot {
     pub situation: ClusterStatus,
     /// The locks that are currently held.
     pub locks: Vec<HeldLock>,
+    /// The open runs whose daemon is dead.
+    pub orphans: Orphans,
     /// The most recent skipped triggers, newest first.
     pub blocked: Vec<RunRow>,
     /// The holders that blocked those triggers and the waiting runs.
@@ -203,6 +206,12 @@ impl SnapshotState {
     }
 }
 
+/// Returns the runs whose daemon is dead. Without a snapshot, none are known.
+pub fn orphans(snapshot: Option<&Snapshot>) -> &Orphans {
+    static NONE: LazyLock<Orphans> = LazyLock::new(Orphans::default);
+    snapshot.map_or(&NONE, |snapshot| &snapshot.orphans)
+}
+
 impl Snapshot {
     /// Returns the time of the oldest blocked trigger if the list was truncated, or `None` if it covers the whole day.
     pub fn blocked_since(&self) -> Option<DateTime<Utc>> {
@@ -218,6 +227,7 @@ impl Snapshot {
         let situation = ClusterStatus::read(store).await?;
         let locks = store.locks().await?.into_iter().filter(LockRow::is_live).collect();
         let locks = HeldLock::read(store, locks).await?;
+        let orphans = Orphans::read(store, &situation.open, &locks, &situation.roll.live).await?;
         let since = Some(clock.now() - MAX_BLOCKED_AGE);
         let blocked = RunFilter { state: Some(RunState::Skipped), since, ..newest(MAX_BLOCKED) };
         let blocked = store.history(&blocked).await?;
@@ -235,6 +245,7 @@ impl Snapshot {
             version,
             situation,
             locks,
+            orphans,
             blocked,
             blockers,
             jobs,
@@ -256,6 +267,7 @@ impl Snapshot {
             version: self.version,
             situation,
             locks: Visibility::Redacted.apply(self.locks.clone()),
+            orphans: self.orphans.clone(),
             blocked: Visibility::Redacted.apply(self.blocked.clone()),
             blockers: self
                 .blockers

@@ -10,6 +10,7 @@ use crate::contention::format_holder;
 use crate::http::ui::data::snapshot::{Snapshot, SnapshotState};
 use crate::http::ui::paths::{job_path, run_path};
 use crate::job::tzdata;
+use crate::operator::orphans::Orphans;
 use crate::operator::run_details::describe_holder;
 use crate::operator::run_details::explain_state;
 use crate::operator::timestamp::{convert_within, json};
@@ -68,9 +69,24 @@ pub fn run_link(run: RunId) -> Markup {
     html! { a href=(run_path(run)) { code { (run.short()) } } }
 }
 
+/// Returns the style and the name of a run's state. A run whose daemon is dead is not known to be running.
+pub fn shown_state(run: &RunRow, orphans: &Orphans) -> (&'static str, &'static str) {
+    if orphans.includes(run) { ("dead", "host dead") } else { (run.state.as_str(), run.state.as_str()) }
+}
+
 /// The style sheet adds an icon that differs in shape as well as in color.
-pub fn state_badge(state: RunState) -> Markup {
-    html! { span.state data-state=(state) { (state) } }
+pub fn state_badge(run: &RunRow, orphans: &Orphans) -> Markup {
+    let (style, name) = shown_state(run, orphans);
+    html! { span.state data-state=(style) { (name) } }
+}
+
+/// Explains the state of a run whose daemon is dead. Returns `None` for any other run.
+pub fn orphan_reason(run: &RunRow, orphans: &Orphans, zone: Tz, now: DateTime<Utc>) -> Option<Markup> {
+    let seen_at = orphans.last_seen(run)?.min(now);
+    Some(html! {
+        "its daemon was last seen " (relative_time(seen_at, zone, now))
+        "; unless it returns, the run is recorded as lost when its lock expires"
+    })
 }
 
 /// Explains a run's state, and names the holder that blocked it.
@@ -101,8 +117,8 @@ pub fn queue_place(snapshot: &Snapshot, run: &RunRow) -> Option<String> {
     place.or_else(|| awaits_lock.then(|| format!("It is waiting for lock {}.", run.resource)))
 }
 
-pub fn state_link(run: &RunRow) -> Markup {
-    html! { a href=(run_path(run.run)) { (state_badge(run.state)) } }
+pub fn state_link(run: &RunRow, orphans: &Orphans) -> Markup {
+    html! { a href=(run_path(run.run)) { (state_badge(run, orphans)) } }
 }
 
 pub fn pause_details(paused: &PausedJob, zone: Tz, now: DateTime<Utc>) -> Markup {

@@ -4,10 +4,11 @@ use chrono::{DateTime, Utc};
 use chrono_tz::Tz;
 use maud::{Markup, html};
 
-use super::components::{job_link, relative_and_absolute_time, run_reason, state_link};
+use super::components::{job_link, orphan_reason, relative_and_absolute_time, run_reason, state_link};
 use super::prose::with_local_times;
 use crate::operator::history::line::Line;
 use crate::operator::history::{Entry, failed_upstream, range_state};
+use crate::operator::orphans::Orphans;
 use crate::operator::run_details::run_duration;
 use crate::store::{HeldBy, MissedRow, RunRow};
 
@@ -20,6 +21,7 @@ pub enum JobColumn {
 
 pub fn run_table<'a>(
     lines: impl IntoIterator<Item = &'a Line>,
+    orphans: &Orphans,
     job_column: JobColumn,
     zone: Tz,
     now: DateTime<Utc>,
@@ -40,7 +42,7 @@ pub fn run_table<'a>(
                 @for line in lines {
                     @let remark = line.remark().map(|remark| with_local_times(&remark, zone));
                     @match &line.entry {
-                        Entry::Run(row) => (run_row(row, line.blocker.as_ref(), remark, job_column, zone, now)),
+                        Entry::Run(row) => (run_row(row, line.blocker.as_ref(), orphans, remark, job_column, zone, now)),
                         Entry::Range(range) => (range_row(range, remark, job_column, zone, now)),
                     }
                 }
@@ -52,6 +54,7 @@ pub fn run_table<'a>(
 fn run_row(
     row: &RunRow,
     blocker: Option<&HeldBy>,
+    orphans: &Orphans,
     remark: Option<String>,
     job_column: JobColumn,
     zone: Tz,
@@ -59,12 +62,15 @@ fn run_row(
 ) -> Markup {
     html! {
         tr data-run=(row.run) {
-            td.first { (state_link(row)) }
+            td.first { (state_link(row, orphans)) }
             @if job_column == JobColumn::Shown { td.name { (job_link(&row.job)) } }
             td.at { (relative_and_absolute_time(row.scheduled_at, zone, now)) }
             td.took { @if let Some(duration) = run_duration(row) { (duration) } }
             td.host { @if let Some(host) = &row.host { (host) } }
-            td.why { (run_reason(row, blocker, zone, now)) @if let Some(remark) = remark { " " span.soft { (remark) } } }
+            td.why {
+                (orphan_reason(row, orphans, zone, now).unwrap_or_else(|| run_reason(row, blocker, zone, now)))
+                @if let Some(remark) = remark { " " span.soft { (remark) } }
+            }
         }
     }
 }

@@ -13,7 +13,7 @@ use crate::operator::history::{Entry, describe_range, failed_upstream};
 pub fn last_trigger(summary: &JobSummary<'_>, recent: &RecentRuns, time: impl Fn(DateTime<Utc>) -> Markup) -> Markup {
     html! {
         @match (recent.last_trigger(summary.name), summary.open.first()) {
-            (Some(Entry::Run(run)), _) => { (state_link(run)) " " (time(run.finished_at.unwrap_or(run.scheduled_at))) },
+            (Some(Entry::Run(run)), _) => { (state_link(run, summary.orphans)) " " (time(run.finished_at.unwrap_or(run.scheduled_at))) },
             (Some(Entry::Range(range)), _) => {
                 @if let Some(upstream) = failed_upstream(range) {
                     span.state data-state="skipped" { "blocked" } " by " (job_link(upstream))
@@ -22,7 +22,7 @@ pub fn last_trigger(summary: &JobSummary<'_>, recent: &RecentRuns, time: impl Fn
                 }
                 " " (time(range.to))
             },
-            (None, Some(run)) => (state_link(run)),
+            (None, Some(run)) => (state_link(run, summary.orphans)),
             // Old runs are pruned, so the job may well have run.
             (None, None) => span.soft { @if recent.is_loaded() { "none in the history" } @else { "unknown" } },
         }

@@ -126,7 +126,7 @@ pub async fn job_page(
                         (state_select(query.state.as_deref()))
                         button { "Filter" }
                     }
-                    #runs data-part { (run_list(found.as_deref(), &query, page_url, JobColumn::Hidden, zone, now)) }
+                    #runs data-part { (run_list(found.as_deref(), summary.orphans, &query, page_url, JobColumn::Hidden, zone, now)) }
                 }
             }
         }
@@ -182,13 +182,13 @@ fn job_status(
         }
         dl.facts {
             @for run in &summary.open {
-                div { dt { "Current run" } dd { (state_link(run)) @if let Some(host) = &run.host { " on " (host) } } }
+                div { dt { "Current run" } dd { (state_link(run, summary.orphans)) @if let Some(host) = &run.host { " on " (host) } } }
             }
             div { dt { "Last trigger" } dd { (last_trigger(summary, recent, time)) } }
             @for run in summary.outcomes.iter().filter(|run| Some(run.run) != last || !run.target.as_str().is_empty()) {
                 div {
                     dt { "Last result" @if !run.target.as_str().is_empty() { " on " (run.target.as_str()) } }
-                    dd { (state_link(run)) " " (time(run.finished_at.unwrap_or(run.scheduled_at))) }
+                    dd { (state_link(run, summary.orphans)) " " (time(run.finished_at.unwrap_or(run.scheduled_at))) }
                 }
             }
             div {

@@ -14,9 +14,9 @@ use crate::clock::human;
 use crate::http::problem::Problem;
 use crate::http::ui::data::output::read_stored_output;
 use crate::http::ui::data::runs::{RunDetails, RunLookup, look_up_run};
-use crate::http::ui::data::snapshot::Snapshot;
+use crate::http::ui::data::snapshot::{Snapshot, orphans};
 use crate::http::ui::html::components::{
-    job_link, outage_banner, queue_place, relative_and_absolute_time, run_link, run_reason, state_badge,
+    job_link, orphan_reason, outage_banner, queue_place, relative_and_absolute_time, run_link, run_reason, state_badge,
 };
 use crate::http::ui::html::forms;
 use crate::http::ui::html::layout::{NavSection, Page, redirect};
@@ -31,8 +31,11 @@ use crate::http::ui::viewer::Viewer;
 use crate::job::JobName;
 use crate::operator::health::Severity;
 use crate::operator::history::Entry;
+use crate::operator::history::line::Line;
+use crate::operator::orphans::Orphans;
 use crate::operator::run_details::run_duration;
 use crate::operator::run_details::{describe_holder, memory, parameters, printable};
+use crate::operator::why::Finding;
 use crate::run::{StyledText, Transcript, missing_output, unescape_tail};
 use crate::store::{Extensions, RunRow, StartedBy};
 use crate::trigger::{RunState, TerminationSignal};
@@ -58,7 +61,7 @@ pub async fn run_page(
         RunLookup::None => return Err(unknown_run(&id)),
         RunLookup::Many(runs) => {
             return Ok(Page::new(&ui, &viewer, NavSection::Runs, "Several runs match this ID").render(html! {
-                section.part { (run_table(runs, JobColumn::Shown, ui.timezone, now)) }
+                section.part { (run_table(runs, orphans(snapshot), JobColumn::Shown, ui.timezone, now)) }
             }));
         }
         RunLookup::One(details) if details.row.run.to_string() != id => {
@@ -66,8 +69,9 @@ pub async fn run_page(
         }
         RunLookup::One(details) => details,
     };
-    let row = &details.row;
-    let title = format!("{} {}", row.job, row.state);
+    let (row, orphans) = (&details.row, orphans(snapshot));
+    let title =
+        if orphans.includes(row) { format!("{}: host dead", row.job) } else { format!("{} {}", row.job, row.state) };
     let name = JobName::new(row.job.as_str()).ok();
     let job = name.as_ref().and_then(|name| plan.find(name));
     let is_enabled = job.is_none_or(|job| job.enabled);
@@ -77,13 +81,13 @@ pub async fn run_page(
     let stored = if shown.as_ref().is_some_and(|shown| shown.may_grow) { "&stored=1" } else { "" };
     let page =
         Page::new(&ui, &viewer, NavSection::Runs, &title).live(Topic::Run(row.run).stream_url(snapshot) + stored);
-    Ok(page.severity(severity(row.state)).render(html! {
+    Ok(page.severity(severity(row, orphans)).render(html! {
         (outage_banner(&latest, ui.timezone, now))
         #run .columns data-part {
             div {
                 @if row.state != RunState::Waiting { (output(row, shown.as_ref())) }
-                (trigger_outcome(details, zone))
-                (attempts(details, zone, now))
+                (trigger_outcome(details, orphans, zone))
+                (attempts(details, orphans, zone, now))
             }
             section.part aria-label="Run details" {
                 .acts { (action(&viewer, details, snapshot, is_enabled)) }
@@ -127,8 +131,9 @@ fn action(
     }
 }
 
-fn severity(state: RunState) -> Option<Severity> {
-    match state {
+fn severity(row: &RunRow, orphans: &Orphans) -> Option<Severity> {
+    match row.state {
+        _ if orphans.includes(row) => Some(Severity::Warning),
         RunState::Succeeded => Some(Severity::Ok),
         RunState::Failed | RunState::Lost => Some(Severity::Critical),
         RunState::Skipped | RunState::Missed | RunState::Cancelled => Some(Severity::Warning),
@@ -200,16 +205,23 @@ fn output(row: &RunRow, shown: Option<&ShownOutput>) -> Markup {
     }
 }
 
-fn trigger_outcome(details: &RunDetails, zone: Tz) -> Markup {
+fn trigger_outcome(details: &RunDetails, orphans: &Orphans, zone: Tz) -> Markup {
     // Remove this run's own ID from the sentences.
     let own_id = format!("; run {}", details.row.run);
+    let has_orphan = details.attempts.iter().filter_map(Line::run).any(|run| orphans.includes(run));
+    let sentence = |finding: &Finding| match finding.sentence.replace(&own_id, "") {
+        text if has_orphan && finding.kind == "running" => {
+            text.replacen("Running on ", "Last known to run on ", 1) + " Its daemon has stopped responding."
+        }
+        text => text,
+    };
     html! {
         @if !details.findings.is_empty() {
             section #why .part aria-labelledby="why-title" {
                 h2 #why-title { "Trigger outcome" }
                 ul.plain {
                     @for finding in &details.findings {
-                        li data-kind=(finding.kind) { p { (prose(&finding.sentence.replace(&own_id, ""), None, zone)) } }
+                        li data-kind=(finding.kind) { p { (prose(&sentence(finding), None, zone)) } }
                     }
                 }
             }
@@ -217,12 +229,12 @@ fn trigger_outcome(details: &RunDetails, zone: Tz) -> Markup {
     }
 }
 
-fn attempts(details: &RunDetails, zone: Tz, now: DateTime<Utc>) -> Markup {
+fn attempts(details: &RunDetails, orphans: &Orphans, zone: Tz, now: DateTime<Utc>) -> Markup {
     html! {
         @if details.attempts.len() > 1 {
             section #attempts .part aria-labelledby="attempts-title" {
                 h2 #attempts-title { "Attempts" }
-                (run_table(&details.attempts, JobColumn::Hidden, zone, now))
+                (run_table(&details.attempts, orphans, JobColumn::Hidden, zone, now))
             }
         }
     }
@@ -240,11 +252,13 @@ fn detail_list(
     let started_by = context.started_by.as_ref();
     let rerun_of = started_by.and_then(|started_by| started_by.particulars.rerun_of);
     let parameter_text = started_by.map(parameters).filter(|parameter_text| !parameter_text.is_empty());
-    let why = html! { (run_reason(row, context.held.as_ref(), zone, now)) };
+    let orphans = orphans(snapshot);
+    let why =
+        orphan_reason(row, orphans, zone, now).unwrap_or_else(|| run_reason(row, context.held.as_ref(), zone, now));
     let held = context.held.as_ref().filter(|_| row.blocked_by.is_none()).map(describe_holder);
     let fields = [
         ("Job", Some(job_link(&row.job))),
-        ("State", Some(state_badge(row.state))),
+        ("State", Some(state_badge(row, orphans))),
         ("Reason", Some(why).filter(|why| !why.0.is_empty())),
         ("Definition", text(change.as_ref().map(|change| with_local_times(&change.describe(), zone)))),
         ("Queue", text(snapshot.and_then(|snapshot| queue_place(snapshot, row)))),
@@ -257,7 +271,7 @@ fn detail_list(
         ("Host", text(row.host.clone())),
         ("Lock", text(Some(row.resource.clone()))),
         ("Fencing token", text(row.token.map(|token| token.to_string()))),
-        ("Blocked by", context.blocker.as_ref().map(blocking_run).or(text(held))),
+        ("Blocked by", context.blocker.as_ref().map(|blocker| blocking_run(blocker, orphans)).or(text(held))),
         ("Wait deadline", at(row.wait_until)),
         ("Claimed", at(row.claimed_at)),
         ("Started", at(row.started_at)),
@@ -278,10 +292,10 @@ fn detail_list(
     }
 }
 
-fn blocking_run(row: &RunRow) -> Markup {
+fn blocking_run(row: &RunRow, orphans: &Orphans) -> Markup {
     html! {
         (run_link(row.run)) " of " (job_link(&row.job))
         @if let Some(host) = &row.host { " on " (host) }
-        ", " (state_badge(row.state))
+        ", " (state_badge(row, orphans))
     }
 }

@@ -13,7 +13,7 @@ use maud::{Markup, html};
 use crate::http::ui::data::jobs::JobIndex;
 use crate::http::ui::data::recent::load_runs;
 use crate::http::ui::data::runs::{RUNS_PER_PAGE, RunListQuery, RunScope};
-use crate::http::ui::data::snapshot::Snapshot;
+use crate::http::ui::data::snapshot::{Snapshot, orphans};
 use crate::http::ui::fields::Fields;
 use crate::http::ui::html::components::outage_banner;
 use crate::http::ui::html::layout::{NavSection, Page};
@@ -25,6 +25,7 @@ use crate::http::ui::state::UiState;
 use crate::http::ui::viewer::Viewer;
 use crate::job::JobName;
 use crate::operator::history::line::Line;
+use crate::operator::orphans::Orphans;
 use crate::trigger::{RangeKind, RunState};
 
 const PATH: &str = "/runs";
@@ -58,7 +59,7 @@ pub async fn runs_page(State(ui): State<Arc<UiState>>, Extension(viewer): Extens
             #runs data-part {
                 @match unknown {
                     Some(job) => p.soft { (index.not_found(job)) },
-                    None => (run_list(found.as_deref(), &query, page_url, JobColumn::Shown, ui.timezone, now)),
+                    None => (run_list(found.as_deref(), orphans(snapshot), &query, page_url, JobColumn::Shown, ui.timezone, now)),
                 }
             }
         }
@@ -99,6 +100,7 @@ pub fn state_select(selected_state: Option<&str>) -> Markup {
 /// Renders the runs as a table with pagination links. `page_url` is given the value for `before`.
 pub fn run_list(
     found: Option<&Vec<Line>>,
+    orphans: &Orphans,
     query: &RunListQuery,
     page_url: impl Fn(Option<&str>) -> String,
     job_column: JobColumn,
@@ -108,7 +110,7 @@ pub fn run_list(
     let Some(found) = found else { return html! { p.soft { "Cannot load the run history." } } };
     let last = found.iter().rev().find_map(|line| line.entry.id()).filter(|_| found.len() >= RUNS_PER_PAGE as usize);
     html! {
-        @if found.is_empty() { p.soft { "No runs found." } } @else { (run_table(found, job_column, zone, now)) }
+        @if found.is_empty() { p.soft { "No runs found." } } @else { (run_table(found, orphans, job_column, zone, now)) }
         @if query.before.is_some() || last.is_some() {
             nav.pages aria-label="Run list pages" {
                 @if query.before.is_some() { a href=(page_url(None)) { "Newest" } }

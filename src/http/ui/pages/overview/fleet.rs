@@ -140,6 +140,8 @@ fn lock_item(view: &Overview<'_>, held: &HeldLock) -> Markup {
                 @if holder.owner.forced_by().is_some() {
                     "; acquired " (relative_time(holder.acquired_at.min(view.now), view.ui.timezone, view.now))
                     ", free " (relative_time(holder.expires_at, view.ui.timezone, view.now)) " at the latest"
+                } @else if view.snapshot.orphans.ids().any(|run| holder.run == Some(run)) {
+                    ", whose daemon is dead; expires " (relative_time(holder.expires_at, view.ui.timezone, view.now))
                 } @else {
                     " for " (elapsed_time(holder.acquired_at.min(view.now), view.ui.timezone, view.now))
                 }

@@ -8,7 +8,7 @@ use crate::clock::counted;
 use crate::http::ui::data::jobs::{JOBS_PER_PAGE, JobFilter, JobIndex, JobStatus, JobSummary};
 use crate::http::ui::data::recent::RecentRuns;
 use crate::http::ui::data::snapshot::SnapshotState;
-use crate::http::ui::html::components::{job_link, relative_time, state_link, zoned};
+use crate::http::ui::html::components::{job_link, relative_time, shown_state, state_link, zoned};
 use crate::http::ui::html::prose::with_local_times;
 use crate::http::ui::html::triggers::{last_trigger, next_trigger};
 use crate::http::ui::paths::{link, run_path, with_query};
@@ -16,6 +16,7 @@ use crate::http::ui::state::UiState;
 use crate::job::JobName;
 use crate::operator::health::Kind;
 use crate::operator::history::Entry;
+use crate::operator::orphans::Orphans;
 use crate::operator::run_details::{explain_state, run_duration};
 use crate::store::RunRow;
 use crate::trigger::RunState;
@@ -106,7 +107,7 @@ fn row(
             td.ticks { @if let Some(job) = summary.job { (job.describe_schedule()) } }
             td.last {
                 (last_trigger(summary, recent, time))
-                @if let Some(run) = earlier { " " small.soft.below { "before: " (state_link(run)) } }
+                @if let Some(run) = earlier { " " small.soft.below { "before: " (state_link(run, summary.orphans)) } }
                 @if let Some(mute) = summary.mute {
                     " " span.state data-state="muted" title={ "until " (zoned(mute.until, zone)) } { "muted" }
                 }
@@ -116,28 +117,29 @@ fn row(
                 }
             }
             td.next { (next_trigger(summary, zone, now)) }
-            td.recent { (run_strip(strip.map(Vec::as_slice).unwrap_or_default(), zone)) }
+            td.recent { (run_strip(strip.map(Vec::as_slice).unwrap_or_default(), summary.orphans, zone)) }
         }
     }
 }
 
 /// Shows recent runs with the newest on the right. The links are left out of the tab order because there are many and
 /// the job page has them too.
-fn run_strip(runs: &[&RunRow], zone: Tz) -> Markup {
+fn run_strip(runs: &[&RunRow], orphans: &Orphans, zone: Tz) -> Markup {
     html! {
         ol.strip {
             @for run in runs.iter().rev() {
-                @let description = describe(run, zone);
-                li { a data-state=(run.state) href=(run_path(run.run)) title=(description) aria-label=(description) tabindex="-1" {} }
+                @let (style, state) = shown_state(run, orphans);
+                @let description = describe(run, state, zone);
+                li { a data-state=(style) href=(run_path(run.run)) title=(description) aria-label=(description) tabindex="-1" {} }
             }
         }
     }
 }
 
-fn describe(run: &RunRow, zone: Tz) -> String {
+fn describe(run: &RunRow, state: &str, zone: Tz) -> String {
     let took = run_duration(run).map(|took| format!(" after {took}")).unwrap_or_default();
     let why = explain_state(run, run.scheduled_at).map(|why| format!(": {why}")).unwrap_or_default();
-    format!("{}, {}{took}{why}", zoned(run.scheduled_at, zone), run.state)
+    format!("{}, {state}{took}{why}", zoned(run.scheduled_at, zone))
 }
 
 fn pagination(filter: &JobFilter, total: usize) -> Markup {

@@ -4,7 +4,7 @@ use maud::{Markup, html};
 
 use super::view::Overview;
 use crate::http::ui::html::components::{
-    elapsed_time, folded_list, job_link, queue_place, relative_time, run_reason, state_link,
+    elapsed_time, folded_list, job_link, orphan_reason, queue_place, relative_time, run_reason, state_link,
 };
 use crate::http::ui::html::forms;
 use crate::http::ui::html::output::{output_markup, preview};
@@ -31,14 +31,18 @@ pub fn running_section(view: &Overview<'_>) -> Markup {
 
 /// The output element is present even if the run is elsewhere, because the event stream may come from that host.
 fn running_item(view: &Overview<'_>, run: &RunRow) -> Markup {
+    let since = run.started_at.or(run.claimed_at).unwrap_or(run.scheduled_at);
     html! {
         li data-run=(run.run) {
             .line {
-                (state_link(run))
+                (state_link(run, &view.snapshot.orphans))
                 (job_link(&run.job))
                 span.soft {
                     @if let Some(host) = &run.host { "on " (host) " " }
-                    "for " (elapsed_time(run.started_at.or(run.claimed_at).unwrap_or(run.scheduled_at), view.ui.timezone, view.now))
+                    @match orphan_reason(run, &view.snapshot.orphans, view.ui.timezone, view.now) {
+                        Some(reason) => { "(" (reason) ")" },
+                        None => { "for " (elapsed_time(since, view.ui.timezone, view.now)) },
+                    }
                 }
             }
             @if view.viewer.sees_output {
@@ -77,7 +81,7 @@ fn waiting_item(view: &Overview<'_>, run: &RunRow) -> Markup {
     html! {
         li data-run=(run.run) {
             .line {
-                (state_link(run))
+                (state_link(run, &view.snapshot.orphans))
                 (job_link(&run.job))
                 span.soft {
                     (run_reason(run, view.snapshot.blockers.get(&run.run), view.ui.timezone, view.now))
@@ -105,7 +109,7 @@ fn blocked_item(view: &Overview<'_>, count: usize, run: &RunRow) -> Markup {
     html! {
         li data-run=(run.run) {
             .line {
-                (state_link(run))
+                (state_link(run, &view.snapshot.orphans))
                 (job_link(&run.job))
                 span.soft {
                     @if count > 1 {

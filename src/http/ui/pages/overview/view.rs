@@ -39,11 +39,13 @@ impl Overview<'_> {
     pub fn summary(&self, jobs: usize) -> Markup {
         let situation = &self.snapshot.situation;
         let in_state = |states: &[RunState]| situation.open.iter().filter(|run| states.contains(&run.state)).count();
-        let running = in_state(&[RunState::Running, RunState::Claimed]);
+        let orphans = self.snapshot.orphans.ids().count();
+        let running = in_state(&[RunState::Running, RunState::Claimed]) - orphans;
         let waiting = in_state(&[RunState::Waiting]) + situation.asked.len();
         let counts = [
             Some(format!("{} on {}", counted(jobs, "job"), counted(situation.roll.live.len(), "host"))),
             Some(format!("{running} running")),
+            (orphans > 0).then(|| format!("{orphans} with a dead host")),
             (waiting > 0).then(|| format!("{waiting} waiting")),
             (!situation.paused.is_empty()).then(|| format!("{} paused", situation.paused.len())),
         ];
