@@ -124,6 +124,16 @@ try {
     }
   });
 
+  await step("read the causes of the first problems on a phone", async () => {
+    await page.setViewportSize({ width: 360, height: 740 });
+    await page.goto(home);
+    const causes = await page.evaluate(() =>
+      [...document.querySelectorAll("#wrong > .findings .soft")].map(cause => [cause.textContent, cause.offsetWidth]),
+    );
+    assert.ok(causes.length > 0 && causes.every(([text, width]) => !text.includes("broken-") && width > 250), `${causes}`);
+    await page.setViewportSize({ width: 1280, height: 800 });
+  });
+
   await step("pause and resume a job", async () => {
     await page.goto(`${home}/jobs/sync`);
     await act(page.locator("#job"), "Pause", "Pause", { reason: "a rest", until: "8h" });
@@ -139,7 +149,12 @@ try {
     const titles = await lane.locator("title").allTextContents();
     assert.ok(titles.some(title => title.includes("backup on web-1") && title.includes("blocked")), titles.join("\n\n"));
     assert.ok(titles.some(title => title.includes("blocked sync")), titles.join("\n\n"));
+    assert.equal(await page.locator("#words table").isVisible(), false);
+    await unfold(page.locator("#words summary"));
     await page.locator("#words table", { hasText: "backup" }).waitFor();
+    await page.evaluate(() => (window.opened = document.getElementById("holds")));
+    await page.waitForFunction(() => !window.opened.isConnected);
+    assert.ok(await page.locator("#words table").isVisible(), "a live update closed the details");
   });
 
   await step("cancel a run", async () => {

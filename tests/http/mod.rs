@@ -10,6 +10,7 @@ mod chromium;
 mod conformity;
 mod contract;
 mod dashboard;
+mod dead_hosts;
 mod exclusion;
 pub mod fixtures;
 mod fuzz;

@@ -32,6 +32,10 @@ fn check_forecast(fleet: Fleet, database: Database) {
     assert_eq!(run_cli(&config, &["trigger", "backup", "--wait"]).code, 0);
 
     let text = run_cli(&config, &["forecast"]);
+    let row = |job| text.stdout.lines().find(|line| line.starts_with(job)).unwrap().split_whitespace();
+    assert_eq!(Vec::from_iter(row("report")), ["report", "db", "500ms", "0", "0", "1", "-"], "{text:?}");
+    assert!(text.stdout.contains("report is skipped once because of backup on lock db"), "{text:?}");
+    let text = run_cli(&config, &["forecast", "--runs"]);
     assert!(text.code == 0 && text.stdout.contains("report  skipped: lock db is held by backup until"), "{text:?}");
     assert!(text.stdout.contains("Start report 1m later") && text.stdout.contains("No history: report"), "{text:?}");
     let codes = [&["--check"][..], &["--check", "backup"], &["--check", "--for", "30m"], &["reprot"], &["--for", "2y"]];
@@ -76,4 +80,43 @@ fn a_clash_is_predicted_from_the_history_on_sqlite() {
     let fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     check_forecast(fleet, database);
+}
+
+#[test]
+fn a_week_of_minutely_jobs_can_be_checked_but_not_listed() {
+    let fleet = Fleet::new();
+    let database = Database::sqlite_in(fleet.folder());
+    let forecast = |keys: &[&str], flags: &[&str]| {
+        let add = |all: Schedule, number| all.job(&format!("job-{number}"), "* * * * *", "true", keys);
+        fleet.configure("a", &(0..20).fold(Schedule::new(&fleet, &database), add).on("a"));
+        run_cli(&fleet.config_path("a"), &[&["forecast", "--contents-only", "--for", "7d"], flags].concat())
+    };
+    let (apart, together) = (forecast(&[], &[]), forecast(&["lock = \"db\""], &["--check"]));
+    assert!(apart.stdout.contains("201600 runs, 0 waits, 0 skips") && apart.stdout.lines().count() < 30, "{apart:?}");
+    assert!(together.code == 1 && together.stdout.contains("10080 runs, 0 waits, 191520 skips"), "{together:?}");
+    let checked = forecast(&[], &["--check", "--json"]);
+    assert!(checked.code == 0 && checked.stderr.contains("too many runs to list"), "{checked:?}");
+    assert_eq!(checked.objects()[0]["runs"], 201_600);
+    for flag in ["--runs", "--json"] {
+        let refused = forecast(&[], &[flag]);
+        assert!(refused.code == 64 && refused.stderr.contains(&format!("or omit `{flag}`")), "{refused:?}");
+    }
+}
+
+#[test]
+fn a_long_response_is_complete_and_a_client_that_leaves_frees_the_worker() {
+    let fleet = Fleet::new();
+    let database = Database::sqlite_in(fleet.folder());
+    let stage = Fixture::with(fleet, database, |schedule| {
+        let later = (chrono::Utc::now() + Duration::from_secs(3_600)).format("active_from = \"%FT%TZ\"").to_string();
+        schedule.job("tick", "* * * * *", "true", &[&later])
+    });
+    let path = "/api/v1/forecast?for=73h";
+    let mut leaver = stage.door.connect();
+    leaver.send("GET", path, &[], b"");
+    assert_eq!(leaver.read("HEAD").unwrap().status, 200);
+    drop(leaver);
+    let objects = stage.door.ask("GET", path, None).json();
+    let runs = of_kind(objects.as_array().unwrap(), "run").len();
+    assert!(runs >= 72 * 60 && objects[0]["runs"] == runs, "{runs} runs, {}", objects[0]);
 }

@@ -12,11 +12,13 @@ use clap::Args;
 use crate::cli::args::parse_duration;
 use crate::cli::database::require_settings;
 use crate::cli::failure::invalid_config;
+use crate::cli::table::{Column, Overflow, table, width};
 use crate::cli::{Database, Failure, print, print_json, print_notice, timestamp};
 use crate::clock::{counted, human};
 use crate::config::{self, DatabaseUrl, Loaded};
-use crate::contention::forecast::{self, ExpectedRun, Pace, Question};
+use crate::contention::forecast::{self, ExpectedRun, JobTally, Pace, Question, Refused, Situation};
 use crate::job::{JobName, TypedJob};
+use crate::lock::Resource;
 use crate::operator::did_you_mean;
 use crate::operator::forecast::wording::{describe_clashes, describe_gaps, describe_run, describe_shift};
 use crate::operator::forecast::{DEFAULT_PERIOD, empty_situation, read_situation, to_json};
@@ -28,7 +30,7 @@ the runs in progress come from the database, which is only read.
 
 Examples:
   cronlatch forecast
-  cronlatch forecast --for 7d report
+  cronlatch forecast --for 7d --runs report
   cronlatch forecast --config ./edited/cronlatch.toml --check
   cronlatch forecast --config ./cronlatch.toml --contents-only --check")]
 pub(super) struct Forecast {
@@ -41,13 +43,16 @@ pub(super) struct Forecast {
     /// Use each job's slow duration (the 90th percentile) instead of its typical one (the median)
     #[arg(long)]
     slow: bool,
+    /// List every run instead of one line for each job
+    #[arg(long)]
+    runs: bool,
     /// Show only the summary, and exit with 1 if a skip is expected or a job has no host
     #[arg(long)]
     check: bool,
     /// Use only the text of the files: no database or secrets, and durations from `expect_duration`. For a checkout or CI
     #[arg(long)]
     contents_only: bool,
-    /// Print a JSON array instead of text
+    /// Print a JSON array, with every run, instead of text
     #[arg(long)]
     json: bool,
 }
@@ -61,10 +66,14 @@ impl Forecast {
         }
         let (forecast, zone) = self.predict(loaded, path)?;
         if self.json {
-            print_json(&to_json(&forecast, zone))?;
+            print_json(&Vec::from_iter(to_json(&forecast, zone)))?;
         } else {
-            let listing = if self.check { String::new() } else { listing(&forecast.runs) };
-            print(&(listing + &summary(&forecast, zone)))?;
+            let details = match (self.runs, self.check) {
+                (true, _) => listing(&forecast.runs),
+                (false, true) => String::new(),
+                (false, false) => job_table(&forecast),
+            };
+            print(&(details + &summary(&forecast, zone)))?;
         }
         Ok(if self.check && forecast.loses_runs() { ExitCode::FAILURE } else { ExitCode::SUCCESS })
     }
@@ -93,11 +102,63 @@ impl Forecast {
         };
         let (period, pace) =
             (self.period.unwrap_or(DEFAULT_PERIOD), if self.slow { Pace::Slow } else { Pace::Typical });
-        let forecast =
-            forecast::forecast(&jobs, &situation, Question { period, jobs: &self.jobs, pace, with_advice: true });
-        let refusal = |error| Failure::usage(format!("cannot forecast `--for {}`: {error}", human(period)));
-        Ok((forecast.map_err(refusal)?, settings.daemon.timezone))
+        let question = Question { period, jobs: &self.jobs, pace, with_advice: true };
+        let forecast = self.play(&jobs, &situation, question).map_err(|error| {
+            let flag = if self.runs { "--runs" } else { "--json" };
+            let fix = if error == Refused::TooManyRuns { format!(", or omit `{flag}`") } else { String::new() };
+            Failure::usage(format!("cannot forecast `--for {}`: {error}{fix}", human(period)))
+        })?;
+        Ok((forecast, settings.daemon.timezone))
     }
+
+    fn play(
+        &self,
+        jobs: &[&TypedJob],
+        situation: &Situation,
+        question: Question<'_>,
+    ) -> Result<forecast::Forecast, Refused> {
+        if !self.runs && !self.json {
+            return forecast::summarize(jobs, situation, question);
+        }
+        match forecast::forecast(jobs, situation, question) {
+            // The result of a check must not depend on its format.
+            Err(Refused::TooManyRuns) if self.check && !self.runs => {
+                print_notice("there are too many runs to list, so the output has no `run` or `slow_clash` objects");
+                forecast::summarize(jobs, situation, question)
+            }
+            result => result,
+        }
+    }
+}
+
+const JOB_COLUMNS: [Column<'static>; 7] = [
+    ("JOB", Overflow::Keep),
+    ("LOCK", Overflow::Keep),
+    ("TAKES", Overflow::Keep),
+    ("RUNS", Overflow::Keep),
+    ("WAITS", Overflow::Keep),
+    ("SKIPS", Overflow::Keep),
+    ("NEXT START", Overflow::Omit),
+];
+
+/// The lock is left out if it is the job's own.
+fn job_table(forecast: &forecast::Forecast) -> String {
+    let idle = JobTally::default();
+    let cells = |(job, lock, takes): &(JobName, Resource, Duration)| {
+        let JobTally { runs, waits, skips, next_start, .. } = forecast.tally.jobs.get(job.as_str()).unwrap_or(&idle);
+        let is_own_lock = lock.as_str().strip_prefix(JobName::LOCK_PREFIX) == Some(job.as_str());
+        vec![
+            job.to_string(),
+            if is_own_lock { String::new() } else { lock.to_string() },
+            human(*takes),
+            runs.to_string(),
+            waits.to_string(),
+            skips.to_string(),
+            next_start.map(timestamp::display).unwrap_or_default(),
+        ]
+    };
+    let rows = Vec::from_iter(forecast.jobs.iter().map(cells));
+    if rows.is_empty() { String::new() } else { table(&JOB_COLUMNS, &rows, width()) + "\n" }
 }
 
 /// Lines are not wrapped, so that a run and its blocker stay on one.
@@ -125,8 +186,8 @@ fn summary(forecast: &forecast::Forecast, configured_zone: Tz) -> String {
         counted(skips, "skip"),
     );
     let sections = [
-        ("Clashes", describe_clashes(&forecast.runs, zone)),
-        ("Further clashes if runs are slow", describe_clashes(&forecast.slow_clashes, zone)),
+        ("Clashes", describe_clashes(&forecast.tally, zone)),
+        ("Further clashes if runs are slow", describe_clashes(&forecast.slow_tally, zone)),
         ("Suggestions", forecast.shifts.iter().map(|shift| describe_shift(shift, configured_zone)).collect()),
         ("Notes", describe_gaps(forecast, zone)),
     ];

@@ -1,15 +1,16 @@
 //! Turns job definitions and open work into the actors and requests of a replay.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
-use std::iter::successors;
+use std::sync::Arc;
 use std::time::Duration;
 
 use chrono::{DateTime, Utc};
 use petgraph::unionfind::UnionFind;
 
+use super::Subject;
 use super::situation::{Durations, HolderKind, OpenWork, Pace, Progress, Situation};
-use super::{MAX_RUNS, Subject};
-use crate::contention::replay::{self, Actor, Entry, Replay, Request, Run, TooManyRuns};
+use super::triggers::Trigger;
+use crate::contention::replay::{Actor, Entry, Request, Run, Stream, TooManyRuns};
 use crate::job::{Overlap, RunOn, TypedJob};
 use crate::lock::{MAX_SLOTS, split_slot};
 use crate::trigger::{TriggerKind, WaitPolicy};
@@ -17,17 +18,21 @@ use crate::trigger::{TriggerKind, WaitPolicy};
 /// How much longer a holder is assumed to stay if it has already taken longer than expected.
 const OVERRUN: Duration = Duration::from_secs(1);
 
-#[derive(Clone)]
 pub(super) struct Plan<'a> {
-    now: DateTime<Utc>,
-    /// These three are indexed by actor. The jobs are `None` for holders that are not among the played jobs.
-    pub subjects: Vec<Subject>,
+    pub now: DateTime<Utc>,
+    pub until: DateTime<Utc>,
+    /// These four are indexed by actor. The jobs are `None` for holders that are not among the played jobs.
+    pub subjects: Vec<Arc<Subject>>,
     pub jobs: Vec<Option<(&'a TypedJob, Durations)>>,
     pub actors: Vec<Actor>,
+    pub start_delays: Vec<Duration>,
     pub locks: Vec<String>,
     /// The slots of each lock.
     slots: Vec<u32>,
-    pub requests: Vec<Request>,
+    /// What is running, waiting or requested, in order of arrival.
+    pub open: Vec<Request>,
+    /// The actor and scheduled time of each trigger that has a run already. It can be claimed shortly before it is due.
+    pub claimed: HashSet<(usize, DateTime<Utc>)>,
     successes: Vec<(usize, DateTime<Utc>)>,
     lock_numbers: HashMap<String, usize>,
     actor_numbers: HashMap<(String, Option<String>), usize>,
@@ -49,16 +54,19 @@ pub(super) fn related_jobs<'a>(jobs: &[&'a TypedJob]) -> Vec<Vec<&'a TypedJob>> 
 }
 
 impl<'a> Plan<'a> {
-    /// Plans the scheduled triggers that are due from now to `until`.
-    pub(super) fn new(jobs: &[&'a TypedJob], situation: &Situation, until: DateTime<Utc>) -> Result<Self, TooManyRuns> {
+    /// Plans the time from now to `until`, without open work.
+    pub(super) fn new(jobs: &[&'a TypedJob], situation: &Situation, until: DateTime<Utc>) -> Self {
         let mut plan = Self {
             now: situation.now,
+            until,
             subjects: Vec::new(),
             jobs: Vec::new(),
             actors: Vec::new(),
+            start_delays: Vec::new(),
             locks: Vec::new(),
             slots: Vec::new(),
-            requests: Vec::new(),
+            open: Vec::new(),
+            claimed: HashSet::new(),
             successes: Vec::new(),
             lock_numbers: HashMap::new(),
             actor_numbers: HashMap::new(),
@@ -78,8 +86,7 @@ impl<'a> Plan<'a> {
                     closures: situation.closures_of(job, until),
                     ..Actor::plain(WaitPolicy::of(job))
                 };
-                let actor = plan.add(subject, Some((job, situation.durations_of(job))), actor);
-                plan.schedule(actor, job, job.start_delay_on(host), until)?;
+                plan.add(subject, Some((job, situation.durations_of(job))), actor, job.start_delay_on(host));
             }
         }
         for actor in 0..plan.actors.len() {
@@ -89,8 +96,7 @@ impl<'a> Plan<'a> {
                 }
             }
         }
-        plan.requests.sort_by_key(|request| request.arrival);
-        Ok(plan)
+        plan
     }
 
     fn lock(&mut self, name: &str, slots: u32) -> usize {
@@ -101,53 +107,31 @@ impl<'a> Plan<'a> {
         })
     }
 
-    fn add(&mut self, subject: Subject, job: Option<(&'a TypedJob, Durations)>, actor: Actor) -> usize {
+    fn add(
+        &mut self,
+        subject: Subject,
+        job: Option<(&'a TypedJob, Durations)>,
+        actor: Actor,
+        start_delay: Duration,
+    ) -> usize {
         if job.is_some() {
             self.actor_numbers.insert((subject.name.clone(), subject.host.clone()), self.actors.len());
         }
-        self.subjects.push(subject);
+        self.subjects.push(Arc::new(subject));
+        self.start_delays.push(start_delay);
         self.jobs.push(job);
         self.actors.push(actor);
         self.actors.len() - 1
     }
 
-    fn schedule(
-        &mut self,
-        actor: usize,
-        job: &TypedJob,
-        delay: Duration,
-        until: DateTime<Utc>,
-    ) -> Result<(), TooManyRuns> {
-        // A trigger that is due exactly at the end of a pause runs.
-        let resumed = self.actors[actor].closures.paused_until.map(|end| end - Duration::from_nanos(1));
-        let from = resumed.map_or(self.now, |at| at.max(self.now)).min(until);
-        let times = successors(job.schedule.next_after(from - delay), |at| job.schedule.next_after(*at));
-        let times = times.take_while(|at| *at + delay <= until);
-        let requests =
-            times.filter(|at| !self.actors[actor].closures.is_paused_at(*at + delay)).map(|scheduled_at| Request {
-                actor,
-                entry: Entry::Scheduled,
-                scheduled_at,
-                arrival: scheduled_at + delay,
-                duration: None,
-                kind: TriggerKind::Schedule,
-                ignores_pauses: false,
-            });
-        self.requests.extend(requests.take(MAX_RUNS + 1 - self.requests.len()));
-        if self.requests.len() > MAX_RUNS { Err(TooManyRuns) } else { Ok(()) }
-    }
-
     /// Adds what is running, waiting or requested, and the successes that downstream jobs still count.
-    pub(super) fn with_open_work(mut self, situation: &Situation, until: DateTime<Utc>) -> Self {
-        let open: Vec<_> = situation.open.iter().filter_map(|work| self.open_request(work)).collect();
-        let scheduled = std::mem::replace(&mut self.requests, open);
+    pub(super) fn with_open_work(mut self, situation: &Situation) -> Self {
+        self.open = situation.open.iter().filter_map(|work| self.open_request(work)).collect();
         // A later retry still blocks the triggers before it.
-        self.requests.retain(|request| request.arrival <= until || request.kind == TriggerKind::Retry);
-        // A trigger can be claimed shortly before it is due.
-        let is_open = |it: &&Request| !matches!(it.entry, Entry::Manual(_));
-        let claimed: HashSet<_> = self.requests.iter().filter(is_open).map(|it| (it.actor, it.scheduled_at)).collect();
-        self.requests.extend(scheduled.into_iter().filter(|it| !claimed.contains(&(it.actor, it.scheduled_at))));
-        self.requests.sort_by_key(|request| request.arrival);
+        self.open.retain(|request| request.arrival <= self.until || request.kind == TriggerKind::Retry);
+        self.open.sort_by_key(|request| request.arrival);
+        let runs = self.open.iter().filter(|it| !matches!(it.entry, Entry::Manual(_)));
+        self.claimed = runs.map(|it| (it.actor, it.scheduled_at)).collect();
         let successes = situation.successes.iter().filter_map(|(job, host, at)| Some((self.actor_of(job, host)?, *at)));
         self.successes = successes.collect();
         self
@@ -174,7 +158,8 @@ impl<'a> Plan<'a> {
                 if actor.is_none() {
                     let is_command = holder == HolderKind::Command;
                     let subject = Subject { name: name.clone(), host: host.clone(), is_command };
-                    actor = Some(self.add(subject, None, Actor { lock, ..Actor::plain(WaitPolicy::PATIENT) }));
+                    let holder = Actor { lock, ..Actor::plain(WaitPolicy::PATIENT) };
+                    actor = Some(self.add(subject, None, holder, Duration::ZERO));
                     duration = Some((expires_at - since).to_std().unwrap_or_default());
                 }
                 let (limit, is_backlog) =
@@ -197,22 +182,39 @@ impl<'a> Plan<'a> {
         run.limit < self.slots[run.lock]
     }
 
-    pub(super) fn play(&self, pace: Pace) -> Result<Replay, TooManyRuns> {
-        self.play_requests(pace, self.requests.clone())
+    /// Returns how long a run of the actor holds its lock, and whether it succeeds.
+    pub(super) fn hold_of(&self, actor: usize, pace: Pace) -> (Duration, bool) {
+        let Some((job, durations)) = self.jobs[actor] else { return (Duration::ZERO, true) };
+        match job.timeout {
+            Some(timeout) if timeout <= durations.at(pace) => (timeout, false),
+            _ => (durations.at(pace), true),
+        }
     }
 
-    /// Plays other requests, in order of arrival, with the same actors.
-    pub(super) fn play_requests(&self, pace: Pace, mut requests: Vec<Request>) -> Result<Replay, TooManyRuns> {
-        let mut actors = self.actors.clone();
-        for (actor, (job, durations)) in actors.iter_mut().zip(&self.jobs).filter_map(|(it, job)| Some((it, (*job)?))) {
-            let duration = durations.at(pace);
-            actor.duration = job.timeout.map_or(duration, |timeout| timeout.min(duration));
-            actor.succeeds = job.timeout.is_none_or(|timeout| duration < timeout);
+    /// Returns the total time for which a present holder keeps its lock.
+    pub(super) fn length_of(&self, holder: &Request, pace: Pace) -> Duration {
+        let so_far = (self.now - holder.arrival).to_std().unwrap_or_default();
+        holder.duration.unwrap_or(self.hold_of(holder.actor, pace).0).max(so_far + OVERRUN)
+    }
+
+    /// Plays the open work and `triggers`, which are in order of arrival, and returns the number of runs. `report`
+    /// receives each run and the run in its way, in no particular order.
+    pub(super) fn play(
+        &self,
+        pace: Pace,
+        triggers: impl Iterator<Item = Trigger>,
+        max_runs: usize,
+        report: impl FnMut(&Run, Option<&Run>),
+    ) -> Result<usize, TooManyRuns> {
+        let (mut actors, mut open) = (self.actors.clone(), self.open.clone());
+        for (number, actor) in actors.iter_mut().enumerate() {
+            (actor.duration, actor.succeeds) = self.hold_of(number, pace);
         }
-        for request in requests.iter_mut().filter(|request| matches!(request.entry, Entry::Holding { .. })) {
-            let so_far = (self.now - request.arrival).to_std().unwrap_or_default();
-            request.duration = Some(request.duration.unwrap_or(actors[request.actor].duration).max(so_far + OVERRUN));
+        for request in open.iter_mut().filter(|request| matches!(request.entry, Entry::Holding { .. })) {
+            request.duration = Some(self.length_of(request, pace));
         }
-        replay::play(&actors, &requests, &self.successes, MAX_RUNS)
+        let max_delay = self.start_delays.iter().copied().max().unwrap_or_default();
+        let stream = Stream { actors: &actors, open: &open, successes: &self.successes, max_delay, max_runs };
+        stream.play(triggers.map(Trigger::request), report)
     }
 }

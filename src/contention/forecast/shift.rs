@@ -5,14 +5,15 @@
 //! confirms that one removes the clash and blocks no further job. Each shift allows for those before it.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
 use chrono::{DateTime, TimeDelta, Utc};
 
 use super::plan::Plan;
 use super::situation::{Pace, Situation};
-use super::{ExpectedRun, MAX_RUNS};
-use crate::contention::replay::{Replay, Request, Run};
+use super::tally::Tally;
+use super::triggers::Trigger;
+use crate::contention::replay::Run;
 use crate::job::{JobName, TypedJob};
 
 /// The largest shift. The search also looks this far beyond the period, where a later start could meet another job.
@@ -26,6 +27,9 @@ const MINUTES_FROM: TimeDelta = TimeDelta::minutes(10);
 
 /// The runs that all replays of one search may play. This limits its time to a fraction of a second.
 const MAX_WORK: usize = 600_000;
+
+/// Related jobs with more triggers are not searched, because confirming one shift takes three replays.
+const MAX_TRIGGERS: usize = MAX_WORK / 3;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Shift {
@@ -44,18 +48,18 @@ pub(crate) struct Shift {
 /// A blocked job and its blocker.
 type Clash<'a> = (&'a str, &'a str);
 
-/// Returns shifts for the clashes among `runs`, beginning with those that skip the most. `groups` are related jobs.
-pub(super) fn suggest<'a>(
+/// Returns shifts for the clashes in `tallies`, beginning with those that skip the most. `groups` are related jobs.
+pub(super) fn suggest(
     groups: &[Vec<&TypedJob>],
     situation: &Situation,
     until: DateTime<Utc>,
-    runs: impl Iterator<Item = &'a ExpectedRun>,
+    tallies: [&Tally; 2],
 ) -> Vec<Shift> {
     let mut counts: BTreeMap<Clash<'_>, (usize, usize)> = BTreeMap::new();
-    for run in runs.filter(|run| run.is_clash()) {
-        if let Some(blocker) = run.blocker.as_ref().filter(|blocker| blocker.subject.name != run.subject.name) {
-            let (skips, all) = counts.entry((&run.subject.name, &blocker.subject.name)).or_default();
-            (*skips, *all) = (*skips + usize::from(run.is_skipped()), *all + 1);
+    for (job, clashes) in tallies.into_iter().flat_map(Tally::clashes) {
+        for (blocker, blocked) in clashes.blockers.iter().filter(|(blocker, _)| *blocker != job) {
+            let (skips, all) = counts.entry((job, blocker)).or_default();
+            (*skips, *all) = (*skips + blocked.skips, *all + blocked.all);
         }
     }
     let mut clashes = Vec::from_iter(counts);
@@ -67,31 +71,54 @@ pub(super) fn suggest<'a>(
     for (clash, _) in clashes {
         let Some(group) = group_of.get(clash.0).filter(|_| work > 0) else { continue };
         // Open work is left out: it does not recur, so it is no reason to change a schedule.
-        let plan = |until| Plan::new(&groups[*group], situation, until).ok();
-        let Some(plan) = plans.entry(*group).or_insert_with(|| plan(until + MAX_SHIFT).or_else(|| plan(until))) else {
-            continue;
-        };
+        let plan = |until| plan_triggers(&groups[*group], situation, until);
+        let planned = plans.entry(*group).or_insert_with(|| plan(until + MAX_SHIFT).or_else(|| plan(until)));
+        let Some((plan, triggers)) = planned else { continue };
         let found = [Pace::Slow, Pace::Typical]
             .into_iter()
-            .find_map(|pace| Search { plan, pace, work: &mut work }.remove(clash, &shifts));
-        if let Some((shift, requests)) = found {
-            plan.requests = requests;
+            .find_map(|pace| Search { plan, triggers, pace, work: &mut work }.remove(clash, &shifts));
+        if let Some((shift, shifted)) = found {
+            *triggers = shifted;
             shifts.push(shift);
         }
     }
     shifts
 }
 
+/// Returns `None` if the jobs have too many triggers.
+fn plan_triggers<'j>(
+    jobs: &[&'j TypedJob],
+    situation: &Situation,
+    until: DateTime<Utc>,
+) -> Option<(Plan<'j>, Vec<Trigger>)> {
+    let plan = Plan::new(jobs, situation, until);
+    let actors = 0..plan.actors.len();
+    if actors.clone().filter_map(|actor| plan.count_triggers(actor)).sum::<usize>() > MAX_TRIGGERS {
+        return None;
+    }
+    let triggers = Vec::from_iter(plan.triggers(actors).take(MAX_TRIGGERS + 1));
+    (triggers.len() <= MAX_TRIGGERS).then_some((plan, triggers))
+}
+
 struct Search<'a, 'j> {
     plan: &'a Plan<'j>,
+    /// In order of arrival, with the shifts so far.
+    triggers: &'a [Trigger],
     pace: Pace,
     work: &'a mut usize,
 }
 
+struct Hold {
+    actor: usize,
+    limit: u32,
+    from: DateTime<Utc>,
+    to: DateTime<Utc>,
+}
+
 impl<'a> Search<'a, '_> {
-    /// Returns the shift and the requests with it. The jobs of the `earlier` shifts stay where they are.
-    fn remove(&mut self, clash: Clash<'_>, earlier: &[Shift]) -> Option<(Shift, Vec<Request>)> {
-        let before = self.clashes(self.plan.requests.clone()).filter(|before| before.contains(&clash))?;
+    /// Returns the shift and the triggers with it. The jobs of the `earlier` shifts stay where they are.
+    fn remove(&mut self, clash: Clash<'_>, earlier: &[Shift]) -> Option<(Shift, Vec<Trigger>)> {
+        let before = self.clashes(self.triggers).filter(|before| before.contains(&clash))?;
         let heads = [clash.0, clash.1].into_iter().filter_map(|name| self.head_of(name));
         let heads: Vec<_> = heads.filter(|job| earlier.iter().all(|shift| shift.job != **job)).collect();
         let mut candidates = Vec::new();
@@ -100,25 +127,25 @@ impl<'a> Search<'a, '_> {
         }
         candidates.sort_by_key(|(_, by)| by.abs());
         candidates.into_iter().find_map(|(job, by)| {
-            let first_start = self.plan.requests.iter().find(|request| self.name(request) == job.as_str())?.arrival;
-            let requests = self.shifted(job, by);
-            let after = self.clashes(requests.clone())?;
+            let first_start = self.triggers.iter().find(|it| self.name(it.actor) == job.as_str())?.arrival;
+            let triggers = self.shifted(job, by);
+            let after = self.clashes(&triggers)?;
             let was_blocked = |(job, _): &Clash<'_>| before.range((*job, "")..).next().is_some_and(|it| it.0 == *job);
             let (blocked, blocker, pace) = (clash.0.to_owned(), clash.1.to_owned(), self.pace);
             let shift = Shift { job: job.clone(), by, first_start, blocked, blocker, pace };
-            (!after.contains(&clash) && after.iter().all(was_blocked)).then_some((shift, requests))
+            (!after.contains(&clash) && after.iter().all(was_blocked)).then_some((shift, triggers))
         })
     }
 
-    fn name(&self, request: &Request) -> &'a str {
-        &self.plan.subjects[request.actor].name
+    fn name(&self, actor: usize) -> &'a str {
+        &self.plan.subjects[actor].name
     }
 
-    fn play(&mut self, requests: Vec<Request>) -> Option<Replay> {
+    fn play(&mut self, triggers: impl Iterator<Item = Trigger>, report: impl FnMut(&Run, Option<&Run>)) -> Option<()> {
         self.spend(0)?;
-        let replay = self.plan.play_requests(self.pace, requests).ok();
-        self.spend(self.plan.actors.len() + replay.as_ref().map_or(MAX_RUNS, |replay| replay.runs.len()))?;
-        replay
+        let runs = self.plan.play(self.pace, triggers, MAX_TRIGGERS, report).ok();
+        self.spend(self.plan.actors.len() + runs.unwrap_or(MAX_TRIGGERS))?;
+        runs.map(drop)
     }
 
     /// Returns `None` once the search has used up its work.
@@ -127,10 +154,22 @@ impl<'a> Search<'a, '_> {
         (*self.work > 0).then_some(())
     }
 
-    fn clashes(&mut self, requests: Vec<Request>) -> Option<BTreeSet<Clash<'a>>> {
-        let runs = self.play(requests)?.runs;
-        let clash = |run: &Run| Some((self.name(&run.request), self.name(&runs[run.behind.or(run.blocker)?].request)));
-        Some(runs.iter().filter_map(clash).collect())
+    fn clashes(&mut self, triggers: &[Trigger]) -> Option<BTreeSet<Clash<'a>>> {
+        let mut actors = HashSet::new();
+        self.play(triggers.iter().copied(), |run, other| {
+            actors.extend(other.map(|other| (run.request.actor, other.request.actor)));
+        })?;
+        Some(actors.into_iter().map(|(blocked, blocker)| (self.name(blocked), self.name(blocker))).collect())
+    }
+
+    /// Plays the triggers that `is_included` accepts, and returns the holds of each lock.
+    fn holds(&mut self, is_included: impl Fn(&&Trigger) -> bool) -> Option<HashMap<usize, Vec<Hold>>> {
+        let mut holds: HashMap<usize, Vec<Hold>> = HashMap::new();
+        self.play(self.triggers.iter().filter(is_included).copied(), |run, _| {
+            let hold = |(from, to)| Hold { actor: run.request.actor, limit: run.limit, from, to };
+            holds.entry(run.lock).or_default().extend(run.hold().map(hold));
+        })?;
+        Some(holds)
     }
 
     /// Follows `after` to the job that has a schedule. `None` if several do, because they would have to move together.
@@ -145,35 +184,32 @@ impl<'a> Search<'a, '_> {
     }
 
     /// The scheduled times move too, so a join with another job's runs is lost, as it would be in reality.
-    fn shifted(&self, job: &JobName, by: TimeDelta) -> Vec<Request> {
-        let mut requests = self.plan.requests.clone();
-        for request in requests.iter_mut().filter(|request| self.name(request) == job.as_str()) {
-            (request.arrival, request.scheduled_at) = (request.arrival + by, request.scheduled_at + by);
+    fn shifted(&self, job: &JobName, by: TimeDelta) -> Vec<Trigger> {
+        let mut triggers = self.triggers.to_vec();
+        for trigger in triggers.iter_mut().filter(|trigger| self.name(trigger.actor) == job.as_str()) {
+            (trigger.arrival, trigger.scheduled_at) = (trigger.arrival + by, trigger.scheduled_at + by);
         }
-        requests.sort_by_key(|request| request.arrival);
-        requests
+        triggers.sort_by_key(|trigger| trigger.arrival);
+        triggers
     }
 
     /// Returns the nearest later and earlier shifts at which the job and its chain fit between the other holds.
     fn free_shifts(&mut self, job: &JobName) -> Option<Vec<TimeDelta>> {
-        let (own, others): (Vec<Request>, Vec<Request>) =
-            self.plan.requests.iter().partition(|it| self.name(it) == job.as_str());
-        let first = own.first()?.actor;
-        let times: Vec<_> = own.iter().filter(|it| it.actor == first).map(|it| it.arrival).collect();
+        let Plan { subjects, actors, .. } = self.plan;
+        let is_own = |trigger: &&Trigger| subjects[trigger.actor].name == job.as_str();
+        let first = self.triggers.iter().find(is_own)?.actor;
+        let times: Vec<_> = self.triggers.iter().filter(|it| it.actor == first).map(|it| it.arrival).collect();
         let interval = times.windows(2).map(|pair| pair[1] - pair[0]).fold(MAX_SHIFT, Ord::min);
-        let (own, others) = (self.play(own)?.runs, self.play(others)?.runs);
-        let feeds_join = |run: &Run| {
-            self.plan.actors[run.request.actor].downstream.iter().any(|it| self.plan.actors[*it].upstreams > 1)
-        };
-        if own.iter().any(feeds_join) {
+        let (own, others) = (self.holds(is_own)?, self.holds(|trigger| !is_own(trigger))?);
+        let feeds_join = |hold: &Hold| actors[hold.actor].downstream.iter().any(|it| actors[*it].upstreams > 1);
+        if own.values().flatten().any(feeds_join) {
             return None;
         }
-        let mut on_lock: HashMap<usize, Vec<&Run>> = HashMap::new();
-        others.iter().for_each(|run| on_lock.entry(run.lock).or_default().push(run));
         let (mut busy, mut forbidden) = (HashMap::new(), Vec::new());
-        for (run, (from, to)) in own.iter().filter_map(|run| Some((run, run.hold()?))) {
-            let holds = on_lock.get(&run.lock).map_or(&[][..], Vec::as_slice);
-            let busy = busy.entry((run.lock, run.limit)).or_insert_with(|| busy_periods(holds, run.limit));
+        for &Hold { actor, limit, from, to } in own.values().flatten() {
+            let lock = actors[actor].lock;
+            let holds = others.get(&lock).map_or(&[][..], Vec::as_slice);
+            let busy = busy.entry((lock, limit)).or_insert_with(|| busy_periods(holds, limit));
             let near = busy[busy.partition_point(|(_, end)| *end + CLEARANCE < from - interval)..].iter();
             let near = near.take_while(|(start, _)| *start - CLEARANCE <= to + interval);
             // These intervals cost far less than a run in a replay.
@@ -187,13 +223,13 @@ impl<'a> Search<'a, '_> {
     }
 }
 
-/// Returns the periods in which `runs` leave no slot for a caller with this limit, in order.
-fn busy_periods(runs: &[&Run], limit: u32) -> Vec<(DateTime<Utc>, DateTime<Utc>)> {
+/// Returns the periods in which `holds` leave no slot for a caller with this limit, in order.
+fn busy_periods(holds: &[Hold], limit: u32) -> Vec<(DateTime<Utc>, DateTime<Utc>)> {
     let mut changes: BTreeMap<DateTime<Utc>, i64> = BTreeMap::new();
-    for (run, (from, to)) in runs.iter().filter_map(|run| Some((run, run.hold()?))) {
-        let weight = if run.limit == 1 { i64::from(limit) } else { 1 };
-        *changes.entry(from).or_default() += weight;
-        *changes.entry(to).or_default() -= weight;
+    for hold in holds {
+        let weight = if hold.limit == 1 { i64::from(limit) } else { 1 };
+        *changes.entry(hold.from).or_default() += weight;
+        *changes.entry(hold.to).or_default() -= weight;
     }
     let (mut periods, mut holders, mut since) = (Vec::new(), 0, None);
     for (at, change) in changes {

@@ -29,14 +29,15 @@ impl Closures {
         Self { paused_until: None, windows: Periods::default(), blackouts: Periods::default(), catch_up: CatchUp::None }
     }
 
-    pub(in crate::contention) fn is_paused_at(&self, at: Time) -> bool {
-        self.paused_until.is_some_and(|until| at < until) || self.windows.containing(at).is_some()
+    /// Returns the end of a pause that is in effect at this time. Another one can follow at once.
+    pub(in crate::contention) fn pause_end(&self, at: Time) -> Option<Time> {
+        self.paused_until.filter(|until| at < *until).or_else(|| Some(self.windows.containing(at)?.end))
     }
 
     /// Returns what keeps the run from starting at this moment.
     pub(super) fn interrupt(&self, run: &Run, now: Time) -> Option<Interruption> {
         let kind = run.request.kind;
-        if !run.request.ignores_pauses && self.is_paused_at(now) {
+        if !run.request.ignores_pauses && self.pause_end(now).is_some() {
             let holding = self.windows.containing(now).filter(|window| match kind {
                 TriggerKind::After => run.request.scheduled_at < window.start,
                 _ => run.is_owed || kind == TriggerKind::CatchUp,

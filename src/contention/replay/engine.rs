@@ -1,5 +1,7 @@
 //! The event loop of a replay: arrivals, grants, deadlines and releases.
 
+pub(super) mod stream;
+
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BinaryHeap, HashMap, VecDeque};
 use std::time::Duration;
@@ -7,7 +9,7 @@ use std::time::Duration;
 use chrono::TimeDelta;
 
 use super::closures::Interruption;
-use super::{Actor, Entry, Fate, Replay, Request, Run, Time, TooManyRuns};
+use super::{Actor, Entry, Fate, Rank, Replay, Request, Run, Time, TooManyRuns};
 use crate::job::Overlap;
 use crate::trigger::{Cause, MissedReason, SkipReason, TriggerKind, Wait};
 
@@ -19,40 +21,13 @@ pub(in crate::contention) fn play(
     successes: &[(usize, Time)],
     max_runs: usize,
 ) -> Result<Replay, TooManyRuns> {
-    let mut state = State {
-        actors,
-        replay: Replay { runs: requests.iter().map(|it| Run::new(*it, actors)).collect(), grants: Vec::new() },
-        jobs: vec![JobState::default(); actors.len()],
-        locks: Vec::new(),
-        events: BinaryHeap::new(),
-        joins: HashMap::new(),
-        places: 0,
-    };
-    let locks = state.replay.runs.iter().map(|run| run.lock).chain(actors.iter().map(|actor| actor.lock));
-    state.locks.resize_with(locks.max().map_or(0, |last| last + 1), LockState::default);
-    successes.iter().for_each(|(actor, at)| drop(state.count_success(*actor, *at)));
-    for (id, request) in requests.iter().enumerate() {
-        if request.kind == TriggerKind::Retry && matches!(request.entry, Entry::Waiting { .. }) {
-            state.jobs[request.actor].retry = Some(id);
-        }
-    }
+    let mut state = State::new(actors, requests, successes);
     let mut arrivals = requests.iter().enumerate().peekable();
     while state.replay.runs.len() <= max_runs {
-        let next_event = state.events.peek().map(|Reverse((at, ..))| *at);
-        let has_waiter = |request: &Request| {
-            let job = &state.jobs[request.actor];
-            job.perishable.is_some() || job.held_backlog > 0
-        };
-        let is_next = |it: &Request| next_event.is_none_or(|at| it.arrival < at || it.arrival == at && !has_waiter(it));
-        if let Some((run, request)) = arrivals.next_if(|(_, request)| is_next(request)) {
-            state.arrive(run, request.arrival);
-            continue;
-        }
-        match state.events.pop() {
-            Some(Reverse((now, Event::Release, run))) => state.release(run, now),
-            Some(Reverse((now, Event::Deadline, run))) => state.time_out(run, now),
-            Some(Reverse((now, Event::Resume, run))) => state.resume(run, now),
-            None => return Ok(state.replay),
+        if let Some((run, _)) = arrivals.next_if(|(_, request)| state.precedes_events(request)) {
+            state.admit(run);
+        } else if !state.play_event() {
+            return Ok(state.replay);
         }
     }
     Err(TooManyRuns)
@@ -93,10 +68,14 @@ struct State<'a> {
     replay: Replay,
     jobs: Vec<JobState>,
     locks: Vec<LockState>,
-    events: BinaryHeap<Reverse<(Time, Event, usize)>>,
+    events: BinaryHeap<Reverse<(Time, Event, Rank, usize)>>,
     /// For a downstream actor and a scheduled time, the upstream actors that have succeeded.
     joins: HashMap<(usize, Time), Vec<usize>>,
     places: usize,
+    /// The number of runs that have arrived.
+    arrivals: usize,
+    /// The indexes in `replay.runs` that new runs may reuse. Only a [`stream`] has any.
+    vacant: Vec<usize>,
 }
 
 /// Hostile logs can have durations that overflow a date.
@@ -104,7 +83,72 @@ fn after(time: Time, duration: Duration) -> Time {
     TimeDelta::from_std(duration).ok().and_then(|delta| time.checked_add_signed(delta)).unwrap_or(Time::MAX_UTC)
 }
 
-impl State<'_> {
+impl<'a> State<'a> {
+    /// The `requests` become the first runs. None of them has arrived yet.
+    fn new(actors: &'a [Actor], requests: &[Request], successes: &[(usize, Time)]) -> Self {
+        let mut state = Self {
+            actors,
+            replay: Replay { runs: requests.iter().map(|it| Run::new(*it, actors)).collect(), grants: Vec::new() },
+            jobs: vec![JobState::default(); actors.len()],
+            locks: Vec::new(),
+            events: BinaryHeap::new(),
+            joins: HashMap::new(),
+            places: 0,
+            arrivals: 0,
+            vacant: Vec::new(),
+        };
+        let locks = state.replay.runs.iter().map(|run| run.lock).chain(actors.iter().map(|actor| actor.lock));
+        state.locks.resize_with(locks.max().map_or(0, |last| last + 1), LockState::default);
+        successes.iter().for_each(|(actor, at)| drop(state.count_success(*actor, *at)));
+        for (id, request) in requests.iter().enumerate() {
+            if request.kind == TriggerKind::Retry && matches!(request.entry, Entry::Waiting { .. }) {
+                state.jobs[request.actor].retry = Some(id);
+            }
+        }
+        state
+    }
+
+    fn add(&mut self, run: Run) -> usize {
+        if let Some(id) = self.vacant.pop() {
+            self.replay.runs[id] = run;
+            return id;
+        }
+        self.replay.runs.push(run);
+        self.replay.runs.len() - 1
+    }
+
+    fn precedes_events(&self, request: &Request) -> bool {
+        let job = &self.jobs[request.actor];
+        let has_waiter = job.perishable.is_some() || job.held_backlog > 0;
+        let next_event = self.events.peek().map(|Reverse((at, ..))| *at);
+        next_event.is_none_or(|at| request.arrival < at || request.arrival == at && !has_waiter)
+    }
+
+    /// Plays the first arrival of a run.
+    fn admit(&mut self, id: usize) {
+        self.arrivals += 1;
+        let run = &mut self.replay.runs[id];
+        run.rank =
+            Rank { is_downstream: matches!(run.request.entry, Entry::Downstream { .. }), arrival: self.arrivals };
+        let now = run.request.arrival;
+        self.arrive(id, now);
+    }
+
+    fn schedule(&mut self, at: Time, event: Event, id: usize) {
+        self.events.push(Reverse((at, event, self.replay.runs[id].rank, id)));
+    }
+
+    /// Returns `false` if no event is left.
+    fn play_event(&mut self) -> bool {
+        let Some(Reverse((now, event, _, run))) = self.events.pop() else { return false };
+        match event {
+            Event::Release => self.release(run, now),
+            Event::Deadline => self.time_out(run, now),
+            Event::Resume => self.resume(run, now),
+        }
+        true
+    }
+
     fn arrive(&mut self, id: usize, now: Time) {
         let Request { actor, entry, .. } = self.replay.runs[id].request;
         let policy = self.actors[actor].policy;
@@ -172,7 +216,7 @@ impl State<'_> {
                     job.held_late = Some(id);
                 }
                 if end < Time::MAX_UTC {
-                    self.events.push(Reverse((end, Event::Resume, id)));
+                    self.schedule(end, Event::Resume, id);
                 }
                 self.serve(lock, now, None);
             }
@@ -242,7 +286,7 @@ impl State<'_> {
         let interruption = self.actors[request.actor].closures.next_interruption(&self.replay.runs[id], now);
         let deadline = interruption.map_or(deadline, |at| at.min(deadline));
         if deadline < Time::MAX_UTC {
-            self.events.push(Reverse((deadline, Event::Deadline, id)));
+            self.schedule(deadline, Event::Deadline, id);
         }
     }
 
@@ -300,7 +344,7 @@ impl State<'_> {
         self.jobs[request.actor].active = Some(id);
         self.locks[lock].holders.push(id);
         self.replay.grants.push(id);
-        self.events.push(Reverse((to, Event::Release, id)));
+        self.schedule(to, Event::Release, id);
     }
 
     /// The holder is assumed to exit as soon as it gets SIGTERM.
@@ -317,13 +361,12 @@ impl State<'_> {
         self.locks[lock].holders.remove(index);
         self.jobs[request.actor].active.take_if(|active| *active == id);
         // The stores create downstream runs in the transaction that frees the lock, before any waiter can take it.
-        let first_new = self.replay.runs.len();
-        if self.actors[request.actor].succeeds && matches!(fate, Fate::Held { is_replaced: false, .. }) {
-            self.queue_downstream(request, is_backlog, now);
-        }
+        let has_succeeded =
+            self.actors[request.actor].succeeds && matches!(fate, Fate::Held { is_replaced: false, .. });
+        let downstream = if has_succeeded { self.queue_downstream(request, is_backlog, now) } else { Vec::new() };
         self.serve(lock, now, Some(id));
         self.serve(self.actors[request.actor].lock, now, Some(id));
-        for new in first_new..self.replay.runs.len() {
+        for new in downstream {
             let run = &mut self.replay.runs[new];
             if run.behind.take().is_some() && run.hold().is_none() {
                 self.find_blocker(new, now);
@@ -331,17 +374,21 @@ impl State<'_> {
         }
     }
 
-    fn queue_downstream(&mut self, upstream: Request, is_backlog: bool, now: Time) {
+    /// Returns the new runs.
+    fn queue_downstream(&mut self, upstream: Request, is_backlog: bool, now: Time) -> Vec<usize> {
+        let mut queued = Vec::new();
         for actor in self.count_success(upstream.actor, upstream.scheduled_at) {
             let (entry, kind) = (Entry::Downstream { is_backlog }, TriggerKind::After);
             let request =
                 Request { actor, entry, kind, arrival: now, duration: None, ignores_pauses: false, ..upstream };
             let run = Run::new(request, self.actors);
             if !matches!(self.actors[actor].closures.interrupt(&run, now), Some(Interruption::Missed(_))) {
-                self.replay.runs.push(run);
-                self.arrive(self.replay.runs.len() - 1, now);
+                let id = self.add(run);
+                self.admit(id);
+                queued.push(id);
             }
         }
+        queued
     }
 
     /// Grants the lock to waiters for as long as the first one fits.

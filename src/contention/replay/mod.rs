@@ -15,6 +15,7 @@ use chrono::{DateTime, Utc};
 use crate::trigger::{Cause, MissedReason, SkipReason, TriggerKind, WaitPolicy};
 pub(super) use closures::Closures;
 pub(super) use engine::play;
+pub(super) use engine::stream::Stream;
 
 type Time = DateTime<Utc>;
 
@@ -104,10 +105,20 @@ pub(super) struct Run {
     pub released_by: Option<usize>,
     /// The end of the last pause or blackout that held it.
     pub resumed_at: Option<Time>,
+    pub rank: Rank,
     is_owed: bool,
     is_backlog: bool,
+    /// Whether a [`Stream`] has passed it to its caller.
+    is_reported: bool,
     /// Its key in the lock's queue.
     place: Option<usize>,
+}
+
+/// The order of runs to which something happens at the same time.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Rank {
+    is_downstream: bool,
+    arrival: usize,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -150,8 +161,10 @@ impl Run {
             behind: None,
             released_by: None,
             resumed_at: None,
+            rank: Rank::default(),
             is_owed,
             is_backlog,
+            is_reported: false,
             place: None,
         }
     }

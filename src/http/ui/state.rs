@@ -56,6 +56,8 @@ pub struct PageData {
     /// Keyed by the run ID or ID suffix in the URL.
     pub(super) runs: QueryCache<String, RunLookup>,
     pub(super) timelines: QueryCache<TimelineParams, TimelineModel>,
+    /// Has one permit, because a forecast takes much memory while it is computed.
+    pub(super) forecast_turn: Arc<Semaphore>,
     /// One permit per open live-update stream.
     pub(super) stream_permits: Arc<Semaphore>,
     pub(super) stream_tasks: TaskTracker,
@@ -76,7 +78,8 @@ impl PageData {
             run_lists: QueryCache::cheap(),
             activity: QueryCache::cheap(),
             runs: QueryCache::cheap(),
-            timelines: QueryCache::expensive(),
+            timelines: QueryCache::expensive(TimelineModel::weight),
+            forecast_turn: Arc::new(Semaphore::new(1)),
             stream_permits: Arc::new(Semaphore::new(MAX_STREAMS)),
             stream_tasks: TaskTracker::new(),
             close_streams: CancellationToken::new(),

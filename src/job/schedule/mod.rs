@@ -45,6 +45,7 @@ mod local_times;
 mod options;
 mod rule_changes;
 mod source;
+mod spacing;
 mod stored;
 mod warnings;
 mod zone;

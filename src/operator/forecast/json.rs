@@ -55,8 +55,8 @@ fn millis(duration: Duration) -> u64 {
     u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
 }
 
-/// `zone` is for the times in messages.
-pub(crate) fn to_json(forecast: &Forecast, zone: Tz) -> Vec<ForecastJson<'_>> {
+/// Builds the objects one at a time, because they are much larger than the runs. `zone` is for the times in messages.
+pub(crate) fn to_json(forecast: &Forecast, zone: Tz) -> impl Iterator<Item = ForecastJson<'_>> + Send {
     let Forecast { from, until, pace, runs, .. } = forecast;
     let (starts, waits, skips) = forecast.counts();
     let summary = ForecastJson::Forecast {
@@ -67,27 +67,28 @@ pub(crate) fn to_json(forecast: &Forecast, zone: Tz) -> Vec<ForecastJson<'_>> {
         waits,
         skips,
     };
-    let mut objects = vec![summary];
-    objects.extend(runs.iter().map(run_json).map(ForecastJson::Run));
-    objects.extend(forecast.slow_clashes.iter().map(run_json).map(ForecastJson::SlowClash));
-    objects.extend(forecast.shifts.iter().map(|shift| ForecastJson::Shift {
+    let shifts = forecast.shifts.iter().map(move |shift| ForecastJson::Shift {
         job: shift.job.as_str(),
         by_ms: shift.by.num_milliseconds(),
         blocked: &shift.blocked,
         blocker: &shift.blocker,
         durations: shift.pace.as_str(),
         message: describe_shift(shift, zone),
-    }));
-    objects.extend(forecast.durations.iter().map(|(job, durations)| ForecastJson::Job {
+    });
+    let jobs = forecast.durations.iter().map(|(job, durations)| ForecastJson::Job {
         job: job.as_str(),
         has_history: durations.samples > 0,
         samples: durations.samples,
         typical_ms: millis(durations.typical),
         slow_ms: millis(durations.slow),
-    }));
-    objects.extend(forecast.paused.iter().map(paused_json));
-    objects.extend(forecast.without_host.iter().map(|job| ForecastJson::NoHost { job: job.as_str() }));
-    objects
+    });
+    std::iter::once(summary)
+        .chain(runs.iter().map(run_json).map(ForecastJson::Run))
+        .chain(forecast.slow_clashes.iter().map(run_json).map(ForecastJson::SlowClash))
+        .chain(shifts)
+        .chain(jobs)
+        .chain(forecast.paused.iter().map(paused_json))
+        .chain(forecast.without_host.iter().map(|job| ForecastJson::NoHost { job: job.as_str() }))
 }
 
 fn paused_json((job, until): &(JobName, Option<DateTime<Utc>>)) -> ForecastJson<'_> {

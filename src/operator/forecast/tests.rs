@@ -5,7 +5,9 @@ use std::collections::BTreeSet;
 use chrono::TimeDelta;
 
 use super::*;
-use crate::contention::forecast::{ExpectedRun, Forecast, MAX_PERIOD, Outcome, Pace, Question, Refused, forecast};
+use crate::contention::forecast::{
+    ExpectedRun, Forecast, MAX_PERIOD, Outcome, Pace, Question, Refused, forecast, summarize,
+};
 
 /// Times are given as `HH:MM` on the first day.
 fn at(time: &str) -> DateTime<Utc> {
@@ -44,10 +46,21 @@ fn case(slots: u32, jobs: &[(&str, &str, u64)]) -> Case {
 }
 
 impl Case {
+    /// Also checks that a summary has the same counts and suggestions as the list.
     fn ask(&self, period: Duration, jobs: &[&str]) -> Result<Forecast, Refused> {
         let names: Vec<_> = jobs.iter().map(|name| JobName::new(*name).unwrap()).collect();
         let question = Question { period, jobs: &names, pace: Pace::Typical, with_advice: true };
-        forecast(&Vec::from_iter(self.jobs.iter().map(AsRef::as_ref)), &self.situation, question)
+        let jobs = Vec::from_iter(self.jobs.iter().map(AsRef::as_ref));
+        let (listed, summary) =
+            (forecast(&jobs, &self.situation, question)?, summarize(&jobs, &self.situation, question)?);
+        assert_eq!((&summary.tally, &summary.slow_tally), (&listed.tally, &listed.slow_tally));
+        assert_eq!((&summary.shifts, &summary.durations), (&listed.shifts, &listed.durations));
+        Ok(listed)
+    }
+
+    fn summary(&self, period: Duration) -> Result<Forecast, Refused> {
+        let question = Question { period, jobs: &[], pace: Pace::Typical, with_advice: true };
+        summarize(&Vec::from_iter(self.jobs.iter().map(AsRef::as_ref)), &self.situation, question)
     }
 
     fn day(&self) -> Forecast {
@@ -152,7 +165,7 @@ fn a_planned_pause_ends_a_wait() {
     case.situation.planned_pauses.insert("j".to_owned(), vec![at("02:35")..at("03:00")]);
     let forecast = case.day();
     assert_eq!(lines(&forecast.runs)[1], "j paused 02:35 by backup");
-    let summary = wording::describe_clashes(&forecast.runs, chrono_tz::UTC);
+    let summary = wording::describe_clashes(&forecast.tally, chrono_tz::UTC);
     assert!(summary[0].starts_with("j waits into a pause and does not run once because of backup"), "{summary:?}");
     assert!(!forecast.loses_runs());
 }
@@ -333,4 +346,61 @@ fn a_downstream_run_is_created_before_a_waiter_gets_the_lock() {
     let jobs = [("a", &*format!("schedule = '0,5 2 * * *'; {waits}"), 10), ("b", &format!("after = 'a'; {waits}"), 1)];
     let expected = ["a 02:00-02:10", "a 02:10-02:20 by a", "b 02:20-02:21 by a", "b already_waiting 02:20 by b"];
     assert_eq!(lines(&case(1, &jobs).day().runs), expected);
+}
+
+#[test]
+fn jobs_that_cannot_clash_are_counted_however_many_runs_they_have() {
+    let shared = "schedule = '* * * * *'; lock = 'db'";
+    let jobs = [
+        ("tick", "every = '1s'", 0),
+        ("a", shared, 0),
+        ("b", "schedule = '* * * * *'; run_on = 'every'", 0),
+        ("c", shared, 0),
+    ];
+    let mut case = case(2, &jobs);
+    let (lock, holder) = ("db".to_owned(), HolderKind::Run { is_backlog: false });
+    case.open(
+        "a",
+        "01:00",
+        Progress::Holding { lock, since: at("01:00"), expires_at: at("01:02"), is_exclusive: false, holder },
+    );
+    let runs = |job: &str| case.summary(MAX_PERIOD).unwrap().tally.jobs[job].runs;
+    let minutes = 366 * 24 * 60;
+    assert_eq!(["tick", "a", "b", "c"].map(runs), [60 * minutes, minutes + 1, 3 * minutes, minutes]);
+}
+
+#[test]
+fn a_job_that_overlaps_with_itself_is_played_and_so_has_a_limit() {
+    assert_eq!(case(1, &[("tick", "every = '1s'", 1)]).summary(MAX_PERIOD).unwrap_err(), Refused::TooMuchWork);
+    for (duration, skips) in [(3, 0), (4, 23)] {
+        assert_eq!(case(1, &[("j", "schedule = '*/7 * * * *'", duration)]).day().counts().2, skips);
+    }
+}
+
+#[test]
+fn counted_runs_leave_out_pauses_blackouts_and_claimed_triggers() {
+    let keys =
+        "every = '10m'; splay = '5m'; blackouts = [{ from = '2027-03-01T10:00:00Z', until = '2027-03-01T11:00:00Z' }]";
+    let mut case = case(1, &[("j", keys, 1), ("k", "every = '10m'", 1)]);
+    case.situation.pauses.insert("j".to_owned(), Some(at("02:00")));
+    let windows = vec![at("04:00")..at("05:00"), at("23:00")..DateTime::<Utc>::MAX_UTC];
+    case.situation.planned_pauses.insert("j".to_owned(), windows);
+    let (lock, holder) = ("job:k".to_owned(), HolderKind::Run { is_backlog: false });
+    case.open(
+        "k",
+        "01:10",
+        Progress::Holding { lock, since: at("01:00"), expires_at: at("01:02"), is_exclusive: false, holder },
+    );
+    let tally = case.day().tally;
+    assert_eq!((tally.jobs["j"].runs, tally.jobs["k"].runs), (19 * 6, 23 * 6));
+}
+
+#[test]
+fn the_clashes_of_a_job_are_one_sentence() {
+    let keys = Vec::from_iter((2..7).map(|hour| format!("schedule = '0 {hour},{} * * *'; lock = 'db'", hour.max(6))));
+    let mut jobs = Vec::from_iter(["a", "b", "c", "d"].into_iter().zip(&keys).map(|(name, keys)| (name, &**keys, 40)));
+    jobs.push(("report", "schedule = '30 * * * *'; lock = 'db'", 5));
+    let sentences = wording::describe_clashes(&case(1, &jobs).day().tally, chrono_tz::UTC);
+    let first = "report is skipped 5 times because of a, b, c and 1 more on lock db, first on 2027-03-01 02:30:00Z.";
+    assert_eq!((sentences.len(), sentences[0].as_str()), (4, first));
 }

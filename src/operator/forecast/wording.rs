@@ -1,13 +1,15 @@
 //! Describes a forecast in words.
 
-use std::collections::BTreeMap;
+use std::cmp::Reverse;
 use std::fmt;
 
 use chrono::{DateTime, Utc};
 use chrono_tz::Tz;
 
 use crate::clock::human;
-use crate::contention::forecast::{ExpectedBlocker, ExpectedRun, Forecast, Outcome, Pace, Shift, Stop, Subject};
+use crate::contention::forecast::{
+    Clashes, ExpectedBlocker, ExpectedRun, Forecast, Outcome, Pace, Shift, Stop, Subject, Tally,
+};
 use crate::contention::times;
 use crate::job::schedule::join_list;
 use crate::job::tzdata::local_time;
@@ -89,34 +91,38 @@ fn describe_blocker(run: &ExpectedRun, blocker: &ExpectedBlocker, zone: Tz) -> S
     }
 }
 
-/// Returns one sentence for each blocked job, lock and blocker, beginning with those that cause the most skips.
-pub(crate) fn describe_clashes(runs: &[ExpectedRun], zone: Tz) -> Vec<String> {
-    let mut clashes: BTreeMap<_, Vec<&ExpectedRun>> = BTreeMap::new();
-    for run in runs.iter().filter(|run| run.is_clash()) {
-        let blocker = run.blocker.as_ref().map(|blocker| blocker.subject.name.as_str());
-        clashes.entry((run.subject.name.as_str(), run.lock.as_str(), blocker)).or_default().push(run);
-    }
-    let describe = |((job, lock, blocker), runs): ((&str, &str, Option<&str>), Vec<&ExpectedRun>)| {
-        let first = display_in(runs[0].due_at, zone);
-        let when = if runs.len() == 1 { "on" } else { "first on" };
-        let (skips, waits): (Vec<_>, Vec<_>) = runs.into_iter().partition(|run| run.is_skipped());
-        let skipped = (!skips.is_empty()).then(|| format!("is skipped {}", times(skips.len())));
-        let (mut waits, mut ends) = (waits, Vec::new());
-        for (cause, name) in [(MissedReason::Paused, "pause"), (MissedReason::Blackout, "blackout")] {
-            let before = waits.len();
-            waits.retain(|run| !matches!(run.outcome, Outcome::Dropped { reason, .. } if reason == cause.as_str()));
-            let count = before - waits.len();
-            ends.extend((count > 0).then(|| format!("waits into a {name} and does not run {}", times(count))));
-        }
-        let longest = waits.iter().map(|run| run.waited()).max();
-        let waited = longest.map(|longest| format!("waits {} (up to {})", times(waits.len()), human(longest)));
-        let effects = join_list(&Vec::from_iter(skipped.into_iter().chain(ends).chain(waited)));
-        let blocker = blocker.map_or("an earlier run", |blocker| if blocker == job { "its own runs" } else { blocker });
-        (skips.len(), format!("{job} {effects} because of {blocker} on lock {lock}, {when} {first}."))
-    };
-    let mut sentences: Vec<_> = clashes.into_iter().map(describe).collect();
-    sentences.sort_by_key(|(skips, _)| std::cmp::Reverse(*skips));
-    sentences.into_iter().map(|(_, sentence)| sentence).collect()
+/// Returns one sentence for each blocked job, beginning with those that are skipped the most.
+pub(crate) fn describe_clashes(tally: &Tally, zone: Tz) -> Vec<String> {
+    let mut jobs = Vec::from_iter(tally.clashes());
+    jobs.sort_by_key(|(_, clashes)| Reverse((clashes.skips, clashes.waits)));
+    jobs.into_iter().map(|(job, clashes)| describe_clashes_of(job, clashes, zone)).collect()
+}
+
+fn describe_clashes_of(job: &str, clashes: &Clashes, zone: Tz) -> String {
+    let Clashes { first, ref locks, ref blockers, skips, paused, blacked_out, waits, longest_wait } = *clashes;
+    let effects = [
+        (skips, format!("is skipped {}", times(skips))),
+        (paused, format!("waits into a pause and does not run {}", times(paused))),
+        (blacked_out, format!("waits into a blackout and does not run {}", times(blacked_out))),
+        (waits, format!("waits {} (up to {})", times(waits), human(longest_wait))),
+    ];
+    let effects = join_list(&Vec::from_iter(effects.into_iter().filter(|(count, _)| *count > 0).map(|(_, text)| text)));
+    let mut blockers = Vec::from_iter(blockers);
+    blockers.sort_by_key(|(_, blocked)| Reverse(**blocked));
+    let names = blockers.iter().map(|(name, _)| if *name == job { "its own runs" } else { name.as_str() });
+    let blockers = if blockers.is_empty() { "an earlier run".to_owned() } else { short_list(names) };
+    let noun = if locks.len() == 1 { "lock" } else { "locks" };
+    let locks = short_list(locks.iter().map(String::as_str));
+    let when = if skips + paused + blacked_out + waits == 1 { "on" } else { "first on" };
+    format!("{job} {effects} because of {blockers} on {noun} {locks}, {when} {}.", display_in(first, zone))
+}
+
+/// Lists the first few names, and counts the others.
+fn short_list<'a>(names: impl ExactSizeIterator<Item = &'a str>) -> String {
+    const MAX_NAMES: usize = 3;
+    let others = names.len().saturating_sub(MAX_NAMES);
+    let others = (others > 0).then(|| format!("{others} more"));
+    join_list(&Vec::from_iter(names.take(MAX_NAMES).map(str::to_owned).chain(others)))
 }
 
 pub(crate) fn describe_shift(shift: &Shift, zone: Tz) -> String {

@@ -10,7 +10,7 @@ use chrono::{SubsecRound, TimeDelta};
 
 use super::caller::Caller;
 use super::input::Input;
-use super::lookup;
+use super::{forecast_body, lookup};
 use crate::clock::months_warning;
 use crate::contention::forecast::{Pace, Question, forecast};
 use crate::http::api::state::ApiState;
@@ -18,7 +18,7 @@ use crate::http::problem::Problem;
 use crate::job::JobName;
 use crate::job::instant::TimeDirection;
 use crate::lock::Resource;
-use crate::operator::forecast::{DEFAULT_PERIOD, read_situation, to_json};
+use crate::operator::forecast::{DEFAULT_PERIOD, read_situation};
 use crate::operator::health::HealthInputs;
 use crate::operator::host_listing::{HostJson, hosts_json, read_hosts};
 use crate::operator::lock_listing::{LockJson, LockListing};
@@ -132,11 +132,7 @@ pub async fn show_contention(
     (status = 200, description = "Objects with a `kind`, as in `cronlatch forecast --json`.", body = Vec<Object>),
     (status = 404, description = "This daemon has no such enabled job."),
 ))]
-pub async fn show_forecast(
-    State(api): State<Arc<ApiState>>,
-    Extension(caller): Extension<Caller>,
-    uri: Uri,
-) -> Result<Response, Problem> {
+pub async fn show_forecast(State(api): State<Arc<ApiState>>, uri: Uri) -> Result<Response, Problem> {
     let input = Input::query(&uri, &["for", "job", "slow"])?;
     let period = input
         .text("for", |text| humantime::parse_duration(text).map_err(|_| "expected a duration such as 24h"))?
@@ -156,17 +152,16 @@ pub async fn show_forecast(
             name.as_str()
         )));
     }
+    let header = warning.clone().map(|text| [("cronlatch-warning", text)]);
     let work = async move {
         let jobs: Vec<_> = jobs.iter().map(AsRef::as_ref).collect();
         let situation = read_situation(&state.store, &jobs, &state.host, state.clock.now().trunc_subsecs(3)).await?;
-        let forecast = forecast(&jobs, &situation, Question { period, jobs: &names, pace, with_advice: true })
-            .map_err(|error| {
-                let warning = warning.as_ref().map(|warning| format!(" {warning}")).unwrap_or_default();
-                Problem::unprocessable(format!("The query parameter `for` is refused: {error}.{warning}"))
-            })?;
-        caller.json_with_warnings(&to_json(&forecast, state.timezone), warning.as_slice())
+        forecast(&jobs, &situation, Question { period, jobs: &names, pace, with_advice: true }).map_err(|error| {
+            let warning = warning.as_ref().map(|warning| format!(" {warning}")).unwrap_or_default();
+            Problem::unprocessable(format!("The query parameter `for` is refused: {error}.{warning}"))
+        })
     };
-    api.workers.reports.run(work).await
+    Ok((header, forecast_body::respond(api, work).await?).into_response())
 }
 
 fn parse_flag(text: &str) -> Result<bool, &'static str> {

@@ -8,6 +8,7 @@ pub(super) mod activity;
 pub(super) mod backfills;
 mod caller;
 pub(super) mod cluster;
+mod forecast_body;
 mod input;
 pub(super) mod jobs;
 mod lookup;

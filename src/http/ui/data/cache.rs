@@ -13,8 +13,8 @@ use super::snapshot::SnapshotState;
 use crate::operator::redaction::Visibility;
 use crate::store::StoreError;
 
-/// When this is reached, the whole cache is cleared.
-const MAX_ENTRIES: usize = 64;
+/// When the weights of the entries would exceed this, the whole cache is cleared.
+const MAX_WEIGHT: usize = 64;
 
 /// Runs each distinct query at most once per snapshot, however many viewers request it. Viewers with different
 /// [`Visibility`] never share a result.
@@ -24,6 +24,8 @@ pub struct QueryCache<K, V> {
     query_timeout: Duration,
     /// A result stays valid for this multiple of its query's duration, even if there is a newer snapshot.
     reuse_factor: u32,
+    /// Returns 1 for an ordinary result, and more for a large one.
+    weigh: fn(&V) -> usize,
 }
 
 struct Cached<V> {
@@ -34,12 +36,12 @@ struct Cached<V> {
 
 impl<K, V> QueryCache<K, V> {
     pub fn cheap() -> Self {
-        Self { entries: Mutex::default(), query_timeout: Duration::from_secs(1), reuse_factor: 0 }
+        Self { entries: Mutex::default(), query_timeout: Duration::from_secs(1), reuse_factor: 0, weigh: |_| 1 }
     }
 
     /// For queries that can load the database. The slower a query is, the less often it runs.
-    pub fn expensive() -> Self {
-        Self { entries: Mutex::default(), query_timeout: Duration::from_secs(4), reuse_factor: 20 }
+    pub fn expensive(weigh: fn(&V) -> usize) -> Self {
+        Self { entries: Mutex::default(), query_timeout: Duration::from_secs(4), reuse_factor: 20, weigh }
     }
 }
 
@@ -71,7 +73,9 @@ impl<K: Eq + Hash, V> QueryCache<K, V> {
             match timeout(self.query_timeout, query).await {
                 Ok(Ok(value)) => {
                     let value = Arc::new(value);
-                    if entries.len() >= MAX_ENTRIES {
+                    entries.remove(&key);
+                    let weight: usize = entries.values().map(|cached| (self.weigh)(&cached.value)).sum();
+                    if weight + (self.weigh)(&value) > MAX_WEIGHT {
                         entries.clear();
                     }
                     let valid_until = Instant::now() + started.elapsed() * self.reuse_factor;

@@ -1,7 +1,7 @@
 //! The data for the lock timeline: `query` parses the URL, `model` loads the lock history, `tracks` sorts it by
 //! lock and slot, and `layout` positions it.
 
-mod future;
+pub mod future;
 pub mod layout;
 pub mod model;
 pub mod palette;

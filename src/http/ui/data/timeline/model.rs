@@ -5,23 +5,26 @@ use std::time::Duration;
 
 use chrono::{DateTime, Utc};
 
-use super::future::{future_tracks, predict};
+use super::future::{FutureQuery, Prediction, predict};
 use super::layout::{BarContent, BlockedRow, HoldGroup, LaneLayout, lay_out};
 use super::palette::Palette;
 use super::query::TimelineRequest;
 use super::span::Span;
 use super::tracks::{Failure, LockTracks, Track, lock_tracks};
 use crate::contention::BlockedTrigger;
-use crate::contention::forecast::{Forecast, Refused};
+use crate::contention::forecast::Refused;
 use crate::daemon::JobSet;
-use crate::fleet::HostName;
+use crate::http::ui::data::snapshot::{SnapshotState, orphans};
+use crate::http::ui::state::UiState;
 use crate::job::JobName;
-use crate::operator::redaction::Visibility;
-use crate::store::{Extensions, LockCount, SharedStore, StoreError, TimelineQuery};
+use crate::store::{Extensions, LockCount, StoreError, TimelineQuery};
 
 /// Holds shorter than 1/500 of the span are too thin to tell apart, so the database counts them in 200 buckets.
 const BUCKETS: u32 = 200;
 const SHORT_HOLD_DIVISOR: u32 = 500;
+
+/// A full cache then has about 25 MB of expected runs.
+const RUNS_PER_WEIGHT: usize = 1_000;
 
 #[derive(Debug)]
 pub struct TimelineModel {
@@ -33,7 +36,7 @@ pub struct TimelineModel {
     /// The expected use of locks, laid out over `request.future`.
     pub future: Vec<LockModel>,
     /// `None` if the chart ends before the present.
-    pub forecast: Option<Result<Forecast, Refused>>,
+    pub forecast: Option<Result<Prediction, Refused>>,
     /// The number of locks with activity in the span, including those that are not shown.
     pub total_locks: usize,
     /// Names to suggest if the requested lock has no activity in the span.
@@ -73,13 +76,13 @@ pub struct LaneModel<'a> {
 
 impl TimelineModel {
     pub async fn load(
-        store: &SharedStore,
-        (plan, host): (&JobSet, &HostName),
+        ui: &UiState,
+        plan: &JobSet,
+        latest: &SnapshotState,
         request: TimelineRequest,
         now: DateTime<Utc>,
-        visibility: Visibility,
     ) -> Result<Self, StoreError> {
-        let span = request.span;
+        let (store, span) = (&ui.store, request.span);
         let query = TimelineQuery {
             within: span.from..span.to,
             lock: request.lock.clone(),
@@ -87,7 +90,7 @@ impl TimelineModel {
             brief: span.length() / SHORT_HOLD_DIVISOR,
             part: span.length() / BUCKETS,
         };
-        let timeline = visibility.apply(store.timeline(&query).await?);
+        let timeline = latest.visibility.apply(store.timeline(&query).await?);
         let known_names = match &request.lock {
             Some(lock) if timeline.locks.is_empty() => store.lock_names(lock).await?,
             _ => Vec::new(),
@@ -95,21 +98,18 @@ impl TimelineModel {
         let exclusive = Extensions::of(store).holders().shared_uses(span.from, false).await?;
         let exclusive = exclusive.into_iter().filter_map(|it| it.token).collect();
         let (mut total_locks, cut_off) = (timeline.known, timeline.cut_off);
-        let locks = lock_models(lock_tracks(timeline, &exclusive, span), span);
+        let locks = lock_models(lock_tracks(timeline, &exclusive, orphans(latest.snapshot.as_deref()), span), span);
 
         let (mut forecast, mut future) = (None, Vec::new());
         if let Some(span) = request.future {
-            let predicted = forecast.insert(predict(store, plan, host, (now, span), request.lock.as_ref()).await?);
-            let mut tracks = future_tracks(predicted.as_ref().map_or(&[], |it| &it.runs), span);
-            total_locks = total_locks.max(tracks.len());
-            // A lock with a clash gets a lane even if the past has used them all up.
-            let (most, mut lanes) = (request.locks as usize, locks.len());
-            tracks.retain(|track| {
-                let is_new = locks.iter().all(|lock| lock.count.lock != track.count.lock);
-                lanes += usize::from(is_new);
-                !is_new || lanes <= most + if track.count.held_off > 0 { locks.len() } else { 0 }
-            });
-            future = lock_models(tracks, span);
+            let past_lanes = locks.iter().map(|lock| lock.count.lock.clone()).collect();
+            let query =
+                FutureQuery { now, span, lock: request.lock.clone(), past_lanes, max_lanes: request.locks as usize };
+            forecast = Some(predict(ui, plan, query).await?.map(|(prediction, tracks)| {
+                total_locks = total_locks.max(prediction.total_locks);
+                future = lock_models(tracks, span);
+                prediction
+            }));
         }
 
         let palette = Palette::new([], []);
@@ -134,6 +134,15 @@ impl TimelineModel {
             Palette::new(store.known_hosts().await?.iter().map(|host| host.name.to_string()), shown)
         };
         Ok(model)
+    }
+
+    pub fn prediction(&self) -> Option<&Prediction> {
+        self.forecast.as_ref()?.as_ref().ok()
+    }
+
+    /// Returns how many ordinary entries of a cache the model counts as.
+    pub fn weight(&self) -> usize {
+        1 + self.prediction().map_or(0, |prediction| prediction.drawn_runs / RUNS_PER_WEIGHT)
     }
 
     /// Returns the lanes with a past first.

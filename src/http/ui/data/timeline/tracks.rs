@@ -5,8 +5,9 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use chrono::{DateTime, Utc};
 
 use super::span::Span;
-use crate::contention::{BlockedTrigger, Lane, Window};
+use crate::contention::{BlockedTrigger, Lane, LaneHold, Window};
 use crate::lock::split_slot;
+use crate::operator::orphans::Orphans;
 use crate::store::{self, BriefHolds, LockCount, LockUse, Timeline};
 use crate::trigger::{Reason, ReasonCode, RunState};
 
@@ -30,6 +31,8 @@ pub struct Track {
     pub failures: BTreeMap<usize, Vec<Failure>>,
     /// The indexes of the holds that took all slots of the lock.
     pub exclusive: BTreeSet<usize>,
+    /// The index of the open hold, if the daemon of its run is dead.
+    pub orphaned: Option<usize>,
 }
 
 /// A run that held a lock and did not succeed.
@@ -83,7 +86,7 @@ impl Track {
 }
 
 /// Returns the locks in the order of `timeline.locks`. `exclusive` has the tokens of the holds that took all slots.
-pub fn lock_tracks(mut timeline: Timeline, exclusive: &HashSet<i64>, span: Span) -> Vec<LockTracks> {
+pub fn lock_tracks(mut timeline: Timeline, exclusive: &HashSet<i64>, orphans: &Orphans, span: Span) -> Vec<LockTracks> {
     // The tally has to produce one lane per slot, so it is given names that it cannot recognize as slots.
     const OPAQUE: char = '\n';
     let mut failures: HashMap<(String, i64), Vec<Failure>> = HashMap::new();
@@ -97,11 +100,15 @@ pub fn lock_tracks(mut timeline: Timeline, exclusive: &HashSet<i64>, span: Span)
     timeline.holds.iter_mut().for_each(|hold| hold.resource.push(OPAQUE));
     let mut lanes =
         store::tally(timeline.uses, timeline.holds).lanes(Window { from: span.from, to: span.to, parts: 1 });
+    let orphans: HashSet<String> = orphans.ids().map(|run| run.to_string()).collect();
+    let is_orphaned =
+        |hold: &LaneHold| hold.to.is_none() && hold.holder.run.as_ref().is_some_and(|run| orphans.contains(run));
     let mut locks: Vec<LockTracks> = Vec::new();
     for count in timeline.locks {
         let lane = lanes.remove(&format!("{}{OPAQUE}", count.lock)).unwrap_or_default();
         let mut track = Track { lane, ..Track::default() };
         track.brief = timeline.brief.extract_if(.., |brief| brief.lock == count.lock).collect();
+        track.orphaned = track.lane.holds.iter().rposition(is_orphaned);
         for (index, hold) in track.lane.holds.iter().enumerate() {
             track.exclusive.extend(exclusive.contains(&hold.token).then_some(index));
             if let Some(mut found) = failures.remove(&(count.lock.clone(), hold.token)) {

@@ -1,11 +1,11 @@
 //! The forecast as text: its clashes, and the runs in order of time.
 
-use std::collections::HashMap;
-
+use chrono_tz::Tz;
 use maud::{Markup, html};
 
 use crate::clock::counted;
 use crate::contention::forecast::ExpectedRun;
+use crate::http::ui::data::timeline::future::Prediction;
 use crate::http::ui::data::timeline::model::TimelineModel;
 use crate::http::ui::html::components::job_link;
 use crate::job::tzdata::local_time;
@@ -19,36 +19,32 @@ pub fn expected_runs(model: &TimelineModel) -> Markup {
         @match &model.forecast {
             None => {}
             Some(Err(refused)) => p.soft { "The chart has no forecast, because " (refused) "." },
-            Some(Ok(forecast)) => {
+            Some(Ok(Prediction { forecast, unlisted_runs, .. })) => {
                 h2 { "Expected" }
                 p.soft { "From this host's jobs and their typical durations. " (describe_gaps(forecast, zone).join(" ")) }
-                ul.plain .clashes { @for clash in describe_clashes(&forecast.runs, zone).iter().take(MAX_CLASHES) { li { (clash) } } }
+                ul.plain .clashes { @for clash in describe_clashes(&forecast.tally, zone).iter().take(MAX_CLASHES) { li { (clash) } } }
                 @if forecast.runs.is_empty() {
                     p.soft { "No run is expected in this time range." }
                 } @else {
-                    (table(model, &forecast.runs))
+                    details.fold #expected-runs {
+                        summary { "The next " (counted(forecast.runs.len(), "run")) }
+                        (table(&forecast.runs, zone))
+                        @if *unlisted_runs > 0 {
+                            p.soft { "Not listed: " (counted(*unlisted_runs, "later run")) ". " code { "cronlatch forecast --runs" } " lists them all." }
+                        }
+                    }
                 }
             }
         }
     }
 }
 
-/// A frequent job would crowd out the others, so only its first runs and first clashes are listed.
-fn table(model: &TimelineModel, runs: &[ExpectedRun]) -> Markup {
-    const PER_JOB: usize = 2;
-    const MAX_ROWS: usize = 100;
-    let (zone, mut counts) = (model.request.zone, HashMap::<_, usize>::new());
-    let is_early = |run: &&ExpectedRun| {
-        let count = counts.entry((run.subject.clone(), run.is_clash())).or_default();
-        *count += 1;
-        *count <= PER_JOB || model.request.lock.is_some()
-    };
-    let listed: Vec<_> = runs.iter().filter(is_early).take(MAX_ROWS).collect();
+fn table(listed: &[ExpectedRun], zone: Tz) -> Markup {
     html! {
         table.rows .holds {
             thead { tr { th scope="col" { "Due (" (zone.name()) ")" } th scope="col" { "Job" } th scope="col" { "Expected" } } }
             tbody {
-                @for run in &listed {
+                @for run in listed {
                     tr {
                         td.at { time datetime=(run.due_at.to_rfc3339()) { (local_time(run.due_at, zone).format("%a %d %b %H:%M:%S")) } }
                         td {
@@ -59,9 +55,6 @@ fn table(model: &TimelineModel, runs: &[ExpectedRun]) -> Markup {
                     }
                 }
             }
-        }
-        @if runs.len() > listed.len() {
-            p.soft { "Not listed: " (counted(runs.len() - listed.len(), "later run")) ". " code { "cronlatch forecast" } " lists them all." }
         }
     }
 }

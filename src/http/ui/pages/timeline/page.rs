@@ -57,11 +57,7 @@ pub async fn timeline_page(State(ui): State<Arc<UiState>>, Extension(viewer): Ex
     let model = ui
         .data
         .timelines
-        .get_or_load(
-            &latest,
-            params.clone(),
-            TimelineModel::load(&ui.store, (&plan, &ui.host), request, now, latest.visibility),
-        )
+        .get_or_load(&latest, params.clone(), TimelineModel::load(&ui, &plan, &latest, request, now))
         .await;
     page.render(html! {
         (outage_banner(&latest, ui.timezone, now))
@@ -90,7 +86,10 @@ fn content(model: &TimelineModel, plan: &JobSet) -> Markup {
         }
         @if is_mostly_future { (expected) }
         @if !model.locks.is_empty() {
-            section #words .part data-part { h2 { "Details" } (holds_table(model)) }
+            section #words .part data-part {
+                h2 { "Details" }
+                details.fold #holds { summary { "The holds of " (counted(model.locks.len(), "lock")) } (holds_table(model)) }
+            }
         }
         @if !is_mostly_future { (expected) }
     }
@@ -152,6 +151,12 @@ fn truncation_notes(model: &TimelineModel) -> Markup {
             p.soft {
                 "This time range has too many runs. Data before " (zoned(cut_off, model.request.zone)) " is incomplete. "
                 "Choose a shorter range to see all of it."
+            }
+        }
+        @if let Some(cut_off) = model.prediction().and_then(|prediction| prediction.cut_off) {
+            p.soft {
+                "Too many runs are expected to draw those from " (zoned(cut_off, model.request.zone)) " on. "
+                "Choose a later or shorter range, or a single lock."
             }
         }
         @if rest > 0 {

@@ -41,6 +41,7 @@ impl HoldSummary {
         let (hold, failures) = (&track.lane.holds[index], track.failures_of(index));
         let (mut events, has_failed) = (hold_events(hold), track.has_failed(index));
         events.extend(track.exclusive.contains(&index).then(|| "exclusive: took all slots".to_owned()));
+        events.extend((track.orphaned == Some(index)).then(|| "host dead: held until its lease expires".to_owned()));
         let reasons = failures.iter().filter(|failure| failure.kind == FailureKind::Failed);
         events.extend(reasons.filter_map(|failure| failure.reason.as_deref()).next_back().map(describe_reason));
         events.extend(describe_blocked(hold.held_off.iter().map(|index| &lock.blocked[*index])));
