@@ -128,7 +128,7 @@ try {
     await page.setViewportSize({ width: 360, height: 740 });
     await page.goto(home);
     const causes = await page.evaluate(() =>
-      [...document.querySelectorAll("#wrong > .findings .soft")].map(cause => [cause.textContent, cause.offsetWidth]),
+      [...document.querySelectorAll("#wrong > .findings > li > p > .soft")].map(cause => [cause.textContent, cause.offsetWidth]),
     );
     assert.ok(causes.length > 0 && causes.every(([text, width]) => !text.includes("broken-") && width > 250), `${causes}`);
     await page.setViewportSize({ width: 1280, height: 800 });

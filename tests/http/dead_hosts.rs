@@ -13,7 +13,8 @@ fn a_run_of_a_dead_daemon_is_marked_on_every_page() {
     let database = Database::sqlite_in(fleet.folder());
     // The lock outlives the test, so the run is never recorded as lost.
     let jobs = |schedule: Schedule| {
-        let schedule = schedule.timing(600, 1, 1).job("here", NEVER, "exec sleep 600", &["hosts = \"web-1\""]);
+        let schedule =
+            schedule.timing(600_000, 1_000, 1_000).job("here", NEVER, "exec sleep 600", &["hosts = \"web-1\""]);
         schedule.job("there", NEVER, "exec sleep 600", &["hosts = \"web-2\""])
     };
     let mut stage = Fixture::with(fleet, database, jobs);

@@ -106,7 +106,7 @@ fn the_overview_shows_problems_active_runs_and_jobs() {
     eventually("the overview is up to date", WAIT_TIMEOUT, || is_up_to_date(&page().text));
     page()
         .has(&format!("<a href=\"/runs/{}\">broken failed</a>", failed.id))
-        .has("<span class=\"soft\">Exit code 3 (")
+        .has("<span class=\"soft\">Exit code 3, ")
         .has(&format!("data-output=\"{}\">half way\n</pre>", run.id))
         .has("its lock was held")
         .has("new disks")

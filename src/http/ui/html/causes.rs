@@ -18,11 +18,11 @@ macro_rules! last_run {
 
 /// For each kind, a pattern for the beginning of its message and the replacement. The first match applies.
 const REWRITES: &[(Kind, &str, &str)] = &[
-    (Kind::Failed, last_run!("failed|was lost", r": (.+?)\.( |$)"), "$4 ($2$1, $3).$5"),
+    (Kind::Failed, last_run!("failed|was lost", r": (.+?)\.( |$)"), "$4, $2$1 ($3).$5"),
     (Kind::Failed, last_run!("failed|was lost", ""), "$2$1 ($3)"),
-    (Kind::Interrupted, last_run!("was stopped by a shutdown", " and was not rerun"), "not rerun ($2$1, $3)"),
+    (Kind::Interrupted, last_run!("was stopped by a shutdown", " and was not rerun"), "$2$1 ($3), and not rerun"),
     (Kind::Interrupted, last_run!("was stopped by a shutdown", ""), "$2$1 ($3)"),
-    (Kind::TooShort, last_run!("succeeded", r" after (only .+?)\.( |$)"), "took $4 ($2$1, $3).$5"),
+    (Kind::TooShort, last_run!("succeeded", r" after (only .+?)\.( |$)"), "took $4. It ended $2$1 ($3).$5"),
     (Kind::TooLong, r"Run (\w+) of .+?( on \S+)? has been running (for .+?)\. ", "running $3 (run $1$2). "),
     (Kind::Missed, r"Job .+? missed its trigger at (.+?) and has not run since: (.+?)\.( |$)", "$2 (due $1).$3"),
     (Kind::Overdue, r"Job .+? has not succeeded for ", "no success for "),
@@ -84,13 +84,13 @@ mod tests {
             (
                 Kind::Failed,
                 "The last run of a on b on web-1 failed 3.5s ago (run 3c0a2f3f): exit code 3. The job failed twice.",
-                "Exit code 3 (3.5s ago on web-1, run 3c0a2f3f). The job failed twice.",
+                "Exit code 3, 3.5s ago on web-1 (run 3c0a2f3f). The job failed twice.",
             ),
             (Kind::Failed, "The last run of $1 was lost 2m ago (run 3c0a2f3f).", "2m ago (run 3c0a2f3f)."),
             (
                 Kind::TooShort,
                 "The last run of a succeeded 1h ago (run 3c0a2f3f) after only 1.5s, but `expect_duration.min` is 1m.",
-                "Took only 1.5s, but `expect_duration.min` is 1m (1h ago, run 3c0a2f3f).",
+                "Took only 1.5s, but `expect_duration.min` is 1m. It ended 1h ago (run 3c0a2f3f).",
             ),
             (
                 Kind::Starved,

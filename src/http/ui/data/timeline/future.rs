@@ -5,17 +5,18 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 
 use chrono::{DateTime, Utc};
+use tokio::sync::Semaphore;
 
 use super::span::Span;
 use super::tracks::{LockTracks, Track};
 use crate::contention::forecast::{ExpectedRun, Forecast, Outcome, Pace, Question, Refused, Situation, forecast};
 use crate::contention::{BlockedTrigger, Blocker, HoldOutcome, Holder, LaneHold, WaitOutcome};
 use crate::daemon::JobSet;
-use crate::http::ui::state::UiState;
+use crate::fleet::HostName;
 use crate::job::{JobName, TypedJob};
 use crate::lock::Resource;
 use crate::operator::forecast::read_situation;
-use crate::store::{LockCount, StoreError};
+use crate::store::{LockCount, SharedStore, StoreError};
 
 /// The most expected runs in a chart. They take about 15 MB for as long as it is cached.
 const MAX_DRAWN: usize = 40_000;
@@ -23,6 +24,16 @@ const MAX_DRAWN: usize = 40_000;
 /// The most rows of the table, and the most that a job gets for its clashes and for its other runs.
 const MAX_ROWS: usize = 100;
 const ROWS_PER_JOB: usize = 2;
+
+/// What a chart is loaded from.
+#[derive(Clone, Copy)]
+pub struct Sources<'a> {
+    pub store: &'a SharedStore,
+    pub plan: &'a JobSet,
+    pub host: &'a HostName,
+    /// A forecast is computed only with a permit.
+    pub forecast_turn: &'a Arc<Semaphore>,
+}
 
 /// What a chart shows of the future.
 pub struct FutureQuery {
@@ -50,15 +61,13 @@ pub struct Prediction {
 
 /// Returns the prediction and its tracks, beginning with the locks that block the most.
 pub async fn predict(
-    ui: &UiState,
-    plan: &JobSet,
+    Sources { store, plan, host, forecast_turn }: Sources<'_>,
     query: FutureQuery,
 ) -> Result<Result<(Prediction, Vec<LockTracks>), Refused>, StoreError> {
     let unusable = |error: &dyn std::error::Error| StoreError::Unusable(error.to_string());
-    let turn = ui.data.forecast_turn.clone().acquire_owned().await.map_err(|error| unusable(&error))?;
+    let turn = forecast_turn.clone().acquire_owned().await.map_err(|error| unusable(&error))?;
     let jobs: Vec<Arc<TypedJob>> = plan.typed_jobs().cloned().collect();
-    let situation =
-        read_situation(&ui.store, &Vec::from_iter(jobs.iter().map(AsRef::as_ref)), &ui.host, query.now).await?;
+    let situation = read_situation(store, &Vec::from_iter(jobs.iter().map(AsRef::as_ref)), host, query.now).await?;
     let play = move || {
         // The thread goes on if the page times out, so it must be the one to end the turn.
         let _turn = turn;

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use chrono::{DateTime, Utc};
 
-use super::future::{FutureQuery, Prediction, predict};
+use super::future::{FutureQuery, Prediction, Sources, predict};
 use super::layout::{BarContent, BlockedRow, HoldGroup, LaneLayout, lay_out};
 use super::palette::Palette;
 use super::query::TimelineRequest;
@@ -13,9 +13,7 @@ use super::span::Span;
 use super::tracks::{Failure, LockTracks, Track, lock_tracks};
 use crate::contention::BlockedTrigger;
 use crate::contention::forecast::Refused;
-use crate::daemon::JobSet;
 use crate::http::ui::data::snapshot::{SnapshotState, orphans};
-use crate::http::ui::state::UiState;
 use crate::job::JobName;
 use crate::store::{Extensions, LockCount, StoreError, TimelineQuery};
 
@@ -76,13 +74,12 @@ pub struct LaneModel<'a> {
 
 impl TimelineModel {
     pub async fn load(
-        ui: &UiState,
-        plan: &JobSet,
+        sources: Sources<'_>,
         latest: &SnapshotState,
         request: TimelineRequest,
         now: DateTime<Utc>,
     ) -> Result<Self, StoreError> {
-        let (store, span) = (&ui.store, request.span);
+        let (Sources { store, plan, .. }, span) = (sources, request.span);
         let query = TimelineQuery {
             within: span.from..span.to,
             lock: request.lock.clone(),
@@ -105,7 +102,7 @@ impl TimelineModel {
             let past_lanes = locks.iter().map(|lock| lock.count.lock.clone()).collect();
             let query =
                 FutureQuery { now, span, lock: request.lock.clone(), past_lanes, max_lanes: request.locks as usize };
-            forecast = Some(predict(ui, plan, query).await?.map(|(prediction, tracks)| {
+            forecast = Some(predict(sources, query).await?.map(|(prediction, tracks)| {
                 total_locks = total_locks.max(prediction.total_locks);
                 future = lock_models(tracks, span);
                 prediction

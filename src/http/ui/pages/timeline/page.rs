@@ -19,6 +19,7 @@ use crate::clock::counted;
 use crate::contention::forecast::MAX_PERIOD;
 use crate::daemon::JobSet;
 use crate::http::ui::data::jobs::with_suggestion;
+use crate::http::ui::data::timeline::future::Sources;
 use crate::http::ui::data::timeline::model::TimelineModel;
 use crate::http::ui::data::timeline::query::{TIMELINE_PATH, TimelineParams};
 use crate::http::ui::fields::Fields;
@@ -54,10 +55,11 @@ pub async fn timeline_page(State(ui): State<Arc<UiState>>, Extension(viewer): Ex
     let latest = ui.data.poller.fresh_for(&viewer).await;
     let snapshot = latest.snapshot.as_deref();
     let page = if request.is_live { page.live(Topic::All.stream_url(snapshot)) } else { page };
+    let sources = Sources { store: &ui.store, plan: &plan, host: &ui.host, forecast_turn: &ui.data.forecast_turn };
     let model = ui
         .data
         .timelines
-        .get_or_load(&latest, params.clone(), TimelineModel::load(&ui, &plan, &latest, request, now))
+        .get_or_load(&latest, params.clone(), TimelineModel::load(sources, &latest, request, now))
         .await;
     page.render(html! {
         (outage_banner(&latest, ui.timezone, now))
