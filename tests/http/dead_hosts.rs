@@ -15,7 +15,9 @@ fn a_run_of_a_dead_daemon_is_marked_on_every_page() {
     let jobs = |schedule: Schedule| {
         let schedule =
             schedule.timing(600_000, 1_000, 1_000).job("here", NEVER, "exec sleep 600", &["hosts = \"web-1\""]);
-        schedule.job("there", NEVER, "exec sleep 600", &["hosts = \"web-2\""])
+        // The forecast covers only the locks of jobs that a live host can run.
+        let schedule = schedule.job("other", NEVER, "true", &["lock = \"db\""]);
+        schedule.job("there", NEVER, "exec sleep 600", &["hosts = \"web-2\"", "lock = \"db\""])
     };
     let mut stage = Fixture::with(fleet, database, jobs);
     stage.fleet.configure("web-2", &jobs(Schedule::new(&stage.fleet, &stage.database)).on("web-2"));
@@ -38,6 +40,6 @@ fn a_run_of_a_dead_daemon_is_marked_on_every_page() {
         page.has(">host dead<").has("its daemon was last seen").lacks("data-state=\"running\"").lacks("Running on");
     }
     browser.read(&here).has("here running").has("Running on web-1").lacks("host dead");
-    let timeline = browser.read("/timeline?since=1m&lock=job:there");
-    timeline.has("host dead: held until").has("a run of there whose daemon is dead").lacks("is running");
+    browser.read("/timeline?since=1m&lock=db").has("host dead: held until").lacks("is running");
+    browser.read("/timeline?since=1m").has("a run of there whose daemon is dead");
 }
