@@ -133,6 +133,7 @@ impl Loader {
             loader.check_local_zone(top, &["defaults"]);
             if loader.purpose.is_check() {
                 loader.warnings.extend(check_main_values(top));
+                loader.checker = JobChecker::new(top);
                 lock_tables = lock_slots::locations(top);
             }
             loader.add_jobs(top, jobs, &main.inherited);

@@ -90,6 +90,42 @@ fn a_valid_value_with_a_variable_causes_one_warning() {
 }
 
 #[test]
+fn the_names_of_other_tools_are_translated() {
+    for (keys, expected) in [
+        ("depends_on = ['b']", "Did you mean `after`?"),
+        ("WorkingDirectory = '/'", "Did you mean `directory`?"),
+        ("log-file = '/a.log'", "Did you mean `output`?"),
+        ("concurrencyPolicy = 'Forbid'", "Did you mean `overlap`?"),
+        ("colour = 'red'", "Unknown key. docs/configuration.md lists the keys that are valid in a job."),
+        ("timeout = 'Hour'", "A duration needs a number and a unit. Use `timeout = \"1h\"`."),
+        ("[jobs.b]\nshell = 'true'\nevery = 'day'", "Use `every = \"1d\"`."),
+        ("[jobs.b]\nshell = 'true'\nevery = '@monthly'", "Replace `every` with a `schedule`"),
+    ] {
+        assert_one(&problems_of(&job(keys)), expected);
+    }
+}
+
+#[test]
+fn a_valid_value_with_another_meaning_than_in_other_tools_causes_one_warning() {
+    let with_webhook =
+        |keys: &str| job(&format!("notify = 'mail'\n{keys}\n[notify.mail]\nurl = 'https://example.org'"));
+    for (keys, expected) in [
+        ("on_failure = 'mail'", "Replace this key with `notify = [\"mail\"]`."),
+        ("on_recovery = ['mail']", "`mail` is the name of a webhook"),
+        ("limits.memory = '1G'", "`limits.memory_max`"),
+        ("on_stop = 'source /etc/profile; tidy'", "`source` needs bash"),
+        ("[jobs.b]\nschedule = []\nshell = 'dump &> /var/log/dump'", "in the background"),
+    ] {
+        assert_one(&warnings(&with_webhook(keys)), expected);
+    }
+    for keys in
+        ["on_failure = ['mail', 'root']", "limits.memory = '64G'", "limits = { memory = '8G', memory_max = '1G' }"]
+    {
+        assert_eq!(warnings(&with_webhook(keys)), [""; 0], "{keys}");
+    }
+}
+
+#[test]
 fn warnings_do_not_show_secrets() {
     for main in [
         VALID_CONFIG.replace("sqlite:///tmp/a.db", "postgres://u:$HUNTER2@h/d"),

@@ -2,7 +2,7 @@
 
 use std::sync::LazyLock;
 
-use super::Section;
+use super::{Section, foreign_names};
 use crate::config::job_keys::output::RawOutputKeep;
 use crate::config::job_keys::process::RawLimits;
 use crate::config::raw_job::RawJob;
@@ -107,21 +107,8 @@ pub static ALL: LazyLock<Vec<(&str, &Keys)>> = LazyLock::new(|| {
     ]
 });
 
-/// Names that other schedulers use, for which the most similar key is not the intended one.
-const SYNONYMS: [(&str, &str); 12] = [
-    ("active", "enabled"),
-    ("retry", "retries"),
-    ("retry_count", "retries"),
-    ("cmd", "command"),
-    ("cron", "schedule"),
-    ("interval", "every"),
-    ("environment", "env"),
-    ("cwd", "directory"),
-    ("workdir", "directory"),
-    ("tz", "timezone"),
-    ("webhook", "notify"),
-    ("webhooks", "notify"),
-];
+/// A longer list of valid keys is of no help in a message.
+const MAX_LISTED_KEYS: usize = 20;
 
 /// Names that other schedulers use for the opposite of `enabled`.
 const DISABLING: [&str; 7] = ["disable", "inactive", "pause", "paused", "skip", "suspend", "suspended"];
@@ -154,13 +141,19 @@ impl Keys {
         if let Some(keys) = elsewhere {
             return (format!("This key is not valid {}.", self.context), format!("It belongs {}.", keys.context));
         }
+        if self.known.len() > MAX_LISTED_KEYS {
+            return (
+                UNKNOWN.to_owned(),
+                format!("docs/configuration.md lists the keys that are valid {}.", self.context),
+            );
+        }
         (UNKNOWN.to_owned(), format!("Valid keys here: {}.", self.known.join(", ")))
     }
 
     /// Returns the key that was probably intended: a synonym, a similar one, or else one that contains or is contained
     /// in `key` (`catch_up_max_age` for `max_age`). It may have the opposite meaning.
     pub fn nearest(&self, key: &str) -> Option<&'static str> {
-        if let Some((_, known)) = SYNONYMS.iter().find(|(name, known)| *name == key && self.known.contains(known)) {
+        if let Some(known) = foreign_names::key(key).filter(|known| self.known.contains(known)) {
             return Some(known);
         }
         if DISABLING.contains(&key) && self.known.contains(&"enabled") {

@@ -6,6 +6,7 @@
 
 mod budget;
 mod field;
+mod foreign_names;
 mod group;
 mod headers;
 mod keys;

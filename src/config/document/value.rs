@@ -9,7 +9,7 @@ use std::time::Duration;
 use toml::de::DeValue;
 
 use super::budget::MAX_ENTRIES;
-use super::{Keys, Located, Location, Section, describe_lookalike, find_expansion};
+use super::{Keys, Located, Location, Section, describe_lookalike, find_expansion, foreign_names};
 use crate::config::duration::{Bounds, InvalidDuration};
 use crate::config::problem::{MAX_PROBLEMS, Problem};
 use crate::config::size;
@@ -168,7 +168,12 @@ impl<'a> Value<'a> {
     pub fn duration_within(&self, bounds: Bounds) -> Result<Duration, InvalidValue> {
         let remedy = || bounds.remedy(self.key, &self.scalar_text());
         let parsed = match self.inner {
-            DeValue::String(text) => bounds.parse(text),
+            DeValue::String(text) => match foreign_names::interval(text) {
+                Some(meant) => {
+                    return Err(self.reject("A duration needs a number and a unit.", bounds.remedy(self.key, meant)));
+                }
+                None => bounds.parse(text),
+            },
             DeValue::Integer(_) | DeValue::Float(_) => Err(InvalidDuration::NoUnit),
             _ => return Err(self.wrong_type("a duration", remedy())),
         };

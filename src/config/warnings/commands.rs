@@ -24,7 +24,7 @@ pub fn warning(command: &Command, location: &Location) -> Option<Problem> {
         return Some(warning);
     }
     let (message, remedy) = match command {
-        Command::Shell(line) => shell::mistake(line)?,
+        Command::Shell(line) => shell::mistake(line, "sh")?,
         Command::Argv(argv) => {
             let shell_key = if is_notification { key } else { "shell" };
             let use_shell = format!("To have a shell interpret it, write the command as `{shell_key} = \"...\"`.");
@@ -108,6 +108,7 @@ struct Argument<'a> {
 
 fn argument_mistake(argv: &[String], use_shell: &str) -> Option<(String, String)> {
     let (mut program, mut operands, mut in_exec) = (Program::Other, 0, false);
+    let mut program_name = "";
     for (index, text) in argv.iter().enumerate() {
         let previous = index.checked_sub(1).map_or("", |previous| &argv[previous]);
         let next = argv.get(index + 1).map(String::as_str);
@@ -115,7 +116,7 @@ fn argument_mistake(argv: &[String], use_shell: &str) -> Option<(String, String)
         let mistake = if !argument.is_code() {
             argument.mistake(use_shell)
         } else if program == Program::Shell {
-            shell::mistake(text)
+            shell::mistake(text, program_name)
         } else {
             None
         };
@@ -131,7 +132,7 @@ fn argument_mistake(argv: &[String], use_shell: &str) -> Option<(String, String)
             Program::Evaluator if index == 0 || !matches!(name_of(text), "test" | "watch") => return None,
             Program::FileTool if index > 0 && !is_wrapper(&argv[0]) => {}
             Program::Other | Program::Builtin | Program::Evaluator => {}
-            kind => (program, operands) = (kind, 0),
+            kind => (program, program_name, operands) = (kind, name_of(text), 0),
         }
     }
     None
@@ -307,6 +308,7 @@ mod tests {
             ("tidy  /etc/*.old", "`*` is not expanded"),
             ("date  +\\%F", "Write `%`"),
             ("bash  -c  date '+\\%F'", "Write `%`"),
+            ("nice  /bin/sh  -c  a &> b", "`&>` needs bash"),
             ("backup  –full", "typographic dash"),
             ("backup  --keep 7", "`--keep` and the text after it"),
         ] {
@@ -332,6 +334,7 @@ mod tests {
             "/bin/bash  -euo  pipefail  -c  echo $(date +\\%F) ${A}",
             "docker  exec  app  /bin/sh  -c  echo $HOME",
             "/bin/sh  -c  --  echo $HOME",
+            "/bin/bash  -c  source a; b &> c",
             "mysql  --execute=SELECT $A_B",
             "flock  /run/a  -c  a $HOME | b",
             "su  -  app  -c  ~/a $HOME",

@@ -1,12 +1,12 @@
 //! Warnings about risky combinations of keys, within a job or between two jobs.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use crate::config::document::Location;
+use crate::config::document::{Field, Location};
 use crate::config::duration;
 use crate::config::problem::Problem;
 use crate::config::raw_job::RawJob;
-use crate::job::{Job, JobName, OnLeaseLost, OutputTo, Overlap, RunOn};
+use crate::job::{Command, Job, JobName, OnLeaseLost, OutputTo, Overlap, RunOn};
 use crate::lock::{Resource, Ttl};
 
 pub fn warnings(job: &Job, keys: &RawJob) -> Vec<Problem> {
@@ -16,10 +16,45 @@ pub fn warnings(job: &Job, keys: &RawJob) -> Vec<Problem> {
         lost.location
             .problem(message, "Use \"kill\", or make the job reject outdated values of `CRONLATCH_FENCING_TOKEN`.")
     });
-    [unfenced, short_replace_wait(job, keys), overridden_pass_env(job, keys), shared_ping_url(job, keys)]
-        .into_iter()
-        .flatten()
-        .collect()
+    [
+        unfenced,
+        short_replace_wait(job, keys),
+        overridden_pass_env(job, keys),
+        shared_ping_url(job, keys),
+        address_space(job, keys),
+    ]
+    .into_iter()
+    .flatten()
+    .collect()
+}
+
+/// In Kubernetes and Docker, `memory` is the limit that is called `memory_max` here.
+fn address_space(job: &Job, keys: &RawJob) -> Option<Problem> {
+    /// A limit of this size was probably chosen with address space in mind.
+    const DELIBERATE_BYTES: u64 = 32 << 30;
+    let limits = keys.process.limits.located().filter(|_| keys.process.group_limits().memory_max.is_none())?;
+    job.process.limits.memory.filter(|bytes| *bytes < DELIBERATE_BYTES)?;
+    let message =
+        "`limits.memory` limits address space, not the memory in use, so Java, Node.js and Go may fail to start.";
+    let remedy = "You probably mean `limits.memory_max`. If you need `memory`, set both.";
+    Some(limits.location.clone().without_value().problem(message, remedy))
+}
+
+/// Warns if `on_failure` or `on_recovery` is the name of one of the `webhooks`.
+pub fn webhooks_as_commands(keys: &RawJob, webhooks: &BTreeSet<String>) -> Vec<Problem> {
+    let commands = [&keys.notices.on_failure, &keys.notices.on_recovery].into_iter().filter_map(Field::located);
+    let warnings = commands.filter_map(|command| {
+        let name = match command.value.as_ref()? {
+            Command::Shell(line) => line.trim(),
+            // A webhook can have the name of a program, as in `["mail", "root"]`.
+            Command::Argv(argv) => argv.first().filter(|_| argv.iter().all(|word| webhooks.contains(word)))?,
+        };
+        webhooks.contains(name).then(|| {
+            let message = format!("`{name}` is the name of a webhook, but it is run as a command.");
+            command.location.problem(message, format!("Replace this key with `notify = [\"{name}\"]`."))
+        })
+    });
+    warnings.collect()
 }
 
 fn shared_ping_url(job: &Job, keys: &RawJob) -> Option<Problem> {

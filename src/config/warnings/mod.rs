@@ -14,6 +14,8 @@ mod shell;
 mod unread_files;
 mod values;
 
+use std::collections::BTreeSet;
+
 use chrono::{DateTime, Utc};
 pub use env_file::EnvFileChecker;
 pub use local_zone::LocalZoneChecker;
@@ -22,7 +24,7 @@ pub use unread_files::unread_files;
 pub use values::{check_job_values, check_main_values};
 
 use super::accounts::{Accounts, missing_user_warning};
-use super::document::Field;
+use super::document::{Field, Section};
 use super::problem::Problem;
 use super::raw_job::{JobTable, RawJob};
 use crate::job::Job;
@@ -33,9 +35,15 @@ pub struct JobChecker {
     locks: job::LockUsers,
     outputs: job::OutputUsers,
     scripts: scripts::Scripts,
+    webhooks: BTreeSet<String>,
 }
 
 impl JobChecker {
+    /// `top` is the top-level table of the main file.
+    pub fn new(top: &Section<'_>) -> Self {
+        Self { webhooks: top.names_in("notify").collect(), ..Self::default() }
+    }
+
     /// Returns the warnings for `job`. `keys` are the keys of `table` merged with the defaults. Without the `accounts`
     /// of this host, its files and programs are not examined either.
     pub fn check(
@@ -53,6 +61,7 @@ impl JobChecker {
         warnings.extend(accounts.as_mut().map(|accounts| accounts.warnings(keys)).unwrap_or_default());
         warnings.extend(schedule::warnings(job, &table.location, keys, now));
         warnings.extend(job::warnings(job, keys));
+        warnings.extend(job::webhooks_as_commands(keys, &self.webhooks));
         warnings.extend(remote_work::warning(job, keys));
         if let Some(to) = keys.output.to.located() {
             warnings.extend(self.outputs.add(job, &to.location));
