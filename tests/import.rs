@@ -1,6 +1,8 @@
 //! Tests of `cronlatch import` that run the real binary on crontab files. The generated TOML is passed to `cronlatch
 //! check`, and the generated commands run in a real shell.
 
+mod adoption;
+
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::Write;
@@ -86,6 +88,7 @@ user = "joe"
 env = { PATH = "/usr/bin:/bin", HOME = "/srv/data", SHELL = "/bin/bash", GREETING = 'say "hi"' }
 directory = "/srv/data"
 # Cron mailed all output. To mail failures, add: on_failure = ["mail", "-s", "backup failed", "ops@example.org"]
+# To mail the output of successful runs too, add: alert_on_output = true
 
 # joe:12: 30 8 * * * mail -s "It's 8" joe%Joe,%%Wake up!
 [jobs.mail]
@@ -97,6 +100,7 @@ user = "joe"
 env = { HOME = "/srv/data", GREETING = 'say "hi"', SHELL = "/bin/sh", PATH = "/opt/bin:/bin" }
 directory = "/srv/data"
 # Cron mailed all output. To mail failures, add: on_failure = ["mail", "-s", "mail failed", "ops@example.org"]
+# To mail the output of successful runs too, add: alert_on_output = true
 
 # joe:13: Not imported. `@reboot` is not supported because hosts do not share a boot time. Start the command from a systemd unit, or keep this line in cron.
 "#;
@@ -400,7 +404,8 @@ fn flock_becomes_a_lock_only_if_every_entry_with_its_file_is_converted() {
     ] {
         assert!(output.stdout.contains(expected), "{expected} is missing in:\n{}", output.stdout);
     }
-    for expected in ["tab:1: `flock` was replaced", "may still lock its file", "(Also on line 4.)", "shared file lock"]
+    for expected in
+        ["tab:1: `flock` was replaced", "may still lock its file", "Set `lock = \"/run/d.lock\"`", "shared file lock"]
     {
         assert!(output.stderr.contains(expected), "{expected} is missing in:\n{}", output.stderr);
     }

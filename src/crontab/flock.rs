@@ -6,19 +6,20 @@
 use std::collections::HashSet;
 use std::path::{Path, PathBuf};
 
+use super::lock_tools::{self, LONGEST_WAIT_SECONDS, TakenLock, WhenHeld, whole_seconds};
 use super::note::{Note, NoteKind};
 use super::parser::{self, Entry};
 use super::program::base_name;
-use super::shell_words;
 use super::source::{Line, Source};
 use super::times::When;
 use super::toml_text::string;
+use super::{lock_notes, shell_words};
 
-/// `flock` waits without a limit, but `wait_for` needs one. Owed runs have the same.
-const LONGEST_WAIT_SECONDS: u64 = 7 * 24 * 60 * 60;
+/// The most locks of one entry that get a note.
+const MAX_NOTES: usize = 4;
 
 /// Leaves room for the host name that `run_on = "every"` adds to a lock.
-const MAX_PATH_BYTES: usize = 120;
+pub(super) const MAX_PATH_BYTES: usize = 120;
 
 /// Without `flock`, the shell would run these itself instead of the programs of the same names.
 const SHELL_BUILTINS: [&str; 6] = ["echo", "kill", "printf", "pwd", "test", "time"];
@@ -33,77 +34,87 @@ pub(super) struct Unwrapped {
     wait_seconds: u64,
 }
 
-/// The names of the lock files that a line which keeps its `flock` may use. They have no directory, because such a line
-/// can have a variable in its place, or change to it first.
+/// The names of the lock files that a line which keeps its `flock`, or has another lock tool, may use. They have no
+/// directory, because such a line can have a variable in its place, or change to it first.
 #[derive(Debug, Default)]
 pub(super) struct KeptFiles(HashSet<String>);
 
 impl KeptFiles {
     pub(super) fn of(sources: &[Source]) -> Self {
         let mut kept = Self::default();
-        for source in sources {
-            if !source.lines().any(|(_, line)| matches!(line, Line::Entry(text) if mentions_flock(text))) {
-                continue;
-            }
-            parser::parse(source, |entry, _| {
-                if mentions_flock(&entry.parts.command) && unwrap_entry(&entry, "sh").is_err() {
-                    kept.add_paths(&entry.original);
-                }
-            });
-            for (_, line) in source.lines() {
-                if let Line::Variable(_, variable) = line {
-                    kept.add_paths(&variable.value);
-                }
-            }
+        let has_flock = |(_, line): (usize, Line<'_>)| matches!(line, Line::Entry(text) if mentions_flock(text));
+        if sources.iter().flat_map(Source::lines).any(has_flock) {
+            sources.iter().for_each(|source| kept.add_source(source));
         }
         kept
+    }
+
+    fn add_source(&mut self, source: &Source) {
+        let mut takes_locks = false;
+        parser::parse(source, |entry, _| {
+            if mentions_flock(&entry.parts.command) || !taken_locks(&entry).is_empty() {
+                takes_locks = true;
+                if unwrap_entry(&entry, "sh").is_err() {
+                    self.add_paths(&entry.original);
+                }
+            }
+        });
+        for (_, line) in source.lines().filter(|_| takes_locks) {
+            if let Line::Variable(_, variable) = line {
+                self.add_paths(&variable.value);
+            }
+        }
     }
 
     fn add_paths(&mut self, text: &str) {
         self.0.extend(text.split(|c| !is_path_char(c)).map(|path| base_name(path).to_owned()));
     }
 
-    /// Returns the entry's command without `flock`, if possible, and a note if it uses `flock` at all.
-    pub(super) fn convert(&self, entry: &Entry, shell: &str) -> (Option<Unwrapped>, Option<Note>) {
-        if !mentions_flock(&entry.parts.command) {
-            return (None, None);
-        }
-        let unwrapped = unwrap_entry(entry, shell).and_then(|unwrapped| {
-            if self.0.contains(base_name(&unwrapped.lock)) {
-                Err("another line may still lock its file")
-            } else {
-                Ok(unwrapped)
+    /// Returns the entry's command without `flock`, if possible, and a note for each lock that it takes.
+    pub(super) fn convert(&self, entry: &Entry, shell: &str) -> (Option<Unwrapped>, Vec<Note>) {
+        let locks = taken_locks(entry);
+        let has_flock = mentions_flock(&entry.parts.command);
+        let reason = match has_flock.then(|| unwrap_entry(entry, shell)) {
+            Some(Ok(unwrapped)) if !self.0.contains(base_name(&unwrapped.lock)) => {
+                let note = unwrapped.note(entry.line);
+                return (Some(unwrapped), vec![note]);
             }
-        });
-        let (problem, remedy) = match &unwrapped {
-            Ok(Unwrapped { lock, wait_seconds, .. }) => {
-                let limit = if *wait_seconds == LONGEST_WAIT_SECONDS { " A run waits for at most 7 days." } else { "" };
-                (
-                    format!("`flock` was replaced with `lock = {}`, which applies to all hosts.{limit}", string(lock)),
-                    "If a script or another crontab also locks that file, restore `flock` and set `hosts` to one host.",
-                )
-            }
-            Err(reason) => (
-                format!(
-                    "`flock` excludes processes on one host only, but this job can now run on any host. \
-                     It was kept because {reason}."
-                ),
-                "Set the same `lock`, or the same single host in `hosts`, on every job that uses this lock file.",
-            ),
+            Some(Ok(_)) => "another line may still lock its file",
+            Some(Err(reason)) => reason,
+            None => NOT_SIMPLE,
         };
-        (unwrapped.ok(), Some(Note::new(entry.line, NoteKind::Differs, problem, remedy)))
+        let note = |lock: &TakenLock<'_>| match lock.tool {
+            "flock" => lock_notes::for_kept_flock(entry.line, reason, Some(lock)),
+            _ => lock_notes::for_tool(entry.line, lock),
+        };
+        let mut notes: Vec<Note> = locks.iter().map(note).collect();
+        if has_flock && notes.is_empty() {
+            notes.push(lock_notes::for_kept_flock(entry.line, reason, None));
+        }
+        (None, notes)
     }
 }
 
+/// Returns the first use of each lock.
+fn taken_locks(entry: &Entry) -> Vec<TakenLock<'_>> {
+    let mut seen = HashSet::new();
+    entry.script.programs().filter_map(lock_tools::find).filter(|lock| seen.insert(lock.name)).take(MAX_NOTES).collect()
+}
+
 impl Unwrapped {
-    /// Returns the TOML keys that replace the wrapper. By default, a job is skipped if its lock is held.
+    /// Returns the TOML keys that replace the wrapper.
     pub(super) fn settings(&self) -> String {
-        let lock = format!("lock = {}\n", string(&self.lock));
-        match self.wait_seconds {
-            0 => lock,
-            LONGEST_WAIT_SECONDS => format!("{lock}overlap = \"wait\"\nwait_for = \"7d\"\n"),
-            seconds => format!("{lock}overlap = \"wait\"\nwait_for = \"{seconds}s\"\n"),
-        }
+        let lock = format!("lock = {}", string(&self.lock));
+        [lock].into_iter().chain(WhenHeld::after(self.wait_seconds).settings()).map(|setting| setting + "\n").collect()
+    }
+
+    fn note(&self, line: usize) -> Note {
+        let limit = if self.wait_seconds == LONGEST_WAIT_SECONDS { " A run waits for at most 7 days." } else { "" };
+        let problem =
+            format!("`flock` was replaced with `lock = {}`, which applies to all hosts.{limit}", string(&self.lock));
+        let remedy =
+            "If a script or another crontab also locks that file, restore `flock` and set `hosts` to one host.";
+        Note::new(line, NoteKind::Differs, problem, remedy)
     }
 }
 
@@ -111,12 +122,12 @@ fn mentions_flock(command: &str) -> bool {
     command.contains("flock") && command.split(|c| !is_path_char(c)).any(|word| base_name(word) == "flock")
 }
 
-fn is_path_char(c: char) -> bool {
+pub(super) fn is_path_char(c: char) -> bool {
     c.is_alphanumeric() || "/._-+@".contains(c)
 }
 
 /// Returns the usual spelling of a literal, absolute path.
-fn lock_name(path: &str) -> Option<String> {
+pub(super) fn lock_name(path: &str) -> Option<String> {
     let is_plain = path.starts_with('/') && path.chars().all(is_path_char) && !path.contains("/..");
     let path: PathBuf = Path::new(path).components().collect();
     // These two are symbolic links on Linux.
@@ -129,6 +140,9 @@ fn lock_name(path: &str) -> Option<String> {
 fn unwrap_entry(entry: &Entry, shell: &str) -> Result<Unwrapped, &'static str> {
     if entry.when == When::Reboot || entry.intended_command.is_some() {
         return Err("the command is incomplete");
+    }
+    if taken_locks(entry).len() > 1 {
+        return Err(NOT_SIMPLE);
     }
     unwrap(&entry.parts.command, shell)
 }
@@ -188,12 +202,6 @@ fn read_options(rest: &mut &str) -> Result<u64, &'static str> {
         }
     }
     Ok(if is_blocking { wait_seconds } else { 0 })
-}
-
-/// Rounds up.
-fn whole_seconds(text: &str) -> Option<u64> {
-    let wait = std::time::Duration::try_from_secs_f64(text.parse().ok()?).ok()?;
-    Some((wait.as_secs() + u64::from(wait.subsec_nanos() > 0)).min(LONGEST_WAIT_SECONDS))
 }
 
 fn next_word<'a>(rest: &mut &'a str) -> &'a str {

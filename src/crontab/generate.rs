@@ -5,27 +5,25 @@ use std::path::Path;
 
 use chrono_tz::Tz;
 
-use super::document;
 use super::flock::{KeptFiles, Unwrapped};
 use super::job_names::JobNames;
-use super::lints;
 use super::note::{Note, NoteKind};
 use super::parser::Entry;
 use super::source::Source;
 use super::times::{TimeSpec, When};
 use super::toml_text::{array, comment, inline_table, key, string};
-use super::variable::Variables;
+use super::variable::{DEFAULT_SHELL, Variables};
+use super::{background, document, hidden_failure, lints};
 use crate::job::schedule::Schedule;
 
-/// The values that cron uses unless the crontab sets `PATH` or `SHELL`.
+/// The value that cron uses unless the crontab sets `PATH`.
 const DEFAULT_PATH: &str = "/usr/bin:/bin";
-const DEFAULT_SHELL: &str = "/bin/sh";
 
 /// The most entries that the loader accepts in `env`.
 const MAX_VARIABLES: usize = 100_000;
 
 /// The most TOML values that a job has besides its variables.
-const MAX_FIXED_VALUES: usize = 15;
+const MAX_FIXED_VALUES: usize = 16;
 
 #[derive(Debug)]
 pub(super) struct GeneratedJob {
@@ -51,6 +49,26 @@ impl Seen {
     }
 }
 
+/// What a job needs in order to behave as its command did in cron.
+struct Additions {
+    lock: Option<Unwrapped>,
+    has_background_work: bool,
+    hides_failures: bool,
+}
+
+impl Additions {
+    /// Also adds a note about each to the entry.
+    fn find(entry: &mut Entry, variables: &Variables, lock_files: &KeptFiles) -> Self {
+        let (lock, lock_notes) = lock_files.convert(entry, variables.shell());
+        let background = background::check(entry.line, &entry.script);
+        let hidden_failure = hidden_failure::check(entry.line, &entry.script);
+        let additions =
+            Self { lock, has_background_work: background.is_some(), hides_failures: hidden_failure.is_some() };
+        entry.notes.extend(lock_notes.into_iter().chain(background).chain(hidden_failure));
+        additions
+    }
+}
+
 /// Converts an entry of `file` to a job, or returns a note that explains why it is skipped. May add to the entry's notes.
 pub(super) fn job(
     file: &str,
@@ -59,9 +77,7 @@ pub(super) fn job(
     default_zone: Tz,
     seen: &mut Seen,
 ) -> Result<GeneratedJob, Note> {
-    let shell = variables.get("SHELL").filter(|shell| !shell.is_empty()).unwrap_or(DEFAULT_SHELL);
-    let (lock, note) = seen.lock_files.convert(entry, shell);
-    entry.notes.extend(note);
+    let additions = Additions::find(entry, variables, &seen.lock_files);
     let zone = entry.zone.unwrap_or(default_zone);
     let skipped = |problem: &str, remedy: &str| Note::new(entry.line, NoteKind::Skipped, problem, remedy);
     let When::Times(spec) = &entry.when else {
@@ -77,10 +93,10 @@ pub(super) fn job(
         Schedule::parse(&spec.normalized, zone).map_err(|error| skipped(&error.to_string(), ""))?;
         seen.valid_schedules.insert(schedule);
     }
-    let name = seen.names.assign(entry.label.as_deref(), &entry.parts.command);
+    let name = seen.names.assign(entry.label.as_deref(), &entry.script);
     let origin = comment(&format!("{file}:{}: {}", entry.line, lints::truncate(&entry.original)));
     let env = environment(entry, variables, spec);
-    let toml = [origin, job_table(&name, entry, lock.as_ref(), variables, &env, spec, zone)].concat();
+    let toml = [origin, job_table(&name, entry, &additions, variables, &env, spec, zone)].concat();
     let values = MAX_FIXED_VALUES + env.len();
     if env.len() > MAX_VARIABLES || !document::fits_in_file(toml.len(), values) {
         let problem = "The job is too large for a configuration file.";
@@ -92,12 +108,13 @@ pub(super) fn job(
 fn job_table(
     name: &str,
     entry: &Entry,
-    lock: Option<&Unwrapped>,
+    additions: &Additions,
     variables: &Variables,
     env: &[(&str, &str)],
     spec: &TimeSpec,
     zone: Tz,
 ) -> String {
+    let lock = additions.lock.as_ref();
     let variable = |name| variables.get(name);
     let optional = |key, value: Option<&str>| value.map(|v| format!("{key} = {}\n", string(v))).unwrap_or_default();
     let mut toml = format!("[jobs.{}]\n", key(name));
@@ -105,6 +122,9 @@ fn job_table(
     toml += &format!("schedule = {}\ntimezone = {}\n", string(&spec.normalized), string(zone.name()));
     toml += &command_setting(variable("SHELL"), lock.map_or(&entry.parts.command, |lock| &lock.command));
     toml.extend(lock.map(Unwrapped::settings));
+    if additions.has_background_work {
+        toml += &format!("{}\n", background::SETTING);
+    }
     if let Some(intended) = &entry.intended_command {
         toml += &comment(&format!("If the percent signs are part of the command, use: shell = {}", string(intended)));
     }
@@ -114,10 +134,22 @@ fn job_table(
         toml += &format!("env = {}\n", inline_table(env));
     }
     toml += &optional("directory", variable("HOME").filter(|home| Path::new(home).is_absolute()));
-    if let Some(address) = variable("MAILTO").filter(|address| !address.is_empty()) {
+    toml + &alert_suggestions(name, entry, variable("MAILTO"), additions.hides_failures)
+}
+
+/// Returns comments with the keys that replace cron's mail. They are not set, because hosts may have no mail program.
+fn alert_suggestions(name: &str, entry: &Entry, mail_to: Option<&str>, hides_failures: bool) -> String {
+    let mut toml = String::new();
+    let address = mail_to.filter(|address| !address.is_empty());
+    if let Some(address) = address {
         let mail = array(&["mail", "-s", &format!("{name} failed"), address]);
         let mailed = if entry.mails_only_failures { "the output of failed runs" } else { "all output" };
         toml += &comment(&format!("Cron mailed {mailed}. To mail failures, add: on_failure = {mail}"));
+    }
+    if hides_failures {
+        toml += &comment("The exit code hides failures. To be alerted of any output, add: alert_on_output = true");
+    } else if address.is_some() && !entry.mails_only_failures {
+        toml += &comment("To mail the output of successful runs too, add: alert_on_output = true");
     }
     toml
 }

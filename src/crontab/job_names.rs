@@ -2,7 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::program;
+use super::options::is_listed;
+use super::program::{self, EXTENSIONS, Program};
+use super::script::Script;
 
 #[derive(Debug, Default)]
 pub(super) struct JobNames {
@@ -14,41 +16,25 @@ pub(super) struct JobNames {
 }
 
 /// Programs whose name says little without a subcommand.
-const DISPATCHERS: [&str; 19] = [
-    "artisan",
-    "cake",
-    "composer",
-    "console",
-    "craft",
-    "django-admin",
-    "drush",
-    "flask",
-    "magento",
-    "make",
-    "manage",
-    "npm",
-    "occ",
-    "pnpm",
-    "rails",
-    "rake",
-    "wp",
-    "yarn",
-    "yii",
-];
+const DISPATCHERS: &str = "artisan bun cake composer console craft deno django-admin drush flask just magento make \
+    manage mix npm occ pnpm rails rake wp yarn yii";
+
+/// The subcommands of dispatchers that are followed by the name of the task.
+const RUN_VERBS: &str = "run run-script runner exec task";
+
+/// The options of dispatchers that take no value, so that the next word can be the subcommand.
+const SWITCHES: &str = "-- -s --silent -q --quiet --verbose --if-present --trace --force";
 
 /// The number of words that are compared to tell two commands apart.
 const MAX_WORDS: usize = 12;
 
 const MAX_CHARS: usize = 60;
 
-/// File extensions that are removed because they say nothing about the job's purpose.
-const EXTENSIONS: [&str; 11] = [".sh", ".bash", ".py", ".pl", ".rb", ".php", ".js", ".jar", ".exe", ".bin", ".cron"];
-
 impl JobNames {
-    /// Names a job after its `label`, or else after the program that `line` runs, with a numeric suffix if the name is
-    /// taken. Names depend only on earlier calls, so appending entries to a crontab does not rename existing jobs.
-    pub(super) fn assign(&mut self, label: Option<&str>, line: &str) -> String {
-        let base = label.map(sanitize).filter(|name| !name.is_empty()).unwrap_or_else(|| self.command_name(line));
+    /// Names a job after its `label`, or else after the program that `script` runs, with a numeric suffix if the name
+    /// is taken. Names depend only on earlier calls, so appending entries to a crontab does not rename existing jobs.
+    pub(super) fn assign(&mut self, label: Option<&str>, script: &Script) -> String {
+        let base = label.map(sanitize).filter(|name| !name.is_empty()).unwrap_or_else(|| self.command_name(script));
         let next = self.next.entry(base.clone()).or_insert(1);
         loop {
             let name = if *next == 1 { base.clone() } else { format!("{base}-{next}") };
@@ -61,12 +47,15 @@ impl JobNames {
 
     /// Adds the subcommand to the program's name. If an earlier command has that name, also adds the first word in which
     /// the arguments differ.
-    fn command_name(&mut self, line: &str) -> String {
-        let program = program::find(line).unwrap_or_default();
+    fn command_name(&mut self, script: &Script) -> String {
+        let none = Program::default();
+        let contained = script.main_program().and_then(dispatcher_in_container);
+        let program = contained.as_ref().or(script.main_program()).unwrap_or(&none);
         let mut name = Some(stem(&program.path)).filter(|name| !name.is_empty()).unwrap_or_else(|| "job".to_owned());
         let words: Vec<String> = words(&program.arguments).take(MAX_WORDS).collect();
-        let subcommand = operands(&program.arguments).find(|operand| *operand != "run" && is_word(operand));
-        if let Some(subcommand) = subcommand.filter(|_| DISPATCHERS.contains(&name.as_str())) {
+        if (program.is_module || is_listed(DISPATCHERS, &name))
+            && let Some(subcommand) = subcommand(&program.arguments)
+        {
             name = sanitize(&format!("{name}-{subcommand}"));
         }
         let first = self.first_words.entry(name.clone()).or_insert_with(|| words.join(" "));
@@ -75,6 +64,20 @@ impl JobNames {
             None => name,
         }
     }
+}
+
+/// Finds `manage.py bill` in `docker exec app python manage.py bill`.
+fn dispatcher_in_container(program: &Program) -> Option<Program> {
+    let is_container_tool = is_listed("docker docker-compose kubectl podman", program.name());
+    let arguments = is_container_tool.then_some(&program.arguments)?;
+    Program::new(&arguments[arguments.iter().rposition(|word| is_listed(DISPATCHERS, &stem(word)))?..])
+}
+
+fn subcommand(arguments: &[String]) -> Option<String> {
+    let is_switch = |word: &String| is_listed(SWITCHES, word) || word.starts_with("--no-");
+    let arguments: Vec<String> = arguments.iter().filter(|word| !is_switch(word)).cloned().collect();
+    let word = operands(&arguments).find(|operand| !is_listed(RUN_VERBS, operand) && is_word(operand));
+    word.map(stem)
 }
 
 /// Skips the options, and each word that may be the value of one, such as a password.
@@ -121,6 +124,7 @@ fn sanitize(text: &str) -> String {
 
 #[cfg(test)]
 mod tests {
+    use super::super::script::parse_for_test;
     use super::*;
 
     #[test]
@@ -139,6 +143,15 @@ mod tests {
             ("php artisan schedule:run >>/dev/null", "artisan-schedule-run"),
             ("bundle exec rake RAILS_ENV=production db:trim", "rake-db-trim"),
             ("npm run digest", "npm-digest"),
+            ("npm run --silent archive", "npm-archive"),
+            ("npm -s --prefix /srv/shop run-script db:trim", "npm-db-trim"),
+            ("yarn --cwd shop -s run mail", "yarn-mail"),
+            ("php bin/console --no-interaction -q app:sync", "console-app-sync"),
+            ("python3 -m shop.tasks --token secret expire", "shop-tasks-expire"),
+            ("PYTHON=/srv/env/bin/python\n$PYTHON manage.py bill", "manage-bill"),
+            ("MANAGE=python3 /srv/manage.py\ncd /srv && ${MANAGE} dun", "manage-dun"),
+            ("TASK=secret\nmanage.py $TASK", "manage"),
+            ("docker compose run --rm web python manage.py remind", "manage-remind"),
             ("docker exec app send", "docker"),
             ("docker exec app purge", "docker-purge"),
             ("curl -s https://example.org/cron/send.php", "curl"),
@@ -148,14 +161,15 @@ mod tests {
             ("/opt/***", "job"),
             ("# nothing", "job-2"),
         ] {
-            assert_eq!(names.assign(None, line), name, "{line}");
+            assert_eq!(names.assign(None, &parse_for_test(line)), name, "{line}");
         }
-        let labels = ["Rotate keys (eu/west)", "rotate keys: EU west", "***"].map(|it| names.assign(Some(it), "x"));
+        let labels = ["Rotate keys (eu/west)", "rotate keys: EU west", "***"]
+            .map(|it| names.assign(Some(it), &parse_for_test("x")));
         assert_eq!(labels, ["rotate-keys-eu-west", "rotate-keys-eu-west-2", "x"]);
     }
 
     #[test]
     fn long_names_are_truncated() {
-        assert_eq!(JobNames::default().assign(None, &"x".repeat(5_000)).len(), MAX_CHARS);
+        assert_eq!(JobNames::default().assign(None, &parse_for_test(&"x".repeat(5_000))).len(), MAX_CHARS);
     }
 }

@@ -5,10 +5,12 @@ use std::path::Path;
 use super::entry::RawEntry;
 use super::note::{Note, NoteKind};
 use super::percent::CommandParts;
+use super::program::Program;
+use super::script::Script;
 use super::source::{Format, Source};
 use super::times::{TimeSpec, When};
 use super::variable::Variable;
-use super::{extra_fields, program, shell_words, toml_text, user_column};
+use super::{extra_fields, shell_words, toml_text, user_column};
 use crate::job::schedule::quartz_weekday_warning;
 
 const MAIL_VARIABLES: [&str; 4] = ["MAILTO", "MAILFROM", "CONTENT_TYPE", "CONTENT_TRANSFER_ENCODING"];
@@ -79,7 +81,8 @@ fn check_mail_variable(name: &str, value: &str) -> (NoteKind, String, &'static s
             let problem =
                 format!("Output is not mailed to {address}. cronlatch logs it and stores its last part with the run.");
             let remedy = "View it with `cronlatch runs show JOB`. \
-                          To mail failures, use the `on_failure` line suggested in each job's comment.";
+                          To mail failures, use the `on_failure` line suggested in each job's comment. \
+                          To also mail the output of successful runs, as cron did, add `alert_on_output = true`.";
             (NoteKind::Differs, problem, remedy)
         }
         _ => (NoteKind::Skipped, format!("`{name}` configures cron's mail, and cronlatch sends no mail."), ""),
@@ -87,7 +90,13 @@ fn check_mail_variable(name: &str, value: &str) -> (NoteKind, String, &'static s
 }
 
 /// `path` is the value of `PATH`, if the crontab sets it.
-pub(super) fn check_entry(line: usize, entry: &RawEntry<'_>, parts: &CommandParts, path: Option<&str>) -> Vec<Note> {
+pub(super) fn check_entry(
+    line: usize,
+    entry: &RawEntry<'_>,
+    parts: &CommandParts,
+    script: &Script,
+    path: Option<&str>,
+) -> Vec<Note> {
     let mut notes = Vec::new();
     let mut note = |kind, problem: &str, remedy: &str| notes.push(Note::new(line, kind, problem, remedy));
     if entry.is_quiet {
@@ -118,7 +127,7 @@ pub(super) fn check_entry(line: usize, entry: &RawEntry<'_>, parts: &CommandPart
         let problem = &format!("The command starts with {first:?}, which looks like a user name.");
         note(NoteKind::Suspicious, problem, "If the file has a user column, import it with `--system`.");
     }
-    check_command(parts, entry.command, &mut note);
+    check_command(parts, script, entry.command, &mut note);
     notes
 }
 
@@ -177,7 +186,7 @@ pub(super) fn check_supercronic(line: usize, entry: &RawEntry<'_>, parts: &Comma
     notes
 }
 
-fn check_command(parts: &CommandParts, original: &str, note: &mut impl FnMut(NoteKind, &str, &str)) {
+fn check_command(parts: &CommandParts, script: &Script, original: &str, note: &mut impl FnMut(NoteKind, &str, &str)) {
     let command = &parts.command;
     if is_truncated(parts) {
         let problem = &format!("An unescaped `%` ends the command, so cron ran only `{}`.", truncate(command));
@@ -190,18 +199,12 @@ fn check_command(parts: &CommandParts, original: &str, note: &mut impl FnMut(Not
         let problem = r"Debian's cron replaces `\\` with `\` in a command; other crons do not.";
         note(NoteKind::Suspicious, problem, r"The job uses `\`. Check that this is correct.");
     }
-    let trimmed = command.trim_end();
-    if trimmed.ends_with('&') && !trimmed.ends_with("&&") {
-        let problem = "The command starts a background process, which cronlatch stops when the job ends.";
-        note(NoteKind::Differs, problem, "Remove the trailing `&`.");
-    }
     if command.contains("/usr/sbin/anacron") {
         let problem = "This command does nothing on a host with anacron, because anacron does the work there.";
         note(NoteKind::Suspicious, problem, "Keep this line in cron, or disable anacron.");
     }
     let is_host_local = |name: &&str| HOST_LOCAL_PROGRAMS.split(' ').any(|known| known == *name);
-    let programs = program::find_all(command);
-    if let Some(name) = programs.iter().map(|it| program::base_name(&it.path)).find(is_host_local) {
+    if let Some(name) = script.programs().map(Program::name).find(is_host_local) {
         let problem =
             &format!("`{name}` works on its own host, but cronlatch runs the job on only one host each time.");
         note(NoteKind::Differs, problem, "Set `run_on = \"every\"`, or name the host that needs it in `hosts`.");
@@ -253,12 +256,13 @@ pub(super) fn truncate(text: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::super::{entry, percent};
+    use super::super::{entry, percent, script};
     use super::*;
 
     fn lint(line: &str, format: Format) -> String {
         let entry = entry::parse(line, format, false).unwrap_or_else(|error| panic!("{line}: {error}"));
-        let notes = check_entry(1, &entry, &percent::split(entry.command), None);
+        let parts = percent::split(entry.command);
+        let notes = check_entry(1, &entry, &parts, &script::parse_for_test(&parts.command), None);
         notes.iter().map(Note::text).collect::<Vec<_>>().join("\n")
     }
 
@@ -270,7 +274,6 @@ mod tests {
             ("0 4 * * * tar czf b-$(date +%F).tgz x", "set `shell = \"tar czf b-$(date +%F).tgz x\""),
             ("0 4 * * * date +%F > x", "cron ran only `date +`."),
             (r"0 5 * * * echo a\\b", r"replaces `\\` with `\`"),
-            ("@hourly /opt/daemon &", "a background process"),
             ("@daily cd / && run-parts /etc/cron.daily", "on only one host each time"),
             ("@daily test -x /usr/sbin/anacron || run-parts /etc/cron.daily", "anacron does the work there"),
             ("@daily -n tidy", "`-n` makes cronie mail"),
@@ -302,7 +305,6 @@ mod tests {
             "@daily a && b",
             "@daily command -v a >/dev/null && a </dev/null",
             "@daily echo certbot",
-            "0 5 * * * a & wait",
         ] {
             assert_eq!(lint(line, Format::User), "", "{line}");
         }

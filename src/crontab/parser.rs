@@ -8,6 +8,7 @@ use super::description::Description;
 use super::entry::{self, RawEntry};
 use super::note::{Note, NoteKind};
 use super::percent::{self, CommandParts};
+use super::script::Script;
 use super::source::{Line, Source};
 use super::times::When;
 use super::variable::{Variable, Variables};
@@ -33,6 +34,7 @@ pub(super) struct Entry {
     pub when: When,
     pub user: Option<String>,
     pub parts: CommandParts,
+    pub script: Script,
     /// The command with literal percent signs, if one of them appears to have truncated it by accident.
     pub intended_command: Option<String>,
     /// The value of `CRON_TZ`.
@@ -111,7 +113,8 @@ impl<'a> Parser<'a> {
     fn complete_entry(&mut self, number: usize, text: &str, entry: RawEntry<'a>) -> Entry {
         let parts =
             if entry.is_supercronic() { percent::verbatim(entry.command) } else { percent::split(entry.command) };
-        let mut notes = lints::check_entry(number, &entry, &parts, self.variables.get("PATH"));
+        let script = Script::parse(&parts.command, &self.variables);
+        let mut notes = lints::check_entry(number, &entry, &parts, &script, self.variables.get("PATH"));
         if self.is_supercronic {
             notes.extend(lints::check_supercronic(number, &entry, &parts));
         } else if entry.command.len() > DEBIAN_MAX_BYTES {
@@ -132,6 +135,7 @@ impl<'a> Parser<'a> {
             user: entry.user.map(str::to_owned).or_else(|| self.source.owner.clone()),
             intended_command: lints::is_truncated(&parts).then(|| entry.command.replace("\\%", "%")),
             parts,
+            script,
             zone: self.zone,
             notes,
         }

@@ -1,13 +1,47 @@
-//! Splits a shell command line into words, accurately enough to name a job. Nothing is expanded or executed.
+//! Splits a shell command line into words, accurately enough for names and notes. Nothing is expanded or executed.
 
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct ShellLine {
-    /// The words of each simple command, without redirections.
-    pub commands: Vec<Vec<String>>,
+    pub commands: Vec<SimpleCommand>,
     /// Whether the line ends inside quotes or a command substitution.
     pub is_unterminated: bool,
     pub has_comment: bool,
+    /// Whether the line has `&>` or `&>>`. They are read as in bash.
+    pub has_bash_redirection: bool,
 }
+
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct SimpleCommand {
+    /// The words, without redirections.
+    pub words: Vec<String>,
+    /// The operator after the command, or after the group that it ends.
+    pub operator: Operator,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Operator {
+    /// `;`, or the end of the line.
+    Sequence,
+    And,
+    Or,
+    Pipe,
+    Background,
+}
+
+/// An operator comes before those that are a prefix of it.
+const OPERATORS: [(&str, Operator); 9] = [
+    ("&&", Operator::And),
+    ("||", Operator::Or),
+    ("|&", Operator::Pipe),
+    ("|", Operator::Pipe),
+    ("&", Operator::Background),
+    (";", Operator::Sequence),
+    ("\n", Operator::Sequence),
+    ("(", Operator::Sequence),
+    (")", Operator::Sequence),
+];
+
+const GROUP_ENDS: [&str; 4] = ["}", "fi", "done", "esac"];
 
 pub(super) fn split(text: &str) -> ShellLine {
     let mut lexer = Lexer { rest: text, line: ShellLine::default(), words: Vec::new(), in_redirection: false };
@@ -32,26 +66,35 @@ impl<'a> Lexer<'a> {
                     self.line.has_comment = true;
                     break;
                 }
-                '&' if self.rest.starts_with("&>") => self.skip_redirection(),
-                ';' | '|' | '&' | '(' | ')' | '\n' => {
-                    self.skip(1);
-                    self.end_command();
+                '&' if self.rest.starts_with("&>") => {
+                    self.line.has_bash_redirection = true;
+                    self.skip_redirection();
                 }
                 '<' | '>' => self.skip_redirection(),
-                _ => self.read_word(),
+                _ => match OPERATORS.into_iter().find(|(text, _)| self.rest.starts_with(text)) {
+                    Some((text, operator)) => {
+                        self.skip(text.len());
+                        self.end_command(operator);
+                    }
+                    None => self.read_word(),
+                },
             }
         }
-        self.end_command();
+        self.end_command(Operator::Sequence);
     }
 
     fn skip(&mut self, bytes: usize) {
         self.rest = &self.rest[bytes..];
     }
 
-    fn end_command(&mut self) {
+    /// An operator after the end of a group is given to the group's last command, unless that has one of its own.
+    fn end_command(&mut self, operator: Operator) {
         self.in_redirection = false;
-        if !self.words.is_empty() {
-            self.line.commands.push(std::mem::take(&mut self.words));
+        let words = std::mem::take(&mut self.words);
+        if !words.iter().all(|word| GROUP_ENDS.contains(&word.as_str())) {
+            self.line.commands.push(SimpleCommand { words, operator });
+        } else if let Some(last) = self.line.commands.last_mut().filter(|last| last.operator == Operator::Sequence) {
+            last.operator = operator;
         }
     }
 
@@ -145,7 +188,7 @@ mod tests {
     use super::*;
 
     fn commands(text: &str) -> Vec<String> {
-        split(text).commands.iter().map(|words| words.join("|")).collect()
+        split(text).commands.iter().map(|command| command.words.join("|")).collect()
     }
 
     #[test]

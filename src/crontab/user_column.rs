@@ -4,7 +4,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
 use super::entry::{is_valid_user, split_options};
-use super::program;
+use super::{program, script};
 use crate::job::Job;
 
 const COMMON_USERS: [&str; 9] =
@@ -100,7 +100,7 @@ pub(super) fn is_command(user: &str, command: &str) -> bool {
 }
 
 fn is_known_program(name: &str) -> bool {
-    COMMON_PROGRAMS.contains(&name) || program::runs_another(name) || program::is_shell_word(name)
+    COMMON_PROGRAMS.contains(&name) || program::runs_another(name) || script::is_shell_word(name)
 }
 
 /// Returns whether `text` starts like a command rather than like the arguments of one.

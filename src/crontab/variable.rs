@@ -5,6 +5,9 @@ use std::hash::{BuildHasher, RandomState};
 
 use super::toml_text;
 
+/// The shell that cron uses unless the crontab sets `SHELL`.
+pub(super) const DEFAULT_SHELL: &str = "/bin/sh";
+
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Variable {
     pub name: String,
@@ -34,6 +37,10 @@ impl Variables {
 
     pub(super) fn get(&self, name: &str) -> Option<&str> {
         Some(&self.by_line.get(self.lines.get(name)?)?.value)
+    }
+
+    pub(super) fn shell(&self) -> &str {
+        self.get("SHELL").filter(|shell| !shell.is_empty()).unwrap_or(DEFAULT_SHELL)
     }
 
     /// Iterates in the order of the latest assignments.

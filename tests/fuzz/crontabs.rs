@@ -7,7 +7,7 @@ use cronlatch::cli::import;
 
 use crate::harness::FuzzTarget;
 
-const WORDS: [&str; 42] = [
+const WORDS: [&str; 50] = [
     "Friday#2",
     "L",
     "15W",
@@ -50,6 +50,14 @@ const WORDS: [&str; 42] = [
     "Europe/Berlin",
     "\n* * * * * a\n",
     "flock -n /a",
+    " with-lock ",
+    " dotlockfile -r ",
+    " sh -c ",
+    " $SHELL ",
+    " -- ",
+    "&>",
+    "&",
+    "||",
 ];
 
 /// Returns the two sample crontabs and each of their lines.
