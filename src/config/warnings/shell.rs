@@ -86,8 +86,8 @@ pub fn mistake(script: &str, shell: &str) -> Option<(String, String)> {
 fn bash_redirection(rest: &str) -> (String, String) {
     let operator = if rest.starts_with("&>>") { ">>" } else { ">" };
     let message = format!(
-        "`&{operator}` needs bash. In {DASH} it starts the command in the background, so the run succeeds at once and \
-         the command is killed after `linger`."
+        "`&{operator}` needs bash. In {DASH} it starts the command in the background, so its exit code is not \
+         recorded and it is killed after `linger`."
     );
     (message, format!("Write `{operator} FILE 2>&1`, {USE_BASH}."))
 }
