@@ -188,18 +188,34 @@ fn says_lock(tool: &str) -> bool {
     name.contains("lock") || name.contains("mutex")
 }
 
+/// Matches names such as `with-lock`, `lockexec` and `cronlock`, but not `prune-lockfiles` or `cron-lock-accounts`.
+fn says_wrapper(tool: &str) -> bool {
+    let stem = tool.split('.').next().unwrap_or(tool).to_ascii_lowercase();
+    let rest =
+        ["lockfile", "flock", "lock", "mutex"].into_iter().fold(stem.clone(), |rest, word| rest.replace(word, "-"));
+    let words: Vec<&str> = rest.split(['-', '_']).filter(|word| !word.is_empty()).collect();
+    let has_verb = words.iter().any(|word| is_listed("with run runwith runner exec wrap wrapper", word));
+    has_verb || words == ["cron"] || is_listed("locked mutex", &stem)
+}
+
 /// Returns the position of the command in the arguments of a site script.
 fn find_command(tool: &str, words: &[String]) -> Option<usize> {
     let operands: Vec<usize> = (0..words.len()).filter(|at| is_operand(&words[*at])).collect();
-    let starts_with_file = tool.contains("file") || is_lock_file(&words[*operands.first()?]);
+    let (first, is_wrapper) = (&words[*operands.first()?], says_wrapper(tool));
+    let starts_with_file = if is_wrapper { tool.contains("file") || is_lock_file(first) } else { names_lock(first) };
     let candidates = operands.get(usize::from(starts_with_file)..)?;
-    if let Some(at) = candidates.iter().find(|at| looks_like_program(&words[**at])) {
+    // Without further evidence, a path is more likely the data of an ordinary script.
+    let lock = words.iter().position(|word| names_lock(word));
+    let is_command = |at: usize| {
+        let has_evidence = is_wrapper || lock.is_some_and(|lock| lock < at) || is_in_bin_directory(&words[at]);
+        looks_like_program(&words[at]) || (has_evidence && is_bare_path(&words[at]))
+    };
+    if let Some(at) = candidates.iter().find(|at| is_command(**at)) {
         // A program in `PATH` is a plain word, and can have a path as an argument.
         let is_plain = |at: &usize| starts_with_file && !words[at - 1].starts_with('-') && !words[*at].contains('.');
         return candidates.first().copied().filter(is_plain).or(Some(*at));
     }
     // Only the name of the script shows that plain words are a lock and a command.
-    let is_wrapper = ["with", "run", "exec", "wrap", "cron"].iter().any(|part| tool.contains(part));
     match candidates {
         [first, ..] if starts_with_file && !is_lock_file(&words[*first]) => Some(*first),
         [_, command, ..] | [command] if is_wrapper && !is_lock_file(&words[*command]) => Some(*command),
@@ -209,13 +225,31 @@ fn find_command(tool: &str, words: &[String]) -> Option<usize> {
 
 fn looks_like_program(word: &str) -> bool {
     let name = base_name(word);
-    let is_path = word.contains('/') && !name.is_empty() && !name.contains('.');
-    word.contains(' ') || runs_another(name) || has_program_extension(name) || (is_path && !is_lock_file(word))
+    word.contains(' ') || runs_another(name) || has_program_extension(name)
 }
 
+/// Matches a path without an extension, which can be a program, a directory or a data file.
+fn is_bare_path(word: &str) -> bool {
+    let name = base_name(word);
+    word.contains('/') && !name.is_empty() && !name.contains('.') && !is_lock_file(word)
+}
+
+fn is_in_bin_directory(path: &str) -> bool {
+    path.rsplit('/').nth(1).is_some_and(|directory| is_listed("bin sbin libexec", directory))
+}
+
+/// Matches a file that can serve as a lock, if the program is known to take one.
 fn is_lock_file(word: &str) -> bool {
-    let has_suffix = ["lock", "lockfile", ".lck", ".pid"].iter().any(|suffix| word.to_lowercase().ends_with(suffix));
-    has_suffix || LOCK_DIRECTORIES.iter().any(|directory| word.starts_with(directory))
+    has_lock_suffix(word) || LOCK_DIRECTORIES.iter().any(|directory| word.starts_with(directory))
+}
+
+/// Matches a file that is a lock whatever the program is.
+fn names_lock(word: &str) -> bool {
+    word.contains("/lock/") || (word.contains(['/', '.']) && has_lock_suffix(word))
+}
+
+fn has_lock_suffix(word: &str) -> bool {
+    ["lock", "lockfile", ".lck", ".pid"].iter().any(|suffix| word.to_lowercase().ends_with(suffix))
 }
 
 fn is_operand(word: &str) -> bool {
@@ -269,6 +303,10 @@ mod tests {
             ("bash /opt/locked.sh -t 60 a nice sync", "a", Unknown),
             ("pg-mutex --name=a -- sync", "a", Unknown),
             ("with-lock a sync", "a", Unknown),
+            ("/opt/with-lockfile -n /run/a.lock /opt/sync", "/run/a.lock", Unknown),
+            ("/opt/lockexec /opt/sync", "", Unknown),
+            ("/opt/shop-lock --file=/srv/a.lock /opt/sync", "/srv/a.lock", Unknown),
+            ("/opt/shop-lock a /opt/shop/bin/sync", "a", Unknown),
             ("cronlock /usr/bin/sync /srv/data", "", Unknown),
         ] {
             let script = parse_for_test(line);
@@ -291,6 +329,13 @@ mod tests {
             "clear-lock /run/a.lock /run/b.lock",
             "unlock-and-run /opt/sync",
             "solo start",
+            "/opt/lock-accounts.sh /srv/data",
+            "/opt/cron-lock-accounts.sh /srv/data",
+            "/opt/check_lock.sh /srv/app/db",
+            "/opt/cleanup-lockers.py /srv/data",
+            "/opt/prune-lockers /tmp/a /srv/data",
+            "/opt/sherlock /srv/names/list",
+            "/opt/remove-stale-lockfiles /var/spool/a /var/spool/b",
         ] {
             assert!(parse_for_test(line).programs().find_map(find).is_none(), "{line}");
         }
