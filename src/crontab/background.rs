@@ -5,12 +5,22 @@
 
 use super::lints::truncate;
 use super::note::{Note, NoteKind};
-use super::options::is_listed;
+use super::options::{Syntax, is_listed};
 use super::program::{Program, wrapper_syntax};
 use super::script::Script;
 use super::shell_words::Operator;
 
 pub(super) const SETTING: &str = "linger = \"24h\"";
+
+/// `autossh` adds `-M` to the options of `ssh`, where that takes no value.
+const SSH: Syntax = Syntax { operands: 1, with_value: "B b c D E e F I i J L l m O o P p Q R S W w" };
+const AUTOSSH: Syntax = Syntax { operands: 1, with_value: "B b c D E e F I i J L l M m O o P p Q R S W w" };
+
+/// Options can follow the URLs. `-n` starts options such as `-nv`.
+const WGET: Syntax = Syntax { operands: usize::MAX, with_value: "A a B D e I i l n O o P Q R T t U w X" };
+
+/// The options with which daemon(1) stays in the foreground or only controls a running process.
+const DAEMON_CONTROLS: &str = "-f --foreground --running --restart --stop --list";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Cause<'a> {
@@ -53,7 +63,9 @@ pub(super) fn check(line: usize, script: &Script) -> Option<Note> {
 
 fn find(script: &Script) -> Option<Cause<'_>> {
     let scripts = script.with_nested();
-    if scripts.iter().any(|script| script.has_bash_redirection && matches!(script.shell.as_str(), "sh" | "dash")) {
+    // The login shell that `su` starts is unknown, and `useradd` defaults to /bin/sh.
+    let may_be_dash = |script: &Script| matches!(script.shell.as_str(), "sh" | "dash" | "");
+    if scripts.iter().any(|script| script.has_bash_redirection && may_be_dash(script)) {
         return Some(Cause::Redirection);
     }
     let has_ampersand = scripts.iter().any(|script| leaves_jobs(script));
@@ -80,7 +92,13 @@ fn cause_in(program: &Program) -> Option<Cause<'_>> {
     let has_option = |names| wrapper_syntax(name).is_some_and(|syntax| syntax.parse(&program.arguments).has(names));
     let detaches = match name {
         // Their work runs under a server, so cronlatch does not stop it.
-        "docker" | "podman" | "kubectl" | "ssh" | "systemd-run" => return None,
+        "docker" | "podman" | "kubectl" | "systemd-run" => return None,
+        "ssh" => SSH.parse(&program.arguments).has("f"),
+        "autossh" => AUTOSSH.parse(&program.arguments).has("f"),
+        "sudo" => has_option("b background"),
+        "daemon" if is_listed("daemon /usr/bin/daemon /usr/sbin/daemon /usr/local/bin/daemon", &program.path) => {
+            !program.arguments.iter().take_while(|word| *word != "--").any(|word| is_listed(DAEMON_CONTROLS, word))
+        }
         // It forks if it leads a process group, which it does if the shell replaces itself with it.
         "setsid" => !has_option("w wait"),
         "screen" => has_option("d") && has_option("m"),
@@ -88,7 +106,8 @@ fn cause_in(program: &Program) -> Option<Cause<'_>> {
         "daemonize" => true,
         "dtach" => has_word("-n"),
         "start-stop-daemon" => has_word("-S --start"),
-        "wget" => has_word("-b --background"),
+        "wget" => WGET.parse(&program.arguments).has("b background"),
+        _ if controls_service(program) => has_word("start restart"),
         // The arguments belong to the program that it runs.
         _ if program.inner().is_some() => return None,
         _ if has_word("schedule:run") => return Some(Cause::Laravel),
@@ -96,6 +115,12 @@ fn cause_in(program: &Program) -> Option<Cause<'_>> {
         _ => has_word("--daemon --daemonize --background --detach --fork"),
     };
     detaches.then_some(Cause::Program(name))
+}
+
+/// Matches init scripts and similar programs, which start a service as their own descendant.
+fn controls_service(program: &Program) -> bool {
+    let is_init_script = ["/init.d/", "/rc.d/"].into_iter().any(|directory| program.path.contains(directory));
+    is_init_script || is_listed("apachectl apache2ctl pg_ctl", program.name())
 }
 
 #[cfg(test)]
@@ -111,7 +136,22 @@ mod tests {
             ("dump&>>log && tidy", Redirection),
             ("SHELL=/bin/dash\nflock /run/a -c 'dump &>log'", Redirection),
             ("SHELL=/bin/bash\nsh -c 'dump &>log'", Redirection),
+            ("su - app -c 'dump &> log'", Redirection),
+            ("SHELL=/bin/bash\nrunuser -l app -c 'dump &> log'", Redirection),
             ("SHELL=/bin/bash\ndump &>log &", Ampersand),
+            ("xargs -n1 sh -c '/opt/one $0 &'", Ampersand),
+            ("cat list | xargs -I {} -P 4 nice bash -c 'dump {} &'", Ampersand),
+            ("eval \"dump &\"", Ampersand),
+            ("eval dump '&'", Ampersand),
+            ("sudo -b -u app dump", Cause::Program("sudo")),
+            ("sudo --background dump", Cause::Program("sudo")),
+            ("daemon --name a -- dump -f", Cause::Program("daemon")),
+            ("wget -qb http://example.org/", Cause::Program("wget")),
+            ("wget http://example.org/ --background", Cause::Program("wget")),
+            ("ssh -i key -fN -L 1:db:2 host", Cause::Program("ssh")),
+            ("autossh -M 0 host -f -N", Cause::Program("autossh")),
+            ("pidof worker || /etc/init.d/worker start", Cause::Program("worker")),
+            ("pg_ctl -D /srv/db restart", Cause::Program("pg_ctl")),
             ("dump >log 2>&1&", Ampersand),
             ("dump & # later", Ampersand),
             ("dump & tidy", Ampersand),
@@ -153,6 +193,16 @@ mod tests {
             "flock /run/a bash -c 'dump &>log'",
             "sudo docker exec app php artisan schedule:run",
             "docker run --detach image",
+            "su -s /bin/bash app -c 'dump &> log'",
+            "bash -c 'eval \"dump &> log\"'",
+            "sudo -u backup dump -b",
+            "daemon --foreground -- dump",
+            "/opt/shop/daemon status",
+            "wget -nv -Obackup -qO- http://example.org/",
+            "ssh -i key host rm -f old --daemon",
+            "/etc/init.d/worker reload",
+            "systemctl restart worker",
+            "xargs -n1 sh -c 'dump $0'",
         ] {
             assert_eq!(find(&parse_for_test(line)), None, "{line}");
         }

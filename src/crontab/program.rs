@@ -77,6 +77,9 @@ impl Program {
         match name {
             "run-parts" => rest.iter().rfind(|word| !word.starts_with('-')).map(|path| directory_program(path)),
             "java" => Some(Inner::Command(&rest[rest.iter().position(|word| word == "-jar")? + 1..])),
+            // It is not in `WRAPPERS` because it is also a common user name.
+            "daemon" => Some(Inner::Command(&rest[rest.iter().position(|word| word == "--")? + 1..])),
+            "xargs" => unwrap_xargs(rest),
             _ if Command::SHELLS.contains(&name) => unwrap_shell(name, rest),
             _ => unwrap_wrapper(name, rest)
                 .or_else(|| lock_tools::inner(self))
@@ -120,6 +123,13 @@ fn unwrap_wrapper<'a>(name: &str, rest: &'a [String]) -> Option<Inner<'a>> {
         ("tmux", _) => Inner::command_or_script(arguments.command),
         _ => Inner::Command(arguments.command),
     })
+}
+
+/// Looks only into shells and wrappers. `xargs` changes exit codes, so `xargs grep` must not count as `grep`.
+fn unwrap_xargs(rest: &[String]) -> Option<Inner<'_>> {
+    let with_value = "a d E I L n P s arg-file delimiter max-args max-procs max-chars";
+    let command = Syntax { operands: 0, with_value }.parse(rest).command;
+    runs_another(base_name(command.first()?)).then_some(Inner::Command(command))
 }
 
 fn unwrap_launcher<'a>(name: &str, rest: &'a [String]) -> Option<Inner<'a>> {

@@ -5,7 +5,7 @@
 use super::lock_tools;
 use super::options::is_listed;
 use super::program::{self, Inner, Program};
-use super::shell_words::{self, Operator};
+use super::shell_words::{self, Operator, SimpleCommand};
 use super::variable::Variables;
 
 /// Bounds the recursion. Real commands are not nested this deeply.
@@ -36,8 +36,14 @@ pub(super) struct Step {
     pub programs: Vec<Program>,
     /// The command line that the last program passes to a shell.
     pub script: Option<Script>,
-    /// Whether the command starts with `else` or `elif`, so that it does not run after the previous one.
-    pub is_alternative: bool,
+    /// The command line in `NAME=$(...)`, if the command only assigns variables. It determines the exit code.
+    pub captured: Option<Script>,
+    /// The shell keywords before the command, such as `if` and `!`.
+    keywords: Vec<String>,
+    /// Whether standard output goes to a file.
+    pub writes_file: bool,
+    /// Whether the command is the last before `)`, `}`, `fi` or `done`.
+    pub ends_group: bool,
     /// The operator after the command.
     pub operator: Operator,
 }
@@ -78,6 +84,11 @@ impl Step {
         self.programs.first().filter(|program| program.path == name).map(|program| &program.arguments[..])
     }
 
+    /// Returns whether the command starts with one of the `keywords`, which are separated by spaces.
+    pub(super) fn has_keyword(&self, keywords: &str) -> bool {
+        self.keywords.iter().any(|keyword| is_listed(keywords, keyword))
+    }
+
     pub(super) fn is_setup(&self) -> bool {
         let Some(program) = self.main_program() else { return true };
         let is_lookup = self.builtin("command").and_then(<[_]>::first).is_some_and(|option| option.starts_with("-v"));
@@ -101,14 +112,27 @@ struct Reader<'a> {
 impl Reader<'_> {
     fn script(&mut self, line: &str, shell: &str, depth: u32) -> Script {
         let line = shell_words::split(line);
-        let steps = line.commands.into_iter().map(|command| {
-            let is_alternative = command.words.first().is_some_and(|word| word == "else" || word == "elif");
-            let mut step = Step { programs: Vec::new(), script: None, is_alternative, operator: command.operator };
-            self.read_command(&command.words, &mut step, depth);
-            step
-        });
+        let steps = line.commands.into_iter().map(|command| self.step(command, shell, depth)).collect();
         let shell = program::base_name(shell).to_owned();
-        Script { shell, steps: steps.collect(), has_bash_redirection: line.has_bash_redirection }
+        Script { shell, steps, has_bash_redirection: line.has_bash_redirection }
+    }
+
+    fn step(&mut self, command: SimpleCommand, shell: &str, depth: u32) -> Step {
+        let SimpleCommand { words, operator, writes_file, ends_group } = command;
+        let keywords = words.iter().take_while(|word| is_listed(KEYWORDS, word)).cloned().collect();
+        let mut step =
+            Step { programs: Vec::new(), script: None, captured: None, keywords, writes_file, ends_group, operator };
+        self.read_command(&words, &mut step, depth);
+        if depth == 0 {
+            return step;
+        }
+        if let Some(line) = step.builtin("eval").map(|arguments| arguments.join(" ")) {
+            step.script = Some(self.script(&line, shell, depth - 1));
+        } else if step.programs.is_empty() {
+            let line = words.last().and_then(|word| word.split_once("=$(")?.1.strip_suffix(')'));
+            step.captured = line.map(|line| self.script(line, shell, depth - 1));
+        }
+        step
     }
 
     /// Adds the program in `words` to `step`, and then whatever that program runs.

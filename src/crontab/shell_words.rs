@@ -16,6 +16,10 @@ pub(super) struct SimpleCommand {
     pub words: Vec<String>,
     /// The operator after the command, or after the group that it ends.
     pub operator: Operator,
+    /// Whether standard output goes to a file.
+    pub writes_file: bool,
+    /// Whether the command is the last before `)` or one of [`GROUP_ENDS`].
+    pub ends_group: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -44,17 +48,19 @@ const OPERATORS: [(&str, Operator); 9] = [
 const GROUP_ENDS: [&str; 4] = ["}", "fi", "done", "esac"];
 
 pub(super) fn split(text: &str) -> ShellLine {
-    let mut lexer = Lexer { rest: text, line: ShellLine::default(), words: Vec::new(), in_redirection: false };
+    let mut lexer = Lexer { rest: text, ..Lexer::default() };
     lexer.run();
     lexer.line
 }
 
+#[derive(Default)]
 struct Lexer<'a> {
     rest: &'a str,
     line: ShellLine,
     words: Vec<String>,
     /// Whether the next word is the target of a redirection.
     in_redirection: bool,
+    writes_file: bool,
 }
 
 impl<'a> Lexer<'a> {
@@ -68,13 +74,16 @@ impl<'a> Lexer<'a> {
                 }
                 '&' if self.rest.starts_with("&>") => {
                     self.line.has_bash_redirection = true;
-                    self.skip_redirection();
+                    self.skip_redirection("");
                 }
-                '<' | '>' => self.skip_redirection(),
+                '<' | '>' if !self.is_at_substitution() => self.skip_redirection(""),
                 _ => match OPERATORS.into_iter().find(|(text, _)| self.rest.starts_with(text)) {
                     Some((text, operator)) => {
                         self.skip(text.len());
                         self.end_command(operator);
+                        if text == ")" {
+                            self.end_group();
+                        }
                     }
                     None => self.read_word(),
                 },
@@ -91,17 +100,37 @@ impl<'a> Lexer<'a> {
     fn end_command(&mut self, operator: Operator) {
         self.in_redirection = false;
         let words = std::mem::take(&mut self.words);
+        let writes_file = std::mem::take(&mut self.writes_file);
         if !words.iter().all(|word| GROUP_ENDS.contains(&word.as_str())) {
-            self.line.commands.push(SimpleCommand { words, operator });
-        } else if let Some(last) = self.line.commands.last_mut().filter(|last| last.operator == Operator::Sequence) {
+            self.line.commands.push(SimpleCommand { words, operator, writes_file, ends_group: false });
+            return;
+        }
+        if !words.is_empty() {
+            self.end_group();
+        }
+        if let Some(last) = self.line.commands.last_mut().filter(|last| last.operator == Operator::Sequence) {
             last.operator = operator;
+            last.writes_file |= writes_file;
         }
     }
 
-    /// Skips an operator such as `>`, `>>`, `>&` or `&>`.
-    fn skip_redirection(&mut self) {
-        let operator = self.rest.bytes().take_while(|byte| matches!(byte, b'<' | b'>' | b'&' | b'|')).count();
-        self.skip(operator);
+    fn end_group(&mut self) {
+        if let Some(last) = self.line.commands.last_mut() {
+            last.ends_group = true;
+        }
+    }
+
+    /// Matches a command substitution, and the process substitutions of bash.
+    fn is_at_substitution(&self) -> bool {
+        ["$(", "<(", ">("].into_iter().any(|start| self.rest.starts_with(start))
+    }
+
+    /// Skips an operator such as `>`, `>>`, `>&` or `&>`. The `descriptor` before it may be empty.
+    fn skip_redirection(&mut self, descriptor: &str) {
+        let length = self.rest.bytes().take_while(|byte| matches!(byte, b'<' | b'>' | b'&' | b'|')).count();
+        let operator = &self.rest[..length];
+        self.writes_file |= matches!(descriptor, "" | "1") && operator.contains('>') && !operator.ends_with('&');
+        self.skip(length);
         self.in_redirection = true;
     }
 
@@ -110,9 +139,10 @@ impl<'a> Lexer<'a> {
         while let Some(c) = self.rest.chars().next() {
             match c {
                 ' ' | '\t' | '\n' | ';' | '|' | '&' | '(' | ')' => break,
+                '$' | '<' | '>' if self.is_at_substitution() => self.read_substitution(&mut word),
                 // The digits read so far are a file descriptor, as in `2>&1`.
                 '<' | '>' if word.bytes().all(|byte| byte.is_ascii_digit()) => {
-                    self.skip_redirection();
+                    self.skip_redirection(&word);
                     return;
                 }
                 '<' | '>' => break,
@@ -120,12 +150,15 @@ impl<'a> Lexer<'a> {
                     self.skip(1);
                     word.extend(self.next_char());
                 }
-                '\'' | '`' => {
+                '\'' => {
                     self.skip(1);
                     word.push_str(self.read_until(c));
                 }
+                '`' => {
+                    self.skip(1);
+                    word.extend(["$(", self.read_until(c), ")"]);
+                }
                 '"' => self.read_double_quoted(&mut word),
-                '$' if self.rest.starts_with("$(") => self.read_substitution(&mut word),
                 _ => word.extend(self.next_char()),
             }
         }
@@ -165,7 +198,7 @@ impl<'a> Lexer<'a> {
         self.line.is_unterminated = true;
     }
 
-    /// Reads `$(...)`, including nested parentheses.
+    /// Reads `$(...)`, `<(...)` or `>(...)`, including nested parentheses.
     fn read_substitution(&mut self, word: &mut String) {
         let mut depth = 0_u32;
         while let Some(c) = self.next_char() {
@@ -174,7 +207,7 @@ impl<'a> Lexer<'a> {
                 '(' => depth += 1,
                 ')' if depth == 1 => return,
                 ')' => depth -= 1,
-                '\'' => word.push_str(self.read_until('\'')),
+                '\'' => word.extend([self.read_until('\''), "'"]),
                 '\\' => word.extend(self.next_char()),
                 _ => {}
             }
@@ -205,9 +238,25 @@ mod tests {
     #[test]
     fn quotes_and_substitutions_do_not_split_words() {
         assert_eq!(commands(r#"sh -c 'a; b' "c d" e\ f"#), ["sh|-c|a; b|c d|e f"]);
-        assert_eq!(commands("tar czf b-$(date +%F | tr a-z '()').tgz x"), ["tar|czf|b-$(date +%F | tr a-z '()).tgz|x"]);
+        assert_eq!(
+            commands("tar czf b-$(date +%F | tr a-z '()').tgz x"),
+            ["tar|czf|b-$(date +%F | tr a-z '()').tgz|x"]
+        );
         assert_eq!(commands("echo \"$(a \"b c\")\""), ["echo|$(a \"b c\")"]);
-        assert_eq!(commands("echo `a b`"), ["echo|a b"]);
+        assert_eq!(commands("echo `a b`"), ["echo|$(a b)"]);
+    }
+
+    #[test]
+    fn a_process_substitution_is_one_word() {
+        for (text, command) in [
+            ("a > >(logger -t a)", "a"),
+            ("a 2> >(b | c) d", "a|d"),
+            ("a < <(b; c)", "a"),
+            ("diff <(a) <(b $(c))", "diff|<(a)|<(b $(c))"),
+            ("tee >(a) --file=>(b)", "tee|>(a)|--file=>(b)"),
+        ] {
+            assert_eq!(commands(text), [command], "{text}");
+        }
     }
 
     #[test]

@@ -38,8 +38,9 @@ fn background_work_gets_time_to_finish_and_a_note() {
         assert!(entry.notes.contains(remedy), "{}", entry.notes);
     }
     assert_eq!(entries[0].keys["shell"].as_str(), Some("a &>> /var/log/a"));
-    let unchanged = others.iter().map(|entry| (entry.keys.contains_key("linger"), entry.notes.as_str()));
-    assert_eq!(unchanged.collect::<Vec<_>>(), [(false, ""); 2]);
+    let unchanged = others.iter().map(|entry| (entry.keys.contains_key("linger"), entry.notes.contains("linger")));
+    assert_eq!(unchanged.collect::<Vec<_>>(), [(false, false); 2]);
+    assert_eq!(others[1].notes, "");
 }
 
 /// The shell is the judge: a line needs a note if it exits with 0 although `$FAIL` has failed.
@@ -54,6 +55,12 @@ fn a_line_is_reported_exactly_if_the_shell_hides_its_failure() {
         "if ! $FAIL; then echo failed; fi",
         "sh -c '$FAIL || true'",
         "$FAIL || exit 0; echo working",
+        "$FAIL && exit 0; expr 1",
+        "if $FAIL; then expr 1; fi",
+        "out=$($FAIL 2>&1) || echo $out",
+        "test -s /no/such/file || echo missing",
+        "$FAIL & wait",
+        "$FAIL & wait $!",
         "echo starting; $FAIL",
         "cd / && $FAIL && echo ok",
         "echo text | $FAIL",
