@@ -81,8 +81,8 @@ fn fix(cause: Cause) -> &'static str {
         Cause::Search => "Also set `success_codes = [0, 1]`, because the filter exits with 1 when it prints nothing.",
         Cause::Sequence => "To record the failure, join the commands with `&&`.",
         Cause::Guard => {
-            "If the condition tests whether this host should do the work, use `exit 75` where the work is skipped, and \
-             set `decline_codes = [75]`. If it detects a failure, end that branch with `exit 1`."
+            "If the condition tests whether this host should do the work, use `exit 99` where the work is skipped, and \
+             set `decline_codes = [99]`. If it detects a failure, end that branch with `exit 1`."
         }
         Cause::Message => "To record a failure, make the line run `exit 1` when it finds a problem.",
         Cause::Inverted => "If a run without output is healthy, also set `success_codes = [0, 1]`.",
@@ -357,8 +357,8 @@ mod tests {
             "set -e; dump; tidy",
             "bash -euo pipefail -c 'dump | gzip; tidy'",
             "a & p=$!; b && wait $p",
-            "role || exit 75; dump",
-            "if role; then dump; else exit 75; fi",
+            "role || exit 99; dump",
+            "if role; then dump; else exit 99; fi",
             "dump && exit 0; echo failed; exit 1",
             "dump && if [ -x /opt/tidy ]; then /opt/tidy; fi",
             "while more; do dump; done",

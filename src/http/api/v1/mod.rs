@@ -1,8 +1,8 @@
 //! The JSON API for jobs and runs, under `/api/v1`.
 //!
-//! The objects are those of the CLI's `--json`, and come from the operator layer. Every JSON response is built by
-//! [`Caller::json`](caller::Caller::json), which removes what the client may not see. No response has an absolute URL,
-//! because a proxy may serve the API at a sub-path.
+//! The objects are those of the CLI's `--json`, and come from the operator layer. Every JSON response except a
+//! forecast, which has nothing to hide, is built by [`Caller::json`](caller::Caller::json), which removes what the
+//! client may not see. No response has an absolute URL, because a proxy may serve the API at a sub-path.
 
 pub(super) mod activity;
 pub(super) mod backfills;

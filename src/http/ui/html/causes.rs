@@ -23,6 +23,11 @@ const REWRITES: &[(Kind, &str, &str)] = &[
     (Kind::Interrupted, last_run!("was stopped by a shutdown", " and was not rerun"), "$2$1 ($3), and not rerun"),
     (Kind::Interrupted, last_run!("was stopped by a shutdown", ""), "$2$1 ($3)"),
     (Kind::TooShort, last_run!("succeeded", r" after (only .+?)\.( |$)"), "took $4. It ended $2$1 ($3).$5"),
+    (
+        Kind::BackgroundKilled,
+        last_run!("succeeded", r", but its background processes .+?; (.+?)\. If they "),
+        "$4. The run succeeded $2$1 ($3). If they ",
+    ),
     (Kind::TooLong, r"Run (\w+) of .+?( on \S+)? has been running (for .+?)\. ", "running $3 (run $1$2). "),
     (Kind::Missed, r"Job .+? missed its trigger at (.+?) and has not run since: (.+?)\.( |$)", "$2 (due $1).$3"),
     (Kind::Overdue, r"Job .+? has not succeeded for ", "no success for "),
@@ -96,6 +101,12 @@ mod tests {
                 Kind::Starved,
                 "Job a skipped its last 5 triggers because lock db was held by b. Check `cronlatch locks db`.",
                 "Lock db was held by b (last 5 triggers skipped). Check `cronlatch locks db`.",
+            ),
+            (
+                Kind::BackgroundKilled,
+                "The last run of a succeeded 1h ago (run 3c0a2f3f), but its background processes were killed before \
+                 they had finished; process names: php. If they do the job's work, they need more time.",
+                "Process names: php. The run succeeded 1h ago (run 3c0a2f3f). If they do the job's work, they need more time.",
             ),
             (Kind::Late, "Job a is late on web-1: no run has started.", "No run has started."),
             (Kind::Late, "a reworded message", "a reworded message"),
