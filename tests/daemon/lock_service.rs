@@ -72,10 +72,9 @@ fn a_reload_adds_the_first_job_but_only_a_restart_removes_the_last(fleet: Fleet,
     reload(&daemon, "daemon.reload_refused");
     daemon.signal(Signal::TERM);
     daemon.wait_exit(WAIT_TIMEOUT);
-    let daemon = Daemon::start("locks", &config);
-    daemon.wait_for_event("daemon.started", |_| true);
+    let daemon = fleet.start_installed("locks", &[]);
     let is_valid =
-        || String::from_utf8_lossy(&door.ask("GET", "/metrics", None).body).contains("cronlatch_config_valid 1");
+        || String::from_utf8_lossy(&door.ask("GET", "/metrics", None).body).contains("\ncronlatch_config_valid 1");
     assert!(!is_valid(), "the loss of the jobs is reported");
     eventually("status is clean", WAIT_TIMEOUT, || run_cli(&config, &["status", "--check"]).code == 0);
     fs::write(&file, "# No jobs on this host.\n").unwrap();

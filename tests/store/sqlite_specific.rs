@@ -93,6 +93,7 @@ async fn every_table_rejects_timestamps_in_other_formats(db: &TestDb) {
          VALUES ('j', '', 'l', '', '{now}', '{now}');
          INSERT INTO former_schedules VALUES ('j', '', NULL, '{now}', '{now}');
          INSERT INTO activity (id, made_at, made_by, action, object_type, object) VALUES ('a', '{now}', '', '', '', '');
+         INSERT INTO lock_refusals VALUES ('i', 'r', 'c', 1, '{now}', '{now}', 'h', 1);
          INSERT INTO sign_outs VALUES ('s', '{now}');
          INSERT INTO host_jobs (host, schedule_digest, seen_at, forgotten, jobs) VALUES ('h', 'd', '{now}', 0, '');
          INSERT INTO holds (resource, owner, token, acquired_at) VALUES ('r', 'o', 1, '{now}')"
