@@ -35,7 +35,7 @@ struct EnclosingGrant {
     token: FencingToken,
     /// A run that started offline gets another token when the database returns.
     run: Option<RunId>,
-    /// The slot is blocked until `on_stop` has finished, whoever holds it meanwhile.
+    /// The slot is blocked until `on_stop` has finished, even if it has another holder meanwhile.
     is_on_stop: bool,
 }
 
