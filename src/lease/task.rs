@@ -49,21 +49,33 @@ impl RenewalTask {
     }
 
     pub(super) async fn run(mut self) {
+        // No lease is due earlier. A burst sends thousands of commands, so they do not each cause a search.
+        let mut check_at = self.next_due();
         loop {
-            let next = self.leases.values().map(|lease| lease.renew_at).min();
-            let due = next.unwrap_or_else(|| BootInstant::now() + IDLE);
             self.watchdog.expect_within(WATCHDOG_INTERVAL);
             tokio::select! {
                 biased;
-                command = self.inbox.recv() => match command {
-                    Some(command) => self.handle_command(command),
-                    None => return,
-                },
+                command = self.inbox.recv() => {
+                    let Some(command) = command else { return };
+                    if let Command::Track(lease) = &command {
+                        check_at = check_at.min(lease.renew_at);
+                    }
+                    self.handle_command(command);
+                    continue;
+                }
                 (attempt, results) = late_answer(&mut self.overdue) => self.apply_results(attempt, results),
-                () = due.reached() => self.renew_due().await,
+                () = check_at.reached() => if self.next_due().has_passed() {
+                    self.renew_due().await;
+                },
                 () = tokio::time::sleep(WATCHDOG_INTERVAL) => {}
             }
+            check_at = self.next_due();
         }
+    }
+
+    fn next_due(&self) -> BootInstant {
+        let next = self.leases.values().map(|lease| lease.renew_at).min();
+        next.unwrap_or_else(|| BootInstant::now() + IDLE)
     }
 
     fn handle_command(&mut self, command: Command) {
