@@ -1,6 +1,8 @@
 //! Run slots, which enforce `max_running_jobs`, and what this host's active runs are doing.
 
-use std::collections::{BTreeSet, HashMap};
+mod reservation;
+
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
@@ -12,12 +14,18 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 use crate::clock::BootInstant;
 use crate::events;
 use crate::job::{Job, JobName};
+use crate::lock::Resource;
 use crate::run::RunSlot;
 use crate::store::RunResult;
 use crate::trigger::{RunId, RunState};
+pub(crate) use reservation::{Reservation, ReservationTerms};
 
 /// How long slots must stay available before that is logged. A host at its limit fills up many times a minute.
 const FREE_FOR: Duration = Duration::from_secs(30);
+
+/// How many results may wait for the database without a slot, for each slot. Further runs keep their slots until they are
+/// recorded, so that a host whose results do not get through stops starting jobs.
+const UNRECORDED_PER_SLOT: usize = 4;
 
 /// Permission to run one job. Dropping it frees the slot.
 pub(crate) type Slot = OwnedSemaphorePermit;
@@ -32,10 +40,17 @@ pub(crate) struct RunSlots {
     /// The number of runs of each job, including those in a retry delay.
     active: watch::Sender<HashMap<JobName, usize>>,
     /// The runs with an attempt whose end is not in the database yet.
-    recording: watch::Sender<BTreeSet<RunId>>,
+    recording: watch::Sender<BTreeMap<RunId, Unrecorded>>,
     longest_kill_grace: Mutex<Duration>,
     /// The jobs whose latest attempt on this host failed, and whether the latest of all did.
     failures: Mutex<(BTreeSet<JobName>, bool)>,
+}
+
+#[derive(Debug)]
+struct Unrecorded {
+    /// The job's lock, which the database still counts as held.
+    lock: Resource,
+    has_slot: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -99,7 +114,20 @@ impl RunSlots {
 
     /// Returns the number of slots in use, including those of claims in progress.
     pub(crate) fn in_use(&self) -> usize {
-        (self.max.max(1) as usize).saturating_sub(self.semaphore.available_permits())
+        self.total().saturating_sub(self.free())
+    }
+
+    /// Like [`Self::in_use`], plus the runs that have freed their slots and are not recorded yet.
+    pub(crate) fn unfinished(&self) -> usize {
+        self.in_use() + self.recording.borrow().values().filter(|run| !run.has_slot).count()
+    }
+
+    pub(crate) fn free(&self) -> usize {
+        self.semaphore.available_permits()
+    }
+
+    fn total(&self) -> usize {
+        self.max.max(1) as usize
     }
 
     /// Whether there is neither a run nor a claim in progress.
@@ -108,27 +136,50 @@ impl RunSlots {
     }
 
     pub(crate) fn is_full(&self) -> bool {
-        self.semaphore.available_permits() == 0
+        self.free() == 0
     }
 
     pub(crate) fn queued_triggers(&self) -> usize {
         self.queued_triggers.load(Ordering::Relaxed)
     }
 
-    /// Counts a run as active, and holds its slot, until the guard is dropped.
+    /// Counts a run as active until the guard is dropped. The guard holds the slot.
     pub(crate) fn track(self: &Arc<Self>, job: &Job, slot: Option<Slot>) -> ActiveRun {
         let mut longest = self.longest_kill_grace.lock();
         *longest = job.timing.stop_time().max(*longest);
         self.active.send_modify(|active| *active.entry(job.name.clone()).or_default() += 1);
-        ActiveRun { slots: self.clone(), job: job.name.clone(), id: RunId::generate(), slot: Mutex::new(slot) }
+        ActiveRun {
+            slots: self.clone(),
+            job: job.name.clone(),
+            lock: job.resource.clone(),
+            id: RunId::generate(),
+            slot: Mutex::new(slot),
+            reservation: Mutex::default(),
+        }
+    }
+
+    /// Like [`Self::track`], for a run that was claimed ahead of its slot.
+    pub(crate) fn track_reserved(self: &Arc<Self>, job: &Job, reservation: Reservation) -> ActiveRun {
+        let run = self.track(job, None);
+        *run.reservation.lock() = Some(reservation);
+        run
     }
 
     /// Waits for the results that are being recorded now. Later ones do not count, because a busy host always has some.
     /// Cancel safe.
     pub(crate) async fn until_recorded(&self) {
+        self.until_recorded_where(|_| true).await;
+    }
+
+    /// Like [`Self::until_recorded`], for the results that will release this lock. Cancel safe.
+    pub(crate) async fn until_released(&self, lock: &Resource) {
+        self.until_recorded_where(|run| run.lock == *lock).await;
+    }
+
+    async fn until_recorded_where(&self, is_selected: impl Fn(&Unrecorded) -> bool) {
         let mut recording = self.recording.subscribe();
-        let pending = recording.borrow().clone();
-        recording.wait_for(|now| now.is_disjoint(&pending)).await.map(drop).ok();
+        let pending = Vec::from_iter(recording.borrow().iter().filter(|(_, run)| is_selected(run)).map(|(id, _)| *id));
+        recording.wait_for(|now| pending.iter().all(|id| !now.contains_key(id))).await.map(drop).ok();
     }
 
     /// Whether the latest attempt on this host failed, or the latest of this job.
@@ -159,19 +210,34 @@ impl Drop for QueuedTrigger<'_> {
 pub(crate) struct ActiveRun {
     slots: Arc<RunSlots>,
     job: JobName,
+    lock: Resource,
     /// Stands for all attempts of the run.
     id: RunId,
     slot: Mutex<Option<Slot>>,
+    reservation: Mutex<Option<Reservation>>,
 }
 
 #[async_trait]
 impl RunSlot for ActiveRun {
+    async fn acquire_reserved(&self) -> bool {
+        let Some(reservation) = self.reservation.lock().take() else { return true };
+        let Some(slot) = reservation.slot().await else { return false };
+        *self.slot.lock() = Some(slot);
+        true
+    }
+
     fn begin_recording(&self) {
+        let mut slot = self.slot.lock();
+        let mut freed = None;
         // Only the end of a recording is waited for.
         self.slots.recording.send_if_modified(|recording| {
-            recording.insert(self.id);
+            recording.remove(&self.id);
+            freed = slot.take_if(|_| recording.len() < self.slots.total() * UNRECORDED_PER_SLOT);
+            recording.insert(self.id, Unrecorded { lock: self.lock.clone(), has_slot: slot.is_some() });
             false
         });
+        // The run that gets the slot must find this one among the unrecorded.
+        drop(freed);
     }
 
     fn ended(&self, result: &RunResult) {
@@ -185,7 +251,7 @@ impl RunSlot for ActiveRun {
     }
 
     fn release(&self) {
-        self.slots.recording.send_if_modified(|recording| recording.remove(&self.id));
+        self.slots.recording.send_if_modified(|recording| recording.remove(&self.id).is_some());
         *self.slot.lock() = None;
     }
 

@@ -77,6 +77,7 @@ pub(crate) use options::{OnStopFailure, Remarks, RunOptions, StopReason};
 pub use passwd::{User, current_user};
 pub(crate) use record::{DaemonRecord, Predecessor, Proof};
 pub use signals::Signals;
+pub(crate) use spawner::PreparedStart;
 #[cfg(test)]
 pub(crate) use spawner::test_support;
 pub use spawner::{CallersStreams, Child, ChildEvent, ChildSnapshot, Output, SpawnError, Spawner, SpawnerSnapshot};

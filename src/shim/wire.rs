@@ -325,10 +325,12 @@ pub fn reencode_message(bytes: &[u8]) -> [Option<Vec<u8>>; 3] {
 /// Encodes a spawn message. An environment can exceed the message size limit; the request is then written to a memfd,
 /// which must be sent as the first descriptor.
 pub(super) fn encode_spawn(spawn: SpawnMessage) -> io::Result<(Vec<u8>, Option<OwnedFd>)> {
-    let message = encode(&ToShim::Spawn(Some(Box::new(spawn.clone()))));
-    if message.len() <= MAX_MESSAGE_LEN {
-        return Ok((message, None));
-    }
+    let whole = ToShim::Spawn(Some(Box::new(spawn)));
+    let message = encode(&whole);
+    let spawn = match whole {
+        ToShim::Spawn(Some(spawn)) if message.len() > MAX_MESSAGE_LEN => spawn,
+        _ => return Ok((message, None)),
+    };
     let memfd = rustix::fs::memfd_create("spawn-request", rustix::fs::MemfdFlags::CLOEXEC)?;
     let mut file = std::fs::File::from(memfd);
     file.write_all(&encode(&spawn))?;

@@ -1,4 +1,4 @@
-//! Passes granted runs to the [`Runner`] and holds their slots until they end.
+//! Passes granted runs to the [`Runner`] and tracks them until they end.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -16,7 +16,7 @@ use crate::daemon::database::Database;
 use crate::daemon::holders::holder_name;
 use crate::daemon::jobs::JobRegistry;
 use crate::daemon::scheduler::DueTrigger;
-use crate::daemon::slots::{RunSlots, Slot};
+use crate::daemon::slots::{ActiveRun, RunSlots};
 use crate::events::{self, LockWait, RunLabel, Takeover};
 use crate::lock::{FencingToken, Resource};
 use crate::run::{
@@ -84,13 +84,14 @@ impl Execute for RunExecutor {
         admitted: Admitted,
         granted_to: GrantedTo<DateTime<Utc>>,
     ) {
-        let slot = match admitted {
-            Admitted::WithSlot(slot) => Some(slot),
-            Admitted::LockHeld => self.slots.try_acquire(),
+        let active = match admitted {
+            Admitted::WithSlot(slot) => self.slots.track(&assignment.job, Some(slot)),
+            Admitted::Reserved(reservation) => self.slots.track_reserved(&assignment.job, reservation),
+            Admitted::LockHeld => match self.slots.try_acquire() {
+                Some(slot) => self.slots.track(&assignment.job, Some(slot)),
+                None => return self.runner.decline(&assignment, &grant, NO_FREE_SLOT).await,
+            },
         };
-        if slot.is_none() {
-            return self.runner.decline(&assignment, &grant, NO_FREE_SLOT).await;
-        }
         if !self.jobs.is_current(&assignment.job) {
             // The requeued run is taken under the new definition, if there is one.
             self.runner.decline(&assignment, &grant, ReasonCode::Reloaded.as_str()).await;
@@ -115,8 +116,9 @@ impl Execute for RunExecutor {
                 return self.runner.decline(&assignment, &grant, ReasonCode::ParametersUnread.as_str()).await;
             }
         }
-        let run = self
-            .hold_slot(&assignment, slot, |slot| self.runner.supervise_in(Some(slot), &assignment, &grant, granted_to));
+        let run = self.supervise(&assignment, active, |slot| {
+            self.runner.supervise_in(Some(slot), &assignment, &grant, granted_to)
+        });
         tokio::join!(run, self.choice.record(assignment.run, &assignment.trigger));
     }
 
@@ -137,7 +139,8 @@ impl Execute for RunExecutor {
             }
         };
         let run = |_| self.runner.supervise_offline_typed(&assignment, host_lock);
-        if self.hold_slot(&assignment, Some(slot), run).await == SupervisionOutcome::GivenBack {
+        let active = self.slots.track(&assignment.job, Some(slot));
+        if self.supervise(&assignment, active, run).await == SupervisionOutcome::GivenBack {
             self.ctx.wakeups.catch_up.request(&due.job.name);
         }
         tokio::select! {
@@ -165,17 +168,18 @@ impl RunExecutor {
         let (this, slot) = (self.clone(), self.slots.try_acquire());
         self.ctx.tasks.spawn(async move {
             let assignment = run.assignment().clone();
-            this.hold_slot(&assignment, slot, |slot| this.runner.resume_in(Some(slot), run)).await;
+            let active = this.slots.track(&assignment.job, slot);
+            this.supervise(&assignment, active, |slot| this.runner.resume_in(Some(slot), run)).await;
         });
     }
 
-    async fn hold_slot<F: Future<Output = SupervisionOutcome>>(
+    async fn supervise<F: Future<Output = SupervisionOutcome>>(
         &self,
         assignment: &Assignment,
-        slot: Option<Slot>,
+        active: ActiveRun,
         run: impl FnOnce(Arc<dyn RunSlot>) -> F,
     ) -> SupervisionOutcome {
-        let active = Arc::new(self.slots.track(&assignment.job, slot));
+        let active = Arc::new(active);
         let outcome = run(active.clone()).await;
         drop(active);
         if assignment.job.has_on_stop() {

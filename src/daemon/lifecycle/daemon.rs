@@ -173,7 +173,7 @@ impl Daemon {
         let notifications = async { tokio::join!(parts.outbox.flush(), parts.runner.notices.finish()) };
         tokio::join!(output, shutdown.flush_notifications(notifications, exit_by));
         events::flush_repeated_failures();
-        events::daemon_stopped(parts.slots.in_use());
+        events::daemon_stopped(parts.slots.unfinished());
         drop(renewer);
         result
     }

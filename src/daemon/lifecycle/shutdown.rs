@@ -125,12 +125,12 @@ impl<'a> Shutdown<'a> {
             ctx.set_stop_level(StopLevel::Terminate);
             let limit = kill_time();
             sleep(limit).await;
-            events::daemon_overstayed(slots.in_use(), limit);
+            events::daemon_overstayed(slots.unfinished(), limit);
         };
         tokio::select! {
             biased;
             () = ctx.tasks.wait() => return Instant::now() + FINAL_WAIT,
-            signal = self.next_stop_signal(), if obeys_signals => events::daemon_hurried(signal, slots.in_use()),
+            signal = self.next_stop_signal(), if obeys_signals => events::daemon_hurried(signal, slots.unfinished()),
             () = terminate => {}
         }
         ctx.set_stop_level(StopLevel::Kill);

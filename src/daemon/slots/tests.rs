@@ -114,3 +114,18 @@ fn the_longest_kill_grace_outlives_its_run() {
     }
     assert_eq!(slots.longest_kill_grace(), Duration::from_secs(20));
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_slot_is_free_before_the_result_is_recorded_until_too_many_results_wait() {
+    let (slots, job) = (Arc::new(RunSlots::new(1)), job("* * * * *"));
+    let end_a_run = || {
+        let run = slots.track(&job, Some(slots.try_acquire()?));
+        run.begin_recording();
+        Some(run)
+    };
+    let mut unrecorded = Vec::from_iter(std::iter::from_fn(end_a_run).take(100));
+    assert_eq!((unrecorded.len(), slots.unfinished()), (UNRECORDED_PER_SLOT + 1, UNRECORDED_PER_SLOT + 1));
+    assert!(slots.is_full());
+    unrecorded.clear();
+    assert!(slots.is_idle() && slots.unfinished() == 0);
+}

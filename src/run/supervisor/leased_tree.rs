@@ -23,14 +23,17 @@ const FINAL_REPORT_WAIT: Duration = Duration::from_millis(20);
 
 /// Sets the request's time limits from the lease, so that the shim enforces it even if this process dies.
 pub(in crate::run) fn limit_to_lease(request: SpawnRequest, deadline: Deadline, on_lost: OnLeaseLost) -> SpawnRequest {
-    SpawnRequest {
-        deadline: match on_lost {
-            OnLeaseLost::Kill => deadline.kill_at,
-            OnLeaseLost::Continue => BootInstant::NEVER,
-        },
-        start_within: START_TIMEOUT.min(deadline.term_at.remaining()),
-        ..request
-    }
+    let (deadline, start_within) = lease_limits(deadline, on_lost);
+    SpawnRequest { deadline, start_within, ..request }
+}
+
+/// Returns the `deadline` and `start_within` of a request that is sent now.
+pub(super) fn lease_limits(deadline: Deadline, on_lost: OnLeaseLost) -> (BootInstant, Duration) {
+    let kill_at = match on_lost {
+        OnLeaseLost::Kill => deadline.kill_at,
+        OnLeaseLost::Continue => BootInstant::NEVER,
+    };
+    (kill_at, START_TIMEOUT.min(deadline.term_at.remaining()))
 }
 
 /// A process tree whose deadline moves with each renewal of its lease.

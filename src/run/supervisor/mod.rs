@@ -23,9 +23,10 @@ use crate::events::LockWait;
 use crate::fleet::{HostName, InstanceId};
 use crate::lease::{Lease, RenewerHandle};
 use crate::lock::FencingToken;
-use crate::shim::{OnStopFailure, Spawner};
+use crate::shim::{OnStopFailure, PreparedStart, Spawner};
 use crate::store::{RunResult, SharedStore};
 pub use cancellation::{CancelListener, Cancellations};
+use leased_tree::lease_limits;
 pub(super) use leased_tree::{LeasedTree, ORPHAN_CLEANUP_TIME, TreeEvent, limit_to_lease, sleep_until};
 pub(super) use monitor::JobProcess;
 pub use record::NO_FREE_SLOT;
@@ -111,13 +112,16 @@ impl<W> GrantedTo<W> {
 /// A run's share of its host's `max_running_jobs`, through which the daemon also learns what the run is doing.
 #[async_trait]
 pub(crate) trait RunSlot: Send + Sync {
-    /// Reports that an attempt is over and that the database has yet to learn this.
+    /// Waits for the slot of a run that was claimed without one. Returns false if the run must be requeued instead.
+    async fn acquire_reserved(&self) -> bool;
+
+    /// Reports that an attempt is over and that the database has yet to learn this. That usually frees the slot.
     fn begin_recording(&self);
 
     /// Reports the result of an attempt.
     fn ended(&self, result: &RunResult);
 
-    /// Frees the slot for a retry delay. The failed attempt has been recorded.
+    /// Frees the slot for a retry delay, if the run still has it. The failed attempt has been recorded.
     fn release(&self);
 
     /// Waits for a slot after [`Self::release`]. Cancel safe.
@@ -138,6 +142,8 @@ pub(super) struct RunContext {
     pub(super) slot: Option<Arc<dyn RunSlot>>,
     /// The wait for the lock, until the start of the first attempt has logged it.
     pub(super) wait: Option<LockWait>,
+    /// The start of the first attempt, if it was prepared before the run had its slot.
+    pub(super) prepared: Option<PreparedStart>,
 }
 
 impl RunContext {

@@ -38,6 +38,7 @@ pub(in crate::run) struct JobProcess {
 struct Monitor<'a> {
     runner: &'a Runner,
     assignment: &'a TypedAssignment,
+    context: &'a RunContext,
     key: &'a RunKey,
     cancel: &'a mut CancelListener,
     tree: LeasedTree,
@@ -69,9 +70,21 @@ impl Runner {
         let tree = LeasedTree::new(child, context.lease.watch(), assignment.job.timing, assignment.job.on_lease_lost);
         let _live_output = pump.as_ref().map(|pump| self.outputs.register(assignment.run, pump.tail()));
         let (runner, key, stop_cause) = (self, &assignment.key(context.token), None);
-        Monitor { runner, assignment, key, cancel, tree, pump, started_at, started, start_recorded, stop_cause }
-            .run()
-            .await
+        Monitor {
+            runner,
+            assignment,
+            context,
+            key,
+            cancel,
+            tree,
+            pump,
+            started_at,
+            started,
+            start_recorded,
+            stop_cause,
+        }
+        .run()
+        .await
     }
 }
 
@@ -84,7 +97,11 @@ impl Monitor<'_> {
         };
         let finished_at = self.runner.clock.now();
         let ended = match exit {
-            MonitorExit::Exited(ended) => Some(ended),
+            MonitorExit::Exited(ended) => {
+                // The next job need not wait for the rest of this one's output.
+                self.context.begin_recording();
+                Some(ended)
+            }
             MonitorExit::Vanished => None,
             MonitorExit::Detach => {
                 let Self { tree, pump, started_at, started, start_recorded, .. } = self;

@@ -1,7 +1,8 @@
-//! Starts one attempt: waits until it is due and spawns the job.
+//! Starts one attempt: prepares it, waits until it has a slot and is due, and spawns the job.
 
 use std::os::fd::AsFd;
 use std::panic::AssertUnwindSafe;
+use std::pin::pin;
 use std::time::Duration;
 
 use chrono::{DateTime, Utc};
@@ -9,8 +10,8 @@ use futures_util::FutureExt;
 use tokio::sync::watch;
 
 use super::{
-    AttemptOutcome, CancelListener, JobProcess, RunContext, Runner, StopCause, StopLevel, inject_panic, limit_to_lease,
-    result_without_process,
+    AttemptOutcome, CancelListener, JobProcess, RunContext, Runner, StopCause, StopLevel, inject_panic, lease_limits,
+    limit_to_lease, result_without_process,
 };
 use crate::clock::BootInstant;
 use crate::events;
@@ -18,7 +19,7 @@ use crate::lease::{Deadline, LeaseState};
 use crate::run::output::Masker;
 use crate::run::output::{FileOutput, FileWriter, OutputSource, Pump, finish_writing};
 use crate::run::{PreciseTimer, TypedAssignment, spawn_request_typed, unpassed_variables};
-use crate::shim::{SpawnError, delegated_cgroup, unenforced_limits};
+use crate::shim::{PreparedStart, SpawnError, delegated_cgroup, unenforced_limits};
 use crate::store::CancelCause;
 use crate::trigger::{ReasonCode, RunState};
 
@@ -26,6 +27,36 @@ use crate::trigger::{ReasonCode, RunState};
 const MAX_EARLY_CLAIM: Duration = Duration::from_secs(1);
 
 impl Runner {
+    /// Waits for the slot of a run that was claimed ahead of it. Returns the outcome if the run must not start here.
+    pub(super) async fn wait_for_slot(
+        &self,
+        assignment: &TypedAssignment,
+        context: &mut RunContext,
+        cancel: &mut CancelListener,
+    ) -> Option<AttemptOutcome> {
+        let slot = context.slot.clone()?;
+        let mut acquire = slot.acquire_reserved();
+        let has_slot = match acquire.as_mut().now_or_never() {
+            Some(has_slot) => has_slot,
+            None => {
+                context.prepared = Some(self.prepare_start(assignment, context));
+                tokio::select! {
+                    biased;
+                    outcome = self.interrupted(context.lease.watch(), cancel) => return Some(outcome),
+                    has_slot = acquire => has_slot,
+                }
+            }
+        };
+        (!has_slot).then(|| AttemptOutcome::NotStarted(ReasonCode::NoFreeSlot.to_string()))
+    }
+
+    fn prepare_start(&self, assignment: &TypedAssignment, context: &RunContext) -> PreparedStart {
+        let request = spawn_request_typed(&assignment.job, &assignment.identity(&self.host, context.token));
+        let deadline = context.lease.watch().borrow().deadline();
+        let request = limit_to_lease(request, deadline, assignment.job.on_lease_lost);
+        self.spawner.prepare(request, context.host_lock.as_ref().map(AsFd::as_fd))
+    }
+
     /// Starts the job and monitors it until it exits. Does not wait for the output file to be completed.
     pub(in crate::run) async fn run_attempt(
         &self,
@@ -34,19 +65,20 @@ impl Runner {
         cancel: &mut CancelListener,
     ) -> AttemptOutcome {
         match AssertUnwindSafe(self.prepare(assignment, context, cancel)).catch_unwind().await {
-            Ok(Ok(file)) => self.spawn_and_monitor(assignment, context, cancel, file).await,
+            Ok(Ok((start, file))) => self.spawn_and_monitor(assignment, context, cancel, start, file).await,
             Ok(Err(interrupted)) => interrupted,
             Err(panic) => self.stopped_before_start(&StopCause::from_panic(panic)),
         }
     }
 
-    /// Starts the file writer and waits until the run is due. Returns the attempt's outcome if it is interrupted.
+    /// Starts the file writer and waits until the run is due, using that time to get a shim ready. Returns the attempt's
+    /// outcome if it is interrupted.
     async fn prepare(
         &self,
         assignment: &TypedAssignment,
         context: &mut RunContext,
         cancel: &mut CancelListener,
-    ) -> Result<Option<FileOutput>, AttemptOutcome> {
+    ) -> Result<(PreparedStart, Option<FileOutput>), AttemptOutcome> {
         let start_writer = async {
             // The previous attempt may have left a writer.
             finish_writing(&mut context.writer).await;
@@ -58,13 +90,22 @@ impl Runner {
             writer = start_writer => writer.unzip(),
         };
         context.writer = writer;
+        let mut start = context.prepared.take().unwrap_or_else(|| self.prepare_start(assignment, context));
+        let until_due = async {
+            let mut due = pin!(self.wait_until_due(assignment));
+            tokio::select! {
+                biased;
+                () = &mut due => {}
+                () = self.spawner.warm_up(&mut start, context.host_lock.as_ref().map(AsFd::as_fd)) => due.await,
+            }
+        };
         tokio::select! {
             biased;
             outcome = self.interrupted(context.lease.watch(), cancel) => return Err(outcome),
-            () = self.wait_until_due(assignment) => {}
+            () = until_due => {}
         }
         inject_panic("before the start");
-        Ok(file)
+        Ok((start, file))
     }
 
     /// Waits for the scheduled time of a run that was claimed early. Cancel safe.
@@ -135,15 +176,16 @@ impl Runner {
         assignment: &TypedAssignment,
         context: &mut RunContext,
         cancel: &mut CancelListener,
+        mut start: PreparedStart,
         file: Option<FileOutput>,
     ) -> AttemptOutcome {
         let deadline = context.lease.watch().borrow().deadline();
         let started_at = self.clock.now();
-        let request = spawn_request_typed(&assignment.job, &assignment.identity(&self.host, context.token));
-        let request = limit_to_lease(request, deadline, assignment.job.on_lease_lost);
+        // The lease may have been renewed, or have run down, since the start was prepared.
+        start.set_time_limits(lease_limits(deadline, assignment.job.on_lease_lost));
         let host_lock = context.host_lock.as_ref().map(AsFd::as_fd);
         let mut child =
-            match self.spawner.spawn_keeping(&request, host_lock, self.spawn_aborted(deadline, cancel)).await {
+            match self.spawner.spawn_prepared(&mut start, host_lock, self.spawn_aborted(deadline, cancel)).await {
                 Ok(child) => child,
                 Err(error) => return self.spawn_failed(&error, cancel.cause()),
             };
@@ -151,7 +193,7 @@ impl Runner {
         for (variable, reason) in unpassed_variables(&assignment.job) {
             events::run_variable_skipped(assignment.label(Some(context.token)), variable, reason);
         }
-        let limits = request.options().limits;
+        let limits = start.into_request().options().limits;
         if !limits.is_empty()
             && let Some(problem) = unenforced_limits(limits, delegated_cgroup().as_deref())
         {

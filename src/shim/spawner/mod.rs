@@ -8,6 +8,7 @@ mod child;
 mod handshake;
 mod monitor;
 mod pool;
+mod prepared;
 mod reaper;
 mod registry;
 mod streams;
@@ -32,10 +33,11 @@ pub use child::{Child, ChildEvent, ChildSnapshot, Output};
 use handshake::{CANCEL_TIMEOUT, cancel_start, wait_for_start, wait_until_ready};
 use monitor::{ForkServerMonitor, MonitorTask, ServerSocket};
 use pool::ShimPool;
+pub(crate) use prepared::PreparedStart;
 use reaper::{Reaper, ReaperSnapshot};
 use registry::ShimRegistry;
 pub use streams::CallersStreams;
-use streams::{PreparedSpawn, Streams};
+use streams::{OpenStreams, Streams};
 
 /// Limits the retries of one start. If the fork server dies every time, the cause is not transient.
 const MAX_ATTEMPTS: u32 = 3;
@@ -222,7 +224,7 @@ impl Spawner {
     /// # Cancel safety
     /// If the future is dropped, any process that was started is killed.
     pub async fn spawn(&self, request: &SpawnRequest, cancel: impl Future<Output = ()>) -> Result<Child, SpawnError> {
-        self.spawn_with_retries(request, Streams::Pipes { kept: None }, cancel).await
+        self.spawn_keeping(request, None, cancel).await
     }
 
     /// Like [`Self::spawn`], but the shim keeps a copy of `kept` open until the process tree is gone, even if this
@@ -233,7 +235,7 @@ impl Spawner {
         kept: Option<BorrowedFd<'_>>,
         cancel: impl Future<Output = ()>,
     ) -> Result<Child, SpawnError> {
-        self.spawn_with_retries(request, Streams::Pipes { kept }, cancel).await
+        self.spawn_prepared(&mut PreparedStart::unprepared(request.clone()), kept, cancel).await
     }
 
     /// Like [`Self::spawn`], but uses `streams`, if given, instead of pipes.
@@ -244,23 +246,23 @@ impl Spawner {
         cancel: impl Future<Output = ()>,
     ) -> Result<Child, SpawnError> {
         let streams = streams.map_or(Streams::Pipes { kept: None }, Streams::Callers);
-        self.spawn_with_retries(request, streams, cancel).await
+        self.spawn_with_retries(&mut PreparedStart::unprepared(request.clone()), streams, cancel).await
     }
 
     async fn spawn_with_retries(
         &self,
-        request: &SpawnRequest,
+        start: &mut PreparedStart,
         streams: Streams<'_>,
         cancel: impl Future<Output = ()>,
     ) -> Result<Child, SpawnError> {
         #[cfg(test)]
         if let Some(machine) = &self.machine {
-            return machine.spawn(request);
+            return machine.spawn(&start.request);
         }
         let mut cancel = std::pin::pin!(cancel);
         for attempt in 1..=MAX_ATTEMPTS {
             // The descriptors of shims that have exited may be what is missing.
-            match self.try_spawn(request, streams, cancel.as_mut()).await.inspect_err(|_| self.shims.remove_exited())? {
+            match self.try_spawn(start, streams, cancel.as_mut()).await.inspect_err(|_| self.shims.remove_exited())? {
                 Some(child) => return Ok(child),
                 // Other idle shims may have died too.
                 None if attempt < MAX_ATTEMPTS => self.pool.clear(),
@@ -273,21 +275,21 @@ impl Spawner {
     /// Returns `None` if no shim received the request, for example because the fork server died before it forked.
     async fn try_spawn(
         &self,
-        request: &SpawnRequest,
+        start: &mut PreparedStart,
         streams: Streams<'_>,
         mut cancel: Pin<&mut impl Future<Output = ()>>,
     ) -> Result<Option<Child>, SpawnError> {
-        let prepared = PreparedSpawn::new(request, &self.user, streams).map_err(exhausted)?;
-        prepared.descriptors.iter().try_for_each(leave_spare_descriptors).map_err(exhausted)?;
-        let ready_shim = async {
-            let mut shim = self.acquire_shim().await.map_err(exhausted)?;
-            let is_ready = match &mut shim.channel {
-                Some(channel) => wait_until_ready(channel).await?,
-                None => false,
-            };
-            Ok::<_, SpawnError>(is_ready.then_some(shim))
+        let request = &start.request;
+        let (message, memfd) = match start.message.take() {
+            Some(message) => (message, None),
+            None => streams.encode(request, &self.user).map_err(exhausted)?,
         };
-        let mut ready_shim = std::pin::pin!(ready_shim);
+        let mut prepared = match start.streams.take() {
+            Some(prepared) => prepared,
+            None => Self::open_streams(request, streams).map_err(exhausted)?,
+        };
+        prepared.descriptors.splice(..0, memfd);
+        let mut ready_shim = std::pin::pin!(self.ready_shim(start.shim.take()));
         let shim = tokio::select! {
             biased;
             shim = &mut ready_shim => shim?,
@@ -298,7 +300,7 @@ impl Spawner {
         };
         let Some(mut shim) = shim else { return Ok(None) };
         let Some(channel) = &mut shim.channel else { return Ok(None) };
-        if !channel.send_spawn(&prepared.message, &prepared.descriptors).map_err(exhausted)? {
+        if !channel.send_spawn(&message, &prepared.descriptors).map_err(exhausted)? {
             return Ok(None);
         }
         drop(prepared.descriptors);
@@ -313,13 +315,34 @@ impl Spawner {
         Ok(Some(Child::new(shim, pid, prepared.output, prepared.input)))
     }
 
-    /// Returns an idle shim, or requests a new one from the current fork server.
-    async fn acquire_shim(&self) -> io::Result<ShimHandle> {
+    fn open_streams(request: &SpawnRequest, streams: Streams<'_>) -> io::Result<OpenStreams> {
+        let streams = OpenStreams::new(request, streams)?;
+        streams.descriptors.iter().try_for_each(leave_spare_descriptors)?;
+        Ok(streams)
+    }
+
+    /// Returns a shim that has reported `Ready`, or `None` if none was forked. Cancel safe.
+    async fn ready_shim(&self, warm: Option<ShimHandle>) -> Result<Option<ShimHandle>, SpawnError> {
+        let mut shim = self.acquire_shim(warm).await.map_err(exhausted)?;
+        let is_ready = match &mut shim.channel {
+            Some(channel) => wait_until_ready(channel).await?,
+            None => false,
+        };
+        Ok(is_ready.then_some(shim))
+    }
+
+    /// Returns `warm` or an idle shim, if it is of the current fork server. Otherwise requests a new one.
+    async fn acquire_shim(&self, mut warm: Option<ShimHandle>) -> io::Result<ShimHandle> {
         let pool = self.pool.clone();
         loop {
             let Some(server) = self.server.socket().await else {
                 return Err(io::Error::other("the fork server has exited"));
             };
+            if let Some(shim) =
+                warm.take().filter(|shim| shim.server.as_ref().is_some_and(|it| Arc::ptr_eq(it, &server)))
+            {
+                return Ok(shim);
+            }
             if let Some(channel) = pool.take(&server) {
                 return Ok(ShimHandle::new(channel, Some(server), pool));
             }

@@ -44,9 +44,28 @@ pub(super) enum Streams<'a> {
     Callers(&'a CallersStreams),
 }
 
-/// An encoded spawn message, and the daemon's ends of the child's pipes.
-pub(super) struct PreparedSpawn {
-    pub(super) message: Vec<u8>,
+impl Streams<'_> {
+    /// Encodes the spawn message for a child with these streams. See [`wire::encode_spawn`].
+    pub(super) fn encode(self, request: &SpawnRequest, user: &User) -> io::Result<(Vec<u8>, Option<OwnedFd>)> {
+        wire::encode_spawn(SpawnMessage {
+            request: request.clone(),
+            daemon_user: user.clone(),
+            has_kept_descriptor: matches!(self, Self::Pipes { kept: Some(_) }),
+            private_pipes: self.has_private_pipes(request),
+        })
+    }
+
+    fn has_private_pipes(self, request: &SpawnRequest) -> bool {
+        matches!(self, Self::Pipes { .. }) && !is_writer(request)
+    }
+}
+
+fn is_writer(request: &SpawnRequest) -> bool {
+    matches!(request.program, Program::WriteFiles(..))
+}
+
+/// Both ends of a new child's streams.
+pub(super) struct OpenStreams {
     /// Sent with the message, in the order that the shim expects.
     pub(super) descriptors: Vec<OwnedFd>,
     /// `None` if the child uses the caller's streams.
@@ -54,39 +73,33 @@ pub(super) struct PreparedSpawn {
     pub(super) input: Option<pipe::Sender>,
 }
 
-impl PreparedSpawn {
-    pub(super) fn new(request: &SpawnRequest, user: &User, streams: Streams<'_>) -> io::Result<Self> {
-        let is_writer = matches!(request.program, Program::WriteFiles(..));
-        let private_pipes = matches!(streams, Streams::Pipes { .. }) && !is_writer;
-        let has_kept_descriptor = matches!(streams, Streams::Pipes { kept: Some(_) });
-        let spawn =
-            SpawnMessage { request: request.clone(), daemon_user: user.clone(), has_kept_descriptor, private_pipes };
-        let (message, memfd) = wire::encode_spawn(spawn)?;
-        let mut descriptors = Vec::from_iter(memfd);
+impl OpenStreams {
+    pub(super) fn new(request: &SpawnRequest, streams: Streams<'_>) -> io::Result<Self> {
+        let mut descriptors = Vec::new();
         let kept = match streams {
             Streams::Pipes { kept } => kept,
             Streams::Callers(CallersStreams { stdin, stdout, stderr }) => {
                 for stream in [stdout, stderr].into_iter().chain(stdin) {
                     descriptors.push(stream.try_clone()?);
                 }
-                return Ok(Self { message, descriptors, output: None, input: None });
+                return Ok(Self { descriptors, output: None, input: None });
             }
         };
         descriptors.extend(kept.map(|kept| kept.try_clone_to_owned()).transpose()?);
         let (stdout, stdout_writer) = io::pipe()?;
         let (stderr, stderr_writer) = io::pipe()?;
-        if private_pipes {
+        if streams.has_private_pipes(request) {
             descriptors.extend([stdout.try_clone()?.into(), stderr.try_clone()?.into()]);
         }
         descriptors.extend([stdout_writer.into(), stderr_writer.into()]);
         let mut input = None;
-        if is_writer {
+        if is_writer(request) {
             let (reader, writer) = io::pipe()?;
             descriptors.push(reader.into());
             input = Some(pipe::Sender::from_owned_fd(writer.into())?);
         }
         let stdout = pipe::Receiver::from_owned_fd(stdout.into())?;
         let stderr = pipe::Receiver::from_owned_fd(stderr.into())?;
-        Ok(Self { message, descriptors, output: Some(Output { stdout, stderr }), input })
+        Ok(Self { descriptors, output: Some(Output { stdout, stderr }), input })
     }
 }

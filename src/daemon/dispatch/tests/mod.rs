@@ -1,5 +1,6 @@
 //! Dispatch with paused time. Times are in milliseconds from the start of the test.
 
+mod bursts;
 mod claims;
 mod fixture;
 mod ranking;

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::job::{Command, Overlap};
-use crate::run::{HandoverPhase, StopLevel};
+use crate::run::{HandoverPhase, RunSlot, StopLevel};
 
 #[tokio::test(start_paused = true)]
 async fn triggers_get_the_slot_in_order_and_a_burst_of_one_job_has_one_place_in_the_queue() {
@@ -85,6 +85,20 @@ async fn a_waiting_trigger_follows_a_reload() {
     drop(slot);
     assert_eq!(fixture.finish().await, ["run edited@0 at 1000", "run splayed@0 at 20000"]);
     assert_eq!(fixture.script().claims[0].1.claimant.resource, new_lock);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_trigger_that_gets_the_slot_of_an_ended_run_waits_briefly_for_that_runs_lock() {
+    for (lock, recorded_at, claimed_at) in [("other", 1_200, 1_000), ("job", 1_200, 1_200), ("job", 9_000, 2_000)] {
+        let fixture = Fixture::new([job("job")]);
+        fixture.dispatch("job", 0);
+        let run = fixture.slots.track(&job(lock), fixture.slots.try_acquire());
+        fixture.until(1_000).await;
+        run.begin_recording();
+        fixture.until(recorded_at).await;
+        drop(run);
+        assert_eq!(fixture.finish().await, [format!("run job@0 at {claimed_at}")]);
+    }
 }
 
 #[tokio::test(start_paused = true)]
