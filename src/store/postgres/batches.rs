@@ -31,6 +31,8 @@ impl PostgresStore {
         let timeout = self.work.timeout();
         let until = Instant::now() + timeout * 2;
         let turn = async {
+            // Triggers are dispatched together. The first would otherwise go alone, and double the number of statements.
+            tokio::task::yield_now().await;
             let in_flight = queue.after_previous().await;
             Ok(self.work.speculative_call(queue.operation).await?.holding(in_flight))
         };
