@@ -88,6 +88,7 @@ pub(crate) mod pruning;
 pub(crate) mod queues;
 mod receipts;
 mod refusals;
+mod registered;
 mod reports;
 mod requests;
 mod restores;

@@ -18,7 +18,7 @@ pub(crate) use changes::ChangeRecorder;
 pub(crate) use definition_history::PreviousDefinition;
 pub(crate) use definition_history::{DefinitionHistory, DefinitionsSnapshot};
 pub use job_set::JobSet;
-pub(crate) use registration::Registrar;
+pub(crate) use registration::{Occasion, Registrar};
 pub use registry::ConfigValidity;
 pub(crate) use registry::{JobRegistry, accepts_parameters};
 pub(crate) use time_zones::ZoneRules;

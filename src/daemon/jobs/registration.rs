@@ -24,6 +24,17 @@ pub(crate) struct Registrar {
     pub zones: Arc<ZoneRules>,
 }
 
+/// Why jobs are registered.
+#[derive(Clone, Copy)]
+pub(crate) enum Occasion<'a> {
+    /// The database usually has the jobs already, from another host or from before the restart.
+    Start,
+    /// The jobs replace these.
+    Reload(&'a JobSet),
+    /// The database was restored or has forgotten this daemon.
+    Restore,
+}
+
 impl Registrar {
     /// Registers the waiting policies. A job whose lock the database's encoding cannot represent never runs, so its policy
     /// is left out and does not keep the other jobs from being registered.
@@ -44,8 +55,14 @@ impl Registrar {
         extensions.policies().register_policies(&ascii).await
     }
 
-    /// Registers `new` in place of `old`. The triggers of new jobs are accounted for from `since` on.
-    pub(crate) async fn register(&self, new: &JobSet, old: &JobSet, since: BootInstant) -> Result<(), StoreError> {
+    /// Registers `new`. The triggers of new jobs are accounted for from `since` on.
+    pub(crate) async fn register(
+        &self,
+        new: &JobSet,
+        occasion: Occasion<'_>,
+        since: BootInstant,
+    ) -> Result<(), StoreError> {
+        let old = if let Occasion::Reload(old) = occasion { old } else { new };
         let Context { host, instance, .. } = &*self.ctx;
         self.zones.synchronize().await?;
         let extensions = self.db.extensions();
@@ -56,15 +73,22 @@ impl Registrar {
         }
         // These come first, so that a definition is never in force without its policy.
         self.register_policies(new).await?;
-        extensions.policies().keep_schedules(&new.definitions(), BootInstant::now().since(since)).await?;
+        let registrations = new.registrations(host, old);
+        let is_registered = matches!(occasion, Occasion::Start)
+            && extensions.policies().adopt_registered(*instance, &host.name, &registrations).await?;
+        if !is_registered {
+            extensions.policies().keep_schedules(&new.definitions(), BootInstant::now().since(since)).await?;
+            self.db.store.register(*instance, &registrations, BootInstant::now().since(since)).await?;
+        }
+        drop(registrations);
         let known_for = BootInstant::now().since(since);
-        self.db.store.register(*instance, &new.registrations(host, old), known_for).await?;
         extensions.policies().register_host_delays(&host.name, &new.definitions()).await?;
         extensions.chains().register_upstreams(&new.upstreams()).await?;
         extensions.queues().set_limits(*instance, &new.settings.lock_slots).await?;
         subscribe(extensions.outbox(), new).await?;
         record_passed_times(extensions.alerts(), new, host, self.ctx.clock.now(), known_for).await?;
-        self.record_jobs(old, new, since).await?;
+        // A watch can differ although the digest is the same. One daemon corrects that before its next check.
+        self.record_jobs(old, new, since, !is_registered).await?;
         // The arguments above take megabytes for thousands of jobs.
         shim::trim_heap();
         Ok(())
@@ -73,7 +97,7 @@ impl Registrar {
     /// Registers all jobs again, because the database was restored or has forgotten this daemon.
     pub(crate) async fn register_after_restore(&self) -> Result<(), StoreError> {
         let jobs = self.jobs.current();
-        self.register(&jobs, &jobs, BootInstant::now()).await?;
+        self.register(&jobs, Occasion::Restore, BootInstant::now()).await?;
         self.jobs.set_registered(jobs.clone());
         self.ctx.wakeups.catch_up.request_all(jobs.enabled_names());
         Ok(())
@@ -113,7 +137,7 @@ impl Registrar {
     async fn register_reload(&self, new: Arc<JobSet>, old: &JobSet, applied_at: BootInstant) {
         self.db.restore.until_behind_is(false).await;
         let mut backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(5));
-        while self.db.health.on_error(self.register(&new, old, applied_at).await).is_none() {
+        while self.db.health.on_error(self.register(&new, Occasion::Reload(old), applied_at).await).is_none() {
             tokio::time::sleep(backoff.next_jittered()).await;
         }
         self.jobs.set_registered(new.clone());

@@ -10,6 +10,7 @@ use super::components::Components;
 use super::handover::SchedulingState;
 use super::shutdown::{EXTENSION, EXTENSION_INTERVAL};
 use crate::clock::{Backoff, BootInstant};
+use crate::daemon::jobs::Occasion;
 use crate::daemon::membership::HeartbeatReply;
 use crate::daemon::monitoring::SystemdNotifier;
 use crate::events;
@@ -94,8 +95,7 @@ async fn try_connect(
     db.restore.check_counter(&db.store.counter().await?, token_floor, registrar.register_after_restore()).await?;
     let registered_at = *registered_at.get_or_insert_with(BootInstant::now);
     if !db.restore.is_behind() {
-        let jobs = parts.jobs.current();
-        registrar.register(&jobs, &jobs, registered_at).await?;
+        registrar.register(&parts.jobs.current(), Occasion::Start, registered_at).await?;
     }
     parts.request_poller().apply_drains(db.store.drains().await?);
     let heartbeat = parts.heartbeat.beat().await?;

@@ -9,13 +9,13 @@ use std::time::Duration;
 use async_trait::async_trait;
 use chrono::{DateTime, Utc};
 
-use crate::fleet::HostName;
+use crate::fleet::{HostName, InstanceId};
 use crate::job::{ExtraKeys, Job, JobName, RunOn};
 use crate::lock::Resource;
 use crate::store::backend::{Backend, Dialect, List, Sql};
 use crate::store::rows::{self, Row, column, millis};
 use crate::store::schedules::{self, RegisteredSchedule};
-use crate::store::{DownstreamJob, RunResult, StoreError};
+use crate::store::{DownstreamJob, JobRegistration, RunResult, StoreError, registered};
 use crate::trigger::{RunId, RunState, WaitPolicy};
 
 /// Operations on waiting policies.
@@ -24,6 +24,15 @@ pub trait Policies: Send + Sync {
     /// Stores the policies of enabled jobs, each with the digest of its definition. They apply once that digest is
     /// [registered](crate::store::Jobs::register). Idempotent.
     async fn register_policies(&self, jobs: &[(&Job, &str)]) -> Result<(), StoreError>;
+
+    /// Records which jobs a new daemon has, and returns whether [registering](crate::store::Jobs::register) them would
+    /// change nothing else and they all have a [watch](crate::store::watches). If not, the caller must register them.
+    async fn adopt_registered(
+        &self,
+        instance: InstanceId,
+        host: &HostName,
+        jobs: &[JobRegistration],
+    ) -> Result<bool, StoreError>;
 
     /// Stores a host's own start delays, for the jobs with `splay_by_host`. The jobs must be registered. Idempotent.
     async fn register_host_delays(&self, host: &HostName, jobs: &[(&Job, &str)]) -> Result<(), StoreError>;
@@ -86,6 +95,15 @@ impl<B: Backend> Policies for B {
             self.write("register waiting policies", statement).unprepared().execute().await?;
         }
         self.write("register waiting policies", REGISTER).unprepared().bind(columns).execute().await
+    }
+
+    async fn adopt_registered(
+        &self,
+        instance: InstanceId,
+        host: &HostName,
+        jobs: &[JobRegistration],
+    ) -> Result<bool, StoreError> {
+        registered::adopt(self, instance, host, jobs).await
     }
 
     async fn register_host_delays(&self, host: &HostName, jobs: &[(&Job, &str)]) -> Result<(), StoreError> {

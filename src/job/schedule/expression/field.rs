@@ -44,6 +44,9 @@ const SHORT: usize = 3;
 
 /// Replaces each full day or month name with its abbreviation, which is the only form that release 238661b accepts.
 pub fn abbreviate_names(expression: &str) -> String {
+    if !expression.bytes().any(|byte| byte.is_ascii_alphabetic()) {
+        return expression.to_owned();
+    }
     let abbreviate = |word: &str| {
         let is_prefix = |name: &str| word.get(..name.len()).is_some_and(|start| start.eq_ignore_ascii_case(name));
         match MONTHS.iter().chain(&WEEKDAYS).find(|name| name.len() > SHORT && is_prefix(name)) {

@@ -1,0 +1,83 @@
+//! Lets a starting daemon find that the database already has its jobs, so that it need not register each one again.
+//!
+//! The answer comes from the rows that a registration would write. It therefore also holds after a restore, after pruning
+//! and beside daemons of other versions.
+
+use std::collections::HashMap;
+
+use super::backend::{Backend, List, Sql};
+use super::rows::{Row, column};
+use super::{JobRegistration, StoreError};
+use crate::fleet::{HostName, InstanceId};
+
+const OPERATION: &str = "register jobs";
+
+/// See [`Policies::adopt_registered`](super::runs::policies::Policies::adopt_registered).
+pub(super) async fn adopt(
+    backend: &impl Backend,
+    instance: InstanceId,
+    host: &HostName,
+    jobs: &[JobRegistration],
+) -> Result<bool, StoreError> {
+    let definitions = [
+        ("job", List::Texts(jobs.iter().map(|it| it.job.as_str()).collect())),
+        ("digest", List::Texts(jobs.iter().map(|it| it.digest.as_str()).collect())),
+    ];
+    // This comes first. From then on, no other daemon retires a watermark because it was the last to have the job.
+    if !backend.write(OPERATION, RECORD_DEFINITIONS).bind(instance).bind(definitions).has_row().await? {
+        return Ok(false);
+    }
+    let rows = backend.read(OPERATION, REGISTERED).unprepared().bind(host).rows().await?;
+    let mut unconfirmed = HashMap::<_, _>::from_iter(jobs.iter().map(|it| (it.job.as_str(), (it, true))));
+    for row in &rows {
+        if let Some((job, is_unconfirmed)) = unconfirmed.get_mut(row.text("name")?) {
+            if !is_registered(job, row)? {
+                return Ok(false);
+            }
+            *is_unconfirmed = false;
+        }
+    }
+    Ok(unconfirmed.values().all(|(_, is_unconfirmed)| !is_unconfirmed))
+}
+
+/// Whether a row of [`REGISTERED`] is what registering the job would leave.
+fn is_registered(job: &JobRegistration, row: &impl Row) -> Result<bool, StoreError> {
+    let has_its_watermark = match column::<Option<&str>>(row, "target")? {
+        None => !job.has_watermark(),
+        Some(target) => {
+            job.has_watermark()
+                && target == job.target.as_str()
+                && column::<Option<&str>>(row, "schedule")? == job.schedule.as_deref()
+                && column(row, "is_current")?
+        }
+    };
+    Ok(has_its_watermark && row.text("digest")? == job.digest)
+}
+
+/// Returns a row unless the daemon has registered before, in which case it may have removed jobs. The advisory lock
+/// waits for a registration that is retiring watermarks.
+#[rustfmt::skip]
+const RECORD_DEFINITIONS: Sql = Sql::Separate {
+    postgres: "
+SELECT cronlatch_read_schedule_v1($1, $2, $3, cronlatch_now_v1()) FROM pg_advisory_xact_lock_shared(1668246384, 0)
+WHERE NOT EXISTS (SELECT FROM schedules_read WHERE instance = $1)",
+    sqlite: concat!("
+SELECT 1 WHERE NOT EXISTS (SELECT 1 FROM job_definitions WHERE instance = $1);
+INSERT INTO job_definitions (job, instance, digest, seen_at)
+SELECT i.job, $1, i.digest, c.now FROM cronlatch_now_v1 c CROSS JOIN ", json_table!("$2", [job, digest]), "
+WHERE NOT EXISTS (SELECT 1 FROM job_definitions WHERE instance = $1)"),
+};
+
+/// Each job with the watermarks of the fleet and of host `$1`. A registration refreshes `seen_at` after a day.
+const REGISTERED: Sql = Sql::Composed(|dialect| {
+    format!(
+        "SELECT j.name, j.digest, p.target, p.schedule,
+       coalesce(p.digest = j.digest AND p.schedule_of = j.digest AND p.seen_at >= (SELECT {}) AND w.job IS NOT NULL, false)
+           AS is_current
+FROM jobs j
+LEFT JOIN job_progress p ON p.job = j.name AND p.target IN ('', $1) AND ({} OR p.removed_at IS NOT NULL)
+LEFT JOIN start_watches w ON w.job = p.job AND w.target = p.target",
+        dialect.plus("cronlatch_now_v1()", "-1 day"),
+        watermark_is_active!("p"),
+    )
+});
