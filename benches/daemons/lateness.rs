@@ -89,7 +89,7 @@ fn claims(database: &Database, jobs: usize, since: f64) {
     figure(&format!("claims made, jobs at one instant: {jobs}; 99 %"), late, "ms", Bound::AtMost(5.0));
 }
 
-fn compile(folder: &Path) -> PathBuf {
+pub fn compile(folder: &Path) -> PathBuf {
     let (source, program) = (folder.join("mark.c"), folder.join("mark"));
     fs::write(&source, MARK).unwrap();
     assert!(Command::new("cc").arg("-O2").arg(&source).arg("-o").arg(&program).status().unwrap().success());
@@ -101,12 +101,12 @@ fn now() -> f64 {
 }
 
 /// Returns the next time that is `offset` seconds after a multiple of `period`.
-fn next(period: u64, offset: f64) -> f64 {
+pub fn next(period: u64, offset: f64) -> f64 {
     let period = period as f64;
     ((now() - offset) / period).ceil() * period + offset
 }
 
-fn sleep_until(at: f64) {
+pub fn sleep_until(at: f64) {
     thread::sleep(Duration::from_secs_f64((at - now()).max(0.0)));
 }
 

@@ -1,15 +1,17 @@
-//! Benchmarks of whole daemons: start lateness, idle cost, lock handover, long queues, manual triggers, masking, and
-//! the load that many hosts put on one database.
+//! Benchmarks of whole daemons: start lateness, a crash in a burst, idle cost, lock handover, long queues, manual
+//! triggers, masking, and the load that many hosts put on one database.
 //!
 //! ```sh
-//! cargo bench --bench daemons [lateness | idle | handover | queues | manual | masking | hosts | scale]...
+//! cargo bench --bench daemons [lateness | crash | idle | handover | queues | manual | masking | hosts | scale]...
 //! ```
-//! Except for `handover` and `manual`, PostgreSQL runs without fsync, so that the results do not depend on the disk.
+//! Except for `crash`, `handover`, `manual` and `scale`, PostgreSQL runs without fsync, so that the results do not
+//! depend on the disk.
 #![allow(clippy::unwrap_used, clippy::print_stdout, clippy::print_stderr)]
 #![allow(clippy::disallowed_methods, reason = "what is measured is a while in which the bench does nothing")]
 
 #[path = "../compare/mod.rs"]
 mod compare;
+mod crash;
 mod handover;
 mod hosts;
 mod idle;
@@ -27,8 +29,9 @@ const IS_SMOKE_TEST: bool = cfg!(debug_assertions);
 
 fn main() {
     let chosen: Vec<String> = std::env::args().skip(1).filter(|argument| !argument.starts_with('-')).collect();
-    let parts: [(&str, fn()); 8] = [
+    let parts: [(&str, fn()); 9] = [
         ("lateness", lateness::measure),
+        ("crash", crash::measure),
         ("idle", idle::measure),
         ("handover", handover::measure),
         ("queues", queues::measure),

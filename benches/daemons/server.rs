@@ -5,6 +5,15 @@ use crate::support::postgres::{Cluster, Setup};
 
 /// Starts a server sized for many hosts.
 pub fn start() -> Cluster {
+    Cluster::start_with(setup())
+}
+
+/// Like [`start`], with fsync on.
+pub fn start_durable() -> Cluster {
+    Cluster::start_with(Setup { durable: true, ..setup() })
+}
+
+fn setup() -> Setup {
     let settings = [
         ("shared_preload_libraries", "pg_stat_statements"),
         ("pg_stat_statements.track", "top"),
@@ -12,7 +21,7 @@ pub fn start() -> Cluster {
         ("shared_buffers", "512MB"),
     ];
     let settings = settings.map(|(name, value)| (name.to_owned(), value.to_owned())).to_vec();
-    Cluster::start_with(Setup { settings, ..Setup::default() })
+    Setup { settings, ..Setup::default() }
 }
 
 /// Creates an empty database with `pg_stat_statements`.

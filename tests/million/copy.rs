@@ -2,10 +2,9 @@
 
 use std::fs;
 use std::process::{Command, Stdio};
-use std::sync::PoisonError;
 use std::time::{Duration, Instant};
 
-use super::{OTHER_BINARY, SERIAL, rows, runs};
+use super::{OTHER_BINARY, rows, runs};
 use crate::support::cli::run_cli;
 use crate::support::daemon::BINARY;
 use crate::support::database::Database;
@@ -19,7 +18,6 @@ const MAX_GROWTH_KIB: u64 = 16 * 1024;
 #[test]
 #[ignore = "needs PostgreSQL"]
 fn copying_ten_times_the_runs_takes_no_more_memory() {
-    let _serial = SERIAL.lock().unwrap_or_else(PoisonError::into_inner);
     let (small, large) = (peak_kib_of_copy(runs() / 10), peak_kib_of_copy(runs()));
     assert!(large < small + MAX_GROWTH_KIB, "{small} KiB grew to {large} KiB");
 }
@@ -30,7 +28,7 @@ fn peak_kib_of_copy(runs: u32) -> u64 {
     let (url, config) = (source.url().to_owned(), fleet.config_path("a"));
     fleet.configure("a", &Schedule::new(&fleet, &source).on("a"));
     assert_eq!(run_cli(&config, &["migrate"]).code, 0);
-    rows::fill(&source, runs);
+    rows::fill(&source, runs, (runs / 1_000).clamp(100, 2_000), rows::SKEWED);
     drop(source);
     fleet.configure("a", &Schedule::new(&fleet, &target).on("a"));
 

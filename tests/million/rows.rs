@@ -17,7 +17,9 @@ const COLUMNS: &str = "id, job, scheduled_at, trigger, state, created_at, host, 
                        held_since, held_left_ms";
 
 /// Each group's name prefix, percentage of runs and percentage of jobs.
-const JOBS: [(&str, u32, u32); 4] = [("often", 62, 3), ("regular", 31, 8), ("hourly", 5, 14), ("daily", 2, 75)];
+pub type Groups = [(&'static str, u32, u32); 4];
+
+pub const SKEWED: Groups = [("often", 62, 3), ("regular", 31, 8), ("hourly", 5, 14), ("daily", 2, 75)];
 
 /// The name of the database backend.
 pub fn kind(database: &Database) -> &'static str {
@@ -25,15 +27,15 @@ pub fn kind(database: &Database) -> &'static str {
 }
 
 /// Fills empty tables.
-pub fn fill(database: &Database, runs: u32) {
-    let jobs = (runs / 1_000).clamp(100, 2_000);
+pub fn fill(database: &Database, runs: u32, jobs: u32, groups: Groups) {
+    let job = job(jobs, groups);
     let is_postgres = kind(database) == "PostgreSQL";
     for first in (0..runs).step_by(CHUNK as usize) {
         let last = runs.min(first.saturating_add(CHUNK)) - 1;
         database.query(&if is_postgres {
-            postgres_insert(runs, jobs, first, last)
+            postgres_insert(runs, &job, first, last)
         } else {
-            sqlite_insert(runs, jobs, first, last)
+            sqlite_insert(runs, &job, first, last)
         });
     }
     let now = if is_postgres { "now()" } else { "strftime('%Y-%m-%dT%H:%M:%fZ')" };
@@ -49,10 +51,10 @@ pub fn fill(database: &Database, runs: u32) {
 }
 
 /// Returns the SQL expression for a row's job name.
-fn job(jobs: u32) -> String {
+fn job(jobs: u32, groups: Groups) -> String {
     let mut cases = String::new();
     let mut below = 0;
-    for (name, run_share, job_share) in JOBS {
+    for (name, run_share, job_share) in groups {
         let number = format!("(n / 100 * {run_share} + n % 100 - {below}) % {}", (jobs * job_share / 100).max(1));
         below += run_share;
         cases += &format!(" WHEN n % 100 < {below} THEN '{name}-' || ({number})");
@@ -79,30 +81,28 @@ fn values(scheduled_at: &str, finished_at: &str) -> String {
     )
 }
 
-fn postgres_insert(runs: u32, jobs: u32, first: u32, last: u32) -> String {
+fn postgres_insert(runs: u32, job: &str, first: u32, last: u32) -> String {
     format!(
         "INSERT INTO runs ({COLUMNS}) SELECT (lpad(to_hex((extract(epoch FROM at) * 1000)::bigint), 12, '0') || '7' || \
              substr(digits, 1, 3) || '8' || substr(digits, 4, 15))::uuid, {} \
-         FROM (SELECT n, md5(n::text) AS digits, {} AS job, {STATE} AS state, {STATE} = 'skipped' AS skips, \
+         FROM (SELECT n, md5(n::text) AS digits, {job} AS job, {STATE} AS state, {STATE} = 'skipped' AS skips, \
                       now() - ({runs} - n) * {} * interval '1 second' AS at \
                FROM generate_series({first}::bigint, {last}) n) t",
         values("date_trunc('second', at)", "at + n % 7 * interval '1 second'"),
-        job(jobs),
         seconds_per_run(runs),
     )
 }
 
-fn sqlite_insert(runs: u32, jobs: u32, first: u32, last: u32) -> String {
+fn sqlite_insert(runs: u32, job: &str, first: u32, last: u32) -> String {
     let at = |ms: &str| format!("strftime('%Y-%m-%dT%H:%M:%fZ', ({ms}) / 1000.0, 'unixepoch')");
     format!(
         "WITH RECURSIVE number (n) AS (SELECT {first} UNION ALL SELECT n + 1 FROM number WHERE n < {last}) \
          INSERT INTO runs ({COLUMNS}) \
          SELECT printf('%08x-%04x-7000-8000-%012x', ms >> 16, ms & 65535, n * 7919 % 4294967291), {} \
-         FROM (SELECT n, ms, {} AS at, {} AS job, {STATE} AS state, {STATE} = 'skipped' AS skips \
+         FROM (SELECT n, ms, {} AS at, {job} AS job, {STATE} AS state, {STATE} = 'skipped' AS skips \
                FROM (SELECT n, CAST((unixepoch() - ({runs} - n) * {}) * 1000 AS INTEGER) AS ms FROM number)) t",
         values("strftime('%Y-%m-%dT%H:%M:%S.000Z', ms / 1000, 'unixepoch')", &at("ms + n % 7 * 1000")),
         at("ms"),
-        job(jobs),
         seconds_per_run(runs),
     )
 }

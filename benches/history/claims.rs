@@ -12,8 +12,8 @@ use cronlatch::store::{
 use cronlatch::trigger::{RunId, RunState, Trigger, TriggerKind};
 use tokio::runtime::Runtime;
 
-use super::figures::Figures;
-use super::rows::kind;
+use crate::report;
+use crate::rows::kind;
 use crate::support::database::Database;
 
 const MINUTE: Duration = Duration::from_secs(60);
@@ -34,22 +34,22 @@ struct Host {
     runtime: Runtime,
 }
 
-pub fn measure(figures: &mut Figures, database: &Database, bound: Duration) {
+pub fn measure(database: &Database) {
     let host = Host::new(database);
     let Host { store, runtime, .. } = &host;
     for job in ["often-0", "daily-0"] {
-        figures.usually(&format!("a run of {job}: its claim"), bound, || {
+        report(database, &format!("claiming a run of {job}"), || {
             let claim = host.claim(job);
             let (took, key) = timed(|| host.granted(&claim));
             host.finish(&key);
             took
         });
     }
-    figures.usually("a run: its end", bound, || {
+    report(database, "recording a result", || {
         let key = host.granted(&host.claim("often-0"));
         timed(|| host.finish(&key)).0
     });
-    figures.usually("a claim that another host was before", bound, || {
+    report(database, "a claim that another host has won", || {
         let claim = host.claim("often-0");
         host.finish(&host.granted(&claim));
         let second = Claim { run: RunId::generate(), ..claim };
@@ -57,14 +57,13 @@ pub fn measure(figures: &mut Figures, database: &Database, bound: Duration) {
         assert!(matches!(answer, Claimed::AlreadyClaimed { .. }), "{answer:?}");
         took
     });
-    figures
-        .usually("what waits for a host", bound, || timed(|| runtime.block_on(store.waiting(&host.name)).unwrap()).0);
-    figures.usually("what is lost", bound, || timed(|| runtime.block_on(store.recover(None)).unwrap()).0);
-    figures.usually("what is asked for", bound, || {
+    report(database, "listing the waiting runs", || timed(|| runtime.block_on(store.waiting(&host.name)).unwrap()).0);
+    report(database, "looking for lost runs", || timed(|| runtime.block_on(store.recover(None)).unwrap()).0);
+    report(database, "polling for requests", || {
         timed(|| runtime.block_on(store.asked_for(host.instance, false)).unwrap()).0
     });
     // One step prunes 50 jobs, each in its own transaction.
-    figures.usually("a step of pruning", 20 * bound, || timed(|| runtime.block_on(store.prune(&RETENTION)).unwrap()).0);
+    report(database, "a step of pruning", || timed(|| runtime.block_on(store.prune(&RETENTION)).unwrap()).0);
 }
 
 fn timed<T>(what: impl FnOnce() -> T) -> (Duration, T) {
