@@ -28,6 +28,7 @@ const RECORDING_TIME: Duration = Duration::from_secs(2);
 #[derive(Clone, Copy)]
 struct Measured {
     until_up: f64,
+    late_during_start: f64,
     late_after_start: f64,
     late_in_steady_state: f64,
 }
@@ -49,10 +50,16 @@ pub fn measure() {
     for (case, (binary, jobs)) in cases.iter().enumerate() {
         note(
             &format!(
-                "{}, {hosts} hosts, {jobs} jobs: until up; lateness after that and in steady state",
+                "{}, {hosts} hosts, {jobs} jobs: until up; lateness until then, after that and in steady state",
                 binary.display()
             ),
-            format!("{:.1} s; {:.3} and {:.3} s", median(case, |it| it.until_up), after_start(case), steady(case)),
+            format!(
+                "{:.1} s; {:.3}, {:.3} and {:.3} s",
+                median(case, |it| it.until_up),
+                median(case, |it| it.late_during_start),
+                after_start(case),
+                steady(case)
+            ),
         );
     }
     let what = format!("{hosts} hosts, steady state: {MANY_JOBS} against {FEW_JOBS} jobs");
@@ -103,6 +110,7 @@ fn start_fleet(binary: &Path, hosts: usize, jobs: usize) -> Measured {
     thread::sleep(RECORDING_TIME);
     Measured {
         until_up: up_at - launched_at,
+        late_during_start: lateness(&database, jobs, launched_at, up_at),
         late_after_start: lateness(&database, jobs, up_at, steady_from),
         late_in_steady_state: lateness(&database, jobs, steady_from, steady_to),
     }
@@ -111,7 +119,8 @@ fn start_fleet(binary: &Path, hosts: usize, jobs: usize) -> Measured {
 /// Returns the 99th percentile for the triggers of a period. One that has not started counts as starting now.
 fn lateness(database: &Database, jobs: usize, from: f64, to: f64) -> f64 {
     let sql = format!(
-        "SELECT (percentile_disc(0.99) WITHIN GROUP (ORDER BY extract(epoch FROM coalesce(r.started_at, now())) - at))::text
+        "SELECT coalesce(percentile_disc(0.99) WITHIN GROUP (
+                    ORDER BY extract(epoch FROM coalesce(r.started_at, now())) - at), 0)::text
          FROM generate_series(ceil({from})::bigint, ceil({to})::bigint - 1) AS at
          JOIN generate_series(0, {jobs} - 1) AS number ON number % 60 = at % 60
          LEFT JOIN runs r ON r.job = 'job-' || number AND r.scheduled_at = to_timestamp(at)"

@@ -7,6 +7,7 @@ Each run starts a new scheduler and database. Its first burst is reported separa
 that have run before ahead of their run slots.
 """
 
+import math
 import statistics
 import sys
 import time
@@ -26,7 +27,7 @@ class Case:
     later_bursts: int
 
 
-CASES = (Case(100, 1, 8), Case(1000, 3, 3))
+CASES = (Case(100, 2, 5), Case(1000, 3, 3))
 
 STARTUP_SECONDS = 6
 
@@ -37,7 +38,7 @@ EARLY_SECONDS = 0.1
 def p99_ms(late_seconds: list[float], due: int) -> float:
     """A job that never started counts as infinitely late."""
     position = due * 99 // 100
-    return 1000 * sorted(late_seconds)[position] if position < len(late_seconds) else float("inf")
+    return 1000 * sorted(late_seconds)[position] if position < len(late_seconds) else math.inf
 
 
 def measure(target: str, scheduler: str, case: Case) -> tuple[float, float]:
@@ -56,6 +57,12 @@ def measure(target: str, scheduler: str, case: Case) -> tuple[float, float]:
     return p99_ms(bursts[0], case.jobs), p99_ms(later, case.jobs * case.later_bursts)
 
 
+def compare(own_ms: float, baseline_ms: float) -> str:
+    """APScheduler drops a job that is a second late. There is no ratio if it has dropped too many."""
+    ratio = f"{own_ms / baseline_ms:.2f}" if math.isfinite(baseline_ms) else "none"
+    return f"{own_ms:,.0f} | {ratio}"
+
+
 def main(target: str) -> None:
     print("| jobs | scheduler | first burst, ms | ratio | later bursts, ms | ratio |")
     print("|---|---|---|---|---|---|")
@@ -64,7 +71,7 @@ def main(target: str) -> None:
         medians = {name: [statistics.median(run[name][part] for run in runs) for part in (0, 1)] for name in SCHEDULERS}
         for name in SCHEDULERS:
             pairs = zip(medians[name], medians[BASELINE], strict=True)
-            cells = " | ".join(f"{own:,.0f} | {own / baseline:.2f}" for own, baseline in pairs)
+            cells = " | ".join(compare(own, baseline) for own, baseline in pairs)
             print(f"| {case.jobs:,} | {name} | {cells} |", flush=True)
 
 

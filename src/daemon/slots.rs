@@ -122,6 +122,12 @@ impl RunSlots {
         self.in_use() + self.recording.borrow().values().filter(|run| !run.has_slot).count()
     }
 
+    /// Whether so many results are pending that ended runs keep their slots.
+    fn waits_for_database(&self) -> bool {
+        let recording = self.recording.borrow();
+        recording.len() > self.total() * UNRECORDED_PER_SLOT && recording.values().any(|run| run.has_slot)
+    }
+
     pub(crate) fn free(&self) -> usize {
         self.semaphore.available_permits()
     }

@@ -72,11 +72,9 @@ WHERE NOT EXISTS (SELECT 1 FROM job_definitions WHERE instance = $1)"),
 const REGISTERED: Sql = Sql::Composed(|dialect| {
     format!(
         "SELECT j.name, j.digest, p.target, p.schedule,
-       coalesce(p.digest = j.digest AND p.schedule_of = j.digest AND p.seen_at >= (SELECT {}) AND w.job IS NOT NULL, false)
-           AS is_current
+       coalesce(p.digest = j.digest AND p.schedule_of = j.digest AND p.seen_at >= (SELECT {}), false) AS is_current
 FROM jobs j
-LEFT JOIN job_progress p ON p.job = j.name AND p.target IN ('', $1) AND ({} OR p.removed_at IS NOT NULL)
-LEFT JOIN start_watches w ON w.job = p.job AND w.target = p.target",
+LEFT JOIN job_progress p ON p.job = j.name AND p.target IN ('', $1) AND ({} OR p.removed_at IS NOT NULL)",
         dialect.plus("cronlatch_now_v1()", "-1 day"),
         watermark_is_active!("p"),
     )

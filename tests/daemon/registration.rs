@@ -5,11 +5,10 @@ use serde_json::Value;
 use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::schedule::{NEVER, Schedule};
-use crate::support::wait::{WAIT_TIMEOUT, eventually};
+use crate::support::wait::WAIT_TIMEOUT;
 
 on_both_databases! {
     a_start_repairs_whatever_differs_from_its_jobs,
-    a_watch_that_differs_is_corrected_after_a_start,
     a_host_that_is_no_longer_eligible_retires_its_own_watermark,
 }
 
@@ -66,24 +65,13 @@ fn a_start_repairs_whatever_differs_from_its_jobs(mut fleet: Fleet, database: &D
         "UPDATE job_progress SET schedule_of = 'other' WHERE job = 'disabled'",
         "DELETE FROM job_progress WHERE job = 'every'",
         "DELETE FROM start_watches WHERE job = 'one'",
+        "UPDATE start_watches SET rule = '{}' WHERE job = 'every'",
     ] {
         fleet.drain(WAIT_TIMEOUT);
         database.execute(change);
         assert_ne!(registered(database), expected, "{change}");
         start(&mut fleet, &schedule, "a", &["web"]);
         assert_eq!(registered(database), expected, "{change}");
-    }
-}
-
-fn a_watch_that_differs_is_corrected_after_a_start(mut fleet: Fleet, database: &Database) {
-    let schedule = schedule(&fleet, database).job("shortens-the-interval", NEVER, "true", &["alert_if_late = '2s'"]);
-    start(&mut fleet, &schedule, "a", &[]);
-    let expected = registered(database);
-    // The first refresh may be that of host a's own start.
-    for host in ["b", "c"] {
-        database.execute("UPDATE start_watches SET lock_key = 'other' WHERE job = 'one'");
-        start(&mut fleet, &schedule, host, &[]);
-        eventually(format!("it is corrected after {host} started"), WAIT_TIMEOUT, || registered(database) == expected);
     }
 }
 

@@ -7,6 +7,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use chrono::Utc;
 use tokio::sync::OwnedMutexGuard;
 use tokio::time::timeout;
 
@@ -16,6 +17,7 @@ use crate::clock::BootInstant;
 use crate::daemon::context::Context;
 use crate::daemon::scheduler::DueTrigger;
 use crate::daemon::slots::{Reservation, ReservationTerms, RunSlots};
+use crate::run::MAX_EARLY_CLAIM;
 
 /// How long after the due time the last run that is claimed ahead is expected to start.
 const HORIZON: Duration = Duration::from_secs(1);
@@ -41,16 +43,15 @@ pub(super) struct ClaimAhead {
 impl ClaimAhead {
     /// Returns the triggers of `group` to claim ahead, by their positions. Cancel safe.
     pub(super) async fn plan(&self, group: &[DueTrigger], mutexes: &ClaimMutexes) -> Vec<(usize, HeadStart)> {
-        let Some(last) = group.last().filter(|_| (1..group.len()).contains(&self.slots.free())) else {
-            return Vec::new();
-        };
-        let lead = last.time_until_due(self.ctx.clock.now());
-        let due_at = BootInstant::now() + lead;
-        let is_candidate = |(_, due): &(usize, &DueTrigger)| due.scheduled_at == last.scheduled_at && may_wait(due);
-        let candidates = Vec::from_iter(group.iter().enumerate().filter(is_candidate).take(MAX_CLAIMS));
-        if lead.is_zero() || candidates.is_empty() {
+        let now = self.ctx.clock.now();
+        let lead = group.iter().map(|due| due.time_until_due(now)).min().unwrap_or_default();
+        // The reservations come first in the queue for slots, so they must not pass a trigger that is due or urgent.
+        if !(1..group.len()).contains(&self.slots.free()) || lead.is_zero() || group.iter().any(is_urgent) {
             return Vec::new();
         }
+        let candidates = Vec::from_iter(group.iter().enumerate().filter(|(_, due)| may_wait(due)).take(MAX_CLAIMS));
+        let Some((_, last)) = candidates.last() else { return Vec::new() };
+        let due_at = BootInstant::now() + last.time_until_due(now) + self.host_clock_lag();
         let names = Vec::from_iter(candidates.iter().map(|(_, due)| due.job.name.as_str()));
         // The rest of the lead is for the claims.
         let durations = timeout(lead / 2, self.lookups.last_durations(&names)).await.unwrap_or_default();
@@ -68,17 +69,23 @@ impl ClaimAhead {
         let reservations = self.slots.reserve(chosen.len(), terms);
         chosen.into_iter().zip(reservations).map(|((position, guard), place)| (position, (guard, place))).collect()
     }
+
+    /// A job also waits until it is due by the host's clock, unless that is far behind.
+    fn host_clock_lag(&self) -> Duration {
+        let lag = (self.ctx.clock.now() - Utc::now()).to_std().unwrap_or_default();
+        if lag < MAX_EARLY_CLAIM { lag } else { Duration::ZERO }
+    }
 }
 
-/// Whether a trigger may hold its lock while it waits for a slot.
-///
-/// A shared lock would block other jobs meanwhile. A splayed trigger is not claimed early at all, and one that may run
-/// offline needs its slot as soon as a claim fails.
+/// Whether a trigger cannot wait behind the reservations. In an outage, they keep their slots while they retry.
+fn is_urgent(DueTrigger { job, .. }: &DueTrigger) -> bool {
+    job.start_deadline <= MAX_WAIT || job.may_run_offline()
+}
+
+/// Whether a trigger may hold its lock while it waits for a slot. A shared lock would block other jobs meanwhile, and a
+/// splayed trigger is not claimed early at all.
 fn may_wait(DueTrigger { job, .. }: &DueTrigger) -> bool {
-    job.resource == job.name.own_lock()
-        && job.start_delay.is_zero()
-        && !job.may_run_offline()
-        && job.start_deadline >= MAX_WAIT
+    job.resource == job.name.own_lock() && job.start_delay.is_zero()
 }
 
 /// The time that the free slots have within the horizon.

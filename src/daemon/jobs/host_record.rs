@@ -41,13 +41,7 @@ impl RecordUpkeep {
 
 impl Registrar {
     /// Writes the record, and logs the [changes](super::changes) that it reveals. At startup, `old` is `jobs` itself.
-    pub(super) async fn record_jobs(
-        &self,
-        old: &JobSet,
-        jobs: &JobSet,
-        since: BootInstant,
-        with_watches: bool,
-    ) -> Result<(), StoreError> {
+    pub(super) async fn record_jobs(&self, old: &JobSet, jobs: &JobSet, since: BootInstant) -> Result<(), StoreError> {
         let (store, watches, host) = (&self.db.store, self.db.extensions().watches(), &self.ctx.host);
         let mut deployments = self.jobs.upkeep.deployments.lock().await;
         let (former, now) = self.read_record().await?;
@@ -66,11 +60,8 @@ impl Registrar {
         changes.record_additions(jobs, BootInstant::now().since(since)).await?;
         changes.record_removals(jobs).await?;
         store.watch(&jobs.watched(host)).await?;
-        if with_watches {
-            watches.retire_watches().await?;
-            register_watches(watches, jobs, host, since, |_| true).await?;
-        }
-        Ok(())
+        watches.retire_watches().await?;
+        register_watches(watches, jobs, host, since, |_| true).await
     }
 
     /// Completes deployments and restores the record until dropped. It sends no statement otherwise. Cancel safe.

@@ -87,8 +87,7 @@ impl Registrar {
         extensions.queues().set_limits(*instance, &new.settings.lock_slots).await?;
         subscribe(extensions.outbox(), new).await?;
         record_passed_times(extensions.alerts(), new, host, self.ctx.clock.now(), known_for).await?;
-        // A watch can differ although the digest is the same. One daemon corrects that before its next check.
-        self.record_jobs(old, new, since, !is_registered).await?;
+        self.record_jobs(old, new, since).await?;
         // The arguments above take megabytes for thousands of jobs.
         shim::trim_heap();
         Ok(())

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use chrono::{DateTime, Utc};
+use chrono::Utc;
 use tokio::time::sleep;
 
 use super::outcome::queue_check;
@@ -27,7 +27,7 @@ const MAX_INTERVAL: Duration = Duration::from_secs(60);
 /// How often the watches are registered again, so that no race can leave a job unwatched for good.
 const REFRESH_INTERVAL: Duration = Duration::from_secs(6 * 3_600);
 
-/// Registers the watches of the selected jobs, in batches.
+/// Registers those watches of the selected jobs that the database does not have yet, in batches.
 pub(crate) async fn register_watches(
     records: &dyn Watches,
     jobs: &JobSet,
@@ -43,13 +43,13 @@ pub(crate) async fn register_watches(
         let hosts = records.availability(Utc::now()).await?;
         jobs.retain(|job| job.enabled || hosts.eligible_hosts(&subject(job)).is_empty());
     }
-    for batch in jobs.chunks(BATCH) {
-        let definitions = Vec::from_iter(batch.iter().map(|job| Definition {
-            subject: subject(job),
-            lock: lock_key(job.resource_on(&host.name).as_str()),
-            rule: StartRule::of(job),
-        }));
-        records.register_watches(&definitions, BootInstant::now().since(loaded_at)).await?;
+    let definitions = Vec::from_iter(jobs.iter().map(|job| Definition {
+        subject: subject(job),
+        lock: lock_key(job.resource_on(&host.name).as_str()),
+        rule: StartRule::of(job),
+    }));
+    for batch in records.unregistered(definitions).await?.chunks(BATCH) {
+        records.register_watches(batch, BootInstant::now().since(loaded_at)).await?;
     }
     Ok(())
 }
@@ -67,8 +67,6 @@ struct Refreshed {
     at: BootInstant,
     /// The digests of the other job sets that live daemons have had since.
     other_digests: BTreeSet<String>,
-    /// When the newest daemon had started.
-    newest_start: Option<DateTime<Utc>>,
 }
 
 impl LateWatch<'_> {
@@ -76,7 +74,7 @@ impl LateWatch<'_> {
     pub(crate) async fn run(&self) {
         let Self { ctx, db, membership, .. } = self;
         let mut awake_since = BootInstant::now();
-        let mut refreshed = Refreshed { at: awake_since, other_digests: BTreeSet::new(), newest_start: None };
+        let mut refreshed = Refreshed { at: awake_since, other_digests: BTreeSet::new() };
         loop {
             let (interval, slept_at) = (self.interval(), BootInstant::now());
             sleep(interval).await;
@@ -107,29 +105,21 @@ impl LateWatch<'_> {
     }
 
     /// A watch has the definition that was registered last. If its daemon has left, the remaining ones restore theirs.
-    ///
-    /// A daemon that starts with known jobs leaves their watches as they are, so each start is followed by a refresh too.
-    /// While hosts have different jobs, that waits until they agree.
     async fn refresh(&self, last: &mut Refreshed) -> Result<(), StoreError> {
         let (jobs, peers, now) = (self.jobs.current(), self.membership.live(), BootInstant::now());
         let others = peers.iter().filter(|peer| peer.instance != self.ctx.instance);
         let different = others.filter(|peer| peer.schedule_digest != jobs.digest);
         let other_digests: BTreeSet<_> = different.map(|peer| peer.schedule_digest.clone()).collect();
-        let newest_start = peers.iter().map(|peer| peer.started_at).max();
-        let has_new_daemon = other_digests.is_empty() && newest_start > last.newest_start;
-        if has_new_daemon || !last.other_digests.is_subset(&other_digests) || now.since(last.at) > REFRESH_INTERVAL {
+        if !last.other_digests.is_subset(&other_digests) || now.since(last.at) > REFRESH_INTERVAL {
             let is_responsible = self.membership.acts_for(&jobs.digest);
             let is_selected = |job: &TypedJob| is_responsible || job.placement.run_on == RunOn::Every;
             let _work = self.ctx.handover.begin_work().await;
-            if is_responsible {
-                self.db.extensions().watches().retire_watches().await?;
-            }
             register_watches(self.db.extensions().watches(), &jobs, &self.ctx.host, now, is_selected).await?;
             // This may have overwritten the registration of a reload, and then has to be repeated.
             if !std::sync::Arc::ptr_eq(&jobs, &self.jobs.current()) {
                 return Ok(());
             }
-            (last.at, last.newest_start) = (now, newest_start);
+            last.at = now;
         }
         last.other_digests = other_digests;
         Ok(())

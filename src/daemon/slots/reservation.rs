@@ -33,9 +33,10 @@ pub(crate) struct Reservation {
 }
 
 struct Burst {
+    slots: Arc<RunSlots>,
     terms: ReservationTerms,
     places: Mutex<VecDeque<BoxFuture<'static, Slot>>>,
-    /// When a run of the burst last got a slot.
+    /// When a run of the burst last got a slot, or the slots were last seen waiting for the database.
     moved_at: Mutex<BootInstant>,
 }
 
@@ -43,7 +44,7 @@ impl RunSlots {
     /// Takes the free slots and the next places in the queue, `count` in all.
     pub(crate) fn reserve(self: &Arc<Self>, count: usize, terms: ReservationTerms) -> Vec<Reservation> {
         let places = Mutex::new((0..count).map(|_| self.place()).collect());
-        let burst = Arc::new(Burst { terms, places, moved_at: Mutex::new(terms.due_at) });
+        let burst = Arc::new(Burst { slots: self.clone(), terms, places, moved_at: Mutex::new(terms.due_at) });
         (0..count).map(|_| Reservation { burst: Some(burst.clone()) }).collect()
     }
 
@@ -67,6 +68,10 @@ impl Reservation {
         // A claim can be granted after its due time.
         let since = due_at.max(BootInstant::now());
         loop {
+            // Giving runs back needs the database too, and would only add to its backlog.
+            if burst.slots.waits_for_database() {
+                *burst.moved_at.lock() = due_at.max(BootInstant::now());
+            }
             let give_up_at = (since.max(*burst.moved_at.lock()) + max_stall).min(since + max_wait);
             let is_last_look = give_up_at.has_passed();
             tokio::select! {

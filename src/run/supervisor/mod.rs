@@ -34,6 +34,7 @@ pub(crate) use record::RESULT_GRACE;
 pub(crate) use result::result_without_process;
 pub(super) use result::{StopCause, log_result};
 pub use spawn_backoff::SpawnBackoff;
+pub(crate) use start::MAX_EARLY_CLAIM;
 
 /// The services and state that all runs of a daemon share.
 #[derive(Debug)]

@@ -24,7 +24,7 @@ use crate::store::CancelCause;
 use crate::trigger::{ReasonCode, RunState};
 
 /// The database refuses a claim that arrives more than this long before the scheduled time.
-const MAX_EARLY_CLAIM: Duration = Duration::from_secs(1);
+pub(crate) const MAX_EARLY_CLAIM: Duration = Duration::from_secs(1);
 
 impl Runner {
     /// Waits for the slot of a run that was claimed ahead of it. Returns the outcome if the run must not start here.

@@ -26,7 +26,7 @@ pub trait Policies: Send + Sync {
     async fn register_policies(&self, jobs: &[(&Job, &str)]) -> Result<(), StoreError>;
 
     /// Records which jobs a new daemon has, and returns whether [registering](crate::store::Jobs::register) them would
-    /// change nothing else and they all have a [watch](crate::store::watches). If not, the caller must register them.
+    /// change nothing else. If not, the caller must register them.
     async fn adopt_registered(
         &self,
         instance: InstanceId,

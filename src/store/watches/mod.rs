@@ -126,6 +126,10 @@ pub type ProgressByTime = HashMap<(Subject, DateTime<Utc>), Progress>;
 /// Every method is safe to repeat, and sends nothing for an empty list.
 #[async_trait]
 pub trait Watches: Send + Sync {
+    /// Returns the definitions for which [`Self::register_watches`] would write something. For many jobs, this one read
+    /// is much cheaper than sending them all.
+    async fn unregistered(&self, definitions: Vec<Definition>) -> Result<Vec<Definition>, StoreError>;
+
     /// Creates or edits watches. This daemon loaded the definitions `known_for` ago. A new watch starts now.
     async fn register_watches(&self, definitions: &[Definition], known_for: Duration) -> Result<(), StoreError>;
 

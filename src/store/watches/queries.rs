@@ -1,6 +1,6 @@
 //! Implements [`Watches`] for both databases.
 
-use std::collections::HashSet;
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -24,6 +24,20 @@ const NO_TIME: DateTime<Utc> = DateTime::UNIX_EPOCH;
 
 #[async_trait]
 impl<B: Backend> Watches for B {
+    async fn unregistered(&self, mut definitions: Vec<Definition>) -> Result<Vec<Definition>, StoreError> {
+        if definitions.is_empty() {
+            return Ok(definitions);
+        }
+        let targets = Vec::from_iter(BTreeSet::from_iter(definitions.iter().map(|it| it.subject.target.as_str())));
+        let query = self.read(REGISTER, sql::REGISTERED).unprepared().bind(targets);
+        let rows = query.stream(|row| Ok((Subject::read(row)?, (column(row, "lock_key")?, column(row, "rule")?))));
+        let registered: HashMap<Subject, (String, String)> = rows.await?.into_iter().collect();
+        definitions.retain(|it| {
+            registered.get(&it.subject).is_none_or(|(lock, rule)| *lock != it.lock || *rule != to_json(&it.rule))
+        });
+        Ok(definitions)
+    }
+
     async fn register_watches(&self, definitions: &[Definition], known_for: Duration) -> Result<(), StoreError> {
         if definitions.is_empty() {
             return Ok(());

@@ -11,8 +11,19 @@ const JOB: (&str, &str) = ("job", "text");
 const TARGET: (&str, &str) = ("target", "text");
 const REVISION: (&str, &str) = ("revision", "bigint");
 
-/// Writes only the rows that differ, in key order. No check is planned more than a day ahead, so a later one was planned
-/// under a wrong clock.
+/// No check is planned more than a day ahead, so a later one was planned under a wrong clock. A registration resets it.
+const LATEST_CHECK: &str = "25 hours";
+
+pub(super) const REGISTERED: Sql = Sql::Composed(|dialect| {
+    format!(
+        "SELECT job, target, lock_key, rule FROM start_watches WHERE target {} AND {} <= (SELECT {})",
+        dialect.in_list("$1"),
+        dialect.unindexed("check_at"),
+        dialect.plus("cronlatch_now_v1()", LATEST_CHECK)
+    )
+});
+
+/// Writes only the rows that differ, in key order.
 pub(super) const REGISTER: Sql = Sql::Composed(|dialect| {
     let (clock, table) = (dialect.clock(), dialect.table(2, &[JOB, TARGET, ("lock_key", "text"), ("rule", "text")]));
     let edited_at = dialect.plus_millis("excluded.check_at", "(0 - $1)");
@@ -30,7 +41,7 @@ SET lock_key = excluded.lock_key, rule = excluded.rule, check_at = excluded.chec
     former_rules = CASE WHEN w.rule = excluded.rule AND w.lock_key = excluded.lock_key THEN w.former_rules
         ELSE w.former_rules || '[' || CAST({to_json}({edited_at}) AS text) || ',' || w.rule || ','
              || CAST({to_json}(w.lock_key) AS text) || ']' || {newline} END",
-        dialect.plus("c.now", "25 hours"),
+        dialect.plus("c.now", LATEST_CHECK),
         one_by_one(dialect)
     )
 });

@@ -71,8 +71,8 @@ pub static RULES: &[Rule] = &[
         violation: "late_start",
         removals: &[rust(
             "src/run/supervisor/retry.rs",
-            "|slot| slot.release()",
-            "|slot| if !MUTATED { slot.release() }",
+            "context.slot.iter().for_each(|slot| slot.release());",
+            "if let Some(slot) = &context.slot { slot.release(); if MUTATED { slot.reacquire().await } }",
         )],
     },
     Rule {

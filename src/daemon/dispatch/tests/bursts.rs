@@ -1,8 +1,10 @@
 //! Bursts that have more triggers than the host has run slots. They are dispatched 500 ms before they are due.
 
 use super::*;
+use crate::daemon::slots::RunSlots;
 use crate::job::{Placement, WhenUnreachable};
 use crate::lock::Resource;
+use crate::run::RunSlot;
 
 const DUE_MS: i64 = 500;
 
@@ -65,16 +67,39 @@ async fn a_job_that_is_long_or_has_never_run_needs_a_slot_for_its_claim() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_job_that_must_not_wait_under_its_lock_needs_a_slot_for_its_claim() {
-    let changes: [fn(Job) -> Job; 3] = [
-        |job| Job { resource: Resource::new(format!("shared-{}", job.name)).unwrap(), ..job },
-        |job| Job { start_deadline: Duration::from_secs(1), ..job },
-        |job| Job { placement: Placement { when_unreachable: WhenUnreachable::Run, ..Placement::default() }, ..job },
-    ];
-    for change in changes {
-        let fixture = burst(2, jobs(5).into_iter().map(change).collect(), Some(10), 1_000);
+async fn a_job_with_a_shared_lock_needs_a_slot_for_its_claim() {
+    let with_lock = |job: Job| Job { resource: Resource::new(format!("shared-{}", job.name)).unwrap(), ..job };
+    let fixture = burst(2, jobs(5).into_iter().map(with_lock).collect(), Some(10), 1_000);
+    assert_eq!(claims_before_the_due_time(&fixture).await, 2);
+}
+
+#[tokio::test(start_paused = true)]
+async fn nothing_is_claimed_ahead_of_an_urgent_job() {
+    let offline = Placement { when_unreachable: WhenUnreachable::Run, ..Placement::default() };
+    let start_deadline = Duration::from_secs(1);
+    for urgent in [Job { start_deadline, ..job("urgent") }, Job { placement: offline, ..job("urgent") }] {
+        let fixture = burst(2, jobs(5).into_iter().chain([urgent]).collect(), Some(10), 1_000);
         assert_eq!(claims_before_the_due_time(&fixture).await, 2);
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_trigger_does_not_overtake_an_overdue_one_of_its_job() {
+    let fixture = Fixture::new([job("job")]);
+    fixture.script().last_durations = [("job".to_owned(), Duration::from_millis(10))].into();
+    fixture.dispatcher.dispatch(vec![fixture.trigger("job", -500), fixture.trigger("job", DUE_MS)]);
+    assert_eq!(fixture.finish().await, ["run job@-500 at 0", "run job@500 at 1000"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn slots_that_wait_for_the_database_cause_no_give_back_before_the_limit() {
+    let fixture = burst(1, jobs(2), Some(10), 60_000);
+    let pending = Vec::from_iter((0..5).map(|_| fixture.slots.track(&job("ended"), None)));
+    pending.iter().for_each(RunSlot::begin_recording);
+    let spare = RunSlots::new(1);
+    let over_the_bound = fixture.slots.track(&job("ended"), spare.try_acquire());
+    over_the_bound.begin_recording();
+    assert_eq!(timeline(&fixture).await, ["run 500", "give back 2500"]);
 }
 
 #[tokio::test(start_paused = true)]
