@@ -9,15 +9,17 @@ use rustix::process::Signal;
 use crate::support::database::{Database, Run, parse_timestamp};
 use crate::support::fleet::Fleet;
 use crate::support::schedule::Schedule;
-use crate::support::wait::{WAIT_TIMEOUT, eventually, eventually_some};
+use crate::support::wait::{WAIT_TIMEOUT, eventually_some};
 
 const JOBS: usize = 6;
 
-/// The jobs exit at once, except that they wait for as long as the file `hang` exists.
+/// Exits at once. While the file `slow` exists, the first job of each burst takes longer than any short one.
+const SCRIPT: &str = r#"if test -e slow && mkdir "slow-$CRONLATCH_SCHEDULED_AT" 2>/dev/null; then sleep 1.5; fi"#;
+
 fn start_with_one_slot(fleet: &mut Fleet, database: &Database) {
     let mut schedule = Schedule::new(fleet, database).drain(Duration::ZERO);
     for job in 0..JOBS {
-        schedule = schedule.job(&format!("job-{job}"), "*/3 * * * * *", "while test -e hang; do sleep 0.05; done", &[]);
+        schedule = schedule.job(&format!("job-{job}"), "*/3 * * * * *", SCRIPT, &[]);
     }
     fleet.start(&["a"], |host| schedule.on(host).replace("[daemon]\n", "[daemon]\nmax_running_jobs = 1\n"));
 }
@@ -66,22 +68,11 @@ fn runs_that_get_no_slot_are_given_back_and_start_later() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     start_with_one_slot(&mut fleet, &database);
-    let (hang, mut waiting) = (fleet.folder().join("hang"), None);
-    // A burst that a stall keeps from being claimed early gives nothing back.
-    while waiting.is_none() {
-        wait_for_early_burst(&database);
-        let since = Utc::now();
-        fs::write(&hang, "").unwrap();
-        eventually("a later burst finds the host full", WAIT_TIMEOUT, || {
-            let runs = database.runs();
-            waiting = runs.iter().find(|run| run.state == "waiting" && run.row["reason"] == "no_free_slot").cloned();
-            waiting.is_some() || runs.iter().any(|run| run.state == "skipped" && run.scheduled_at > since)
-        });
-        fs::remove_file(&hang).unwrap();
-    }
-    let waiting = waiting.unwrap();
-    assert_eq!(waiting.host, None, "any host may take it");
-    database.wait_for_run(&waiting.job, "starts", |run| run.id == waiting.id && run.state == "succeeded");
+    wait_for_early_burst(&database);
+    fs::write(fleet.folder().join("slow"), "").unwrap();
+    let event = fleet["a"].wait_for_event("run.given_back", |event| event["reason"] == "no_room");
+    let job = event["job"].as_str().unwrap();
+    database.wait_for_run(job, "starts", |run| event["run"] == run.id.as_str() && run.state == "succeeded");
 }
 
 #[test]
@@ -91,7 +82,7 @@ fn a_shutdown_leaves_no_run_claimed() {
     start_with_one_slot(&mut fleet, &database);
     wait_for_early_burst(&database);
     let mark = fleet["a"].log().mark();
-    fs::write(fleet.folder().join("hang"), "").unwrap();
+    fs::write(fleet.folder().join("slow"), "").unwrap();
     fleet["a"].wait_for_event_after(mark, "run.started", |_| true);
     fleet["a"].signal(Signal::TERM);
     assert!(fleet["a"].wait_exit(WAIT_TIMEOUT).success());
