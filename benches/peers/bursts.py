@@ -51,7 +51,7 @@ def measure(target: str, scheduler: str, case: Case) -> tuple[float, float]:
         if time.time() > first - 1:
             raise SystemExit(f"{scheduler} was not ready a second before its first burst")
         time.sleep(due_times[-1] + period - time.time())
-        starts: list[float] = boxed.starts()
+        starts = boxed.starts()
     bursts = [[start - due for start in starts if 0 <= start - due + EARLY_SECONDS < period] for due in due_times]
     later = [late for burst in bursts[1:] for late in burst]
     return p99_ms(bursts[0], case.jobs), p99_ms(later, case.jobs * case.later_bursts)

@@ -173,13 +173,21 @@ async fn a_connection_is_kept_if_a_batch_answers_the_call_that_was_opening_it_on
     // Connecting takes far longer than a batch on an open connection.
     let store = db.store_behind(&proxy, "options=-c%20post_auth_delay%3D1");
     let (command, expected_now) = (command_holder(), Some(Expected::new(db.now().await)));
-    let cycle = async |number| {
-        let request = Acquire { expected_now, ..attempt(&format!("lock-{number}"), "a") };
+    let hold = async |lock: String| {
+        let request = Acquire { expected_now, ..attempt(&lock, "a") };
         store.hold(&request, &command).await.unwrap().granted();
+        request
+    };
+    let cycle = async |number| {
+        let request = hold(format!("lock-{number}")).await;
         store.let_go(&request.resource, &request.owner, None).await.unwrap();
     };
     cycle(0).await;
     join_all((0..16).map(async |number| {
+        // Half of the clients then acquire while the others release, which needs a second connection.
+        if number % 2 == 1 {
+            hold(format!("kept-{number}")).await;
+        }
         for _ in 0..5 {
             cycle(number).await;
         }
