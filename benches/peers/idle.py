@@ -12,8 +12,9 @@ from pathlib import Path
 from boxed import Boxed
 
 JOBS = 10_000
-# After that many jobs were stored a database tidies up once (autovacuum); that is not idling.
-SETTLING = 120
+# After that many jobs were stored a database tidies up once (autovacuum), and cronlatch checks each job for lateness
+# once; that is not idling.
+SETTLING = 200
 
 
 def processor_ms(process):
