@@ -13,8 +13,10 @@ use crate::support::wait::{WAIT_TIMEOUT, eventually_some};
 
 const JOBS: usize = 6;
 
-/// Exits at once. While the file `slow` exists, the first job of each burst takes longer than any short one.
-const SCRIPT: &str = r#"if test -e slow && mkdir "slow-$CRONLATCH_SCHEDULED_AT" 2>/dev/null; then sleep 1.5; fi"#;
+/// Takes a moment, and creates the file `overlap` if another job is running. While the file `slow` exists, the first job
+/// of each burst takes longer than any short one.
+const SCRIPT: &str = "mkdir busy || touch overlap; sleep 0.02; \
+                      if test -e slow && mkdir slow-$CRONLATCH_SCHEDULED_AT; then sleep 1.5; fi; rmdir busy";
 
 fn start_with_one_slot(fleet: &mut Fleet, database: &Database) {
     let mut schedule = Schedule::new(fleet, database).drain(Duration::ZERO);
@@ -43,11 +45,9 @@ fn wait_for_early_burst(database: &Database) -> Vec<Run> {
 fn assert_burst_is_claimed_ahead(mut fleet: Fleet, database: &Database) {
     start_with_one_slot(&mut fleet, database);
     let burst = wait_for_early_burst(database);
-    let period = |run: &Run| ["started_at", "finished_at"].map(|column| parse_timestamp(&run.row[column]).unwrap());
-    let mut periods = Vec::from_iter(burst.iter().map(period));
-    periods.sort();
-    assert!(burst[0].scheduled_at <= periods[0][0], "no job starts early: {burst:#?}");
-    assert!(periods.windows(2).all(|pair| pair[0][1] <= pair[1][0]), "one job runs at a time: {periods:?}");
+    let starts_early = |run: &Run| parse_timestamp(&run.row["started_at"]).unwrap() < run.scheduled_at;
+    assert!(!burst.iter().any(starts_early), "{burst:#?}");
+    assert!(!fleet.folder().join("overlap").exists(), "two jobs ran at once");
 }
 
 #[test]
