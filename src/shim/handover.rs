@@ -205,6 +205,7 @@ mod tests {
             include_str!("../../tests/compat/238661b/handover.json"),
             include_str!("../../tests/compat/6a52312/handover.json"),
             include_str!("../../tests/compat/b5dff8f/handover.json"),
+            include_str!("../../tests/compat/56ad9b1/handover.json"),
         ] {
             let envelope: Envelope<serde_json::Value> = serde_json::from_str(released).unwrap();
             assert!(envelope.state.is_object() && !envelope.descriptors.is_empty());

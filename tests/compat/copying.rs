@@ -65,11 +65,10 @@ fn assert_same_rows(source: &Restored<'_>, copy: &Restored<'_>) {
         for row in copied.iter_mut().chain(&mut original).filter(|row| table == "former_daemons" && row["name"] == "") {
             *row = json!({ "name": "" });
         }
-        // So does the entry for each `migrate` command.
-        for row in
-            copied.iter_mut().chain(&mut original).filter(|row| table == "activity" && row["action"] == "migrate")
-        {
-            *row = json!({ "action": "migrate" });
+        // The copy is always logged, but the original's migration only if it changed the schema.
+        if table == "activity" {
+            assert_eq!(copied.extract_if(.., |row| row["action"] == "migrate").count(), 1);
+            original.retain(|row| row["action"] != "migrate");
         }
         assert_eq!(comparable(copied), comparable(original), "{table}");
     }

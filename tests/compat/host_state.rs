@@ -147,7 +147,7 @@ fn handover_state_is_accepted_and_survives_a_round_trip() {
             assert!(released[list][0] != Value::Null, "the fixture has no {list}");
         }
         if release.is_at_least("0.3.0") {
-            assert_has_encoded_keys(&released["runs"]);
+            assert_has_encoded_keys(release, &released["runs"]);
         }
         assert_eq!(released["from"], release.version);
         let state: HandoverState = serde_json::from_str(&released.to_string()).unwrap();
@@ -163,8 +163,8 @@ fn handover_state_is_accepted_and_survives_a_round_trip() {
     });
 }
 
-/// Requires the running jobs to have every key that release 0.3.0 encodes in a job's environment.
-fn assert_has_encoded_keys(runs: &Value) {
+/// Requires the running jobs to have every key that the release encodes in a job's environment.
+fn assert_has_encoded_keys(release: &Release, runs: &Value) {
     let values_of = |variable: &str| -> String {
         let runs = runs.as_array().unwrap().iter();
         runs.filter_map(|run| run["assignment"]["job"]["env"][variable].as_str()).collect()
@@ -175,7 +175,8 @@ fn assert_has_encoded_keys(runs: &Value) {
     let extra_keys = values_of("CRONLATCH_EXTRA_KEYS");
     let keys = "notify expect_duration store_output lock_slots inherit cluster_lock exclusive host_splay on_stop \
                 group_limits retries_elsewhere no_retry_codes prefer_hosts is_balanced";
-    for key in keys.split(' ') {
+    let later_keys = "alert_if_late on_stop_local same_host mask on_background_kill alert_on_output decline_codes";
+    for key in keys.split(' ').chain(later_keys.split(' ').filter(|_| release.is_at_least("0.4.0"))) {
         assert!(extra_keys.contains(&format!("\"{key}\":")), "the fixture has no job with {key}");
     }
 }
@@ -210,6 +211,9 @@ fn recorded_shim_messages_survive_a_round_trip() {
             vec!["Started", "NotStarted", "Deadline", "Terminate", "LeftBehind", "ExitedBeforeStop", "Ended"];
         if release.is_at_least("0.3.0") {
             kinds.extend(["Reason", "Remarks"]);
+        }
+        if release.is_at_least("0.4.0") {
+            kinds.push("Variables");
         }
         for kind in kinds {
             assert!(text.contains(&format!("\"{kind}\"")), "the fixture has no {kind} message");

@@ -10,6 +10,7 @@ mod host_state;
 mod interface;
 mod json;
 mod late_jobs;
+mod pending_monitoring;
 mod pending_operations;
 mod pending_work;
 mod record;

@@ -158,17 +158,17 @@ fn the_incident_ends(restored: &Restored<'_>, notifications: &[Value]) {
 }
 
 #[track_caller]
-fn recorded_row<'a>(rows: &'a [Value], column: &str, value: &str) -> &'a Value {
+pub fn recorded_row<'a>(rows: &'a [Value], column: &str, value: &str) -> &'a Value {
     let found = rows.iter().find(|row| row[column] == value);
     found.unwrap_or_else(|| panic!("the fixture has no row whose {column} is {value}"))
 }
 
 /// SQLite stores a boolean as a number.
-fn is_true(value: &Value) -> bool {
+pub fn is_true(value: &Value) -> bool {
     *value == true || *value == 1
 }
 
-fn release_http_lock(restored: &Restored<'_>, lock: &str) {
+pub fn release_http_lock(restored: &Restored<'_>, lock: &str) {
     let reply = restored.http().ask("DELETE", &format!("/locks/{lock}"), Some(&json!({"owner": "deployer"})));
     assert_eq!(reply.status, 204, "{lock}");
 }

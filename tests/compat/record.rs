@@ -12,6 +12,7 @@ use serde_json::json;
 use super::build::Build;
 use super::fixture::{RECORDED_HARDWARE, Restored, copy_directory, hardware_field};
 use super::interface::{commands, events, files_below, migrations, names};
+use super::pending_monitoring::assert_is_continued;
 use super::pending_operations::assert_are_taken_up;
 use super::pending_work::assert_is_taken_up;
 use super::release::Release;
@@ -51,6 +52,7 @@ fn newly_recorded_fixtures_open_whole() {
         assert_opens_whole(&release, backend);
         assert_is_taken_up(&release, backend);
         assert_are_taken_up(&release, backend);
+        assert_is_continued(&release, backend);
     }
 }
 
@@ -59,9 +61,11 @@ fn newly_recorded_fixtures_open_whole() {
 fn record_shim_messages(build: &Build, output: &Path) {
     let fleet = Fleet::new();
     let (database, trace) = (Database::empty_sqlite_in(fleet.folder()), fleet.folder().join("trace"));
+    let env_file = fleet.folder().join("job.env");
+    fs::write(&env_file, "REGION=eu\n").unwrap();
     let schedule = Schedule::new(&fleet, &database)
         .timing(60_000, 2_000, 500)
-        .job("fails", NEVER, "exit 3", &[])
+        .job("fails", NEVER, "exit 3", &[&format!("env_file = {env_file:?}")])
         .job("leaves-a-process", NEVER, "sleep 600 &", &["linger = '0s'"])
         .job("lingers", NEVER, "sleep 600 &", &["linger = '1h'", "timeout = '5s'"])
         .job("times-out", NEVER, "exec sleep 600", &["timeout = '5s'"])
@@ -156,6 +160,7 @@ fn record_answers(build: &Build, release: &Release, backend: &str, scenario: &Sc
     let mut queries =
         Vec::from(["status", "hosts", "locks", "locks deploy", "locks pool", "runs -n 1000"].map(str::to_owned));
     queries.extend(["locks archive", "locks tables", "locks container", "jobs pauses-later"].map(str::to_owned));
+    queries.extend(["activity -n 1000", "jobs muted", "jobs late", "locks invoices"].map(str::to_owned));
     queries.push("why backfills 2020-01-01".to_owned());
     queries.push("rerun backfills --since 2020-01-01 --dry-run".to_owned());
     queries.push(format!("contention --since {since}"));

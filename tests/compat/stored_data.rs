@@ -46,7 +46,9 @@ pub fn assert_answers_as_recorded(restored: &Restored<'_>) {
     let (release, current) = (restored.release, Build::current());
     let compare = |answer: &Value| {
         let command = answer["command"].as_str().unwrap();
-        let output = restored.query(&current, answer["at"].as_str().unwrap(), command);
+        let mut output = restored.query(&current, answer["at"].as_str().unwrap(), command);
+        // The activity log rightly has an entry for the test's own migration or copy. The scenario has none.
+        output.as_array_mut().unwrap().retain(|object| object["action"] != "migrate");
         differences(&format!("`{command}` "), &answer["output"], &output, &PROSE)
     };
     let changes: Vec<_> = restored.json_lines("answers.jsonl").iter().flat_map(compare).collect();
@@ -69,6 +71,9 @@ fn assert_is_complete(restored: &Restored<'_>) {
     }
     if restored.release.is_at_least("0.3.0") {
         required += " cleanups pause_windows incidents job_policies former_daemons";
+    }
+    if restored.release.is_at_least("0.4.0") {
+        required += " activity definition_hashes lock_refusals problem_timers start_watches";
     }
     for table in required.split(' ') {
         assert!(!restored.rows(table).is_empty(), "the fixture has no {table}");

@@ -26,6 +26,7 @@ macro_rules! release {
 release!(release_238661b, "238661b.rs");
 release!(release_6a52312, "6a52312.rs");
 release!(release_b5dff8f, "b5dff8f.rs");
+release!(release_56ad9b1, "56ad9b1.rs");
 
 /// The generated code does not check the futures of `async fn`. Programs spawn this one.
 #[expect(dead_code, reason = "compiling it is the check")]

@@ -4,6 +4,7 @@
 //! logs and serves in the same situations. Steps are only ever added, because earlier releases observed them.
 
 mod api;
+mod monitoring;
 mod operations;
 mod pending;
 
@@ -35,6 +36,9 @@ pub const MAIN_HOST: &str = "web-2";
 /// The host that starts the scenario, and crashes during an upgrade.
 pub const CRASHED_HOST: &str = "web-1";
 
+/// The host that stops cleanly while work waits for it.
+pub const STOPPED_HOST: &str = "web-4";
+
 /// Stands in for the next version: it accepts the upgrade, saves the handover state and exits.
 const SAVE_HANDOVER: &str = r#"
 #include <stdlib.h>
@@ -63,7 +67,7 @@ pub struct Scenario<'a> {
     url: &'a str,
     /// Refuses every request.
     webhook: Receiver,
-    /// In start order. Steps use the last one.
+    /// Steps use the last one.
     pub daemons: Vec<Daemon>,
     /// One line for each field, status code and metric that was seen.
     pub observed: BTreeSet<String>,
@@ -84,7 +88,7 @@ impl<'a> Scenario<'a> {
             observed: BTreeSet::new(),
             repeatable_calls: Vec::new(),
         };
-        scenario.start(CRASHED_HOST, &CONFIG.replace("[daemon]", "[daemon]\nmax_running_jobs = 4"));
+        scenario.start(CRASHED_HOST, &CONFIG.replace("[daemon]", "[daemon]\nmax_running_jobs = 5"));
         scenario.crash_during_upgrade();
         scenario.start(MAIN_HOST, CONFIG);
         scenario.finish_runs();
@@ -106,6 +110,12 @@ impl<'a> Scenario<'a> {
         scenario.use_forecasts_and_summaries();
         scenario.leave_cleanups_owed();
         scenario.leave_an_incident_open();
+        scenario.leave_a_failure_muted();
+        scenario.leave_a_job_late();
+        scenario.leave_a_doubtful_success();
+        scenario.leave_a_run_requeued();
+        scenario.leave_runs_declined();
+        scenario.read_the_activity();
         scenario.sign_out_on_a_host_with_other_jobs();
         scenario.command("hosts drain web-3 --reason maintenance");
         scenario
@@ -122,6 +132,7 @@ impl<'a> Scenario<'a> {
         self.trigger("writes-file", "running");
         self.trigger("tuned", "running");
         self.trigger("takes-turns", "running");
+        self.trigger("stays-local", "running");
         // All run slots are taken, so the handover state also has a trigger that waits for one.
         let full_since = Utc::now();
         eventually("another tick is due", WAIT_TIMEOUT, || Utc::now() > full_since + TimeDelta::seconds(3));
@@ -230,7 +241,9 @@ impl<'a> Scenario<'a> {
                 })
             };
             text.contains("\ncronlatch_last_success_timestamp_seconds{")
-                && ["failed", "missed", "overdue", "undelivered"].into_iter().all(has_problem)
+                && ["failed", "missed", "no_host", "on_stop_pending", "overdue", "undelivered"]
+                    .into_iter()
+                    .all(has_problem)
         });
         let varying_labels = regex::Regex::new(r#"\b(job_name|le|version)="[^"]*""#).unwrap();
         for line in text.lines() {
@@ -301,10 +314,12 @@ impl<'a> Scenario<'a> {
         }
     }
 
+    /// `arguments` start with the job's name.
     #[track_caller]
-    fn trigger(&self, job: &str, state: &str) {
+    fn trigger(&self, arguments: &str, state: &str) {
+        let job = arguments.split(' ').next().unwrap();
         // The exit code depends on whether the run has already ended when the command sees it.
-        let answer = self.build.run(&self.fleet.config_path(self.daemon().host()), &format!("trigger {job}"));
+        let answer = self.build.run(&self.fleet.config_path(self.daemon().host()), &format!("trigger {arguments}"));
         assert!([0, 1, 75].contains(&answer.code), "{answer:?}");
         self.wait_for(job, state);
     }

@@ -12,6 +12,7 @@ impl Scenario<'_> {
     /// This host runs the `on_stop` of a run on the crashed host, which still has to repeat it.
     pub(super) fn clean_up_for_the_crashed_host(&mut self) {
         self.wait_for("takes-turns", "lost");
+        self.wait_for("stays-local", "lost");
         self.events("tuned", &["run.on_stop_done"]);
         self.database.wait_for_run("tuned", "is cleaned up", |run| !run.row["cleanup_output"].is_null());
     }
@@ -77,7 +78,7 @@ impl Scenario<'_> {
         self.exit_code("locks clear succeeds");
     }
 
-    fn alert(&mut self, event: &str) {
+    pub(super) fn alert(&mut self, event: &str) {
         let body = eventually_some(format!("the webhook receives {event}"), WAIT_TIMEOUT, || {
             self.webhook.requests().iter().map(|request| request.json()).find(|body| body["event"] == event)
         });
