@@ -11,7 +11,7 @@ use rustix::process::{Pid, Signal, kill_process};
 
 use crate::support::cli::run_cli;
 use crate::support::client::Endpoint;
-use crate::support::daemon::{BINARY, in_own_session};
+use crate::support::daemon::{binary, in_own_session};
 use crate::support::fleet::Fleet;
 use crate::support::machine::{children_of, is_alive};
 use crate::support::output::CommandOutput;
@@ -80,7 +80,7 @@ impl Drop for Demo {
 fn demo_command(fleet: &Fleet, arguments: &[&str]) -> (Command, PathBuf) {
     let tmp = fleet.folder().join(r#"tmp "é" \ 100%"#);
     fs::create_dir(&tmp).unwrap();
-    let mut command = Command::new(BINARY);
+    let mut command = Command::new(binary());
     command.arg("demo").args(arguments).current_dir("/");
     command.env("TMPDIR", &tmp).env("CRONLATCH_CONFIG", "/no/such/file");
     (in_own_session(&command), tmp)
@@ -155,7 +155,7 @@ fn an_unusable_address_or_directory_is_reported_with_the_fix() {
     let fleet = Fleet::new();
     fs::create_dir(fleet.folder().join("why?")).unwrap();
     for name in ["missing", "why?"] {
-        let mut command = Command::new(BINARY);
+        let mut command = Command::new(binary());
         let answer =
             CommandOutput::from(command.arg("demo").env("TMPDIR", fleet.folder().join(name)).output().unwrap());
         assert!(

@@ -7,7 +7,7 @@ use std::process::{Command, Stdio};
 
 use serde_json::Value;
 
-use crate::support::daemon::BINARY;
+use crate::support::daemon::binary;
 use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::output::CommandOutput;
@@ -49,7 +49,7 @@ impl Fixture {
     }
 
     fn ask(&self, arguments: &[&str]) -> CommandOutput {
-        let mut command = Command::new(BINARY);
+        let mut command = Command::new(binary());
         command.arg("--config").arg(self.fleet.config_path("a")).args(arguments).stdin(Stdio::null());
         command.output().unwrap().into()
     }

@@ -44,7 +44,7 @@ impl Folder {
     }
 
     fn command(&self, arguments: &[&str]) -> Command {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_cronlatch"));
+        let mut command = Command::new(crate::support::daemon::binary());
         command.args(arguments).current_dir(self.path()).stdin(Stdio::null()).env_remove("CRONLATCH_CONFIG");
         command
     }

@@ -10,7 +10,7 @@ use rustix::process::Signal;
 use serde_json::{Value, json};
 
 use crate::support::cli::run_cli;
-use crate::support::daemon::BINARY;
+use crate::support::daemon::binary;
 use crate::support::database::{Database, Run};
 use crate::support::fleet::Fleet;
 use crate::support::machine::write_script;
@@ -22,7 +22,7 @@ use crate::support::wait::{WAIT_TIMEOUT, eventually, eventually_some};
 const SHARED: &str = "lock = \"shared\"";
 
 fn command(arguments: &[&str]) -> Command {
-    let mut command = Command::new(BINARY);
+    let mut command = Command::new(binary());
     command.args(arguments).stdin(Stdio::null());
     command
 }

@@ -9,7 +9,7 @@ use std::time::Duration;
 use std::{env, thread};
 
 use crate::compare::{Bound, figure, note, percentile};
-use crate::support::daemon::{BINARY, Daemon};
+use crate::support::daemon::{Daemon, binary};
 use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::schedule::Schedule;
@@ -37,7 +37,7 @@ pub fn measure() {
     let setting = |name, default| env::var(name).map_or(default, |value| value.parse().unwrap());
     let hosts = setting("CRONLATCH_BENCH_HOSTS", if IS_SMOKE_TEST { 3 } else { 30 });
     let rounds = setting("CRONLATCH_BENCH_ROUNDS", if IS_SMOKE_TEST { 1 } else { 3 });
-    let mut cases = vec![(PathBuf::from(BINARY), MANY_JOBS), (PathBuf::from(BINARY), FEW_JOBS)];
+    let mut cases = vec![(PathBuf::from(binary()), MANY_JOBS), (PathBuf::from(binary()), FEW_JOBS)];
     cases.extend(env::var_os("CRONLATCH_BENCH_BASELINE").map(|baseline| (baseline.into(), MANY_JOBS)));
 
     let round = |_| Vec::from_iter(cases.iter().map(|(binary, jobs)| start_fleet(binary, hosts, *jobs)));

@@ -7,7 +7,7 @@ use std::process::{Command, Stdio};
 use regex::Regex;
 
 use crate::support::cli::run_cli;
-use crate::support::daemon::BINARY;
+use crate::support::daemon::binary;
 use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::output::CommandOutput;
@@ -21,7 +21,7 @@ const HOSTILE: &str = "/dev/null/\x1b[2J\nFORGED\r\u{9b}1m\u{202e}z";
 const MARK: &str = "%";
 
 fn run(fleet: &Fleet, arguments: impl IntoIterator<Item = OsString>) -> CommandOutput {
-    let mut command = Command::new(BINARY);
+    let mut command = Command::new(binary());
     command.args(arguments).env("CRONLATCH_CONFIG", fleet.config_path("a")).current_dir(fleet.folder());
     // clap removes escape sequences unless it writes colors.
     command.env("CLICOLOR_FORCE", "1").env_remove("NO_COLOR").stdin(Stdio::null()).output().unwrap().into()

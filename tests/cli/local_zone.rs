@@ -6,7 +6,7 @@ use std::process::Command;
 use rustix::process::Signal;
 
 use crate::support::cli::command;
-use crate::support::daemon::BINARY;
+use crate::support::daemon::binary;
 use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::output::CommandOutput;
@@ -68,7 +68,7 @@ fn import_keeps_the_local_zone_and_names_the_one_that_tz_selects() {
     let crontab = tempfile::NamedTempFile::new().unwrap();
     fs::write(&crontab, "0 3 * * * /bin/true\n").unwrap();
     let import = |options: &[&str]| {
-        run(Command::new(BINARY).args(["import", "--user", "root"]).args(options).arg(crontab.path()).env("TZ", ZONE))
+        run(Command::new(binary()).args(["import", "--user", "root"]).args(options).arg(crontab.path()).env("TZ", ZONE))
     };
     let advice = format!("pass `--timezone {ZONE}`");
     for options in [&[][..], &["--json"], &["--timezone", "local"]] {
@@ -84,7 +84,7 @@ fn check_names_the_zone_of_a_file_that_is_mounted_on_etc_localtime() {
     let fleet = Fleet::new();
     configure(&fleet, &Database::sqlite_in(fleet.folder()));
     let mut command = Command::new("unshare");
-    command.args(["--mount", "sh", "-c", MOUNT_LOCALTIME, "sh", BINARY, "check", "--config"]);
+    command.args(["--mount", "sh", "-c", MOUNT_LOCALTIME, "sh", binary(), "check", "--config"]);
     let output = run(command.arg(fleet.config_path("a")).current_dir(fleet.folder()).env_remove("TZ"));
     let warning = "This means Etc/UTC here, but /etc/localtime selects Europe/Berlin. Write \"Europe/Berlin\"";
     assert!(output.stdout.contains(warning), "{output:?}");

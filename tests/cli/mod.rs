@@ -14,7 +14,7 @@ use rustix::process::Signal;
 use serde_json::Value;
 
 use crate::support::cli::{command, run_cli};
-use crate::support::daemon::BINARY;
+use crate::support::daemon::binary;
 use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::output::CommandOutput;
@@ -126,10 +126,10 @@ fn unwritable_output_exits_with_74() {
 
 #[test]
 fn an_empty_config_variable_selects_the_default_file() {
-    let output = Command::new(BINARY).arg("check").env("CRONLATCH_CONFIG", "").output().unwrap();
+    let output = Command::new(binary()).arg("check").env("CRONLATCH_CONFIG", "").output().unwrap();
     let output = CommandOutput::from(output);
     assert!(output.stdout.starts_with("/etc/cronlatch/"), "{output:?}");
-    let output = Command::new(BINARY).arg("check").env("CRONLATCH_CONFIG", "/no/such/file").output().unwrap();
+    let output = Command::new(binary()).arg("check").env("CRONLATCH_CONFIG", "/no/such/file").output().unwrap();
     assert!(CommandOutput::from(output).stdout.starts_with("/no/such/file: "));
 }
 

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use super::release::Release;
-use crate::support::daemon::{BINARY, Daemon};
+use crate::support::daemon::{Daemon, binary};
 use crate::support::fleet::Fleet;
 use crate::support::output::CommandOutput;
 
@@ -15,7 +15,7 @@ pub struct Build {
 
 impl Build {
     pub fn current() -> Self {
-        Self { binary: BINARY.into(), sources: env!("CARGO_MANIFEST_DIR").into() }
+        Self { binary: binary().into(), sources: env!("CARGO_MANIFEST_DIR").into() }
     }
 
     /// Compiles the release on first use, which takes minutes.

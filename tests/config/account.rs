@@ -52,7 +52,7 @@ fn a_non_root_daemon_rejects_jobs_of_other_users() {
     let folder = folder(&[("cronlatch.toml", &main)]);
     // The timeout stops a daemon that wrongly accepts the configuration.
     let mut daemon = Command::new("timeout");
-    daemon.args(["--kill-after=1", "20", env!("CARGO_BIN_EXE_cronlatch"), "daemon", "--config", "cronlatch.toml"]);
+    daemon.args(["--kill-after=1", "20", crate::support::daemon::binary(), "daemon", "--config", "cronlatch.toml"]);
     daemon.current_dir(folder.path()).stdin(Stdio::null());
     let mut uid = geteuid().as_raw();
     if geteuid().is_root() {

@@ -13,7 +13,7 @@ use crate::daemon::jobs::wait_for_beat;
 use crate::daemon::on_stop::{ON_STOP, WORK, kill_all, tree, wait_for_line};
 use crate::daemon::predecessors::{assert_stays_held, long_lease, wait_until_freed};
 use crate::support::cli::run_cli;
-use crate::support::daemon::{BINARY, Daemon};
+use crate::support::daemon::{Daemon, binary};
 use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::length::is_long;
@@ -47,7 +47,7 @@ impl Cgroup {
     fn start_daemon(&self, fleet: &Fleet, schedule: &Schedule) -> Daemon {
         fleet.configure("a", &schedule.on("a"));
         let (procs, config) = (self.path.join("cgroup.procs"), fleet.config_path("a"));
-        let script = format!("echo $$ > {} && exec {BINARY} daemon --config {}", procs.display(), config.display());
+        let script = format!("echo $$ > {} && exec {} daemon --config {}", procs.display(), binary(), config.display());
         Daemon::from_command("a", Command::new("/bin/sh").args(["-c", &script]).current_dir(fleet.folder()))
     }
 

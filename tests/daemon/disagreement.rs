@@ -38,7 +38,7 @@ fn each_trigger_runs_once_and_disagreeing_hosts_are_reported() {
     };
     eventually("both hosts have run the job", WAIT_TIMEOUT, by_both);
 
-    let status = std::process::Command::new(crate::support::daemon::BINARY)
+    let status = std::process::Command::new(crate::support::daemon::binary())
         .args(["status", "--json", "--config"])
         .arg(fleet.config_path("a"))
         .output()

@@ -6,7 +6,7 @@ use chrono::{TimeDelta, Utc};
 
 use crate::daemon::commands::cronlatch;
 use crate::daemon::jobs::{finish_first_runs, first_run_holds, short, wait_for_beat};
-use crate::support::daemon::BINARY;
+use crate::support::daemon::binary;
 use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::output::CommandOutput;
@@ -115,7 +115,7 @@ fn drain_with_wait_returns_when_active_runs_have_finished() {
     let schedule = Schedule::new(&fleet, &database).job("long", EVERY_SECOND, &first_run_holds(&fleet, "long"), &[]);
     fleet.start(&["a"], |host| schedule.on(host));
     wait_for_beat(&fleet, "long");
-    let mut command = Command::new(BINARY);
+    let mut command = Command::new(binary());
     command.args(["hosts", "drain", "a", "--wait", "--config"]).arg(fleet.config_path("a"));
     let mut waiting = command.stdout(Stdio::piped()).spawn().unwrap();
     // The count includes the claim of the next trigger while that is in flight.

@@ -7,7 +7,7 @@ use std::time::Duration;
 use rustix::process::{Pid, Resource, Signal, geteuid, getrlimit, kill_process};
 
 use crate::daemon::jobs::short;
-use crate::support::daemon::{BINARY, Daemon};
+use crate::support::daemon::{Daemon, binary};
 use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::machine::children_of;
@@ -48,7 +48,7 @@ impl Fixture {
         let keys = ["overlap = \"wait\"", "wait_for = \"2m\""];
         let schedule = Schedule::new(&fleet, &database).job("job", EVERY_SECOND, &short(&fleet), &keys);
         fleet.configure("a", &schedule.on("a"));
-        let mut command = unprivileged(BINARY);
+        let mut command = unprivileged(binary());
         command.args(["daemon", "--config"]).arg(fleet.config_path("a")).current_dir(fleet.folder());
         let daemon = Daemon::from_command("a", &command);
         let fixture = Self { fleet, database, daemon };
@@ -126,7 +126,10 @@ fn no_job_of_a_burst_is_killed_for_lack_of_descriptors() {
     };
     fleet.configure("a", &(0..30).fold(Schedule::new(&fleet, &database), add_job).on("a"));
     let mut command = Command::new("prlimit");
-    command.args(["--nofile=64", BINARY, "daemon", "--config"]).arg(fleet.config_path("a")).current_dir(fleet.folder());
+    command
+        .args(["--nofile=64", binary(), "daemon", "--config"])
+        .arg(fleet.config_path("a"))
+        .current_dir(fleet.folder());
     let daemon = Daemon::from_command("a", &command);
     daemon.wait_for_event("run.given_back", |_| true);
     let ended = || database.runs().into_iter().filter(|run| run.is_final());

@@ -11,7 +11,7 @@ use tokio::runtime::Runtime;
 
 use crate::daemon::commands::cronlatch;
 use crate::daemon::jobs::short;
-use crate::support::daemon::BINARY;
+use crate::support::daemon::binary;
 use crate::support::database::{Database, Run};
 use crate::support::fleet::Fleet;
 use crate::support::pgbouncer::Pgbouncer;
@@ -99,7 +99,7 @@ fn run_manual_job(fleet: &Fleet) {
 
 /// Takes and releases a lock without the daemon.
 fn grant_elsewhere(fleet: &Fleet, database: &Database) -> i64 {
-    let mut command = Command::new(BINARY);
+    let mut command = Command::new(binary());
     command.args(["lock", "elsewhere", "--", "true"]).env("CRONLATCH_CONFIG", fleet.config_path("a"));
     let output = command.output().unwrap();
     assert!(output.status.success(), "{output:?}");

@@ -6,7 +6,7 @@ use std::process::{Command, Stdio};
 
 use rustix::process::{Pid, Signal, kill_process};
 
-use crate::support::daemon::BINARY;
+use crate::support::daemon::binary;
 use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::schedule::{EVERY_SECOND, Schedule};
@@ -14,7 +14,7 @@ use crate::support::wait::{WAIT_TIMEOUT, eventually, eventually_some};
 
 /// Starts a daemon with `stderr` as its standard error and with extra environment variables.
 fn daemon(fleet: &Fleet, stderr: File, environment: &[(&str, &str)]) -> std::process::Child {
-    let mut command = Command::new(BINARY);
+    let mut command = Command::new(binary());
     command.args(["daemon", "--config"]).arg(fleet.config_path("a")).current_dir(fleet.folder());
     command.env("STATE_DIRECTORY", fleet.folder().join("state-a"));
     command.envs(environment.iter().copied()).stdout(Stdio::null()).stderr(stderr).spawn().unwrap()
@@ -58,7 +58,7 @@ fn the_daemon_refuses_to_start_if_journald_is_requested_but_absent() {
     let fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     fleet.configure("a", &Schedule::new(&fleet, &database).job("tick", EVERY_SECOND, "true", &[]).on("a"));
-    let mut command = Command::new(BINARY);
+    let mut command = Command::new(binary());
     command.args(["daemon", "--config"]).arg(fleet.config_path("a")).env("CRONLATCH_LOG_FORMAT", "journald");
     let output = command.stdin(Stdio::null()).output().unwrap();
     assert_eq!(output.status.code(), Some(78));

@@ -4,7 +4,7 @@ use std::fs;
 use std::process::{Command, Stdio};
 
 use crate::daemon::commands::cronlatch;
-use crate::support::daemon::BINARY;
+use crate::support::daemon::binary;
 use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::machine::write_script;
@@ -17,7 +17,7 @@ fn logs(fleet: &Fleet, journalctl: &str, arguments: &[&str]) -> Command {
     let bin = fleet.folder().join("bin");
     fs::create_dir_all(&bin).unwrap();
     write_script(&bin.join("journalctl"), journalctl);
-    let mut command = Command::new(BINARY);
+    let mut command = Command::new(binary());
     let path = format!("{}:/usr/bin:/bin", bin.display());
     command.arg("--config").arg(fleet.config_path("a")).arg("logs").args(arguments).env("PATH", path);
     command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());

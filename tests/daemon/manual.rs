@@ -8,7 +8,7 @@ use rustix::process::Signal;
 
 use crate::daemon::commands::cronlatch;
 use crate::daemon::jobs::{finish_first_runs, first_run_holds, short, wait_for_beat};
-use crate::support::daemon::BINARY;
+use crate::support::daemon::binary;
 use crate::support::database::{Database, Run};
 use crate::support::fleet::Fleet;
 use crate::support::output::CommandOutput;
@@ -251,7 +251,7 @@ fn pause_and_resume_reject_invalid_arguments() {
     assert!(all.code == 0 && all.stdout.lines().count() == 2, "{all:?}");
     assert_eq!(cli(&["resume", "--all"]).stdout, "No jobs are paused.\n");
     let closed =
-        Command::new(BINARY).arg("--config").arg(&config).args(["pause", "one"]).stdout(Stdio::null()).status();
+        Command::new(binary()).arg("--config").arg(&config).args(["pause", "one"]).stdout(Stdio::null()).status();
     assert!(closed.unwrap().success());
 }
 

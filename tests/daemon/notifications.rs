@@ -119,7 +119,7 @@ fn a_notifier_without_a_daemon_runs_the_command() {
             target: run.target.clone(),
             origin: run.origin,
         };
-        let spawner = Spawner::start(Executable::at(env!("CARGO_BIN_EXE_cronlatch").as_ref()).unwrap()).unwrap();
+        let spawner = Spawner::start(Executable::at(crate::support::daemon::binary().as_ref()).unwrap()).unwrap();
         let notifier = Notifier::new(settings.daemon.host.clone(), store, spawner.into());
         for _ in 0..2 {
             let event = NotificationEvent::Ended { trigger: trigger.clone(), state: run.state, reason: None };

@@ -6,7 +6,7 @@ use chrono::{DateTime, TimeDelta, Utc};
 use serde_json::Value;
 
 use crate::support::daemon::Daemon;
-use crate::support::daemon::{BINARY, in_own_session};
+use crate::support::daemon::{binary, in_own_session};
 use crate::support::database::{Database, Run};
 use crate::support::fleet::Fleet;
 use crate::support::schedule::{EVERY_SECOND, Schedule};
@@ -122,7 +122,7 @@ fn a_log_that_nobody_reads_stops_no_job() {
     let schedule = Schedule::new(&fleet, &database).job("flood", EVERY_SECOND, "yes | head -c 20000000", &[]);
     fleet.configure("a", &schedule.on("a"));
     let (reader, writer) = std::io::pipe().unwrap();
-    let mut command = in_own_session(&std::process::Command::new(BINARY));
+    let mut command = in_own_session(&std::process::Command::new(binary()));
     command.args(["daemon", "--config"]).arg(fleet.config_path("a")).current_dir(fleet.folder());
     command.stdout(std::process::Stdio::null()).stderr(writer);
     let mut daemon = command.spawn().unwrap();

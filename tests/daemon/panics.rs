@@ -1,4 +1,4 @@
-//! Panics while the daemon supervises a run, injected with `CRONLATCH_TEST_PANIC=PLACE`.
+//! Panics while the daemon supervises a run, injected with `CRONLATCH_TEST_PANIC=PLACE`. Only debug builds read it.
 
 use crate::daemon::jobs::short;
 use crate::support::database::{Database, Run};
@@ -20,6 +20,7 @@ fn run_with_panic(place: &str, state: &str, line: impl Fn(&Fleet) -> String) -> 
 }
 
 #[test]
+#[ignore = "needs the debug build"]
 fn a_panic_during_a_run_kills_its_process_tree_and_fails_the_run() {
     let (fleet, database, run) = run_with_panic("while it runs", "failed", |fleet| fleet.ledger().stubborn_job());
     let reason = "the daemon panicked, which is a bug: on purpose, while it runs";
@@ -32,6 +33,7 @@ fn a_panic_during_a_run_kills_its_process_tree_and_fails_the_run() {
 }
 
 #[test]
+#[ignore = "needs the debug build"]
 fn a_panic_before_the_process_starts_fails_the_run() {
     let (fleet, _, run) = run_with_panic("before the start", "failed", short);
     let reason = "the daemon panicked, which is a bug: on purpose, before the start";
@@ -40,6 +42,7 @@ fn a_panic_before_the_process_starts_fails_the_run() {
 }
 
 #[test]
+#[ignore = "needs the debug build"]
 fn a_panic_that_loses_the_result_kills_the_job_and_lets_its_lock_expire() {
     let (fleet, _, run) = run_with_panic("at the start", "lost", |fleet| fleet.ledger().stubborn_job());
     fleet["a"].wait_for_event("run.abandoned", |event| event["run"] == run.id.as_str());

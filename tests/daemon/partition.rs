@@ -4,7 +4,7 @@
 use std::process::Command;
 
 use crate::daemon::jobs::{first_run_ignores_term, wait_for_beat};
-use crate::support::daemon::{BINARY, Daemon};
+use crate::support::daemon::{Daemon, binary};
 use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::machine::is_alive;
@@ -75,7 +75,7 @@ fn a_partitioned_host_stops_its_job_before_the_takeover_and_recovers_later() {
     fleet.configure("far", &far_schedule.on("far"));
     let config = fleet.config_path("far");
     let mut command = Command::new("ip");
-    command.args(["netns", "exec", &link.name, BINARY, "daemon", "--config"]).arg(&config);
+    command.args(["netns", "exec", &link.name, binary(), "daemon", "--config"]).arg(&config);
     command.current_dir(config.parent().unwrap());
     let _far = Daemon::from_command("far", &command);
     let held = wait_for_beat(&fleet, "job");

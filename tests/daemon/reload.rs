@@ -8,7 +8,7 @@ use chrono::{TimeDelta, Utc};
 use rustix::process::Signal;
 
 use crate::daemon::jobs::{finish_first_runs, first_run_holds, short, wait_for_beat};
-use crate::support::daemon::BINARY;
+use crate::support::daemon::binary;
 use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::postgres::Cluster;
@@ -25,7 +25,7 @@ const BROKEN: &str = "[database]\nurl = \"sqlite:///tmp/never-made.db\"\n[lock]\
 fn an_invalid_config_at_startup_is_refused_with_all_its_problems() {
     let fleet = Fleet::new();
     fleet.configure("a", BROKEN);
-    let mut daemon = Command::new(BINARY);
+    let mut daemon = Command::new(binary());
     daemon.args(["daemon", "--config"]).arg(fleet.config_path("a")).stdin(Stdio::null());
     let output = daemon.output().unwrap();
     assert_eq!(output.status.code(), Some(78));

@@ -6,7 +6,7 @@ use rustix::process::{Pid, Signal, kill_process};
 
 use crate::daemon::commands::cronlatch;
 use crate::daemon::jobs::{finish_first_runs, first_run_holds, wait_for_beat};
-use crate::support::daemon::BINARY;
+use crate::support::daemon::binary;
 use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::output::CommandOutput;
@@ -18,7 +18,7 @@ const PRINT_STATE: &str = "env | grep -Ev '^(CRONLATCH_(RUN_ID|SCHEDULED_AT|FENC
                     ulimit -n; ulimit -v; cat";
 
 fn cli_command(fleet: &Fleet, arguments: &[&str]) -> Command {
-    let mut command = Command::new(BINARY);
+    let mut command = Command::new(binary());
     command.arg("--config").arg(fleet.config_path("a")).args(arguments).current_dir("/");
     command.env("ODD", "the caller's").stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
     command

@@ -8,7 +8,7 @@ use std::process::Command;
 use rustix::process::Signal;
 
 use crate::support::cli::run_cli;
-use crate::support::daemon::{BINARY, Daemon};
+use crate::support::daemon::{Daemon, binary};
 use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::output::CommandOutput;
@@ -23,7 +23,7 @@ fn created_by_root(job_keys: &[&str]) -> Fleet {
     fs::set_permissions(fleet.folder(), fs::Permissions::from_mode(0o1777)).unwrap();
     let database = Database::empty_sqlite_in(fleet.folder());
     fleet.configure("a", &Schedule::new(&fleet, &database).job("tick", EVERY_SECOND, "true", job_keys).on("a"));
-    fleet.install("a", BINARY.as_ref());
+    fleet.install("a", binary().as_ref());
     assert_eq!(run_cli(&fleet.config_path("a"), &["migrate"]).code, 0);
     fleet
 }
@@ -103,14 +103,14 @@ fn in_directory_of_other_user() -> Fleet {
     let fleet = Fleet::new();
     let database = Database::empty_sqlite_in(fleet.folder());
     fleet.configure("a", &Schedule::new(&fleet, &database).job("tick", EVERY_SECOND, "true", &[]).on("a"));
-    fleet.install("a", BINARY.as_ref());
+    fleet.install("a", binary().as_ref());
     chown(fleet.folder(), Some(OTHER_USER), Some(OTHER_USER)).unwrap();
     fleet
 }
 
 fn as_root(fleet: &Fleet, umask: &str, arguments: &[&str]) -> CommandOutput {
     let mut command = Command::new("sh");
-    command.args(["-c", r#"umask "$0" && exec "$@""#, umask, BINARY]).args(arguments);
+    command.args(["-c", r#"umask "$0" && exec "$@""#, umask, binary()]).args(arguments);
     command.env("CRONLATCH_CONFIG", fleet.config_path("a")).current_dir(fleet.folder()).output().unwrap().into()
 }
 
@@ -230,7 +230,7 @@ fn a_deleted_database_is_reported_as_such_and_the_suggested_command_repairs_it()
     let daemon = Daemon::start("a", &config);
     let logged = daemon.wait_for_event("database.behind", |_| true)["message"].as_str().unwrap().to_owned();
     eventually("status reports it", WAIT_TIMEOUT, || run_cli(&config, &["status"]).stdout.starts_with("BEHIND"));
-    let lock = Command::new(BINARY).args(["lock", "deploy", "--", "true"]).env("CRONLATCH_CONFIG", &config).output();
+    let lock = Command::new(binary()).args(["lock", "deploy", "--", "true"]).env("CRONLATCH_CONFIG", &config).output();
     let refused = CommandOutput::from(lock.unwrap());
     assert_eq!(refused.code, 75, "{refused:?}");
     for text in [logged, refused.stderr, run_cli(&config, &["status"]).stdout, run_cli(&config, &["doctor"]).stdout] {

@@ -12,7 +12,7 @@ use serde_json::Value;
 
 use crate::cli::time_zones::install_tzdata;
 use crate::support::cli::command;
-use crate::support::daemon::BINARY;
+use crate::support::daemon::binary;
 use crate::support::database::{Database, Run};
 use crate::support::fleet::Fleet;
 use crate::support::output::CommandOutput;
@@ -263,7 +263,7 @@ fn a_rolling_upgrade_from_the_release_runs_each_local_time_once() {
         launch(&mut fleet, "new", &schedule);
         fleet["new"].wait_for_event("tzdata.postponed", |_| true);
         assert_each_local_time_ran_once(&database, 0, Utc::now());
-        fleet.install("old", Path::new(BINARY));
+        fleet.install("old", Path::new(binary()));
         old.signal(Signal::USR2);
         assert_each_local_time_ran_once(&database, shift, Utc::now());
         assert!(fleet["new"].log().events("schedule.disagreement").is_empty());

@@ -12,7 +12,7 @@ use serde_json::Value;
 use crate::daemon::accounting::wait_until_accounted;
 use crate::daemon::jobs::{finish_first_runs, first_run_holds, first_run_ignores_term, run_of, short, wait_for_beat};
 use crate::daemon::service_manager::Manager;
-use crate::support::daemon::{BINARY, Daemon};
+use crate::support::daemon::{Daemon, binary};
 use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::ledger::Mark;
@@ -28,14 +28,14 @@ pub fn launch(fleet: &Fleet, host: &str, config: &str) -> Daemon {
 
 fn launch_with(fleet: &Fleet, host: &str, config: &str, env: &[(&str, &str)]) -> Daemon {
     fleet.configure(host, config);
-    fleet.install(host, Path::new(BINARY));
+    fleet.install(host, Path::new(binary()));
     fleet.start_installed(host, env)
 }
 
 /// Upgrades a daemon to a new copy of the same binary, and returns the `daemon.upgraded` event.
 #[track_caller]
 pub fn upgrade(fleet: &Fleet, daemon: &Daemon) -> Value {
-    fleet.install(daemon.host(), Path::new(BINARY));
+    fleet.install(daemon.host(), Path::new(binary()));
     let mark = daemon.log().mark();
     daemon.signal(Signal::USR2);
     daemon.wait_for_event_after(mark, "daemon.upgraded", |_| true)
@@ -287,7 +287,7 @@ fn every_trigger_that_is_due_during_a_slow_upgrade_is_claimed() {
     database.wait_for_run("tick", "runs", |run| run.state == "succeeded");
     fleet.trigger("a", "fails");
     eventually("the command runs", WAIT_TIMEOUT, || fleet.folder().join("notifying").exists());
-    fleet.install("a", Path::new(BINARY));
+    fleet.install("a", Path::new(binary()));
     a.signal(Signal::USR2);
     let newest = || database.runs_of("tick").last().map(|run| run.scheduled_at);
     let is_late = |at| Utc::now() - at > TimeDelta::seconds(7);

@@ -7,7 +7,7 @@ use std::thread;
 
 use crate::daemon::commands::cronlatch;
 use crate::daemon::jobs::short;
-use crate::support::daemon::BINARY;
+use crate::support::daemon::binary;
 use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::postgres::{Cluster, Shutdown};
@@ -75,7 +75,7 @@ fn status_watch_keeps_refreshing_through_a_database_outage() {
     assert_eq!(cronlatch(&config, &["status", "--watch", "--json"]).code, 64);
 
     // Use `exec`, because an intermediate shell would itself be killed by Ctrl-C.
-    let mut terminal = Terminal::open(&format!("exec {BINARY} status --watch --config {}", config.display()));
+    let mut terminal = Terminal::open(&format!("exec {} status --watch --config {}", binary(), config.display()));
     terminal.wait_for("Press Ctrl-C to exit");
     terminal.wait_for("HOST");
     assert_eq!(cronlatch(&config, &["pause", "tick", "--reason", "a try"]).code, 0);

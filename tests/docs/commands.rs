@@ -10,7 +10,7 @@ use regex::Regex;
 use super::page;
 
 fn help(command: &[&str]) -> String {
-    let output = Command::new(env!("CARGO_BIN_EXE_cronlatch")).args(command).arg("--help").output();
+    let output = Command::new(crate::support::daemon::binary()).args(command).arg("--help").output();
     String::from_utf8(output.expect("the binary runs").stdout).expect("the help is UTF-8")
 }
 

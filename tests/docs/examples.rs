@@ -39,7 +39,7 @@ impl ConfigDirectory {
     }
 
     fn run(&self, arguments: &[&str]) -> Output {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_cronlatch"));
+        let mut command = Command::new(crate::support::daemon::binary());
         command.args(arguments).current_dir(self.path()).output().expect("the binary runs")
     }
 

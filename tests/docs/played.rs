@@ -9,7 +9,7 @@ use std::process::Command;
 use regex::Regex;
 
 use super::{block, page};
-use crate::support::daemon::BINARY;
+use crate::support::daemon::binary;
 use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::machine::write_script;
@@ -48,7 +48,7 @@ impl Cluster {
         let schedule = jobs(Schedule::new(&fleet, &database));
         fleet.start(hosts, |host| schedule.on(host));
         fleet.wait_until_up();
-        symlink(BINARY, fleet.folder().join("cronlatch")).unwrap();
+        symlink(binary(), fleet.folder().join("cronlatch")).unwrap();
         Self { fleet }
     }
 

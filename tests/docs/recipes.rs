@@ -13,7 +13,7 @@ use rustix::process::Signal;
 
 use super::{block, page};
 use crate::support::cli::run_cli;
-use crate::support::daemon::{BINARY, Daemon};
+use crate::support::daemon::{Daemon, binary};
 use crate::support::database::{Database, Run};
 use crate::support::fleet::Fleet;
 use crate::support::machine::write_script;
@@ -32,7 +32,7 @@ impl Host {
         let fleet = Fleet::new();
         let host = Self { database: Database::sqlite_in(fleet.folder()), fleet };
         fs::create_dir_all(host.path("usr/bin")).unwrap();
-        symlink(BINARY, host.path("usr/bin/cronlatch")).unwrap();
+        symlink(binary(), host.path("usr/bin/cronlatch")).unwrap();
         host.fleet.configure("a", &host.settings());
         host
     }

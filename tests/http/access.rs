@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use crate::http::fixtures::{Fixture, idle};
 use crate::support::cli::run_cli;
 use crate::support::client::{Endpoint, Reply};
-use crate::support::daemon::BINARY;
+use crate::support::daemon::binary;
 use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::scratch::{CleanupSignal, Scratch};
@@ -161,7 +161,7 @@ fn insecure_or_unusable_http_settings_are_refused_at_startup() {
         let answer = match command {
             "check" => run_cli(&config, &["check"]),
             _ => {
-                let mut daemon = std::process::Command::new(BINARY);
+                let mut daemon = std::process::Command::new(binary());
                 daemon.args(["daemon", "--config"]).arg(&config).env("CRONLATCH_LOG_FORMAT", "text");
                 daemon.output().unwrap().into()
             }

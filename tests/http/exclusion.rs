@@ -3,7 +3,7 @@
 use std::process::Command;
 
 use crate::http::fixtures::Fixture;
-use crate::support::daemon::BINARY;
+use crate::support::daemon::binary;
 use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::output::CommandOutput;
@@ -24,7 +24,7 @@ fn check_mutual_exclusion(fleet: Fleet, database: Database) {
     });
     let contended = stage.fleet["web-1"].wait_for_event("lock.contended", |event| event["holder"] == "deploy");
     assert_eq!(contended["lock"], "shared");
-    let mut command = Command::new(BINARY);
+    let mut command = Command::new(binary());
     let refused: CommandOutput =
         command.env("CRONLATCH_CONFIG", &config).args(["lock", "shared", "--", "true"]).output().unwrap().into();
     assert!(refused.code == 75 && refused.stderr.contains("deploy"), "{refused:?}");

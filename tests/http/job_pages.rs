@@ -7,7 +7,7 @@ use crate::http::browser::Browser;
 use crate::http::fixtures::{Fixture, idle};
 use crate::support::cli::run_cli;
 use crate::support::client::Endpoint;
-use crate::support::daemon::BINARY;
+use crate::support::daemon::binary;
 use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::schedule::{EVERY_SECOND, NEVER, Schedule};
@@ -226,7 +226,7 @@ fn no_page_shows_a_command_to_a_viewer_without_a_token() {
     let program = stage.fleet.folder().join("secret-4711");
     symlink("/bin/sh", &program).unwrap();
     let lock = |name: &str, script: &str| {
-        let mut command = Command::new(BINARY);
+        let mut command = Command::new(binary());
         command.env("CRONLATCH_CONFIG", stage.fleet.config_path("web-1")).args(["lock", name, "--"]).arg(&program);
         command.args(["-c", script]).stdin(Stdio::piped()).spawn().unwrap()
     };

@@ -6,7 +6,7 @@ use std::time::Duration;
 use rustix::process::{Pid, Signal, kill_process};
 
 use crate::http::fixtures::{Fixture, idle};
-use crate::support::daemon::{BINARY, Daemon};
+use crate::support::daemon::{Daemon, binary};
 use crate::support::schedule::NEVER;
 use crate::support::wait::{WAIT_TIMEOUT, eventually, stays};
 
@@ -72,7 +72,7 @@ struct Waiter(Child);
 
 impl Waiter {
     fn start(stage: &Fixture) -> Self {
-        let mut command = Command::new(BINARY);
+        let mut command = Command::new(binary());
         command.env("CRONLATCH_CONFIG", stage.fleet.config_path("web-1")).stdin(Stdio::null());
         let waiter = Self(command.args(["lock", "db", "--wait", "infinite", "--", "sleep", "600"]).spawn().unwrap());
         eventually("the command waits", WAIT_TIMEOUT, || !stage.database.rows("lock_waiters").is_empty());

@@ -5,7 +5,7 @@ use std::process::Command;
 
 use super::fixtures::{Fixture, WRITE, tokens};
 use crate::support::client::Endpoint;
-use crate::support::daemon::BINARY;
+use crate::support::daemon::binary;
 use crate::support::output::CommandOutput;
 
 #[track_caller]
@@ -17,7 +17,7 @@ fn run_class(class: &str, stage: &Fixture) {
     };
     let mut python = Command::new("python3");
     python.arg("-B").arg(root.join("tests/http/test_python_client.py")).arg(class).current_dir(stage.fleet.folder());
-    python.env("PYTHONPATH", root.join("config")).env("CRONLATCH", BINARY);
+    python.env("PYTHONPATH", root.join("config")).env("CRONLATCH", binary());
     python.env("CRONLATCH_CONFIG", stage.fleet.config_path("web-1"));
     python.env("DAEMON_URL", url).env("DAEMON_PID", stage.fleet["web-1"].pid().to_string()).env("DAEMON_TOKEN", WRITE);
     let output = CommandOutput::from(python.output().unwrap());

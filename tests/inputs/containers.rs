@@ -9,7 +9,7 @@ use rustix::process::{Pid, Signal, kill_process};
 
 use crate::support::cli::run_cli;
 use crate::support::client::Endpoint;
-use crate::support::daemon::{BINARY, Daemon};
+use crate::support::daemon::{Daemon, binary};
 use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::schedule::{NEVER, Schedule};
@@ -28,7 +28,7 @@ impl Container {
     fn start(fleet: &Fleet, setup: &str, arguments: &[&str]) -> Self {
         let mut command = Command::new("unshare");
         command.args(["--pid", "--fork", "--kill-child", "--mount-proc", "sh", "-ec"]);
-        command.arg(format!("{setup}\nexec \"$0\" \"$@\"")).arg(BINARY).args(arguments);
+        command.arg(format!("{setup}\nexec \"$0\" \"$@\"")).arg(binary()).args(arguments);
         command.env("CRONLATCH_CONFIG", fleet.config_path("a")).current_dir(fleet.folder());
         let runtime = Daemon::from_command("a", &command);
         let init = eventually_some("the namespace exists", WAIT_TIMEOUT, || children(runtime.pid()).pop());
@@ -198,7 +198,7 @@ fn lock_runs_on_a_terminal_whose_process_group_is_outside_the_namespace() {
     let fleet = Fleet::new();
     fleet.configure("a", &schedule(&fleet).on("a"));
     assert_eq!(run_cli(&fleet.config_path("a"), &["migrate"]).code, 0);
-    let line = format!("unshare --pid --fork --mount-proc {BINARY} lock deploy -- sh -c 'exit 7'");
+    let line = format!("unshare --pid --fork --mount-proc {} lock deploy -- sh -c 'exit 7'", binary());
     let mut script = Command::new("script");
     script.args(["-qec", &line, "/dev/null"]).env("CRONLATCH_CONFIG", fleet.config_path("a"));
     let output = script.current_dir(fleet.folder()).output().unwrap();

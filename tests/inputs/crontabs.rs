@@ -32,7 +32,7 @@ fn import_bytes(bytes: impl AsRef<[u8]>) -> CommandOutput {
 
 fn import_stdin(path: &Path) -> CommandOutput {
     let mut command = Command::new("sh");
-    command.args(["-c", r#"ulimit -v 1000000 && exec "$0" import - "$@""#, env!("CARGO_BIN_EXE_cronlatch")]);
+    command.args(["-c", r#"ulimit -v 1000000 && exec "$0" import - "$@""#, crate::support::daemon::binary()]);
     command.args(OPTIONS).stdin(File::open(path).unwrap()).output().unwrap().into()
 }
 

@@ -15,7 +15,7 @@ use tempfile::TempDir;
 
 use super::{run_with_memory_cap, sample};
 use crate::support::cli::{command, run_cli};
-use crate::support::daemon::BINARY;
+use crate::support::daemon::binary;
 use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::output::CommandOutput;
@@ -286,7 +286,7 @@ fn a_daemon_passes_variables_across_a_reload_and_an_upgrade_without_storing_them
         fleet.configure("a", &Schedule::new(&fleet, &database).log_all().job("job", NEVER, script, &keys).on("a"));
     };
     configure(r#"pass_env = ["ONE"]"#);
-    fleet.install("a", Path::new(BINARY));
+    fleet.install("a", Path::new(binary()));
     let daemon = fleet.start_installed("a", &[("ONE", "hunter1"), ("TWO", "hunter2")]);
     configure(r#"pass_env = ["TWO", "UNSET"]"#);
     daemon.signal(Signal::HUP);
@@ -297,7 +297,7 @@ fn a_daemon_passes_variables_across_a_reload_and_an_upgrade_without_storing_them
     assert_eq!(daemon.wait_for_event("run.variable_skipped", |_| true)["variable"], "UNSET");
 
     // The retry and the notification use the definition in the handover state.
-    fleet.install("a", Path::new(BINARY));
+    fleet.install("a", Path::new(binary()));
     daemon.signal(Signal::USR2);
     assert_eq!(daemon.wait_for_event("daemon.upgraded", |_| true)["runs"], 1);
     fs::write(fleet.folder().join("go"), "").unwrap();

@@ -11,7 +11,7 @@ use serde_json::json;
 use tempfile::TempDir;
 
 use super::{run_with_memory_cap, sample};
-use crate::support::daemon::BINARY;
+use crate::support::daemon::binary;
 use crate::support::output::CommandOutput;
 
 /// A directory with `a.log`, the log of an idle host, and `b.log`, which has one hold of 4 s.
@@ -32,7 +32,7 @@ impl Logs {
     }
 
     fn command(&self, arguments: &[&str]) -> Command {
-        let mut command = Command::new(BINARY);
+        let mut command = Command::new(binary());
         command.current_dir(self.0.path()).args(["contention", "--config", "none.toml", "--from-log"]).args(arguments);
         command
     }

@@ -19,5 +19,5 @@ fn sample(name: &str) -> PathBuf {
 /// Runs `cronlatch` with its address space limited to 1 GB.
 fn run_with_memory_cap(arguments: &[&str]) -> Output {
     let script = r#"ulimit -v 1000000 && exec "$0" "$@""#;
-    Command::new("sh").args(["-c", script, env!("CARGO_BIN_EXE_cronlatch")]).args(arguments).output().unwrap()
+    Command::new("sh").args(["-c", script, crate::support::daemon::binary()]).args(arguments).output().unwrap()
 }

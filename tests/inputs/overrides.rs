@@ -2,7 +2,7 @@
 
 use std::process::{Command, Stdio};
 
-use crate::support::daemon::BINARY;
+use crate::support::daemon::binary;
 use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::output::CommandOutput;
@@ -27,7 +27,8 @@ fn the_variables_replace_the_keys_of_the_file() {
     assert_eq!(finished.host.as_deref(), Some("pod-7"));
 
     let config = fleet.config_path("a");
-    let check = |environment| run(Command::new(BINARY), &["check", "--config", config.to_str().unwrap()], environment);
+    let check =
+        |environment| run(Command::new(binary()), &["check", "--config", config.to_str().unwrap()], environment);
     for (environment, expected) in [
         (&[(URL, "")][..], "This is not a PostgreSQL or SQLite URL"),
         (&[(URL, "mysql://u:hunter2@h/d")], "CRONLATCH_DATABASE_URL: This is not a PostgreSQL or SQLite URL"),
@@ -49,7 +50,7 @@ fn lock_and_status_need_no_file() {
     let without_file = || {
         let script = r#"{ [ ! -d /etc/cronlatch ] || mount -t tmpfs none /etc/cronlatch; } && exec "$0" "$@""#;
         let mut command = Command::new("unshare");
-        command.args(["--mount", "sh", "-c", script, BINARY]);
+        command.args(["--mount", "sh", "-c", script, binary()]);
         command
     };
     for arguments in [&["migrate"][..], &["status"], &["status", "--json"], &["runs"], &["hosts"]] {
@@ -61,7 +62,7 @@ fn lock_and_status_need_no_file() {
         doctor.contains("The settings come from the environment") && !doctor.contains("No jobs are defined"),
         "{doctor}"
     );
-    let output = run(without_file(), &["lock", "deploy", "--", BINARY, "locks"], &environment);
+    let output = run(without_file(), &["lock", "deploy", "--", binary(), "locks"], &environment);
     assert!(output.code == 0 && output.stdout.contains("deploy") && output.stdout.contains("pod-7"), "{output:?}");
 
     for (arguments, environment, expected) in [
@@ -81,7 +82,7 @@ fn the_self_test_keeps_its_daemons_out_of_the_real_database() {
     fleet.configure("a", "");
     let config = fleet.config_path("a");
     let arguments = ["selftest", "--for", "5s", "--hosts", "2", "--config", config.to_str().unwrap()];
-    let output = run(Command::new(BINARY), &arguments, &[(URL, database.url()), (HOST, "pod-7")]);
+    let output = run(Command::new(binary()), &arguments, &[(URL, database.url()), (HOST, "pod-7")]);
     assert_eq!(output.code, 0, "{output:?}");
     assert!(!fleet.folder().join("cronlatch.db").exists());
 }
@@ -92,7 +93,8 @@ fn the_direct_url_of_an_overridden_url_is_not_migrated() {
     let (fleet, in_file, wanted) = (Fleet::new(), Database::empty_postgres(), Database::empty_postgres());
     fleet.configure("a", &format!("[database]\nurl = {0:?}\npooler = true\ndirect_url = {0:?}\n", in_file.url()));
     let config = fleet.config_path("a");
-    let output = run(Command::new(BINARY), &["migrate", "--config", config.to_str().unwrap()], &[(URL, wanted.url())]);
+    let output =
+        run(Command::new(binary()), &["migrate", "--config", config.to_str().unwrap()], &[(URL, wanted.url())]);
     assert_eq!(output.code, 0, "{output:?}");
     assert_eq!([in_file, wanted].map(|database| database.rows("cronlatch_schema").len()), [0, 1]);
 }

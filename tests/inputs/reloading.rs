@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 
 use super::sample;
 use crate::support::cli::{command, run_cli};
-use crate::support::daemon::{BINARY, Daemon};
+use crate::support::daemon::{Daemon, binary};
 use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::output::CommandOutput;
@@ -132,7 +132,7 @@ fn run_with_failing_call(fleet: &Fleet, failure: [&str; 2], is_old: bool, argume
     if is_old {
         command.args(["setarch", "--uname-2.6"]);
     }
-    command.args([BINARY, "--config"]).arg(fleet.config_path("a")).args(arguments);
+    command.args([binary(), "--config"]).arg(fleet.config_path("a")).args(arguments);
     command.current_dir(fleet.folder()).stdin(Stdio::null()).output().unwrap().into()
 }
 
@@ -188,7 +188,7 @@ fn a_world_writable_directory_on_a_read_only_mount_is_accepted() {
     let with_mount = |arguments: &[&str]| {
         let script = r#"mount --bind "$0" "$0" && mount -o remount,bind,ro "$0" && exec "$@""#;
         let mut command = Command::new("unshare");
-        command.args(["--mount", "sh", "-c", script]).arg(&volume).arg(BINARY).args(arguments);
+        command.args(["--mount", "sh", "-c", script]).arg(&volume).arg(binary()).args(arguments);
         command.arg("--config").arg(fleet.config_path("a")).current_dir(fleet.folder());
         command
     };

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process};
 
-use crate::support::daemon::BINARY;
+use crate::support::daemon::binary;
 use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::output::CommandOutput;
@@ -56,7 +56,7 @@ impl Fixture {
 
     /// Builds a cronlatch command for host `web-1`.
     pub fn command(&self, arguments: &[&str]) -> Command {
-        let mut command = Command::new(BINARY);
+        let mut command = Command::new(binary());
         command.env("CRONLATCH_CONFIG", self.fleet.config_path("web-1")).args(arguments);
         command.current_dir(self.fleet.folder()).stdin(Stdio::null()).process_group(0);
         command

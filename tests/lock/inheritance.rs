@@ -14,7 +14,7 @@ fn streams_directory_umask_and_environment_are_inherited() {
     let script =
         "umask 0123; exec \"$0\" lock shared -- sh -c 'cat; umask; pwd; echo \"$HOME $ODD $PATH\"; echo err >&2'";
     let mut command = std::process::Command::new("sh");
-    command.args(["-c", script, crate::support::daemon::BINARY]).current_dir(stage.fleet.folder());
+    command.args(["-c", script, crate::support::daemon::binary()]).current_dir(stage.fleet.folder());
     command.env_clear().env("CRONLATCH_CONFIG", stage.fleet.config_path("web-1")).env("HOME", "/odd");
     command.env("ODD", OsStr::from_bytes(b"a\xffb")).env("PATH", "/usr/bin:/bin");
     command.stdin(std::fs::File::open(stage.file("input")).unwrap());
@@ -40,7 +40,7 @@ fn the_command_ignores_exactly_the_signals_that_the_caller_ignores() {
     let script = |trap: &str| format!("{trap}exec \"$0\" lock shared -- sh -c \"{print_masks}\"");
     let run_with = |trap: &str| -> CommandOutput {
         let mut command = std::process::Command::new("sh");
-        command.args(["-c", &script(trap), crate::support::daemon::BINARY]).current_dir(stage.fleet.folder());
+        command.args(["-c", &script(trap), crate::support::daemon::binary()]).current_dir(stage.fleet.folder());
         command.env("CRONLATCH_CONFIG", stage.fleet.config_path("web-1")).stdin(Stdio::null());
         command.output().unwrap().into()
     };
@@ -57,7 +57,7 @@ fn a_command_runs_in_a_deleted_working_directory() {
     let stage = Fixture::sqlite();
     let script = "mkdir gone; cd gone; rmdir ../gone; exec \"$0\" lock shared -- echo ran";
     let mut command = std::process::Command::new("sh");
-    command.args(["-c", script, crate::support::daemon::BINARY]).current_dir(stage.fleet.folder());
+    command.args(["-c", script, crate::support::daemon::binary()]).current_dir(stage.fleet.folder());
     command.env("CRONLATCH_CONFIG", stage.fleet.config_path("web-1"));
     let answer: CommandOutput = command.output().unwrap().into();
     assert_eq!((answer.code, answer.stdout.as_str()), (0, "ran\n"), "{answer:?}");

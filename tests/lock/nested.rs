@@ -3,7 +3,7 @@
 use std::fs;
 
 use crate::lock::fixtures::Fixture;
-use crate::support::daemon::{BINARY, Daemon};
+use crate::support::daemon::{Daemon, binary};
 use crate::support::database::Run;
 use crate::support::output::CommandOutput;
 use crate::support::schedule::{NEVER, Schedule};
@@ -20,7 +20,7 @@ const SELF_WAIT: &str = "would wait for itself";
 
 /// The start of a shell command that waits for a lock. The rest of the line is the command to run.
 fn lock(stage: &Fixture, arguments: &str) -> String {
-    format!("{BINARY} --config {} lock {arguments} --wait infinite --", stage.fleet.config_path("web-1").display())
+    format!("{} --config {} lock {arguments} --wait infinite --", binary(), stage.fleet.config_path("web-1").display())
 }
 
 /// Runs a script under the lock `shared`, and fails if it does not end.

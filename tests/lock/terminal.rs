@@ -5,7 +5,7 @@ use std::process::{Child, Command, Stdio};
 use std::sync::{Arc, Mutex};
 
 use crate::lock::fixtures::Fixture;
-use crate::support::daemon::BINARY;
+use crate::support::daemon::binary;
 use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 /// A shell with job control in its own terminal.
@@ -18,7 +18,7 @@ impl Terminal {
     fn open(stage: &Fixture) -> Self {
         let mut command = Command::new("script");
         command.args(["-qefc", "bash --norc --noprofile -i", "/dev/null"]).current_dir(stage.fleet.folder());
-        command.env("CRONLATCH_CONFIG", stage.fleet.config_path("web-1")).env("PS1", "> ").env("C", BINARY);
+        command.env("CRONLATCH_CONFIG", stage.fleet.config_path("web-1")).env("PS1", "> ").env("C", binary());
         command.env("TERM", "dumb").env_remove("PROMPT_COMMAND");
         let mut script = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
         let mut output = script.stdout.take().unwrap();

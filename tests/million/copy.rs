@@ -4,9 +4,9 @@ use std::fs;
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
-use super::{OTHER_BINARY, rows, runs};
+use super::{rows, runs};
 use crate::support::cli::run_cli;
-use crate::support::daemon::BINARY;
+use crate::support::daemon::binary;
 use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::schedule::Schedule;
@@ -32,7 +32,7 @@ fn peak_kib_of_copy(runs: u32) -> u64 {
     drop(source);
     fleet.configure("a", &Schedule::new(&fleet, &target).on("a"));
 
-    let mut command = Command::new(std::env::var(OTHER_BINARY).unwrap_or_else(|_| BINARY.to_owned()));
+    let mut command = Command::new(binary());
     command.args(["migrate", "--from", &url, "--config"]).arg(config).stdout(Stdio::null()).stderr(Stdio::null());
     let (started, mut copy, mut peak) = (Instant::now(), command.spawn().unwrap(), None);
     let status = eventually_some("the copy ends", Duration::from_secs(3_600), || {

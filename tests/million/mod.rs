@@ -1,6 +1,6 @@
 //! `migrate --from` with a large history: 10,000 runs, or a million with `--long`.
 //!
-//! `CRONLATCH_TEST_RUNS` sets the number of runs. `CRONLATCH_TEST_BINARY` names a release build whose time to print.
+//! `CRONLATCH_TEST_RUNS` sets the number of runs. To time a release build, add `--binary` to `tests/run`.
 //! The speed of queries on such a history is measured by `benches/history`.
 #![allow(clippy::print_stdout)]
 
@@ -8,9 +8,6 @@ mod copy;
 mod rows;
 
 use crate::support::length::is_long;
-
-/// Names a release build to measure instead of the binary that was built with the tests.
-const OTHER_BINARY: &str = "CRONLATCH_TEST_BINARY";
 
 /// The number of runs to insert.
 fn runs() -> u32 {

@@ -11,7 +11,7 @@ use super::program::Program;
 use super::rust::{self, RustMutant};
 use super::sql::{Backend, SqlMutant};
 use super::{postgres, sqlite};
-use crate::support::daemon::BINARY;
+use crate::support::daemon::binary;
 use crate::support::database::Database;
 use crate::support::output::CommandOutput;
 use crate::support::scratch::{CleanupSignal, Scratch};
@@ -63,7 +63,7 @@ trait Mutant {
 
 impl Mutant for SqlMutant {
     fn program(&self) -> Program {
-        self.apply_to(BINARY)
+        self.apply_to(binary())
     }
 
     fn backends(&self) -> Vec<Backend> {
@@ -135,6 +135,6 @@ impl Trial {
     fn control(self) -> String {
         static REPORTS: Mutex<BTreeMap<Trial, Arc<OnceLock<String>>>> = Mutex::new(BTreeMap::new());
         let report = REPORTS.lock().unwrap().entry(self).or_default().clone();
-        report.get_or_init(|| self.run(&Program::patched(BINARY.as_ref(), &[]))).clone()
+        report.get_or_init(|| self.run(&Program::patched(binary().as_ref(), &[]))).clone()
     }
 }

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use super::root;
-use crate::support::daemon::BINARY;
+use crate::support::daemon::BINARY_VARIABLE;
 use crate::support::output::CommandOutput;
 use crate::support::scratch::{CleanupSignal, Scratch};
 
@@ -48,16 +48,11 @@ impl Program {
         command
     }
 
-    /// Returns the output of a test that runs this program in place of [`BINARY`]. That path is compiled into the test
-    /// binary, so a copy of the test binary is patched to use a link with a path of the same length.
+    /// Returns the output of a process test that runs against this program.
     pub fn run_process_test(&self, name: &str) -> String {
-        let link = Path::new(BINARY).with_file_name(format!("m{:08}", std::process::id()));
-        std::os::unix::fs::symlink(self.path(), &link).unwrap();
-        let patch = Patch { old: BINARY.to_owned(), new: link.display().to_string() };
-        let tests = Self::patched(&std::env::current_exe().unwrap(), &[patch]);
-        let CommandOutput { stdout, stderr, .. } =
-            tests.command().args(["--include-ignored", "--exact", name]).output().unwrap().into();
-        std::fs::remove_file(link).unwrap();
+        let mut test = Command::new(std::env::current_exe().unwrap());
+        test.args(["--include-ignored", "--exact", name]).env(BINARY_VARIABLE, self.path());
+        let CommandOutput { stdout, stderr, .. } = test.output().unwrap().into();
         stdout + &stderr
     }
 

@@ -3,7 +3,7 @@
 use std::process::Command;
 
 use crate::operator::{NEVER, refused, run_cli};
-use crate::support::daemon::BINARY;
+use crate::support::daemon::binary;
 use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::output::CommandOutput;
@@ -34,7 +34,7 @@ fn check_cluster_mismatch(database: &Database, fleet: &mut Fleet) {
         }
     }
     let lock =
-        Command::new(BINARY).arg("--config").arg(&staging).args(["lock", "mine", "--", "true"]).output().unwrap();
+        Command::new(binary()).arg("--config").arg(&staging).args(["lock", "mine", "--", "true"]).output().unwrap();
     let lock: CommandOutput = lock.into();
     assert!(lock.code == 78 && lock.stderr.contains("\"production\""), "{lock:?}");
     fleet.launch("staging-1");

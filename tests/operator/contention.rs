@@ -7,7 +7,7 @@ use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 
 use crate::operator::run_cli;
-use crate::support::daemon::{BINARY, Daemon};
+use crate::support::daemon::{Daemon, binary};
 use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::output::CommandOutput;
@@ -32,7 +32,7 @@ fn hold(fleet: &Fleet, database: &Database) -> (Child, Value) {
     fleet.configure("web-1", &Schedule::new(fleet, database).on("web-1"));
     let config = fleet.config_path("web-1");
     assert_eq!(run_cli(&config, &["migrate"]).code, 0);
-    let mut holder = Command::new(BINARY);
+    let mut holder = Command::new(binary());
     holder.env("CRONLATCH_CONFIG", config).args(["lock", "shared", "--", "sleep", "300"]).stdin(Stdio::null());
     let holder = holder.stdout(Stdio::null()).spawn().unwrap();
     let recorded = || database.rows("holds").into_iter().find(|hold| !hold["pid"].is_null());
@@ -149,7 +149,7 @@ fn a_force_released_lock_shows_who_released_it_and_no_owner_or_host() {
     assert!(lock["forced_by"].as_str().unwrap().contains('@'), "{lock}");
     let table = run_cli(&config, &["locks"]).stdout;
     assert!(!table.contains("by force") && table.contains("force-released by "), "{table}");
-    let mut refused = Command::new(BINARY);
+    let mut refused = Command::new(binary());
     let refused = refused.env("CRONLATCH_CONFIG", &config).args(["lock", "shared", "--", "true"]).output();
     let refused = CommandOutput::from(refused.unwrap());
     assert!(refused.code == 75 && refused.stderr.contains("no host (force-released by "), "{refused:?}");
@@ -171,9 +171,9 @@ fn check_a_lock_is_selected_with_its_slots(database: &Database, fleet: &Fleet) {
     assert_eq!(run_cli(&config, &["migrate"]).code, 0);
     // A slot is an ordinary lock, so a command can hold it by name.
     for arguments in
-        [["lock", "db", "--", BINARY, "lock", "db#slot2", "--", "true"].as_slice(), &["lock", "db2", "--", "true"]]
+        [["lock", "db", "--", binary(), "lock", "db#slot2", "--", "true"].as_slice(), &["lock", "db2", "--", "true"]]
     {
-        assert!(Command::new(BINARY).env("CRONLATCH_CONFIG", &config).args(arguments).status().unwrap().success());
+        assert!(Command::new(binary()).env("CRONLATCH_CONFIG", &config).args(arguments).status().unwrap().success());
     }
     for name in ["db", "db#slot2"] {
         assert_two_slots(&run_cli(&config, &["contention", name, "--json"]).objects());

@@ -199,7 +199,7 @@ fn a_terminal_of_any_width_shows_the_short_run_id() {
     for (arguments, columns) in [("runs", "100"), ("runs", "80"), ("runs", "40"), ("jobs report-a", "100")] {
         let mut script = std::process::Command::new("script");
         script.args(["-qec", &format!("COLUMNS={columns} \"$C\" {arguments}"), "/dev/null"]);
-        script.env("C", crate::support::daemon::BINARY).env("CRONLATCH_CONFIG", &listings.config);
+        script.env("C", crate::support::daemon::binary()).env("CRONLATCH_CONFIG", &listings.config);
         let text = String::from_utf8(script.output().unwrap().stdout).unwrap();
         assert!(text.lines().any(|line| line.trim_end().ends_with(&format!(" {}", &id[28..]))), "{columns}:\n{text}");
     }

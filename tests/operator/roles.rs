@@ -5,7 +5,7 @@ use std::process::{Command, Stdio};
 
 use tokio::runtime::Runtime;
 
-use crate::support::daemon::BINARY;
+use crate::support::daemon::binary;
 use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::output::CommandOutput;
@@ -92,7 +92,7 @@ fn schedule(fleet: &Fleet, database: &Database) -> Schedule {
 }
 
 fn run_cli(config: &Path, arguments: &[&str]) -> CommandOutput {
-    let mut command = Command::new(BINARY);
+    let mut command = Command::new(binary());
     command.args(arguments).env("CRONLATCH_CONFIG", config).stdin(Stdio::null()).output().unwrap().into()
 }
 

@@ -16,7 +16,7 @@ use tokio::sync::mpsc;
 use tokio_stream::StreamExt;
 
 use super::store::OwnStore;
-use crate::support::daemon::BINARY;
+use crate::support::daemon::binary;
 
 const CONFIG: &str = "CRONLATCH_TEST_OWN_STORE_CONFIG";
 const CALL_TIMEOUT: Duration = Duration::from_secs(30);
@@ -39,7 +39,7 @@ async fn runs_until_terminated() {
     let store = own_store(settings.database.url.sqlite_path().unwrap());
     let digest = loaded.schedule_digest().to_string();
     let jobs = JobSet::new(loaded.into_jobs().map(|(job, digest)| (job, digest.to_string())), digest);
-    let executable = Executable::at(Path::new(BINARY)).unwrap();
+    let executable = Executable::at(Path::new(binary())).unwrap();
     let daemon = Daemon::new(options(&settings), store.clone(), Arc::new(jobs), executable).unwrap();
     let server = http::Server::bind(settings.http.as_ref().unwrap(), None).unwrap();
     let app = http::App {

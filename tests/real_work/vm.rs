@@ -8,7 +8,7 @@ use std::process::{Child, ChildStdout, Command, Stdio};
 use serde_json::Value;
 
 use super::script;
-use crate::support::daemon::{BINARY, in_own_session};
+use crate::support::daemon::{binary, in_own_session};
 use crate::support::events::known_event;
 use crate::support::scratch::{CleanupSignal, Scratch};
 use crate::support::wait::{WAIT_TIMEOUT, eventually_some};
@@ -29,7 +29,7 @@ impl Vm {
         let scratch = Scratch::new("vm", CleanupSignal::Kill);
         fs::write(scratch.path().join("cronlatch.toml"), config).unwrap();
         let mut command = Command::new("timeout");
-        command.arg(LIFETIME).arg(script("boot-vm")).arg(BINARY).current_dir(scratch.path());
+        command.arg(LIFETIME).arg(script("boot-vm")).arg(binary()).current_dir(scratch.path());
         let mut qemu = in_own_session(&command).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
         let replies = BufReader::new(qemu.stdout.take().unwrap());
         let mut vm = Self { scratch, qemu, replies };

@@ -27,7 +27,8 @@ fn calendar_events_keep_the_times_that_systemd_computes() {
         ("quarterly", "0 0 1 1,4,7,10 *"),
     ] {
         for text in [event, &format!("OnCalendar={event}")] {
-            let output = Command::new(env!("CARGO_BIN_EXE_cronlatch")).args(["next", "--expr", text]).output().unwrap();
+            let output =
+                Command::new(crate::support::daemon::binary()).args(["next", "--expr", text]).output().unwrap();
             let message = String::from_utf8(output.stderr).unwrap();
             assert!(message.contains(&format!("Use `{expected}`.")), "{text}: {message}");
         }

@@ -7,7 +7,7 @@ use std::process::{Child, Command, Output, Stdio};
 
 use serde_json::Value;
 
-use crate::support::daemon::BINARY;
+use crate::support::daemon::binary;
 use crate::support::database::Database;
 use crate::support::scratch::{CleanupSignal, Scratch};
 use crate::support::wait::{WAIT_TIMEOUT, eventually};
@@ -33,7 +33,7 @@ impl Fixture {
 
     pub fn start(&self, arguments: &[&str], env: &[(&str, &str)]) -> Child {
         let folder = self.scratch.path();
-        let mut command = Command::new(BINARY);
+        let mut command = Command::new(binary());
         command.args(["selftest", "--config", "cronlatch.toml"]).args(arguments);
         command.env("TMPDIR", folder).envs(env.iter().copied()).current_dir(folder).process_group(0);
         command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap()

@@ -9,7 +9,7 @@ use cronlatch::job::ProcessSetup;
 use cronlatch::shim::{Child, ChildEvent, Ended, Executable, Program, SpawnError, SpawnRequest, Spawner, Survivors};
 use tokio::io::AsyncReadExt;
 
-use crate::support::daemon::BINARY;
+use crate::support::daemon::binary;
 use crate::support::scratch::{CleanupSignal, Scratch};
 use crate::support::wait::WAIT_TIMEOUT;
 
@@ -46,7 +46,7 @@ pub struct Outcome {
 
 impl Fixture {
     pub fn new() -> Self {
-        let executable = Executable::at(Path::new(BINARY)).expect("the binary exists");
+        let executable = Executable::at(Path::new(binary())).expect("the binary exists");
         let spawner = Spawner::start(executable).expect("the fork server starts");
         Self { spawner, scratch: Scratch::new("shim", CleanupSignal::Kill) }
     }

@@ -3,12 +3,12 @@
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-use super::daemon::BINARY;
+use super::daemon::binary;
 use super::output::CommandOutput;
 
 /// Builds a command with `--config` and an empty standard input.
 pub fn command(config: &Path, arguments: &[&str]) -> Command {
-    let mut command = Command::new(BINARY);
+    let mut command = Command::new(binary());
     command.args(arguments).arg("--config").arg(config).stdin(Stdio::null());
     command
 }

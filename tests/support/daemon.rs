@@ -3,7 +3,7 @@
 use std::io::{BufRead, BufReader, PipeReader};
 use std::path::Path;
 use std::process::{Child, Command, ExitStatus, Stdio};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, LazyLock, Mutex, PoisonError};
 use std::thread;
 use std::time::Duration;
 
@@ -13,8 +13,14 @@ use serde_json::Value;
 use super::events::known_event;
 use super::wait::{WAIT_TIMEOUT, eventually, eventually_some};
 
-/// The program under test.
-pub const BINARY: &str = env!("CARGO_BIN_EXE_cronlatch");
+/// Holds the absolute path of another program to test, such as a release build. `tests/run --binary` sets it.
+pub const BINARY_VARIABLE: &str = "CRONLATCH_TEST_BINARY";
+
+/// The path of the program under test.
+pub fn binary() -> &'static str {
+    static OTHER: LazyLock<Option<String>> = LazyLock::new(|| std::env::var(BINARY_VARIABLE).ok());
+    OTHER.as_deref().unwrap_or(env!("CARGO_BIN_EXE_cronlatch"))
+}
 
 /// How many lines of a daemon's log are shown when its test fails.
 const LOG_TAIL_LINES: usize = 40;
@@ -50,7 +56,7 @@ impl Daemon {
 
     /// Like [`Self::start`], with additional environment variables.
     pub fn start_with(host: &str, config: &Path, env: &[(&str, &str)]) -> Self {
-        let mut command = Command::new(BINARY);
+        let mut command = Command::new(binary());
         command.args(["daemon", "--config"]).arg(config).envs(env.iter().copied());
         command.current_dir(config.parent().expect("the file has a parent directory"));
         Self::from_command(host, &command)

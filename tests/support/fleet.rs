@@ -12,7 +12,7 @@ use std::time::Duration;
 use rustix::process::Signal;
 
 use super::cli::run_cli;
-use super::daemon::{BINARY, Daemon};
+use super::daemon::{Daemon, binary};
 use super::ledger::Ledger;
 use super::machine::copy_program;
 use super::scratch::{CleanupSignal, Scratch};
@@ -74,12 +74,12 @@ impl Fleet {
     }
 
     /// Replaces a configured host's binary by a rename, as a package manager does.
-    pub fn install(&self, host: &str, binary: &Path) {
+    pub fn install(&self, host: &str, program: &Path) {
         let new = self.program(host).with_file_name("new");
-        if binary == Path::new(BINARY) {
+        if program == Path::new(binary()) {
             fs::hard_link(shared_binary_other_than(&self.program(host)), &new).expect("both are on one filesystem");
         } else {
-            copy_program(binary, &new);
+            copy_program(program, &new);
         }
         fs::rename(new, self.program(host)).expect("the test directory is writable");
     }
@@ -165,7 +165,7 @@ fn shared_binary_other_than(installed: &Path) -> PathBuf {
     static COPIES: LazyLock<Scratch> = LazyLock::new(|| {
         let scratch = Scratch::new("binaries", CleanupSignal::Kill);
         for name in NAMES {
-            copy_program(Path::new(BINARY), &scratch.path().join(name));
+            copy_program(Path::new(binary()), &scratch.path().join(name));
         }
         scratch
     });

@@ -10,7 +10,7 @@ use std::process::{Child, Command, Stdio};
 
 use serde_json::Value;
 
-use crate::support::daemon::BINARY;
+use crate::support::daemon::binary;
 use crate::support::output::CommandOutput;
 use crate::support::scratch::{CleanupSignal, Scratch};
 use crate::support::wait::{WAIT_TIMEOUT, eventually, eventually_some};
@@ -191,7 +191,7 @@ fn start(scratch: &Scratch, name: &str, machine_name: &str, groups: &[PathBuf], 
         .args(["--console=pipe", "--bind-ro=/usr"])
         // runc needs this call to restrict the devices of a nested container.
         .arg("--system-call-filter=bpf")
-        .arg(format!("--bind-ro={BINARY}:{PROGRAM}"))
+        .arg(format!("--bind-ro={}:{PROGRAM}", binary()))
         .args(shared.iter().map(|directory| format!("--bind={}", directory.display())))
         .arg(format!("--directory={}", scratch.path().join("root").display()))
         .arg(format!("--machine={machine_name}"))

@@ -7,7 +7,7 @@ use std::path::Path;
 use std::process::Command;
 
 use crate::support::cli::run_cli;
-use crate::support::daemon::{BINARY, Daemon};
+use crate::support::daemon::{Daemon, binary};
 use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::machine::{copy_program, write_script};
@@ -52,7 +52,7 @@ fn hidden_processes_get_term_and_kill() {
     let keys = ["timeout = \"6s\"", "ttl = \"3m\"", "kill_grace = \"1m\""];
     let schedule = JOBS.iter().fold(schedule, |schedule, (job, script)| schedule.job(job, NEVER, script, &keys));
     fleet.configure("a", &schedule.on("a"));
-    fleet.install("a", BINARY.as_ref());
+    fleet.install("a", binary().as_ref());
     let daemon = start_with_hidepid(&fleet);
 
     std::thread::scope(|scope| {

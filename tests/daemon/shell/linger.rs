@@ -5,7 +5,7 @@ use std::fs;
 use rustix::process::Signal;
 
 use crate::support::cli::run_cli;
-use crate::support::daemon::{BINARY, Daemon};
+use crate::support::daemon::{Daemon, binary};
 use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::schedule::{NEVER, Schedule};
@@ -26,7 +26,7 @@ impl Lingering {
                       until test -e go; do sleep 0.05; done; echo late; exit 9) &";
         let keys = [keys, &["linger = \"1h\""]].concat();
         fleet.configure("a", &Schedule::new(&fleet, &database).job("job", NEVER, script, &keys).on("a"));
-        fleet.install("a", BINARY.as_ref());
+        fleet.install("a", binary().as_ref());
         let this = Self { daemon: fleet.start_installed("a", &[]), database, fleet };
         this.command(&["trigger", "job"]);
         eventually("the main process is reaped", WAIT_TIMEOUT, || this.fleet.folder().join("exited").exists());
@@ -91,7 +91,7 @@ fn a_lost_lease_ends_the_wait() {
 #[test]
 fn the_result_survives_an_upgrade_during_the_wait() {
     let job = Lingering::start(&[]);
-    job.fleet.install("a", BINARY.as_ref());
+    job.fleet.install("a", binary().as_ref());
     job.daemon.signal(Signal::USR2);
     job.daemon.wait_for_event("daemon.upgraded", |_| true);
     job.command(&["cancel", "job"]);

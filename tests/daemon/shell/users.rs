@@ -4,7 +4,7 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::process::Command;
 
-use crate::support::daemon::{BINARY, Daemon};
+use crate::support::daemon::{Daemon, binary};
 use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::output::CommandOutput;
@@ -46,7 +46,7 @@ fn cronlatch_run_lets_a_job_reopen_the_callers_pipes_only_in_their_own_direction
     let script = "cat /dev/stdin >/dev/stdout; echo b >/dev/stderr; ! test -w /dev/stdin && ! test -r /dev/stdout";
     configure(&fleet, &Database::sqlite_in(fleet.folder()), script, &["user = \"nobody\"", "directory = \"/\""]);
     let mut command = Command::new("sh");
-    command.args(["-c", "echo a | \"$0\" run --no-lock job", BINARY]).env("CRONLATCH_CONFIG", fleet.config_path("a"));
+    command.args(["-c", "echo a | \"$0\" run --no-lock job", binary()]).env("CRONLATCH_CONFIG", fleet.config_path("a"));
     let answer = CommandOutput::from(command.output().unwrap());
     assert_eq!((answer.code, answer.stdout.as_str()), (0, "a\n"), "{answer:?}");
     assert!(answer.stderr.ends_with("\nb\n"), "{answer:?}");
@@ -69,7 +69,7 @@ fn the_home_directory_is_used_only_while_it_can_be_entered() {
     set_mode(fleet.folder(), 0o777);
     let database = Database::empty_sqlite_in(fleet.folder());
     configure(&fleet, &database, "pwd", &[]);
-    fleet.install("a", BINARY.as_ref());
+    fleet.install("a", binary().as_ref());
     let mut command = Command::new("setpriv");
     command.args(["--reuid=54321", "--regid=54321", "--clear-groups"]).arg(fleet.program("a"));
     command.args(["daemon", "--config"]).arg(fleet.config_path("a")).env("HOME", &home).current_dir(fleet.folder());

@@ -190,7 +190,7 @@ impl Bench {
                 failures.push(format!("{program} {rest} {environment}: not {expected:?}: {output:?}"));
             }
         };
-        let mut lock = Command::new(crate::support::daemon::BINARY);
+        let mut lock = Command::new(crate::support::daemon::binary());
         lock.args(["lock", "name", "--config"]).arg(&config).args(["--", "/bin/true"]);
         expect("lock", self.run(lock, environment), expected);
         let checked = if matches!(expected, Invalid(_)) { expected } else { Primary };
