@@ -29,18 +29,16 @@ fn has_every_action(model: &Model<'_>) {
     }
 }
 
-/// A host can load an edit after another has loaded the next one, so each host may cause an entry for each edit.
 fn tells_each_change_once(model: &Model<'_>) {
     let mut counts: BTreeMap<(&str, &str), usize> = BTreeMap::new();
     for entry in model.trace.activity.values().filter(|entry| entry.by.starts_with("daemon@")) {
         *counts.entry((&entry.object, &entry.action)).or_default() += 1;
     }
     let edits = model.trace.versions.len() - 1;
-    let hosts = if edits > 1 { model.scenario.hosts.len() } else { 1 };
     for (&(job, action), &count) in &counts {
         let allowed = match action {
             "added" => 1 + counts.get(&(job, "removed")).copied().unwrap_or_default(),
-            _ => edits * hosts,
+            _ => model.allowed_change_entries(),
         };
         if count > allowed {
             model.report("change_recorded_twice", format!("{job} was {action} {count} times in {edits} edits"));

@@ -1,8 +1,9 @@
 //! Every case in which the checker does not demand a run, a record or an alert, each with the rule that allows it.
 //!
-//! A number refers to a section of `docs/internals/run-rules.md`, in the order of its headings. An exemption must verify
-//! its cause in the trace and must not rely on what the product recorded. Time allowed for a fault is not an exemption:
-//! `Model::is_calm` and `receiver` define that.
+//! "Rule N" is a rule of the specification's `run-rules.md`, which `docs/internals/run-rules.md` explains in the same
+//! order. "Alert rule N" is one of its `alert-rules.md`. An exemption must verify its cause in the trace and must not rely
+//! on what the product recorded. Time allowed for a fault is not an exemption: `Model::is_calm` and `receiver` define
+//! that.
 //!
 //! These cases are not conditions of a check:
 //!
@@ -56,8 +57,8 @@ impl Model<'_> {
             }
     }
 
-    /// Rule 1, declined attempts: whether a run was declined, or follows a declined one and found no host. `declines`
-    /// verifies that no host was left.
+    /// Rule 1, the end of a wait: whether a run was declined, or follows a declined one and found no host. The trigger is
+    /// then skipped or missed, even if it was owed. `declines` verifies that no host was left.
     pub fn has_run_out_of_hosts(&self, row: &Row) -> bool {
         let follows_decline = self.attempts(row).iter().any(|it| it.attempt + 1 == row.attempt && it.is_declined());
         row.is_declined() || follows_decline && row.reason == "no_host"
@@ -112,7 +113,7 @@ impl Model<'_> {
         })
     }
 
-    /// Whether the cluster may never learn of a start, because its host crashed before it could record it. `late` may then
+    /// Alert rule 1: whether a start need not count, because its host crashed before it could record it. `late` may then
     /// follow, as for a run that never started. This only allows an alert.
     pub fn may_be_unknown_start(&self, process: &Execution) -> bool {
         self.was(&process.host, State::Down, process.start, process.start + SECOND)
@@ -236,8 +237,8 @@ impl Model<'_> {
         !self.is_calm(success_ended, success_ended + GRACE)
     }
 
-    /// Rule 5: whether the alert about a later failure may stand for an earlier one. If both ended in one outage, the earlier
-    /// can be recorded last, when the job's incident is already open or has recovered.
+    /// Rule 5: whether a failure needs no alert of its own, because it may have been recorded after the alert about a later
+    /// time's failure. That can happen if both ended in one outage.
     pub fn may_be_recorded_after(&self, earlier: &Outcome<'_>, later: &Row) -> bool {
         let host = later.host.as_deref().unwrap_or_default();
         let covers_both = |cut: &Period| cut.from <= earlier.ended && later.ended() <= cut.to;
@@ -249,6 +250,21 @@ impl Model<'_> {
         self.was(subject.job, State::Muted, series_end - self.time_to_notice(), series_end)
             && self.during(subject.job, &[State::Muted]).touches(failed.end - SECOND, failed.end + GRACE)
             || self.was(subject.target, State::Forgotten, failed.start, failed.end + GRACE)
+    }
+
+    /// How many entries the activity log may have for one kind of change of a job. No rule demands exactly one for each
+    /// edit: a host can load an edit after another has loaded the next one, and then truly changes the definition again.
+    pub fn allowed_change_entries(&self) -> usize {
+        let edits = self.trace.versions.len() - 1;
+        if edits > 1 { edits * self.scenario.hosts.len() } else { edits }
+    }
+}
+
+impl Execution {
+    /// Alert rule 1: the latest time from which this counts as a start. An attempt that may yet decline counts once it has
+    /// lasted a minute, and the next check can take another. This only allows an alert.
+    pub fn counts_as_start_by(&self) -> Time {
+        if self.definition.has("decline_codes") { self.end.min(self.start + 120 * SECOND) } else { self.start }
     }
 }
 

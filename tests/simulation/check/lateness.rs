@@ -143,8 +143,7 @@ impl Subject<'_> {
         let mut later = self.model.trace.executions.iter().filter(is_own).filter(|it| it.start >= time);
         let is_declined = |it: &Execution| self.model.trace.rows.get(&it.run).is_some_and(Row::is_declined);
         match later.find(|it| !is_declined(it) && (bound == Certain || !self.model.may_be_unknown_start(it))) {
-            // A run that may yet decline counts after a minute, at the next check.
-            Some(it) if bound == Possible && it.definition.has("decline_codes") => it.end.min(it.start + 120 * SECOND),
+            Some(it) if bound == Possible => it.counts_as_start_by(),
             start => start.map_or(NEVER, |it| it.start),
         }
     }
