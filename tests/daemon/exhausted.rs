@@ -119,12 +119,25 @@ fn a_run_is_requeued_until_a_process_can_be_created() {
 #[test]
 #[ignore = "needs PostgreSQL"]
 fn no_job_of_a_burst_is_killed_for_lack_of_descriptors() {
-    let (fleet, database) = (Fleet::new(), Database::postgres());
+    assert_burst_survives(&Fleet::new(), &[]);
+}
+
+/// Such a job needs one more descriptor for as long as it runs.
+#[test]
+#[ignore = "needs PostgreSQL"]
+fn no_job_with_on_stop_and_an_env_file_is_killed_for_lack_of_descriptors() {
+    let fleet = Fleet::new();
+    let path = fleet.folder().join("job.env");
+    std::fs::write(&path, "REGION=eu\n").unwrap();
+    assert_burst_survives(&fleet, &[&format!("env_file = {path:?}"), "on_stop = 'true'", "ttl = '2m'"]);
+}
+
+fn assert_burst_survives(fleet: &Fleet, keys: &[&str]) {
+    let database = Database::postgres();
+    let keys = [keys, &["overlap = 'wait'", "wait_for = '2m'"]].concat();
     let (once, _) = once_in(Duration::from_secs(1));
-    let add_job = |schedule: Schedule, number| {
-        schedule.job(&format!("job-{number}"), &once, "sleep 0.5", &["overlap = 'wait'", "wait_for = '2m'"])
-    };
-    fleet.configure("a", &(0..30).fold(Schedule::new(&fleet, &database), add_job).on("a"));
+    let add_job = |schedule: Schedule, number| schedule.job(&format!("job-{number}"), &once, "sleep 0.5", &keys);
+    fleet.configure("a", &(0..30).fold(Schedule::new(fleet, &database), add_job).on("a"));
     let mut command = Command::new("prlimit");
     command
         .args(["--nofile=64", binary(), "daemon", "--config"])

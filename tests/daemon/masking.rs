@@ -4,6 +4,7 @@ use std::fs;
 use std::path::PathBuf;
 
 use rustix::process::Signal;
+use serde_json::Value;
 
 use super::cluster_alerts::Hook;
 use super::upgrade::{launch, upgrade};
@@ -114,6 +115,44 @@ fn on_stop_is_masked_with_the_values_that_it_has_read() {
     let output = output_with(&fleet, "long", "on_stop failed: exit code 1: stopping with ********");
     assert!(!output.contains("hunter2") && !cli(&fleet, &["status"]).contains("hunter2"), "{output}");
     assert!(fleet["a"].log().lines().iter().all(|line| !line.to_string().contains("hunter2")));
+}
+
+/// The daemon is stopped while `on_stop` runs, so it finds the output and the shim's report of the new values at once. It
+/// may read either first, which is why there are many jobs. Half of them have been adopted in an upgrade.
+#[test]
+fn the_output_of_on_stop_cannot_overtake_a_rotated_secret() {
+    let fleet = Fleet::new();
+    let database = Database::sqlite_in(fleet.folder());
+    let (path, env_file) = env_file(&fleet);
+    let on_stop = "on_stop = 'echo stopping with $DB_PASSWORD; touch $CRONLATCH_JOB.stopped'";
+    let script = "until test -e go; do sleep 0.2; done; kill -KILL $$";
+    let jobs: Vec<_> = (0..8).map(|number| format!("job-{number}")).collect();
+    let mut schedule = Schedule::new(&fleet, &database).timing(60_000, 1_000, 1_000);
+    for job in &jobs {
+        schedule = schedule.job(job, NEVER, script, &[&env_file, on_stop, "on_stop_timeout = '10s'"]);
+    }
+    let daemon = launch(&fleet, "a", &schedule.on("a"));
+    for (number, job) in jobs.iter().enumerate() {
+        if number == jobs.len() / 2 {
+            upgrade(&fleet, &daemon);
+        }
+        fleet.trigger("a", job);
+        daemon.wait_for_event("run.started", |event| event["job"] == *job);
+    }
+
+    database.stop_between_writes(daemon.pid());
+    fs::write(path, "DB_PASSWORD=hunter2-rotated\n").unwrap();
+    fs::write(fleet.folder().join("go"), "").unwrap();
+    eventually("each on_stop has printed its password", WAIT_TIMEOUT, || {
+        jobs.iter().all(|job| fleet.folder().join(format!("{job}.stopped")).exists())
+    });
+    daemon.signal(Signal::CONT);
+
+    for job in &jobs {
+        let is_from_on_stop = |event: &Value| event["job"] == *job && event.to_string().contains("stopping with");
+        let line = daemon.wait_for_event("run.output", is_from_on_stop).to_string();
+        assert!(line.contains("stopping with ********"), "{line}");
+    }
 }
 
 #[test]

@@ -74,7 +74,7 @@ impl ShimChannel {
                     let report = decode(&message);
                     match (&report, descriptors.into_iter().next()) {
                         (Ok(Report::Variables), Some(memfd)) => {
-                            self.variables.add(variables::from_memfd(&memfd.into()))
+                            self.variables.add(variables::from_memfd(&memfd.into()).unwrap_or_default());
                         }
                         (_, Some(pidfd)) => self.pidfd = Some(Arc::new(pidfd)),
                         (_, None) => {}
@@ -84,6 +84,10 @@ impl ShimChannel {
                         self.register_if_ready(&report);
                         let is_final = matches!(report, Report::Ended(_) | Report::NotStarted(_));
                         self.is_idle = is_final && self.pidfd.is_some();
+                        if is_final {
+                            // An idle shim must not keep the run's memfd open. The run's reader has its own handle.
+                            self.variables = ChildVariables::default();
+                        }
                         return Ok(Some(report));
                     }
                 }
@@ -113,7 +117,7 @@ impl ShimChannel {
 
     /// Sends a spawn message with its descriptors. Returns false if the shim is gone.
     pub(super) fn send_spawn(&mut self, message: &[u8], descriptors: &[OwnedFd]) -> io::Result<bool> {
-        (self.is_idle, self.variables) = (false, ChildVariables::default());
+        self.is_idle = false;
         let borrowed: Vec<_> = descriptors.iter().map(AsFd::as_fd).collect();
         match socket::send(self.socket.get_ref(), message, &borrowed) {
             Ok(()) => Ok(true),

@@ -45,6 +45,8 @@ pub struct ChildSnapshot {
     pub(super) channel: DescriptorNumber,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) left_behind: Option<Survivors>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) on_stop_memfd: Option<DescriptorNumber>,
 }
 
 /// The read ends of a job's output pipes.
@@ -80,8 +82,8 @@ impl Child {
         self.pid.as_raw_pid()
     }
 
-    /// Returns the variables that the request and `env_file` have set. They are unknown after the run, and for an adopted
-    /// child.
+    /// Returns the variables that the request and `env_file` have set. They are unknown after the run. An adopted
+    /// child has only those of its `on_stop`.
     pub(crate) fn variables(&self) -> ChildVariables {
         self.shim.channel.as_ref().map(|channel| channel.variables.clone()).unwrap_or_default()
     }
@@ -186,9 +188,16 @@ impl Child {
         if self.shim.stand_in.take().is_some() {
             return Some(super::test_support::snapshot(self.pid(), to));
         }
+        let on_stop_memfd = self.variables().take_on_stop_memfd().map(|memfd| to.keep(memfd));
         let (channel, shim) = self.shim.channel.take()?.into_parts()?;
         let [pid, shim] = [self.pid, shim].map(|pid| pid.as_raw_pid());
-        Some(ChildSnapshot { pid, shim, channel: to.keep(channel), left_behind: self.left_behind.take() })
+        Some(ChildSnapshot {
+            pid,
+            shim,
+            channel: to.keep(channel),
+            left_behind: self.left_behind.take(),
+            on_stop_memfd,
+        })
     }
 
     /// Closes the channel as if the daemon had died, so that the shim stops the job by itself.

@@ -169,6 +169,9 @@ impl Spawner {
         let pids = Pid::from_raw(snapshot.pid).zip(Pid::from_raw(snapshot.shim));
         let (pid, shim) = pids.ok_or_else(|| io::Error::other("the inherited run has an invalid process ID"))?;
         let channel = ShimChannel::inherited(channel, shim, self.shims.clone())?;
+        if let Some(number) = snapshot.on_stop_memfd {
+            channel.variables.watch_on_stop_memfd(from.take(number)?.into());
+        }
         let shim = ShimHandle::new(channel, None, self.pool.clone());
         let mut child = Child::new(shim, pid, None, None);
         child.left_behind.clone_from(&snapshot.left_behind);
@@ -305,6 +308,9 @@ impl Spawner {
         }
         drop(prepared.descriptors);
         channel.variables.add(request.env.iter().cloned());
+        if let Some(memfd) = prepared.on_stop_memfd {
+            channel.variables.watch_on_stop_memfd(memfd);
+        }
 
         let started = tokio::select! {
             biased;

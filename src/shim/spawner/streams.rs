@@ -1,5 +1,6 @@
 //! Sets up the standard streams of a new child, and the spawn message that carries them.
 
+use std::fs::File;
 use std::io;
 use std::os::fd::{BorrowedFd, OwnedFd};
 
@@ -7,6 +8,7 @@ use tokio::net::unix::pipe;
 
 use super::child::Output;
 use crate::shim::User;
+use crate::shim::variables;
 use crate::shim::wire::{self, Program, SpawnMessage, SpawnRequest};
 
 /// Copies of this process's standard streams, for a program that runs in its place.
@@ -71,18 +73,24 @@ pub(super) struct OpenStreams {
     /// `None` if the child uses the caller's streams.
     pub(super) output: Option<Output>,
     pub(super) input: Option<pipe::Sender>,
+    /// Receives the [`variables`] of `on_stop`.
+    pub(super) on_stop_memfd: Option<File>,
 }
 
 impl OpenStreams {
     pub(super) fn new(request: &SpawnRequest, streams: Streams<'_>) -> io::Result<Self> {
         let mut descriptors = Vec::new();
+        let on_stop_memfd = variables::are_read_again(request).then(variables::new_memfd).transpose()?;
+        if let Some(memfd) = &on_stop_memfd {
+            descriptors.push(memfd.try_clone()?.into());
+        }
         let kept = match streams {
             Streams::Pipes { kept } => kept,
             Streams::Callers(CallersStreams { stdin, stdout, stderr }) => {
                 for stream in [stdout, stderr].into_iter().chain(stdin) {
                     descriptors.push(stream.try_clone()?);
                 }
-                return Ok(Self { descriptors, output: None, input: None });
+                return Ok(Self { descriptors, output: None, input: None, on_stop_memfd });
             }
         };
         descriptors.extend(kept.map(|kept| kept.try_clone_to_owned()).transpose()?);
@@ -100,6 +108,6 @@ impl OpenStreams {
         }
         let stdout = pipe::Receiver::from_owned_fd(stdout.into())?;
         let stderr = pipe::Receiver::from_owned_fd(stderr.into())?;
-        Ok(Self { descriptors, output: Some(Output { stdout, stderr }), input })
+        Ok(Self { descriptors, output: Some(Output { stdout, stderr }), input, on_stop_memfd })
     }
 }

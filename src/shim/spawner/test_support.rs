@@ -200,7 +200,13 @@ impl Process {
 }
 
 pub(super) fn snapshot(pid: i32, to: &mut Descriptors) -> ChildSnapshot {
-    ChildSnapshot { pid, shim: pid, channel: to.keep(fs::File::open("/dev/null").unwrap()), left_behind: None }
+    ChildSnapshot {
+        pid,
+        shim: pid,
+        channel: to.keep(fs::File::open("/dev/null").unwrap()),
+        left_behind: None,
+        on_stop_memfd: None,
+    }
 }
 
 async fn supervise(

@@ -87,6 +87,8 @@ struct Shim<'a> {
 struct FileVariables {
     /// Where the process that is being set up writes them.
     memfd: Option<std::fs::File>,
+    /// Where `on_stop` will write them. The daemon has sent it with the request.
+    on_stop_memfd: Option<std::fs::File>,
     known: Vec<(String, String)>,
 }
 
@@ -100,6 +102,9 @@ impl Shim<'_> {
             Some(spawn) => *spawn,
             None => wire::read_spawn(next()?)?,
         };
+        if variables::are_read_again(&spawn.request) {
+            self.variables.on_stop_memfd = Some(next()?.into());
+        }
         let _kept = if spawn.has_kept_descriptor { Some(next()?) } else { None };
         // Held so that a daemon that dies does not break the pipes. SIGPIPE would end a script's current command before
         // TERM reaches its shell, which would then run the next one.
@@ -207,7 +212,9 @@ impl Shim<'_> {
 
     fn fork(&mut self, spawn: &SpawnMessage, streams: &Streams) -> Result<MainProcess, NotStarted> {
         let forked = socket::pair().and_then(|(setup_socket, theirs)| {
-            self.variables.memfd = spawn.request.setup.env_file.as_ref().map(|_| variables::new_memfd()).transpose()?;
+            if spawn.request.setup.env_file.is_some() && self.variables.memfd.is_none() {
+                self.variables.memfd = Some(variables::new_memfd()?);
+            }
             // The shim's other descriptors are closed when the child executes its program.
             let cgroup = self.cgroup.as_ref().map(AsFd::as_fd);
             let pid = sys::fork(cgroup, || match self.cgroup.as_ref().map_or(Ok(()), RunCgroup::enter_if_limited) {
@@ -227,7 +234,7 @@ impl Shim<'_> {
 
     fn pass_on_variables(&mut self) {
         let Some(memfd) = self.variables.memfd.take() else { return };
-        self.variables.known.extend(variables::from_memfd(&memfd));
+        self.variables.known.extend(variables::from_memfd(&memfd).unwrap_or_default());
         if let Some(channel) = &self.channel {
             // If the daemon is gone, it reads no output either.
             socket::send(channel, &encode(&Report::Variables), &[memfd.as_fd()]).ok();

@@ -28,6 +28,7 @@ impl Shim<'_> {
         let Some(request) = job.request.on_stop(&reason, None, deadline.min(BootInstant::now())) else {
             return Ok(None);
         };
+        self.variables.memfd = self.variables.on_stop_memfd.take();
         // The job may have filled the pipe while the daemon was not reading. Other kinds of stream refuse this.
         rustix::pipe::fcntl_setpipe_size(&streams.stderr, PIPE_SIZE).ok();
         let (timeout, spawn) = (request.start_within, SpawnMessage { request, ..job.clone() });

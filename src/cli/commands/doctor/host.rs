@@ -11,8 +11,9 @@ use crate::shim::{
     current_user, delegated_cgroup, is_cgroup_delegated, is_clock_synchronised, kernel, unenforced_limits,
 };
 
-/// The most descriptors that one run uses in the daemon: its channel, its shim, two streams and its file writer.
-const DESCRIPTORS_PER_RUN: u64 = 8;
+/// The most descriptors that one run uses in the daemon: its channel, its shim, two streams, its file writer and the
+/// variables of `on_stop`.
+const DESCRIPTORS_PER_RUN: u64 = 9;
 const BASE_DESCRIPTORS: u64 = 64;
 
 /// The job's process, its shim, and a margin.
