@@ -1,5 +1,5 @@
-# Runs `tests/run --long` once a week, in parts, because GitHub ends a job after six hours.
-name: Long tests
+# Runs each part of tests/release-check once a week, in a job of its own.
+name: Release check
 
 on:
   schedule:
@@ -10,24 +10,28 @@ permissions:
   contents: read
 
 jobs:
-  long:
+  parts:
+    runs-on: ubuntu-24.04
+    outputs:
+      names: ${{ steps.list.outputs.names }}
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      # The jobs share no files, so each builds what it needs, and the parts that only build are left out.
+      - id: list
+        shell: bash
+        run: |
+          names=$(tests/release-check --list | cut -d ' ' -f 1 | grep -v '^build-' | jq -cRn '[inputs]')
+          echo "names=$names" >>"$GITHUB_OUTPUT"
+
+  check:
     name: ${{ matrix.part }}
+    needs: parts
     strategy:
       fail-fast: false
       matrix:
-        include:
-          - { part: fuzzing, arguments: "fuzz/" }
-          - { part: simulation on SQLite, arguments: "cronlatch/simulation::" }
-          - { part: simulation on PostgreSQL, arguments: "integration/simulation::" }
-          - { part: rule mutants, arguments: "/mutants::rules::" }
-          - { part: chaos mutants, arguments: "/mutants::chaos::" }
-          - { part: chaos and soak, arguments: "/fleet:: /selftest:: /soak::" }
-          - { part: stores and models, arguments: "/million:: /protocol:: /store::" }
-          # This part has no filter, so it includes every new suite, and the benchmarks.
-          - part: everything else
-            arguments: >-
-              --skip fuzz/ --skip /simulation:: --skip /mutants::rules:: --skip /mutants::chaos::
-              --skip /fleet:: --skip /selftest:: --skip /soak:: --skip /million:: --skip /protocol:: --skip /store::
+        part: ${{ fromJSON(needs.parts.outputs.names) }}
     runs-on: ubuntu-24.04
     timeout-minutes: 350
     # The tests install Debian's packages, and create namespaces and control groups.
@@ -36,9 +40,6 @@ jobs:
       options: --privileged --init
       # The tests' container engines keep their layers here, which must not be on the container's overlay file system.
       volumes: [/var/tmp]
-    env:
-      CARGO_INCREMENTAL: "0"
-      CARGO_PROFILE_DEV_DEBUG: "false"
     steps:
       - uses: actions/checkout@v5
         with:
@@ -54,4 +55,6 @@ jobs:
         with:
           init-shell: none
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - run: tests/run --long ${{ matrix.arguments }}
+      - run: rustup component add clippy rustfmt
+      # A week without commits gets new seeds too.
+      - run: tests/release-check --seeds "$GITHUB_RUN_NUMBER" ${{ matrix.part }}

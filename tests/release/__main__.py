@@ -1,0 +1,99 @@
+"""Runs the parts of the release check that the current commit has not passed. Start it with tests/release-check."""
+
+import argparse
+import contextlib
+import os
+import signal
+import subprocess
+import sys
+import time
+from pathlib import Path
+
+from parts import all_parts
+from results import Result, describe, directory, has_passed, record
+
+
+def parse_arguments() -> argparse.Namespace:
+    parser = argparse.ArgumentParser("tests/release-check", epilog="See docs/internals/testing.md.", allow_abbrev=False)
+    parser.add_argument("parts", nargs="*", metavar="PART", help="a part, or a group such as `mutants`; default: all")
+    mode = parser.add_mutually_exclusive_group()
+    mode.add_argument("--status", action="store_true", help="print the recorded results instead of running the parts")
+    mode.add_argument("--list", action="store_true", help="print each part's name and command")
+    parser.add_argument("--seeds", type=int, metavar="NUMBER", help="derive the seeds from NUMBER, not from the commit")
+    return parser.parse_intermixed_args()
+
+
+def git(*arguments: str) -> str:
+    result = subprocess.run(["git", *arguments], stdout=subprocess.PIPE, text=True, check=False)
+    if result.returncode != 0:
+        sys.exit("tests/release-check: results are recorded by commit, so run it in a Git checkout")
+    return result.stdout.rstrip()
+
+
+def select(parts: dict[str, str], wanted: list[str]) -> dict[str, str]:
+    def matches(name: str, text: str) -> bool:
+        return name == text or name.startswith(f"{text}-")
+
+    for text in wanted:
+        if not any(matches(name, text) for name in parts):
+            sys.exit(f"tests/release-check: there is no part {text!r}; the parts are: {', '.join(parts)}")
+    return {name: parts[name] for name in parts if not wanted or any(matches(name, text) for text in wanted)}
+
+
+def require_checkout_of(commit: str) -> None:
+    if changes := git("status", "--porcelain"):
+        sys.exit(f"tests/release-check: a result counts only for a commit; commit or stash these changes:\n{changes}")
+    if git("rev-parse", "HEAD") != commit:
+        sys.exit("tests/release-check: the commit changed during the check; run it in a clone that you do not edit")
+
+
+def execute(command: str, log: Path) -> bool:
+    """Shows and saves the command's output. An interruption stops all of its processes."""
+    script = ["bash", "-o", "pipefail", "-c", f'{{ {command}; }} 2>&1 | tee "$0"', str(log)]
+    with subprocess.Popen(script, stdin=subprocess.DEVNULL, start_new_session=True) as process:
+        try:
+            return process.wait() == 0
+        finally:
+            with contextlib.suppress(ProcessLookupError):
+                os.killpg(process.pid, signal.SIGTERM)
+
+
+def run_part(name: str, command: str, commit: str) -> None:
+    require_checkout_of(commit)
+    print(f"\n##### {name}: {command}")
+    log = directory() / commit[:8] / f"{name}-{time.strftime('%Y%m%d-%H%M%S')}.log"
+    log.parent.mkdir(parents=True, exist_ok=True)
+    started = time.monotonic()
+    succeeded = execute(command, log)
+    require_checkout_of(commit)
+    record(Result(name, commit, succeeded, round(time.monotonic() - started), command, str(log)))
+
+
+def main() -> int:
+    options = parse_arguments()
+    commit = git("rev-parse", "HEAD")
+    parts = select(all_parts(int(commit, 16) if options.seeds is None else options.seeds), options.parts)
+    if options.list:
+        print("\n".join(f"{name:22}{command}" for name, command in parts.items()))
+        return 0
+    if not options.status:
+        if os.geteuid() != 0:
+            sys.exit("tests/release-check: run it as root, because other users skip some of the tests")
+        require_checkout_of(commit)
+        for name, command in parts.items():
+            if not has_passed(name, commit):
+                run_part(name, command, commit)
+    for name in parts:
+        print(f"{name:22}{describe(name, commit)}")
+    passed = sum(has_passed(name, commit) for name in parts)
+    print(f"Commit {commit[:8]} has passed {passed} of {len(parts)} selected parts.")
+    return 0 if passed == len(parts) else 1
+
+
+if __name__ == "__main__":
+    for number in (signal.SIGTERM, signal.SIGHUP):
+        signal.signal(number, signal.default_int_handler)
+    try:
+        sys.exit(main())
+    except KeyboardInterrupt:
+        sys.exit("tests/release-check: interrupted; run the same command to resume with the unfinished part")

@@ -1,0 +1,63 @@
+"""Records which commit passed which part. All of a user's clones share the record."""
+
+import json
+import os
+import sys
+from dataclasses import asdict, dataclass
+from pathlib import Path
+
+
+@dataclass(frozen=True)
+class Result:
+    part: str
+    commit: str
+    has_passed: bool
+    seconds: int
+    command: str
+    log: str
+
+
+def directory() -> Path:
+    return Path(os.environ["CRONLATCH_TEST_CACHE"]) / "release-check"
+
+
+def read_results() -> list[Result]:
+    """Oldest first."""
+    path = directory() / "results.jsonl"
+    results = []
+    for number, line in enumerate(path.read_text().splitlines() if path.exists() else [], start=1):
+        try:
+            results.append(Result(**json.loads(line)))
+        except (ValueError, TypeError):
+            sys.exit(f"tests/release-check: line {number} of {path} is damaged; delete that line")
+    return results
+
+
+def record(result: Result) -> None:
+    with (directory() / "results.jsonl").open("a") as file:
+        file.write(json.dumps(asdict(result)) + "\n")
+
+
+def history_of(part: str, commit: str) -> list[Result]:
+    return [result for result in read_results() if result.part == part and result.commit == commit]
+
+
+def has_passed(part: str, commit: str) -> bool:
+    history = history_of(part, commit)
+    return bool(history) and history[-1].has_passed
+
+
+def describe(part: str, commit: str) -> str:
+    """Gives the part's latest result on this commit, or else on any other."""
+    own = history_of(part, commit)
+    results = own or [result for result in read_results() if result.part == part]
+    if not results:
+        return "not run"
+    latest = results[-1]
+    text = f"{'passed' if latest.has_passed else 'FAILED'} on {latest.commit[:8]} in {latest.seconds / 60:.0f} min"
+    if not own:
+        return f"not run on this commit; {text}"
+    failures = [result for result in own if not result.has_passed]
+    if failures and latest.has_passed:
+        text += ", but had FAILED before"
+    return f"{text}; see {failures[-1].log}" if failures else text
