@@ -82,7 +82,7 @@ fn all() -> impl Iterator<Item = &'static RustMutant> {
 
 fn build_program() -> PathBuf {
     // `--examples` enables the features that the tests add to dependencies, as in the unmutated binary.
-    build(&["build", "--bin", "cronlatch", "--examples"])
+    build(&["build", "--profile=test", "--bin", "cronlatch", "--examples"])
 }
 
 /// Builds the unit tests, and with them the simulator.
@@ -105,6 +105,8 @@ fn build(arguments: &[&str]) -> PathBuf {
     for mutant in all() {
         fs::write(tree.join(mutant.file), mutant.apply(&read(&tree, mutant.file))).unwrap();
     }
+    let mut cache = Command::new(root().join("tests/build-cache"));
+    assert!(cache.arg("restore").env("CARGO_TARGET_DIR", &target).status().unwrap().success());
     // Use rustup's proxy on PATH. Without it, a dependency's own `rust-toolchain` file would select the compiler.
     let mut cargo = Command::new("cargo");
     cargo.args(arguments).args(["--locked", "--message-format=json-render-diagnostics", "--target-dir"]).arg(&target);

@@ -51,7 +51,7 @@ def run_in_child(work: Callable[[], None]) -> None:
 
 
 def measure(title: str, work: Callable[[], Report]) -> Report:
-    """Returns the report of `work`, with its duration and CPU time added."""
+    """Returns the report of `work`, with its duration, CPU time and slowest tests added."""
     print(f"\n=== {title}")
     started, cpu_before = time.monotonic(), children_cpu_seconds()
     with tempfile.TemporaryFile(buffering=0) as result:
@@ -62,5 +62,5 @@ def measure(title: str, work: Callable[[], Report]) -> Report:
     wait_for_orphans()
     timing = f"{title}: {time.monotonic() - started:.0f} s, {children_cpu_seconds() - cpu_before:.0f} CPU seconds"
     print(f"--- {timing}")
-    report.timings.append(timing)
+    report.timings += [timing, *report.slowest()]
     return report

@@ -16,6 +16,7 @@ from lanes import Lane
 from load import CORES, Load
 from report import Report
 from requirements import Test, is_long
+from stopwatch import Stopwatch
 from toolbox import Toolbox
 
 # Only a hang should reach this limit, so it applies to one test and not to a lane. Long runs have no limit.
@@ -29,20 +30,23 @@ def hang_limit() -> float | None:
     return None if is_long() else HANG_SECONDS
 
 
-def run(title: str, command: list[str], environment: dict[str, str], expected: int | None = None) -> Report:
-    """Runs a command that prints libtest results."""
-    report, output = Report(), bytearray()
+def run(title: str, command: list[str], environment: dict[str, str], names: list[str] | None = None, threads: int = 1) -> Report:
+    """Runs a command that prints libtest results. `names` are its tests, if they are known."""
+    stopwatch = Stopwatch(names or [], threads, time.monotonic())
+    report = Report(seconds=stopwatch.seconds)
+    output = bytearray()
     with subprocess.Popen(command, env=environment, stdout=subprocess.PIPE, bufsize=0) as process:
         while process.stdout and select.select([process.stdout], [], [], hang_limit())[0]:
             if not (chunk := process.stdout.read(1 << 16)):
                 break
             sys.stdout.buffer.write(chunk)
             output += chunk
+            stopwatch.read(chunk.decode(errors="replace"), time.monotonic())
         else:
             # libtest has named every test that has run for over a minute.
             report.errors.append(f"{title}: killed because no test finished in {HANG_SECONDS} s")
             process.kill()
-    report.add(title, output.decode(errors="replace"), process.returncode, expected)
+    report.add(title, output.decode(errors="replace"), process.returncode, names)
     return report
 
 
@@ -79,7 +83,8 @@ class TestProcess:
         with self.output:
             self.output.seek(0)
             output = self.output.read()
-        passed = report.add(self.name, output, self.process.returncode, 1)
+        passed = report.add(self.name, output, self.process.returncode, [self.name])
+        report.seconds[self.name] = seconds
         print(f"test {self.name} ... {'ok' if passed else 'FAILED'} ({seconds:.1f} s)")
         if not passed or "--nocapture" in self.command:
             print(output)
@@ -138,7 +143,7 @@ def run_in_threads(lane: Lane, command: list[str], tests: list[Test], toolbox: T
         title = f"{lane.name} lane with {', '.join(sorted(tools)) or 'no tools'}"
         print(f"{title}, {lane.most} at a time")
         arguments = [f"--test-threads={lane.most}", *names]
-        report.merge(run(title, command + arguments, toolbox.environment(tools), len(names)))
+        report.merge(run(title, command + arguments, toolbox.environment(tools), names, lane.most))
     return report
 
 

@@ -58,9 +58,15 @@ INTEGRATION_LANES = (
 )
 
 
+def lanes_of(target: str) -> tuple[Lane, ...]:
+    return INTEGRATION_LANES if target == "integration" else (UNIT_LANE,)
+
+
+def lane_of(target: str, test: Test) -> Lane:
+    return next(lane for lane in lanes_of(target) if test.name.startswith(lane.prefixes))
+
+
 def divide(target: str, tests: list[Test]) -> Iterator[tuple[Lane, list[Test]]]:
-    for lane in INTEGRATION_LANES if target == "integration" else (UNIT_LANE,):
-        members = [test for test in tests if test.name.startswith(lane.prefixes)]
-        tests = [test for test in tests if not test.name.startswith(lane.prefixes)]
-        if members:
+    for lane in lanes_of(target):
+        if members := [test for test in tests if lane_of(target, test) is lane]:
             yield lane, members

@@ -37,6 +37,7 @@ CONDITIONS: dict[str, Callable[[], bool]] = {
     "no other mail server": lambda: Path("/usr/sbin/exim4").exists() or not Path("/usr/sbin/sendmail").exists(),
     "x86-64": lambda: os.uname().machine == "x86_64",
     "--long": is_long,
+    "the debug build": lambda: "CRONLATCH_TEST_BINARY" not in os.environ,
 }
 
 NOT_TESTS = ("subprocess of another test", "subprocess of tests/run", "a tool for debugging")
