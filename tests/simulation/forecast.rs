@@ -13,6 +13,9 @@ use super::{describe, seeds_or};
 const PAST: Time = 400 * SECOND + SECOND / 2;
 const FUTURE: Time = 900 * SECOND;
 
+/// Most seeds reach a race early, after which nothing is compared. These compare many predictions and clashes.
+const CI_SEEDS: &str = "6,10,13,14";
+
 fn keys(value: Value) -> Keys {
     serde_json::from_value(value).unwrap()
 }
@@ -74,7 +77,7 @@ fn scenario(seed: u64) -> Scenario {
 
 #[test]
 fn the_forecast_equals_what_the_daemons_do() {
-    let (template, seeds) = (Template::new(), seeds_or("0..16", "0..400"));
+    let (template, seeds) = (Template::new(), seeds_or(CI_SEEDS, "0..400"));
     let reports = in_parallel(&seeds, |seed| template.play(&scenario(*seed)));
     let failed = seeds.iter().zip(&reports).filter(|(_, report)| !report.violations.is_empty());
     let failed: String = failed.map(|(seed, it)| describe(&it.violations) + &scenario(*seed).to_text()).collect();

@@ -42,12 +42,21 @@ const SEEDS_VARIABLE: &str = "CRONLATCH_SIMULATION_SEEDS";
 /// The URL of a PostgreSQL server, with `{database}` in place of a name. The default is SQLite.
 const POSTGRES_VARIABLE: &str = "CRONLATCH_SIMULATION_POSTGRES";
 
+/// These only show that the generators work. Every rule mutant has a saved scenario, and the release check tries new seeds.
+const CI_SEEDS: &str = "0..4,1000000,2000000";
+
 /// One range for each family of [`generate::scenario`].
-const CI_SEEDS: &str = "0..100,1000000..1000010,2000000..2000006";
 const LONG_SEEDS: &str = "0..5000,1000000..1000600,2000000..2000300,3000000..3000020,4000000..4000010,5000000..5000100";
 
+/// These last an hour or more, and no mutant needs them. They would take a quarter of the saved scenarios' time on PostgreSQL.
+const LONG_ON_POSTGRES: [&str; 2] = ["chain_is_overloaded_for_an_hour.json", "default_limits_for_hung_and_late.json"];
+
+fn is_long() -> bool {
+    env::var_os("CRONLATCH_TEST_LONG").is_some()
+}
+
 fn seeds_or(in_ci: &str, when_long: &str) -> Vec<u64> {
-    let default = if env::var_os("CRONLATCH_TEST_LONG").is_some() { when_long } else { in_ci };
+    let default = if is_long() { when_long } else { in_ci };
     let number =
         |text: &str| -> u64 { text.parse().unwrap_or_else(|_| panic!("{SEEDS_VARIABLE}: {text:?} is not a seed")) };
     let range = |text: &str| match text.split_once("..") {
@@ -108,11 +117,14 @@ fn random_scenarios_follow_the_rules() {
     );
 }
 
-/// Each file is a case that the seeds of CI do not reach: a fault that the search found, or a rule that needs one.
+/// Each file is a fault that the search found, or the case for a rule.
 #[test]
 fn saved_scenarios_follow_the_rules() {
-    let (template, files) =
-        (Template::new(), Vec::from_iter(fs::read_dir(scenario_directory()).unwrap().map(|it| it.unwrap().path())));
+    let template = Template::new();
+    let mut files = Vec::from_iter(fs::read_dir(scenario_directory()).unwrap().map(|it| it.unwrap().path()));
+    if env::var_os(POSTGRES_VARIABLE).is_some() && !is_long() {
+        files.retain(|file| !LONG_ON_POSTGRES.iter().any(|name| file.ends_with(name)));
+    }
     let reports = in_parallel(&files, |file| template.play(&read_scenario(file)));
     let failed = files.iter().zip(reports).filter(|(_, report)| !report.violations.is_empty());
     let failed: String =
@@ -132,7 +144,7 @@ fn a_survivor_catches_up_if_the_three_scanners_die() {
 #[test]
 fn a_seed_gives_the_same_events_every_time() {
     let template = Template::new();
-    in_parallel(&[1, 2, 3, 4], |seed| {
+    in_parallel(&Vec::from_iter(if is_long() { 1..21 } else { 1..3 }), |seed| {
         let [first, second] = [(); 2].map(|()| template.play(&template.generate(*seed)).timeline);
         assert!(first.contains("status"), "{first}");
         assert_eq!(first.lines().zip(second.lines()).find(|(first, second)| first != second), None, "seed {seed}");

@@ -7,7 +7,7 @@ use crate::support::length::is_long;
 use crate::support::output::CommandOutput;
 use crate::support::postgres::{Cluster, Setup};
 
-const CI_SEEDS: &str = "0..4,1000000,2000000";
+const CI_SEEDS: &str = "0..2";
 const LONG_SEEDS: &str = "0..250,1000000..1000040,2000000..2000020,3000000..3000002,4000000,5000000..5000010";
 
 /// The binary that contains the simulator.

@@ -47,7 +47,7 @@ type Costs = BTreeMap<String, i64>;
 
 #[test]
 fn ten_times_the_history_costs_at_most_twice_as_much() {
-    let minutes = if std::env::var_os("CRONLATCH_TEST_LONG").is_some() { MINUTES_WHEN_LONG } else { MINUTES_IN_CI };
+    let minutes = if super::is_long() { MINUTES_WHEN_LONG } else { MINUTES_IN_CI };
     let ages = [(10, false), (10, true), (1, false), (1, true)];
     let ages = ages.map(|(factor, has_statistics)| Age { minutes: factor * minutes, has_statistics });
     let template = Template::new();
