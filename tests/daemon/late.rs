@@ -118,12 +118,16 @@ fn status_stops_blaming_a_host_that_has_returned(mut fleet: Fleet, database: &Da
     fleet["b"].wait_exit(WAIT_TIMEOUT);
     fleet.trigger("a", "dump");
     database.wait_for_run("upload", "is missed", |run| run.state == "missed");
-    let is_late_because = |fleet: &Fleet, cause: &str| {
-        status(fleet).lines().any(|line| line.contains("upload is late") && line.contains(cause))
+    let expect_cause = |fleet: &Fleet, cause: &str| {
+        eventually(format!("the stored cause is {cause:?}"), WAIT_TIMEOUT, || {
+            database.query("SELECT cause FROM start_watches WHERE job = 'upload'").concat().contains(cause)
+        });
+        let status = status(fleet);
+        assert!(status.lines().any(|line| line.contains("upload is late") && line.contains(cause)), "{status}");
     };
-    eventually("b is blamed", WAIT_TIMEOUT, || is_late_because(&fleet, "b has no running daemon"));
+    expect_cause(&fleet, "b has no running daemon");
     fleet.launch("b");
-    eventually("the miss is blamed", WAIT_TIMEOUT, || is_late_because(&fleet, "That run was missed"));
+    expect_cause(&fleet, "That run was missed");
 }
 
 fn a_stopped_host_follows_a_deployment(mut fleet: Fleet, database: &Database) {

@@ -91,9 +91,7 @@ fn a_trigger_that_no_host_can_run_is_refused_with_the_reason() {
     fleet.start(&["b"], |host| schedule.on(host));
     fleet["b"].wait_for_event("daemon.started", |_| true);
     fleet["a"].kill9();
-    let one_host_left =
-        || cronlatch(&config, &["status", "--json"]).objects().iter().filter(|o| o["kind"] == "host").count() == 1;
-    eventually("a counts as dead", WAIT_TIMEOUT, one_host_left);
+    database.wait_until_dead("a");
     refused(&["trigger", "elsewhere"], 64, &["job elsewhere: no live host has loaded it", "live hosts: b"]);
     fleet["b"].signal(Signal::TERM);
     assert!(fleet["b"].wait_exit(WAIT_TIMEOUT).success());

@@ -99,7 +99,7 @@ fn the_pages_that_examples_and_messages_name_exist() {
         let paths = fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path());
         paths.flat_map(|path| if path.is_dir() { files(&path) } else { vec![path] }).collect()
     }
-    let mention = Regex::new(r"\bdocs/[\w/-]+\.md\b").unwrap();
+    let mention = Regex::new(r"(?-u)\bdocs/[\w/-]+\.md\b").unwrap();
     let mut named = BTreeSet::new();
     for file in ["config", "systemd", "src"].iter().flat_map(|directory| files(&root().join(directory))) {
         named.extend(mention.find_iter(&fs::read_to_string(file).unwrap()).map(|page| page.as_str().to_owned()));

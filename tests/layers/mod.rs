@@ -6,6 +6,7 @@
 
 use std::fs;
 use std::path::Path;
+use std::sync::LazyLock;
 
 mod cycles;
 mod source;
@@ -57,14 +58,17 @@ const UNSAFE_MODULE: &str = "shim/sys";
 /// Final path segments that start a process, in any crate.
 const SPAWN_NAMES: [&str; 6] = ["fork", "vfork", "posix_spawn", "execve", "execveat", "CommandExt"];
 
+/// Parsing takes seconds, so the tests share the result.
+static ALL_SOURCES: LazyLock<Vec<Source>> = LazyLock::new(|| parse_sources(""));
+
 #[test]
 fn imports_and_processes_follow_the_layer_rules() {
-    assert_none(parse_sources("").iter().flat_map(path_violations));
+    assert_none(ALL_SOURCES.iter().flat_map(path_violations));
 }
 
 #[test]
 fn unsafe_code_is_confined_to_one_module() {
-    assert_none(parse_sources("").iter().flat_map(unsafe_violations));
+    assert_none(ALL_SOURCES.iter().flat_map(unsafe_violations));
 }
 
 #[test]
@@ -81,7 +85,7 @@ fn only_one_module_reads_the_offsets_of_chrono_tz() {
     };
     let reads_offsets = |(file, text): &(String, String)| {
         [".with_timezone(", ".and_local_timezone("].iter().any(|call| text.contains(call))
-            || text.contains("chrono") && Source::parse(file, text).references.iter().any(imports_conversion)
+            || ALL_SOURCES.iter().any(|source| source.file == *file && source.references.iter().any(imports_conversion))
     };
     let found: Vec<_> = read_sources(Path::new("")).into_iter().filter(reads_offsets).map(|(file, _)| file).collect();
     assert_eq!(found, ["job/tzdata/released.rs"], "use job::tzdata::local_time, or DateTime::to_utc");

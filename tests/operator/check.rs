@@ -68,9 +68,11 @@ fn check_severity_order(database: &Database, fleet: &mut Fleet) {
     assert_check(&check(&[]), 0, "OK - 3 jobs on 2 hosts", "paused: bad by ");
 
     fleet["b"].kill9();
-    eventually("b counts as dead", WAIT_TIMEOUT, || check(&[]).code == 1);
+    database.wait_until_dead("b");
     assert_check(&check(&[]), 1, "WARNING - b is dead", "The daemon on b stopped sending heartbeats");
-    eventually("the backup is overdue", WAIT_TIMEOUT, || check(&[]).code == 2);
+    eventually("the backup is overdue", WAIT_TIMEOUT, || {
+        !database.query("SELECT job FROM cronlatch_silences_v1 WHERE quiet_ms > alert_after_ms").is_empty()
+    });
     let output = check(&[]);
     assert_check(
         &output,

@@ -25,7 +25,8 @@ fn check_dead_host_reports(database: &Database, fleet: &mut Fleet) {
     };
     assert_eq!((of_kind("dead_host"), dead_in_doctor()["status"].clone()), (vec![], "ok".into()));
     fleet["b"].kill9();
-    eventually("b counts as dead", WAIT_TIMEOUT, || of_kind("dead_host") == ["b"]);
+    database.wait_until_dead("b");
+    assert_eq!(of_kind("dead_host"), ["b"]);
     assert_eq!(of_kind("host"), ["a"], "dead hosts are not listed as live");
     let status = run_cli(&config, &["status"]);
     let line = status.stdout.lines().find(|line| line.starts_with("b ")).unwrap_or_else(|| panic!("{status:?}"));
@@ -46,7 +47,9 @@ fn check_dead_host_reports(database: &Database, fleet: &mut Fleet) {
     for host in ["a", "b"] {
         fleet[host].kill9();
     }
-    eventually("all count as dead", WAIT_TIMEOUT, || of_kind("dead_host") == ["a", "b"]);
+    database.wait_until_dead("a");
+    database.wait_until_dead("b");
+    assert_eq!(of_kind("dead_host"), ["a", "b"]);
     let status = run_cli(&config, &["status"]).stdout;
     assert!(
         status.starts_with("CRITICAL: ") && status.contains(" on 0 hosts)\n\nCRITICAL: No daemon is running"),

@@ -80,7 +80,8 @@ fn check_stopped_and_dead_hosts(database: &Database, fleet: &mut Fleet) {
     monitor.expect(&["failed chore", "disagreement own"]);
 
     database.stop_between_writes(fleet["web-2"].pid());
-    eventually("web-2 counts as dead", WAIT_TIMEOUT, || monitor.problems().contains(&"dead_host".to_owned()));
+    database.wait_until_dead("web-2");
+    assert!(monitor.problems().contains(&"dead_host".to_owned()));
     assert!(monitor.run(&["status"], 0).contains("`cronlatch hosts forget web-2`"));
     let runs = database.runs().len();
     monitor.run(&["hosts", "forget", "web-2"], 0);

@@ -79,7 +79,10 @@ fn an_expired_lock_is_listed_only_when_requested_by_name() {
     let config = fleet.config_path("a");
     assert!(run_cli(&config, &["locks"]).stdout.contains("job:holder"));
     fleet["a"].kill9();
-    eventually("the lock has expired", WAIT_TIMEOUT, || run_cli(&config, &["locks"]).stdout == "No locks are held.\n");
+    eventually("the lock has expired", WAIT_TIMEOUT, || {
+        database.lock("job:holder").unwrap().expires_at < chrono::Utc::now()
+    });
+    assert_eq!(run_cli(&config, &["locks"]).stdout, "No locks are held.\n");
     assert_eq!(run_cli(&config, &["locks", "--json"]).stdout, "[]\n");
     let listing = run_cli(&config, &["locks", "job:holder"]).stdout;
     assert!(listing.contains("expired"), "{listing}");

@@ -104,8 +104,7 @@ fn a_trigger_for_an_ineligible_host_is_refused_immediately() {
     assert!(output.code == 1 && output.stderr.contains("no_host"), "{output:?}");
 
     fleet["web-2"].kill9();
-    let dead = || run_cli(&config, &["trigger", "labelled", "--host", "web-2"]).code == 69;
-    eventually("web-2 counts as dead", WAIT_TIMEOUT, dead);
+    database.wait_until_dead("web-2");
     let output = refused(&config, &["trigger", "labelled", "--host", "web-2"], 69);
     assert!(output.contains("host \"web-2\" is down or unreachable (last seen "), "{output}");
 }

@@ -8,20 +8,26 @@
 //! to freeze the clock where exact times matter.
 
 /// Generates a test for each case on each database. An unlisted case is reported as dead code.
+///
+/// Such a case reuses one connection for its own SQL. A case for one database does not, because it may examine sessions,
+/// statistics or files.
 macro_rules! on_both_databases {
     ($($case:ident),+ $(,)?) => {
-        on_postgres!($($case),+);
-        on_sqlite!($($case),+);
+        on_postgres!(@prepare crate::store::database::TestDb::keeping_its_session; $($case),+);
+        on_sqlite!(@prepare crate::store::database::TestDb::keeping_its_session; $($case),+);
     };
 }
 
 macro_rules! on_postgres {
     ($($case:ident),+ $(,)?) => {
+        on_postgres!(@prepare std::convert::identity; $($case),+);
+    };
+    (@prepare $prepare:path; $($case:ident),+) => {
         mod postgres {
             $(#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
             #[ignore = "needs PostgreSQL"]
             async fn $case() {
-                let db = crate::store::database::TestDb::postgres().await;
+                let db = $prepare(crate::store::database::TestDb::postgres().await);
                 super::$case(&db).await;
                 db.remove().await;
             })+
@@ -31,10 +37,13 @@ macro_rules! on_postgres {
 
 macro_rules! on_sqlite {
     ($($case:ident),+ $(,)?) => {
+        on_sqlite!(@prepare std::convert::identity; $($case),+);
+    };
+    (@prepare $prepare:path; $($case:ident),+) => {
         mod sqlite {
             $(#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
             async fn $case() {
-                let db = crate::store::database::TestDb::sqlite().await;
+                let db = $prepare(crate::store::database::TestDb::sqlite().await);
                 super::$case(&db).await;
                 db.remove().await;
             })+

@@ -135,15 +135,19 @@ impl Database {
 
     /// Returns all rows of a table as objects, or none if the schema does not exist yet.
     pub fn rows(&self, table: &str) -> Vec<Value> {
+        self.rows_where(table, "true")
+    }
+
+    fn rows_where(&self, table: &str, condition: &str) -> Vec<Value> {
         if !self.has_tables() {
             return Vec::new();
         }
         let query = if self.is_postgres() {
-            format!("SELECT row_to_json(t)::text FROM {table} t")
+            format!("SELECT row_to_json(t)::text FROM {table} t WHERE {condition}")
         } else {
             let columns = self.query(&format!("SELECT name FROM pragma_table_info('{table}')"));
             let pairs: Vec<_> = columns.iter().map(|name| format!("'{name}', {name}")).collect();
-            format!("SELECT json_object({}) FROM {table}", pairs.join(", "))
+            format!("SELECT json_object({}) FROM {table} WHERE {condition}", pairs.join(", "))
         };
         let parse = |text: &String| serde_json::from_str(text).expect("the database writes JSON");
         self.query(&query).iter().map(parse).collect()
@@ -178,8 +182,9 @@ impl Database {
 
     /// Returns a job's runs, ordered by scheduled time and attempt.
     pub fn runs_of(&self, job: &str) -> Vec<Run> {
-        let mut runs: Vec<_> = self.runs().into_iter().filter(|run| run.job == job).collect();
-        runs.sort_by_key(|run| (run.scheduled_at, run.attempt));
+        let rows = self.rows_where("runs", &format!("job = '{}'", job.replace('\'', "''")));
+        let mut runs: Vec<_> = rows.into_iter().map(Run::of).collect();
+        runs.sort_by_key(|run| (run.scheduled_at, run.attempt, run.id.clone()));
         runs
     }
 
@@ -188,6 +193,19 @@ impl Database {
     pub fn wait_for_run(&self, job: &str, what: &str, pred: impl Fn(&Run) -> bool) -> Run {
         let found = || self.runs_of(job).into_iter().find(&pred);
         eventually_some(format!("a run of {job} {what}; {}", self.inspection_hint()), WAIT_TIMEOUT, found)
+    }
+
+    /// Waits until no daemon of a host has sent a heartbeat for long enough that it counts as dead.
+    #[track_caller]
+    pub fn wait_until_dead(&self, host: &str) {
+        let is_stale = |row: &Value| {
+            let silence = Utc::now() - parse_timestamp(&row["seen_at"]).expect("not null");
+            silence.num_milliseconds() > row["stale_after_ms"].as_i64().expect("not null")
+        };
+        eventually(format!("{host} counts as dead"), WAIT_TIMEOUT, || {
+            let daemons = self.rows_where("hosts", &format!("name = '{host}'"));
+            !daemons.is_empty() && daemons.iter().all(is_stale)
+        });
     }
 
     /// The row of a lock.

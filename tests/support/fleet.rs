@@ -159,17 +159,15 @@ impl IndexMut<&str> for Fleet {
 
 /// Returns a copy of the current binary that is a different file from `installed`.
 ///
-/// All tests share two copies. One per upgrade would write gigabytes and delay SQLite's fsync until leases expire.
+/// A process makes at most two copies. One per upgrade would write gigabytes and delay SQLite's fsync until leases expire.
 fn shared_binary_other_than(installed: &Path) -> PathBuf {
-    const NAMES: [&str; 2] = ["first", "second"];
-    static COPIES: LazyLock<Scratch> = LazyLock::new(|| {
-        let scratch = Scratch::new("binaries", CleanupSignal::Kill);
-        for name in NAMES {
-            copy_program(Path::new(binary()), &scratch.path().join(name));
-        }
+    fn copy() -> Scratch {
+        let scratch = Scratch::new("binary", CleanupSignal::Kill);
+        copy_program(Path::new(binary()), &scratch.path().join("cronlatch"));
         scratch
-    });
+    }
+    static COPIES: [LazyLock<Scratch>; 2] = [LazyLock::new(copy), LazyLock::new(copy)];
     let inode = |path: &Path| fs::metadata(path).ok().map(|file| file.ino());
-    let [first, second] = NAMES.map(|name| COPIES.path().join(name));
-    if inode(&first) == inode(installed) { second } else { first }
+    let mut copies = COPIES.iter().map(|scratch| scratch.path().join("cronlatch"));
+    copies.find(|copy| inode(copy) != inode(installed)).expect("the two copies are different files")
 }

@@ -316,7 +316,9 @@ impl Cluster {
     async fn create(&self, template: &str) -> String {
         // A process ID would not be unique, because a lane lasts long enough for the kernel to reuse it.
         let name = format!("test_{:016x}", uuid::Uuid::new_v4().as_u64_pair().1);
-        let sql = format!("CREATE DATABASE {name} TEMPLATE {template}");
+        // Since version 15, the default is to copy through the write-ahead log, which takes over twice the CPU time.
+        let strategy = if self.major_version() >= 15 { "STRATEGY FILE_COPY" } else { "" };
+        let sql = format!("CREATE DATABASE {name} TEMPLATE {template} {strategy}");
         // SQLSTATE 55006: a session on the template that was just closed may still be exiting.
         let create = async || match self.try_psql("postgres", &sql).await {
             Ok(_) => Some(()),
@@ -457,7 +459,7 @@ fn database_of(url: &str) -> &str {
     path.rsplit('/').next().expect("rsplit yields at least one part")
 }
 
-fn format_row(row: &PgRow) -> String {
+pub fn format_row(row: &PgRow) -> String {
     let column = |at| {
         let value = row.try_get_raw(at).expect("the column exists");
         if value.is_null() { String::new() } else { value.as_str().expect("simple queries return text").to_owned() }

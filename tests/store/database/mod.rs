@@ -4,6 +4,7 @@
 mod blocker;
 mod postgres;
 mod released;
+mod session;
 mod sqlite;
 
 use std::time::Duration;
@@ -37,6 +38,15 @@ impl TestDb {
         let database = SqliteDatabase::empty();
         copy_sqlite(database.path()).await;
         Self::Sqlite(database)
+    }
+
+    /// Makes [`Self::sql`] reuse its connection.
+    pub fn keeping_its_session(mut self) -> Self {
+        match &mut self {
+            Self::Postgres(database) => database.session.keep_open(),
+            Self::Sqlite(database) => database.session.keep_open(),
+        }
+        self
     }
 
     /// Creates an empty database of the same kind.

@@ -4,10 +4,11 @@ use std::sync::OnceLock;
 
 use chrono::{DateTime, Utc};
 use cronlatch::store::Location;
-use sqlx::{Connection, PgConnection};
+use sqlx::{AssertSqlSafe, Connection, PgConnection};
 use tokio::sync::OnceCell;
 
-use crate::support::postgres::{Cluster, Setup};
+use super::session::Session;
+use crate::support::postgres::{Cluster, Setup, format_row};
 use crate::support::template::migrate;
 
 /// Grants the minimum privileges for hosts, so the whole suite checks that they are sufficient.
@@ -22,6 +23,7 @@ pub struct PostgresDatabase {
     url: String,
     /// The role that hosts connect as. With `None` they connect as the owner, because they must create the tables.
     user: Option<&'static str>,
+    pub(super) session: Session<PgConnection>,
 }
 
 /// A dedicated cluster, because the log must identify each database and fifty concurrent hosts need many connections.
@@ -37,7 +39,7 @@ pub fn cluster() -> &'static Cluster {
 impl PostgresDatabase {
     /// Creates a database without tables.
     pub async fn empty() -> Self {
-        Self { url: cluster().create_database().await, user: None }
+        Self { url: cluster().create_database().await, user: None, session: Session::new() }
     }
 
     /// Copies a template database that is migrated once for all tests.
@@ -51,7 +53,7 @@ impl PostgresDatabase {
                 template.url
             })
             .await;
-        Self { url: cluster().create_database_from(template).await, user: Some(HOST) }
+        Self { url: cluster().create_database_from(template).await, user: Some(HOST), session: Session::new() }
     }
 
     /// The location for hosts. Schema changes use the direct URL, which connects as the owner.
@@ -80,13 +82,15 @@ impl PostgresDatabase {
     }
 
     pub async fn sql(&self, sql: &str) -> Result<Vec<String>, sqlx::Error> {
-        let rows = cluster().try_psql(self.name(), sql).await?;
+        let mut connection = self.session.take_or(self.connect()).await;
+        let rows = sqlx::raw_sql(AssertSqlSafe(sql.to_owned())).fetch_all(&mut connection).await;
+        self.session.give_back(connection, rows.is_ok()).await?;
+        let rows = rows?.iter().map(format_row).collect::<Vec<_>>().join("\n");
         Ok(rows.lines().map(str::to_owned).collect())
     }
 
     pub async fn now(&self) -> DateTime<Utc> {
-        let mut connection = self.connect().await;
-        sqlx::query_scalar("SELECT cronlatch_now_v1()").fetch_one(&mut connection).await.unwrap()
+        serde_json::from_str(&self.sql("SELECT to_json(cronlatch_now_v1())").await.unwrap().concat()).unwrap()
     }
 
     /// `now` is an SQL expression, escaped for use inside a string literal.

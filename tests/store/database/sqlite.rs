@@ -6,12 +6,15 @@ use std::time::Duration;
 use chrono::{DateTime, Utc};
 use cronlatch::store::Location;
 use sqlx::sqlite::{SqliteConnectOptions, SqliteRow};
-use sqlx::{AssertSqlSafe, ConnectOptions, Connection, Row, SqliteConnection, TypeInfo, ValueRef};
+use sqlx::{AssertSqlSafe, ConnectOptions, Row, SqliteConnection, TypeInfo, ValueRef};
 use tempfile::TempDir;
+
+use super::session::Session;
 
 /// A database file in its own temporary directory.
 pub struct SqliteDatabase {
     path: PathBuf,
+    pub(super) session: Session<SqliteConnection>,
     _folder: TempDir,
 }
 
@@ -19,7 +22,7 @@ impl SqliteDatabase {
     /// Chooses a path without creating the file.
     pub fn empty() -> Self {
         let folder = TempDir::new().unwrap();
-        Self { path: folder.path().join("cronlatch.db"), _folder: folder }
+        Self { path: folder.path().join("cronlatch.db"), session: Session::new(), _folder: folder }
     }
 
     pub fn location(&self) -> Location {
@@ -35,9 +38,9 @@ impl SqliteDatabase {
     }
 
     pub async fn sql(&self, sql: &str) -> Result<Vec<String>, sqlx::Error> {
-        let mut connection = self.connect().await;
+        let mut connection = self.session.take_or(self.connect()).await;
         let rows = sqlx::raw_sql(AssertSqlSafe(sql.to_owned())).fetch_all(&mut connection).await;
-        connection.close().await?;
+        self.session.give_back(connection, rows.is_ok()).await?;
         Ok(rows?.iter().map(format_row).collect())
     }
 
