@@ -10,7 +10,7 @@ import time
 from pathlib import Path
 
 from parts import all_parts
-from results import Result, describe, directory, has_passed, record
+from results import Result, describe, directory, has_passed, latest_by_command, record
 
 
 def parse_arguments() -> argparse.Namespace:
@@ -47,10 +47,22 @@ def require_checkout_of(commit: str) -> None:
         sys.exit("tests/release-check: the commit changed during the check; run it in a clone that you do not edit")
 
 
+def require_full_privileges() -> None:
+    probe = [sys.executable, "-B", "tests/runner/requirements.py", "root with namespaces", "root with containers"]
+    if unmet := subprocess.check_output(probe, text=True):
+        sys.exit(f"tests/release-check: tests would be skipped without: {unmet}; run it as root in a virtual machine")
+
+
+def environment() -> dict[str, str]:
+    """Leaves out the variables that could shorten a test or select other seeds."""
+    kept = ("CRONLATCH_TEST_CACHE", "CRONLATCH_TEST_DIR", "CRONLATCH_TEST_KEEP", "CRONLATCH_TEST_PG_BIN")
+    return {name: value for name, value in os.environ.items() if name in kept or not name.startswith("CRONLATCH_")}
+
+
 def execute(command: str, log: Path) -> bool:
     """Shows and saves the command's output. An interruption stops all of its processes."""
     script = ["bash", "-o", "pipefail", "-c", f'{{ {command}; }} 2>&1 | tee "$0"', str(log)]
-    with subprocess.Popen(script, stdin=subprocess.DEVNULL, start_new_session=True) as process:
+    with subprocess.Popen(script, env=environment(), stdin=subprocess.DEVNULL, start_new_session=True) as process:
         try:
             return process.wait() == 0
         finally:
@@ -77,11 +89,10 @@ def main() -> int:
         print("\n".join(f"{name:22}{command}" for name, command in parts.items()))
         return 0
     if not options.status:
-        if os.geteuid() != 0:
-            sys.exit("tests/release-check: run it as root, because other users skip some of the tests")
+        require_full_privileges()
         require_checkout_of(commit)
         for name, command in parts.items():
-            if not has_passed(name, commit):
+            if not latest_by_command(name, commit).get(command):
                 run_part(name, command, commit)
     for name in parts:
         print(f"{name:22}{describe(name, commit)}")

@@ -51,7 +51,7 @@ def builds() -> dict[str, str]:
         "build-fuzzer": "tests/run --no-run --long fuzz/",
         "build-release": "cargo build --release --locked",
         "build-packages": ".ci/package",
-        "build-old-programs": " && ".join(f"tests/compat/build-release {commit}" for commit, _ in releases),
+        **{f"build-program-{version}": f"tests/compat/build-release {commit}" for commit, version in releases},
         **{f"build-package-{version}": f"tests/compat/build-package {commit}" for commit, version in releases},
     }
 

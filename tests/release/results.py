@@ -42,9 +42,15 @@ def history_of(part: str, commit: str) -> list[Result]:
     return [result for result in read_results() if result.part == part and result.commit == commit]
 
 
+def latest_by_command(part: str, commit: str) -> dict[str, bool]:
+    """Whether each of the part's commands passed when it last ran. It has several if --seeds was used."""
+    return {result.command: result.has_passed for result in history_of(part, commit)}
+
+
 def has_passed(part: str, commit: str) -> bool:
-    history = history_of(part, commit)
-    return bool(history) and history[-1].has_passed
+    """A pass on other seeds does not make up for a failure."""
+    latest = latest_by_command(part, commit)
+    return bool(latest) and all(latest.values())
 
 
 def describe(part: str, commit: str) -> str:
@@ -59,5 +65,5 @@ def describe(part: str, commit: str) -> str:
         return f"not run on this commit; {text}"
     failures = [result for result in own if not result.has_passed]
     if failures and latest.has_passed:
-        text += ", but had FAILED before"
+        text += ", but had FAILED before" if has_passed(part, commit) else ", but FAILED on other seeds"
     return f"{text}; see {failures[-1].log}" if failures else text

@@ -26,7 +26,16 @@ from failures import Failures
 from lanes import divide
 from report import Report
 from requirements import Test
-from selection import CARGO_TESTS, Selection, all_tests, apply_filters, by_full_name, is_process_test, is_quick, restrict
+from selection import (
+    CARGO_TESTS,
+    Selection,
+    all_tests,
+    apply_filters,
+    by_full_name,
+    is_process_test,
+    is_quick,
+    restrict,
+)
 from toolbox import Toolbox
 
 
@@ -99,7 +108,9 @@ def tools_of(tests: Iterable[Test]) -> frozenset[str]:
     return frozenset(tool for test in tests for tool in test.tools)
 
 
-def steps(options: argparse.Namespace, binaries: dict[str, str], runnable: Selection, toolbox: Toolbox) -> Iterator[Step]:
+def steps(
+    options: argparse.Namespace, binaries: dict[str, str], runnable: Selection, toolbox: Toolbox
+) -> Iterator[Step]:
     def command(title: str, target: str, tests: list[Test], *arguments: str) -> Step:
         return Step(title, target, tests, partial(run, title, list(arguments), toolbox.environment(tools_of(tests))))
 
@@ -135,6 +146,9 @@ def repeat_command(options: argparse.Namespace) -> str:
 
 
 def build_and_run(options: argparse.Namespace, cleanup: ExitStack) -> int:
+    for variable in ("CRONLATCH_TEST_BINARY", "CRONLATCH_TEST_LONG"):
+        # Only the options decide these.
+        os.environ.pop(variable, None)
     if options.binary:
         os.environ["CRONLATCH_TEST_BINARY"] = str(cleanup.enter_context(installed_copy(options.binary)))
     binaries = build("--lib", "--test=integration") if options.quick else build()

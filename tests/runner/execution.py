@@ -30,7 +30,9 @@ def hang_limit() -> float | None:
     return None if is_long() else HANG_SECONDS
 
 
-def run(title: str, command: list[str], environment: dict[str, str], names: list[str] | None = None, threads: int = 1) -> Report:
+def run(
+    title: str, command: list[str], environment: dict[str, str], names: list[str] | None = None, threads: int = 1
+) -> Report:
     """Runs a command that prints libtest results. `names` are its tests, if they are known."""
     stopwatch = Stopwatch(names or [], threads, time.monotonic())
     report = Report(seconds=stopwatch.seconds)

@@ -63,3 +63,8 @@ def describe(name: str, reason: str | None) -> Test:
         sys.exit(f'tests/run: the #[ignore] reason of {name} must be "needs" and a list of: {", ".join(known)}')
     can_run = all(CONDITIONS[need]() for need in needs.intersection(CONDITIONS))
     return Test(name, reason, needs.intersection(TOOLS), can_run)
+
+
+# The release check asks in this way whether tests would be skipped.
+if __name__ == "__main__":
+    print(", ".join(condition for condition in sys.argv[1:] if not CONDITIONS[condition]()), end="")

@@ -61,5 +61,13 @@ def is_process_test(target: str, test: Test) -> bool:
     """Whether the test belongs to a suite that runs the program. The mutants need the debug build's strings."""
     if target != "integration" or test.name.startswith("mutants::"):
         return False
-    in_threads = ("config::account::", "import::", "million::", "pooler::", "schedule::systemd::", "soak::", "store::pause_windows::")
+    in_threads = (
+        "config::account::",
+        "import::",
+        "million::",
+        "pooler::",
+        "schedule::systemd::",
+        "soak::",
+        "store::pause_windows::",
+    )
     return lane_of(target, test).least is not None or test.name.startswith(in_threads)
