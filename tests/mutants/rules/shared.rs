@@ -42,7 +42,7 @@ pub static RULES: &[Rule] = &[
     Rule {
         name: "no other host runs a local `on_stop`",
         scenario: "local_cleanup_fails_and_its_daemon_is_stopped",
-        violation: "work_overlap",
+        violation: "on_stop_on_wrong_host",
         removals: &[rust("src/daemon/maintenance/cleanups.rs", "| !is_local &&", "| (MUTATED || !is_local) &&")],
     },
     Rule {
