@@ -61,7 +61,8 @@ def environment() -> dict[str, str]:
 
 def execute(command: str, log: Path) -> bool:
     """Shows and saves the command's output. An interruption stops all of its processes."""
-    script = ["bash", "-o", "pipefail", "-c", f'{{ {command}; }} 2>&1 | tee "$0"', str(log)]
+    # `tee` outlives the signal, so that the command can still print while it cleans up.
+    script = ["bash", "-o", "pipefail", "-c", f'{{ {command}; }} 2>&1 | env --ignore-signal=TERM tee "$0"', str(log)]
     with subprocess.Popen(script, env=environment(), stdin=subprocess.DEVNULL, start_new_session=True) as process:
         try:
             return process.wait() == 0
@@ -70,7 +71,7 @@ def execute(command: str, log: Path) -> bool:
                 os.killpg(process.pid, signal.SIGTERM)
 
 
-def run_part(name: str, command: str, commit: str) -> None:
+def run_part(name: str, command: str, commit: str, seeds: int | None) -> None:
     require_checkout_of(commit)
     print(f"\n##### {name}: {command}")
     log = directory() / commit[:8] / f"{name}-{time.strftime('%Y%m%d-%H%M%S')}.log"
@@ -78,7 +79,7 @@ def run_part(name: str, command: str, commit: str) -> None:
     started = time.monotonic()
     succeeded = execute(command, log)
     require_checkout_of(commit)
-    record(Result(name, commit, succeeded, round(time.monotonic() - started), command, str(log)))
+    record(Result(name, commit, succeeded, round(time.monotonic() - started), command, str(log), seeds))
 
 
 def main() -> int:
@@ -93,7 +94,7 @@ def main() -> int:
         require_checkout_of(commit)
         for name, command in parts.items():
             if not latest_by_command(name, commit).get(command):
-                run_part(name, command, commit)
+                run_part(name, command, commit, options.seeds)
     for name in parts:
         print(f"{name:22}{describe(name, commit)}")
     passed = sum(has_passed(name, commit) for name in parts)

@@ -15,6 +15,8 @@ class Result:
     seconds: int
     command: str
     log: str
+    # The value of --seeds.
+    seeds: int | None
 
 
 def directory() -> Path:
@@ -66,4 +68,6 @@ def describe(part: str, commit: str) -> str:
     failures = [result for result in own if not result.has_passed]
     if failures and latest.has_passed:
         text += ", but had FAILED before" if has_passed(part, commit) else ", but FAILED on other seeds"
+    if failures and failures[-1].seeds is not None:
+        text += f" (--seeds {failures[-1].seeds})"
     return f"{text}; see {failures[-1].log}" if failures else text
