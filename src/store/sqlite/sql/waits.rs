@@ -72,6 +72,7 @@ macro_rules! group {
     };
 }
 
+/// With a bare parameter as its limit, SQLite would compile this statement again each time that it runs.
 #[rustfmt::skip]
 pub const HEADS: &str = waits!(concat!("
     WITH RECURSIVE locks (lock) AS (
@@ -89,7 +90,7 @@ pub const HEADS: &str = waits!(concat!("
         SELECT p.waiter FROM lock_waiters p CROSS JOIN runs o
         WHERE p.lock = l.lock AND o.id = p.waiter AND +o.state = 'waiting' AND +o.target IN ('', $1)
           AND ", is_for_host!("o", "$1"), "
-        ORDER BY p.since, p.waiter LIMIT $2)
+        ORDER BY p.since, p.waiter LIMIT $2 + 0)
     UNION ALL
     SELECT x.id FROM unqueued u CROSS JOIN kinds k CROSS JOIN runs x
     WHERE NOT x.is_queued AND x.id IN (", group!(), " AND o.owed = false)
