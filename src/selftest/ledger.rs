@@ -18,7 +18,8 @@ use std::str::FromStr;
 use std::time::Duration;
 
 /// The shell functions that jobs source. `mark WORD` appends an entry without starting a process. `@LEDGER@` and
-/// `@WORDS@` are replaced by the paths of the ledger and of this script.
+/// `@WORDS@` are replaced by the paths of the ledger and of this script. Loading a locale would double the CPU time
+/// that `sleep` uses.
 const SCRIPT: &str = r#"
 mark() {
     read -r up idle </proc/uptime
@@ -26,8 +27,8 @@ mark() {
         "$CRONLATCH_JOB" "$CRONLATCH_SCHEDULED_AT" "$CRONLATCH_ATTEMPT" "$CRONLATCH_RUN_ID" "$CRONLATCH_HOST" \
         "$up" "$$" "${CRONLATCH_LOCK_SLOT-}" >>'@LEDGER@'
 }
-beats() { n=0; while [ $n -lt "$1" ]; do sleep 0.02; mark beat; n=$((n + 1)); done; }
-endure() { trap 'mark term' TERM; trap '' HUP INT; while :; do mark beat; sleep 0.02; done; }
+beats() { n=0; while [ $n -lt "$1" ]; do LC_ALL=C sleep 0.02; mark beat; n=$((n + 1)); done; }
+endure() { trap 'mark term' TERM; trap '' HUP INT; while :; do mark beat; LC_ALL=C sleep 0.02; done; }
 offspring() { setsid /bin/sh -c ". '@WORDS@'; endure" & }
 "#;
 
