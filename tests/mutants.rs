@@ -28,6 +28,8 @@ mod rust;
 mod sql;
 mod sqlite;
 
+pub use rules::scenarios_of_postgres_mutants;
+
 fn root() -> &'static std::path::Path {
     std::path::Path::new(env!("CARGO_MANIFEST_DIR"))
 }

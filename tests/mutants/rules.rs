@@ -1,5 +1,5 @@
 //! Removes each rule of `docs/internals/run-rules.md`, `on_stop`, restarts and host choice from the simulator's binary,
-//! and requires that a saved scenario reports it. CI plays those scenarios on both databases.
+//! and requires that a saved scenario reports it. CI plays each scenario on the database of its mutant.
 //!
 //! A rule names a scenario instead of a seed, because every change of the generator gives the seeds other meanings.
 #![allow(clippy::print_stdout, reason = "the tests report what detected each mutant")]
@@ -47,6 +47,10 @@ pub fn rust_mutants() -> impl Iterator<Item = &'static RustMutant> {
     mutants()
         .filter_map(|(_, removal)| if let Rust(mutant) = removal { Some(mutant) } else { None })
         .chain(&dropped_triggers::MUTANTS)
+}
+
+pub fn scenarios_of_postgres_mutants() -> Vec<&'static str> {
+    mutants().filter(|(_, removal)| matches!(removal, Postgres(_))).map(|(rule, _)| rule.scenario).collect()
 }
 
 impl Removal {

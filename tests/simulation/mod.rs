@@ -39,6 +39,9 @@ use search::{Template, in_parallel};
 /// Seeds and ranges `FIRST..END`, separated by commas.
 const SEEDS_VARIABLE: &str = "CRONLATCH_SIMULATION_SEEDS";
 
+/// Parts of the names of the saved scenarios to play, separated by commas. The default is all of them.
+const SCENARIOS_VARIABLE: &str = "CRONLATCH_SIMULATION_SCENARIOS";
+
 /// The URL of a PostgreSQL server, with `{database}` in place of a name. The default is SQLite.
 const POSTGRES_VARIABLE: &str = "CRONLATCH_SIMULATION_POSTGRES";
 
@@ -47,9 +50,6 @@ const CI_SEEDS: &str = "0..4,1000000,2000000";
 
 /// One range for each family of [`generate::scenario`].
 const LONG_SEEDS: &str = "0..5000,1000000..1000600,2000000..2000300,3000000..3000020,4000000..4000010,5000000..5000100";
-
-/// These last an hour or more, and no mutant needs them. They would take a quarter of the saved scenarios' time on PostgreSQL.
-const LONG_ON_POSTGRES: [&str; 2] = ["chain_is_overloaded_for_an_hour.json", "default_limits_for_hung_and_late.json"];
 
 fn is_long() -> bool {
     env::var_os("CRONLATCH_TEST_LONG").is_some()
@@ -68,6 +68,18 @@ fn seeds_or(in_ci: &str, when_long: &str) -> Vec<u64> {
 
 fn scenario_directory() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/simulation/scenarios")
+}
+
+fn selected_scenarios() -> Vec<PathBuf> {
+    let all = Vec::from_iter(fs::read_dir(scenario_directory()).unwrap().map(|entry| entry.unwrap().path()));
+    let mut selected = BTreeSet::new();
+    for text in env::var(SCENARIOS_VARIABLE).unwrap_or_default().split(',') {
+        let is_match = |file: &&PathBuf| file.file_name().unwrap().to_string_lossy().contains(text);
+        let matching = Vec::from_iter(all.iter().filter(is_match).cloned());
+        assert!(!matching.is_empty(), "{SCENARIOS_VARIABLE}: no saved scenario has {text:?} in its name");
+        selected.extend(matching);
+    }
+    selected.into_iter().collect()
 }
 
 fn read_scenario(path: &Path) -> Scenario {
@@ -120,16 +132,12 @@ fn random_scenarios_follow_the_rules() {
 /// Each file is a fault that the search found, or the case for a rule.
 #[test]
 fn saved_scenarios_follow_the_rules() {
-    let template = Template::new();
-    let mut files = Vec::from_iter(fs::read_dir(scenario_directory()).unwrap().map(|it| it.unwrap().path()));
-    if env::var_os(POSTGRES_VARIABLE).is_some() && !is_long() {
-        files.retain(|file| !LONG_ON_POSTGRES.iter().any(|name| file.ends_with(name)));
-    }
+    let (template, files) = (Template::new(), selected_scenarios());
     let reports = in_parallel(&files, |file| template.play(&read_scenario(file)));
     let failed = files.iter().zip(reports).filter(|(_, report)| !report.violations.is_empty());
     let failed: String =
         failed.map(|(file, it)| format!("{}: {}", file.display(), describe(&it.violations).trim_start())).collect();
-    assert!(!files.is_empty() && failed.is_empty(), "\n{failed}");
+    assert!(failed.is_empty(), "\n{failed}");
 }
 
 /// The checker sets no time limit for a catch-up run, so it would also accept one after the three have returned.
@@ -157,13 +165,18 @@ fn the_generator_uses_every_key() {
     const WITHOUT_EFFECT: &str = "command shell user group directory umask env env_file pass_env stdin nice linger \
                                   store_output output_keep mask notify alert_on_output";
     let template = Template::new();
-    let text: String = (0..300).map(|seed| template.generate(seed).to_text()).collect();
     let keys =
         crate::config::known_keys().filter(|(table, _)| ["jobs.NAME", "locks.NAME", "lock", "history"].contains(table));
-    let (used, unused): (Vec<_>, Vec<_>) =
-        keys.map(|(_, key)| key).partition(|key| text.contains(&format!("\"{key}\":")));
-    let unused: BTreeSet<_> = unused.into_iter().collect();
-    assert_eq!(unused, WITHOUT_EFFECT.split_whitespace().collect(), "the generator uses {used:?}");
+    let mut unused: BTreeSet<_> = keys.map(|(_, key)| key).collect();
+    let without_effect: BTreeSet<_> = WITHOUT_EFFECT.split_whitespace().collect();
+    for seed in 0..300 {
+        let text = template.generate(seed).to_text();
+        unused.retain(|key| !text.contains(&format!("\"{key}\":")));
+        if unused.is_subset(&without_effect) {
+            break;
+        }
+    }
+    assert_eq!(unused, without_effect, "the keys that the generator does not use");
 }
 
 /// Prints everything that happened in one scenario, given as a file or a seed.

@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 use std::process::Command;
 
+use crate::mutants::scenarios_of_postgres_mutants;
 use crate::support::length::is_long;
 use crate::support::output::CommandOutput;
 use crate::support::postgres::{Cluster, Setup};
@@ -37,6 +38,9 @@ fn assert_passes(test: &str, server: &Cluster) {
     command.env("CRONLATCH_SIMULATION_NO_SHORTENING", "1");
     if std::env::var_os("CRONLATCH_SIMULATION_SEEDS").is_none() {
         command.env("CRONLATCH_SIMULATION_SEEDS", if is_long() { LONG_SEEDS } else { CI_SEEDS });
+    }
+    if std::env::var_os("CRONLATCH_SIMULATION_SCENARIOS").is_none() && !is_long() {
+        command.env("CRONLATCH_SIMULATION_SCENARIOS", scenarios_of_postgres_mutants().join(","));
     }
     let CommandOutput { code, stdout, stderr } = command.output().unwrap().into();
     assert!(code == 0 && stdout.contains("1 passed"), "{stdout}\n{stderr}");

@@ -48,16 +48,20 @@ type Costs = BTreeMap<String, i64>;
 #[test]
 fn ten_times_the_history_costs_at_most_twice_as_much() {
     let minutes = if super::is_long() { MINUTES_WHEN_LONG } else { MINUTES_IN_CI };
-    let ages = [(10, false), (10, true), (1, false), (1, true)];
-    let ages = ages.map(|(factor, has_statistics)| Age { minutes: factor * minutes, has_statistics });
+    let is_postgres = std::env::var_os(POSTGRES_VARIABLE).is_some();
+    // Autovacuum gives PostgreSQL statistics. SQLite has them only if an operator runs `ANALYZE`.
+    let conditions = if super::is_long() { vec![false, true] } else { vec![is_postgres] };
+    let old_and_young = |has_statistics| [10, 1].map(|factor| Age { minutes: factor * minutes, has_statistics });
+    let ages: Vec<Age> = conditions.iter().copied().flat_map(old_and_young).collect();
     let template = Template::new();
     let costs: Vec<Costs> = in_parallel(&ages, |age| {
         let (costs, log) = template.run_child("simulation::aged::child", &serde_json::to_string(age).unwrap());
         costs.unwrap_or_else(|| panic!("{age:?}: {log}"))
     });
-    let few = if std::env::var_os(POSTGRES_VARIABLE).is_some() { FEW_BUFFERS } else { FEW_STEPS };
+    let few = if is_postgres { FEW_BUFFERS } else { FEW_STEPS };
     let mut growing = String::new();
-    for (statistics, old, young) in [("without", &costs[0], &costs[2]), ("with", &costs[1], &costs[3])] {
+    for (has_statistics, [old, young]) in conditions.into_iter().zip(costs.as_chunks().0) {
+        let statistics = if has_statistics { "with" } else { "without" };
         assert!(old.keys().filter(|what| what.starts_with("daemon")).count() > 30, "{old:#?}");
         for (what, cost) in old {
             let before = young.get(what).copied().unwrap_or(0);
