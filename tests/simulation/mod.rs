@@ -165,18 +165,13 @@ fn the_generator_uses_every_key() {
     const WITHOUT_EFFECT: &str = "command shell user group directory umask env env_file pass_env stdin nice linger \
                                   store_output output_keep mask notify alert_on_output";
     let template = Template::new();
+    let text: String = (0..300).map(|seed| template.generate(seed).to_text()).collect();
     let keys =
         crate::config::known_keys().filter(|(table, _)| ["jobs.NAME", "locks.NAME", "lock", "history"].contains(table));
-    let mut unused: BTreeSet<_> = keys.map(|(_, key)| key).collect();
-    let without_effect: BTreeSet<_> = WITHOUT_EFFECT.split_whitespace().collect();
-    for seed in 0..300 {
-        let text = template.generate(seed).to_text();
-        unused.retain(|key| !text.contains(&format!("\"{key}\":")));
-        if unused.is_subset(&without_effect) {
-            break;
-        }
-    }
-    assert_eq!(unused, without_effect, "the keys that the generator does not use");
+    let (used, unused): (Vec<_>, Vec<_>) =
+        keys.map(|(_, key)| key).partition(|key| text.contains(&format!("\"{key}\":")));
+    let unused: BTreeSet<_> = unused.into_iter().collect();
+    assert_eq!(unused, WITHOUT_EFFECT.split_whitespace().collect(), "the generator uses {used:?}");
 }
 
 /// Prints everything that happened in one scenario, given as a file or a seed.
