@@ -18,7 +18,7 @@ use std::str::FromStr;
 use std::time::Duration;
 
 /// The shell functions that jobs source. `mark WORD` appends an entry without starting a process. `@LEDGER@` and
-/// `@WORDS@` are replaced by the paths of the ledger and of this script. Loading a locale would double the CPU time
+/// `@WORDS@` are replaced by the paths of the ledger and of this script. `LC_ALL=C` halves the CPU time
 /// that `sleep` uses.
 const SCRIPT: &str = r#"
 mark() {

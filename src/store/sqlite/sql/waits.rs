@@ -72,7 +72,7 @@ macro_rules! group {
     };
 }
 
-/// With a bare parameter as its limit, SQLite would compile this statement again each time that it runs.
+/// Without the `+ 0` in its limit, SQLite would compile this statement again each time that it runs.
 #[rustfmt::skip]
 pub const HEADS: &str = waits!(concat!("
     WITH RECURSIVE locks (lock) AS (
