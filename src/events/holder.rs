@@ -51,7 +51,7 @@ impl fmt::Display for HolderName {
 #[derive(Clone, Debug)]
 pub(crate) struct LockWait {
     pub waited: Duration,
-    /// The first holder that blocked the run.
+    /// The first holder that blocked the run, or the last if the wait timed out.
     pub holder: HolderName,
 }
 

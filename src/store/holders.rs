@@ -32,7 +32,7 @@ pub trait Holders: Send + Sync {
         None
     }
 
-    /// Returns those of `runs` that exist, each with the first holder that blocked it, in no particular order.
+    /// Returns those of `runs` that exist, each with its recorded blocker, in no particular order.
     async fn with_blockers(&self, runs: &[RunId]) -> Result<Vec<Attempt>, StoreError>;
 
     /// Returns those of `locks` that are held, in no particular order.

@@ -152,8 +152,7 @@ impl BlockedRun {
             (state, _) => WaitEnd::Closed { state, reason },
         };
         let ended_at = row.claimed_at.or(row.finished_at).unwrap_or(*created_at);
-        let since = held.as_ref().and_then(|held| held.since).map_or(*created_at, |since| since.max(*created_at));
-        let waited = (ended_at - since).to_std().unwrap_or_default();
+        let waited = (ended_at - *created_at).to_std().unwrap_or_default();
         events::lock_wait_ended(label, &LockWait { waited, holder }, ended_at, end);
     }
 }
@@ -186,3 +185,6 @@ fn describe(outcome: BlockedOutcome, stored: Option<DateTime<Utc>>, now: DateTim
         }
     }
 }
+
+#[cfg(test)]
+mod tests;

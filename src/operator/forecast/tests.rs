@@ -113,6 +113,18 @@ fn overlap_decides_what_a_blocked_trigger_does() {
 }
 
 #[test]
+fn a_wait_that_times_out_names_the_last_holder_and_a_served_one_the_first() {
+    let vacuum = ("vacuum", "schedule = '10 2 * * *'; lock = 'db'; overlap = 'wait'; wait_for = '1h'", 20);
+    for (wait_for, expected) in
+        [("15m", "report wait_timed_out 02:45 by vacuum"), ("1h", "report 03:00-03:05 by backup")]
+    {
+        let keys = format!("{}; overlap = 'wait'; wait_for = '{wait_for}'", REPORT.1);
+        let forecast = case(1, &[BACKUP, vacuum, ("report", &keys, 5)]).day();
+        assert_eq!(lines(&forecast.runs), ["backup 02:00-02:40", "vacuum 02:40-03:00 by backup", expected]);
+    }
+}
+
+#[test]
 fn a_job_never_overlaps_with_itself() {
     let runs = |keys: &str| {
         lines(&case(3, &[("j", &format!("schedule = '0,10,20 2 * * *'; lock = 'db'; {keys}"), 25)]).day().runs)

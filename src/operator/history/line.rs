@@ -125,7 +125,7 @@ impl Line {
     }
 }
 
-/// Returns the first holder that blocked each of the runs. Sends no query if none can have been blocked. Cancel safe.
+/// Returns the recorded blocker of each of the runs. Sends no query if none can have been blocked. Cancel safe.
 pub(crate) async fn read_blockers(
     store: &SharedStore,
     runs: impl Iterator<Item = &RunRow>,
