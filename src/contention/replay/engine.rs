@@ -245,11 +245,12 @@ impl<'a> State<'a> {
         (waiting > 0 || job.active.iter().any(|run| is_backlog(&run))) && waiting < most
     }
 
-    /// Returns whether a new run may have a slot. If not, records what is in its way.
+    /// Returns whether a run may have a slot. If not, records what is in its way.
     fn find_blocker(&mut self, id: usize, now: Time) -> bool {
         let Run { request, lock, .. } = self.replay.runs[id];
         let (own, has_room) = (self.jobs[request.actor].active.or(self.blocking_retry(id)), self.has_room(id));
         let behind = if own.is_none() && has_room { self.next_waiter(lock, now) } else { None };
+        let behind = behind.filter(|waiter| *waiter != id);
         let is_free = own.is_none() && has_room && behind.is_none();
         if !is_free {
             let run = &mut self.replay.runs[id];

@@ -38,6 +38,9 @@ struct BlockedRun {
     trigger: Trigger,
     attempt: u32,
     lock: Resource,
+    /// When it found the lock held. Releases up to 0.4.0 do not hand this over.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    since: Option<DateTime<Utc>>,
 }
 
 impl BlockedRuns {
@@ -61,7 +64,8 @@ impl BlockedRuns {
         // This comes before the lookup, during which the run may start.
         if !matches!(outcome, BlockedOutcome::Skipped(_)) {
             let (trigger, lock) = (claim.trigger.clone(), claim.claimant.resource.clone());
-            self.0.lock().insert(claim.run, BlockedRun { trigger, attempt: claim.attempt, lock });
+            let since = holder.map(|holder| holder.acquired_at + holder.held);
+            self.0.lock().insert(claim.run, BlockedRun { trigger, attempt: claim.attempt, lock, since });
         }
         let Some(holder) = holder else {
             if let BlockedOutcome::Skipped(reason) = outcome {
@@ -152,7 +156,7 @@ impl BlockedRun {
             (state, _) => WaitEnd::Closed { state, reason },
         };
         let ended_at = row.claimed_at.or(row.finished_at).unwrap_or(*created_at);
-        let waited = (ended_at - *created_at).to_std().unwrap_or_default();
+        let waited = (ended_at - self.since.unwrap_or(*created_at)).to_std().unwrap_or_default();
         events::lock_wait_ended(label, &LockWait { waited, holder }, ended_at, end);
     }
 }

@@ -8,7 +8,7 @@ use crate::job::JobName;
 use crate::store::{HeldBy, RunRow};
 use crate::trigger::TriggerKind;
 
-fn timed_out(BlockedRun { trigger, attempt, lock }: &BlockedRun, at: DateTime<Utc>) -> RunRow {
+fn timed_out(BlockedRun { trigger, attempt, lock, .. }: &BlockedRun, at: DateTime<Utc>) -> RunRow {
     RunRow {
         run: RunId::generate(),
         job: trigger.job.to_string(),
@@ -36,10 +36,10 @@ fn timed_out(BlockedRun { trigger, attempt, lock }: &BlockedRun, at: DateTime<Ut
     }
 }
 
-#[test]
-fn the_whole_wait_is_logged_if_the_lock_changed_hands_during_it() {
+/// Returns `waited_ms` for a run that times out 45 s after its creation. The lock last changes hands after 36 s.
+fn logged_wait(since: Option<DateTime<Utc>>) -> u64 {
     let trigger = Trigger::scheduled(JobName::new("report").unwrap(), at_ms(0));
-    let blocked = BlockedRun { trigger, attempt: 1, lock: Resource::new("db").unwrap() };
+    let blocked = BlockedRun { trigger, attempt: 1, lock: Resource::new("db").unwrap(), since };
     let last_holder = HeldBy {
         run: Some(RunId::generate()),
         job: Some("vacuum".to_owned()),
@@ -59,5 +59,15 @@ fn the_whole_wait_is_logged_if_the_lock_changed_hands_during_it() {
 
     let line: serde_json::Value = serde_json::from_str(&io::read_to_string(log).unwrap()).unwrap();
     assert_eq!(line["fields"]["event"], "lock.wait_ended");
-    assert_eq!(line["fields"]["waited_ms"], 45_000);
+    line["fields"]["waited_ms"].as_u64().unwrap()
+}
+
+#[test]
+fn a_wait_counts_from_the_first_refusal_even_if_the_lock_changes_hands() {
+    assert_eq!(logged_wait(Some(at_ms(5_000))), 40_000);
+}
+
+#[test]
+fn a_wait_that_an_earlier_release_handed_over_counts_from_the_creation_of_the_run() {
+    assert_eq!(logged_wait(None), 45_000);
 }
