@@ -226,8 +226,9 @@ fn ranges_of_host(dialect: Dialect) -> String {
 
 const RANGE_PAGE_OF_HOST: Sql = Sql::Composed(|dialect| range_page(dialect, &ranges_of_host(dialect)));
 
-/// Searches the job's ranges, unless the host has none at all.
+/// Searches the job's ranges, unless the host has none at all. SQLite then finds no index entry for a NULL job.
+/// PostgreSQL may plan to read the whole table, and needs the last condition to skip that.
 const RANGE_PAGE_OF_JOB_AND_HOST: Sql = Sql::Composed(|dialect| {
     let job = format!("(SELECT $2 FROM trigger_ranges {} ORDER BY range_to LIMIT 1)", ranges_of_host(dialect));
-    range_page(dialect, &format!("{} AND target = $3", ranges_of_job(dialect, &job)))
+    range_page(dialect, &format!("{} AND target = $3 AND {job} IS NOT NULL", ranges_of_job(dialect, &job)))
 });

@@ -100,7 +100,7 @@ SELECT p.job, p.target, u.paused_from, u.paused_until
 FROM unnest($1::text[], $2::text[]) AS i (job, target)
 JOIN job_progress p ON p.job = i.job AND p.target = i.target
 JOIN pauses u ON u.job = p.job
- AND (u.paused_until IS NULL OR u.paused_until > p.caught_up_through OR u.paused_until > cronlatch_now_v1())
+ AND (u.paused_until IS NULL OR u.paused_until > p.caught_up_through OR u.paused_until > (SELECT cronlatch_now_v1()))
 ORDER BY p.job, p.target, u.paused_from";
 
 pub const PROGRESS_ROWS: &str = "SELECT job, target, scheduled_at FROM cronlatch_unsettled_v1($1, $2)";
