@@ -37,6 +37,13 @@ const FEW_STEPS: i64 = 1_000;
 /// searches a year. The daemon is set to keep everything, so its pruning counts all runs; [`prune`] has a limit.
 const EXEMPT: [&str; 3] = ["`contention", "`why never`", "daemon: prune the history"];
 
+/// A search by the end of an ID probes an index once for each time prefix of the IDs, however many runs share it. Each
+/// further prefix may therefore cost one probe.
+const BY_ID_END: &str = "`runs show {end}`: list runs";
+const MINUTES_PER_PREFIX: i64 = (1 << 24) / 60_000;
+const BUFFERS_PER_PROBE: i64 = 4;
+const STEPS_PER_PROBE: i64 = 50;
+
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 struct Age {
     minutes: i64,
@@ -58,7 +65,7 @@ fn ten_times_the_history_costs_at_most_twice_as_much() {
         let (costs, log) = template.run_child("simulation::aged::child", &serde_json::to_string(age).unwrap());
         costs.unwrap_or_else(|| panic!("{age:?}: {log}"))
     });
-    let few = if is_postgres { FEW_BUFFERS } else { FEW_STEPS };
+    let (few, probe) = if is_postgres { (FEW_BUFFERS, BUFFERS_PER_PROBE) } else { (FEW_STEPS, STEPS_PER_PROBE) };
     let mut growing = String::new();
     for (has_statistics, [old, young]) in conditions.into_iter().zip(costs.as_chunks().0) {
         let statistics = if has_statistics { "with" } else { "without" };
@@ -67,7 +74,9 @@ fn ten_times_the_history_costs_at_most_twice_as_much() {
             let before = young.get(what).copied().unwrap_or(0);
             let line = format!("{what}, {statistics} statistics: {before} -> {cost}\n");
             print!("{line}");
-            if *cost > 2 * before.max(few) && !EXEMPT.iter().any(|prefix| what.starts_with(prefix)) {
+            let further_probes = if what == BY_ID_END { 9 * minutes / MINUTES_PER_PREFIX } else { 0 };
+            let limit = (2 * before.max(few)).max(before + further_probes * probe);
+            if *cost > limit && !EXEMPT.iter().any(|prefix| what.starts_with(prefix)) {
                 growing += &line;
             }
         }
