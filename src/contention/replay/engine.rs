@@ -325,7 +325,7 @@ impl<'a> State<'a> {
         if fate != Fate::Waiting || self.interrupt(id, now) {
             return;
         }
-        // The lock may have changed hands during the wait, and the daemon names whoever has it now.
+        // The holder may have changed during the wait, and the daemon records the current one.
         self.find_blocker(id, now);
         let fate = if is_owed || !has_wait_for && request.kind == TriggerKind::After {
             Fate::Missed { at: now, reason: MissedReason::StartDeadline }
