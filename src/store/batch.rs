@@ -46,7 +46,8 @@ pub(super) struct Queues<W> {
 impl<W> Queues<W> {
     pub(super) fn new(timeout: Duration) -> Self {
         Self {
-            claims: Queue::new("claim a trigger", timeout),
+            // On PostgreSQL, the claims that a batch leaves out are those that must wait for a locked row.
+            claims: Queue { admission: Some(Arc::new(Semaphore::new(1))), ..Queue::new("claim a trigger", timeout) },
             finishes: Queue::new("record a run's result", timeout),
             holds: Queue::new("acquire a lock", timeout),
             releases: Queue::new("release a lock", timeout),
@@ -75,6 +76,8 @@ pub(super) struct Queue<R, W> {
     timeout: Duration,
     waiting: Mutex<Waiting<R, W>>,
     in_flight: Arc<Semaphore>,
+    /// Lets the requests that a batch did not settle queue for a connection one at a time.
+    pub admission: Option<Arc<Semaphore>>,
 }
 
 struct Waiting<R, W> {
@@ -115,6 +118,7 @@ impl<R, W> Queue<R, W> {
             timeout,
             waiting: Mutex::new(Waiting { next_id: 0, members: VecDeque::new() }),
             in_flight: Arc::new(Semaphore::new(1)),
+            admission: None,
         }
     }
 

@@ -144,7 +144,22 @@ impl<C: Connection> Connections<C> {
         timeout: Duration,
     ) -> Result<Call<C>, StoreError> {
         let deadline = Instant::now() + timeout;
-        let permit = self.permit(operation, deadline).await?;
+        let permit = acquire(&self.permits, operation, deadline).await?;
+        self.check_out(operation, deadline, timeout, Some(permit)).await
+    }
+
+    /// Like [`Self::call_within`], but only the holders of a permit of `admission` join the pool's queue. Such calls can
+    /// use every connection, but other calls overtake those that have not been admitted.
+    pub(super) async fn call_through(
+        self: &Arc<Self>,
+        admission: &Arc<Semaphore>,
+        operation: &'static str,
+        timeout: Duration,
+    ) -> Result<Call<C>, StoreError> {
+        let deadline = Instant::now() + timeout;
+        let admitted = acquire(admission, operation, deadline).await?;
+        let permit = acquire(&self.permits, operation, deadline).await?;
+        drop(admitted);
         self.check_out(operation, deadline, timeout, Some(permit)).await
     }
 
@@ -153,20 +168,13 @@ impl<C: Connection> Connections<C> {
     #[expect(clippy::disallowed_methods, reason = "the task ends at the call's deadline")]
     pub(super) async fn speculative_call(self: &Arc<Self>, operation: &'static str) -> Result<Call<C>, StoreError> {
         let (pool, timeout, deadline) = (self.clone(), self.timeout, Instant::now() + self.timeout);
-        let permit = self.permit(operation, deadline).await?;
+        let permit = acquire(&self.permits, operation, deadline).await?;
         let mut call = Box::pin(async move { pool.check_out(operation, deadline, timeout, Some(permit)).await });
         match (&mut call).now_or_never() {
             Some(call) => call,
             None => {
                 tokio::spawn(call).await.unwrap_or_else(|error| Err(not_sent(operation, io::Error::from(error).into())))
             }
-        }
-    }
-
-    async fn permit(&self, operation: &'static str, deadline: Instant) -> Result<OwnedSemaphorePermit, StoreError> {
-        match timeout_at(deadline, self.permits.clone().acquire_owned()).await {
-            Ok(permit) => Ok(permit.expect("the semaphore is never closed")),
-            Err(_) => Err(count_failure(StoreError::Busy { operation, source: Box::new(sqlx::Error::PoolTimedOut) })),
         }
     }
 
@@ -230,6 +238,17 @@ impl<C: Connection> Connections<C> {
         }
         self.idle.lock().clear();
         pinged.map(|_| None)
+    }
+}
+
+async fn acquire(
+    permits: &Arc<Semaphore>,
+    operation: &'static str,
+    deadline: Instant,
+) -> Result<OwnedSemaphorePermit, StoreError> {
+    match timeout_at(deadline, permits.clone().acquire_owned()).await {
+        Ok(permit) => Ok(permit.expect("the semaphore is never closed")),
+        Err(_) => Err(count_failure(StoreError::Busy { operation, source: Box::new(sqlx::Error::PoolTimedOut) })),
     }
 }
 

@@ -145,8 +145,17 @@ async fn blocked_claims_in_a_batch_do_not_delay_the_others(db: &TestDb) {
     let answers = run_concurrently(wanted.into_iter().map(|claim| {
         let store = host.store.clone();
         async move { (store.claim(&claim).await, began.elapsed()) }
-    }))
-    .await;
+    }));
+    let later_claim = async {
+        let waiting = "datname = current_database() AND wait_event = 'transactionid'";
+        let waits = async || db.count("pg_stat_activity", waiting).await > 0;
+        eventually_async("a claim waits for its row", WAIT_TIMEOUT, waits).await;
+        let began = Instant::now();
+        host.run(&host.claim("later", now)).await;
+        began.elapsed()
+    };
+    let (answers, took) = tokio::join!(answers, later_claim);
+    assert!(took < BOUND, "a later claim took {took:?}");
     for (index, (answer, took)) in answers.iter().enumerate() {
         if (30..54).contains(&index) {
             assert!(matches!(answer, Err(StoreError::Busy { .. })), "{index}: {answer:?}");

@@ -56,7 +56,11 @@ impl PostgresStore {
             return Ok(Batched::Settled(row, sent));
         }
         let left = until.saturating_duration_since(Instant::now()).min(timeout);
-        self.work.call_within(queue.operation, left).await.map(Batched::Alone)
+        let call = match &queue.admission {
+            Some(admission) => self.work.call_through(admission, queue.operation, left).await,
+            None => self.work.call_within(queue.operation, left).await,
+        };
+        call.map(Batched::Alone)
     }
 }
 
