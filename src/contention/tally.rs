@@ -13,6 +13,7 @@ use super::sharing::Sharing;
 use crate::lock::split_slot;
 use crate::trigger::{ReasonCode, RunState};
 
+mod first_holders;
 pub(super) mod lanes;
 pub(super) mod slots;
 

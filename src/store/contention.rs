@@ -8,7 +8,7 @@ use super::{CommandHolder, HeldBy, HoldRow, LockUse};
 use crate::contention::{Blocker, Command, Fact, Hold, HoldEnd, LockConflict, Loss, Tally};
 use crate::lock::{FencingToken, split_slot};
 use crate::trigger::reason::Summary;
-use crate::trigger::{Reason, RunState, SkipReason};
+use crate::trigger::{Reason, ReasonCode, RunState, SkipReason};
 
 /// The commands and HTTP clients that held locks.
 #[derive(Default)]
@@ -23,10 +23,19 @@ struct Commands {
 pub fn tally(uses: Vec<LockUse>, holds: Vec<HoldRow>) -> Tally {
     let mut tally = Tally::default();
     let commands = index_commands(&holds);
+    let overwritten = Vec::from_iter(uses.iter().filter(|row| names_later_holder(row)).map(|row| row.run.to_string()));
     let uses = uses.into_iter().map(|row| with_command(row, &commands));
     uses.flat_map(run_facts).for_each(|fact| tally.add(fact));
     holds.into_iter().flat_map(hold_facts).for_each(|fact| tally.add(fact));
+    tally.restore_first_holders(&overwritten);
     tally
+}
+
+/// A run that is still blocked at its deadline records the holder of that moment.
+fn names_later_holder(row: &LockUse) -> bool {
+    let reasons = [ReasonCode::WaitTimedOut, ReasonCode::StartDeadline].map(|reason| Some(reason.as_str()));
+    let reached_deadline = row.token.is_none() && reasons.contains(&row.reason.as_deref());
+    reached_deadline && row.held.as_ref().is_some_and(|held| held.since > Some(row.created_at))
 }
 
 fn run_facts(row: LockUse) -> Vec<Fact> {

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use chrono::TimeDelta;
 use cronlatch::contention::{BlockedTrigger, Window};
-use cronlatch::store::{Claim, Taken, WhenHeld, tally};
+use cronlatch::store::{Claim, RunResult, Taken, WhenHeld, tally};
 use cronlatch::trigger::{RerunOf, RunId, Target};
 
 use super::database::TestDb;
@@ -15,6 +15,7 @@ on_both_databases!(
     a_backfill_is_blocked_by_others_but_not_by_itself,
     a_retry_waits_from_the_end_of_its_delay,
     an_exclusive_waiter_is_the_blocker_only_while_a_slot_is_free,
+    a_wait_that_times_out_is_reported_with_its_first_holder,
 );
 
 const UP: (&str, &str) = ("up", "schedule = '* * * * *'");
@@ -99,4 +100,31 @@ async fn an_exclusive_waiter_is_the_blocker_only_while_a_slot_is_free(db: &TestD
         "finds-no-slot: backup on web-1",
     ];
     assert_eq!(Vec::from_iter(blockers), expected);
+}
+
+/// The run's record names the last holder. A report describes the start of a wait, as `lock.contended` does.
+async fn a_wait_that_times_out_is_reported_with_its_first_holder(db: &TestDb) {
+    let host = host_with(db, &[UP]).await;
+    let when_held = WhenHeld::Wait(10 * SECOND);
+    let [earlier, first, last, waiter] = ["earlier", "first", "last", "waiter"].map(|job| Claim {
+        claimant: host.claimant("db"),
+        when_held,
+        ..host.claim(job, noon())
+    });
+    succeed(&host, &host.run(&earlier).await).await;
+    let running = host.run(&first).await;
+    for claim in [&last, &waiter] {
+        advance(db, 1).await;
+        assert!(!host.store.claim(claim).await.unwrap().is_granted());
+    }
+    advance(db, 4).await;
+    host.store.finish(&running, &RunResult { finished_at: db.now().await, ..success() }, &[]).await.unwrap();
+    host.take(last.run, "db").await;
+    advance(db, 7).await;
+    assert_eq!(host.store.recover(None).await.unwrap().overdue.len(), 1);
+
+    assert_eq!(row(&host.store, waiter.run).await.blocked_by, Some(last.run));
+    let BlockedTrigger { by, waited, .. } = blocked(db, &host).await.pop().unwrap();
+    assert_eq!((by.describe().as_str(), by.held, waited), ("first on web-1", Some(2 * SECOND), 11 * SECOND));
+    assert_eq!(by.run, Some(first.run.to_string()));
 }
