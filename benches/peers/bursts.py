@@ -3,11 +3,12 @@
 
 bursts.py TARGET
 
-Each run starts a new scheduler and database. Its first burst is reported separately, because cronlatch claims only jobs
-that have run before ahead of their run slots.
+Each run starts a new scheduler and database. The schedulers run as root, and the jobs as root or as another user.
 """
 
+import itertools
 import math
+import os
 import statistics
 import sys
 import time
@@ -18,16 +19,17 @@ from boxed import Boxed
 RUNS = 3
 BASELINE = "apscheduler"
 SCHEDULERS = (BASELINE, "cronlatch-postgres", "cronlatch-sqlite")
+USERS = ("nobody", "root")
 
 
 @dataclass(frozen=True)
 class Case:
     jobs: int
     period_seconds: int
-    later_bursts: int
+    bursts: int
 
 
-CASES = (Case(100, 2, 5), Case(1000, 3, 3))
+CASES = (Case(100, 2, 5), Case(1000, 8, 3))
 
 STARTUP_SECONDS = 6
 
@@ -41,38 +43,31 @@ def p99_ms(late_seconds: list[float], due: int) -> float:
     return 1000 * sorted(late_seconds)[position] if position < len(late_seconds) else math.inf
 
 
-def measure(target: str, scheduler: str, case: Case) -> tuple[float, float]:
-    """Returns the p99 of the first burst, and that of all later ones."""
+def measure(target: str, scheduler: str, case: Case) -> float:
+    """Returns the p99 of all bursts together."""
     period = case.period_seconds
     first = int(time.time()) + STARTUP_SECONDS
-    due_times = [first + number * period for number in range(case.later_bursts + 1)]
+    due_times = [first + number * period for number in range(case.bursts)]
     seconds = ",".join(map(str, sorted(due % 60 for due in due_times)))
     with Boxed(target, f"schedulers/{scheduler}", case.jobs, f"{seconds} * * * * *") as boxed:
         if time.time() > first - 1:
             raise SystemExit(f"{scheduler} was not ready a second before its first burst")
         time.sleep(due_times[-1] + period - time.time())
         starts = boxed.starts()
-    bursts = [[start - due for start in starts if 0 <= start - due + EARLY_SECONDS < period] for due in due_times]
-    later = [late for burst in bursts[1:] for late in burst]
-    return p99_ms(bursts[0], case.jobs), p99_ms(later, case.jobs * case.later_bursts)
-
-
-def compare(own_ms: float, baseline_ms: float) -> str:
-    """APScheduler drops a job that is a second late. There is no ratio if it has dropped too many."""
-    ratio = f"{own_ms / baseline_ms:.2f}" if math.isfinite(baseline_ms) else "none"
-    return f"{own_ms:,.0f} | {ratio}"
+    late = [start - due for due in due_times for start in starts if 0 <= start - due + EARLY_SECONDS < period]
+    return p99_ms(late, case.jobs * case.bursts)
 
 
 def main(target: str) -> None:
-    print("| jobs | scheduler | first burst, ms | ratio | later bursts, ms | ratio |")
-    print("|---|---|---|---|---|---|")
-    for case in CASES:
+    os.environ["KEEP_LATE_JOBS"] = "1"
+    print("| user | jobs | scheduler | p99, ms | ratio |")
+    print("|---|---|---|---|---|")
+    for user, case in itertools.product(USERS, CASES):
+        os.environ["JOB_USER"] = user
         runs = [{name: measure(target, name, case) for name in SCHEDULERS} for _ in range(RUNS)]
-        medians = {name: [statistics.median(run[name][part] for run in runs) for part in (0, 1)] for name in SCHEDULERS}
-        for name in SCHEDULERS:
-            pairs = zip(medians[name], medians[BASELINE], strict=True)
-            cells = " | ".join(compare(own, baseline) for own, baseline in pairs)
-            print(f"| {case.jobs:,} | {name} | {cells} |", flush=True)
+        medians = {name: statistics.median(run[name] for run in runs) for name in SCHEDULERS}
+        for name, p99 in medians.items():
+            print(f"| {user} | {case.jobs:,} | {name} | {p99:,.0f} | {p99 / medians[BASELINE]:.2f} |", flush=True)
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-# Sourced by both cronlatch-*: the daemon on a database, with all defaults.
+# Sourced by both cronlatch-*: the daemon on a database, with all defaults. JOB_USER names the user of the jobs.
 
 # start_cronlatch DATABASE JOBS EXPRESSION [http]
 start_cronlatch() {
@@ -6,7 +6,8 @@ start_cronlatch() {
         printf '[database]\nurl = "%s"\n' "$1"
         printf '[daemon]\nhost = "measured"\nstate_dir = "/mnt/state"\n'
         [ "${4:-}" != http ] || printf '[http]\nlisten = "127.0.0.1:8470"\ntoken_file = "/mnt/token"\n'
-        printf '[defaults]\nuser = "root"\ndirectory = "/"\nschedule = "%s"\ncommand = ["/mnt/stamp"]\n' "$3"
+        printf '[defaults]\nuser = "%s"\n' "${JOB_USER:-root}"
+        printf 'directory = "/"\nschedule = "%s"\ncommand = ["/mnt/stamp"]\n' "$3"
         seq --format '[jobs.job-%.0f]' "$2"
     } >cronlatch.toml
     install -m 600 /dev/stdin token <<<"write measured-by-benches-peers"
