@@ -27,7 +27,6 @@ pub fn measure() {
         }
         fleet.start(&["a"], |host| schedule.on(host));
         fleet.wait_until_up();
-        // A job is claimed ahead of its slot only once it has run.
         let due = next(PERIOD, 0.0) + 2.0 * PERIOD as f64;
         sleep_until(due + f64::from(moment) / 1e3);
         fleet["a"].kill9();

@@ -1,7 +1,5 @@
 //! Run slots, which enforce `max_running_jobs`, and what this host's active runs are doing.
 
-mod reservation;
-
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -18,7 +16,6 @@ use crate::lock::Resource;
 use crate::run::RunSlot;
 use crate::store::RunResult;
 use crate::trigger::{RunId, RunState};
-pub(crate) use reservation::{Reservation, ReservationTerms};
 
 /// How long slots must stay available before that is logged. A host at its limit fills up many times a minute.
 const FREE_FOR: Duration = Duration::from_secs(30);
@@ -122,12 +119,6 @@ impl RunSlots {
         self.in_use() + self.recording.borrow().values().filter(|run| !run.has_slot).count()
     }
 
-    /// Whether so many results are pending that ended runs keep their slots.
-    fn waits_for_database(&self) -> bool {
-        let recording = self.recording.borrow();
-        recording.len() > self.total() * UNRECORDED_PER_SLOT && recording.values().any(|run| run.has_slot)
-    }
-
     pub(crate) fn free(&self) -> usize {
         self.semaphore.available_permits()
     }
@@ -160,15 +151,7 @@ impl RunSlots {
             lock: job.resource.clone(),
             id: RunId::generate(),
             slot: Mutex::new(slot),
-            reservation: Mutex::default(),
         }
-    }
-
-    /// Like [`Self::track`], for a run that was claimed ahead of its slot.
-    pub(crate) fn track_reserved(self: &Arc<Self>, job: &Job, reservation: Reservation) -> ActiveRun {
-        let run = self.track(job, None);
-        *run.reservation.lock() = Some(reservation);
-        run
     }
 
     /// Waits for the results that are being recorded now. Later ones do not count, because a busy host always has some.
@@ -220,18 +203,10 @@ pub(crate) struct ActiveRun {
     /// Stands for all attempts of the run.
     id: RunId,
     slot: Mutex<Option<Slot>>,
-    reservation: Mutex<Option<Reservation>>,
 }
 
 #[async_trait]
 impl RunSlot for ActiveRun {
-    async fn acquire_reserved(&self) -> bool {
-        let Some(reservation) = self.reservation.lock().take() else { return true };
-        let Some(slot) = reservation.slot().await else { return false };
-        *self.slot.lock() = Some(slot);
-        true
-    }
-
     fn begin_recording(&self) {
         let mut slot = self.slot.lock();
         let mut freed = None;

@@ -6,7 +6,6 @@
 //!
 //! The types are `pub` only because [`Runs::cleanups`](super::Runs::cleanups) mentions them. They are not exported.
 
-use std::collections::HashMap;
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -112,9 +111,6 @@ pub trait Cleanups: Send + Sync {
     /// Returns the number of active runs on each host, except those of the given jobs.
     async fn loads(&self, except: Vec<&str>) -> Result<Vec<(String, usize)>, StoreError>;
 
-    /// Returns how long the run for each job's latest finished time took. A job whose run did not start is left out.
-    async fn last_durations(&self, jobs: &[&str]) -> Result<HashMap<String, Duration>, StoreError>;
-
     /// Appends to the run's `cleanup_output`, and replaces its `host_choice`.
     async fn add_notes(&self, run: RunId, notes: &RunNotes) -> Result<(), StoreError>;
 
@@ -173,12 +169,6 @@ impl<B: Backend> Cleanups for B {
     async fn loads(&self, except: Vec<&str>) -> Result<Vec<(String, usize)>, StoreError> {
         let query = self.read("count active runs", LOADS).unprepared().bind(except);
         query.map(|row| Ok((column(row, "name")?, usize::try_from(row.bigint("running")?).unwrap_or_default()))).await
-    }
-
-    async fn last_durations(&self, jobs: &[&str]) -> Result<HashMap<String, Duration>, StoreError> {
-        let query = self.read("read how long jobs took", LAST_DURATIONS).unprepared().bind(jobs);
-        let rows = query.map(|row| Ok((column(row, "name")?, column::<Option<Duration>>(row, "took_ms")?))).await?;
-        Ok(rows.into_iter().filter_map(|(job, duration)| Some((job, duration?))).collect())
     }
 
     async fn add_notes(&self, run: RunId, notes: &RunNotes) -> Result<(), StoreError> {
@@ -266,21 +256,6 @@ const LOADS: Sql = Sql::Composed(|dialect| {
     format!(
         "SELECT host AS name, count(*) AS running FROM runs
 WHERE state IN ('waiting', 'claimed', 'running') AND state <> 'waiting' AND NOT (job {}) GROUP BY host",
-        dialect.in_list("$1")
-    )
-});
-
-/// A time has several runs after retries, or if the job runs on every host. The clock can step back during a run.
-const LAST_DURATIONS: Sql = Sql::Composed(|dialect| {
-    let seconds = dialect.pick(
-        "date_part('epoch', r.finished_at - r.started_at)",
-        "(julianday(r.finished_at) - julianday(r.started_at)) * 86400",
-    );
-    format!(
-        "SELECT j.name, (
-    SELECT CAST(round(max({seconds}) * 1000) AS bigint) FROM runs r
-    WHERE r.job = j.name AND r.scheduled_at = j.last_run_at AND r.finished_at >= r.started_at) AS took_ms
-FROM jobs j WHERE j.name {}",
         dialect.in_list("$1")
     )
 });

@@ -1,9 +1,9 @@
 //! More jobs are due at once than a host has run slots.
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::time::Duration;
 
-use chrono::{DateTime, Utc};
 use rustix::process::Signal;
 
 use crate::support::database::{Database, Run, parse_timestamp};
@@ -14,7 +14,7 @@ use crate::support::wait::{WAIT_TIMEOUT, eventually_some};
 const JOBS: usize = 6;
 
 /// Takes a moment, and creates the file `overlap` if another job is running. While the file `slow` exists, the first job
-/// of each burst takes longer than any short one.
+/// of each burst is slow.
 const SCRIPT: &str = "mkdir busy || touch overlap; sleep 0.02; \
                       if test -e slow && mkdir slow-$CRONLATCH_SCHEDULED_AT; then sleep 1.5; fi; rmdir busy";
 
@@ -30,21 +30,21 @@ fn is_claimed_early(run: &Run) -> bool {
     run.claimed_at.is_some_and(|at| at < run.scheduled_at)
 }
 
-/// Waits for a burst in which several jobs were claimed early and all succeeded. A stalled machine may need a few.
-fn wait_for_early_burst(database: &Database) -> Vec<Run> {
-    eventually_some("a burst is claimed ahead of its slots", WAIT_TIMEOUT, || {
-        let runs = database.runs();
-        let burst = |at: DateTime<Utc>| Vec::from_iter(runs.iter().filter(|run| run.scheduled_at == at).cloned());
-        runs.iter().map(|run| burst(run.scheduled_at)).find(|burst| {
-            burst.iter().filter(|run| run.state == "succeeded").count() == JOBS
-                && burst.iter().filter(|run| is_claimed_early(run)).count() > 2
-        })
+/// Waits for two bursts in which all jobs succeeded, and returns the second.
+fn wait_for_bursts(database: &Database) -> Vec<Run> {
+    eventually_some("two bursts succeed", WAIT_TIMEOUT, || {
+        let mut bursts = BTreeMap::<_, Vec<Run>>::new();
+        for run in database.runs().into_iter().filter(|run| run.state == "succeeded") {
+            bursts.entry(run.scheduled_at).or_default().push(run);
+        }
+        bursts.into_values().filter(|burst| burst.len() == JOBS).nth(1)
     })
 }
 
-fn assert_burst_is_claimed_ahead(mut fleet: Fleet, database: &Database) {
+fn assert_claims_need_the_slot(mut fleet: Fleet, database: &Database) {
     start_with_one_slot(&mut fleet, database);
-    let burst = wait_for_early_burst(database);
+    let burst = wait_for_bursts(database);
+    assert!(burst.iter().filter(|run| is_claimed_early(run)).count() <= 1, "{burst:#?}");
     let starts_early = |run: &Run| parse_timestamp(&run.row["started_at"]).unwrap() < run.scheduled_at;
     assert!(!burst.iter().any(starts_early), "{burst:#?}");
     assert!(!fleet.folder().join("overlap").exists(), "two jobs ran at once");
@@ -52,27 +52,15 @@ fn assert_burst_is_claimed_ahead(mut fleet: Fleet, database: &Database) {
 
 #[test]
 #[ignore = "needs PostgreSQL"]
-fn short_jobs_are_claimed_ahead_and_share_the_slot_on_postgres() {
-    assert_burst_is_claimed_ahead(Fleet::new(), &Database::postgres());
+fn only_the_job_with_the_slot_is_claimed_early_on_postgres() {
+    assert_claims_need_the_slot(Fleet::new(), &Database::postgres());
 }
 
 #[test]
-fn short_jobs_are_claimed_ahead_and_share_the_slot_on_sqlite() {
+fn only_the_job_with_the_slot_is_claimed_early_on_sqlite() {
     let fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
-    assert_burst_is_claimed_ahead(fleet, &database);
-}
-
-#[test]
-fn runs_that_get_no_slot_are_given_back_and_start_later() {
-    let mut fleet = Fleet::new();
-    let database = Database::sqlite_in(fleet.folder());
-    start_with_one_slot(&mut fleet, &database);
-    wait_for_early_burst(&database);
-    fs::write(fleet.folder().join("slow"), "").unwrap();
-    let event = fleet["a"].wait_for_event("run.given_back", |event| event["reason"] == "no_room");
-    let job = event["job"].as_str().unwrap();
-    database.wait_for_run(job, "starts", |run| event["run"] == run.id.as_str() && run.state == "succeeded");
+    assert_claims_need_the_slot(fleet, &database);
 }
 
 #[test]
@@ -80,7 +68,7 @@ fn a_shutdown_leaves_no_run_claimed() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     start_with_one_slot(&mut fleet, &database);
-    wait_for_early_burst(&database);
+    wait_for_bursts(&database);
     let mark = fleet["a"].log().mark();
     fs::write(fleet.folder().join("slow"), "").unwrap();
     fleet["a"].wait_for_event_after(mark, "run.started", |_| true);

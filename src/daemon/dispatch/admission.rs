@@ -1,4 +1,4 @@
-//! Decides when a trigger may be claimed: once it is due and has a run slot, or in a burst a reservation for one.
+//! Decides when a trigger may be claimed: once it is due and has a run slot.
 //!
 //! A trigger waits for a slot only while its lock is free. If the lock is held, the trigger is claimed without a slot, so
 //! that `overlap` decides its fate as it would on an idle host. The same goes for a trigger whose job already has a run
@@ -12,14 +12,11 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
-use super::claim_ahead::{ClaimAhead, HeadStart};
-use super::claim_mutex::ClaimMutexes;
-use super::held_locks::HeldLocks;
-use super::lookups::Lookups;
+use super::held_locks::{HeldLocks, LockLookup};
 use crate::daemon::context::Context;
 use crate::daemon::database::DatabaseHealth;
 use crate::daemon::scheduler::{DueTrigger, MAX_SLEEP};
-use crate::daemon::slots::{Reservation, RunSlots, Slot};
+use crate::daemon::slots::{RunSlots, Slot};
 use crate::job::{JobName, Overlap, TypedJob};
 use crate::run::SpawnBackoff;
 
@@ -28,8 +25,6 @@ const RELEASE_TIMEOUT: Duration = Duration::from_secs(1);
 
 pub(crate) enum Admitted {
     WithSlot(Slot),
-    /// The run gets its slot after the claim, or is requeued.
-    Reserved(Reservation),
     /// There is no slot, usually because the lock is held. If the claim is granted, the run is requeued.
     LockHeld,
 }
@@ -40,7 +35,6 @@ pub(crate) struct Admission {
     slots: Arc<RunSlots>,
     spawn_backoff: SpawnBackoff,
     held_locks: Arc<HeldLocks>,
-    claim_ahead: ClaimAhead,
     /// The jobs that had a run waiting in the database at the last poll.
     waiting_jobs: watch::Sender<BTreeSet<JobName>>,
 }
@@ -49,13 +43,12 @@ impl Admission {
     pub(crate) fn new(
         ctx: Arc<Context>,
         health: DatabaseHealth,
-        lookups: Arc<dyn Lookups>,
+        locks: Arc<dyn LockLookup>,
         slots: Arc<RunSlots>,
         spawn_backoff: SpawnBackoff,
     ) -> Self {
-        let held_locks = HeldLocks::new(ctx.clone(), lookups.clone());
-        let claim_ahead = ClaimAhead { ctx: ctx.clone(), slots: slots.clone(), lookups };
-        Self { ctx, health, slots, spawn_backoff, held_locks, claim_ahead, waiting_jobs: watch::Sender::default() }
+        let held_locks = HeldLocks::new(ctx.clone(), locks);
+        Self { ctx, health, slots, spawn_backoff, held_locks, waiting_jobs: watch::Sender::default() }
     }
 
     pub(super) fn set_waiting_jobs(&self, jobs: BTreeSet<JobName>) {
@@ -65,11 +58,6 @@ impl Admission {
     /// Whether this host can start processes, as far as recent attempts show.
     pub(super) fn can_spawn(&self) -> bool {
         self.spawn_backoff.remaining().is_zero()
-    }
-
-    /// See [`ClaimAhead::plan`].
-    pub(super) async fn admit_ahead(&self, group: &[DueTrigger], mutexes: &ClaimMutexes) -> Vec<(usize, HeadStart)> {
-        if self.can_spawn() { self.claim_ahead.plan(group, mutexes).await } else { Vec::new() }
     }
 
     /// Waits until a trigger that is `early_by` is due; false if the daemon stops first. Cancel safe.

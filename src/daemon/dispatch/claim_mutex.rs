@@ -47,10 +47,6 @@ impl ClaimMutexes {
         *self.of(&due.job.name).newest.borrow() > due.scheduled_at
     }
 
-    pub(super) fn try_acquire(&self, due: &DueTrigger) -> Option<OwnedMutexGuard<()>> {
-        self.of(&due.job.name).mutex.try_lock_owned().ok()
-    }
-
     /// Locks the job's mutex; `None` once `displaceable` has completed and a newer trigger exists. Cancel safe.
     pub(super) async fn acquire(
         &self,

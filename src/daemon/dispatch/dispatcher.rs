@@ -1,6 +1,6 @@
 //! Takes a scheduled trigger from the scheduler to its run: rank the hosts, wait for a slot, claim, execute.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -10,7 +10,6 @@ use tokio::sync::{OwnedMutexGuard, Semaphore};
 
 use super::admission::{Admission, Admitted};
 use super::claim::{ClaimOutcome, Claimer, log_unclaimed};
-use super::claim_ahead::HeadStart;
 use super::executor::Execute;
 use super::host_choice::{Counts, HostChoice};
 use super::standby::{MAX_STANDBY_CLAIMS, StandbyGroup};
@@ -127,22 +126,13 @@ impl Dispatcher {
         fastrand::shuffle(&mut group);
         group.sort_by_key(|due| due.scheduled_at);
         let standby = rank.is_standby.then(|| Arc::new(StandbyGroup::new(self.standby_permits.clone(), group.clone())));
-        let mut head_starts = HashMap::new();
-        if rank.delay.is_zero() {
-            head_starts.extend(self.admission.admit_ahead(&group, &self.claimer.mutexes).await);
-        }
-        for (position, due) in group.into_iter().enumerate() {
-            self.ctx.tasks.spawn(self.clone().claim_and_run(due, standby.clone(), head_starts.remove(&position)));
+        for due in group {
+            self.ctx.tasks.spawn(self.clone().claim_and_run(due, standby.clone()));
         }
     }
 
     /// Claims a trigger and, if the claim is granted, runs the job to its end.
-    async fn claim_and_run(
-        self: Arc<Self>,
-        mut due: DueTrigger,
-        standby: Option<Arc<StandbyGroup>>,
-        mut head_start: Option<HeadStart>,
-    ) {
+    async fn claim_and_run(self: Arc<Self>, mut due: DueTrigger, standby: Option<Arc<StandbyGroup>>) {
         if self.has_run_offline(&due) {
             return;
         }
@@ -160,13 +150,8 @@ impl Dispatcher {
             if due.job.start_delay.is_zero() { Duration::ZERO } else { due.time_until_due(self.ctx.clock.now()) };
         let mut kept_guard = None;
         loop {
-            let ready = match head_start.take() {
-                Some((claim_guard, reservation)) => Some((claim_guard, Admitted::Reserved(reservation))),
-                None => {
-                    let ready = self.until_ready(&due, early_by, kept_guard.take());
-                    self.defer_on_upgrade(std::slice::from_ref(&due), ready).await.flatten()
-                }
-            };
+            let ready = self.until_ready(&due, early_by, kept_guard.take());
+            let ready = self.defer_on_upgrade(std::slice::from_ref(&due), ready).await.flatten();
             let Some((claim_guard, admitted)) = ready else { return };
             // The offline scheduler of a starting daemon may have run it meanwhile.
             if self.has_run_offline(&due) {

@@ -86,7 +86,6 @@ impl Execute for RunExecutor {
     ) {
         let active = match admitted {
             Admitted::WithSlot(slot) => self.slots.track(&assignment.job, Some(slot)),
-            Admitted::Reserved(reservation) => self.slots.track_reserved(&assignment.job, reservation),
             Admitted::LockHeld => match self.slots.try_acquire() {
                 Some(slot) => self.slots.track(&assignment.job, Some(slot)),
                 None => return self.runner.decline(&assignment, &grant, NO_FREE_SLOT).await,

@@ -3,26 +3,51 @@
 use std::collections::HashSet;
 use std::sync::Arc;
 
+use async_trait::async_trait;
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
-use super::lookups::Lookups;
 use crate::daemon::context::Context;
+use crate::daemon::database::Database;
 use crate::job::TypedJob;
 use crate::lock::Resource;
+use crate::store::StoreError;
+
+/// The query behind [`HeldLocks`]. It is a trait so that dispatch can be tested without a database.
+#[async_trait]
+pub(crate) trait LockLookup: Send + Sync {
+    /// Returns those of `locks` that are held, or none if the database does not say.
+    async fn held_among(&self, locks: &[&Resource]) -> Vec<Resource>;
+}
+
+#[async_trait]
+impl LockLookup for Database {
+    async fn held_among(&self, locks: &[&Resource]) -> Vec<Resource> {
+        if !self.health.is_reachable() {
+            return Vec::new();
+        }
+        let holders = self.extensions().holders();
+        let mut held = holders.held_among(locks).await;
+        // One name that the database's encoding cannot represent must not spoil the answers for the others.
+        if held.as_ref().is_err_and(StoreError::is_untranslatable) {
+            held = holders.held_among(&Vec::from_iter(locks.iter().copied().filter(|it| it.as_str().is_ascii()))).await;
+        }
+        self.health.on_error(held).unwrap_or_default()
+    }
+}
 
 /// The slots of a job's lock, and the channel for how many are held.
 type Question = (Vec<Resource>, oneshot::Sender<usize>);
 
 pub(super) struct HeldLocks {
     ctx: Arc<Context>,
-    lookup: Arc<dyn Lookups>,
+    lookup: Arc<dyn LockLookup>,
     /// The questions for the next query. `None` while no task answers them.
     questions: Mutex<Option<Vec<Question>>>,
 }
 
 impl HeldLocks {
-    pub(super) fn new(ctx: Arc<Context>, lookup: Arc<dyn Lookups>) -> Arc<Self> {
+    pub(super) fn new(ctx: Arc<Context>, lookup: Arc<dyn LockLookup>) -> Arc<Self> {
         Arc::new(Self { ctx, lookup, questions: Mutex::default() })
     }
 

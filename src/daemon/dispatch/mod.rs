@@ -5,19 +5,16 @@
 //! `claim` (the retry loop) and `executor` (supervision until the run ends). `standby` keeps the hosts of a large fleet
 //! from all claiming the same late triggers, and `inheritance` finds the parameters of downstream runs.
 //! `host_choice` decides which host claims first, and `held_locks` tells a full host which triggers need no slot.
-//! `claim_ahead` lets the short jobs of a burst be claimed before they have slots.
 
 mod admission;
 mod blocked;
 mod claim;
-mod claim_ahead;
 mod claim_mutex;
 mod dispatcher;
 mod executor;
 mod held_locks;
 mod host_choice;
 mod inheritance;
-mod lookups;
 mod manual;
 mod queue_heads;
 mod standby;

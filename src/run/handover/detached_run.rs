@@ -169,17 +169,7 @@ impl Runner {
         }
         // The last renewal before the run was detached may not have reached the shim.
         process.child.move_deadline(lease.watch().borrow().deadline().kill_at);
-        let context = RunContext {
-            lease,
-            token,
-            held_since,
-            start_ping_sent,
-            writer,
-            host_lock,
-            slot,
-            wait: None,
-            prepared: None,
-        };
+        let context = RunContext { lease, token, held_since, start_ping_sent, writer, host_lock, slot, wait: None };
         self.run_attempts(assignment, context, cancel, Some((process, run.began))).await
     }
 }

@@ -87,7 +87,6 @@ impl Runner {
             host_lock,
             slot: None,
             wait: None,
-            prepared: None,
         };
         let mut outcome =
             AssertUnwindSafe(self.run_attempt(assignment, &mut context, &mut cancel)).catch_unwind().await.ok();

@@ -80,24 +80,12 @@ impl Runner {
             Some(_) => return self.requeue(assignment, token, ReasonCode::OfflineRun.as_str()).await,
             None => None,
         };
-        let mut cancel = self.stops.register(assignment.run);
+        let cancel = self.stops.register(assignment.run);
         let held_since = BootInstant::now();
         let lease = assignment.start_renewing(&self.keeper, token, grant.valid_until).await;
         let wait = granted_to.into_wait();
-        let mut context = RunContext {
-            lease,
-            token,
-            held_since,
-            start_ping_sent: false,
-            writer: None,
-            host_lock,
-            slot,
-            wait,
-            prepared: None,
-        };
-        if let Some(outcome) = self.wait_for_slot(assignment, &mut context, &mut cancel).await {
-            return self.conclude(assignment.clone(), context, outcome, BootInstant::now()).await;
-        }
+        let context =
+            RunContext { lease, token, held_since, start_ping_sent: false, writer: None, host_lock, slot, wait };
         self.run_attempts(assignment.clone(), context, cancel, None).await
     }
 
@@ -168,7 +156,6 @@ impl Runner {
         outcome: AttemptOutcome,
         began: BootInstant,
     ) -> SupervisionOutcome {
-        context.prepared = None;
         match outcome {
             AttemptOutcome::Ended(result, failure) => {
                 context.begin_recording();

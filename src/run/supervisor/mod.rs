@@ -23,7 +23,7 @@ use crate::events::LockWait;
 use crate::fleet::{HostName, InstanceId};
 use crate::lease::{Lease, RenewerHandle};
 use crate::lock::FencingToken;
-use crate::shim::{OnStopFailure, PreparedStart, Spawner};
+use crate::shim::{OnStopFailure, Spawner};
 use crate::store::{RunResult, SharedStore};
 pub use cancellation::{CancelListener, Cancellations};
 use leased_tree::lease_limits;
@@ -34,7 +34,6 @@ pub(crate) use record::RESULT_GRACE;
 pub(crate) use result::result_without_process;
 pub(super) use result::{StopCause, log_result};
 pub use spawn_backoff::SpawnBackoff;
-pub(crate) use start::MAX_EARLY_CLAIM;
 
 /// The services and state that all runs of a daemon share.
 #[derive(Debug)]
@@ -113,9 +112,6 @@ impl<W> GrantedTo<W> {
 /// A run's share of its host's `max_running_jobs`, through which the daemon also learns what the run is doing.
 #[async_trait]
 pub(crate) trait RunSlot: Send + Sync {
-    /// Waits for the slot of a run that was claimed without one. Returns false if the run must be requeued instead.
-    async fn acquire_reserved(&self) -> bool;
-
     /// Reports that an attempt is over and that the database has yet to learn this. That usually frees the slot.
     fn begin_recording(&self);
 
@@ -143,8 +139,6 @@ pub(super) struct RunContext {
     pub(super) slot: Option<Arc<dyn RunSlot>>,
     /// The wait for the lock, until the start of the first attempt has logged it.
     pub(super) wait: Option<LockWait>,
-    /// The start of the first attempt, if it was prepared before the run had its slot.
-    pub(super) prepared: Option<PreparedStart>,
 }
 
 impl RunContext {

@@ -1,4 +1,4 @@
-//! Starts one attempt: prepares it, waits until it has a slot and is due, and spawns the job.
+//! Starts one attempt: prepares it, waits until it is due, and spawns the job.
 
 use std::os::fd::AsFd;
 use std::panic::AssertUnwindSafe;
@@ -24,32 +24,9 @@ use crate::store::CancelCause;
 use crate::trigger::{ReasonCode, RunState};
 
 /// The database refuses a claim that arrives more than this long before the scheduled time.
-pub(crate) const MAX_EARLY_CLAIM: Duration = Duration::from_secs(1);
+const MAX_EARLY_CLAIM: Duration = Duration::from_secs(1);
 
 impl Runner {
-    /// Waits for the slot of a run that was claimed ahead of it. Returns the outcome if the run must not start here.
-    pub(super) async fn wait_for_slot(
-        &self,
-        assignment: &TypedAssignment,
-        context: &mut RunContext,
-        cancel: &mut CancelListener,
-    ) -> Option<AttemptOutcome> {
-        let slot = context.slot.clone()?;
-        let mut acquire = slot.acquire_reserved();
-        let has_slot = match acquire.as_mut().now_or_never() {
-            Some(has_slot) => has_slot,
-            None => {
-                context.prepared = Some(self.prepare_start(assignment, context));
-                tokio::select! {
-                    biased;
-                    outcome = self.interrupted(context.lease.watch(), cancel) => return Some(outcome),
-                    has_slot = acquire => has_slot,
-                }
-            }
-        };
-        (!has_slot).then(|| AttemptOutcome::NotStarted(ReasonCode::NoFreeSlot.to_string()))
-    }
-
     fn prepare_start(&self, assignment: &TypedAssignment, context: &RunContext) -> PreparedStart {
         let request = spawn_request_typed(&assignment.job, &assignment.identity(&self.host, context.token));
         let deadline = context.lease.watch().borrow().deadline();
@@ -90,7 +67,7 @@ impl Runner {
             writer = start_writer => writer.unzip(),
         };
         context.writer = writer;
-        let mut start = context.prepared.take().unwrap_or_else(|| self.prepare_start(assignment, context));
+        let mut start = self.prepare_start(assignment, context);
         let until_due = async {
             let mut due = pin!(self.wait_until_due(assignment));
             tokio::select! {

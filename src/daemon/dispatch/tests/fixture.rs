@@ -1,6 +1,6 @@
 //! A dispatcher with a scripted database and an executor that only records runs.
 
-use std::collections::{HashMap, VecDeque};
+use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -14,7 +14,7 @@ use crate::daemon::database::Database;
 use crate::daemon::dispatch::HostChoice;
 use crate::daemon::dispatch::admission::Admitted;
 use crate::daemon::dispatch::executor::Execute;
-use crate::daemon::dispatch::lookups::Lookups;
+use crate::daemon::dispatch::held_locks::LockLookup;
 use crate::daemon::dispatch::{Admission, Claimer, Dispatcher};
 use crate::daemon::jobs::{JobRegistry, ZoneRules};
 use crate::daemon::membership::Membership;
@@ -24,7 +24,7 @@ use crate::daemon::test_support::{at_ms, context, database, job_set, ms_of, slee
 use crate::fleet::HostName;
 use crate::job::{Job, JobName};
 use crate::lock::{FencingToken, Resource};
-use crate::run::{Assignment, GrantedTo, RunSlot, SpawnBackoff, TypedAssignment};
+use crate::run::{Assignment, GrantedTo, SpawnBackoff, TypedAssignment};
 use crate::store::*;
 use crate::trigger::{RunId, Trigger};
 
@@ -51,7 +51,7 @@ impl Fixture {
         let ctx = context();
         let (db, jobs) = (database(&ctx), Arc::new(JobRegistry::new(ctx.clone(), job_set(jobs))));
         let (membership, slots) = (Arc::new(Membership::new(ctx.clone())), Arc::new(RunSlots::new(slots)));
-        let fake = Arc::new(Fake { ctx: ctx.clone(), slots: slots.clone(), script: Mutex::default() });
+        let fake = Arc::new(Fake { ctx: ctx.clone(), script: Mutex::default() });
         let claimer = Claimer {
             ctx: ctx.clone(),
             db: db.clone(),
@@ -119,7 +119,6 @@ pub(super) struct Script {
     pub is_claimed: bool,
     pub claim_latency: Duration,
     pub held_lock: Option<Resource>,
-    pub last_durations: HashMap<String, Duration>,
     /// How long every job runs, instead of [`RUN_TIME`].
     pub run_time: Option<Duration>,
     pub rejects_grants: bool,
@@ -133,7 +132,6 @@ pub(super) struct Script {
 
 struct Fake {
     ctx: Arc<Context>,
-    slots: Arc<RunSlots>,
     script: Mutex<Script>,
 }
 
@@ -147,8 +145,8 @@ impl Fake {
         self.script.lock().executed.push(format!("{how} {}@{scheduled} at {now}{remark}", trigger.job));
     }
 
-    async fn execute(&self, how: &str, trigger: &Trigger, admitted: Option<Admitted>) {
-        self.note(how, trigger, if matches!(admitted, Some(Admitted::LockHeld)) { " without a slot" } else { "" });
+    async fn execute(&self, how: &str, trigger: &Trigger, admitted: Admitted) {
+        self.note(how, trigger, if matches!(admitted, Admitted::LockHeld) { " without a slot" } else { "" });
         let run_time = self.script.lock().run_time;
         tokio::time::sleep(run_time.unwrap_or(RUN_TIME)).await;
         drop(admitted);
@@ -168,24 +166,14 @@ impl Execute for Fake {
         admitted: Admitted,
         _: GrantedTo<chrono::DateTime<chrono::Utc>>,
     ) {
-        let Admitted::Reserved(reservation) = admitted else {
-            return self.execute("run", &assignment.trigger, Some(admitted)).await;
-        };
-        let run = self.slots.track_reserved(&assignment.job, reservation);
-        if run.acquire_reserved().await {
-            tokio::time::sleep((assignment.trigger.scheduled_at - self.ctx.clock.now()).to_std().unwrap_or_default())
-                .await;
-            self.execute("run", &assignment.trigger, None).await;
-        } else {
-            self.note("give back", &assignment.trigger, "");
-        }
+        self.execute("run", &assignment.trigger, admitted).await;
     }
 
     async fn run_offline(&self, _: &DueTrigger, claim: &Claim, admitted: Admitted) -> bool {
         if self.script.lock().refuses_offline_runs {
             return false;
         }
-        self.execute("offline", &claim.trigger, Some(admitted)).await;
+        self.execute("offline", &claim.trigger, admitted).await;
         true
     }
 
@@ -235,14 +223,10 @@ impl Runs for Fake {
 }
 
 #[async_trait]
-impl Lookups for Fake {
+impl LockLookup for Fake {
     async fn held_among(&self, locks: &[&Resource]) -> Vec<Resource> {
         let Ok(mut script) = self.connect() else { return Vec::new() };
         script.lock_lookups.push(locks.iter().map(ToString::to_string).collect());
         script.held_lock.iter().filter(|held| locks.contains(held)).cloned().collect()
-    }
-
-    async fn last_durations(&self, _: &[&str]) -> HashMap<String, Duration> {
-        self.script.lock().last_durations.clone()
     }
 }
