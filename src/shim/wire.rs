@@ -39,8 +39,6 @@ pub(super) mod setup {
     pub const READY: &[u8] = b"ready";
     /// The shim's permission to execute the program.
     pub const GO: &[u8] = b"go";
-    /// The fast launcher executed nothing, and the shim should fork instead.
-    pub const RETRY: &[u8] = b"again";
     /// The exit code of a process that executed nothing.
     pub const NOT_EXECUTED: i32 = 127;
 }

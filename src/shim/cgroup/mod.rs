@@ -95,7 +95,7 @@ impl RunCgroup {
         !self.was_killed && !self.is_limited()
     }
 
-    pub(super) fn is_limited(&self) -> bool {
+    fn is_limited(&self) -> bool {
         self.limited_path.is_some()
     }
 

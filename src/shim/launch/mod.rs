@@ -11,7 +11,6 @@
 
 mod account;
 mod environment;
-mod fast;
 mod limits;
 mod program;
 mod streams;
@@ -37,7 +36,6 @@ use crate::env_file::EnvFile;
 use crate::job::{OutputRetention, Stdin};
 use account::Account;
 pub use environment::{Variable, VariableSource};
-pub(super) use fast::fast_plan;
 
 /// The job's ends of its standard streams.
 #[derive(Debug)]

@@ -47,11 +47,8 @@ fn explain_size(argv: &[CString], env: &[CString]) -> String {
     format!("{cause}; pass large data in a file instead")
 }
 
-/// Returns the paths to try, in order: `name` itself if it contains `/`, otherwise one for each directory in `PATH`.
-pub(super) fn candidates(name: &CString, env: &[CString]) -> Vec<CString> {
-    if name.as_bytes().contains(&b'/') {
-        return vec![name.clone()];
-    }
+/// Returns the paths to try, one for each directory in `PATH`.
+fn candidates(name: &CString, env: &[CString]) -> Vec<CString> {
     let directories = search_path(env).as_bytes().split(|byte| *byte == b':');
     let candidates = directories.filter_map(|directory| {
         let directory = if directory.is_empty() { b".".as_slice() } else { directory };

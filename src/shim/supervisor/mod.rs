@@ -20,7 +20,6 @@ use super::cgroup::{DelegatedCgroup, RunCgroup};
 use super::fork_server::Session;
 use super::launch::{self, Streams};
 use super::options::{Remarks, StopReason};
-use super::sys::shared_vm::{ChildFds, Launcher};
 use super::sys::{self, signals};
 use super::wire::{self, Ended, Exit, NotStarted, Report, SpawnMessage, ToShim, decode, encode};
 use super::{record, socket, variables};
@@ -47,8 +46,8 @@ pub(super) fn serve(channel: OwnedFd, delegated: Option<&DelegatedCgroup>, sessi
     let ready = Report::Ready { pid: getpid().as_raw_pid() };
     socket::send(&channel, &encode(&ready), &[pidfd.as_fd()])?;
     drop(pidfd);
-    let (launcher, variables) = (Launcher::default(), FileVariables::default());
-    let mut shim = Shim { channel: Some(channel), sigchld, timer, delegated, cgroup: None, launcher, variables };
+    let variables = FileVariables::default();
+    let mut shim = Shim { channel: Some(channel), sigchld, timer, delegated, cgroup: None, variables };
     while let Some(channel) = &shim.channel
         && let Some((message, descriptors)) = socket::receive_blocking(channel)?
     {
@@ -66,8 +65,6 @@ struct MainProcess {
     pid: Pid,
     /// Carries the [`wire::setup`] messages, and closes when the program is executed.
     setup_socket: OwnedFd,
-    /// Whether it was started by the fast launcher, and may therefore request a retry.
-    is_fast: bool,
 }
 
 /// The state that a shim keeps between runs.
@@ -78,7 +75,6 @@ struct Shim<'a> {
     timer: Timer,
     delegated: Option<&'a DelegatedCgroup>,
     cgroup: Option<RunCgroup>,
-    launcher: Launcher,
     variables: FileVariables,
 }
 
@@ -163,10 +159,10 @@ impl Shim<'_> {
             Ok(process) => process,
             Err(failure) => return Ok(Err(failure)),
         };
-        let mut run_loop = RunLoop::new(self, spawn, streams, process);
+        drop(streams);
+        let mut run_loop = RunLoop::new(self, spawn, process);
         run_loop.lifetime.is_fixed = is_fixed;
         let (outcome, lifetime) = run_loop.run()?;
-        self.launcher.free_if_reaped();
         Ok(outcome.map(|ended| (ended, lifetime)))
     }
 
@@ -185,32 +181,11 @@ impl Shim<'_> {
         Ok(())
     }
 
-    /// Starts the main process with the fast launcher if possible, and by forking otherwise.
+    /// Forks the main process.
     fn start(&mut self, spawn: &SpawnMessage, streams: &Streams) -> Result<MainProcess, NotStarted> {
         if spawn.request.deadline.has_passed() {
             return Err(NotStarted::too_late());
         }
-        self.start_fast(spawn, streams).map_or_else(|| self.fork(spawn, streams), Ok)
-    }
-
-    fn start_fast(&mut self, spawn: &SpawnMessage, streams: &Streams) -> Option<MainProcess> {
-        // The kernel's OOM killer would also kill the shim, whose memory the new process shares at first.
-        if self.cgroup.as_ref().is_some_and(RunCgroup::is_limited) {
-            return None;
-        }
-        let (setup_socket, theirs) = socket::pair().ok()?;
-        let plan = launch::fast_plan(spawn, streams)?;
-        let fds = ChildFds {
-            stdout: streams.stdout.as_fd(),
-            stderr: streams.stderr.as_fd(),
-            setup_socket: theirs.as_fd(),
-            channel: self.channel.as_ref()?.as_fd(),
-        };
-        let pid = self.launcher.spawn(plan, &fds, self.cgroup.as_ref().map(AsFd::as_fd)).ok()?;
-        Some(MainProcess { pid, setup_socket, is_fast: true })
-    }
-
-    fn fork(&mut self, spawn: &SpawnMessage, streams: &Streams) -> Result<MainProcess, NotStarted> {
         let forked = socket::pair().and_then(|(setup_socket, theirs)| {
             if spawn.request.setup.env_file.is_some() && self.variables.memfd.is_none() {
                 self.variables.memfd = Some(variables::new_memfd()?);
@@ -221,7 +196,7 @@ impl Shim<'_> {
                 Ok(()) => launch::main(spawn, streams, theirs, self.channel.as_ref(), self.variables.memfd.as_ref()),
                 Err(error) => launch::give_up(&theirs, &NotStarted::unlimited(&error)),
             })?;
-            Ok(MainProcess { pid, setup_socket, is_fast: false })
+            Ok(MainProcess { pid, setup_socket })
         });
         forked.map_err(|error| NotStarted::exhausted("start a process", &error))
     }

@@ -5,7 +5,6 @@
 #![expect(unsafe_code, reason = "these system calls have no safe wrapper")]
 
 mod process;
-pub(super) mod shared_vm;
 pub(super) mod signals;
 
 use std::io;

@@ -51,7 +51,7 @@ fn fork_plain() -> io::Result<Option<Pid>> {
 
 /// Returns `None` in the child.
 fn fork_into(cgroup: BorrowedFd<'_>) -> io::Result<Option<Pid>> {
-    let mut args = clone_args(Some(cgroup));
+    let mut args = clone_args(cgroup);
     // SAFETY: without a stack or shared memory this is a fork, and the process is single-threaded (see `fork`). `args`
     // outlives the call, and its size is passed with it.
     match unsafe { libc::syscall(libc::SYS_clone3, &raw mut args, size_of::<libc::clone_args>()) } {
@@ -62,14 +62,12 @@ fn fork_into(cgroup: BorrowedFd<'_>) -> io::Result<Option<Pid>> {
 }
 
 /// Returns the arguments that make `clone3(2)` fork a child in `cgroup`.
-pub(super) fn clone_args(cgroup: Option<BorrowedFd<'_>>) -> libc::clone_args {
+fn clone_args(cgroup: BorrowedFd<'_>) -> libc::clone_args {
     // SAFETY: the structure holds only integers, so all zeros are valid.
     let mut args: libc::clone_args = unsafe { std::mem::zeroed() };
     args.exit_signal = libc::SIGCHLD.cast_unsigned().into();
-    if let Some(cgroup) = cgroup {
-        args.flags = CLONE_INTO_CGROUP;
-        args.cgroup = cgroup.as_raw_fd().cast_unsigned().into();
-    }
+    args.flags = CLONE_INTO_CGROUP;
+    args.cgroup = cgroup.as_raw_fd().cast_unsigned().into();
     args
 }
 

@@ -58,7 +58,7 @@ fn a_user_without_a_home_directory_starts_in_the_root_directory() {
     assert_eq!(output_as_nobody("echo $(pwd) $HOME", &[]), ["/ /nonexistent"]);
 }
 
-/// The daemon's own user takes the shim's fast path. For a user ID without an account, the home directory is `$HOME`.
+/// The daemon's own user is not looked up. For a user ID without an account, the home directory is `$HOME`.
 #[test]
 #[ignore = "needs root"]
 fn the_home_directory_is_used_only_while_it_can_be_entered() {

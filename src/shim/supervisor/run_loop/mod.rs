@@ -14,7 +14,6 @@ use super::lifetime::{Action, Lifetime};
 use super::terminating::Terminating;
 use super::{MainProcess, Shim};
 use crate::clock::{BootInstant, human};
-use crate::shim::launch::Streams;
 use crate::shim::socket::{self, Received};
 use crate::shim::sys::signals;
 use crate::shim::tree::{self, KillLoop, Usage};
@@ -46,13 +45,9 @@ impl Phase {
 pub(super) struct RunLoop<'a, 'd> {
     shim: &'a mut Shim<'d>,
     spawn: &'a SpawnMessage,
-    /// Kept until the program is executed, in case the start has to be retried.
-    streams: Option<Streams>,
     pub(super) lifetime: Lifetime,
     phase: Phase,
     setup_deadline: BootInstant,
-    /// Whether the main process was started by the fast launcher.
-    is_fast: bool,
     /// Why setup was aborted or failed.
     setup_failure: Option<NotStarted>,
     main_pid: Pid,
@@ -72,14 +67,12 @@ struct Ready {
 }
 
 impl<'a, 'd> RunLoop<'a, 'd> {
-    pub(super) fn new(shim: &'a mut Shim<'d>, spawn: &'a SpawnMessage, streams: Streams, process: MainProcess) -> Self {
+    pub(super) fn new(shim: &'a mut Shim<'d>, spawn: &'a SpawnMessage, process: MainProcess) -> Self {
         let request = &spawn.request;
-        let MainProcess { pid, setup_socket, is_fast } = process;
+        let MainProcess { pid, setup_socket } = process;
         Self {
             shim,
             spawn,
-            streams: Some(streams),
-            is_fast,
             lifetime: Lifetime::new(request.deadline, request.kill_grace, request.linger()),
             phase: Phase::Preparing(setup_socket),
             setup_deadline: BootInstant::now() + request.start_within,
@@ -186,11 +179,10 @@ impl<'a, 'd> RunLoop<'a, 'd> {
         }
         // Match only once: after the main process has been reaped, a descendant may reuse its PID.
         if let (None, Some(main)) = (self.exit, reaped.ended.iter().find(|ended| ended.pid == self.main_pid)) {
-            // Handle its last messages first, because they may start a replacement.
-            if !self.handle_setup_messages() {
-                self.exit = Some(main.exit);
-                self.on_main_exit(main.exit);
-            }
+            // Its last messages show whether it has executed its program.
+            self.handle_setup_messages();
+            self.exit = Some(main.exit);
+            self.on_main_exit(main.exit);
         }
         if reaped.no_children_left && self.exit.is_some() {
             return Ok(true);

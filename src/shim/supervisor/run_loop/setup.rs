@@ -5,8 +5,7 @@ use std::io;
 use super::{Action, Phase, RunLoop};
 use crate::clock::BootInstant;
 use crate::shim::socket::{self, Received};
-use crate::shim::supervisor::MainProcess;
-use crate::shim::wire::setup::{EXECUTING, GO, READY, RETRY, VARIABLES};
+use crate::shim::wire::setup::{EXECUTING, GO, READY, VARIABLES};
 use crate::shim::wire::{Cause, Exit, NotStarted, Report, decode};
 use crate::trigger::TerminationSignal;
 
@@ -31,21 +30,15 @@ impl RunLoop<'_, '_> {
     fn mark_running(&mut self) {
         if matches!(self.phase, Phase::Executing(_)) {
             self.phase = Phase::Running;
-            self.streams = None;
             self.shim.report(&Report::Started { pid: self.main_pid.as_raw_pid() });
         }
     }
 
-    /// Handles the messages on the setup socket. Returns true if a new main process has replaced the old one.
-    pub(super) fn handle_setup_messages(&mut self) -> bool {
+    /// Handles the messages on the setup socket.
+    pub(super) fn handle_setup_messages(&mut self) {
         while let Some(setup_socket) = self.phase.setup_socket() {
             match socket::receive(setup_socket) {
-                Ok(Received::Nothing) => return false,
-                Ok(Received::Message(message, _)) if message == RETRY && self.is_fast => {
-                    if self.retry_with_fork() {
-                        return true;
-                    }
-                }
+                Ok(Received::Nothing) => return,
                 Ok(Received::Message(message, _)) if message == VARIABLES => self.shim.pass_on_variables(),
                 Ok(Received::Message(message, _)) if message == READY => self.approve_or_abort(),
                 Ok(Received::Message(message, _)) if message == EXECUTING => self.mark_executing(),
@@ -56,31 +49,8 @@ impl RunLoop<'_, '_> {
                 // If the process was still preparing, its exit status will explain the failure.
                 Ok(Received::Closed) | Err(_) => {
                     self.mark_running();
-                    return false;
+                    return;
                 }
-            }
-        }
-        false
-    }
-
-    /// Forks a new main process after the fast launcher executed nothing. Returns false if none was started.
-    fn retry_with_fork(&mut self) -> bool {
-        self.is_fast = false;
-        let too_late = self.lifetime.is_stopping().then(NotStarted::too_late);
-        if let Some(failure) = self.setup_failure.take().or(too_late) {
-            self.phase = Phase::Failed(failure);
-            return false;
-        }
-        let Some(streams) = &self.streams else { return false };
-        match self.shim.fork(self.spawn, streams) {
-            Ok(MainProcess { pid, setup_socket, .. }) => {
-                self.main_pid = pid;
-                self.phase = Phase::Preparing(setup_socket);
-                true
-            }
-            Err(failure) => {
-                self.phase = Phase::Failed(failure);
-                false
             }
         }
     }
