@@ -22,8 +22,8 @@
 //! - Processes that outlive the main process get the job's `linger` time to finish, unless the run is stopped first.
 //! - After a stop, the shim runs the job's `on_stop`. That ends no later than `on_stop_timeout` after the deadline.
 //! - If a shim is killed, the fork server kills its tree. If the fork server was killed too, the daemon does.
-//! - A failure to execute the program is reported with its cause. User lookups and access to the user's files happen in
-//!   the job's own process, where a hang blocks nothing else.
+//! - A failure to execute the program is reported with its cause. Only the job's own process waits for user lookups
+//!   and the user's files, so a hang blocks nothing else.
 //!
 //! The same holds for [`Program::AsCalled`], which has its caller's streams, environment and, if it runs in the
 //! caller's session, terminal.

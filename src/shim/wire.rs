@@ -14,6 +14,7 @@ use rustix::io::Errno;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
+use super::launch::Account;
 use super::options::{Remarks, StopReason};
 use super::passwd::User;
 use super::socket::MAX_MESSAGE_LEN;
@@ -86,6 +87,9 @@ pub(super) struct SpawnMessage {
     pub(super) request: SpawnRequest,
     #[serde(rename = "daemon")]
     pub(super) daemon_user: User,
+    /// The account of the request, if the daemon has just looked it up.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) account: Option<Account>,
     /// Whether the streams are preceded by a descriptor that the shim keeps open until the process tree is gone.
     #[serde(default, rename = "keeps")]
     pub(super) has_kept_descriptor: bool,
@@ -382,6 +386,7 @@ mod tests {
         let (message, memfd) = encode_spawn(SpawnMessage {
             request: request.clone(),
             daemon_user,
+            account: None,
             has_kept_descriptor: false,
             private_pipes: false,
         })

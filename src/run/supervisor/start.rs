@@ -30,8 +30,7 @@ impl Runner {
     fn prepare_start(&self, assignment: &TypedAssignment, context: &RunContext) -> PreparedStart {
         let request = spawn_request_typed(&assignment.job, &assignment.identity(&self.host, context.token));
         let deadline = context.lease.watch().borrow().deadline();
-        let request = limit_to_lease(request, deadline, assignment.job.on_lease_lost);
-        self.spawner.prepare(request, context.host_lock.as_ref().map(AsFd::as_fd))
+        PreparedStart::new(limit_to_lease(request, deadline, assignment.job.on_lease_lost))
     }
 
     /// Starts the job and monitors it until it exits. Does not wait for the output file to be completed.

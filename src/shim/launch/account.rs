@@ -4,70 +4,84 @@ use std::ffi::CString;
 use std::io;
 use std::path::PathBuf;
 
-use nix::unistd::{Gid, Group, Uid, User as Entry, getgid, getuid, initgroups, setgid, setuid};
+use nix::unistd::{Gid, Group, Uid, User as Entry, getgid, getgrouplist, getuid, setgid, setgroups, setuid};
+use serde::{Deserialize, Serialize};
 
 use super::{Context, SetupError, setup_error};
 use crate::shim::passwd::User;
 
 /// The account that a job runs as.
-#[derive(Debug)]
-pub(super) struct Account {
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(in crate::shim) struct Account {
     pub(super) name: String,
     pub(super) home: PathBuf,
     /// The IDs to switch to, or `None` if the process already has them.
-    ids: Option<(Uid, Gid)>,
+    ids: Option<Ids>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+struct Ids {
+    user: u32,
+    group: u32,
+    supplementary_groups: Vec<u32>,
 }
 
 impl Account {
     /// Looks the names up in the name service (`nsswitch.conf(5)`), which can be slow. The daemon's own user needs no
     /// lookup.
     pub(super) fn look_up(user: Option<&str>, group: Option<&str>, daemon: &User) -> Result<Self, SetupError> {
-        if let Some(own) = Self::of_daemon(user, group, daemon) {
-            return Ok(own);
-        }
-        let mut account = match user {
-            Some(name) => Self::from_name(name)?,
-            None => Self { name: daemon.name.clone(), home: daemon.home.clone(), ids: Some((getuid(), getgid())) },
+        let (name, home, uid, primary_group) = match user.filter(|_| Self::needs_lookup(user, group, daemon)) {
+            Some(name) => find_user(name).map(|entry| (entry.name, entry.dir, entry.uid, entry.gid))?,
+            None => (daemon.name.clone(), daemon.home.clone(), getuid(), getgid()),
         };
-        if let (Some(name), Some((_, gid))) = (group, &mut account.ids) {
-            *gid = find_group(name)?;
+        let gid = group.map_or(Ok(primary_group), find_group)?;
+        if uid == getuid() && gid == getgid() {
+            return Ok(Self { name, home, ids: None });
         }
-        if account.ids == Some((getuid(), getgid())) {
-            account.ids = None;
-        }
-        if account.ids.is_some() && !getuid().is_root() {
+        if !getuid().is_root() {
             let group = group.map(|group| format!(", group {group}")).unwrap_or_default();
-            let action = format!("run as user {}{group}", account.name);
+            let action = format!("run as user {name}{group}");
             return Err(setup_error(action, "the daemon must run as root to run jobs as another user or group"));
         }
-        Ok(account)
+        let ids = Ids { user: uid.as_raw(), group: gid.as_raw(), supplementary_groups: groups_of(&name, gid)? };
+        Ok(Self { name, home, ids: Some(ids) })
     }
 
-    /// Returns the daemon's account if `user` and `group` select it.
-    pub(super) fn of_daemon(user: Option<&str>, group: Option<&str>, daemon: &User) -> Option<Self> {
-        let is_own = group.is_none() && user.is_none_or(|user| user == daemon.name);
-        is_own.then(|| Self { name: daemon.name.clone(), home: daemon.home.clone(), ids: None })
+    /// Like [`Self::look_up`], for a message to a shim. Returns `None` after an error, or if JSON cannot hold the home
+    /// directory.
+    pub(in crate::shim) fn look_up_to_send(user: Option<&str>, group: Option<&str>, daemon: &User) -> Option<Self> {
+        Self::look_up(user, group, daemon).ok().filter(|account| account.home.to_str().is_some())
+    }
+
+    /// Whether `user` and `group` may select another account than the daemon's.
+    pub(in crate::shim) fn needs_lookup(user: Option<&str>, group: Option<&str>, daemon: &User) -> bool {
+        group.is_some() || user.is_some_and(|user| user != daemon.name)
     }
 
     /// The user ID to switch to, if it is not this process's own.
     pub(super) fn other_user(&self) -> Option<Uid> {
-        self.ids.map(|(uid, _)| uid).filter(|uid| *uid != getuid())
+        self.ids.as_ref().map(|ids| Uid::from_raw(ids.user)).filter(|uid| *uid != getuid())
     }
 
     /// Permanently switches to the account, including its supplementary groups.
     pub(super) fn switch_to(&self) -> Result<(), SetupError> {
-        let Some((uid, gid)) = self.ids else { return Ok(()) };
-        let name = CString::new(self.name.as_str()).expect("a name from the user database contains no NUL byte");
-        initgroups(&name, gid).with_context(|| format!("set the supplementary groups of user {}", self.name))?;
-        setgid(gid).with_context(|| format!("switch to group {gid}"))?;
-        setuid(uid).with_context(|| format!("switch to user {}", self.name))
+        let Some(ids) = &self.ids else { return Ok(()) };
+        let groups = Vec::from_iter(ids.supplementary_groups.iter().copied().map(Gid::from_raw));
+        setgroups(&groups).with_context(|| format!("set the supplementary groups of user {}", self.name))?;
+        setgid(Gid::from_raw(ids.group)).with_context(|| format!("switch to group {}", ids.group))?;
+        setuid(Uid::from_raw(ids.user)).with_context(|| format!("switch to user {}", self.name))
     }
+}
 
-    fn from_name(name: &str) -> Result<Self, SetupError> {
-        let found = Entry::from_name(name).with_context(|| format!("look up user {name:?}"))?;
-        let entry = found.ok_or_else(|| not_found("user", name))?;
-        Ok(Self { name: entry.name, home: entry.dir, ids: Some((entry.uid, entry.gid)) })
-    }
+fn find_user(name: &str) -> Result<Entry, SetupError> {
+    let found = Entry::from_name(name).with_context(|| format!("look up user {name:?}"))?;
+    found.ok_or_else(|| not_found("user", name))
+}
+
+fn groups_of(user: &str, group: Gid) -> Result<Vec<u32>, SetupError> {
+    let name = CString::new(user).expect("a name from the user database contains no NUL byte");
+    let groups = getgrouplist(&name, group).with_context(|| format!("look up the groups of user {user}"))?;
+    Ok(groups.into_iter().map(Gid::as_raw).collect())
 }
 
 fn find_group(name: &str) -> Result<Gid, SetupError> {

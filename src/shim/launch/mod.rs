@@ -3,7 +3,7 @@
 //! Every step that can hang or fail for a job-specific reason happens here, so that neither the daemon nor the shim
 //! waits for it. The order matters, because later steps drop privileges that earlier ones need:
 //!
-//! 1. Create the session and look up the account, which can be slow.
+//! 1. Create the session and, unless the daemon has sent the account, look it up, which can be slow.
 //! 2. Set the nice value and resource limits, which only root can raise.
 //! 3. Switch groups and user.
 //! 4. As that user, set the umask and directory, read `env_file` and open standard input.
@@ -34,7 +34,7 @@ use super::writer::write_files;
 use super::{socket, variables};
 use crate::env_file::EnvFile;
 use crate::job::{OutputRetention, Stdin};
-use account::Account;
+pub(super) use account::Account;
 pub use environment::{Variable, VariableSource};
 
 /// The job's ends of its standard streams.
@@ -161,7 +161,10 @@ fn prepare(
     let SpawnMessage { request, daemon_user, .. } = spawn;
     let setup = &request.setup;
     enter_session(&request.program)?;
-    let account = Account::look_up(setup.user.as_deref(), setup.group.as_deref(), daemon_user)?;
+    let account = match &spawn.account {
+        Some(account) => account,
+        None => &Account::look_up(setup.user.as_deref(), setup.group.as_deref(), daemon_user)?,
+    };
     limits::set_nice(setup.nice)?;
     limits::set_all_except_memory(&setup.limits)?;
     if let Some(user) = account.other_user() {
@@ -178,7 +181,7 @@ fn prepare(
                 .map(|memfd| variables::write(memfd, &file))
                 .transpose()
                 .context("report the variables of env_file")?;
-            (environment::c_strings(argv)?, environment::build(request, &account, &file)?)
+            (environment::c_strings(argv)?, environment::build(request, account, &file)?)
         }
         Program::AsCalled(command) => (environment::c_strings(&command.argv)?, environment::c_strings(&command.env)?),
         Program::WriteFiles(..) => (Vec::new(), Vec::new()),

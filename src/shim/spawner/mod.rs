@@ -3,6 +3,7 @@
 //! [`Spawner`] takes an idle shim from the pool or requests a new one, sends it the request and waits for the start. A
 //! start is retried only if no shim can have received it, so a job is never executed twice.
 
+mod accounts;
 mod channel;
 mod child;
 mod handshake;
@@ -26,7 +27,8 @@ use tokio::sync::watch;
 
 use super::fork_server::{FORK_REQUEST, Session};
 use super::wire::{self, Cause, NotStarted, SpawnRequest};
-use super::{DaemonRecord, DescriptorNumber, Descriptors, Executable, User, current_user, socket};
+use super::{DaemonRecord, DescriptorNumber, Descriptors, Executable, current_user, socket};
+use accounts::RecentAccounts;
 use channel::ShimChannel;
 use child::ShimHandle;
 pub use child::{Child, ChildEvent, ChildSnapshot, Output};
@@ -76,7 +78,7 @@ pub struct Spawner {
     server: ForkServerMonitor,
     pool: ShimPool,
     shims: ShimRegistry,
-    user: User,
+    accounts: RecentAccounts,
     record: Arc<DaemonRecord>,
     /// `None` unless this process is a subreaper.
     reaper_state: Option<watch::Receiver<ReaperSnapshot>>,
@@ -204,7 +206,7 @@ impl Spawner {
             server,
             pool,
             shims,
-            user: current_user(),
+            accounts: RecentAccounts::new(current_user()),
             record,
             reaper_state,
             #[cfg(test)]
@@ -238,7 +240,7 @@ impl Spawner {
         kept: Option<BorrowedFd<'_>>,
         cancel: impl Future<Output = ()>,
     ) -> Result<Child, SpawnError> {
-        self.spawn_prepared(&mut PreparedStart::unprepared(request.clone()), kept, cancel).await
+        self.spawn_prepared(&mut PreparedStart::new(request.clone()), kept, cancel).await
     }
 
     /// Like [`Self::spawn`], but uses `streams`, if given, instead of pipes.
@@ -249,7 +251,7 @@ impl Spawner {
         cancel: impl Future<Output = ()>,
     ) -> Result<Child, SpawnError> {
         let streams = streams.map_or(Streams::Pipes { kept: None }, Streams::Callers);
-        self.spawn_with_retries(&mut PreparedStart::unprepared(request.clone()), streams, cancel).await
+        self.spawn_with_retries(&mut PreparedStart::new(request.clone()), streams, cancel).await
     }
 
     async fn spawn_with_retries(
@@ -283,10 +285,7 @@ impl Spawner {
         mut cancel: Pin<&mut impl Future<Output = ()>>,
     ) -> Result<Option<Child>, SpawnError> {
         let request = &start.request;
-        let (message, memfd) = match start.message.take() {
-            Some(message) => (message, None),
-            None => streams.encode(request, &self.user).map_err(exhausted)?,
-        };
+        let (message, memfd) = streams.encode(request, &self.accounts).map_err(exhausted)?;
         let mut prepared = match start.streams.take() {
             Some(prepared) => prepared,
             None => Self::open_streams(request, streams).map_err(exhausted)?,

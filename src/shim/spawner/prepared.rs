@@ -14,22 +14,18 @@ use crate::shim::wire::SpawnRequest;
 /// A request and what has been prepared for it. No shim knows of it yet, so dropping it starts nothing.
 pub(crate) struct PreparedStart {
     pub(super) request: SpawnRequest,
-    pub(super) message: Option<Vec<u8>>,
     pub(super) streams: Option<OpenStreams>,
     pub(super) shim: Option<ShimHandle>,
 }
 
 impl PreparedStart {
-    pub(super) fn unprepared(request: SpawnRequest) -> Self {
-        Self { request, message: None, streams: None, shim: None }
+    pub(crate) fn new(request: SpawnRequest) -> Self {
+        Self { request, streams: None, shim: None }
     }
 
     /// Sets the request's `deadline` and `start_within`.
     pub(crate) fn set_time_limits(&mut self, limits: (BootInstant, Duration)) {
-        if limits != (self.request.deadline, self.request.start_within) {
-            (self.request.deadline, self.request.start_within) = limits;
-            self.message = None;
-        }
+        (self.request.deadline, self.request.start_within) = limits;
     }
 
     pub(crate) fn into_request(self) -> SpawnRequest {
@@ -38,22 +34,14 @@ impl PreparedStart {
 }
 
 impl Spawner {
-    /// Encodes a request. The result holds no descriptor, so a burst can prepare all its starts. Pass the same `kept` to
-    /// the later steps; see [`Self::spawn_keeping`].
-    pub(crate) fn prepare(&self, request: SpawnRequest, kept: Option<BorrowedFd<'_>>) -> PreparedStart {
-        let message = match (Streams::Pipes { kept }).encode(&request, &self.user) {
-            Ok((message, None)) => Some(message),
-            Ok((_, Some(_))) | Err(_) => None,
-        };
-        PreparedStart { message, ..PreparedStart::unprepared(request) }
-    }
-
-    /// Opens the pipes and takes a shim, which is forked if none is idle. Cancel safe.
+    /// Begins to look up the account, opens the pipes and takes a shim, which is forked if none is idle. Pass the same
+    /// `kept` to [`Self::spawn_prepared`]. Cancel safe.
     pub(crate) async fn warm_up(&self, start: &mut PreparedStart, kept: Option<BorrowedFd<'_>>) {
         #[cfg(test)]
         if self.machine.is_some() {
             return;
         }
+        self.accounts.refresh(&start.request.setup);
         if let Ok(streams) = Self::open_streams(&start.request, Streams::Pipes { kept }) {
             start.streams = Some(streams);
             start.shim = self.ready_shim(None).await.ok().flatten();
@@ -67,6 +55,8 @@ impl Spawner {
         kept: Option<BorrowedFd<'_>>,
         cancel: impl Future<Output = ()>,
     ) -> Result<Child, SpawnError> {
+        // The rest of a burst is claimed after its time, and is therefore not warmed up.
+        self.accounts.refresh(&start.request.setup);
         self.spawn_with_retries(start, Streams::Pipes { kept }, cancel).await
     }
 }

@@ -6,8 +6,8 @@ use std::os::fd::{BorrowedFd, OwnedFd};
 
 use tokio::net::unix::pipe;
 
+use super::accounts::RecentAccounts;
 use super::child::Output;
-use crate::shim::User;
 use crate::shim::variables;
 use crate::shim::wire::{self, Program, SpawnMessage, SpawnRequest};
 
@@ -48,10 +48,15 @@ pub(super) enum Streams<'a> {
 
 impl Streams<'_> {
     /// Encodes the spawn message for a child with these streams. See [`wire::encode_spawn`].
-    pub(super) fn encode(self, request: &SpawnRequest, user: &User) -> io::Result<(Vec<u8>, Option<OwnedFd>)> {
+    pub(super) fn encode(
+        self,
+        request: &SpawnRequest,
+        accounts: &RecentAccounts,
+    ) -> io::Result<(Vec<u8>, Option<OwnedFd>)> {
         wire::encode_spawn(SpawnMessage {
             request: request.clone(),
-            daemon_user: user.clone(),
+            daemon_user: accounts.daemon_user.clone(),
+            account: accounts.get(&request.setup),
             has_kept_descriptor: matches!(self, Self::Pipes { kept: Some(_) }),
             private_pipes: self.has_private_pipes(request),
         })

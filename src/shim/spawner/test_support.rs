@@ -107,7 +107,7 @@ impl Machine {
             server,
             pool,
             shims,
-            user: current_user(),
+            accounts: super::RecentAccounts::new(current_user()),
             record: Arc::default(),
             reaper_state: None,
             machine: Some(self),

@@ -31,7 +31,9 @@ impl Shim<'_> {
         self.variables.memfd = self.variables.on_stop_memfd.take();
         // The job may have filled the pipe while the daemon was not reading. Other kinds of stream refuse this.
         rustix::pipe::fcntl_setpipe_size(&streams.stderr, PIPE_SIZE).ok();
-        let (timeout, spawn) = (request.start_within, SpawnMessage { request, ..job.clone() });
+        let timeout = request.start_within;
+        // The account may have changed while the job ran.
+        let spawn = SpawnMessage { request, account: None, ..job.clone() };
         announce(&streams.stderr, &format!("running on_stop ({reason})"));
         let error = match self.supervise(&spawn, streams.stderr_only()?, GroupLimits::default(), true)? {
             Ok((ended, _)) => ended.failure(timeout),
