@@ -63,9 +63,12 @@ FROM (SELECT) AS one LEFT JOIN (
 
 /// Whether a statement of this host has been unable to commit for most of a call's time, and what it waits for. The column
 /// is null if there is none. An index build has no transaction ID. PostgreSQL 17 changed the case of the names.
+///
+/// PgBouncer's `application_name_add_host` appends ` - ADDRESS:PORT`, which differs for each connection.
 pub const STALLED_COMMITS: &str = "
 SELECT bool_or(wait_event = 'SyncRep') AS waits_for_standby FROM pg_stat_activity
-WHERE datname = current_database() AND application_name = current_setting('application_name')
+WHERE datname = current_database()
+  AND split_part(application_name, ' - ', 1) = split_part(current_setting('application_name'), ' - ', 1)
   AND lower(wait_event) IN ('syncrep', 'walwrite', 'walsync') AND backend_xid IS NOT NULL
   AND clock_timestamp() - query_start > interval '3 seconds'";
 
