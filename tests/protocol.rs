@@ -29,6 +29,11 @@ fn a_job_stops_at_the_next_response_after_a_database_clock_jump() {
 }
 
 #[test]
+fn the_guarantees_hold_if_a_standby_that_was_cut_off_is_promoted() {
+    assert_holds(Protocol { faults: 1, fails_over: true, ..Protocol::default() });
+}
+
+#[test]
 fn removing_any_rule_violates_a_guarantee() {
     for mutant in [
         Mutant::RenewWithoutOwner,
@@ -38,10 +43,12 @@ fn removing_any_rule_violates_a_guarantee() {
         Mutant::DeadlineWithoutSlack,
         Mutant::HostClockForExpiry,
         Mutant::LockOnlyClaim,
+        Mutant::RepeatedClaimOnlyReads,
     ] {
         // A wrongly confirmed renewal is harmful only if a lock can be lost before its holder's deadline.
         let clock_steps = mutant == Mutant::RenewWithoutOwner;
-        let findings = Protocol { mutant: Some(mutant), faults: 2, clock_steps }.check();
+        let fails_over = mutant == Mutant::RepeatedClaimOnlyReads;
+        let findings = Protocol { mutant: Some(mutant), faults: 2, clock_steps, fails_over }.check();
         assert!(findings.broken.is_some(), "{mutant:?} breaks nothing in {} states", findings.states);
     }
 }

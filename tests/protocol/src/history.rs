@@ -14,6 +14,8 @@ const ATTEMPTS: usize = 2;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct State {
     tables: Database,
+    /// What the synchronous standby has while it is cut off.
+    standby: Option<Database>,
     hosts: [Host; HOSTS],
     /// A statement whose sender has stopped waiting, but which can still arrive.
     abandoned: Option<(u8, Statement)>,
@@ -49,6 +51,8 @@ pub enum Step {
     DatabaseClockSteps,
     ForceRelease,
     StrayRelease,
+    StandbyIsCutOff,
+    StandbyIsPromoted,
 }
 
 impl Step {
@@ -61,6 +65,7 @@ impl Step {
                 | Self::DaemonDies(_)
                 | Self::DatabaseClockSteps
                 | Self::ForceRelease
+                | Self::StandbyIsCutOff
         )
     }
 }
@@ -68,6 +73,10 @@ impl Step {
 impl State {
     fn host(&mut self, host: u8) -> &mut Host {
         &mut self.hosts[usize::from(host)]
+    }
+
+    fn databases(&mut self) -> impl Iterator<Item = &mut Database> {
+        [&mut self.tables].into_iter().chain(&mut self.standby)
     }
 
     fn arrive(&mut self, rules: &Protocol, host: u8, statement: Statement) -> Answer {
@@ -94,7 +103,7 @@ impl State {
     fn apply(&mut self, rules: &Protocol, step: Step) -> Option<()> {
         match step {
             Step::Time { but_on } => {
-                self.tables.lock.left = self.tables.lock.left.saturating_sub(1);
+                self.databases().for_each(|tables| tables.lock.left = tables.lock.left.saturating_sub(1));
                 for (number, host) in (0..).zip(&mut self.hosts) {
                     if but_on == Some(number) {
                         host.was_slow = true;
@@ -116,7 +125,19 @@ impl State {
             Step::Arrive(host) => {
                 let statement = self.host(host).request?.statement;
                 let of = self.tables.holder();
+                let before = self.tables;
                 let answer = self.arrive(rules, host, statement);
+                let has_written = match answer {
+                    Answer::Granted { .. } if self.tables == before => {
+                        rules.mutant != Some(Mutant::RepeatedClaimOnlyReads)
+                    }
+                    answer => !matches!(answer, Answer::Refused | Answer::Lost),
+                };
+                if has_written && self.standby.is_some() {
+                    // There is no answer, but a restart of the primary makes the commit visible. The host asks again.
+                    self.host(host).request = Some(Request::new(statement));
+                    return Some(());
+                }
                 let request = self.host(host).request.as_mut()?;
                 request.answer = Some(answer);
                 request.is_foreign =
@@ -151,6 +172,8 @@ impl State {
             Step::DatabaseClockSteps => (self.tables.lock.left, self.has_clock_stepped) = (0, true),
             Step::ForceRelease => self.tables.lock.forced = true,
             Step::StrayRelease => self.tables.stray_release(rules),
+            Step::StandbyIsCutOff => self.standby = Some(self.tables),
+            Step::StandbyIsPromoted => self.tables = self.standby.take()?,
         }
         Some(())
     }
@@ -162,10 +185,12 @@ impl State {
         order.sort_by_key(|(number, host)| (*host, self.references_to(*number)));
         let new =
             |old: &mut u8| *old = (0..).zip(&order).find(|(_, (number, _))| number == old).map_or(*old, |(new, _)| new);
-        self.tables.lock.of.iter_mut().for_each(|of| new(&mut of.host));
-        for row in &mut self.tables.rows {
-            if let Row::Claimed { by, .. } = row {
-                new(&mut by.host);
+        for tables in self.databases() {
+            tables.lock.of.iter_mut().for_each(|of| new(&mut of.host));
+            for row in &mut tables.rows {
+                if let Row::Claimed { by, .. } = row {
+                    new(&mut by.host);
+                }
             }
         }
         self.abandoned.iter_mut().for_each(|(host, _)| new(host));
@@ -183,7 +208,7 @@ impl State {
 
 impl Protocol {
     fn steps_of(&self, state: &State, number: u8, host: &Host, steps: &mut Vec<Step>) {
-        let may_fail = state.faults_left > 0 && !self.clock_steps;
+        let may_fail = state.faults_left > 0 && !self.clock_steps && !self.fails_over;
         let is_busy = host.request.is_some() || host.process.is_some();
         if may_fail && is_busy && !host.was_slow {
             steps.push(Step::Time { but_on: Some(number) });
@@ -240,7 +265,10 @@ impl Model for Protocol {
         }
         steps.extend(state.abandoned.map(|_| Step::ArriveAdrift));
         steps.extend((0..).zip(&state.tables.rows).map(|(trigger, _)| Step::Recover(trigger)));
-        if state.faults_left > 0 && state.tables.holder().is_some() {
+        steps.extend(state.standby.map(|_| Step::StandbyIsPromoted));
+        if state.faults_left > 0 && self.fails_over {
+            steps.push(Step::StandbyIsCutOff);
+        } else if state.faults_left > 0 && state.tables.holder().is_some() {
             steps.push(if self.clock_steps { Step::DatabaseClockSteps } else { Step::ForceRelease });
         }
         steps.extend(state.tables.lock.forced.then_some(Step::StrayRelease));

@@ -12,7 +12,7 @@
 //! limit: killed daemons, lost responses, statements that arrive after their sender has stopped waiting, slow clocks
 //! and forced releases.
 //!
-//! The model does not cover how processes are killed in time, or a database that loses commits.
+//! The model does not cover how processes are killed in time, or a database that loses confirmed commits.
 
 mod cleanup;
 mod database;
@@ -42,6 +42,8 @@ pub enum Mutant {
     HostClockForExpiry,
     /// A claim checks only the lock, not the trigger's row.
     LockOnlyClaim,
+    /// A repeated claim only reads, so its answer does not wait for the standby.
+    RepeatedClaimOnlyReads,
 }
 
 /// The parameters of the model.
@@ -54,6 +56,8 @@ pub struct Protocol {
     /// Whether the only fault is a forward jump of the database's clock. Two processes may then run at once, until the
     /// first one's host receives its next response.
     pub clock_steps: bool,
+    /// Whether the only fault is that the synchronous standby is cut off, and later promoted.
+    pub fails_over: bool,
 }
 
 /// The result of a model check.
