@@ -5,7 +5,6 @@ use crate::support::database::{Database, Run};
 use crate::support::fleet::Fleet;
 use crate::support::ledger::Mark;
 use crate::support::schedule::{EVERY_SECOND, Schedule};
-use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 /// Starts a daemon that panics at `place`, and waits for the first run that reaches `state`.
 fn run_with_panic(place: &str, state: &str, line: impl Fn(&Fleet) -> String) -> (Fleet, Database, Run) {
@@ -44,9 +43,11 @@ fn a_panic_before_the_process_starts_fails_the_run() {
 #[test]
 #[ignore = "needs the debug build"]
 fn a_panic_that_loses_the_result_kills_the_job_and_lets_its_lock_expire() {
-    let (fleet, _, run) = run_with_panic("at the start", "lost", |fleet| fleet.ledger().stubborn_job());
+    let (fleet, database, run) = run_with_panic("at the start", "lost", |fleet| fleet.ledger().stubborn_job());
     fleet["a"].wait_for_event("run.abandoned", |event| event["run"] == run.id.as_str());
-    let starts = || fleet.ledger().read().marked(Mark::Start).count() > 1;
-    eventually("the next run has started", WAIT_TIMEOUT, starts);
+    // A job may be killed before it has written to the ledger.
+    let next = database.wait_for_run("job", "is the next", |next| next.token > run.token);
+    assert!(next.claimed_at.unwrap() >= run.claimed_at.unwrap() + Schedule::new(&fleet, &database).ttl());
+    fleet["a"].wait_for_event("run.abandoned", |event| event["run"] == next.id.as_str());
     fleet.ledger().read().assert_locks_held();
 }
