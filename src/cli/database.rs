@@ -8,9 +8,9 @@ use chrono_tz::Tz;
 
 use super::failure::invalid_config;
 use super::process::{block_on, current_thread_runtime};
-use super::{Failure, internal_error, timestamp};
+use super::{Failure, internal_error, print_notice, timestamp};
 use crate::config::{self, DatabaseUrl, Loaded, Settings};
-use crate::store::{self, Holder, Location, OpenOptions, PostgresOptions, SharedStore, StoreError};
+use crate::store::{self, Holder, Location, OpenOptions, PostgresOptions, SharedStore, StoreError, sqlite_checkpoint};
 
 /// The timeout of one database call.
 pub(super) const CALL_TIMEOUT: Duration = Duration::from_secs(5);
@@ -104,6 +104,19 @@ pub(super) fn open_store(
         require_exists(path)?;
     }
     Ok(store::open_with(&options, &postgres_options(settings))?)
+}
+
+/// Leaves complete SQLite files behind. Call it just before the process exits.
+pub(super) fn checkpoint_before_exit() {
+    for path in sqlite_checkpoint::take_databases() {
+        let result = match current_thread_runtime() {
+            Ok(runtime) => block_on(&runtime, sqlite_checkpoint::run(&path)).map_err(|error| error.to_string()),
+            Err(error) => Err(error.to_string()),
+        };
+        if let Err(error) = result {
+            print_notice(&format!("{error}; nothing is lost, but copy {} only with its -wal file", path.display()));
+        }
+    }
 }
 
 /// Returns the settings even if some jobs are invalid, so that the database can still be inspected. From here on, times

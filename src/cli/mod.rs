@@ -39,7 +39,9 @@ pub fn main() -> ExitCode {
     if let Some(code) = crate::shim::run_fork_server_if_requested() {
         return code;
     }
-    run(std::env::args_os())
+    let code = run(std::env::args_os());
+    database::checkpoint_before_exit();
+    code
 }
 
 /// Runs a command line, which begins with the program's name.

@@ -5,7 +5,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use async_trait::async_trait;
 use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 
@@ -13,7 +12,6 @@ use crate::clock::BootInstant;
 use crate::events;
 use crate::job::{Job, JobName};
 use crate::lock::Resource;
-use crate::run::RunSlot;
 use crate::store::RunResult;
 use crate::trigger::{RunId, RunState};
 
@@ -205,9 +203,9 @@ pub(crate) struct ActiveRun {
     slot: Mutex<Option<Slot>>,
 }
 
-#[async_trait]
-impl RunSlot for ActiveRun {
-    fn begin_recording(&self) {
+/// See [`RunHost`](crate::run::RunHost).
+impl ActiveRun {
+    pub(crate) fn begin_recording(&self) {
         let mut slot = self.slot.lock();
         let mut freed = None;
         // Only the end of a recording is waited for.
@@ -221,7 +219,7 @@ impl RunSlot for ActiveRun {
         drop(freed);
     }
 
-    fn ended(&self, result: &RunResult) {
+    pub(crate) fn ended(&self, result: &RunResult) {
         let (jobs, latest) = &mut *self.slots.failures.lock();
         *latest = result.state == RunState::Failed;
         if *latest {
@@ -231,12 +229,12 @@ impl RunSlot for ActiveRun {
         }
     }
 
-    fn release(&self) {
+    pub(crate) fn release(&self) {
         self.slots.recording.send_if_modified(|recording| recording.remove(&self.id).is_some());
         *self.slot.lock() = None;
     }
 
-    async fn reacquire(&self) {
+    pub(crate) async fn reacquire(&self) {
         let slot = self.slots.acquire().await;
         *self.slot.lock() = Some(slot);
     }

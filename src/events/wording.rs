@@ -35,7 +35,7 @@ pub(super) fn because(reason: &str) -> String {
 fn meaning(code: ReasonCode) -> Option<&'static str> {
     Some(match code {
         ReasonCode::AlreadyWaiting => "an earlier trigger of the job is already waiting",
-        ReasonCode::Blackout => "a blackout period was in effect",
+        ReasonCode::Blackout => "a blackout period keeps the job from starting",
         ReasonCode::CleanupUnrecorded => "the database could not record that the job has `on_stop`",
         ReasonCode::DaemonRestarted => "its daemon crashed or its host rebooted",
         ReasonCode::DatabaseBehind => "the database is missing recent commits",

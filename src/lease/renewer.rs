@@ -151,6 +151,11 @@ impl Lease {
         self.token
     }
 
+    /// Returns the time from which the lock may have expired, unless it is renewed.
+    pub(crate) fn valid_until(&self, timing: &LeaseTiming) -> BootInstant {
+        self.state.borrow().deadline().valid_until(timing)
+    }
+
     /// Stops renewing. A renewal that was already sent may still arrive, but cannot revive a released lock.
     ///
     /// If the future is dropped, renewals still stop, but possibly later.

@@ -17,7 +17,8 @@ use crate::lease::{Lease, LeaseTerms, RenewerHandle};
 use crate::lock::{FencingToken, Owner, Resource};
 use crate::store::cleanups::Cleanup;
 use crate::store::{DownstreamJob, RunKey};
-use crate::trigger::{ManualDetails, RunId, Trigger, TriggerKind};
+use crate::trigger::waiting::later;
+use crate::trigger::{Cause, ManualDetails, RunId, Trigger, TriggerKind, WaitPolicy};
 
 /// A run that this host has been granted. Serialized as part of the handover state.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -119,6 +120,8 @@ impl Assignment {
 pub(crate) struct TypedAssignment {
     /// Takes the place of [`Assignment::job`].
     pub job: Arc<TypedJob>,
+    /// A perishable run is requeued instead of started after this time, so that the waiting policy decides on it.
+    pub(super) start_by: Option<DateTime<Utc>>,
     assignment: Arc<Assignment>,
 }
 
@@ -134,11 +137,22 @@ impl TypedAssignment {
     /// `assignment` must have been made for `job`.
     pub(crate) fn new(assignment: Assignment, job: &Arc<TypedJob>) -> Self {
         debug_assert!(Arc::ptr_eq(&assignment.job, job.encoded()));
-        Self { job: job.clone(), assignment: Arc::new(assignment) }
+        Self { job: job.clone(), start_by: None, assignment: Arc::new(assignment) }
+    }
+
+    /// Like [`Self::new`], for the first attempt at a trigger that has not waited in the database.
+    pub(crate) fn of_trigger(assignment: Assignment, job: &Arc<TypedJob>) -> Self {
+        let wait = WaitPolicy::of(job).wait(Cause::of_request(&assignment.particulars));
+        let start_by = (!wait.is_owed).then(|| later(assignment.due_at(), wait.for_host));
+        Self::new(assignment, job).starting_by(start_by)
+    }
+
+    pub(crate) fn starting_by(self, start_by: Option<DateTime<Utc>>) -> Self {
+        Self { start_by, ..self }
     }
 
     pub(super) fn decode(assignment: Arc<Assignment>) -> Result<Self, UndecodableJob> {
-        Ok(Self { job: Arc::new(TypedJob::decode(assignment.job.clone())?), assignment })
+        Ok(Self { job: Arc::new(TypedJob::decode(assignment.job.clone())?), start_by: None, assignment })
     }
 
     /// Returns the form for public functions and the handover state.

@@ -67,4 +67,4 @@ pub(crate) use precise_timer::PreciseTimer;
 pub use supervisor::{
     CancelListener, Cancellations, NO_FREE_SLOT, Runner, SpawnBackoff, StopLevel, SupervisionOutcome,
 };
-pub(crate) use supervisor::{GrantedTo, RESULT_GRACE, RunSlot, result_without_process};
+pub(crate) use supervisor::{GrantedTo, RESULT_GRACE, RunHost, result_without_process};

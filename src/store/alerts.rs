@@ -65,6 +65,11 @@ pub trait AlertRecords: Send + Sync {
     /// Sets [`Standing::told_state`]. The caller holds the notification lease.
     async fn keep_told_state(&self, job: &JobName, target: &Target, state: RunState) -> Result<(), StoreError>;
 
+    /// Dates the state that was stored under a clock that was ahead to the present, so that open alerts can recover.
+    async fn redate_future(&self) -> Result<(), StoreError> {
+        Ok(())
+    }
+
     /// Whether the job's latest outcome is a failure that had ended by `at`.
     async fn was_failing(&self, job: &JobName, target: &Target, at: DateTime<Utc>) -> Result<bool, StoreError>;
 

@@ -2,7 +2,7 @@
 //!
 //! A *cleanup* is the `on_stop` of one run. It is recorded before the job starts and deleted once it is known to be
 //! done or unnecessary, so no crash can lose it. It is *owed* while the run no longer has its lock. The view
-//! `cronlatch_owed_cleanups_v1` defines that, and runs and commands then find the lock held.
+//! `cronlatch_owed_cleanups_v1` defines that, and every caller then finds the lock held.
 //!
 //! The types are `pub` only because [`Runs::cleanups`](super::Runs::cleanups) mentions them. They are not exported.
 
@@ -14,10 +14,10 @@ use serde::{Deserialize, Serialize};
 
 use super::backend::{Backend, Sql};
 use super::rows::{self, Row, between, column};
-use super::{RunKey, StoreError};
+use super::{Holder, RunKey, StoreError};
 use crate::fleet::{HostName, InstanceId};
 use crate::job::JobName;
-use crate::lock::{FencingToken, Owner, Resource};
+use crate::lock::{FencingToken, Owner, Resource, split_slot};
 use crate::store::activity::{Action, Attribution, NewEntry, Object};
 use crate::trigger::{ManualDetails, RunId, Target, Trigger};
 
@@ -105,6 +105,9 @@ pub trait Cleanups: Send + Sync {
     /// Returns the owed cleanups, oldest first.
     async fn owed(&self) -> Result<Vec<OwedCleanup>, StoreError>;
 
+    /// Returns the owed cleanup that holds a lock or slot, in the form of a holder without a lease.
+    async fn holder(&self, resource: &Resource) -> Result<Option<Holder>, StoreError>;
+
     /// Returns the active runs of a daemon.
     async fn left_by(&self, instance: InstanceId) -> Result<Vec<LeftRun>, StoreError>;
 
@@ -160,6 +163,11 @@ impl<B: Backend> Cleanups for B {
 
     async fn owed(&self) -> Result<Vec<OwedCleanup>, StoreError> {
         self.read("list owed cleanups", OWED).map(owed_cleanup).await
+    }
+
+    async fn holder(&self, resource: &Resource) -> Result<Option<Holder>, StoreError> {
+        let query = self.read("read a lock", HOLDER).bind(resource).bind(split_slot(resource.as_str()).0);
+        query.optional(rows::holder).await
     }
 
     async fn left_by(&self, instance: InstanceId) -> Result<Vec<LeftRun>, StoreError> {
@@ -243,6 +251,15 @@ const OWED: Sql = Sql::Same(
        cronlatch_now_v1() AS now
 FROM cronlatch_owed_cleanups_v1 ORDER BY run",
 );
+
+const HOLDER: Sql = Sql::Composed(|dialect| {
+    format!(
+        "SELECT c.now, $1 AS resource, o.owner, o.token, o.created_at AS acquired_at, c.now AS expires_at, o.run AS lock_run
+FROM {} CROSS JOIN cronlatch_owed_cleanups_v1 o WHERE o.lock IN ($1, $2) AND (o.is_alone OR o.resource = $1)
+ORDER BY o.created_at LIMIT 1",
+        dialect.clock()
+    )
+});
 
 /// The lock has the owner with its secret. If the run has lost the lock, the public owner is enough to end the run.
 const LEFT_BY: Sql = Sql::Same(

@@ -6,7 +6,7 @@ use chrono::{DateTime, Utc};
 use super::backend::{Backend, Dialect, Sql};
 use super::daemons::{self, DaemonRecords};
 use super::members::Members;
-use super::outcomes::{is_continued, is_decisive, is_original, is_unexcused};
+use super::outcomes::{is_continued, is_decisive, is_original, is_unexcused, latest_time};
 use super::problems::ProblemRecords;
 use super::rows::{self, ATTEMPT_COLUMNS, RUN_COLUMNS};
 use super::{Attempt, MissedRow, StoreError};
@@ -143,9 +143,9 @@ const RECENT_MISSES: u32 = 2_000;
 /// Selects [`HealthRecords::latest_runs`] for the jobs and targets `p` that meet `is_covered`, with a streak of `$1`.
 ///
 /// It reads the trigger index from the newest run back to the first decisive one that is not a manual rerun. Every rerun
-/// of that time or a later one was requested since. A run can be recorded just before its scheduled time.
+/// of that time or a later one was requested since.
 pub(super) fn latest_runs(dialect: Dialect, is_covered: &str) -> String {
-    let until = dialect.plus("cronlatch_now_v1()", "1 minute");
+    let until = latest_time(dialect);
     let of = |job: &str| {
         format!(
             "FROM runs q WHERE q.job = {job}.job AND q.target = {job}.target AND q.scheduled_at <= (SELECT until FROM clock)"

@@ -151,6 +151,7 @@ pub use sandbox::{Sandbox, Server};
 pub use schema::{Migrated, SCHEMA_VERSION, Schema};
 pub use silences::{Silence, SilenceAlert, Silences, WatchedJob};
 pub(crate) use sqlite::access::check_files as check_sqlite_files;
+pub(crate) use sqlite::checkpoint as sqlite_checkpoint;
 pub(crate) use time_zones::{HostTzdata, RulesRow, RulesStamp, StoredRules, TimeZones, zone_histories};
 pub use timeline::{BriefHolds, LockCount, Timeline, TimelineQuery, Timelines};
 

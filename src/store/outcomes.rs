@@ -19,6 +19,11 @@ impl RunRow {
         matches!(self.reason_code(), Some(ReasonCode::Declined | ReasonCode::AllDeclined))
     }
 
+    /// Whether this is the rerun of an attempt that turned out not to be lost.
+    pub(crate) fn is_needless_rerun(&self) -> bool {
+        self.reason_code() == Some(ReasonCode::LateSuccess)
+    }
+
     pub(crate) fn verdict(&self) -> Verdict {
         Verdict::of(self.state, self.reason.as_deref())
     }
@@ -46,6 +51,12 @@ impl MissedRow {
         let verdict = Verdict::of_range(self.kind, &self.reason);
         Record { counts_for: self.to, scheduled_at: self.to, origin: None, attempt: 0, verdict }
     }
+}
+
+/// The latest scheduled time that counts. A request can be recorded as missed three seconds early, and a claim one second
+/// early. A later run was recorded under a wrong clock.
+pub(super) fn latest_time(dialect: Dialect) -> String {
+    format!("(SELECT {})", dialect.plus("cronlatch_now_v1()", "5 seconds"))
 }
 
 /// Whether a missed run or range has a reason that makes it a [`Verdict::Problem`].

@@ -134,6 +134,7 @@ pub trait Runs: Send + Sync {
     async fn rows_of(&self, runs: &[RunId]) -> Result<Vec<RunRow>, StoreError>;
 
     /// Returns up to `limit` runs of each job, without output, ordered by job and then by descending scheduled time.
+    /// Runs whose time has not come, such as those recorded under a wrong clock, are left out.
     async fn newest_of_each(&self, jobs: &[JobName], limit: u32) -> Result<Vec<RunRow>, StoreError>;
 
     /// Returns the runs that match the filter, newest first.

@@ -44,4 +44,4 @@ pub use rank::{claim_delay, rank};
 pub(crate) use reason::{Reason, ReasonCode};
 pub use signal::TerminationSignal;
 pub use state::{MissedReason, RangeKind, RequestOutcome, RunState, SkipReason, TriggerKind};
-pub(crate) use waiting::{Cause, OWED_WAIT, Wait, WaitPolicy, requeue_is_owed};
+pub(crate) use waiting::{Cause, OWED_WAIT, Wait, WaitPolicy};

@@ -6,11 +6,13 @@ use std::path::Path;
 use chrono::{DateTime, TimeDelta, Utc};
 
 use crate::daemon::jobs::short;
+use crate::support::cli::run_cli;
 use crate::support::daemon::Daemon;
 use crate::support::database::{Database, Run};
 use crate::support::fleet::Fleet;
 use crate::support::machine::libfaketime;
 use crate::support::schedule::{EVERY_SECOND, Schedule};
+use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 /// Starts a daemon whose wall clock can be set.
 fn launch(fleet: &mut Fleet, offset_file: &Path) {
@@ -103,4 +105,39 @@ fn on_postgres_host_clock_steps_do_not_affect_scheduling() {
     assert!(runs.iter().all(|run| (run.scheduled_at - begun).abs() < TimeDelta::minutes(30)), "{runs:#?}");
     assert!(fleet["a"].log().events("clock.stepped").is_empty());
     fleet.ledger().read().assert_each_trigger_ran_once();
+}
+
+#[test]
+#[ignore = "needs PostgreSQL"]
+fn the_present_counts_once_a_fast_database_clock_is_corrected() {
+    let mut fleet = Fleet::new();
+    let database = Database::postgres();
+    let set_offset = |offset: &str| {
+        database.execute(&format!(
+            "CREATE OR REPLACE FUNCTION cronlatch_now_v1() RETURNS timestamptz LANGUAGE sql
+             AS $$ SELECT clock_timestamp() + interval '{offset}' $$"
+        ));
+    };
+    set_offset("2 hours");
+    // Several triggers are due before a heartbeat shows the step.
+    let schedule = Schedule::new(&fleet, &database).timing(20_000, 5_000, 500).job("tick", EVERY_SECOND, "true", &[]);
+    let keys = ["on_failure = 'true'", "on_recovery = 'touch recovered'"];
+    let schedule = schedule.job("fails", EVERY_SECOND, "test -e well", &keys);
+    let begun = Utc::now();
+    fleet.start(&["a"], |host| schedule.on(host));
+    run_near(&database, TimeDelta::hours(2), begun);
+    eventually("the failure is alerted", WAIT_TIMEOUT, || {
+        database.query("SELECT job FROM notices WHERE recovery_due") == ["fails"]
+    });
+    set_offset("0");
+    fs::write(fleet.folder().join("well"), "").unwrap();
+    eventually("the recovery is sent", WAIT_TIMEOUT, || fleet.folder().join("recovered").exists());
+    run_near(&database, TimeDelta::zero(), Utc::now());
+    eventually("the check for late jobs is brought forward", WAIT_TIMEOUT, || {
+        database.query("SELECT job FROM start_watches WHERE check_at < now() + interval '1 hour'").len() == 2
+    });
+    fleet.drain(WAIT_TIMEOUT);
+    let shown = run_cli(&fleet.config_path("a"), &["runs", "show", "tick", "--json"]).objects();
+    let latest: DateTime<Utc> = shown[0]["scheduled_at"].as_str().unwrap().parse().unwrap();
+    assert!(latest < begun + TimeDelta::hours(1), "{shown:?}");
 }

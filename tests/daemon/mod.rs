@@ -100,6 +100,7 @@ mod service_manager;
 mod shell;
 mod splay;
 mod sqlite_files;
+mod sqlite_log;
 mod stalled_commits;
 mod stalled_start;
 mod start;

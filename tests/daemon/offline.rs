@@ -8,7 +8,7 @@ use rustix::fs::{FlockOperation, flock};
 use rustix::process::Signal;
 
 use crate::daemon::accounting::wait_until_accounted;
-use crate::daemon::jobs::short;
+use crate::daemon::jobs::{first_run_holds, run_of, short, wait_for_beat};
 use crate::daemon::upgrade::{launch, upgrade};
 use crate::support::cli::run_cli;
 use crate::support::database::{Database, Run};
@@ -231,4 +231,29 @@ fn a_held_host_lock_skips_only_a_trigger_that_cannot_be_owed() {
     drop(locks);
     let run = database.wait_for_run("backlog", "ends", |run| requeued["run"] == run.id && run.is_final());
     assert_eq!(run.state, "succeeded", "{run:#?}");
+}
+
+#[test]
+#[ignore = "needs PostgreSQL"]
+fn a_run_that_outlives_its_lease_holds_its_lock_again_and_can_be_cancelled() {
+    let mut fleet = Fleet::new();
+    let database = Database::postgres();
+    let proxy = Proxy::to_port(Cluster::shared().port());
+    let keys = [&OFFLINE[..], &["on_stop = 'true'", "on_stop_timeout = '1s'"]].concat();
+    let schedule = Schedule::new(&fleet, &database).url(proxy.url(database.url())).timing(6_000, 1_000, 500);
+    let schedule = schedule.job("rotate", EVERY_SECOND, &first_run_holds(&fleet, "rotate"), &keys);
+    fleet.start(&["a"], |host| schedule.on(host));
+    let first = wait_for_beat(&fleet, "rotate");
+    let lock = || database.lock("job:rotate@a").unwrap();
+    database.wait_for_run("rotate", "is running", |run| run.state == "running");
+    proxy.set(Mode::Reset);
+    eventually("the lock expires", WAIT_TIMEOUT, || lock().expires_at < Utc::now());
+    proxy.set(Mode::Ok);
+    eventually("the run has its lock again", WAIT_TIMEOUT, || {
+        lock().expires_at > Utc::now() && run_of(&database, &first).token == Some(lock().token)
+    });
+    assert_eq!(run_cli(&fleet.config_path("a"), &["cancel", &first.run]).code, 0);
+    database.wait_for_run("rotate", "is cancelled", |run| run.id == first.run && run.state == "cancelled");
+    database.wait_for_run("rotate", "runs again", |run| run.state == "succeeded");
+    assert!(fleet["a"].log().events("run.lost").iter().all(|event| event["run"] != first.run.as_str()));
 }

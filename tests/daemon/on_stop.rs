@@ -4,8 +4,10 @@ use std::fs;
 use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process};
+use serde_json::json;
 
 use crate::support::cli::run_cli;
+use crate::support::client::Endpoint;
 use crate::support::database::{Database, Run};
 use crate::support::fleet::Fleet;
 use crate::support::machine::{children_of, is_alive};
@@ -278,4 +280,28 @@ fn a_job_that_runs_offline_continues_if_an_outage_begins_during_a_run() {
     fs::write(fleet.folder().join("go"), "").unwrap();
     wait_for_line(&fleet, "starts", 2);
     assert!(lines(&fleet, "stops").is_empty());
+}
+
+#[test]
+#[ignore = "needs PostgreSQL"]
+fn a_failure_holds_the_lock_against_clients_of_the_api() {
+    on_both_databases(|mut fleet, database| {
+        let socket = fleet.folder().join("http.sock");
+        let schedule = Schedule::new(&fleet, database).job("job", NEVER, "kill -9 $$", &keys(&["lock = 'db'"]));
+        fs::write(fleet.folder().join("broken"), "").unwrap();
+        fleet.start(&["a"], |host| format!("{}\n[http]\nlisten = 'unix:{}'\n", schedule.on(host), socket.display()));
+        fleet.trigger("a", "job");
+        let run = database.wait_for_run("job", "ends", Run::is_final);
+        let api = Endpoint::Unix(socket);
+        let acquire = || api.ask("POST", "/locks/db", Some(&json!({"owner": "shop", "ttl_seconds": 60}))).json();
+        // The daemon is the holder while it tries again.
+        eventually("the run is the holder", WAIT_TIMEOUT, || {
+            let answer = acquire();
+            assert_eq!(answer["acquired"], false);
+            [answer, api.ask("GET", "/locks/db", None).json()].iter().all(|it| it["token"].as_i64() == run.token)
+        });
+        assert_eq!(api.ask("DELETE", "/locks/db", Some(&json!({"owner": "shop"}))).status, 403);
+        fs::remove_file(fleet.folder().join("broken")).unwrap();
+        eventually("the lock is free", WAIT_TIMEOUT, || acquire()["acquired"] == true);
+    });
 }

@@ -8,6 +8,7 @@ use tokio::runtime::Runtime;
 use crate::support::cli::run_cli;
 use crate::support::database::Database;
 use crate::support::fleet::Fleet;
+use crate::support::pgbouncer::Pgbouncer;
 use crate::support::postgres::Cluster;
 use crate::support::proxy::{Mode, Proxy};
 use crate::support::schedule::{EVERY_SECOND, NEVER, Schedule, once_in};
@@ -26,18 +27,22 @@ const STALL_CLAIMS: &str = "
     CREATE CONSTRAINT TRIGGER stall AFTER INSERT ON runs INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION stall()";
 
 fn sessions(database: &Database, condition: &str) -> usize {
-    let own = "datname = current_database() AND application_name = 'cronlatch a'";
+    let own = "datname = current_database() AND split_part(application_name, ' - ', 1) = 'cronlatch a'";
     database.query(&format!("SELECT pid::text FROM pg_stat_activity WHERE {own} AND {condition}")).len()
 }
 
 /// Starts host `a` with enough jobs that a claim is never blocked by the stalled one before it.
 fn start_busy_host(database: &Database, url: &str) -> Fleet {
+    start_busy_host_with(database, url, "")
+}
+
+fn start_busy_host_with(database: &Database, url: &str, database_keys: &str) -> Fleet {
     let mut fleet = Fleet::new();
     let schedule = Schedule::new(&fleet, database).url(url).slow_heartbeat();
     let schedule =
         (0..20).fold(schedule, |it, n| it.job(&format!("job-{n}"), &format!("{n}/20 * * * * *"), "true", &[]));
     let schedule = schedule.job("tick", EVERY_SECOND, "true", &[]);
-    fleet.start(&["a"], |host| schedule.on(host));
+    fleet.start(&["a"], |host| schedule.on(host).replace("[database]\n", &format!("[database]\n{database_keys}")));
     wait_for_success_after(database, Utc::now());
     fleet
 }
@@ -71,6 +76,21 @@ fn an_absent_synchronous_standby_does_not_make_sessions_pile_up() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL and PgBouncer"]
+fn sessions_do_not_pile_up_if_a_pooler_renames_them() {
+    let cluster = Cluster::start();
+    let database = Database::postgres_in(&cluster);
+    let pooler = Pgbouncer::before_with(&cluster, 20, "application_name_add_host = 1");
+    let keys = format!("pooler = true\ndirect_url = {:?}\n", database.url());
+    let _fleet = start_busy_host_with(&database, &pooler.url(database.url(), &cluster), &keys);
+    database.execute("ALTER SYSTEM SET synchronous_standby_names = 'absent'");
+    database.execute("SELECT pg_reload_conf()");
+    let stalled = || sessions(&database, "wait_event = 'SyncRep' AND application_name LIKE '% - %'");
+    stays("few sessions are stalled", Duration::from_secs(25), || stalled() <= 5);
+    assert!(stalled() > 0);
+}
+
+#[test]
 #[ignore = "needs PostgreSQL"]
 fn a_daemon_leaves_a_primary_whose_synchronous_standby_was_promoted() {
     let (primary, runtime) = (Cluster::start(), Runtime::new().unwrap());
@@ -89,14 +109,16 @@ fn a_claim_that_commits_long_after_its_timeout_does_not_block_its_job() {
     let (mut fleet, database) = (Fleet::new(), Database::postgres());
     database.execute(STALL_CLAIMS);
     let schedule = Schedule::new(&fleet, &database).timing(600_000, 5_000, 500);
-    let schedule = schedule.job("once", &once_in(Duration::ZERO).0, "true", &["start_deadline = \"5s\""]);
+    let schedule =
+        schedule.job("once", &once_in(Duration::ZERO).0, "true", &["start_deadline = \"5s\"", "catch_up = \"latest\""]);
     fleet.start(&["a"], |host| schedule.on(host));
     eventually("the claim stalls", WAIT_TIMEOUT, || sessions(&database, "wait_event = 'PgSleep'") > 0);
     // Longer than any statement of a claim can take.
     let release_at = Instant::now() + Duration::from_secs(21);
     eventually("the claim is old", 2 * WAIT_TIMEOUT, || Instant::now() > release_at);
     database.execute("INSERT INTO released DEFAULT VALUES");
-    assert_eq!(database.wait_for_run("once", "ends", |run| run.is_final()).state, "succeeded");
+    let run = database.wait_for_run("once", "ends", |run| run.is_final());
+    assert_eq!((run.state.as_str(), run.trigger.as_str()), ("succeeded", "catch_up"));
     assert_eq!(database.held_locks(), [""; 0]);
 }
 

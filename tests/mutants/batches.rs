@@ -61,7 +61,13 @@ const POSTGRES: Guards = &[
             ("waiting_command", "lock_waiters WHERE lock = p_resources[n]", "lock_waiters WHERE false"),
         ],
     ),
-    (HOLDS, &[("waiting_command", "cronlatch_has_waiters_v1(p_resources[i])", "false")]),
+    (
+        HOLDS,
+        &[
+            ("waiting_command", "cronlatch_has_waiters_v1(p_resources[i])", "false"),
+            ("owed_cleanup", "cronlatch_has_cleanups_v1(p_resources[i])", "false"),
+        ],
+    ),
     (
         RESULTS,
         &[
@@ -159,6 +165,7 @@ const SQLITE: Guards = &[
         HOLDS,
         &[
             (REJECTED, "AND l.token > (SELECT last FROM fencing_tokens WHERE id = 1)", ""),
+            ("owed_cleanup", "o.lock IN (i.lock, i.resource)", "false"),
             ("waiting_command", "w.lock IN (i.resource, i.lock)", "false"),
             ("waiter_of_the_slots_lock", "IN (i.resource, i.lock)", "= i.resource"),
         ],

@@ -1,12 +1,13 @@
 //! Adopting offline runs, which a host started while the database was unreachable.
 
-use cronlatch::store::{Claimed, Taken};
+use cronlatch::store::{Claim, Claimed, Retried, Taken};
 use cronlatch::trigger::{RunId, RunState};
 
 use super::database::TestDb;
 use super::fixtures::*;
 
 on_both_databases!(
+    a_run_that_was_lost_and_adopted_can_be_rerun_and_retried,
     an_adopted_run_is_running_and_holds_its_lock_from_its_start,
     adoption_ignores_pauses_and_the_watermark,
     adoption_reuses_the_run_of_an_unanswered_claim,
@@ -94,4 +95,22 @@ async fn adoption_cancels_a_waiting_rerun_of_the_same_trigger(db: &TestDb) {
 async fn freeze_at_noon(db: &TestDb) -> chrono::DateTime<chrono::Utc> {
     db.freeze_clock(noon()).await;
     noon()
+}
+
+async fn a_run_that_was_lost_and_adopted_can_be_rerun_and_retried(db: &TestDb) {
+    db.freeze_clock(noon()).await;
+    let host = Host::new(db, "a");
+    let claim = Claim { reruns_left: 1, ..host.claim("backup", noon()) };
+    let mut own = host.run(&claim).await;
+    for attempt in [2, 3] {
+        db.freeze_clock(noon() + TTL * attempt).await;
+        let rerun = host.store.recover(None).await.unwrap().lost[0].rerun.unwrap();
+        own = key(&claim, &host.store.adopt(&claim, noon()).await.unwrap().granted());
+        let rerun = row(&host.store, rerun).await;
+        assert_eq!((rerun.attempt, rerun.state), (attempt, RunState::Cancelled));
+    }
+    let next = next_attempt(&own).run;
+    for _ in 0..2 {
+        assert_eq!(host.store.retry(&own, &failure(), next, PAUSE).await.unwrap(), Retried::Claimed { attempt: 4 });
+    }
 }

@@ -257,7 +257,7 @@ async fn an_owed_run_does_not_stop_another_trigger_from_waiting(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let at = db.now().await;
     let run = host.run(&host.claim("backup", at - SECOND)).await;
-    assert!(host.store.give_back(&run, "draining").await.unwrap());
+    host.requeue_as_owed(db, &run).await;
     acquire(&host.store, "job:backup", "by hand").await;
     let waits = Claim { when_held: WhenHeld::Wait(TTL), ..host.claim("backup", at) };
     let answer = host.store.claim(&waits).await.unwrap();

@@ -346,9 +346,8 @@ async fn a_downstream_trigger_is_skipped_if_another_is_waiting(db: &TestDb) {
 async fn unrelated_or_expired_waiting_runs_do_not_skip_a_downstream_trigger(db: &TestDb) {
     let host = Host::new(db, "web-1");
     db.freeze_clock(noon()).await;
-    // This run is owed, because a shutdown requeued it.
     let requeued = host.run(&host.claim("load", noon() - SECOND)).await;
-    host.store.give_back(&requeued, "draining").await.unwrap();
+    host.requeue_as_owed(db, &requeued).await;
     let followed = async |at: DateTime<Utc>, target: Target| {
         let mut claim = host.claim("extract", at);
         claim.trigger.target = target;

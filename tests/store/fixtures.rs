@@ -196,6 +196,12 @@ impl Host {
         key(claim, &grant)
     }
 
+    /// Requeues a run as an owed one.
+    pub async fn requeue_as_owed(&self, db: &TestDb, key: &RunKey) {
+        db.sql(format!("UPDATE runs SET owed = true WHERE id = '{}'", key.run)).await;
+        assert!(self.store.give_back(key, "draining").await.unwrap());
+    }
+
     /// Takes a waiting run. Panics if it is not granted.
     pub async fn take(&self, run: RunId, resource: &str) -> RunKey {
         let claimant = self.claimant(resource);

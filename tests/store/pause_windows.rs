@@ -154,7 +154,7 @@ async fn a_planned_pause_blocks_claims_from_its_start(db: &TestDb) {
     assert_eq!(stage.paused().await, ["backup 1 now"]);
     db.freeze_clock(minute(2) - SECOND / 10).await;
     let waiting = host.run(&host.claim("backup", minute(2) - SECOND)).await;
-    store.give_back(&waiting, "draining").await.unwrap();
+    host.requeue_as_owed(db, &waiting).await;
     let first = host.claim("report-a", minute(2));
     assert!(matches!(store.claim(&first).await.unwrap(), Claimed::TooEarly { .. }));
     stage.go_to(2).await;

@@ -85,7 +85,7 @@ async fn a_pause_records_the_user_and_the_reason(db: &TestDb) {
 async fn a_pause_closes_waiting_runs_but_not_running_ones(db: &TestDb) {
     let host = registered(db).await;
     let requeued = host.claim("backup", noon());
-    host.store.give_back(&host.run(&requeued).await, "draining").await.unwrap();
+    host.requeue_as_owed(db, &host.run(&requeued).await).await;
     let mut on_host = host.claim("backup", noon());
     on_host.trigger.target = Target::from_column("web-1");
     on_host.claimant.resource = resource("job:backup@web-1");

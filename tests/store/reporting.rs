@@ -19,7 +19,7 @@ on_both_databases!(
     the_attempts_of_a_trigger_are_listed_in_order,
     a_paused_range_records_who_paused_the_job,
     an_outage_is_recorded_once_and_found_by_any_time_within_it,
-    an_outage_extends_the_start_deadline_of_waiting_runs,
+    an_outage_extends_only_the_start_deadline_of_a_downstream_run,
     filtered_history_pages_have_no_gaps_or_duplicates,
     missed_ranges_are_paginated_with_the_runs,
 );
@@ -188,7 +188,7 @@ async fn an_outage_is_recorded_once_and_found_by_any_time_within_it(db: &TestDb)
     assert_eq!(db.count("outages", "1 = 1").await, 1);
 }
 
-async fn an_outage_extends_the_start_deadline_of_waiting_runs(db: &TestDb) {
+async fn an_outage_extends_only_the_start_deadline_of_a_downstream_run(db: &TestDb) {
     let host = at_noon(db).await;
     let held = host.run(&host.claim("held", noon() - SECOND)).await;
     let awaiting_lock = Claim { when_held: WhenHeld::Wait(90 * SECOND), ..host.claim("held", noon()) };
@@ -196,6 +196,8 @@ async fn an_outage_extends_the_start_deadline_of_waiting_runs(db: &TestDb) {
     let claim = Claim { start_deadline: 90 * SECOND, ..host.claim("backup", noon()) };
     let awaiting_start = host.run(&claim).await;
     host.store.give_back(&awaiting_start, "drain").await.unwrap();
+    let downstream = [downstream_job("load", &["extract"])];
+    host.store.finish(&host.run(&host.claim("extract", noon())).await, &success(), &downstream).await.unwrap();
     // Two hosts record the outage a second apart, the second one twice.
     for (name, from, to) in [("web-1", 30, 600), ("web-2", 31, 601), ("web-2", 31, 601)] {
         let (from, to) = (noon() + from * SECOND, noon() + to * SECOND);
@@ -203,7 +205,8 @@ async fn an_outage_extends_the_start_deadline_of_waiting_runs(db: &TestDb) {
         host.store.note_outage(&outage).await.unwrap();
     }
     let waits_until = async |run| row(&host.store, run).await.wait_until;
-    assert_eq!(waits_until(awaiting_start.run).await, Some(noon() + (90 + 570) * SECOND));
+    assert_eq!(waits_until(downstream[0].run).await, Some(noon() + (90 + 570) * SECOND));
+    assert_eq!(waits_until(awaiting_start.run).await, Some(noon() + 90 * SECOND));
     assert_eq!(waits_until(awaiting_lock.run).await, Some(noon() + 90 * SECOND));
     assert_eq!(row(&host.store, held.run).await.state, RunState::Claimed);
 }

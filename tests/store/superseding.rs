@@ -13,9 +13,8 @@ async fn only_perishable_runs_are_superseded(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let now = db.now().await;
     let (owed, perishable) = (host.claim("backup", now - 9 * SECOND), manual(&host, now - 8 * SECOND));
-    for (claim, reason) in [(&owed, "draining"), (&perishable, "no_room")] {
-        host.store.give_back(&host.run(claim).await, reason).await.unwrap();
-    }
+    host.requeue_as_owed(db, &host.run(&owed).await).await;
+    host.store.give_back(&host.run(&perishable).await, "no_room").await.unwrap();
     let run = host.run(&host.claim("backup", now - SECOND)).await;
     wait_to_replace(&host, now).await;
     stop(&host, &run).await;

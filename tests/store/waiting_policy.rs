@@ -23,10 +23,13 @@ on_both_databases!(
     a_replacing_downstream_run_displaces_older_ones,
     a_crash_rerun_waits_behind_a_held_lock_for_seven_days,
     a_requested_host_outlasts_every_wait,
-    runs_that_an_earlier_daemon_requeues_are_owed,
+    only_retries_become_owed_when_an_earlier_daemon_requeues_them,
     runs_that_an_earlier_daemon_queues_are_owed,
     manual_reruns_queue_in_order,
     a_second_perishable_run_does_not_wait,
+    a_run_past_its_deadline_is_not_skipped_for_another,
+    a_held_retry_does_not_block_its_job,
+    a_retry_delay_from_the_future_begins_again,
     a_trigger_from_a_pause_does_not_start_after_it,
     a_pause_closes_runs_and_requests_but_not_retries,
     a_request_that_a_pause_closes_gets_a_run_id_of_that_time,
@@ -252,13 +255,13 @@ async fn debt(db: &TestDb, run: RunId) -> String {
     db.sql(format!("SELECT {columns} FROM runs WHERE id = '{run}' AND state = 'waiting'")).await.concat()
 }
 
-async fn runs_that_an_earlier_daemon_requeues_are_owed(db: &TestDb) {
+async fn only_retries_become_owed_when_an_earlier_daemon_requeues_them(db: &TestDb) {
     let host = host_with(db, &[UP]).await;
     for (name, version, is_retry, reason, expected) in [
         ("a", 2, true, "no_room", "yes|no|yes"),
         ("b", 3, true, "draining", "yes|no|yes"),
-        ("c", 3, false, "draining", "yes|no|yes"),
-        ("d", 2, false, "upgrading", "yes|no|yes"),
+        ("c", 3, false, "draining", "no|no|no"),
+        ("d", 2, false, "upgrading", "no|no|no"),
         ("e", 3, false, "no_room", "no|no|no"),
     ] {
         let mut key = host.run(&host.claim(name, noon())).await;
@@ -343,7 +346,7 @@ async fn a_second_perishable_run_does_not_wait(db: &TestDb) {
     host.run(&host.claim("up", ago(4))).await;
     host.store.claim(&Claim { when_held: WhenHeld::Wait(TTL), ..host.claim("up", ago(3)) }).await.unwrap();
     let skipped = "skipped|already_waiting";
-    let expected = ["waiting|no_room", skipped, "waiting|draining", "waiting|upgrading", skipped, "claimed|", skipped];
+    let expected = ["waiting|no_room", skipped, skipped, skipped, skipped, "claimed|", skipped];
     assert_eq!(states(db, "up").await, expected);
 }
 
@@ -372,7 +375,7 @@ async fn a_trigger_from_a_pause_does_not_start_after_it(db: &TestDb) {
 async fn a_pause_closes_runs_and_requests_but_not_retries(db: &TestDb) {
     let host = host_with(db, &[UP]).await;
     let owed = host.run(&host.claim("up", ago(8))).await;
-    host.store.give_back(&owed, "draining").await.unwrap();
+    host.requeue_as_owed(db, &owed).await;
     let failed = host.run(&host.claim("up", ago(9))).await;
     let retry = next_attempt(&failed);
     host.store.retry(&failed, &failure(), retry.run, Duration::ZERO).await.unwrap();
@@ -467,4 +470,40 @@ async fn a_pause_is_compared_with_the_hosts_own_start_delay(db: &TestDb) {
         claim.trigger.target = Target::of_host(&host.name);
         assert_eq!(host.store.claim(&claim).await.unwrap() == Claimed::Paused, is_paused, "{}", host.name);
     }
+}
+
+async fn a_run_past_its_deadline_is_not_skipped_for_another(db: &TestDb) {
+    let host = host_with(db, &[UP]).await;
+    let late = host.run(&host.claim("up", ago(9))).await;
+    host.store.claim(&Claim { when_held: WhenHeld::Wait(TTL), ..host.claim("up", noon()) }).await.unwrap();
+    host.store.give_back(&late, "start_deadline").await.unwrap();
+    assert_eq!(states(db, "up").await, ["waiting|start_deadline", "waiting|lock_held"]);
+    assert_eq!(row(&host.store, late.run).await.wait_until, Some(noon()));
+}
+
+async fn waiting_retry(host: &Host) -> RunId {
+    let failed = host.run(&host.claim("up", ago(9))).await;
+    let retry = next_attempt(&failed);
+    host.store.retry(&failed, &failure(), retry.run, PAUSE).await.unwrap();
+    host.store.give_back(&retry, "blackout").await.unwrap();
+    retry.run
+}
+
+async fn a_held_retry_does_not_block_its_job(db: &TestDb) {
+    let host = host_with(db, &[UP]).await;
+    waiting_retry(&host).await;
+    assert!(!host.store.claim(&host.claim("up", ago(2))).await.unwrap().is_granted());
+    db.sql("UPDATE runs SET is_held = true WHERE state = 'waiting'").await;
+    host.run(&host.claim("up", ago(1))).await;
+}
+
+async fn a_retry_delay_from_the_future_begins_again(db: &TestDb) {
+    let host = host_with(db, &[UP]).await;
+    let retry = waiting_retry(&host).await;
+    let corrected = noon() - 120 * MINUTE;
+    db.freeze_clock(corrected).await;
+    host.store.queues().unwrap().waits().unwrap().restart_future().await.unwrap();
+    assert!(!host.store.take(retry, &host.claimant("job:up")).await.unwrap().is_granted());
+    db.freeze_clock(corrected + PAUSE).await;
+    host.take(retry, "job:up").await;
 }

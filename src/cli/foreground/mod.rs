@@ -125,6 +125,7 @@ impl Termination {
         if let Self::Code(code) = self {
             return ExitCode::from(code);
         }
+        super::database::checkpoint_before_exit();
         let mut interrupt = SigSet::empty();
         interrupt.add(Signal::SIGINT);
         // This normally does not return. If it does, exit with the equivalent code.

@@ -11,6 +11,7 @@ mod token_record;
 
 use std::sync::Arc;
 
+use chrono::{DateTime, Utc};
 use parking_lot::Mutex;
 
 use super::context::Context;
@@ -27,6 +28,8 @@ pub(crate) struct Database {
     pub restore: RestoreGuard,
     /// The maintenance windows with an end, as of the last poll for requests. They excuse an outage.
     pub maintenance_windows: Mutex<Option<Vec<Period>>>,
+    /// The database's time when it was last known to have nothing from the future.
+    checked_at: Mutex<Option<DateTime<Utc>>>,
     ctx: Arc<Context>,
 }
 
@@ -35,7 +38,7 @@ impl Database {
         let health = DatabaseHealth::default();
         let record = TokenRecord::new(ctx.options.state_dir.clone(), ctx.options.database.clone());
         let restore = RestoreGuard::new(store.clone(), health.clone(), ctx.clock.clone(), record);
-        Self { store, health, restore, maintenance_windows: Mutex::default(), ctx }
+        Self { store, health, restore, maintenance_windows: Mutex::default(), checked_at: Mutex::default(), ctx }
     }
 
     pub(crate) fn extensions(&self) -> Extensions<'_> {
@@ -45,6 +48,18 @@ impl Database {
     /// Whether deadlines in the database may be treated as expired: not after a clock step, nor after lost commits.
     pub(crate) fn deadlines_are_reliable(&self) -> bool {
         !self.ctx.clock.is_untrusted() && !self.restore.is_behind()
+    }
+
+    /// Corrects what waits for a time of a clock that was ahead: at the first call, and whenever the database's clock has
+    /// gone back since the last one.
+    pub(crate) async fn correct_future_times(&self, now: DateTime<Utc>) -> Result<(), StoreError> {
+        if self.checked_at.lock().is_none_or(|at| at > now) {
+            self.extensions().waits().restart_future().await?;
+            self.extensions().watches().recheck_future().await?;
+            self.extensions().alerts().redate_future().await?;
+        }
+        *self.checked_at.lock() = Some(now);
+        Ok(())
     }
 
     /// Records finished outages in the database, for `cronlatch why`. Those that fail are kept for the next call.

@@ -17,7 +17,7 @@ use crate::clock::BootInstant;
 use crate::daemon::context::Context;
 use crate::daemon::database::Database;
 use crate::daemon::membership::{Membership, Peer};
-use crate::daemon::scheduler::{DueTrigger, MAX_DISPATCH_DELAY};
+use crate::daemon::scheduler::{DueTrigger, MAX_DISPATCH_DELAY, MAX_SLEEP};
 use crate::job::RunOn;
 use crate::run::{GrantedTo, TypedAssignment};
 use crate::store::Claimed;
@@ -158,8 +158,10 @@ impl Dispatcher {
                 return;
             }
             let outcome = self.claimer.send_until_answered(&mut pending, &mut due).await;
-            // While the lock is passing to a waiter, the job's later triggers stay behind this one.
-            let is_delayed = matches!(outcome, ClaimOutcome::TooEarly(_)) && due.due_at() <= self.ctx.clock.now();
+            // While the lock is passing to a waiter, the job's later triggers stay behind this one. A longer delay means
+            // that the database's clock was set back, so that other triggers come first.
+            let is_delayed = matches!(outcome, ClaimOutcome::TooEarly(by) if by <= MAX_SLEEP)
+                && due.due_at() <= self.ctx.clock.now();
             kept_guard = is_delayed.then_some(claim_guard);
             drop(standby_permit.take());
             match outcome {
@@ -173,7 +175,7 @@ impl Dispatcher {
                         && self.executor.verify(&assignment, &grant, pending.token_floor).await
                     {
                         self.executor
-                            .run(TypedAssignment::new(assignment, &due.job), grant, admitted, GrantedTo::Claim)
+                            .run(TypedAssignment::of_trigger(assignment, &due.job), grant, admitted, GrantedTo::Claim)
                             .await;
                     }
                     return;
@@ -198,11 +200,13 @@ impl Dispatcher {
         early_by: Duration,
         kept_guard: Option<OwnedMutexGuard<()>>,
     ) -> Option<(OwnedMutexGuard<()>, Admitted)> {
+        if let Some(claim_guard) = kept_guard {
+            // This wait does not follow the clock, which may be set back meanwhile.
+            tokio::time::sleep(early_by).await;
+            return Some((claim_guard, self.admission.admit(due).await?));
+        }
         if !self.admission.until_due(due, early_by).await {
             return None;
-        }
-        if let Some(claim_guard) = kept_guard {
-            return Some((claim_guard, self.admission.admit(due).await?));
         }
         // A newer trigger displaces this one only once it is late or the database is unreachable.
         let displaceable = async {

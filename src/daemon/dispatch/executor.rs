@@ -10,6 +10,7 @@ use chrono::{DateTime, Utc};
 use super::admission::Admitted;
 use super::claim::{assignment, label};
 use super::host_choice::HostChoice;
+use super::hosted_run::HostedRun;
 use super::inheritance::{NotInherited, inherit};
 use crate::daemon::context::Context;
 use crate::daemon::database::Database;
@@ -20,7 +21,7 @@ use crate::daemon::slots::{ActiveRun, RunSlots};
 use crate::events::{self, LockWait, RunLabel, Takeover};
 use crate::lock::{FencingToken, Resource};
 use crate::run::{
-    Assignment, DetachedRun, GrantedTo, NO_FREE_SLOT, OfflineStart, RunSlot, Runner, StopLevel, SupervisionOutcome,
+    Assignment, DetachedRun, GrantedTo, NO_FREE_SLOT, OfflineStart, RunHost, Runner, StopLevel, SupervisionOutcome,
     TypedAssignment,
 };
 use crate::store::{Claim, Grant};
@@ -115,8 +116,8 @@ impl Execute for RunExecutor {
                 return self.runner.decline(&assignment, &grant, ReasonCode::ParametersUnread.as_str()).await;
             }
         }
-        let run = self.supervise(&assignment, active, |slot| {
-            self.runner.supervise_in(Some(slot), &assignment, &grant, granted_to)
+        let run = self.supervise(&assignment, active, |host| {
+            self.runner.supervise_in(Some(host), &assignment, &grant, granted_to)
         });
         tokio::join!(run, self.choice.record(assignment.run, &assignment.trigger));
     }
@@ -126,7 +127,7 @@ impl Execute for RunExecutor {
         if self.jobs.was_paused(&due.job.name, self.ctx.clock.now().max(due.scheduled_at)) {
             return false;
         }
-        let assignment = TypedAssignment::new(assignment(&self.ctx, &self.jobs, &due.job, claim), &due.job);
+        let assignment = TypedAssignment::of_trigger(assignment(&self.ctx, &self.jobs, &due.job, claim), &due.job);
         let host_lock = match self.runner.begin_offline(assignment.encoded(), claim).await {
             Ok(OfflineStart::Yes(host_lock)) => host_lock,
             Ok(OfflineStart::HeldOff | OfflineStart::RanBefore) => return true,
@@ -168,7 +169,7 @@ impl RunExecutor {
         self.ctx.tasks.spawn(async move {
             let assignment = run.assignment().clone();
             let active = this.slots.track(&assignment.job, slot);
-            this.supervise(&assignment, active, |slot| this.runner.resume_in(Some(slot), run)).await;
+            this.supervise(&assignment, active, |host| this.runner.resume_in(Some(host), run)).await;
         });
     }
 
@@ -176,9 +177,9 @@ impl RunExecutor {
         &self,
         assignment: &Assignment,
         active: ActiveRun,
-        run: impl FnOnce(Arc<dyn RunSlot>) -> F,
+        run: impl FnOnce(Arc<dyn RunHost>) -> F,
     ) -> SupervisionOutcome {
-        let active = Arc::new(active);
+        let active = Arc::new(HostedRun { active, jobs: self.jobs.clone(), db: self.db.clone() });
         let outcome = run(active.clone()).await;
         drop(active);
         if assignment.job.has_on_stop() {

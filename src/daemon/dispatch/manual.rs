@@ -181,7 +181,7 @@ impl ManualTriggers {
         if self.executor.verify(&assignment, &grant, pending.token_floor).await {
             assignment.particulars = request.particulars;
             tokio::join!(
-                self.executor.run(TypedAssignment::new(assignment, &due.job), grant, admitted, GrantedTo::Claim),
+                self.executor.run(TypedAssignment::of_trigger(assignment, &due.job), grant, admitted, GrantedTo::Claim),
                 close
             );
         }

@@ -14,6 +14,7 @@ mod dispatcher;
 mod executor;
 mod held_locks;
 mod host_choice;
+mod hosted_run;
 mod inheritance;
 mod manual;
 mod queue_heads;

@@ -179,7 +179,7 @@ impl WaitingRuns {
         state.passed.retain(|run| ids.contains(run));
         let own = Vec::from_iter(listed.iter().filter(|run| run.is_for(&self.ctx.host.name)));
         (state.listed, state.held) = (own.iter().map(|run| run.trigger.job.clone()).collect(), None);
-        let retries = own.iter().filter(|run| run.kind == TriggerKind::Retry && !run.has_expired());
+        let retries = own.iter().filter(|run| run.kind == TriggerKind::Retry && !run.is_held && !run.has_expired());
         state.retrying = retries.map(|run| run.trigger.job.clone()).collect();
         self.admission.set_waiting_jobs(state.listed.clone());
         if !survey.is_truncated(&listed) {
@@ -281,7 +281,7 @@ impl WaitingRuns {
             return Ok(false);
         }
         let is_ready = entry.is_some_and(|entry| entry.is_ready);
-        let Some(attempt) = self.prepare(run.into(), job.clone(), state).await else {
+        let Some(attempt) = self.prepare(run, job.clone(), state).await else {
             state.yielding.remove(&run.run);
             return Ok(false);
         };

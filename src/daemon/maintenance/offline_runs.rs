@@ -2,8 +2,10 @@
 
 use std::time::Duration;
 
+use futures_util::future::OptionFuture;
 use tokio::time::{Instant, timeout_at};
 
+use crate::clock::BootInstant;
 use crate::daemon::database::Database;
 use crate::daemon::jobs::JobRegistry;
 use crate::run::Runner;
@@ -26,7 +28,10 @@ impl OfflineRecorder<'_> {
             self.db.health.until_reachable().await;
             self.db.restore.until_may_claim().await;
             match self.db.health.on_error(self.record().await) {
-                Some(true) => changes.changed().await.unwrap_or_default(),
+                Some(true) => tokio::select! {
+                    _ = changes.changed() => {}
+                    Some(()) = OptionFuture::from(self.runner.alone.next_expiry().map(BootInstant::reached)) => {}
+                },
                 Some(false) | None => tokio::time::sleep(RETRY_DELAY).await,
             }
         }

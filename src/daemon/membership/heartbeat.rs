@@ -142,6 +142,7 @@ impl Heartbeat {
         db.restore.check_counter(&fleet.counter, token_floor, self.registrar.register_after_restore()).await?;
         self.register_if_forgotten(&fleet.live).await?;
         db.record_outages().await?;
+        db.correct_future_times(fleet.sample.at).await?;
         if self.jobs.current().jobs().any(|job| job.may_run_offline() && ctx.host.may_run(job)) {
             self.jobs.set_pause_windows(db.extensions().pause_windows().windows().await?);
             self.jobs.set_pauses(db.store.paused_jobs().await?);

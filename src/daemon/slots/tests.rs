@@ -76,7 +76,7 @@ async fn a_retry_delay_frees_the_slot_but_the_run_stays_active() {
     let run = slots.track(&job, slots.try_acquire());
     run.release();
     assert!(!slots.is_idle());
-    let (other, mut retry) = (slots.try_acquire().unwrap(), run.reacquire());
+    let (other, mut retry) = (slots.try_acquire().unwrap(), Box::pin(run.reacquire()));
     assert!(retry.as_mut().now_or_never().is_none());
     drop(other);
     assert!(retry.now_or_never().is_some() && slots.is_full());

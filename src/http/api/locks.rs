@@ -20,7 +20,7 @@ use crate::http::auth::HTTP_USER;
 use crate::http::body;
 use crate::http::problem::Problem;
 use crate::lock::{FencingToken, InvalidOwner, Owner, PublicOwner, Resource, Ttl};
-use crate::store::{Acquire, Acquired, CommandHolder, Loss, Released, Renewal, Renewed};
+use crate::store::{Acquire, Acquired, CommandHolder, Extensions, Holder, Loss, Released, Renewal, Renewed};
 
 /// The prefix of the jobs' default lock names.
 const JOB_LOCK_PREFIX: &str = "job:";
@@ -85,8 +85,16 @@ pub async fn acquire(
 pub async fn get(State(api): State<Arc<ApiState>>, resource: PathResult) -> Result<Response, Problem> {
     let resource = parse_name(resource)?;
     let row = api.store.lock(&resource).await?;
-    let row = row.filter(|row| row.holder.remaining > Duration::ZERO).ok_or_else(|| not_held(&resource))?;
-    Ok(json_response(&Lock::held(row.holder)))
+    let holder = match row.filter(|row| row.holder.remaining > Duration::ZERO) {
+        Some(row) => row.holder,
+        None => cleanup_holder(&api, &resource).await?,
+    };
+    Ok(json_response(&Lock::held(holder)))
+}
+
+/// A lock without a lease is still held if its last run owes its `on_stop`.
+async fn cleanup_holder(api: &ApiState, resource: &Resource) -> Result<Holder, Problem> {
+    Extensions::of(&api.store).cleanups().holder(resource).await?.ok_or_else(|| not_held(resource))
 }
 
 /// Release a lock.
@@ -103,11 +111,12 @@ pub async fn release(
 ) -> Result<Response, Problem> {
     let resource = parse_unreserved_name(resource)?;
     let (owner, token) = parse_release(request).await?;
-    match api.store.let_go(&resource, &owner, token).await? {
-        Released::Released => Ok(StatusCode::NO_CONTENT.into_response()),
-        Released::NotFound => Err(not_held(&resource)),
-        Released::Forbidden(holder) => Err(Problem::forbidden(held_by_another(&resource, &holder.owner))),
-    }
+    let holder = match api.store.let_go(&resource, &owner, token).await? {
+        Released::Released => return Ok(StatusCode::NO_CONTENT.into_response()),
+        Released::NotFound => cleanup_holder(&api, &resource).await?,
+        Released::Forbidden(holder) => holder,
+    };
+    Err(Problem::forbidden(held_by_another(&resource, &holder.owner)))
 }
 
 /// Renew a lock.

@@ -35,7 +35,8 @@ impl Latest {
     /// `lines` are the newest of one job.
     fn of(lines: &[Line], host: Option<&HostName>) -> Self {
         let lines = lines.iter().filter(|line| is_for(line.target(), host));
-        let triggers = || lines.clone().filter(|line| !line.run().is_some_and(RunRow::is_withdrawn));
+        let is_void = |run: &RunRow| run.is_withdrawn() || run.is_needless_rerun();
+        let triggers = || lines.clone().filter(|line| !line.run().is_some_and(is_void));
         let order = |line: &&Line| (line.counts_for(), line.run().map(|run| (run.scheduled_at, run.attempt, run.run)));
         let mut latest = Self { run: triggers().max_by_key(order).cloned(), trigger: None };
         let of_targets = Line::group(triggers()).into_values().filter_map(|lines| last_ended(&lines, Line::record));

@@ -144,6 +144,7 @@ fn phrase_for(code: ReasonCode) -> Option<&'static str> {
         ReasonCode::AllDeclined => "the job declined to run on every host that could take the run",
         ReasonCode::Disabled => "the job was disabled or removed while the run waited",
         ReasonCode::Drained => "its daemon was shut down",
+        ReasonCode::LateSuccess => "the attempt that it would have repeated turned out not to be lost",
         ReasonCode::Replaced => "it was replaced by a newer trigger of the job",
         ReasonCode::Restored => {
             "the database was restored from a backup in which it had not finished, so the outcome is unknown"

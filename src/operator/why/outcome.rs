@@ -102,7 +102,8 @@ impl Cause {
 
     /// Judges a trigger by its attempts, of which there is at least one. `splay` is `None` if the job's definition is unknown.
     pub(super) fn of_attempts(attempts: &[Attempt], splay: Option<TimeDelta>) -> Self {
-        let (first, last) = (&attempts[0], &attempts[attempts.len() - 1]);
+        let first = &attempts[0];
+        let last = attempts.iter().rfind(|attempt| !attempt.row.is_needless_rerun()).unwrap_or(first);
         let row = &last.row;
         let declines = attempts.iter().filter(|attempt| attempt.row.is_declined()).count();
         let reason = row.reason.as_deref().map(|reason| Reason::parse(reason).summary.to_string());

@@ -144,7 +144,7 @@ impl<'a> WaitEvidence<'a> {
         });
         let (id, at) = (run.run, timestamp::display);
         let details = match &run.declined_by[..] {
-            [] => format!("deadline {}; run {id}", at(run.wait_until)),
+            [] => format!("deadline {}; run {id}", at(self.job.map_or(run.wait_until, |job| run.deadline(job)))),
             // Its deadline depends on the other hosts.
             hosts => format!("declined on {}; run {id}", hosts.join(", ")),
         };
@@ -194,6 +194,7 @@ impl<'a> WaitEvidence<'a> {
         }
         let is_blocking_retry = |other: &&WaitFacts| {
             other.kind == TriggerKind::Retry
+                && !other.is_held
                 && other.trigger.target == run.trigger.target
                 && self.live_hosts(run).filter(|host| !self.is_drained(host)).all(|host| other.is_for(host))
         };

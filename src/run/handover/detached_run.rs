@@ -11,7 +11,7 @@ use crate::lock::FencingToken;
 use crate::run::output::Masker;
 use crate::run::output::{FileWriter, OutputSource, Pump, ReaderSnapshot, WriterSnapshot};
 use crate::run::supervisor::{JobProcess, RunContext};
-use crate::run::{Assignment, HostLockGuard, RunSlot, Runner, SupervisionOutcome, TypedAssignment};
+use crate::run::{Assignment, HostLockGuard, RunHost, Runner, SupervisionOutcome, TypedAssignment};
 use crate::shim::{ChildSnapshot, DescriptorNumber, Descriptors};
 
 /// A running job that no task supervises. Its lease is not renewed and its output is not read, but its shim still
@@ -102,7 +102,7 @@ impl Runner {
         process: JobProcess,
         began: BootInstant,
     ) -> SupervisionOutcome {
-        let RunContext { lease, token, held_since, start_ping_sent, mut writer, host_lock, slot, .. } = context;
+        let RunContext { lease, token, held_since, start_ping_sent, mut writer, host_lock, host, .. } = context;
         if let Some(writer) = &mut writer {
             writer.pause().await;
         }
@@ -120,7 +120,7 @@ impl Runner {
         };
         match self.handover.deposit(run) {
             None => SupervisionOutcome::LetGo,
-            Some(run) => Box::pin(self.resume_in(slot, *run)).await,
+            Some(run) => Box::pin(self.resume_in(host, *run)).await,
         }
     }
 
@@ -159,8 +159,8 @@ impl Runner {
         self.resume_in(None, run).await
     }
 
-    /// Like [`Self::resume`], for a run that occupies `slot`.
-    pub(crate) async fn resume_in(&self, slot: Option<Arc<dyn RunSlot>>, run: DetachedRun) -> SupervisionOutcome {
+    /// Like [`Self::resume`], for a run of the daemon `host`.
+    pub(crate) async fn resume_in(&self, host: Option<Arc<dyn RunHost>>, run: DetachedRun) -> SupervisionOutcome {
         let DetachedRun { assignment, token, held_since, start_ping_sent, process, mut writer, host_lock, .. } = run;
         let cancel = self.stops.register(assignment.run);
         let lease = assignment.start_renewing(&self.keeper, token, run.valid_until).await;
@@ -169,7 +169,17 @@ impl Runner {
         }
         // The last renewal before the run was detached may not have reached the shim.
         process.child.move_deadline(lease.watch().borrow().deadline().kill_at);
-        let context = RunContext { lease, token, held_since, start_ping_sent, writer, host_lock, slot, wait: None };
+        let context = RunContext {
+            lease,
+            token,
+            held_since,
+            start_ping_sent,
+            writer,
+            host_lock,
+            host,
+            wait: None,
+            is_adoption_in_doubt: false,
+        };
         self.run_attempts(assignment, context, cancel, Some((process, run.began))).await
     }
 }

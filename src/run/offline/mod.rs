@@ -28,6 +28,7 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 
 use super::Assignment;
+use crate::clock::BootInstant;
 use crate::events;
 use crate::job::JobName;
 use crate::lease::Lease;
@@ -63,6 +64,14 @@ struct Entry {
     skipped: Vec<Claim>,
     result: Option<RunResult>,
     adoption: Adoption,
+}
+
+impl Entry {
+    /// Returns when the lock of an adopted run expires unless it is renewed.
+    fn expires_at(&self) -> Option<BootInstant> {
+        let Adoption::Renewing(lease) = &self.adoption else { return None };
+        Some(lease.valid_until(&self.assignment.as_ref()?.job.timing))
+    }
 }
 
 /// Whether the database has a row and a lock for an offline run.
@@ -121,6 +130,11 @@ impl OfflineRuns {
     /// Returns a receiver that is notified whenever there may be something to record.
     pub fn watch(&self) -> watch::Receiver<()> {
         self.changed.subscribe()
+    }
+
+    /// Returns the earliest time at which an adopted run may have to be adopted again.
+    pub(crate) fn next_expiry(&self) -> Option<BootInstant> {
+        self.entries.lock().values().filter_map(Entry::expires_at).min()
     }
 
     /// Waits until the result of `run` is recorded. Cancel safe.

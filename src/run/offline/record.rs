@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use super::{Adoption, OfflineRuns, StartRecord, label};
+use crate::clock::BootInstant;
 use crate::events::{self, AfterLoss};
 use crate::job::{Job, JobName, TypedJob, UndecodableJob};
 use crate::lock::FencingToken;
@@ -159,7 +160,8 @@ fn needs_cleanup(result: &RunResult) -> bool {
 }
 
 impl OfflineRuns {
-    /// Returns the next step for `run`. If the run is adopted and has ended, first stops renewing its lease.
+    /// Returns the next step for `run`. First stops renewing its lease if the run has ended, or if the lease has expired
+    /// in another outage.
     async fn next_step(&self, run: RunId) -> Step {
         let previous = {
             let mut entries = self.entries.lock();
@@ -167,6 +169,9 @@ impl OfflineRuns {
             match (&entry.adoption, &entry.result) {
                 (Adoption::Pending, None) if entry.assignment.is_none() => return Step::MarkLost,
                 (Adoption::Pending, _) => return Step::Adopt,
+                (Adoption::Renewing(_), None) if entry.expires_at().is_some_and(BootInstant::has_passed) => {
+                    std::mem::replace(&mut entry.adoption, Adoption::Pending)
+                }
                 (Adoption::Renewing(_) | Adoption::Finishing(_), None) => return Step::Done,
                 (Adoption::Finishing(token), Some(result)) => return Step::Finish(*token, result.clone()),
                 (Adoption::Renewing(lease), Some(_)) => {
@@ -180,6 +185,7 @@ impl OfflineRuns {
         }
         match self.entries.lock().get(&run).map(|entry| (&entry.adoption, &entry.result)) {
             Some((Adoption::Finishing(token), Some(result))) => Step::Finish(*token, result.clone()),
+            Some((Adoption::Pending, _)) => Step::Adopt,
             _ => Step::Done,
         }
     }

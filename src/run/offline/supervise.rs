@@ -85,8 +85,9 @@ impl Runner {
             start_ping_sent: false,
             writer: None,
             host_lock,
-            slot: None,
+            host: None,
             wait: None,
+            is_adoption_in_doubt: false,
         };
         let mut outcome =
             AssertUnwindSafe(self.run_attempt(assignment, &mut context, &mut cancel)).catch_unwind().await.ok();

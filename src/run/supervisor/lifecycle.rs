@@ -4,11 +4,12 @@ use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::time::Duration;
 
+use chrono::TimeDelta;
 use futures_util::FutureExt;
 
 use super::retry::{NextAttempt, Queued, RetryDecision};
 use super::{
-    AttemptOutcome, CancelListener, GrantedTo, JobProcess, RunContext, RunSlot, Runner, StopLevel, SupervisionOutcome,
+    AttemptOutcome, CancelListener, GrantedTo, JobProcess, RunContext, RunHost, Runner, StopLevel, SupervisionOutcome,
     log_result, result_without_process,
 };
 use crate::clock::BootInstant;
@@ -20,6 +21,7 @@ use crate::run::output::finish_writing;
 use crate::run::{Assignment, HostLockOutcome, TypedAssignment};
 use crate::shim::OnStopFailure;
 use crate::store::{Grant, Recorded, RunResult};
+use crate::trigger::waiting::later;
 use crate::trigger::{ReasonCode, RunState, TriggerKind, WaitPolicy};
 
 impl Runner {
@@ -55,10 +57,10 @@ impl Runner {
         result
     }
 
-    /// Like [`Self::supervise`], for a run that occupies `slot` and may have been waiting.
+    /// Like [`Self::supervise`], for a run of the daemon `host`, which may have been waiting.
     pub(crate) async fn supervise_in(
         &self,
-        slot: Option<Arc<dyn RunSlot>>,
+        host: Option<Arc<dyn RunHost>>,
         assignment: &TypedAssignment,
         grant: &Grant,
         granted_to: GrantedTo<LockWait>,
@@ -84,9 +86,21 @@ impl Runner {
         let held_since = BootInstant::now();
         let lease = assignment.start_renewing(&self.keeper, token, grant.valid_until).await;
         let wait = granted_to.into_wait();
-        let context =
-            RunContext { lease, token, held_since, start_ping_sent: false, writer: None, host_lock, slot, wait };
-        self.run_attempts(assignment.clone(), context, cancel, None).await
+        let context = RunContext {
+            lease,
+            token,
+            held_since,
+            start_ping_sent: false,
+            writer: None,
+            host_lock,
+            host,
+            wait,
+            is_adoption_in_doubt: false,
+        };
+        // If the database's clock was just set back, only the grant shows that.
+        let ahead = later(self.clock.now(), grant.valid_until.remaining()) - grant.expires_at;
+        let start_by = assignment.start_by.map(|deadline| deadline + ahead.max(TimeDelta::zero()));
+        self.run_attempts(assignment.clone().starting_by(start_by), context, cancel, None).await
     }
 
     /// Takes the host lock if the job may run offline. On an error, the run relies on the database lock only.
@@ -113,7 +127,9 @@ impl Runner {
             let began = resumed.as_ref().map_or_else(|| self.earliest_start(&assignment), |(_, began)| *began);
             let attempt = async {
                 match resumed.take() {
-                    Some((process, _)) => self.monitor(&assignment, &context, &mut cancel, process).await,
+                    Some((process, _)) => {
+                        self.monitor_and_keep_lock(&assignment, &mut context, &mut cancel, process).await
+                    }
                     None => match self.expect_cleanup(&assignment, &context, &mut cancel).await {
                         Some(interrupted) => interrupted,
                         None => self.run_attempt(&assignment, &mut context, &mut cancel).await,
@@ -127,7 +143,7 @@ impl Runner {
                     outcome => return self.conclude(assignment, context, outcome, began).await,
                 };
             context.begin_recording();
-            context.slot.iter().for_each(|slot| slot.ended(&result));
+            context.host.iter().for_each(|host| host.ended(&result));
             let duration = BootInstant::now().since(began);
             match self.claim_retry(&assignment, &result, &context, failure.is_none()).await {
                 RetryDecision::Retry(next, delay) => {
@@ -198,10 +214,10 @@ impl Runner {
         duration: Duration,
         next: Option<NextAttempt>,
     ) -> SupervisionOutcome {
-        let RunContext { lease, token, held_since, mut writer, host_lock, .. } = context;
+        let RunContext { lease, held_since, mut writer, host_lock, is_adoption_in_doubt, .. } = context;
         drop(host_lock);
-        lease.stop().await;
-        log_result(assignment.label(Some(token)), self.host.as_str(), result, duration);
+        log_result(assignment.label(Some(lease.token())), self.host.as_str(), result, duration);
+        let token = self.end_lease(assignment, lease, result.started_at.filter(|_| is_adoption_in_doubt)).await;
         self.settle_cleanup(assignment, token, on_stop_failure.as_ref()).await;
         let queued = match next {
             Some(next) => self.queue_retry(assignment, token, result, next).await,

@@ -5,6 +5,7 @@ mod cleanup;
 mod leased_tree;
 mod lifecycle;
 mod monitor;
+mod reacquire;
 mod record;
 mod result;
 mod retry;
@@ -21,6 +22,7 @@ use super::{Handover, HostLockGuard, HostLocks, LiveOutputs, Notifier, OfflineRu
 use crate::clock::{BootInstant, DatabaseClock};
 use crate::events::LockWait;
 use crate::fleet::{HostName, InstanceId};
+use crate::job::{JobName, TypedJob};
 use crate::lease::{Lease, RenewerHandle};
 use crate::lock::FencingToken;
 use crate::shim::{OnStopFailure, Spawner};
@@ -109,9 +111,9 @@ impl<W> GrantedTo<W> {
     }
 }
 
-/// A run's share of its host's `max_running_jobs`, through which the daemon also learns what the run is doing.
+/// The daemon, as one of its runs sees it. It holds the run's share of `max_running_jobs`.
 #[async_trait]
-pub(crate) trait RunSlot: Send + Sync {
+pub(crate) trait RunHost: Send + Sync {
     /// Reports that an attempt is over and that the database has yet to learn this. That usually frees the slot.
     fn begin_recording(&self);
 
@@ -123,6 +125,12 @@ pub(crate) trait RunSlot: Send + Sync {
 
     /// Waits for a slot after [`Self::release`]. Cancel safe.
     async fn reacquire(&self);
+
+    /// Returns the present definition of a job.
+    fn definition(&self, job: &JobName) -> Option<Arc<TypedJob>>;
+
+    /// Whether the database is reachable and has lost no commits.
+    fn may_claim(&self) -> bool;
 }
 
 /// The state shared by the first attempt and its retries, which all run under one lease.
@@ -136,14 +144,16 @@ pub(super) struct RunContext {
     /// Held if the job may run offline. Released when no process remains, without waiting for the database.
     pub(super) host_lock: Option<HostLockGuard>,
     /// `None` if the caller counts no slots, or holds one until the run ends.
-    pub(super) slot: Option<Arc<dyn RunSlot>>,
+    pub(super) host: Option<Arc<dyn RunHost>>,
     /// The wait for the lock, until the start of the first attempt has logged it.
     pub(super) wait: Option<LockWait>,
+    /// Whether an attempt to acquire the lock again got no answer. See `reacquire.rs`.
+    pub(super) is_adoption_in_doubt: bool,
 }
 
 impl RunContext {
     fn begin_recording(&self) {
-        self.slot.iter().for_each(|slot| slot.begin_recording());
+        self.host.iter().for_each(|host| host.begin_recording());
     }
 }
 

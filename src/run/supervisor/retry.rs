@@ -11,7 +11,8 @@ use crate::lease::LeaseState;
 use crate::lock::FencingToken;
 use crate::run::TypedAssignment;
 use crate::store::{Retried, RunResult, StoreError};
-use crate::trigger::{ReasonCode, RunId, RunState};
+use crate::trigger::waiting::{holding_blackout, later};
+use crate::trigger::{ReasonCode, RunId, RunState, TriggerKind};
 
 pub(super) enum RetryDecision {
     /// The failure is recorded and the next attempt is claimed. It starts after the delay.
@@ -41,7 +42,7 @@ pub(super) enum Queued {
 impl Runner {
     /// Records a failure and claims the next attempt, provided that the job has retries left, the daemon is not
     /// shutting down and the lease is still held. A retry that is meant for another host, or must wait for the failed
-    /// attempt's cleanup, is queued instead. So is the attempt that follows a declined one.
+    /// attempt's cleanup or a blackout, is queued instead. So is the attempt that follows a declined one.
     pub(super) async fn claim_retry(
         &self,
         current: &TypedAssignment,
@@ -69,6 +70,9 @@ impl Runner {
         let reason = loop {
             if !is_cleaned_up {
                 break ReasonCode::OnStopFailed;
+            }
+            if self.is_blacked_out(current, context, delay) {
+                break ReasonCode::Blackout;
             }
             if keys.retries_elsewhere {
                 break ReasonCode::OtherHost;
@@ -146,20 +150,31 @@ impl Runner {
         cancel: &mut CancelListener,
     ) -> Option<AttemptOutcome> {
         events::run_retrying(next.label(Some(context.token)), delay);
-        context.slot.iter().for_each(|slot| slot.release());
+        context.host.iter().for_each(|host| host.release());
         let ready = async {
             tokio::time::sleep(delay).await;
-            // The lock keeps other jobs out between two attempts, but a host that stays full must not keep it forever.
-            let has_slot = tokio::time::timeout(next.job.start_deadline, context.slot.as_ref()?.reacquire()).await;
-            has_slot.is_err().then(|| AttemptOutcome::NotStarted(ReasonCode::NoFreeSlot.to_string()))
+            if let Some(host) = &context.host {
+                // The lock keeps other jobs out between two attempts, but a host that stays full must not keep it forever.
+                if tokio::time::timeout(next.job.start_deadline, host.reacquire()).await.is_err() {
+                    return Some(ReasonCode::NoFreeSlot);
+                }
+            }
+            self.is_blacked_out(next, context, Duration::ZERO).then_some(ReasonCode::Blackout)
         };
         tokio::select! {
             biased;
             outcome = self.interrupted(context.lease.watch(), cancel) => Some(outcome),
             // The attempt can wait in the database instead, where any host takes it when it is due.
             () = self.handover.quiescing() => Some(AttemptOutcome::NotStarted(ReasonCode::Upgrading.to_string())),
-            outcome = ready => outcome,
+            reason = ready => reason.map(|reason| AttemptOutcome::NotStarted(reason.to_string())),
         }
+    }
+
+    /// Whether a blackout holds a retry that is due after `delay`. A reload may have added it since the run began.
+    fn is_blacked_out(&self, run: &TypedAssignment, context: &RunContext, delay: Duration) -> bool {
+        let reloaded = context.host.as_ref().and_then(|host| host.definition(&run.job.name));
+        let job = reloaded.as_ref().unwrap_or(&run.job);
+        holding_blackout(job, &run.trigger, TriggerKind::Retry, later(self.clock.now(), delay)).is_some()
     }
 }
 

@@ -80,6 +80,9 @@ impl Runner {
             outcome = self.interrupted(context.lease.watch(), cancel) => return Err(outcome),
             () = until_due => {}
         }
+        if assignment.start_by.is_some_and(|deadline| deadline < self.clock.now()) {
+            return Err(AttemptOutcome::NotStarted(ReasonCode::StartDeadline.to_string()));
+        }
         inject_panic("before the start");
         Ok((start, file))
     }
@@ -194,7 +197,7 @@ impl Runner {
         let masker = Masker::new(Some(&assignment.job), &child);
         let pump = child.take_output().map(|output| Pump::start(output, source, file, masker, &self.outputs));
         let process = JobProcess { child, pump, started_at, started: BootInstant::now(), start_recorded: false };
-        self.monitor(assignment, context, cancel, process).await
+        self.monitor_and_keep_lock(assignment, context, cancel, process).await
     }
 
     /// Completes when a pending spawn must be given up: at the lease's kill time, when the daemon terminates its jobs,

@@ -9,7 +9,7 @@ use super::series::{Entry, Outcomes, Place};
 use super::{AlertRecords, FailureSeries, FailureStreak, Standing, streak};
 use crate::job::JobName;
 use crate::store::backend::{Backend, Dialect, Sql};
-use crate::store::outcomes::{ended_as, is_original, repeats};
+use crate::store::outcomes::{ended_as, is_original, latest_time, repeats};
 use crate::store::rows::{self, RUN_COLUMNS, Row, column};
 use crate::store::{NotifiedState, OutcomeSubject, Silence, StoreError, TriggerOutcome, silences};
 use crate::trigger::outcome::{Verdict, latest_outcome};
@@ -52,6 +52,13 @@ impl<B: Backend> AlertRecords for B {
 
     async fn keep_told_state(&self, job: &JobName, target: &Target, state: RunState) -> Result<(), StoreError> {
         self.write("record a notification", KEEP_TOLD_STATE).bind(job).bind(target).bind(state.as_str()).execute().await
+    }
+
+    async fn redate_future(&self) -> Result<(), StoreError> {
+        for sql in [REDATE_NOTICES, REDATE_SILENCES] {
+            self.write("record a notification", sql).unprepared().execute().await?;
+        }
+        Ok(())
     }
 
     async fn was_failing(&self, job: &JobName, target: &Target, at: DateTime<Utc>) -> Result<bool, StoreError> {
@@ -134,11 +141,6 @@ fn attempt(row: &impl Row) -> Result<(Entry, TriggerOutcome, Option<FailureSerie
     Ok((entry, outcome, series, column::<Option<&str>>(row, "told_state")?.and_then(RunState::from_column)))
 }
 
-/// A run can be recorded just before its scheduled time. A time beyond this one was written under a wrong clock.
-fn latest_time(dialect: Dialect) -> String {
-    format!("(SELECT {})", dialect.plus("cronlatch_now_v1()", "1 minute"))
-}
-
 /// The columns of a range for [`entry`], except `origin` and `attempt`.
 const RANGE_COLUMNS: &str = "range_to, range_to, 'missed', reason, recorded_at, count";
 
@@ -208,6 +210,25 @@ pub(super) const RECENT: Sql = Sql::Composed(|dialect| {
 SELECT * FROM attempts UNION ALL SELECT NULL, NULL, {RANGE_COLUMNS} FROM ranges"
     )
 });
+
+const REDATE_NOTICES: Sql =
+    Sql::Composed(|dialect| redate(dialect, "notices", &["told_through", "failed_from", "failed_through"]));
+
+const REDATE_SILENCES: Sql =
+    Sql::Composed(|dialect| redate(dialect, "silences", &["watched_since", "succeeded_at", "told_for"]));
+
+/// Replaces the times in these columns that are in the future with the present.
+fn redate(dialect: Dialect, table: &str, columns: &[&str]) -> String {
+    let changes = columns.iter().map(|time| format!("{time} = CASE WHEN {time} > c.now THEN c.now ELSE {time} END"));
+    let is_future = columns.iter().map(|time| format!("{time} > {}", latest_time(dialect)));
+    format!(
+        "UPDATE {table} SET {} FROM {} WHERE (job, target) IN (SELECT job, target FROM {table} WHERE {} {})",
+        Vec::from_iter(changes).join(", "),
+        dialect.clock(),
+        Vec::from_iter(is_future).join(" OR "),
+        dialect.pick("FOR UPDATE SKIP LOCKED", "")
+    )
+}
 
 const KEEP_TOLD_STATE: Sql = Sql::Same("UPDATE notices SET told_state = $3 WHERE job = $1 AND target = $2");
 

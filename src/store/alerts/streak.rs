@@ -9,7 +9,7 @@ use crate::job::JobName;
 use crate::store::StoreError;
 use crate::store::backend::{Backend, Dialect, Sql};
 use crate::store::health::IS_COVERED;
-use crate::store::outcomes::ended_as;
+use crate::store::outcomes::{ended_as, latest_time};
 use crate::store::rows::{Row, column};
 use crate::trigger::{RunState, Target};
 
@@ -81,8 +81,10 @@ fn last_successes(dialect: Dialect, limit: &str) -> String {
     let successes = ended_as(dialect, "runs", "'succeeded'", "$1");
     format!(
         "(SELECT target, max(coalesce(finished_at, scheduled_at)) AS at FROM (
-    SELECT target, scheduled_at, finished_at FROM runs {successes} ORDER BY scheduled_at DESC LIMIT {limit}
-) r GROUP BY target) s"
+    SELECT target, scheduled_at, finished_at FROM runs {successes} AND scheduled_at <= {}
+    ORDER BY scheduled_at DESC LIMIT {limit}
+) r GROUP BY target) s",
+        latest_time(dialect)
     )
 }
 

@@ -9,6 +9,7 @@ use crate::job::JobName;
 use crate::store::StoreError;
 use crate::store::backend::{Backend, Dialect, Sql};
 use crate::store::outcomes::ended_as;
+use crate::store::outcomes::latest_time;
 use crate::store::pages::{all_ranges, ranges_of_job};
 use crate::store::rows::{self, RUN_COLUMNS, SELECT_RUNS};
 use crate::trigger::{RunId, RunState};
@@ -68,7 +69,10 @@ const RUNS_BY_ID: Sql = Sql::Composed(|dialect| format!("{SELECT_RUNS} WHERE id 
 
 /// The newest runs of each given job, using the trigger index. Omits their output because there are many rows.
 const NEWEST_OF_EACH: Sql = Sql::Composed(|dialect| {
-    let newest = "FROM runs n WHERE n.job = wanted.value ORDER BY n.scheduled_at DESC LIMIT $2";
+    let newest = format!(
+        "FROM runs n WHERE n.job = wanted.value AND n.scheduled_at <= {} ORDER BY n.scheduled_at DESC LIMIT $2",
+        latest_time(dialect)
+    );
     let runs = match dialect {
         Dialect::Postgres => format!("unnest($1) AS wanted (value) CROSS JOIN LATERAL (SELECT n.* {newest}) r"),
         Dialect::Sqlite => format!("json_each($1) AS wanted CROSS JOIN runs r ON r.rowid IN (SELECT n.rowid {newest})"),

@@ -25,7 +25,7 @@ use crate::store::{
     Claim, Claimant, Claimed, DownstreamJob, Finished, MissedRow, Pruned, Recorded, Recovered, Retention, Retried,
     RunFilter, RunKey, RunResult, RunRow, Runs, StoreError, Taken, WaitingRun, waits,
 };
-use crate::trigger::{RunId, Trigger, requeue_is_owed};
+use crate::trigger::{RunId, Trigger};
 
 #[async_trait]
 impl Runs for PostgresStore {
@@ -171,7 +171,7 @@ impl Runs for PostgresStore {
     async fn give_back(&self, key: &RunKey, reason: &str) -> Result<bool, StoreError> {
         let _wake = self.wake_on_drop();
         with_fallback(|text| async move {
-            let query = self.key_query(sql::REQUEUE, key).bind(text.encode(reason)).bind(requeue_is_owed(reason));
+            let query = self.key_query(sql::REQUEUE, key).bind(text.encode(reason));
             column(&self.release_and_notify(self.work.call("requeue a run").await?, query).await?, "given")
         })
         .await

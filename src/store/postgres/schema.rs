@@ -102,6 +102,7 @@ const MIGRATIONS: &[Migration] = &[
     Migration { version: 35, min_reader: 2, sql: include_str!("../../../migrations/postgres/0035_activity.sql") },
     Migration { version: 36, min_reader: 2, sql: include_str!("../../../migrations/postgres/0036_lock_clients.sql") },
     Migration { version: 37, min_reader: 2, sql: include_str!("../../../migrations/postgres/0037_declines.sql") },
+    Migration { version: 38, min_reader: 2, sql: include_str!("../../../migrations/postgres/0038_repeated_calls.sql") },
 ];
 
 #[async_trait]

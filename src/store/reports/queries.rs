@@ -12,6 +12,7 @@ use crate::lock::Resource;
 use crate::store::backend::{Backend, Sql};
 use crate::store::health::{HealthRecords, latest_runs};
 use crate::store::holders::Holders;
+use crate::store::outcomes::latest_time;
 use crate::store::pages::HistoryPages;
 use crate::store::rows::{self, ATTEMPT_COLUMNS, HOST_COLUMNS, RUN_COLUMNS, column, select_holds, select_lock_uses};
 use crate::store::runs::chains::Chains;
@@ -150,17 +151,24 @@ const LAST_OUTCOMES: Sql = Sql::Composed(|dialect| latest_runs(dialect, watermar
 
 /// The job's `last_success_at` bounds the search, because no later run succeeded. A job that changed from running on
 /// every host to running on one has two targets.
-#[rustfmt::skip]
-const LAST_SUCCESSES: Sql = Sql::Same(concat!("
-SELECT job, max(succeeded_at) AS succeeded_at FROM (
+const LAST_SUCCESSES: Sql = Sql::Composed(|dialect| {
+    let latest = latest_time(dialect);
+    format!(
+        "SELECT job, max(succeeded_at) AS succeeded_at FROM (
     SELECT p.job, coalesce((
         SELECT r.finished_at FROM runs r
-        WHERE r.job = p.job AND r.target = p.target AND r.state = 'succeeded' AND r.scheduled_at <= j.last_success_at
-        ORDER BY r.scheduled_at DESC LIMIT 1), CASE WHEN p.target = '' THEN j.last_success_at END) AS succeeded_at
+        WHERE r.job = p.job AND r.target = p.target AND r.state = 'succeeded'
+          AND r.scheduled_at <= {}(j.last_success_at, {latest})
+        ORDER BY r.scheduled_at DESC LIMIT 1
+    ), CASE WHEN p.target = '' AND j.last_success_at <= {latest} THEN j.last_success_at END) AS succeeded_at
     FROM job_progress p JOIN jobs j ON j.name = p.job
-    WHERE ", watermark_is_active!("p"), " AND p.target IN ('', $1) AND j.last_success_at IS NOT NULL
+    WHERE {} AND p.target IN ('', $1) AND j.last_success_at IS NOT NULL
 ) found
-WHERE succeeded_at IS NOT NULL GROUP BY job ORDER BY job"));
+WHERE succeeded_at IS NOT NULL GROUP BY job ORDER BY job",
+        dialect.pick("least", "min"),
+        watermark_is_active!("p")
+    )
+});
 
 const KNOWN_HOSTS: Sql = Sql::Composed(|_| format!("SELECT {HOST_COLUMNS} FROM hosts ORDER BY name, started_at"));
 
@@ -169,15 +177,15 @@ const OUTAGES_AT: Sql = Sql::Same(
 WHERE outage_to >= $1 AND outage_from <= $1 ORDER BY host, outage_from LIMIT 1000",
 );
 
-/// A start deadline counts only time in which a host could claim the run, so waiting runs get back the time that the
-/// outage took. Repeating this, even from another host, changes nothing.
+/// A waiting run that follows another has no time of its own and cannot catch up, so it gets back the time that the outage
+/// took. Repeating this, even from another host, changes nothing.
 const RECORD_OUTAGE: Sql = Sql::Separate {
     postgres: "
 WITH old AS (DELETE FROM outages WHERE outage_to < cronlatch_now_v1() - interval '90 days'),
 waited AS MATERIALIZED (
     SELECT id, since + start_deadline_ms * interval '1 millisecond' + ($4 - greatest($3, since)) AS until
     FROM (SELECT id, start_deadline_ms, coalesce(not_before, created_at) AS since FROM runs
-          WHERE state = 'waiting' AND wait_until > $3 AND trigger <> 'catch_up'
+          WHERE state = 'waiting' AND wait_until > $3 AND trigger NOT IN ('schedule', 'manual', 'catch_up')
             AND reason IS DISTINCT FROM 'lock_held' AND reason IS DISTINCT FROM 'replacing'
           ORDER BY id FOR UPDATE SKIP LOCKED) AS r
     WHERE since < $4
@@ -194,7 +202,8 @@ FROM (
                         '+' || round((julianday($4) - julianday(max($3, since))) * 86400, 3) || ' seconds') AS until
     FROM (SELECT id, start_deadline_ms, coalesce(not_before, created_at) AS since FROM runs
           WHERE state IN ('waiting', 'claimed', 'running') AND state = 'waiting' AND wait_until > $3
-            AND trigger <> 'catch_up' AND reason IS NOT 'lock_held' AND reason IS NOT 'replacing')
+            AND trigger NOT IN ('schedule', 'manual', 'catch_up')
+            AND reason IS NOT 'lock_held' AND reason IS NOT 'replacing')
     WHERE since < $4
 ) w
 WHERE runs.id = w.id;

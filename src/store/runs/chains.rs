@@ -13,7 +13,7 @@ use crate::job::JobName;
 use crate::job::schedule::Schedule;
 use crate::store::backend::{Backend, Dialect, List, Sql};
 use crate::store::health::IS_COVERED;
-use crate::store::outcomes::{ended_as, is_original, repeats};
+use crate::store::outcomes::{ended_as, is_original, latest_time, repeats};
 use crate::store::rows::{self, RUN_COLUMNS, Row, column};
 use crate::store::{MissedRow, RunRow, StoreError, schedules};
 use crate::trigger::{Origin, Target};
@@ -232,7 +232,7 @@ WHERE q.rerun_at >= $2 AND q.rerun_at <= $3 AND q.job {in_jobs} AND r.job = q.jo
 
 /// Only the reruns since the newest other success can count for a later time than it does.
 const LATEST_SUCCESSES: Sql = Sql::Composed(|dialect| {
-    let (repeats, until) = (repeats(dialect, "r"), dialect.plus("(SELECT cronlatch_now_v1())", "1 minute"));
+    let (repeats, until) = (repeats(dialect, "r"), latest_time(dialect));
     let is_original = is_original(dialect, "r");
     let of_job = ended_as(dialect, "r", "'succeeded'", "p.job");
     let successes = format!("FROM runs r {of_job} AND r.target = p.target AND r.scheduled_at <= {until}");

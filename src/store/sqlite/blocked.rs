@@ -48,6 +48,7 @@ impl Transaction {
 
     /// Applies the policy to a run that has just begun to wait, and has been `due` since then or else since now. `pause JOB`
     /// closes it, an owed run gets its deadline, which is returned, and a perishable one is skipped if another waits.
+    /// One that is past its deadline is left to the daemons' decision.
     pub(super) async fn apply_policy(
         &mut self,
         run: RunId,
@@ -74,7 +75,7 @@ impl Transaction {
         let end = |state: RunState| sqlx::query(sql::END_WAIT).bind(run.to_string()).bind(state.as_str());
         if column(&row, "is_closed")? {
             self.all(end(RunState::Missed).bind(MissedReason::Paused.as_str()).bind(now)).await?;
-        } else if deadline.is_none() {
+        } else if deadline.is_none() && !column::<bool>(&row, "has_expired")? {
             if column(&row, "replaces")? {
                 self.supersede(run, &trigger).await?;
             }

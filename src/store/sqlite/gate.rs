@@ -15,6 +15,7 @@ use tokio::sync::{Mutex, OwnedMutexGuard, oneshot};
 use tokio::time::{Instant, timeout_at};
 
 use super::access;
+use super::file_locks::{self, LockKind};
 use super::owner::{self, Owner};
 use crate::store::{StoreError, WriteBarrier};
 
@@ -113,10 +114,7 @@ impl Gate {
 
     /// Names the process that holds the gate, so that an operator can find one that is suspended.
     fn held_by(&self) -> String {
-        let holder = fs::metadata(&self.path).ok().and_then(|gate| {
-            let locks = fs::read_to_string("/proc/locks").ok()?;
-            holder(&locks, gate.dev(), gate.ino())
-        });
+        let holder = file_locks::holders(&file_locks::read(), LockKind::Flock, &self.path).pop_first();
         let path = self.path.display();
         match holder {
             Some(pid) => {
@@ -157,32 +155,5 @@ impl Drop for FileLock {
         // Unlock explicitly, because a forked child shares the open file until it calls exec. If this fails, closing
         // the file releases the lock.
         flock(&self.0, FlockOperation::Unlock).ok();
-    }
-}
-
-/// Finds the process that holds a file's `flock(2)` in the text of `/proc/locks` (see `proc_locks(5)`). A line looks
-/// like `1: FLOCK ADVISORY WRITE 4711 fe:00:1234 0 EOF`. Waiters have an extra `->` field and do not match.
-fn holder(locks: &str, device: u64, inode: u64) -> Option<u32> {
-    let file_id = format!("{:02x}:{:02x}:{inode}", rustix::fs::major(device), rustix::fs::minor(device));
-    locks.lines().find_map(|line| match line.split_whitespace().collect::<Vec<_>>()[..] {
-        [_, "FLOCK", _, _, pid, at, ..] if at == file_id => pid.parse().ok(),
-        _ => None,
-    })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn finds_the_flock_holder_in_proc_locks() {
-        let locks = "1: POSIX  ADVISORY  WRITE 11 fe:00:1234 0 EOF\n\
-                     2: FLOCK  ADVISORY  WRITE 12 fe:00:12345 0 EOF\n\
-                     3: FLOCK  ADVISORY  WRITE 13 fe:00:1234 0 EOF\n\
-                     3: -> FLOCK  ADVISORY  WRITE 14 fe:00:1234 0 EOF\n";
-        let device = rustix::fs::makedev(0xfe, 0);
-        assert_eq!(holder(locks, device, 1234), Some(13));
-        assert_eq!(holder(locks, device, 123), None);
-        assert_eq!(holder(locks, rustix::fs::makedev(0xfe, 1), 1234), None);
     }
 }

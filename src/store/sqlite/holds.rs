@@ -93,7 +93,7 @@ impl SqliteStore {
 impl Transaction {
     /// Grants a lock to a command and records the hold.
     pub(super) async fn hold(&mut self, acquire: &Acquire, holding: &CommandHolder) -> Result<Acquired, StoreError> {
-        let outcome = self.grant(acquire).await?;
+        let outcome = self.grant_to_client(acquire).await?;
         if let Acquired::Granted(grant) = &outcome {
             self.record_hold(acquire, holding, grant).await?;
         }

@@ -109,8 +109,11 @@ impl SqliteStore {
         const OPERATION: &str = "acquire a lock";
         let Acquire { resource, owner, ttl, .. } = acquire;
         let call = self.work.call(OPERATION).await?;
-        let query =
-            sqlx::query(sql::ACQUIRE_FREE).bind(resource.as_str()).bind(owner.reveal()).bind(ttl_modifier(*ttl));
+        let query = sqlx::query(sql::ACQUIRE_FREE)
+            .bind(resource.as_str())
+            .bind(owner.reveal())
+            .bind(ttl_modifier(*ttl))
+            .bind(split_slot(resource.as_str()).0);
         let (transaction, taken) = self.begin_with(OPERATION, call, query).await?;
         let sent = transaction.begun_at;
         transaction.committed();
@@ -159,9 +162,15 @@ impl Transaction {
         self.grant_if_free(acquire, availability).await
     }
 
-    /// Like `grant`, but returns `None` if the lock is free and has a waiter that could take it.
+    /// Like `grant`, for a caller other than a run.
+    pub(super) async fn grant_to_client(&mut self, acquire: &Acquire) -> Result<Acquired, StoreError> {
+        let availability = self.availability_to_client(acquire).await?;
+        self.grant_if_free(acquire, availability).await
+    }
+
+    /// Like `grant_to_client`, but returns `None` if the lock is free and has a waiter that could take it.
     pub(super) async fn grant_unless_reserved(&mut self, acquire: &Acquire) -> Result<Option<Acquired>, StoreError> {
-        let availability = self.availability(acquire).await?;
+        let availability = self.availability_to_client(acquire).await?;
         if let Availability::Free(FreeLock { kept: None, may_have_waiters: true, .. }) = availability {
             let name = acquire.resource.as_str();
             if self.optional(sqlx::query(sql::READY_WAITER).bind(name).bind(split_slot(name).0)).await?.is_some() {
@@ -181,9 +190,9 @@ impl Transaction {
         }
     }
 
-    /// Like `grant`, and commits.
+    /// Like `grant_to_client`, and commits.
     async fn grant_and_commit(mut self, acquire: &Acquire) -> Result<Acquired, StoreError> {
-        match self.availability(acquire).await? {
+        match self.availability_to_client(acquire).await? {
             Availability::Free(free) => {
                 let sent = self.sent;
                 let written = self.commit_with(free.acquire_query(sql::ACQUIRE_AND_COMMIT, acquire)).await?;
@@ -191,6 +200,20 @@ impl Transaction {
             }
             Availability::Refused(outcome) => self.commit_and_return(outcome).await,
         }
+    }
+
+    /// Counts an owed cleanup as a holder. For a run, its turn has done that.
+    async fn availability_to_client(&mut self, acquire: &Acquire) -> Result<Availability, StoreError> {
+        let availability = self.availability(acquire).await?;
+        if let Availability::Free(FreeLock { kept: None, .. }) = availability {
+            let name = acquire.resource.as_str();
+            let lookup =
+                sqlx::query(sql::CLEANUP_HOLDER).bind(name).bind(split_slot(name).0).bind(acquire.owner.reveal());
+            if let Some(row) = self.optional(lookup).await? {
+                return Ok(Availability::Refused(Acquired::Held(rows::holder(&row)?)));
+            }
+        }
+        Ok(availability)
     }
 
     async fn availability(&mut self, acquire: &Acquire) -> Result<Availability, StoreError> {

@@ -15,12 +15,14 @@ pub(super) mod access;
 mod backend;
 mod batches;
 mod blocked;
+pub(crate) mod checkpoint;
 mod checkup;
 mod claims;
 mod decode;
 pub(super) mod disk;
 mod encoding;
 pub(super) mod export;
+mod file_locks;
 mod gate;
 mod holds;
 mod hosts;
@@ -37,6 +39,7 @@ mod runs;
 mod schema;
 mod sql;
 mod transaction;
+mod view;
 mod wakeups;
 
 pub(super) use self::sql::waits;
@@ -49,6 +52,7 @@ use sqlx::sqlite::{
     SqliteArguments, SqliteConnectOptions, SqliteConnection, SqliteJournalMode, SqliteRow, SqliteSynchronous,
 };
 use sqlx::{ConnectOptions, Executor, Sqlite};
+use tokio::sync::OnceCell;
 
 use self::owner::Owner;
 use self::wakeups::{Topic, Wakeup};
@@ -76,11 +80,13 @@ pub(super) struct SqliteStore {
     file_to_create: Option<PathBuf>,
     /// The cluster that the database must belong to.
     cluster: Option<ClusterName>,
+    is_view_checked: OnceCell<()>,
 }
 
 impl SqliteStore {
     pub(super) fn new(path: &Path, options: &OpenOptions) -> Result<Self, StoreError> {
         access::refuse_network(path)?;
+        view::refuse_mounted_file(path)?;
         if let Some(owner) = Owner::of(path) {
             owner.prepare(path);
         }
@@ -117,7 +123,22 @@ impl SqliteStore {
             lock_release: Wakeup::new(path, Topic::Release),
             file_to_create: options.create.then(|| path.to_owned()),
             cluster: options.cluster.clone(),
+            is_view_checked: OnceCell::new(),
         }
+    }
+
+    /// Begins a call that may be the store's first, and checks that all users of the database have the same view of it.
+    async fn first_call(&self, operation: &'static str) -> Result<Call<SqliteConnection>, StoreError> {
+        let path = self.work.options().get_filename();
+        let check = async || {
+            // Even an unused connection would apply a log that belongs to another database when it closes.
+            view::refuse_other_views(path).await?;
+            // Of two processes that start together, at least one sees the other once it has a connection.
+            let _connection = self.work.call(operation).await?;
+            view::refuse_other_views(path).await.map(|()| checkpoint::note_use(path))
+        };
+        self.is_view_checked.get_or_try_init(check).await?;
+        self.work.call(operation).await
     }
 
     /// Runs one read-only statement as a complete call. `operation` names it in errors.

@@ -25,7 +25,7 @@ use crate::store::{
     Claim, Claimant, Claimed, DownstreamJob, Finished, LockAtEnd, MissedRow, Pruned, Recorded, Recovered, Retention,
     Retried, RunFilter, RunKey, RunResult, RunRow, Runs, StoreError, Taken, WaitingRun, waits,
 };
-use crate::trigger::{RunId, RunState, Trigger, requeue_is_owed};
+use crate::trigger::{RunId, RunState, Trigger};
 
 #[async_trait]
 impl Runs for SqliteStore {
@@ -349,7 +349,8 @@ impl Transaction {
             .bind(key.run.to_string())
             .bind(next.to_string())
             .bind(timestamp(now))
-            .bind(timestamp(saturating_add(now, pause)));
+            .bind(timestamp(saturating_add(now, pause)))
+            .bind(column::<i64>(&row, "attempt")?);
         self.all(query).await?;
         Ok(claimed)
     }
@@ -364,7 +365,7 @@ impl Transaction {
         }
         if requeued {
             self.free_forced(&key.resource, key.token).await?;
-            self.apply_policy(key.run, requeue_is_owed(reason), None).await?;
+            self.apply_policy(key.run, false, None).await?;
         }
         Ok(requeued)
     }

@@ -65,6 +65,7 @@ pub(super) const MIGRATIONS: &[Migration] = &[
     Migration { version: 35, min_reader: 2, sql: include_str!("../../../migrations/sqlite/0035_activity.sql") },
     Migration { version: 36, min_reader: 2, sql: include_str!("../../../migrations/sqlite/0036_lock_clients.sql") },
     Migration { version: 37, min_reader: 2, sql: include_str!("../../../migrations/sqlite/0037_declines.sql") },
+    Migration { version: 38, min_reader: 2, sql: include_str!("../../../migrations/sqlite/0038_repeated_calls.sql") },
 ];
 
 #[async_trait]
@@ -110,7 +111,7 @@ impl Schema for SqliteStore {
 impl SqliteStore {
     /// Reads the schema version row. Returns `None` before the first migration.
     async fn schema_version(&self) -> Result<Option<SchemaRow>, StoreError> {
-        let mut call = self.work.call("check the schema").await?;
+        let mut call = self.first_call("check the schema").await?;
         let row = call.run(|connection| connection.fetch_one(sql::SCHEMA_EXISTS)).await?;
         if !column::<bool>(&row, "found")? {
             call.done();
@@ -125,7 +126,7 @@ impl SqliteStore {
     async fn migrate_once(&self, deadline: Instant) -> Result<Migrated, StoreError> {
         let _permit = self.gate.acquire("migrate the schema", deadline).await?;
         self.create_file();
-        let mut call = self.work.call("migrate the schema").await?;
+        let mut call = self.first_call("migrate the schema").await?;
         execute(&mut call, sql::BEGIN).await?;
         execute(&mut call, sql::SCHEMA_TABLE).await?;
         let row = call.run(|connection| connection.fetch_one(sql::SCHEMA_READ)).await?;

@@ -65,6 +65,10 @@ impl Waits for SharedStore {
         Ok(active)
     }
 
+    async fn restart_future(&self) -> Result<(), StoreError> {
+        Ok(())
+    }
+
     async fn recover_lost(&self, expected_now: Option<Expected>) -> Result<Recovered, StoreError> {
         self.recover(expected_now).await
     }

@@ -96,6 +96,9 @@ pub trait Waits: Send + Sync {
     /// Stores the decisions that need it. After an error, some may have been stored.
     async fn apply(&self, decided: &[Decided<'_>]) -> Result<Applied, StoreError>;
 
+    /// Restarts the waits that began under a clock that was ahead. A retry would block its job until that time has come.
+    async fn restart_future(&self) -> Result<(), StoreError>;
+
     /// Cancels all waiting runs of a job for an operator, and returns them.
     async fn cancel_waiting(&self, job: &JobName, cancel: &Cancel) -> Result<Vec<RunId>, StoreError>;
 
@@ -127,6 +130,10 @@ impl<B: Backend> Waits for B {
 
     async fn apply(&self, decided: &[Decided<'_>]) -> Result<Applied, StoreError> {
         writes::apply(self, decided).await
+    }
+
+    async fn restart_future(&self) -> Result<(), StoreError> {
+        writes::restart_future(self).await
     }
 
     async fn cancel_waiting(&self, job: &JobName, cancel: &Cancel) -> Result<Vec<RunId>, StoreError> {

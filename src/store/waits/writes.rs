@@ -6,6 +6,7 @@ use super::{Applied, Decided};
 use crate::job::JobName;
 use crate::store::activity::{Action, NewEntry, Object};
 use crate::store::backend::{Backend, Column, Dialect, List, Sql};
+use crate::store::outcomes::latest_time;
 use crate::store::rows::{self, column};
 use crate::store::{Cancel, Holder, OverdueRun, StoreError};
 use crate::trigger::waiting::{Decision, DropCause, Promotion, Terms, WaitFacts};
@@ -37,6 +38,10 @@ pub(super) async fn apply(backend: &impl Backend, decided: &[Decided<'_>]) -> Re
         }
     }
     Ok(applied)
+}
+
+pub(super) async fn restart_future(backend: &impl Backend) -> Result<(), StoreError> {
+    backend.write("change the wait of runs", RESTART_FUTURE).unprepared().execute().await
 }
 
 pub(super) async fn cancel_waiting(
@@ -135,6 +140,23 @@ const REVISE: Sql = Sql::Composed(|dialect| {
     backfill_until = coalesce($5, backfill_until), trigger = coalesce($6, trigger), reason = coalesce($7, reason),
     is_queued = is_queued AND NOT $8";
     guarded_update(dialect, changes, "$8", "id")
+});
+
+const RESTART_FUTURE: Sql = Sql::Composed(|dialect| {
+    let ahead = dialect.pick(
+        "date_part('epoch', created_at - c.now) * 1000",
+        "round((julianday(created_at) - julianday(c.now)) * 86400000)",
+    );
+    let earlier = |time: &str| format!("{time} = {}", dialect.plus_millis(time, &format!("(0 - {ahead})")));
+    format!(
+        "UPDATE runs SET created_at = c.now, {} FROM {}
+WHERE id IN (SELECT id FROM runs WHERE state IN ('waiting', 'claimed', 'running') AND state = 'waiting' AND {} > {} {})",
+        ["not_before", "wait_until", "start_by"].map(earlier).join(", "),
+        dialect.clock(),
+        dialect.unindexed("created_at"),
+        latest_time(dialect),
+        dialect.pick("FOR UPDATE SKIP LOCKED", "")
+    )
 });
 
 const CANCEL: Sql = Sql::Composed(|dialect| {

@@ -136,6 +136,9 @@ pub trait Watches: Send + Sync {
     /// Deletes the watches of forgotten hosts, and those without an active watermark.
     async fn retire_watches(&self) -> Result<(), StoreError>;
 
+    /// Makes the check of each watch due that was saved under a clock that was ahead.
+    async fn recheck_future(&self) -> Result<(), StoreError>;
+
     /// Returns the watches whose check is due, or that have yet to notice a waiting retry or rerun.
     async fn watches_to_check(&self) -> Result<Vec<Watch>, StoreError>;
 

@@ -57,6 +57,10 @@ impl<B: Backend> Watches for B {
         self.write(REGISTER, sql::RETIRE).unprepared().execute().await
     }
 
+    async fn recheck_future(&self) -> Result<(), StoreError> {
+        self.write(CHECK, sql::RECHECK_FUTURE).unprepared().execute().await
+    }
+
     async fn watches_to_check(&self) -> Result<Vec<Watch>, StoreError> {
         let rows = self.read(CHECK, sql::TO_CHECK).unprepared().rows().await?;
         let (mut watches, mut seen) = (Vec::new(), HashSet::new());

@@ -2,7 +2,7 @@
 
 use super::{BATCH, subjects_table};
 use crate::store::backend::{Dialect, Sql};
-use crate::store::outcomes::repeats;
+use crate::store::outcomes::{latest_time, repeats};
 
 const COLUMNS: &str = "w.job, w.target, w.lock_key, w.rule, w.former_rules, w.settled_through, w.due_at, w.due_for,
     w.counted_from, w.late_since, w.cause, w.check_at, w.revision";
@@ -68,6 +68,15 @@ pub(super) const RETIRE: Sql = Sql::Composed(|dialect| {
        OR NOT EXISTS (SELECT 1 FROM job_progress p WHERE p.job = k.job AND p.target = k.target AND {}) {})",
         watermark_is_active!("p"),
         dialect.pick("FOR UPDATE OF k SKIP LOCKED", "")
+    )
+});
+
+pub(super) const RECHECK_FUTURE: Sql = Sql::Composed(|dialect| {
+    format!(
+        "UPDATE start_watches SET check_at = cronlatch_now_v1(), revision = revision + 1
+WHERE (job, target) IN (SELECT job, target FROM start_watches WHERE coalesce(due_at, settled_through) > {} {})",
+        latest_time(dialect),
+        dialect.pick("FOR UPDATE SKIP LOCKED", "")
     )
 });
 
@@ -165,9 +174,9 @@ fn join_runs(dialect: Dialect, selection: &str) -> String {
 /// was recorded under a wrong clock.
 pub(super) const STARTED_RUNS: Sql = Sql::Composed(|dialect| {
     let newest = format!(
-        "FROM runs n WHERE n.job = i.job AND n.target = i.target AND n.scheduled_at <= (SELECT {})
+        "FROM runs n WHERE n.job = i.job AND n.target = i.target AND n.scheduled_at <= {}
         ORDER BY n.scheduled_at DESC LIMIT 5000) s WHERE s.started_at IS NOT NULL AND s.state <> 'skipped' LIMIT $1",
-        dialect.plus("cronlatch_now_v1()", "1 minute")
+        latest_time(dialect)
     );
     let runs = match dialect {
         Dialect::Postgres => format!("LATERAL (SELECT s.* FROM (SELECT n.* {newest}) r"),
@@ -232,10 +241,13 @@ ORDER BY c.job, c.target",
     )
 });
 
-pub(super) const LAST_SUCCESS: Sql = Sql::Same(
-    "SELECT finished_at FROM runs WHERE job = $1 AND target = $2 AND CASE WHEN state = 'succeeded' THEN true ELSE false END
-ORDER BY scheduled_at DESC LIMIT 1",
-);
+pub(super) const LAST_SUCCESS: Sql = Sql::Composed(|dialect| {
+    format!(
+        "SELECT finished_at FROM runs WHERE job = $1 AND target = $2 AND CASE WHEN state = 'succeeded' THEN true ELSE false END
+  AND scheduled_at <= {} ORDER BY scheduled_at DESC LIMIT 1",
+        latest_time(dialect)
+    )
+});
 
 /// Writes what the cancellation of an active run leaves behind: a request that is done.
 pub(super) const EXCUSE_RUNS: Sql = Sql::Composed(|dialect| {

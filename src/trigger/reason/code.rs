@@ -114,7 +114,7 @@ reason_codes! {
     Cancelled = "cancelled",
     /// Its daemon was shut down. For a missed run, its host was drained.
     Drained = "drained",
-    /// It is the rerun of a lost run that turned out to have succeeded.
+    /// It is the rerun of a lost run that turned out to have succeeded, or was adopted.
     LateSuccess = "late_success",
     /// A newer trigger of a job with `overlap = "replace"` stopped it.
     Replaced = "replaced",

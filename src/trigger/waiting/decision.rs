@@ -8,7 +8,7 @@ use chrono::{DateTime, TimeDelta, Utc};
 use super::facts::{AtDeadline, Definition, RemainingHosts, SwitchedOff, WaitFacts, later, next_due};
 use crate::clock::Periods;
 use crate::job::{CatchUp, Job, OnCrash, RunOn};
-use crate::trigger::{ReasonCode, RunState, TriggerKind};
+use crate::trigger::{Origin, ReasonCode, RunState, Trigger, TriggerKind};
 
 /// Allows for the error in a host's estimate of the database clock.
 const CLOCK_ERROR: TimeDelta = TimeDelta::seconds(1);
@@ -139,6 +139,9 @@ pub(crate) fn decide(run: &WaitFacts, definition: Option<Definition<'_>>, deadli
     if run.has_expired() {
         return deadline.map_or(Decision::Hold(HoldCause::Deadline, None), |facts| at_deadline(run, job, facts));
     }
+    if let Some(passed) = job.map(|job| run.deadline(job)).filter(|deadline| *deadline <= run.now) {
+        return wait_until(passed);
+    }
     match run.not_before.filter(|at| *at > run.now) {
         _ if earlier.is_some() || run.is_held => Decision::Hold(HoldCause::Definition, None),
         Some(until) => Decision::Hold(HoldCause::Delay(until), None),
@@ -215,13 +218,28 @@ fn by_definition(run: &WaitFacts, definition: Definition<'_>) -> Option<Decision
     Some(if is_agreed && !is_newer { Decision::Drop(cause) } else { Decision::Hold(HoldCause::Definition, None) })
 }
 
-/// A blackout holds the runs that nobody has asked for and that are not part of a run in progress.
+/// A blackout holds all runs but those that an operator has requested. A downstream job has no blackouts.
 pub(crate) fn is_held_by_blackouts(kind: TriggerKind) -> bool {
-    matches!(kind, TriggerKind::Schedule | TriggerKind::CatchUp | TriggerKind::Rerun)
+    !matches!(kind, TriggerKind::Manual | TriggerKind::After)
+}
+
+/// Returns the end of the blackout that holds a run at this time. A request for a time in the blackout includes its
+/// retries.
+pub(crate) fn holding_blackout(
+    job: &Job,
+    trigger: &Trigger,
+    kind: TriggerKind,
+    at: DateTime<Utc>,
+) -> Option<DateTime<Utc>> {
+    let end = job.schedule.blackout_end(at).filter(|_| is_held_by_blackouts(kind))?;
+    let is_requested = kind == TriggerKind::Retry
+        && trigger.origin != Origin::schedule()
+        && job.schedule.blackout_end(trigger.scheduled_at) == Some(end);
+    (!is_requested).then_some(end)
 }
 
 fn by_blackout(run: &WaitFacts, Definition { job, is_agreed, .. }: Definition<'_>) -> Option<Decision> {
-    let end = job.schedule.blackout_end(run.now).filter(|_| is_held_by_blackouts(run.kind))?;
+    let end = holding_blackout(job, &run.trigger, run.kind, run.now)?;
     let (cause, is_on_time) = (HoldCause::Blackout(end), run.kind == TriggerKind::Schedule && !run.is_owed);
     // With `splay`, a trigger can be due in a blackout.
     if is_on_time && job.schedule.blackout_end(run.trigger.scheduled_at + job.start_delay) == Some(end) {
@@ -263,7 +281,7 @@ fn promote(run: &WaitFacts, promotion: Promotion) -> Decision {
     Decision::Hold(HoldCause::NewTerms, Some(terms))
 }
 
-fn extend(until: DateTime<Utc>) -> Decision {
+fn wait_until(until: DateTime<Utc>) -> Decision {
     Decision::Hold(HoldCause::NewTerms, Some(Terms { until: Some(until), ..Terms::default() }))
 }
 
@@ -281,7 +299,7 @@ fn at_deadline(run: &WaitFacts, job: Option<&Job>, deadline: AtDeadline) -> Deci
         let left = run.owed_wait.saturating_sub(unheld_time(run, job, run.not_before.unwrap_or(run.created_at)));
         let was_held = unheld_time(run, job, run.created_at) < (run.now - run.created_at).to_std().unwrap_or_default();
         return match blocker {
-            _ if was_held && run.after(left) > run.now + MIN_WAIT => extend(run.after(left)),
+            _ if was_held && run.after(left) > run.now + MIN_WAIT => wait_until(run.after(left)),
             Some(_) => Decision::Drop(DropCause::BlockedAtDeadline),
             None => Decision::Drop(DropCause::Unclaimed),
         };
@@ -296,7 +314,7 @@ fn at_deadline(run: &WaitFacts, job: Option<&Job>, deadline: AtDeadline) -> Deci
     }
     // A drain waits for the upstream run, so a planned reboot would otherwise always lose the rest of the chain.
     if let Some(until) = drained_until.map(|end| later(end, run.start_deadline)).filter(|until| *until > run.now) {
-        return extend(until);
+        return wait_until(until);
     }
     let had_host = has_host && run.now - run.wait_until <= UNATTENDED_AFTER;
     // Without a host, the run may have missed its turn. Only a holder that was there all along shows that it did not.
@@ -315,14 +333,19 @@ fn at_deadline(run: &WaitFacts, job: Option<&Job>, deadline: AtDeadline) -> Deci
     if let Some(job) = job.filter(|_| !had_host) {
         return catch_up(run, job);
     }
-    let Some(queued_at) = run.queued_at() else { return Decision::Drop(DropCause::Unclaimed) };
+    // A late run has had its turn with catch-up.
+    let unclaimed = || match job {
+        Some(job) if run.kind == TriggerKind::Schedule => catch_up(run, job),
+        _ => Decision::Drop(DropCause::Unclaimed),
+    };
+    let Some(queued_at) = run.queued_at() else { return unclaimed() };
     // Time in the queue of a lock does not count toward `start_deadline`.
     let until = later(later(queued_at, run.lock_wait.unwrap_or(run.start_deadline)), run.start_deadline);
     let next = job.filter(|_| run.kind == TriggerKind::CatchUp).and_then(|job| next_trigger(run, job));
     match next {
         Some(next) if next <= run.now + MIN_WAIT => Decision::Drop(DropCause::Superseded),
-        _ if until > run.now => extend(next.map_or(until, |next| next.min(until))),
-        _ => Decision::Drop(DropCause::Unclaimed),
+        _ if until > run.now => wait_until(next.map_or(until, |next| next.min(until))),
+        _ => unclaimed(),
     }
 }
 

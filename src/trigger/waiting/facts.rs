@@ -151,6 +151,19 @@ impl WaitFacts {
         self.wait_until <= self.now
     }
 
+    /// Returns when a perishable run stops waiting. The stored deadline of a requeued trigger counts from its claim, but
+    /// the wait before the claim counts too. A deadline that a wait for the lock has moved stands.
+    pub(crate) fn deadline(&self, job: &Job) -> DateTime<Utc> {
+        let is_moved = self.queued_at().is_some() || self.wait_until > later(self.due_at, self.start_deadline);
+        let due = match self.kind {
+            _ if self.is_owed || is_moved => return self.wait_until,
+            TriggerKind::Schedule => later(self.trigger.scheduled_at, job.start_delay),
+            TriggerKind::Manual => self.trigger.scheduled_at,
+            _ => return self.wait_until,
+        };
+        self.wait_until.min(later(due, self.start_deadline))
+    }
+
     /// Whether neither its target, its required host nor a decline keeps this host from taking the run.
     pub(crate) fn is_for(&self, host: &HostName) -> bool {
         let hosts = [self.trigger.target.as_str(), self.required_host.as_deref().unwrap_or_default()];
@@ -188,7 +201,7 @@ impl WaitFacts {
 }
 
 /// Saturates at a century, which both databases can store.
-pub(super) fn later(time: DateTime<Utc>, by: Duration) -> DateTime<Utc> {
+pub(crate) fn later(time: DateTime<Utc>, by: Duration) -> DateTime<Utc> {
     time + TimeDelta::from_std(by).unwrap_or(TimeDelta::MAX).min(TimeDelta::days(36_500))
 }
 

@@ -9,9 +9,9 @@ mod facts;
 mod policy;
 
 pub(crate) use decision::{
-    Decision, DropCause, HoldCause, Promotion, Terms, after_decline, decide, is_held_by_blackouts,
+    Decision, DropCause, HoldCause, Promotion, Terms, after_decline, decide, holding_blackout, is_held_by_blackouts,
 };
 pub(crate) use facts::{
-    AtDeadline, Blocker, Definition, PauseSpan, QueueEntry, RemainingHosts, SwitchedOff, WaitFacts, next_due,
+    AtDeadline, Blocker, Definition, PauseSpan, QueueEntry, RemainingHosts, SwitchedOff, WaitFacts, later, next_due,
 };
-pub(crate) use policy::{Cause, OWED_WAIT, Wait, WaitPolicy, requeue_is_owed};
+pub(crate) use policy::{Cause, OWED_WAIT, Wait, WaitPolicy};

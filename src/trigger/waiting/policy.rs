@@ -9,7 +9,7 @@
 use std::time::Duration;
 
 use crate::job::{CatchUp, Job, Overlap};
-use crate::trigger::{ManualDetails, ReasonCode};
+use crate::trigger::ManualDetails;
 
 /// The shortest time for which an owed run waits. Also the default in `cronlatch_policy_v1`.
 pub(crate) const OWED_WAIT: Duration = Duration::from_secs(7 * 24 * 3_600);
@@ -28,11 +28,6 @@ impl Cause {
     pub(crate) fn of_request(details: &ManualDetails) -> Self {
         if details.rerun_of.is_some() { Self::Rerun } else { Self::Trigger }
     }
-}
-
-/// Whether a perishable run becomes owed when its host requeues it for this reason: a shutdown or an upgrade.
-pub(crate) fn requeue_is_owed(reason: &str) -> bool {
-    matches!(ReasonCode::parse(reason), Some(ReasonCode::Draining | ReasonCode::Upgrading))
 }
 
 /// How one run waits.

@@ -8,7 +8,7 @@ use crate::support::daemon::{Daemon, binary};
 use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::output::CommandOutput;
-use crate::support::schedule::{NEVER, Schedule};
+use crate::support::schedule::{EVERY_SECOND, NEVER, Schedule};
 use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 /// Configures the job `job` without the `directory` that other tests set in `[defaults]`.
@@ -82,5 +82,23 @@ fn the_home_directory_is_used_only_while_it_can_be_entered() {
         assert_eq!(daemon.wait_for_event_after(mark, "run.output", |_| true)["line"], directory);
         let is_released = || database.lock("job:job").is_some_and(|lock| lock.is_released);
         eventually("the lock is released", WAIT_TIMEOUT, is_released);
+    }
+}
+
+#[test]
+#[ignore = "needs root with namespaces"]
+fn a_changed_group_membership_applies_without_a_reload() {
+    let fleet = Fleet::new();
+    let database = Database::sqlite_in(fleet.folder());
+    let keys = ["user = 'nobody'", "directory = '/'"];
+    fleet.configure("a", &Schedule::new(&fleet, &database).job("job", EVERY_SECOND, "id -G", &keys).on("a"));
+    let groups = fleet.folder().join("group");
+    fs::write(&groups, "").unwrap();
+    let mut command = Command::new("unshare");
+    command.args(["--mount", "sh", "-c", "mount --bind \"$1\" /etc/group && exec \"$0\" daemon --config \"$2\""]);
+    let daemon = Daemon::from_command("a", command.arg(binary()).arg(&groups).arg(fleet.config_path("a")));
+    for group in [54321, 54322] {
+        fs::write(&groups, format!("extra:x:{group}:nobody\n")).unwrap();
+        daemon.wait_for_event("run.output", |event| event["line"] == format!("65534 {group}"));
     }
 }

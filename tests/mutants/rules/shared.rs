@@ -24,6 +24,38 @@ pub static RULES: &[Rule] = &[
         )],
     },
     Rule {
+        name: "catch-up decides on a requeued trigger at its deadline",
+        scenario: "shutdown_requeues_triggers_past_their_deadline",
+        violation: "not_caught_up",
+        removals: &[rust(
+            "src/trigger/waiting/decision.rs",
+            "Some(job) if run.kind ==",
+            "Some(job) if !MUTATED && run.kind ==",
+        )],
+    },
+    Rule {
+        name: "a granted trigger does not start after its deadline",
+        scenario: "grant_arrives_after_the_deadline",
+        violation: "started_after_deadline",
+        removals: &[rust(
+            "src/run/supervisor/start.rs",
+            "if assignment.start_by",
+            "if !MUTATED && assignment.start_by",
+        )],
+    },
+    Rule {
+        name: "a blackout holds a retry on the same host",
+        scenario: "job_fails_before_its_blackout",
+        violation: "started_in_blackout",
+        removals: &[rust("src/run/supervisor/retry.rs", "holding_blackout(job,", "!MUTATED && holding_blackout(job,")],
+    },
+    Rule {
+        name: "a run that may run offline gets its lock back",
+        scenario: "offline_runs_outlast_two_outages",
+        violation: "unexpected_alert",
+        removals: &[rust("src/run/supervisor/reacquire.rs", "&& host.may_claim()", "&& !MUTATED && host.may_claim()")],
+    },
+    Rule {
         name: "a window holds the rest of a chain",
         scenario: "window_opens_inside_a_chain",
         violation: "closed_by_window",
@@ -35,8 +67,8 @@ pub static RULES: &[Rule] = &[
         violation: "started_in_blackout",
         removals: &[rust(
             "src/trigger/waiting/decision.rs",
-            "blackout_end(run.now).filter(|_| ",
-            "blackout_end(run.now).filter(|_| !MUTATED && ",
+            "blackout_end(at).filter(|_| ",
+            "blackout_end(at).filter(|_| !MUTATED && ",
         )],
     },
     Rule {
@@ -71,8 +103,8 @@ pub static RULES: &[Rule] = &[
         violation: "late_start",
         removals: &[rust(
             "src/run/supervisor/retry.rs",
-            "context.slot.iter().for_each(|slot| slot.release());",
-            "if let Some(slot) = &context.slot { slot.release(); if MUTATED { slot.reacquire().await } }",
+            "context.host.iter().for_each(|host| host.release());",
+            "if let Some(host) = &context.host { host.release(); if MUTATED { host.reacquire().await } }",
         )],
     },
     Rule {

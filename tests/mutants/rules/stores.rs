@@ -196,7 +196,7 @@ pub static RULES: &[Rule] = &[
                 "reason = $4, owner = NULL, host = NULL, instance = NULL, token = NULL, claimed_at = NULL,",
                 "reason=$4,owner=NULL,host=NULL,instance=NULL,token=NULL,claimed_at=NULL,not_before=NULL,",
             )]),
-            Postgres(&[("claimed_at = NULL, wait_until", "claimed_at = NULL, not_before = NULL, wait_until")]),
+            Postgres(&[("claimed_at = NULL, is_queued", "claimed_at = NULL, not_before = NULL, is_queued")]),
         ],
     },
     Rule {

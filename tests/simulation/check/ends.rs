@@ -6,7 +6,7 @@ use crate::simulation::runtime::Time;
 use crate::simulation::scenario::{Job, SECOND};
 use crate::simulation::trace::{Row, State};
 
-pub const CHECKS: &[Check] = &[owed_runs_wait, skips, cancellations, cancellations_of_all];
+pub const CHECKS: &[Check] = &[owed_runs_wait, deadlines, skips, cancellations, cancellations_of_all];
 
 /// How long a free lock stays reserved for a waiter that has stopped confirming its place, and a moment.
 const RESERVATION: Time = 4 * SECOND;
@@ -17,6 +17,24 @@ fn owed_runs_wait(model: &Model<'_>) {
             let kind = if model.request(row).is_some() && row.attempt == 1 { "manual_rerun" } else { row.kind };
             let waited = (row.ended() - row.created) / SECOND;
             model.report(&format!("owed_{kind}_dropped"), format!("{} after {waited} s", row.name()));
+        }
+    }
+}
+
+/// Unless its lock was in the way, a trigger starts by its deadline. After that, `catch_up` decides on a scheduled one.
+fn deadlines(model: &Model<'_>) {
+    for row in model.rows().filter(|row| matches!(row.kind, "schedule" | "manual")) {
+        let Some(job) = model.stable(&row.job, row.at - GRACE, row.waited_until()) else { continue };
+        let is_missed = row.kind == "schedule" && row.state == "missed" && row.reason == "start_deadline";
+        // One that has joined a backlog is owed, and waits for a week.
+        if is_missed && job.text("catch_up") != "none" && !model.may_drop_owed_run(row) {
+            model.report("not_caught_up", format!("{} was not left to catch-up", row.name()));
+        }
+        let Some((execution, limit)) = model.execution(row).zip(job.duration("start_deadline")) else { continue };
+        let was_blocked =
+            row.names_holder || model.holders(&row.lock, row.at, execution.start).any(|it| it.id != row.id);
+        if execution.start > row.at + job.splay() + limit + SECOND && !was_blocked && model.is_perishable(row) {
+            model.report("started_after_deadline", format!("{} started too late", execution.name()));
         }
     }
 }

@@ -78,15 +78,12 @@ impl Model<'_> {
         chain.iter().any(|it| self.ever(it.job, row.created, row.ended(), is_exceeded))
     }
 
-    /// Rule 1: whether a run may have become owed in a way that its record does not show. It follows a manual rerun, a
-    /// backfill has held it up, or a shutdown or an upgrade has requeued it.
+    /// Rule 1: whether a run may have become owed in a way that its record does not show. It follows a manual rerun, or
+    /// a backfill has held it up.
     pub fn may_have_become_owed(&self, row: &Row) -> bool {
-        let (from, to, requests) = (row.created, row.waited_until(), &self.trace.requests);
-        let may_requeue =
-            |host| self.was(host, State::Stopping, from, to) || self.was(host, State::Upgrading, from, to);
+        let requests = &self.trace.requests;
         row.kind == "after" && requests.iter().any(|request| request.repeats == Some(row.at))
             || requests.iter().any(|request| request.is_backfill) && self.may_be_held_up(row)
-            || self.hosts().filter(|host| ["", host].contains(&row.target.as_str())).any(may_requeue)
     }
 
     /// Rule 1: whether a run or request may still wait at the end, because its job is off or `may_take` admits no host.
@@ -111,6 +108,13 @@ impl Model<'_> {
         failed.and_then(|failed| self.execution(failed)).is_some_and(|process| {
             process.definition.text("retry_on") != "other_host" && !self.is_healthy(&process.host, at - GRACE, at)
         })
+    }
+
+    /// Rule 3: whether a blackout may have held a retry at this time, so that it kept no other run from starting. It is
+    /// released once a daemon has seen the end of the blackout.
+    pub fn may_be_held_retry(&self, retry: &Row, at: Time) -> bool {
+        let holds = |(from, until)| from <= at && (at <= until + GRACE || !self.is_calm(until, at));
+        self.ever(&retry.job, retry.created, at, |job| job.blackout().is_some_and(holds))
     }
 
     /// Alert rule 1: whether a start need not count, because its host crashed before it could record it. `late` may then

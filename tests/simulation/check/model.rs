@@ -285,7 +285,7 @@ impl<'a> Model<'a> {
         self.hosts().all(|host| self.is_healthy(host, from, to))
     }
 
-    /// Whether a run must not be skipped or given up early. Requeued runs are left out, since no record marks them.
+    /// Whether a run must not be skipped or given up early.
     pub fn is_owed(&self, row: &Row) -> bool {
         row.attempt > 1 || self.is_of_owed_trigger(row)
     }

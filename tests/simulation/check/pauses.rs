@@ -69,8 +69,10 @@ fn held_times(model: &Model<'_>) {
 }
 
 fn blackouts(model: &Model<'_>) {
-    for row in model.rows().filter(|row| matches!(row.kind, "catch_up" | "rerun")) {
-        let Some(execution) = model.execution(row).filter(|_| model.request(row).is_none()) else { continue };
+    for row in model.rows().filter(|row| matches!(row.kind, "catch_up" | "rerun" | "retry")) {
+        let is_requested_inside =
+            model.request(row).is_some() && model.ever(&row.job, row.at, model.now, |job| job.is_blacked_out(row.at));
+        let Some(execution) = model.execution(row).filter(|_| !is_requested_inside) else { continue };
         let is_inside = |time: Time| {
             model.always(&row.job, time - GRACE, time, |job| {
                 job.is_blacked_out(time - SECOND) && job.is_blacked_out(time)
@@ -78,7 +80,9 @@ fn blackouts(model: &Model<'_>) {
         };
         // On a slow link, the claim arrives some time after the host has decided on it.
         let is_decided_inside = |time| is_inside(time) && (model.is_calm(time, time) || is_inside(time - GRACE));
-        if row.claimed.is_some_and(is_decided_inside) {
+        // A retry that keeps its lock is claimed before its delay.
+        let decided = if row.kind == "retry" { Some(execution.start) } else { row.claimed };
+        if decided.is_some_and(is_decided_inside) {
             model.report("started_in_blackout", format!("{} was not held", execution.name()));
         }
     }

@@ -47,6 +47,7 @@ fn retries_block(model: &Model<'_>) {
                     .claimed
                     .is_some_and(|at| retry.created < at && at < retry.waited_until().min(retry.created + WEEK))
                 && !model.may_await_requeue(retry, it.waited_until())
+                && !model.may_be_held_retry(retry, it.waited_until())
                 && model.execution(it).is_some()
                 && !model.may_be_offline_run(it)
         };

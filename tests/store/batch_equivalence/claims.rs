@@ -161,7 +161,7 @@ async fn waiting_command(stage: &Stage<'_>) -> Claim {
 async fn backlog(stage: &Stage<'_>) -> Claim {
     stage.register_policy(stage.name, "").await;
     assert!(stage.host.store.give_back(&stage.earlier_run().await, "draining").await.unwrap());
-    stage.sql("UPDATE runs SET backlog = true WHERE job = $job").await;
+    stage.sql("UPDATE runs SET owed = true, backlog = true WHERE job = $job").await;
     stage.claim()
 }
 
@@ -313,7 +313,7 @@ async fn on_stop_owed_by_the_job(stage: &Stage<'_>) -> Claim {
     stage.claim()
 }
 
-async fn on_stop_owed_on_the_lock(stage: &Stage<'_>) -> Claim {
+pub async fn on_stop_owed_on_the_lock(stage: &Stage<'_>) -> Claim {
     owe_on_stop(stage, "another-job", &stage.lock).await;
     stage.claim()
 }

@@ -23,6 +23,7 @@ async fn a_batch_equals_single_holds(db: &TestDb) {
             without_a_hold => "Granted",
             waiting_command => "None",
             waiter_of_the_slots_lock => "None",
+            owed_cleanup => "Held",
             quoted_name => "Granted",
             new_lock => "Granted",
             rejected => "",
@@ -82,6 +83,11 @@ pub async fn new_lock(stage: &Stage<'_>) -> Acquire {
 async fn waiting_command(stage: &Stage<'_>) -> Acquire {
     let insert = "INSERT INTO lock_waiters (waiter, lock, since, seen_at, slots, command)";
     stage.sql(&format!("{insert} VALUES ('{}', $lock, $now, $now, 1, 'deploy')", stage.next_id())).await;
+    new_lock(stage).await
+}
+
+async fn owed_cleanup(stage: &Stage<'_>) -> Acquire {
+    super::claims::on_stop_owed_on_the_lock(stage).await;
     new_lock(stage).await
 }
 

@@ -20,9 +20,14 @@ pub(super) async fn pending_retry(store: &SharedStore, latest: &RunRow) -> Resul
     let Some(retry) = open.into_iter().rfind(|run| run.attempt > 1) else { return Ok(None) };
     let at = retry.scheduled_at;
     let attempts = store.attempts(&job, &(at..at + TimeDelta::milliseconds(1))).await?;
-    let precedes =
-        |run: &RunRow| run.target == retry.target && run.origin == retry.origin && run.attempt + 1 == retry.attempt;
-    let Some(previous) = attempts.iter().find(|attempt| precedes(&attempt.row)) else { return Ok(None) };
+    let precedes = |run: &RunRow| {
+        run.target == retry.target
+            && run.origin == retry.origin
+            && run.attempt < retry.attempt
+            && !run.is_needless_rerun()
+    };
+    let earlier = attempts.iter().filter(|attempt| precedes(&attempt.row));
+    let Some(previous) = earlier.max_by_key(|attempt| attempt.row.attempt) else { return Ok(None) };
     // This reads the row with the end of its output.
     Ok(run_by_id(store, previous.row.run).await?.map(|failed| PendingRetry { failed, retry }))
 }

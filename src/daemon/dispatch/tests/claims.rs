@@ -150,3 +150,13 @@ async fn an_offline_job_that_cannot_take_the_host_lock_falls_back_to_the_databas
     fixture.dispatch("job", 0);
     assert_eq!(fixture.finish().await, ["run job@0 at 0"]);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_trigger_that_the_database_finds_hours_early_does_not_hold_up_the_next() {
+    let fixture = Fixture::new([job("job")]);
+    fixture.script().answers.push_back(Ok(Claimed::TooEarly { by: Duration::from_secs(7_200) }));
+    fixture.dispatch("job", 0);
+    fixture.until(10).await;
+    fixture.dispatch("job", 10);
+    assert_eq!(fixture.finish().await[0], "run job@10 at 10");
+}

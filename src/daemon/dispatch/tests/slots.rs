@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::job::{Command, Overlap};
-use crate::run::{HandoverPhase, RunSlot, StopLevel};
+use crate::run::{HandoverPhase, StopLevel};
 
 #[tokio::test(start_paused = true)]
 async fn triggers_get_the_slot_in_order_and_a_burst_of_one_job_has_one_place_in_the_queue() {

@@ -14,6 +14,7 @@ use crate::lock::FencingToken;
 use crate::run::{Assignment, GrantedTo, TypedAssignment};
 use crate::store::queues::Turn;
 use crate::store::{BlockedOutcome, Claim, Grant, StoreError, Taken, WaitingRun};
+use crate::trigger::waiting::{WaitFacts, later};
 
 pub(super) struct Attempt {
     pub waiting: WaitingRun,
@@ -21,6 +22,8 @@ pub(super) struct Attempt {
     pub claim: Claim,
     /// `None` on a full host, if the attempt only puts the run into the queue of its held lock.
     pub slot: Option<Slot>,
+    /// The end of the wait, if the run is perishable.
+    deadline: Option<DateTime<Utc>>,
     token_floor: FencingToken,
     pub first_sent: BootInstant,
     /// An unanswered call may still be in flight, so a later error settles nothing.
@@ -32,7 +35,7 @@ impl WaitingRuns {
     /// unless the run is exclusive.
     pub(super) async fn prepare(
         &self,
-        waiting: WaitingRun,
+        waiting: &WaitFacts,
         job: Arc<TypedJob>,
         state: &mut PollState,
     ) -> Option<Attempt> {
@@ -53,7 +56,17 @@ impl WaitingRuns {
         let claim = new_claim(&self.ctx, &job, waiting.trigger.clone(), waiting.kind);
         let claim = Claim { run: waiting.run, attempt: waiting.attempt, ..claim };
         let (token_floor, first_sent) = (self.db.restore.highest_token(), BootInstant::now());
-        Some(Attempt { waiting, job, claim, slot, token_floor, first_sent, is_in_doubt: false })
+        let deadline = (!waiting.is_owed).then(|| waiting.deadline(&job));
+        Some(Attempt {
+            waiting: waiting.into(),
+            deadline,
+            job,
+            claim,
+            slot,
+            token_floor,
+            first_sent,
+            is_in_doubt: false,
+        })
     }
 
     /// Tries to take a run. An unanswered attempt goes to `in_doubt`. The slot of a refused one goes to `spare`, so that
@@ -98,20 +111,22 @@ impl WaitingRuns {
 
     fn start(
         &self,
-        Attempt { waiting, job, claim, slot, token_floor, .. }: Attempt,
+        Attempt { waiting, job, claim, slot, deadline, token_floor, .. }: Attempt,
         grant: Grant,
         queued_at: Option<DateTime<Utc>>,
     ) {
         self.blocked.forget(claim.run);
         let WaitingRun { retries, particulars, .. } = waiting;
         let assignment = Assignment { retries, particulars, ..assignment(&self.ctx, &self.jobs, &job, &claim) };
+        // Time in the queue of a lock does not count toward `start_deadline`.
+        let after_queue = queued_at.map(|_| later(grant.acquired_at, job.start_deadline));
+        let start_by = deadline.map(|deadline| after_queue.unwrap_or(deadline));
+        let assignment = TypedAssignment::new(assignment, &job).starting_by(start_by);
         let executor = self.executor.clone();
         self.ctx.tasks.spawn(async move {
             if executor.verify(&assignment, &grant, token_floor).await {
                 let admitted = slot.map_or(Admitted::LockHeld, Admitted::WithSlot);
-                executor
-                    .run(TypedAssignment::new(assignment, &job), grant, admitted, GrantedTo::Waiter(queued_at))
-                    .await;
+                executor.run(assignment, grant, admitted, GrantedTo::Waiter(queued_at)).await;
             }
         });
     }

@@ -186,8 +186,8 @@ BEGIN
     SELECT n::bigint, CASE WHEN expires_at <= now THEN 'expired' ELSE 'released' END FROM ready;
 END $$;
 
--- cronlatch_hold_v1 and cronlatch_hold_unless_reserved_v1 for a batch. Settles the requests for locks that have no waiter,
--- and were released or do not exist.
+-- cronlatch_hold_v1 and cronlatch_hold_unless_reserved_v1 for a batch. Settles the requests for locks that have no waiter
+-- or cleanup, and were released or do not exist.
 CREATE OR REPLACE FUNCTION cronlatch_hold_batch_v1(
     p_resources text[], p_owners text[], p_public_owners text[], p_ttls_ms bigint[], p_give_up_at timestamptz[],
     p_hosts text[], p_made_by text[], p_commands text[]
@@ -202,6 +202,7 @@ BEGIN
             WHERE p_give_up_at[i] >= cronlatch_now_v1()
               AND NOT EXISTS (SELECT FROM restores WHERE held_until IS NULL OR held_until > cronlatch_now_v1())
               AND NOT (EXISTS (SELECT FROM lock_waiters) AND cronlatch_has_waiters_v1(p_resources[i]))
+              AND NOT (EXISTS (SELECT FROM cleanups) AND cronlatch_has_cleanups_v1(p_resources[i]))
         ), p_resources, p_owners, p_ttls_ms) AS b
     ), inserted AS (
         INSERT INTO holds (resource, owner, secret_owner, token, acquired_at, host, made_by, command)

@@ -185,13 +185,8 @@ BEGIN
         c.outcome := 'already_claimed';
         IF r.id = p_run AND r.state IN ('claimed', 'running') AND r.owner = p_public_owner THEN
             -- A retry of a claim whose answer was lost.
-            SELECT l.resource, l.owner, l.token, l.acquired_at, l.expires_at
-            INTO g.resource, g.owner, g.token, g.acquired_at, g.expires_at
-            FROM distributed_locks l
-            WHERE l.resource = r.resource AND l.owner = p_owner AND l.token = r.token;
-            IF FOUND THEN
-                g.outcome := 'granted';
-                g.now := cronlatch_now_v1();
+            g := cronlatch_repeat_grant_v1(r.resource, p_owner, r.token);
+            IF g.outcome = 'granted' THEN
                 c.outcome := 'granted';
                 c.lock := g;
             END IF;

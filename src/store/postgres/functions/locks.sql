@@ -43,7 +43,49 @@ BEGIN
     IF FOUND THEN
         RETURN a;
     END IF;
+    a := cronlatch_cleanup_holder_v1(p_resource, p_owner);
+    IF a.outcome IS NOT NULL THEN
+        RETURN a;
+    END IF;
     RETURN cronlatch_grant_v1(p_resource, p_owner, p_ttl_ms, p_expected_now);
+END $$;
+
+-- Whether a cleanup is recorded for the lock of which p_resource is a slot.
+CREATE OR REPLACE FUNCTION cronlatch_has_cleanups_v1(p_resource text) RETURNS boolean LANGUAGE plpgsql
+SET enable_seqscan = off SET jit = off AS $$
+BEGIN
+    RETURN EXISTS (SELECT FROM cleanups WHERE lock = ANY (ARRAY[p_resource, regexp_replace(p_resource, '#slot[0-9]+$', '')]));
+END $$;
+
+-- Returns 'held' if a lock with a cleanup is held, or the cleanup is owed. Otherwise all fields are NULL, as they are for a
+-- daemon, which takes the lock to run the cleanup. The holder is read first, so that a grant that ends meanwhile is seen
+-- as one or the other.
+CREATE OR REPLACE FUNCTION cronlatch_cleanup_holder_v1(p_resource text, p_owner text) RETURNS cronlatch_grant_v1
+LANGUAGE plpgsql
+SET enable_seqscan = off SET jit = off AS $$
+DECLARE
+    a cronlatch_grant_v1;
+    t timestamptz := cronlatch_now_v1();
+BEGIN
+    IF NOT cronlatch_has_cleanups_v1(p_resource)
+       OR EXISTS (SELECT FROM hosts d WHERE starts_with(p_owner, d.name || '/' || d.instance || '/')) THEN
+        RETURN a;
+    END IF;
+    SELECT 'held', l.resource, l.owner, l.token, l.acquired_at, l.expires_at, t,
+           (SELECT r.id FROM runs r
+            WHERE r.resource = p_resource AND r.token = l.token AND r.state IN ('claimed', 'running') LIMIT 1)
+    INTO a.outcome, a.resource, a.owner, a.token, a.acquired_at, a.expires_at, a.now, a.run
+    FROM distributed_locks l WHERE l.resource = p_resource AND l.expires_at > t;
+    IF FOUND THEN
+        RETURN CASE WHEN a.owner <> p_owner THEN a END;
+    END IF;
+    SELECT 'held', p_resource, c.owner, c.token, c.created_at, t, t, c.run
+    INTO a.outcome, a.resource, a.owner, a.token, a.acquired_at, a.expires_at, a.now, a.run
+    FROM cronlatch_owed_cleanups_v1 c
+    WHERE c.lock = ANY (ARRAY[p_resource, regexp_replace(p_resource, '#slot[0-9]+$', '')])
+      AND (c.is_alone OR c.resource = p_resource)
+    ORDER BY c.created_at LIMIT 1;
+    RETURN a;
 END $$;
 
 -- Grants a lock or reports its holder. It reads before locking the row, so a refused attempt writes nothing and blocks
@@ -116,6 +158,21 @@ BEGIN
         WHERE r.resource = p_resource AND r.token = l.token AND r.state IN ('claimed', 'running');
     END IF;
     RETURN a;
+END $$;
+
+-- Returns an earlier grant whose answer was lost, or NULLs if the lock has another owner. The update changes nothing, but
+-- makes this commit wait for a synchronous standby. A restart of the server, or a cancellation of the first call, makes
+-- the grant visible although the standby may lack it.
+CREATE OR REPLACE FUNCTION cronlatch_repeat_grant_v1(p_resource text, p_owner text, p_token bigint)
+RETURNS cronlatch_grant_v1 LANGUAGE plpgsql AS $$
+DECLARE
+    g cronlatch_grant_v1;
+BEGIN
+    UPDATE distributed_locks l SET renewed_at = l.renewed_at
+    WHERE l.resource = p_resource AND l.owner = p_owner AND l.token = p_token
+    RETURNING 'granted', l.resource, l.owner, l.token, l.acquired_at, l.expires_at, cronlatch_now_v1()
+    INTO g.outcome, g.resource, g.owner, g.token, g.acquired_at, g.expires_at, g.now;
+    RETURN g;
 END $$;
 
 -- Renews a batch of leases and returns one row for each, in order. Renews none after p_give_up_at, when the caller may

@@ -47,7 +47,8 @@ BEGIN
 END $$;
 
 -- Applies the policy to a run that has just begun to wait. `pause JOB` closes it, an owed run gets its deadline, and a
--- perishable one is skipped if another waits. Unless the run is owed, the caller must have the job's advisory lock.
+-- perishable one is skipped if another waits. One that is past its deadline is left to the daemons' decision.
+-- Unless the run is owed, the caller must have the job's advisory lock.
 CREATE OR REPLACE FUNCTION cronlatch_wait_v1(p_run uuid, p_owed boolean, p_due timestamptz) RETURNS void LANGUAGE plpgsql
 SET enable_seqscan = off SET jit = off AS $$
 DECLARE
@@ -73,7 +74,7 @@ BEGIN
     END IF;
     IF cronlatch_is_paused_v1(r.job, r.origin, r.trigger, p_due) AND cronlatch_is_closed_v1(r.job, p_due) THEN
         UPDATE runs SET state = 'missed', reason = 'paused', finished_at = t, wait_until = NULL WHERE id = p_run;
-    ELSIF NOT r.owed THEN
+    ELSIF NOT r.owed AND r.wait_until > t THEN
         -- A daemon of release 0.3.0 holds no run, and would report this one as missed in the middle of the window.
         UPDATE runs SET wait_until = t + p.owed_wait_ms * interval '1 millisecond'
         WHERE id = p_run AND r.trigger = 'after' AND cronlatch_is_paused_v1(r.job, r.origin, r.trigger, t);
@@ -138,7 +139,7 @@ END $$;
 
 -- Returns 'held' with the job's oldest waiting retry that p_host may take. Like a retry that keeps its lock, it blocks the
 -- job's perishable runs. Otherwise all fields are NULL. With an empty p_host, only a retry that is tied to no host counts,
--- and with NULL, every retry does.
+-- and with NULL, every retry does. One that a blackout holds does not keep an operator from starting the job.
 CREATE OR REPLACE FUNCTION cronlatch_waiting_retry_v1(p_job text, p_target text, p_host text)
 RETURNS cronlatch_grant_v1 LANGUAGE plpgsql
 SET enable_seqscan = off SET jit = off AS $$
@@ -150,7 +151,7 @@ BEGIN
     INTO a.outcome, a.resource, a.owner, a.token, a.acquired_at, a.expires_at, a.now, a.run
     FROM runs o
     WHERE o.job = p_job AND o.state = 'waiting' AND o.target = p_target AND o.owed AND o.trigger = 'retry'
-      AND o.wait_until + interval '0' > t AND cronlatch_is_for_host_v2(o.job, o.origin, p_host)
+      AND NOT o.is_held AND o.wait_until + interval '0' > t AND cronlatch_is_for_host_v2(o.job, o.origin, p_host)
     ORDER BY o.created_at LIMIT 1;
     RETURN a;
 END $$;

@@ -305,6 +305,10 @@ BEGIN
             AND NOT EXISTS (SELECT FROM restores WHERE held_until IS NULL OR held_until > cronlatch_now_v1());
     END IF;
     IF is_reserved THEN
+        g := cronlatch_cleanup_holder_v1(p_resource, p_owner);
+        IF g.outcome IS NOT NULL THEN
+            RETURN g;
+        END IF;
         -- A holder is reported from this one reading, because a second could find the lock released and grant it.
         SELECT 'held', l.resource, l.owner, l.token, l.acquired_at, l.expires_at, t,
                (SELECT r.id FROM runs r

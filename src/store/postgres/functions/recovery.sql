@@ -76,6 +76,13 @@ CREATE OR REPLACE FUNCTION cronlatch_loss_v1(p_run uuid, p_resource text, p_toke
         'lease_expired')
 $$;
 
+-- Returns the attempt number for the rerun of r. If r was marked as lost and then adopted, a cancelled rerun follows it.
+CREATE OR REPLACE FUNCTION cronlatch_rerun_attempt_v1(r runs) RETURNS integer LANGUAGE sql STABLE AS $$
+    SELECT 1 + coalesce(max(n.attempt), r.attempt) FROM runs n
+    WHERE n.job = r.job AND n.scheduled_at = r.scheduled_at AND n.target = r.target AND n.origin = r.origin
+      AND n.attempt > r.attempt AND n.reason = 'late_success'
+$$;
+
 -- Queues the next attempt of a lost run, unless it has no reruns left or cancellation was requested. A run that was
 -- lost during its retry delay keeps the rest of that delay.
 CREATE OR REPLACE FUNCTION cronlatch_rerun_v2(p_lost uuid, p_rerun uuid) RETURNS boolean LANGUAGE plpgsql AS $$
@@ -84,7 +91,8 @@ DECLARE
 BEGIN
     INSERT INTO runs (id, job, scheduled_at, target, origin, attempt, trigger, state, reason, created_at, not_before,
                       wait_until, resource, start_deadline_ms, start_by, reruns_left, retries, backlog)
-    SELECT p_rerun, r.job, r.scheduled_at, r.target, r.origin, r.attempt + 1, 'rerun', 'waiting', 'rerun', t,
+    SELECT p_rerun, r.job, r.scheduled_at, r.target, r.origin, cronlatch_rerun_attempt_v1(r),
+           'rerun', 'waiting', 'rerun', t,
            CASE WHEN r.started_at IS NULL AND r.not_before > t THEN r.not_before END, t, r.resource, r.start_deadline_ms,
            t, r.reruns_left - 1, r.retries, r.backlog
     FROM runs r WHERE r.id = p_lost AND r.reruns_left > 0 AND NOT cronlatch_is_cancelled_v1(p_lost)
@@ -105,7 +113,8 @@ DECLARE
 BEGIN
     INSERT INTO runs (id, job, scheduled_at, target, origin, attempt, trigger, state, reason, created_at,
                       wait_until, resource, start_deadline_ms, start_by, reruns_left, retries, backlog)
-    SELECT p_rerun, r.job, r.scheduled_at, r.target, r.origin, r.attempt + 1, 'rerun', 'waiting', 'rerun', t,
+    SELECT p_rerun, r.job, r.scheduled_at, r.target, r.origin, cronlatch_rerun_attempt_v1(r),
+           'rerun', 'waiting', 'rerun', t,
            t, r.resource, r.start_deadline_ms, t, r.reruns_left, r.retries, r.backlog
     FROM runs r
     WHERE r.id = p_run AND r.state = 'cancelled' AND r.reason = 'drained' AND NOT cronlatch_is_cancelled_v1(p_run)
@@ -128,8 +137,8 @@ $$;
 
 -- Records an offline run, which its host started at p_since while the database was unreachable, acquires its lock and
 -- cancels waiting attempts of the same trigger. The checks of a claim do not apply. The row may already exist from a
--- claim whose response was lost. Returns 'gone' if the run's result is recorded. CL001 rolls back if the lock is
--- refused.
+-- claim whose response was lost, or because the run has outlived its lease. Returns 'gone' if the run's result is
+-- recorded. CL001 rolls back if the lock is refused.
 CREATE OR REPLACE FUNCTION cronlatch_adopt_v1(
     p_run uuid, p_job text, p_scheduled_at timestamptz, p_target text, p_origin text, p_trigger text, p_host text,
     p_instance uuid, p_owner text, p_public_owner text, p_resource text, p_ttl_ms bigint, p_expected_now timestamptz,
@@ -142,7 +151,9 @@ DECLARE
 BEGIN
     PERFORM set_config('lock_timeout', '500ms', true);
     PERFORM pg_advisory_xact_lock(1668246382, hashtext(p_job));
-    IF EXISTS (SELECT FROM runs WHERE id = p_run AND state IN ('succeeded', 'failed', 'cancelled')) THEN
+    -- The row lock orders this call with the run's result, and makes the commit wait for a synchronous standby.
+    IF (SELECT state IN ('succeeded', 'failed', 'cancelled') OR reason = 'declined' FROM runs WHERE id = p_run FOR UPDATE)
+    THEN
         c.outcome := 'gone';
         RETURN c;
     END IF;
@@ -159,7 +170,7 @@ BEGIN
         SET state = 'running', host = excluded.host, instance = excluded.instance, owner = excluded.owner,
             resource = excluded.resource, claimed_at = excluded.claimed_at, started_at = excluded.started_at,
             reason = NULL, finished_at = NULL, wait_until = NULL, blocked_by = NULL, held_by = NULL, held_lock = NULL,
-            held_since = NULL, held_left_ms = NULL;
+            held_since = NULL, held_left_ms = NULL, expired_at = NULL;
         g := cronlatch_grant_v1(p_resource, p_owner, p_ttl_ms, p_expected_now);
         IF g.outcome <> 'granted' THEN
             RAISE EXCEPTION USING ERRCODE = 'CL001';
@@ -173,6 +184,7 @@ BEGIN
     UPDATE distributed_locks SET acquired_at = least(acquired_at, p_since)
     WHERE resource = p_resource AND token = g.token;
     UPDATE runs SET token = g.token, taken_from = g.prev_token WHERE id = p_run;
+    UPDATE cleanups SET token = g.token WHERE run = p_run;
     UPDATE runs SET state = 'cancelled', reason = 'late_success', finished_at = cronlatch_now_v1()
     WHERE job = p_job AND scheduled_at = p_scheduled_at AND target = p_target AND origin = p_origin
       AND id <> p_run AND state = 'waiting';

@@ -47,7 +47,7 @@ BEGIN
     ELSIF r.state NOT IN ('claimed', 'running') THEN
         -- A repeated call, whose first answer was lost.
         SELECT n.attempt INTO attempt FROM runs n
-        WHERE n.id = p_next AND n.attempt = r.attempt + 1 AND n.job = r.job AND n.scheduled_at = r.scheduled_at
+        WHERE n.id = p_next AND n.attempt > r.attempt AND n.job = r.job AND n.scheduled_at = r.scheduled_at
           AND n.target = r.target AND n.origin = r.origin
           AND (p_requeues OR n.owner = p_public_owner AND n.token = p_token AND n.state IN ('claimed', 'running'));
         IF FOUND THEN
@@ -73,12 +73,14 @@ BEGIN
     WHERE id = p_run;
     UPDATE jobs SET last_run_at = greatest(last_run_at, r.scheduled_at)
     WHERE name IN (SELECT name FROM jobs WHERE name = r.job FOR NO KEY UPDATE SKIP LOCKED);
-    attempt := r.attempt + 1;
+    -- If the run was marked as lost and then adopted, a rerun that never started may follow it.
+    SELECT 1 + max(n.attempt) INTO attempt FROM runs n
+    WHERE n.job = r.job AND n.scheduled_at = r.scheduled_at AND n.target = r.target AND n.origin = r.origin;
     at := t + p_pause_ms * interval '1 millisecond';
     INSERT INTO runs (id, job, scheduled_at, target, origin, attempt, trigger, state, created_at, host, instance,
                       owner, resource, token, claimed_at, not_before, start_deadline_ms, start_by, reruns_left, retries,
                       backlog)
-    VALUES (p_next, r.job, r.scheduled_at, r.target, r.origin, r.attempt + 1, 'retry', 'claimed', t, r.host, r.instance,
+    VALUES (p_next, r.job, r.scheduled_at, r.target, r.origin, attempt, 'retry', 'claimed', t, r.host, r.instance,
             r.owner, r.resource, r.token, t, at, r.start_deadline_ms,
             at + r.start_deadline_ms * interval '1 millisecond', r.reruns_left,
             r.retries + (p_state <> 'skipped')::integer, r.backlog);
@@ -240,8 +242,9 @@ BEGIN
     RETURN p_reason;
 END $$;
 
--- cronlatch_give_back_v2, after which the run waits as the policy says. p_owed makes a perishable run owed.
--- A retry needs no advisory lock, and its caller may already have locked rows.
+-- cronlatch_give_back_v2, after which the run waits as the policy says. Daemons up to 0.4.0 set p_owed at a
+-- shutdown or an upgrade, which makes a perishable run owed. A retry needs no advisory lock, and its caller may
+-- already have locked rows.
 CREATE OR REPLACE FUNCTION cronlatch_give_back_v4(
     p_run uuid, p_owner text, p_public_owner text, p_resource text, p_token bigint, p_reason text, p_owed boolean
 ) RETURNS boolean LANGUAGE plpgsql
@@ -264,9 +267,9 @@ CREATE OR REPLACE FUNCTION cronlatch_give_back_v2(
 SET enable_seqscan = off SET jit = off AS $$
 BEGIN
     PERFORM set_config('lock_timeout', '500ms', true);
-    PERFORM FROM runs
-    WHERE id = p_run AND owner = p_public_owner AND token = p_token AND state = 'claimed' FOR UPDATE;
-    IF NOT FOUND THEN
+    -- A repeated call locks the row too, so that its commit waits for a synchronous standby.
+    IF (SELECT owner = p_public_owner AND token = p_token AND state = 'claimed' FROM runs WHERE id = p_run FOR UPDATE)
+       IS NOT TRUE THEN
         RETURN false;
     END IF;
     IF cronlatch_is_cancelled_v1(p_run) THEN
@@ -278,13 +281,14 @@ BEGIN
     ELSE
         UPDATE runs
         SET state = 'waiting', reason = p_reason, owner = NULL, host = NULL, instance = NULL, token = NULL,
-            claimed_at = NULL, wait_until = start_by, is_queued = false, is_held = false
+            claimed_at = NULL, is_queued = false, is_held = false,
+            wait_until = CASE WHEN p_reason = 'start_deadline' THEN least(start_by, cronlatch_now_v1()) ELSE start_by END
         WHERE id = p_run;
     END IF;
     UPDATE distributed_locks SET expires_at = 'epoch', released_at = cronlatch_now_v1()
     WHERE resource = p_resource AND owner = p_owner AND token = p_token AND released_at IS NULL;
     PERFORM cronlatch_free_forced_v1(p_resource, p_token);
-    IF p_reason IN ('draining', 'upgrading') OR (SELECT attempt > 1 FROM runs WHERE id = p_run) THEN
+    IF (SELECT attempt > 1 FROM runs WHERE id = p_run) THEN
         PERFORM cronlatch_wait_v1(p_run, true, cronlatch_now_v1());
     END IF;
     RETURN true;

@@ -156,7 +156,8 @@ WITH first AS (
 )
 SELECT coalesce(start_at, made_at) AS at FROM first";
 
+/// A receipt confirms a repeated request. Its row is locked so that the answer waits for a synchronous standby.
 pub const STORED_START: &str = "
 SELECT id, job, host, made_at, coalesce(start_at, made_at) AS at, made_by, reason, parameters, rerun_of, rerun_at,
-       done_at, receipt
+       done_at, (SELECT receipt FROM requests WHERE id = $1 AND receipt IS NOT NULL FOR KEY SHARE) AS receipt
 FROM requests WHERE id = $1 AND kind = 'start'";

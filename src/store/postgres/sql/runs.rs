@@ -26,8 +26,7 @@ pub const FINISH: &str = "
 SELECT recorded, lock, forced, followers, followed, cronlatch_has_waiters_v1($4) AS has_waiters
 FROM cronlatch_finish_v6($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15, $16, $17)";
 
-pub const REQUEUE: &str =
-    "SELECT cronlatch_give_back_v4($1, $2, $3, $4, $5, $6, $7) AS given, cronlatch_has_waiters_v1($4) AS has_waiters";
+pub const REQUEUE: &str = "SELECT cronlatch_give_back_v4($1, $2, $3, $4, $5, $6, false) AS given, cronlatch_has_waiters_v1($4) AS has_waiters";
 
 pub const RETRY: &str = "
 SELECT outcome, attempt

@@ -157,7 +157,8 @@ SELECT w.lock, w.waiter, w.since, w.slots, w.host, w.made_by, w.command, w.pid, 
            WHERE o.job = r.job AND (o.target IN (r.target, '') OR r.target = '')) AND (r.owed OR NOT EXISTS (
            SELECT 1 FROM runs o
            WHERE o.job = r.job AND o.target = r.target AND o.state IN ('waiting', 'claimed', 'running')
-             AND o.state = 'waiting' AND o.owed = true AND o.trigger = 'retry' AND +o.wait_until > c.now)) AND (
+             AND o.state = 'waiting' AND o.owed = true AND o.trigger = 'retry' AND NOT o.is_held
+             AND +o.wait_until > c.now)) AND (
            NOT EXISTS (SELECT 1 FROM jobs j WHERE j.name = r.job AND j.paused
                        AND (j.paused_until IS NULL OR j.paused_until > c.now))
            OR r.trigger = 'retry'

@@ -149,8 +149,7 @@ END;
 
 -- The same for a claimed run that such a daemon requeues.
 CREATE TRIGGER runs_owe_requeued AFTER UPDATE OF state ON runs
-WHEN NEW.state = 'waiting' AND OLD.state = 'claimed' AND NOT NEW.owed
- AND (NEW.attempt > 1 OR NEW.reason IN ('draining', 'upgrading'))
+WHEN NEW.state = 'waiting' AND OLD.state = 'claimed' AND NOT NEW.owed AND NEW.attempt > 1
 BEGIN
     UPDATE runs SET owed = true, start_by = max(start_by, coalesce(strftime(
         '%Y-%m-%dT%H:%M:%fZ', coalesce(not_before, created_at), (coalesce((

@@ -55,11 +55,12 @@ macro_rules! hold_requests {
     };
 }
 
-/// Leaves out locks with a waiter that may be present. `lock` is the lock of which `resource` is a slot.
+/// Leaves out locks with a cleanup, or a waiter that may be present. `lock` is the lock of which `resource` is a slot.
 pub const HOLD_BATCH: &str = concat!(
     grant_free!(
         hold_requests!(),
         "
+  AND NOT EXISTS (SELECT 1 FROM cleanups o WHERE o.lock IN (i.lock, i.resource))
   AND NOT EXISTS (SELECT 1 FROM lock_waiters w WHERE w.lock IN (i.resource, i.lock)
                   AND w.seen_at > strftime('%Y-%m-%dT%H:%M:%fZ', c.now, '-3 seconds'))"
     ),

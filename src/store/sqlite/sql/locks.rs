@@ -9,6 +9,15 @@ LEFT JOIN runs r ON r.resource = l.resource AND r.token = l.token AND r.state IN
                 AND r.state <> 'waiting'
 WHERE l.resource = $1";
 
+/// The owed cleanup that holds the slot `$1` of the lock `$2`, unless the owner `$3` is a daemon, which takes the lock to
+/// run the cleanup.
+pub const CLEANUP_HOLDER: &str = "
+SELECT c.now, $1 AS resource, o.owner, o.token, o.created_at AS acquired_at, c.now AS expires_at, o.run AS lock_run
+FROM cronlatch_owed_cleanups_v1 o CROSS JOIN cronlatch_now_v1 c
+WHERE o.lock IN ($1, $2) AND (o.is_alone OR o.resource = $1)
+  AND NOT EXISTS (SELECT 1 FROM hosts d WHERE instr($3, d.name || '/' || d.instance || '/') = 1)
+ORDER BY o.created_at LIMIT 1";
+
 pub const DRAW_TOKEN: &str = "UPDATE fencing_tokens SET last = last + 1 WHERE id = 1 RETURNING last";
 
 /// Acquires a lock that was found to be free. Draws a new token unless the owner keeps its current one (`$3`).
@@ -36,6 +45,7 @@ pub const ACQUIRE_FREE: &str = "
 BEGIN IMMEDIATE;
 UPDATE fencing_tokens SET last = last + 1
 WHERE id = 1 AND NOT EXISTS (SELECT 1 FROM distributed_locks WHERE resource = $1 AND released_at IS NULL)
+  AND NOT EXISTS (SELECT 1 FROM cleanups WHERE lock IN ($1, $4))
   AND NOT EXISTS (SELECT 1 FROM restores WHERE held_until IS NULL OR held_until > (SELECT now FROM cronlatch_now_v1));
 INSERT INTO distributed_locks (resource, owner, token, acquired_at, renewed_at, expires_at)
 SELECT $1, $2, t.last, c.now, c.now, strftime('%Y-%m-%dT%H:%M:%fZ', c.now, $3)

@@ -78,14 +78,14 @@ SELECT c.now, o.resource, 'the waiting retry of job ' || o.job AS owner, 0 AS to
        c.now AS expires_at, o.id AS lock_run
 FROM cronlatch_now_v1 c CROSS JOIN runs o INDEXED BY runs_open_by_job
 WHERE o.job = $1 AND o.target = $2 AND o.state IN ('waiting', 'claimed', 'running') AND o.state = 'waiting'
-  AND o.owed = true AND o.trigger = 'retry' AND o.wait_until > c.now AND ", is_for_host!("o", "$3"), "
+  AND NOT o.is_held AND o.owed = true AND o.trigger = 'retry' AND o.wait_until > c.now AND ", is_for_host!("o", "$3"), "
 ORDER BY o.created_at LIMIT 1");
 
 /// Reads a run that has just begun to wait, and has been due since `$2` or else now.
 #[rustfmt::skip]
 pub const WAIT_STATE: &str = concat!("
 SELECT c.now, r.job, r.scheduled_at, r.target, r.origin, r.owed OR r.attempt > 1 AS owed, r.start_by,
-       r.trigger, r.resource,
+       r.trigger, r.resource, r.wait_until <= c.now AS has_expired,
        coalesce(r.not_before, r.created_at) AS since, ", policy!("owed_wait_ms", "r.job"), " AS owed_wait_ms,
        coalesce(", policy!("replaces", "r.job"), ", false) AS replaces,
        ", is_paused!("r.job", "r.origin", "r.trigger", "coalesce($2, c.now)"), "

@@ -41,7 +41,11 @@ RETURNING id, job, scheduled_at, target, origin, attempt, host, resource, token,
 pub const RERUN: &str = "
 INSERT INTO runs (id, job, scheduled_at, target, origin, attempt, trigger, state, reason, created_at, not_before,
                   wait_until, resource, start_deadline_ms, start_by, reruns_left, retries, backlog)
-SELECT $2, r.job, r.scheduled_at, r.target, r.origin, r.attempt + 1, 'rerun', 'waiting', 'rerun', c.now,
+SELECT $2, r.job, r.scheduled_at, r.target, r.origin,
+       (SELECT 1 + coalesce(max(n.attempt), r.attempt) FROM runs n
+        WHERE n.job = r.job AND n.scheduled_at = r.scheduled_at AND n.target = r.target AND n.origin = r.origin
+          AND n.attempt > r.attempt AND n.reason = 'late_success'),
+       'rerun', 'waiting', 'rerun', c.now,
        CASE WHEN r.started_at IS NULL AND r.not_before > c.now THEN r.not_before END,
        c.now, r.resource, r.start_deadline_ms, c.now, r.reruns_left - (r.state = 'lost'), r.retries, r.backlog
 FROM runs r CROSS JOIN cronlatch_now_v1 c

@@ -34,9 +34,10 @@ WHERE job = $1 AND scheduled_at = $2 AND target = $3 AND origin = $4 AND attempt
 
 /// Finds an offline run whose result is already recorded.
 pub const ADOPT_IS_FINISHED: &str =
-    "SELECT id FROM runs WHERE id = $1 AND state IN ('succeeded', 'failed', 'cancelled')";
+    "SELECT id FROM runs WHERE id = $1 AND (state IN ('succeeded', 'failed', 'cancelled') OR reason = 'declined')";
 
-/// Inserts an offline run. Its row may already exist, from a claim whose reply was lost.
+/// Inserts an offline run. Its row may already exist, from a claim whose reply was lost, or because the run has
+/// outlived its lease.
 pub const ADOPT: &str = "
 INSERT INTO runs (id, job, scheduled_at, target, origin, attempt, trigger, state, created_at, host, instance, owner,
                   resource, token, claimed_at, started_at, start_deadline_ms, start_by, reruns_left, taken_from)
@@ -47,7 +48,9 @@ ON CONFLICT (id) DO UPDATE
 SET state = 'running', host = excluded.host, instance = excluded.instance, owner = excluded.owner,
     resource = excluded.resource, token = excluded.token, claimed_at = excluded.claimed_at,
     started_at = excluded.started_at, taken_from = excluded.taken_from, reason = NULL, finished_at = NULL,
-    wait_until = NULL, blocked_by = NULL, held_by = NULL, held_lock = NULL, held_since = NULL, held_left_ms = NULL";
+    wait_until = NULL, blocked_by = NULL, held_by = NULL, held_lock = NULL, held_since = NULL, held_left_ms = NULL,
+    expired_at = NULL;
+UPDATE cleanups SET token = $12 WHERE run = $1";
 
 pub const ADOPT_LOCK: &str =
     "UPDATE distributed_locks SET acquired_at = min(acquired_at, $3) WHERE resource = $1 AND token = $2";
@@ -189,19 +192,24 @@ RETURNING runs.id";
 pub const REQUEUE: &str = "
 UPDATE runs
 SET state = 'waiting', reason = $4, owner = NULL, host = NULL, instance = NULL, token = NULL, claimed_at = NULL,
-    wait_until = start_by, is_queued = false, is_held = false
+    is_queued = false, is_held = false,
+    wait_until = CASE WHEN $4 = 'start_deadline' THEN min(start_by, (SELECT now FROM cronlatch_now_v1)) ELSE start_by END
 WHERE id = $1 AND owner = $2 AND token = $3 AND state = 'claimed'
 RETURNING id";
 
 /// Reads the run and whether it has a cancellation request, its lock is live and the next attempt already exists.
 pub const RETRY_STATE: &str = "
-SELECT c.now, r.state, r.job, r.scheduled_at, r.attempt + 1 AS attempt,
+SELECT c.now, r.state, r.job, r.scheduled_at,
+       coalesce((SELECT attempt FROM runs WHERE id = $6), (
+           SELECT 1 + max(n.attempt) FROM runs n
+           WHERE n.job = r.job AND n.scheduled_at = r.scheduled_at AND n.target = r.target AND n.origin = r.origin
+       )) AS attempt,
        EXISTS (SELECT 1 FROM requests q WHERE q.run = r.id AND q.kind = 'cancel') AS cancelled,
        EXISTS (SELECT 1 FROM distributed_locks l
                WHERE l.resource = $4 AND l.owner = $5 AND l.token = $3 AND l.released_at IS NULL
                  AND l.expires_at > c.now) AS live,
        EXISTS (SELECT 1 FROM runs n
-               WHERE n.id = $6 AND n.attempt = r.attempt + 1 AND n.job = r.job AND n.scheduled_at = r.scheduled_at
+               WHERE n.id = $6 AND n.attempt > r.attempt AND n.job = r.job AND n.scheduled_at = r.scheduled_at
                  AND n.target = r.target AND n.origin = r.origin
                  AND ($7 OR n.owner = $2 AND n.token = $3 AND n.state IN ('claimed', 'running'))) AS made,
        EXISTS (SELECT 1 FROM runs n
@@ -214,7 +222,7 @@ FROM cronlatch_now_v1 c JOIN runs r ON r.id = $1 AND r.owner = $2 AND r.token = 
 pub const RETRY: &str = "
 INSERT INTO runs (id, job, scheduled_at, target, origin, attempt, trigger, state, created_at, host, instance, owner,
                   resource, token, claimed_at, not_before, start_deadline_ms, start_by, reruns_left, retries, backlog)
-SELECT $2, job, scheduled_at, target, origin, attempt + 1, 'retry', 'claimed', $3, host, instance, owner, resource,
+SELECT $2, job, scheduled_at, target, origin, $5, 'retry', 'claimed', $3, host, instance, owner, resource,
        token, $3, $4, start_deadline_ms,
        strftime('%Y-%m-%dT%H:%M:%fZ', $4, '+' || (start_deadline_ms / 1000.0) || ' seconds'), reruns_left,
        retries + (state <> 'skipped'), backlog

@@ -93,7 +93,32 @@ fn a_run_is_skipped_only_while_it_is_blocked() {
     assert_eq!(at_end(&run, job(), Some(7), true), Decision::Drop(DropCause::WaitTimedOut));
     assert_eq!(at_end(&run, job(), None, true), new_terms(at(15), None));
     let extended = WaitFacts { wait_until: at(15), ..queued(15) };
-    assert_eq!(at_end(&extended, job(), None, true), Decision::Drop(DropCause::Unclaimed));
+    assert_eq!(at_end(&extended, daily(CatchUp::None), None, true), Decision::Drop(DropCause::Unclaimed));
+    assert_eq!(at_end(&extended, job(), None, true), new_terms(at(20 * 60), Some(Promotion::Late)));
+}
+
+fn requeued(claimed: i64, now: i64) -> WaitFacts {
+    let run = WaitFacts { is_queued: false, queues: Vec::new(), ..queued(now) };
+    WaitFacts { created_at: at(claimed), due_at: at(claimed), wait_until: at(claimed + 5), ..run }
+}
+
+#[test]
+fn catch_up_decides_on_a_requeued_run_at_its_deadline() {
+    let decision = |catch_up| at_end(&requeued(0, 5), daily(catch_up), None, true);
+    assert_eq!(decision(all()), new_terms(at(5) + OWED_WAIT, Some(Promotion::Backlog)));
+    assert_eq!(decision(CatchUp::Latest), new_terms(at(20 * 60), Some(Promotion::Late)));
+    assert_eq!(decision(CatchUp::None), Decision::Drop(DropCause::Unclaimed));
+}
+
+#[test]
+fn a_late_claim_does_not_move_the_deadline() {
+    for kind in [TriggerKind::Schedule, TriggerKind::Manual] {
+        let decision = |now| decided(&WaitFacts { kind, ..requeued(3, now) }, daily(CatchUp::None));
+        assert_eq!(decision(4), Decision::Start);
+        assert_eq!(decision(6), new_terms(at(5), None));
+    }
+    let splayed = Job { start_delay: 3 * MINUTE, ..daily(CatchUp::None) };
+    assert_eq!(decided(&requeued(3, 6), splayed), Decision::Start);
 }
 
 #[test]
@@ -178,12 +203,16 @@ fn a_blackout_holds_what_nobody_has_asked_for() {
         let job = Job { on_crash: OnCrash::Rerun { max: 1 }, ..daily(catch_up) };
         Job { schedule: job.schedule.clone().with_blackouts(vec![Blackout::between(at(2), at(30))]).unwrap(), ..job }
     };
-    for kind in [TriggerKind::CatchUp, TriggerKind::Rerun, TriggerKind::Schedule] {
+    for kind in [TriggerKind::CatchUp, TriggerKind::Rerun, TriggerKind::Retry, TriggerKind::Schedule] {
         let held = Decision::Hold(HoldCause::Blackout(at(30)), Some(Terms { is_held: true, ..Terms::default() }));
         assert_eq!(decided(&owed(kind, 5), in_blackout(all())), held);
     }
-    for kind in [TriggerKind::Manual, TriggerKind::Retry] {
-        assert_eq!(decided(&owed(kind, 5), in_blackout(all())), Decision::Start);
+    assert_eq!(decided(&owed(TriggerKind::Manual, 5), in_blackout(all())), Decision::Start);
+    for (requested, starts) in [(1, false), (3, true)] {
+        let mut retry = owed(TriggerKind::Retry, 5);
+        retry.trigger =
+            Trigger { scheduled_at: at(requested), origin: Origin::from_column("a request"), ..retry.trigger };
+        assert_eq!(decided(&retry, in_blackout(all())) == Decision::Start, starts);
     }
     assert_eq!(decided(&queued(5), in_blackout(CatchUp::None)), Decision::Drop(DropCause::Blackout));
     let late = WaitFacts { kind: TriggerKind::CatchUp, is_held: true, ..queued(30) };
