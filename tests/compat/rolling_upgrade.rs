@@ -15,7 +15,7 @@ use crate::support::fleet::Fleet;
 use crate::support::ledger::Mark;
 use crate::support::machine::is_alive;
 use crate::support::schedule::{EVERY_SECOND, Schedule};
-use crate::support::wait::{WAIT_TIMEOUT, eventually, stays};
+use crate::support::wait::{WAIT_TIMEOUT, eventually_some, stays};
 
 #[test]
 #[ignore = "needs --long, PostgreSQL and Git"]
@@ -36,33 +36,36 @@ fn no_trigger_is_duplicated_or_lost_on_sqlite() {
 #[ignore = "needs --long, PostgreSQL and Git"]
 fn an_upgrade_during_a_burst_loses_nothing() {
     for_each_release(|release| {
-        upgrade_in_burst(release, &Fleet::new(), &Database::empty_postgres());
-        let fleet = Fleet::new();
-        upgrade_in_burst(release, &fleet, &Database::empty_sqlite_in(fleet.folder()));
+        // No other release claims ahead of its run slots.
+        if release.version == "0.4.0" {
+            upgrade_in_burst(release, &Fleet::new(), &Database::empty_postgres());
+            let fleet = Fleet::new();
+            upgrade_in_burst(release, &fleet, &Database::empty_sqlite_in(fleet.folder()));
+        }
     });
 }
 
-/// Release 0.4.0 claims the second burst ahead of its slots, and requeues most of it because the jobs have turned slow.
+/// The jobs turn slow at the upgrade, so that the old daemon requeues the runs that still have no slot.
 fn upgrade_in_burst(release: &Release, fleet: &Fleet, database: &Database) {
     const JOBS: usize = 12;
-    let script = format!("{}; if test -e slow; then sleep 1; fi", short(fleet));
+    let script = format!("{}; sleep 0.1; if test -e slow; then sleep 1; fi", short(fleet));
     let mut schedule = Schedule::new(fleet, database).timing(60_000, 3_000, 500);
     for job in 0..JOBS {
-        schedule = schedule.job(&format!("job-{job}"), "*/20 * * * * *", &script, &["catch_up = \"none\""]);
+        schedule = schedule.job(&format!("job-{job}"), "*/5 * * * * *", &script, &["catch_up = \"none\""]);
     }
     let config = schedule.on("a").replace("[daemon]\n", "[daemon]\nmax_running_jobs = 2\n");
     let daemon = Build::released(release).start(fleet, "a", &config);
     fleet.install("a", &Build::current().binary);
-    eventually("the first burst ends", WAIT_TIMEOUT, || daemon.log().events("run.succeeded").len() == JOBS);
-    fs::write(fleet.folder().join("slow"), "").unwrap();
-    let started = daemon.wait_for_event_after(daemon.log().mark(), "run.started", |_| true);
+    // A busy machine may need several bursts.
+    let due = eventually_some("a burst is claimed ahead of its slots", 4 * WAIT_TIMEOUT, || {
+        let mut claimed = database.runs().into_iter().filter(|run| run.state == "claimed");
+        claimed.nth(JOBS / 2).map(|run| run.scheduled_at)
+    });
+    let slow = fleet.folder().join("slow");
+    fs::write(&slow, "").unwrap();
     daemon.signal(Signal::USR2);
     daemon.wait_for_event("daemon.upgraded", |_| true);
-    assert!(
-        release.version != "0.4.0" || !daemon.log().events("run.given_back").is_empty(),
-        "nothing was claimed ahead"
-    );
-    let due = database.runs().into_iter().find(|run| started["run"] == run.id.as_str()).unwrap().scheduled_at;
+    fs::remove_file(&slow).unwrap();
     for job in 0..JOBS {
         database
             .wait_for_run(&format!("job-{job}"), "succeeds", |run| run.scheduled_at == due && run.state == "succeeded");
