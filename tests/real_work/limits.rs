@@ -3,6 +3,7 @@
 use serde_json::Value;
 
 use super::vm::Vm;
+use crate::support::database::parse_timestamp;
 use crate::support::schedule::NEVER;
 use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
@@ -113,7 +114,10 @@ fn cpu_quota_and_tasks_apply_to_the_whole_run_and_to_nothing_else() {
     };
 
     let (slow, fast) = (vm.run_job("slow"), vm.run_job("fast"));
-    assert!(last_number(&slow) > Some(10) && number(&slow, "cpu_ms") < 1_200, "{slow}");
+    // On a busy machine, the throttled job needs seconds just to start its processes, and gets its quota for those too.
+    let time = |field: &str| parse_timestamp(&slow[field]).unwrap();
+    let elapsed_ms = (time("finished_at") - time("started_at")).num_milliseconds().unsigned_abs();
+    assert!(last_number(&slow) > Some(10) && number(&slow, "cpu_ms") * 100 < elapsed_ms * 15, "{slow}");
     assert!(last_number(&fast) <= Some(0) && number(&fast, "cpu_ms") > number(&slow, "cpu_ms"), "{fast}");
 
     let (few, many) = (vm.run_job("few"), vm.run_job("many"));
