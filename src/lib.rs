@@ -63,6 +63,7 @@
 //! ```
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
+mod alert;
 mod certificates;
 pub mod cli;
 pub mod clock;

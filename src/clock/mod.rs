@@ -14,6 +14,7 @@ mod backoff;
 mod boot;
 mod compat;
 mod database;
+mod disk;
 mod human;
 mod months;
 mod periods;
@@ -25,6 +26,7 @@ pub use boot::BootInstant;
 #[doc(hidden)]
 pub use compat::*;
 pub use database::{ClockSnapshot, DatabaseClock, Expected, Sample, Trust};
+pub(crate) use disk::with_disk_timeout;
 pub use human::{counted, human};
 pub(crate) use months::months_warning;
 pub(crate) use periods::{Period, Periods};

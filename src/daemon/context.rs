@@ -5,12 +5,12 @@ use std::sync::Arc;
 use tokio::sync::watch;
 use tokio_util::task::TaskTracker;
 
-use super::host::Host;
 use super::options::Options;
 use super::wakeups::Wakeups;
 use crate::clock::DatabaseClock;
 use crate::fleet::InstanceId;
 use crate::run::{Handover, HandoverPhase, StopLevel};
+use crate::trigger::host::Host;
 
 #[derive(Debug)]
 pub(crate) struct Context {

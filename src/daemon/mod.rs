@@ -23,7 +23,7 @@
 //! | `membership` | The host heartbeat; live and drained hosts |
 //! | `requests` | Polls for cancellations, manual triggers and drains |
 //! | `maintenance` | Catch-up, recovery of lost runs, and pruning |
-//! | `notifications` | Delivers notifications from the outbox; finds overdue jobs and long runs |
+//! | `alerts` | The tasks that drive `crate::alert` |
 //! | `monitoring` | systemd notifications, health pings and metrics |
 //! | `lifecycle` | Builds and starts the components; shutdown and in-place upgrades |
 //!
@@ -32,18 +32,17 @@
 //! Database outages are not fatal. Tasks retry, and catch-up handles missed triggers afterwards. Ranking and the cached
 //! peer and drain lists only avoid useless claims; mutual exclusion comes from the database alone.
 
+mod alerts;
 mod compat;
 mod context;
 mod database;
 mod dispatch;
 mod holders;
-mod host;
 mod jobs;
 mod lifecycle;
 mod maintenance;
 mod membership;
 mod monitoring;
-mod notifications;
 mod options;
 mod requests;
 mod scheduler;
@@ -59,5 +58,4 @@ pub use jobs::{ConfigValidity, JobSet};
 pub use lifecycle::{ControlMessage, Daemon, DaemonError, DaemonExit, HandoverState, PreparedUpgrade, STATE_VERSION};
 pub use maintenance::unknown_triggers;
 pub use monitoring::{SystemdNotifier, Vitals};
-pub(crate) use notifications::LocalAlerts;
 pub use options::{HealthPing, Options};

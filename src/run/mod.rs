@@ -12,7 +12,7 @@
 //!    host cannot run that attempt, it is queued for any host.
 //! 6. `lifecycle.rs` stops renewing the lease. `record.rs` then records the result and releases the lock in one
 //!    transaction.
-//! 7. `../notify/` sends pings, and wakes the task that delivers the notifications queued with the result.
+//! 7. The [`Notifier`] sends pings, and wakes the task that delivers the notifications queued with the result.
 //!
 //! Mutual exclusion depends on this order: the lock is released only after all processes have exited and renewal has
 //! stopped. If it is unknown whether processes remain, the lock is left to expire instead.
@@ -26,17 +26,18 @@
 //! - `adhoc/` runs commands that have no row in the run history ([`LockedCommand`]).
 
 mod adhoc;
+mod alert_command;
 mod assignment;
 mod cleanup;
 mod compat;
 mod environment;
 mod handover;
-mod notify;
 mod offline;
 mod output;
 mod precise_timer;
 mod supervisor;
 
+pub use crate::alert::{NotificationEvent, Notifier, ping_once};
 pub use adhoc::{
     CommandEvent, CommandOutcome, CommandProgram, CommandSpec, LockRelease, LockedCommand, run_unlocked,
     wait_for_success,
@@ -49,14 +50,6 @@ pub use compat::*;
 pub use environment::{RunIdentity, spawn_request};
 pub(crate) use environment::{spawn_request_typed, unpassed_variables};
 pub use handover::{DetachedRun, Handover, HandoverPhase, QuiesceCounts, RunSnapshot, WorkGuard};
-pub(crate) use notify::forget_root_certificates;
-#[cfg(test)]
-pub(crate) use notify::test_support;
-pub(crate) use notify::{
-    Alert, AlertSink, COMMAND_TIMEOUT, MAX_CONCURRENT_DELIVERIES, OutboxSignal, Reported, payload_to_send, webhook,
-};
-pub use notify::{NotificationEvent, Notifier, ping_once};
-pub(crate) use offline::with_disk_timeout;
 pub use offline::{HostLockGuard, HostLockOutcome, HostLocks, OfflineRuns, OfflineStart};
 pub use output::LiveOutputs;
 pub(crate) use output::{

@@ -1,4 +1,4 @@
-//! The records from which alerts are decided. `series.rs` interprets them, and `run::notify` decides.
+//! The records from which alerts are decided. `series.rs` interprets them, and `alert::detect` decides.
 //!
 //! The types are `pub` only because [`Notices::alerts`](super::Notices::alerts) mentions them. They are not exported.
 

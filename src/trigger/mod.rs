@@ -25,6 +25,7 @@
 
 mod compat;
 mod enclosing;
+pub(crate) mod host;
 mod id;
 mod manual;
 pub(crate) mod outcome;

@@ -14,7 +14,7 @@ mod source;
 use source::{Kind, Reference, Source};
 
 /// Each top-level module with its level. A layer may use only layers with a lower level.
-const LAYERS: [(&str, u32); 23] = [
+const LAYERS: [(&str, u32); 24] = [
     // A private module.
     ("certificates", 0),
     // A private module.
@@ -35,6 +35,8 @@ const LAYERS: [(&str, u32); 23] = [
     ("operator", 35),
     // A private module.
     ("crontab", 37),
+    // A private module.
+    ("alert", 37),
     ("lease", 40),
     ("shim", 40),
     ("selftest", 45),

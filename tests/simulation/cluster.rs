@@ -13,7 +13,7 @@ use super::operator::Operator;
 use super::runtime::{self, Time, now, sleep_until};
 use super::scenario::{Action, Halt, SECOND, Scenario, Step, parse_time};
 use super::trace::{NEVER, Period, State, Trace};
-use crate::run::test_support::RECEIVER;
+use crate::alert::test_support::RECEIVER;
 use crate::store::test_support::{Database, Link, LinkFault, PRUNING};
 use crate::store::{Location, OpenOptions, SharedStore};
 

@@ -6,7 +6,7 @@
 //! measures queries on a long history. See "The simulator" in `docs/internals/testing.md`.
 //!
 //! It is a module of the unit tests, because it needs the stand-ins in the `test_support` modules of `store`, `shim`
-//! and `run`.
+//! and `alert`.
 #![allow(clippy::print_stdout, reason = "tests report what they covered")]
 
 mod aged;

@@ -7,6 +7,7 @@ use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 use uuid::Uuid;
 
+use crate::alert::post_webhook;
 use crate::cli::args::ReasonOption;
 use crate::cli::failure::invalid_config;
 use crate::cli::process::block_on_workers;
@@ -16,7 +17,6 @@ use crate::config::{self, Destination, Loaded, is_webhook_problem};
 use crate::job::AlertEvent;
 use crate::operator::did_you_mean;
 use crate::run::TAIL_SIZE;
-use crate::run::webhook::post_webhook;
 use crate::store::Extensions;
 use crate::store::activity::Attribution;
 

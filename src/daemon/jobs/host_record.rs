@@ -12,7 +12,7 @@ use tokio::time::sleep;
 use super::absent_hosts::Deployment;
 use super::{ChangeRecorder, JobSet, Registrar};
 use crate::clock::BootInstant;
-use crate::daemon::notifications::register_watches;
+use crate::daemon::alerts::register_watches;
 use crate::fleet::HostRow;
 use crate::job::outline::{HostJobs, JobOutline, JobOutlines, amended_digest};
 use crate::job::{JobName, RunOn, TypedJob};

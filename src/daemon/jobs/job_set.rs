@@ -4,12 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::alert::LoadedJobs;
 use crate::config::{Loaded, ReloadableSettings};
-use crate::daemon::host::Host;
 use crate::events;
 use crate::job::key_hashes::DefinitionVersion;
 use crate::job::{Job, JobName, TypedJob, UndecodableJob};
 use crate::store::{DownstreamJob, JobRegistration, WatchedJob};
+use crate::trigger::host::Host;
 use crate::trigger::{RunId, WaitPolicy};
 
 /// The jobs of one reading of the configuration.
@@ -231,5 +232,27 @@ impl JobSet {
 
     pub(crate) fn longest_ttl(&self, at_least: Duration) -> Duration {
         self.jobs.values().map(|entry| entry.job.timing.ttl().get()).fold(at_least, Duration::max)
+    }
+}
+
+impl LoadedJobs for JobSet {
+    fn job(&self, name: &str) -> Option<&Arc<TypedJob>> {
+        self.find_typed(&JobName::new(name).ok()?)
+    }
+
+    fn enabled_jobs(&self) -> Box<dyn Iterator<Item = &Arc<TypedJob>> + Send + '_> {
+        Box::new(self.typed_jobs())
+    }
+
+    fn settings(&self) -> &ReloadableSettings {
+        &self.settings
+    }
+
+    fn digest(&self) -> &str {
+        &self.digest
+    }
+
+    fn is_complete(&self) -> bool {
+        self.complete_digest().is_some()
     }
 }

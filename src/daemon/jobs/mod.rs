@@ -10,7 +10,6 @@ mod host_record;
 mod job_set;
 mod registration;
 mod registry;
-mod stand_in;
 mod time_zones;
 
 pub(crate) use changes::ChangeRecorder;

@@ -9,10 +9,11 @@ use super::changes::describe_reload;
 use super::job_set::JobSet;
 use super::registry::JobRegistry;
 use super::time_zones::ZoneRules;
+use crate::alert::record_passed_times;
 use crate::clock::{Backoff, BootInstant};
+use crate::daemon::alerts::subscribe;
 use crate::daemon::context::Context;
 use crate::daemon::database::Database;
-use crate::daemon::notifications::{record_passed_times, subscribe};
 use crate::store::StoreError;
 use crate::{events, shim};
 

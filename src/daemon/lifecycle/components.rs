@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
 
 use crate::clock::LoopWatchdog;
+use crate::daemon::alerts::{AlertTasks, OutboxWorker};
 use crate::daemon::context::Context;
 use crate::daemon::database::Database;
 use crate::daemon::dispatch::{
@@ -14,7 +15,6 @@ use crate::daemon::jobs::{ConfigValidity, JobRegistry, JobSet, Registrar, ZoneRu
 use crate::daemon::maintenance::OwedCleanups;
 use crate::daemon::membership::{Heartbeat, Membership};
 use crate::daemon::monitoring::{StatusReporter, SystemdNotifier, Watchdogs};
-use crate::daemon::notifications::{ClusterWatch, Deliveries, LateWatch, OutboxWorker, Watchdog};
 use crate::daemon::requests::RequestPoller;
 use crate::daemon::scheduler::Scheduler;
 use crate::daemon::slots::RunSlots;
@@ -40,6 +40,7 @@ pub(super) struct Components {
     pub claimer: Arc<Claimer>,
     pub executor: Arc<RunExecutor>,
     pub runner: Arc<Runner>,
+    alerts: Arc<AlertTasks>,
     pub outbox: OutboxWorker,
     pub cleanups: OwedCleanups,
     pub status: Arc<StatusReporter>,
@@ -93,7 +94,8 @@ impl Components {
         let claimer = Arc::new(wire!(Claimer { ctx, db, runs, jobs, zones, mutexes, blocked, resumed_at }));
         let choice = Arc::new(HostChoice::new(ctx.clone(), db.clone(), membership.clone(), slots.clone()));
         let executor = Arc::new(wire!(RunExecutor { ctx, db, jobs, slots, runner, choice, waiting_runs }));
-        let cleanups = wire!(OwedCleanups { ctx, db, jobs, membership, runner });
+        let alerts = Arc::new(wire!(AlertTasks { ctx, db, jobs, membership, notifier }));
+        let cleanups = wire!(OwedCleanups { ctx, db, jobs, membership, runner, alerts });
         let manual = Arc::new(wire!(ManualTriggers {
             ctx,
             db,
@@ -117,14 +119,7 @@ impl Components {
             executor.clone(),
         );
 
-        let outbox = OutboxWorker::new(Deliveries {
-            ctx: ctx.clone(),
-            db: db.clone(),
-            jobs: jobs.clone(),
-            membership: membership.clone(),
-            notifier: notifier.clone(),
-            gates: Default::default(),
-        });
+        let outbox = OutboxWorker::new(alerts.clone());
 
         let (config_validity, systemd) = (ConfigValidity::valid(), Arc::new(SystemdNotifier::from_environment()));
         let status = wire!(StatusReporter {
@@ -155,6 +150,7 @@ impl Components {
             claimer,
             executor,
             runner,
+            alerts,
             outbox,
             cleanups,
             status,
@@ -163,11 +159,7 @@ impl Components {
 
     /// Queues and delivers the alerts that go through the database, until dropped. Cancel safe.
     pub(super) async fn send_alerts(&self) -> Infallible {
-        let (Self { ctx, db, jobs, outbox, .. }, notifier) = (self, &self.runner.notices);
-        let cluster = ClusterWatch { ctx, db, jobs, membership: &self.membership, notifier };
-        let watchdog = Watchdog { ctx, db, jobs, membership: &self.membership, slots: &self.slots, notifier };
-        let late = LateWatch { ctx, db, jobs, membership: &self.membership, notifier };
-        tokio::join!(watchdog.run(), late.run(), cluster.run(), outbox.run());
+        tokio::join!(self.alerts.watch(&self.slots), self.outbox.run());
         std::future::pending().await
     }
 

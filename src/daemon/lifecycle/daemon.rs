@@ -14,12 +14,12 @@ use super::shutdown::{ControlMessage, Shutdown};
 use super::tasks::DaemonExit;
 use super::{startup, tasks};
 use crate::clock::DatabaseClock;
+use crate::daemon::alerts::send_local_alerts;
 use crate::daemon::context::Context;
 use crate::daemon::dispatch::BlockedRuns;
 use crate::daemon::jobs::{ConfigValidity, JobSet};
 use crate::daemon::maintenance::OfflineRecorder;
-use crate::daemon::monitoring::{StatusReporter, SystemdNotifier, Vitals};
-use crate::daemon::notifications::LocalAlerts;
+use crate::daemon::monitoring::{SystemdNotifier, Vitals};
 use crate::daemon::options::Options;
 use crate::events;
 use crate::fleet::InstanceId;
@@ -194,11 +194,6 @@ async fn store_output(runner: Arc<Runner>, mut jobs: watch::Receiver<Arc<JobSet>
         () = apply_reloads => {}
         never = recordings.upload(extensions.output(), &runner.handover) => match never {},
     }
-}
-
-async fn send_local_alerts(status: Arc<StatusReporter>) {
-    let Options { host, state_dir, .. } = &status.ctx.options;
-    match LocalAlerts::load(host, state_dir.as_deref()).await.run(&status).await {}
 }
 
 async fn leave_cluster(Components { ctx, db, jobs, runner, .. }: &Components, deadline: Instant) {

@@ -10,16 +10,17 @@ use std::time::Duration;
 
 use tokio::task::JoinHandle;
 
+use crate::alert::JobCheck;
 use crate::clock::BootInstant;
+use crate::daemon::alerts::AlertTasks;
 use crate::daemon::context::Context;
 use crate::daemon::database::Database;
 use crate::daemon::jobs::JobRegistry;
 use crate::daemon::membership::Membership;
-use crate::daemon::notifications::OutboxSink;
 use crate::events;
 use crate::job::{OnLeaseLost, TypedJob};
 use crate::lock::{Owner, Ttl};
-use crate::run::{Alert, AlertSink, Runner, StopLevel, retry_delay_after, run_owed_cleanup};
+use crate::run::{Runner, StopLevel, retry_delay_after, run_owed_cleanup};
 use crate::store::cleanups::{Cleanup, OwedCleanup, RunNotes};
 use crate::store::{Acquire, Acquired, CommandHolder, StoreError};
 use crate::trigger::RunId;
@@ -37,6 +38,7 @@ pub(crate) struct OwedCleanups {
     pub jobs: Arc<JobRegistry>,
     pub membership: Arc<Membership>,
     pub runner: Arc<Runner>,
+    pub alerts: Arc<AlertTasks>,
 }
 
 /// What this host knows about one owed cleanup.
@@ -79,10 +81,8 @@ impl OwedCleanups {
                 self.db.extensions().cleanups().make_local(&owed.cleanup).await?;
                 owed.cleanup.details.is_local = true;
             }
-            if let Some(job) = job.filter(|_| owed.error.is_some() && !progress.is_alerted) {
-                let sink = OutboxSink { outbox: self.db.extensions().outbox(), job, webhooks: &jobs.settings.webhooks };
-                progress.is_alerted = sink.accept(&Alert::on_stop_failed(owed)).await?;
-                self.runner.notices.outbox_signal().inspect(|signal| signal.wakeup.notify_one());
+            if owed.error.is_some() && !progress.is_alerted {
+                progress.is_alerted = JobCheck { sender: self.alerts.sender() }.failed_cleanup(owed).await?;
             }
             if owed.due_in.is_zero() && progress.task.is_none() && self.ctx.stop_level() < StopLevel::Terminate {
                 self.start(owed, job, progress).await?;

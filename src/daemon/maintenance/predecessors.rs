@@ -4,12 +4,13 @@
 use std::time::Duration;
 
 use crate::clock::BootInstant;
+use crate::clock::with_disk_timeout;
 use crate::daemon::context::Context;
 use crate::daemon::database::Database;
 use crate::daemon::jobs::JobRegistry;
 use crate::events::{self, AfterLoss, RunLabel};
 use crate::fleet::HostRow;
-use crate::run::{Runner, result_without_process, with_disk_timeout};
+use crate::run::{Runner, result_without_process};
 use crate::shim::{Predecessor, Proof};
 use crate::store::cleanups::{LeftRun, RunNotes};
 use crate::store::{Recorded, StoreError};

@@ -6,4 +6,6 @@ mod peers;
 mod warnings;
 
 pub(crate) use heartbeat::{Heartbeat, HeartbeatReply};
-pub(crate) use peers::{Membership, Peer};
+pub(crate) use peers::Membership;
+
+pub(crate) use crate::trigger::host::Peer;

@@ -3,33 +3,15 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use chrono::{DateTime, Utc};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use crate::daemon::context::Context;
 use crate::daemon::database::Database;
-use crate::daemon::host::Host;
-use crate::fleet::{HostName, HostRow, InstanceId, NO_JOBS_DIGEST};
+use crate::fleet::{HostName, HostRow};
 use crate::job::Job;
 use crate::store::HostDrain;
-
-/// A live daemon.
-#[derive(Clone, Debug)]
-pub(crate) struct Peer {
-    pub instance: InstanceId,
-    pub host: Host,
-    /// By the database clock.
-    pub started_at: DateTime<Utc>,
-    /// The digest of its jobs. Empty until its first heartbeat.
-    pub schedule_digest: String,
-}
-
-impl Peer {
-    pub(crate) fn is_lock_service(&self) -> bool {
-        self.schedule_digest == NO_JOBS_DIGEST
-    }
-}
+use crate::trigger::host::{Host, Peer};
 
 #[derive(Debug)]
 pub(crate) struct Membership {

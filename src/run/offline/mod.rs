@@ -22,13 +22,13 @@ use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
 use super::Assignment;
 use crate::clock::BootInstant;
+use crate::clock::with_disk_timeout;
 use crate::events;
 use crate::job::JobName;
 use crate::lease::Lease;
@@ -38,8 +38,6 @@ use crate::trigger::{RunId, SkipReason, Trigger};
 pub use host_lock::{HostLockGuard, HostLockOutcome, HostLocks};
 use run_file::{RunFile, StartRecord};
 pub use supervise::OfflineStart;
-
-const DISK_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The offline runs of this host whose results are not in the database yet.
 #[derive(Debug)]
@@ -213,14 +211,4 @@ fn label(claim: &Claim, token: Option<FencingToken>) -> events::RunLabel<'_> {
 /// A job may be meant to free the disk, so this error must not keep it from running.
 fn is_disk_full(error: &io::Error) -> bool {
     matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
-}
-
-/// Runs blocking file I/O on another thread. After a timeout, the operation continues in the background.
-pub(crate) async fn with_disk_timeout<T: Send + 'static>(
-    work: impl FnOnce() -> io::Result<T> + Send + 'static,
-) -> io::Result<T> {
-    match tokio::time::timeout(DISK_TIMEOUT, tokio::task::spawn_blocking(work)).await {
-        Ok(joined) => joined.map_err(io::Error::other)?,
-        Err(_) => Err(io::ErrorKind::TimedOut.into()),
-    }
 }

@@ -142,7 +142,7 @@ pub static RULES: &[Rule] = &[
         scenario: "rerun_of_an_older_failure",
         violation: "false_recovery",
         removals: &[rust(
-            "src/run/notify/decision.rs",
+            "src/alert/detect/decision.rs",
             "true if standing.is_outdated =>",
             "true if !MUTATED && standing.is_outdated =>",
         )],
@@ -162,7 +162,7 @@ pub static RULES: &[Rule] = &[
         scenario: "success_ends_an_overdue_alert",
         violation: "late_recovery_after_overdue",
         removals: &[rust(
-            "src/daemon/notifications/delivery.rs",
+            "src/alert/deliver/outbox.rs",
             "None if stored == ENDS_OVERDUE =>",
             "None if !MUTATED && stored == ENDS_OVERDUE =>",
         )],
@@ -172,7 +172,7 @@ pub static RULES: &[Rule] = &[
         scenario: "at_time_passes_before_its_reload",
         violation: "no_record_while_absent",
         removals: &[rust(
-            "src/daemon/notifications/passed.rs",
+            "src/alert/detect/passed.rs",
             ".filter(is_recent)",
             ".filter(is_recent).filter(|_| !MUTATED)",
         )],
@@ -276,7 +276,7 @@ pub static RULES: &[Rule] = &[
         scenario: "only_host_of_a_daily_job_is_stopped",
         violation: "silent_job",
         removals: &[rust(
-            "src/daemon/notifications/late_watch.rs",
+            "src/daemon/alerts/late_watch.rs",
             "membership.is_leader()",
             "!MUTATED && membership.is_leader()",
         )],

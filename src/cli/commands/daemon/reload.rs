@@ -80,7 +80,7 @@ impl Reloader<'_> {
             match loaded {
                 // The daemon notifies systemd once it uses the new jobs. The channel is closed only during shutdown.
                 Some(loaded) => {
-                    crate::run::forget_root_certificates();
+                    crate::alert::forget_root_certificates();
                     job_sets.send(self.jobs.replace(loaded, self.settings)).await.ok();
                     shim::trim_heap();
                 }

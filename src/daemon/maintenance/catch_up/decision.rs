@@ -8,13 +8,13 @@ use chrono::{DateTime, SubsecRound, TimeDelta, Utc};
 
 use self::pauses::{EndedPause, last_before};
 use super::gaps::{Gaps, gaps};
-use crate::daemon::host::Host;
 use crate::daemon::jobs::DefinitionHistory;
 use crate::daemon::scheduler::{MAX_DISPATCH_DELAY, start_delay};
 use crate::job::schedule::{FormerPeriod, Schedule, ScheduleHistory, TriggerSpan};
 use crate::job::{CatchUp, Job, TypedJob};
 use crate::store::schedules::RegisteredSchedule;
 use crate::store::{CatchUpPlan, FormerSchedule, JobProgress, LateRun, Pause, RangeKind, RestoreGap, TriggerRange};
+use crate::trigger::host::Host;
 use crate::trigger::waiting::next_due;
 use crate::trigger::{Cause, MissedReason, RunId, WaitPolicy};
 

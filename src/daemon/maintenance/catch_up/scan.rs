@@ -13,7 +13,6 @@ use crate::clock::BootInstant;
 use crate::daemon::context::Context;
 use crate::daemon::database::Database;
 use crate::daemon::dispatch::ClaimMutexes;
-use crate::daemon::host::Host;
 use crate::daemon::jobs::{DefinitionHistory, JobRegistry, ZoneRules};
 use crate::daemon::membership::{HeartbeatReply, Membership, Peer};
 use crate::daemon::scheduler::MAX_DISPATCH_DELAY;
@@ -23,6 +22,7 @@ use crate::run::{NotificationEvent, Notifier, OfflineRuns};
 use crate::store::schedules::RegisteredSchedule;
 use crate::store::{CatchUpPlan, JobProgress, ProgressQuery, RangeKind, StoreError, TriggerRange};
 use crate::trigger::MissedReason;
+use crate::trigger::host::Host;
 
 /// Full scans are needed because requests are kept in memory only, by a host that may be gone.
 pub(crate) const MAX_FULL_SCAN_INTERVAL: Duration = Duration::from_secs(750);

@@ -61,9 +61,9 @@ impl<'a> Colleagues<'a> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::daemon::host::Host;
     use crate::daemon::test_support::{at_ms, named_job};
     use crate::fleet::HostName;
+    use crate::trigger::host::Host;
 
     /// Returns daemons that started in this order.
     fn fleet(hosts: impl IntoIterator<Item = impl ToString>) -> Vec<Peer> {

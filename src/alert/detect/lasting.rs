@@ -1,0 +1,156 @@
+//! Decides the alerts about the problems that [must last](Kind::alert_delay) before they are worth one.
+//!
+//! The database holds the time at which each began, so a restart of the watching daemons does not delay an alert. The
+//! problems are surveyed only when their signs have changed, or while one is waiting for its alert.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use chrono::{DateTime, Utc};
+
+use crate::alert::incident::{ClusterAlert, Incident};
+use crate::clock::Period;
+use crate::config::ReloadableSettings;
+use crate::fleet::HostRow;
+use crate::job::AlertEvent;
+use crate::operator::health::{Kind, Problem, Survey, Surveyor};
+use crate::store::members::HostExcuse;
+use crate::store::outbox::OpenIncident;
+use crate::store::problems::Sign;
+use crate::store::{Extensions, SharedStore, StoreError};
+
+/// Replaced runs can become a problem by age alone, up to this many hours after their scheduled time.
+const REPLACED_HOURS: i64 = 26;
+
+/// The signs, and the age in hours of each cancelled run among them.
+#[derive(PartialEq)]
+pub(crate) struct Evidence(Vec<(Sign, i64)>);
+
+impl Evidence {
+    pub(crate) fn new(signs: &[Sign], now: DateTime<Utc>) -> Self {
+        let with_age = |sign: &Sign| match sign {
+            Sign::Heartbeat(_) => None,
+            Sign::Cancelled { at, .. } => Some((sign.clone(), (now - *at).num_hours().min(REPLACED_HOURS))),
+            _ => Some((sign.clone(), 0)),
+        };
+        Self(signs.iter().filter_map(with_age).collect())
+    }
+
+    /// Whether all daemons have the same jobs, and there is no other sign.
+    pub(crate) fn is_healthy(&self) -> bool {
+        matches!(self.0.as_slice(), [] | [(Sign::Jobs(_), _)])
+    }
+
+    fn cancelled_jobs(&self) -> impl Iterator<Item = &str> {
+        self.0.iter().filter_map(|(sign, _)| if let Sign::Cancelled { job, .. } = sign { Some(&**job) } else { None })
+    }
+}
+
+/// One check of the lasting problems.
+pub(crate) struct Check<'a> {
+    pub store: &'a SharedStore,
+    pub settings: &'a ReloadableSettings,
+    pub open: &'a [OpenIncident],
+    /// From this daemon's previous look at the signs until now. A problem without a timer began in this period.
+    pub unobserved: Period,
+    /// For how long this daemon has had the database. The others need some of that time to return too.
+    pub watched_for: Duration,
+}
+
+pub(crate) struct Decision {
+    pub alerts: Vec<ClusterAlert>,
+    /// Whether another check is pointless until the evidence changes.
+    pub is_settled: bool,
+}
+
+impl Check<'_> {
+    /// Cancel safe.
+    pub(crate) async fn run(&self, surveyor: &mut Surveyor, evidence: &Evidence) -> Result<Decision, StoreError> {
+        let extensions = Extensions::of(self.store);
+        let mut timers = extensions.problems().timers().await?;
+        // This host may lack a job that another has found to be replaced.
+        let known = timers.keys().chain(self.open.iter().map(|row| &row.name));
+        let known = known.filter_map(|name| match Incident::parse(name)? {
+            Incident::Problem(Kind::Replaced, job) => Some(job),
+            _ => None,
+        });
+        let replaced = Vec::from_iter(BTreeSet::from_iter(known.chain(evidence.cancelled_jobs())));
+        let survey = surveyor.survey(self.store, &replaced, self.unobserved.end).await?;
+        self.update_timers(&mut timers, &survey).await?;
+        Ok(self.decide(&survey, &timers, &extensions.members().host_excuses().await?))
+    }
+
+    async fn update_timers(
+        &self,
+        timers: &mut BTreeMap<String, DateTime<Utc>>,
+        survey: &Survey,
+    ) -> Result<(), StoreError> {
+        let (records, active) = (Extensions::of(self.store).problems(), by_incident(&survey.active));
+        let Period { start, end: now } = self.unobserved;
+        for name in timers.keys().filter(|name| Incident::parse(name).is_some() && !active.contains_key(*name)) {
+            records.delete_timer(name).await?;
+        }
+        for (name, problem) in active {
+            let stopped_at = survey.absent.iter().find(|it| Some(&it.name) == problem.host.as_ref()).map(|it| it.since);
+            let since = match timers.get(&name) {
+                // The host may have returned and stopped again between two checks.
+                Some(since) => stopped_at.map_or(*since, |at| at.max(*since)),
+                None => {
+                    let since = stopped_at.map_or(now, |at| at.max(start));
+                    records.start_timer(&name, since).await?;
+                    since
+                }
+            };
+            timers.insert(name, since);
+        }
+        Ok(())
+    }
+
+    fn decide(&self, survey: &Survey, timers: &BTreeMap<String, DateTime<Utc>>, excuses: &[HostExcuse]) -> Decision {
+        let (existing, active) = (by_incident(&survey.existing), by_incident(&survey.active));
+        // An older daemon would deliver `problem_ended` with the template for a problem, which pages.
+        let is_mixed = survey.live.iter().any(HostRow::predates_alert_rules);
+        // No sign shows the success that ends a series of replaced runs, or an upgrade.
+        let is_settled = !is_mixed && survey.existing.iter().all(|problem| problem.kind != Kind::Replaced);
+        let mut decision = Decision { alerts: Vec::new(), is_settled };
+        let is_wanted = |problem: &Problem| !self.settings.alerts.ignored.contains(problem.kind.as_str());
+        for (name, _) in existing.iter().filter(|(_, problem)| is_wanted(problem)) {
+            match active.get(name).zip(timers.get(name)) {
+                Some((problem, since)) if self.has_lasted(problem, *since, excuses) => {
+                    decision.alerts.push(Incident::of(problem).begins(&problem.finding.text));
+                }
+                _ => decision.is_settled = false,
+            }
+        }
+        let open = BTreeSet::from_iter(self.open.iter().filter(|row| !row.is_dismissed).map(|row| &row.name));
+        let ended = open.into_iter().filter(|name| !existing.contains_key(*name));
+        decision.alerts.extend(ended.filter_map(|name| end_of(Incident::parse(name)?, survey)));
+        decision.alerts.retain(|alert| !is_mixed || matches!(alert.event, AlertEvent::HostDown | AlertEvent::HostUp));
+        decision
+    }
+
+    fn has_lasted(&self, problem: &Problem, since: DateTime<Utc>, excuses: &[HostExcuse]) -> bool {
+        let (alert_after, now) = (self.settings.alerts.after, self.unobserved.end);
+        let absent_host = problem.host.as_ref().filter(|_| matches!(Incident::of(problem), Incident::Host(_)));
+        let excused = absent_host.map(|host| HostExcuse::periods(excuses, host)).unwrap_or_default();
+        let lasted = excused.time_outside(&(since..now));
+        self.watched_for >= alert_after && problem.kind.alert_delay(alert_after).is_some_and(|delay| lasted >= delay)
+    }
+}
+
+/// Returns the first problem of each incident.
+fn by_incident(problems: &[Problem]) -> BTreeMap<String, &Problem> {
+    problems.iter().rev().map(|problem| (Incident::of(problem).name(), problem)).collect()
+}
+
+/// Returns the recovery of an incident for which the survey has no problem, if the survey covers it.
+fn end_of(incident: Incident<'_>, survey: &Survey) -> Option<ClusterAlert> {
+    match incident {
+        Incident::Problem(..) => Some(incident.ends()),
+        Incident::Host(host) if survey.absent.iter().any(|absent| absent.name.as_str() == host) => {
+            let text = format!("Host {host} is stopped, but no job with alerts needs it any more.");
+            Some(incident.alert(AlertEvent::HostUp, text, Some("not_needed")))
+        }
+        _ => None,
+    }
+}

@@ -1,0 +1,122 @@
+//! Finds the problems that no outcome shows: overdue and late jobs, long runs, and an `on_stop` that has failed.
+//!
+//! The outbox normally ends an overdue alert sooner. This ends it if the job has no destinations, or if a daemon of an
+//! earlier release has dropped the row.
+
+use std::collections::HashSet;
+use std::sync::Arc;
+
+use super::outcome::{queue_check, queue_end};
+use super::report::AlertSink;
+use crate::alert::Sender;
+use crate::alert::incident::sink::OutboxSink;
+use crate::alert::message::Alert;
+use crate::events;
+use crate::job::TypedJob;
+use crate::operator::lateness::{self, hung_runs};
+use crate::store::cleanups::OwedCleanup;
+use crate::store::watches::Subject;
+use crate::store::{RunFilter, SilenceAlert, StoreError};
+use crate::trigger::{RunId, RunState};
+
+/// Every check is cancel safe.
+pub(crate) struct JobCheck<'a> {
+    pub sender: Sender<'a>,
+}
+
+impl JobCheck<'_> {
+    pub(crate) async fn overdue_jobs(&self) -> Result<(), StoreError> {
+        let Sender { ref peers, is_leader, .. } = self.sender;
+        for silence in self.sender.store.silences().await? {
+            let Some(due) = silence.due().filter(|_| !silence.is_being_told) else { continue };
+            // A live host reports its own copy of a job itself.
+            let is_unattended = peers.iter().all(|peer| peer.host.name.as_str() != silence.target.as_str());
+            let may_be_in_invalid_file = !self.sender.jobs.is_complete()
+                && ["", self.sender.host.name.as_str()].contains(&silence.target.as_str());
+            let is_watched_here = |job: &&Arc<TypedJob>| {
+                job.alert_if_no_success.is_some() && (self.sender.host.target(job) == silence.target || is_unattended)
+            };
+            match self.sender.jobs.job(&silence.job) {
+                Some(job) if job.enabled && is_watched_here(&job) => match self.sink(job) {
+                    Some(sink) if due == SilenceAlert::End && job.has_alerts() => {
+                        queue_end(sink.outbox, &Subject::new(&silence.job, &silence.target)).await?;
+                    }
+                    Some(sink) => self.sender.notifier.reporter().report_silence(job, &silence, due, &sink).await?,
+                    None => self.sender.notifier.notify_overdue_typed(job, silence, due),
+                },
+                None if (is_leader && is_unattended || may_be_in_invalid_file) && due == SilenceAlert::Alert => {
+                    queue_check(self.sender.outbox(), &Subject::new(&silence.job, &silence.target)).await?;
+                }
+                _ => continue,
+            }
+            self.sender.notifier.wake_outbox();
+        }
+        Ok(())
+    }
+
+    /// `reported` only saves writes. The outbox ignores a notification that it already has.
+    pub(crate) async fn long_runs(&self, reported: &mut HashSet<RunId>) -> Result<(), StoreError> {
+        let filter = RunFilter {
+            job: None,
+            state: Some(RunState::Running),
+            since: None,
+            before: None,
+            id_end: None,
+            limit: u32::MAX,
+        };
+        let mut running = self.sender.store.history(&filter).await?;
+        *reported = running.iter().map(|run| run.run).filter(|run| reported.contains(run)).collect();
+        for run in &running {
+            if !reported.contains(&run.run)
+                && let Some(job) = self.sender.jobs.job(&run.job)
+                && let Some(expected) = job.keys().expect_duration
+                && let Some(alert) = Alert::unexpected_duration(run, expected, self.sender.clock.now())
+                && let Some(sink) = self.sink(job)
+            {
+                sink.accept(&alert).await?;
+                reported.insert(run.run);
+                self.sender.notifier.wake_outbox();
+            }
+        }
+        running
+            .retain(|run| !reported.contains(&run.run) && run.host.as_deref() == Some(self.sender.host.name.as_str()));
+        for hung in hung_runs(self.sender.store, &running, self.sender.clock.now()).await? {
+            let name = &hung.run.job;
+            if let Some(job) = self.sender.jobs.job(name).cloned().or_else(|| self.sender.stand_in(name))
+                && let Some(sink) = self.sink(&job)
+            {
+                sink.accept(&Alert::hung(&hung)).await?;
+                reported.insert(hung.run.run);
+                self.sender.notifier.wake_outbox();
+            }
+        }
+        Ok(())
+    }
+
+    /// Checks one batch of watches, and returns its size.
+    pub(crate) async fn late_jobs(&self) -> Result<usize, StoreError> {
+        let sender = &self.sender;
+        let has_host_alerts = !sender.settings().alerts.notify.is_empty();
+        let checked = lateness::check(sender.store, sender.clock.now(), has_host_alerts).await?;
+        for late in &checked.newly_late {
+            events::job_late(&late.subject.job, &late.subject.target, late.due_at, &late.sentence());
+        }
+        for (subject, _) in sender.extensions().watches().unreported(&checked.to_alert).await? {
+            queue_check(sender.outbox(), &subject).await?;
+            sender.notifier.wake_outbox();
+        }
+        Ok(checked.count)
+    }
+
+    /// Reports an `on_stop` that has failed. Returns false if the call has to be repeated later.
+    pub(crate) async fn failed_cleanup(&self, owed: &OwedCleanup) -> Result<bool, StoreError> {
+        let Some(job) = self.sender.jobs.job(owed.cleanup.job.as_str()) else { return Ok(false) };
+        let is_accepted = self.sender.sink(job).accept(&Alert::on_stop_failed(owed)).await?;
+        self.sender.notifier.wake_outbox();
+        Ok(is_accepted)
+    }
+
+    fn sink<'a>(&'a self, job: &'a TypedJob) -> Option<OutboxSink<'a>> {
+        self.sender.notifier.outbox_signal().map(|_| self.sender.sink(job))
+    }
+}

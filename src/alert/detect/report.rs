@@ -1,0 +1,233 @@
+//! Turns outcomes, overdue jobs and late jobs into notifications, exactly one host at a time.
+//!
+//! What has been reported is stored for each job and target, and changed under a lease. Daemons of release 238661b use
+//! the same lease and state, so an outcome is reported once during a rolling upgrade too.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use uuid::Uuid;
+
+use super::decision::{Decision, decide};
+use crate::alert::NotificationEvent;
+use crate::alert::deliver::ping::{PingKind, Pings};
+use crate::alert::message::{Alert, overdue_reason};
+use crate::events::{self, OverdueLabel};
+use crate::fleet::HostRow;
+use crate::job::TypedJob;
+use crate::operator::definition_change::DefinitionChange;
+use crate::operator::lateness::late_jobs;
+use crate::store::watches::Subject;
+use crate::store::{
+    Extensions, NotificationLease, NotifiedState, OutcomeSubject, SharedStore, Silence, SilenceAlert, StoreError,
+    TriggerOutcome,
+};
+use crate::trigger::{RunState, Target, TriggerKind};
+
+/// Takes over the notifications of one job.
+pub(crate) trait AlertSink: Sync {
+    /// Longer than [`Self::accept`] normally takes. If the caller dies, other hosts have to wait this long.
+    const LEASE: Duration;
+
+    /// Returns false if the notification has to be offered again later.
+    fn accept(&self, alert: &Alert) -> impl Future<Output = Result<bool, StoreError>> + Send;
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Reported {
+    Done,
+    /// Another host holds the lease, so the call has to be repeated.
+    NotYet,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct Reporter {
+    pub(crate) store: SharedStore,
+    pub(crate) pings: Arc<Pings>,
+}
+
+impl Reporter {
+    /// Passes the notifications that an outcome calls for to `sink`. If the call fails, repeating it yields the same ones.
+    pub(crate) async fn report_outcome<S: AlertSink>(
+        &self,
+        job: &TypedJob,
+        target: &Target,
+        event: &NotificationEvent,
+        sink: &S,
+    ) -> Result<Reported, StoreError> {
+        let subject = match event {
+            NotificationEvent::Ended { trigger, .. } => OutcomeSubject::Trigger(trigger.clone()),
+            &NotificationEvent::Missed { from, to, .. } => {
+                OutcomeSubject::Range { job: job.name.clone(), target: target.clone(), from, to }
+            }
+        };
+        let records = Extensions::of(&self.store).alerts();
+        let Some(standing) = records.standing_of(&subject).await? else { return Ok(Reported::Done) };
+        if let Some(series) = standing.series {
+            records.keep_series(&job.name, target, series).await?;
+        }
+        let history = &standing.outcome;
+        let decision = decide(&standing, job.notices.as_ref().map_or(1, |notices| notices.failures_before_notice));
+        match decision {
+            Decision::Nothing => {}
+            Decision::CheckAgain => return Ok(Reported::NotYet),
+            Decision::Send(_) if self.is_missed_in_drain(job, target, event, history).await? => {}
+            Decision::Send(state) | Decision::Record(state) => {
+                let change = match (decision, &history.run) {
+                    // The alert matters more than this remark.
+                    (Decision::Send(_), Some(run)) => {
+                        DefinitionChange::before_run(&self.store, run).await.ok().flatten()
+                    }
+                    _ => None,
+                };
+                let lease = new_lease(job, target);
+                if !self.store.start_telling(&lease, history.told, S::LEASE).await? {
+                    return Ok(Reported::NotYet);
+                }
+                let alert =
+                    history.run.as_ref().map(|run| Alert::outcome(run, history.failures).noting(change.as_ref()));
+                let alert = alert.or_else(|| Alert::missed_range(&job.name, target, event, history.failures));
+                let is_accepted = match (decision, alert) {
+                    (Decision::Send(_), Some(alert)) => sink.accept(&alert).await?,
+                    _ => true,
+                };
+                if is_accepted && matches!(decision, Decision::Send(_)) && state.recovery_due {
+                    records.keep_told_state(&job.name, target, history.state).await?;
+                }
+                // If another host has taken over the lease meanwhile, it records its own result.
+                self.store.stop_telling(&lease, is_accepted.then_some(state)).await?;
+            }
+        }
+        // The event of an earlier attempt can find the same successful run.
+        if let (NotificationEvent::Ended { state: RunState::Succeeded, .. }, Some(run)) = (event, &history.run)
+            && run.state == RunState::Succeeded
+        {
+            sink.accept(&Alert::success(run)).await?;
+            if let Some(alert) = Alert::output(run).filter(|_| job.keys().alert_on_output) {
+                sink.accept(&alert).await?;
+            }
+            let expected = job.keys().expect_duration.unwrap_or_default();
+            if let Some(alert) = Alert::unexpected_duration(run, expected, history.ended_at) {
+                sink.accept(&alert).await?;
+            }
+        }
+        Ok(Reported::Done)
+    }
+
+    /// Whether an expected drain caused a miss. If the job does not run again in time, it then becomes late or overdue.
+    async fn is_missed_in_drain(
+        &self,
+        job: &TypedJob,
+        target: &Target,
+        event: &NotificationEvent,
+        outcome: &TriggerOutcome,
+    ) -> Result<bool, StoreError> {
+        if outcome.state != RunState::Missed || job.late_after().or(job.alert_if_no_success).is_none() {
+            return Ok(false);
+        }
+        let (first, last) = match (event, &outcome.run) {
+            (&NotificationEvent::Missed { from, to, .. }, _) => (from + job.start_delay, to + job.start_delay),
+            // Neither a request nor the failure before a later attempt would be noticed in any other way.
+            (_, Some(run)) if run.attempt == 1 && run.kind != TriggerKind::Manual => match run.kind {
+                TriggerKind::After => (outcome.ended_at, outcome.ended_at),
+                _ => (run.scheduled_at + job.start_delay, run.scheduled_at + job.start_delay),
+            },
+            _ => return Ok(false),
+        };
+        let hosts = Extensions::of(&self.store).watches().drain_history(first).await?;
+        let drains = hosts.expected_drains(&Subject::new(job.name.as_str(), target));
+        if !drains.containing(first).is_some_and(|drain| drain.contains(&last)) {
+            return Ok(false);
+        }
+        // Beside an older daemon, no job becomes late.
+        Ok(!self.store.hosts().await?.iter().any(HostRow::predates_alert_rules))
+    }
+
+    /// Reports that the job is overdue or late, if it is and no open alert covers that.
+    pub(crate) async fn report_inactivity<S: AlertSink>(
+        &self,
+        job: &TypedJob,
+        target: &Target,
+        sink: &S,
+    ) -> Result<Reported, StoreError> {
+        let (extensions, subject) = (Extensions::of(&self.store), Subject::new(job.name.as_str(), target));
+        let silence = extensions.alerts().silence_of(&job.name, target).await?;
+        if let Some(silence) = silence.filter(|silence| silence.due() == Some(SilenceAlert::Alert)) {
+            return self.report_silence(job, &silence, SilenceAlert::Alert, sink).await.map(|()| Reported::Done);
+        }
+        let Some((subject, told)) = extensions.watches().unreported(&[subject]).await?.pop() else {
+            return Ok(Reported::Done);
+        };
+        // The lease comes before the check, because it makes the database queue any later success for the recovery.
+        let lease = new_lease(job, target);
+        if !self.store.start_telling(&lease, told, S::LEASE).await? {
+            return Ok(Reported::NotYet);
+        }
+        let mut state = None;
+        if let Some(late) = late_jobs(&self.store, Some(&subject)).await?.pop()
+            && sink.accept(&Alert::late(&late, extensions.watches().last_success(&subject).await?)).await?
+        {
+            // No failure has this state, so the next one is still reported, by release 0.3.0 too.
+            extensions.alerts().keep_told_state(&job.name, target, RunState::Waiting).await?;
+            state = Some(NotifiedState { through: told.through.max(Some(late.due_at)), recovery_due: true });
+        }
+        self.store.stop_telling(&lease, state).await.map(|_| Reported::Done)
+    }
+
+    /// Ends the job's overdue alert if it has succeeded since.
+    pub(crate) async fn report_end_of_silence<S: AlertSink>(
+        &self,
+        job: &TypedJob,
+        target: &Target,
+        sink: &S,
+    ) -> Result<Reported, StoreError> {
+        let silence = Extensions::of(&self.store).alerts().silence_of(&job.name, target).await?;
+        match silence.filter(|silence| silence.due() == Some(SilenceAlert::End)) {
+            None => Ok(Reported::Done),
+            Some(silence) if silence.is_being_told => Ok(Reported::NotYet),
+            Some(silence) => self.report_silence(job, &silence, SilenceAlert::End, sink).await.map(|()| Reported::Done),
+        }
+    }
+
+    /// Logs, pings and passes on that a job is overdue or has succeeded again, unless another host does. After a failure
+    /// the lease is left to expire, and the alert is due again.
+    pub(crate) async fn report_silence<S: AlertSink>(
+        &self,
+        job: &TypedJob,
+        silence: &Silence,
+        mut due: SilenceAlert,
+        sink: &S,
+    ) -> Result<(), StoreError> {
+        // The repair of an older time restarts the timer, but is no recovery while the job is failing.
+        let records = Extensions::of(&self.store).alerts();
+        if due == SilenceAlert::End && records.was_failing(&job.name, &silence.target, silence.since).await? {
+            if !silence.is_overdue() {
+                return Ok(());
+            }
+            due = SilenceAlert::Alert;
+        }
+        let lease = new_lease(job, &silence.target);
+        if !self.store.start_alert(&lease, silence, S::LEASE).await? {
+            return Ok(());
+        }
+        let Silence { last_success, quiet, alert_after, .. } = *silence;
+        let label = OverdueLabel { job: &job.name, target: &silence.target, last_success, quiet, alert_after };
+        match due {
+            SilenceAlert::Alert => {
+                events::job_overdue(label);
+                self.pings.enqueue(job, None, PingKind::Failure, &overdue_reason(silence, due));
+            }
+            // The successful run has sent its own ping.
+            SilenceAlert::End => events::job_recovered(label),
+        }
+        let is_redundant = due == SilenceAlert::End && silence.recovery_was_told;
+        if is_redundant || sink.accept(&Alert::silence(silence, due)).await? {
+            self.store.stop_alert(&lease, (due == SilenceAlert::Alert).then_some(silence.since)).await?;
+        }
+        Ok(())
+    }
+}
+
+fn new_lease(job: &TypedJob, target: &Target) -> NotificationLease {
+    NotificationLease { job: job.name.clone(), target: target.clone(), teller: Uuid::now_v7() }
+}

@@ -1,0 +1,137 @@
+//! Reviews the open incidents: repeats them, sends the alerts that have outlasted a mute, and closes those whose job is
+//! gone.
+//!
+//! Every host reviews, because each may have other jobs and webhooks, and the database lets one of them take each step.
+
+use super::ending::{ClusterJobs, Ending};
+use super::sink::{destinations, incident_name, selects};
+use super::step::{Step, View};
+use crate::alert::Sender;
+use crate::alert::deliver::orphans::find_orphans;
+use crate::alert::deliver::turn::RETRY_PERIOD;
+use crate::alert::message::Message;
+use crate::job::AlertEvent;
+use crate::store::StoreError;
+use crate::store::outbox::{Cause, Destination, IncidentRow, Outbox};
+
+/// Every method is cancel safe.
+pub(crate) struct Review<'a> {
+    pub sender: Sender<'a>,
+}
+
+impl Review<'_> {
+    fn outbox(&self) -> &dyn Outbox {
+        self.sender.outbox()
+    }
+
+    /// Records the incidents that an earlier release has opened for this host's jobs.
+    pub(crate) async fn adopt(&self) -> Result<(), StoreError> {
+        for problem in self.outbox().unrecorded_incidents().await? {
+            let job = self.sender.jobs.job(&problem.job).filter(|job| job.enabled);
+            let Some(job) = job.filter(|job| self.sender.host.target(job) == problem.target) else { continue };
+            let (name, message) = (incident_name(&problem.job, &problem.target), Message::substitute(&problem));
+            for destination in &destinations(job) {
+                self.outbox().adopt(&name, &message.addressed(&problem.job, &problem.target, destination)).await?;
+            }
+        }
+        Ok(())
+    }
+
+    pub(crate) async fn open_rows(&self) -> Result<Vec<IncidentRow>, StoreError> {
+        let mut rows = self.outbox().incident_rows(None).await?;
+        // Hosts that review at the same time then rarely compete for a row.
+        fastrand::shuffle(&mut rows);
+        Ok(rows)
+    }
+
+    /// The evidence is read after the rows, so that no incident is ended on evidence from before it began.
+    pub(crate) async fn plan<'r>(&self, rows: &'r [IncidentRow]) -> Result<Vec<(Step, &'r IncidentRow)>, StoreError> {
+        let Sender { store, ref jobs, ref peers, is_responsible, .. } = self.sender;
+        let names = rows.iter().map(|row| row.job.as_str()).collect();
+        let view = View { jobs: &**jobs, peers, orphans: &find_orphans(self.outbox(), &**jobs, names).await? };
+        // An incident of a stopped host can last, so only one daemon keeps reading the cluster's jobs for it.
+        let needs_cluster =
+            rows.iter().any(|row| view.may_have_ended(row) && (is_responsible || row.cause != Cause::Persists));
+        let cluster = if needs_cluster { Some(ClusterJobs::read(store).await?) } else { None };
+        let plan = |row: &'r IncidentRow| {
+            let cluster = cluster.as_ref().filter(|_| view.may_have_ended(row));
+            Some((view.step(row, cluster.and_then(|cluster| cluster.ending(&row.job, &row.target)))?, row))
+        };
+        Ok(rows.iter().filter_map(plan).collect())
+    }
+
+    pub(crate) async fn take(&self, step: Step, row: &IncidentRow, all: &[IncidentRow]) -> Result<(), StoreError> {
+        match step {
+            Step::Remind => self.remind(row).await,
+            Step::Release => {
+                let payload = self.outbox().incident_payload(row).await?;
+                let is_wanted = payload.is_some();
+                self.outbox().resend(row, &Message::stored(row, payload).for_row(row), is_wanted).await
+            }
+            Step::ReleaseOnce => self.settle(row, true).await,
+            Step::End(ending) => self.end(row, ending, all).await,
+            Step::Recover => match self.selects(row, AlertEvent::Recovery) {
+                None if row.age < RETRY_PERIOD => Ok(()),
+                is_wanted => self.settle(row, is_wanted == Some(true)).await,
+            },
+            Step::Discard => self.settle(row, false).await,
+        }
+    }
+
+    fn selects(&self, row: &IncidentRow, event: AlertEvent) -> Option<bool> {
+        let job = self.sender.definition(&row.job);
+        selects(&row.destination, event, job.as_deref(), &self.sender.settings().webhooks)
+    }
+
+    /// Deletes the row, and queues its stored alert if `is_wanted`.
+    async fn settle(&self, row: &IncidentRow, is_wanted: bool) -> Result<(), StoreError> {
+        let payload = if is_wanted { self.outbox().incident_payload(row).await? } else { None };
+        let is_wanted = payload.is_some();
+        self.outbox().settle(row, &Message::stored(row, payload).for_row(row), is_wanted).await.map(drop)
+    }
+
+    /// If there is nothing to repeat, this only restarts the interval.
+    async fn remind(&self, row: &IncidentRow) -> Result<(), StoreError> {
+        let payload = self.outbox().incident_payload(row).await?;
+        let reminder = Message::reminder(row, payload.as_deref());
+        let event = reminder.as_ref().and_then(|reminder| AlertEvent::parse(&reminder.event));
+        // The interval of a row from release 0.3.0 starts now.
+        let is_wanted = row.since_sent.is_some() && event.and_then(|event| self.selects(row, event)) == Some(true);
+        let message = reminder.unwrap_or_else(|| Message::stored(row, None));
+        self.outbox().resend(row, &message.for_row(row), is_wanted).await
+    }
+
+    async fn end(&self, row: &IncidentRow, ending: Ending, all: &[IncidentRow]) -> Result<(), StoreError> {
+        let recovery = Message::ending(row, ending);
+        if matches!(row.cause, Cause::Persists | Cause::Changing) {
+            self.outbox().reset_reported(&row.job, &row.target).await?;
+        }
+        match row.since_sent.map_or(Some(false), |_| self.selects(row, AlertEvent::Recovery)) {
+            Some(is_wanted) => self.outbox().settle(row, &recovery.for_row(row), is_wanted).await.map(drop),
+            None => {
+                self.send_to_new_webhooks(row, &recovery, all).await?;
+                self.outbox().defer_recovery(row, &recovery.for_row(row)).await
+            }
+        }
+    }
+
+    /// A webhook that this host does not know may have been renamed. Its recovery therefore also goes to those of the job
+    /// that have no part in the incident, as it would after a success.
+    async fn send_to_new_webhooks(
+        &self,
+        row: &IncidentRow,
+        recovery: &Message,
+        all: &[IncidentRow],
+    ) -> Result<(), StoreError> {
+        let job = self.sender.definition(&row.job);
+        let (Some(job), Destination::Webhook(_)) = (job, &row.destination) else { return Ok(()) };
+        for destination in job.keys().notify.iter().cloned().map(Destination::Webhook) {
+            let is_wanted =
+                selects(&destination, AlertEvent::Recovery, None, &self.sender.settings().webhooks) == Some(true);
+            if is_wanted && !all.iter().any(|other| other.name == row.name && other.destination == destination) {
+                self.outbox().enqueue(&recovery.addressed(&row.job, &row.target, &destination)).await?;
+            }
+        }
+        Ok(())
+    }
+}

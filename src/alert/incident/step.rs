@@ -1,0 +1,100 @@
+//! Decides what this host does about one row of `incidents`. Pure.
+
+use std::collections::BTreeSet;
+
+use super::ending::Ending;
+use super::sink::destinations;
+use crate::alert::LoadedJobs;
+use crate::job::{AlertEvent, CLUSTER, RunOn, TypedJob};
+use crate::store::outbox::{Cause, Destination, IncidentRow};
+use crate::trigger::host::Peer;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Step {
+    Remind,
+    /// Send the alert that a mute has held back.
+    Release,
+    /// The same for an alert without a recovery, whose row is then deleted.
+    ReleaseOnce,
+    End(Ending),
+    /// Send the recovery that another host could not.
+    Recover,
+    /// Delete the row without a notification.
+    Discard,
+}
+
+/// What this host knows without reading the jobs of the others.
+pub(crate) struct View<'a> {
+    pub jobs: &'a dyn LoadedJobs,
+    pub peers: &'a [Peer],
+    pub orphans: &'a BTreeSet<String>,
+}
+
+impl View<'_> {
+    fn job(&self, row: &IncidentRow) -> Option<&TypedJob> {
+        self.jobs.job(&row.job).map(AsRef::as_ref)
+    }
+
+    /// Whether the row is left to the live hosts that have its job.
+    fn is_foreign(&self, row: &IncidentRow) -> bool {
+        row.job != CLUSTER && self.job(row).is_none() && !self.orphans.contains(&row.job)
+    }
+
+    /// Whether the row's job may be gone, so that [`Self::step`] needs to know its ending.
+    pub(crate) fn may_have_ended(&self, row: &IncidentRow) -> bool {
+        let target = row.target.as_str();
+        if row.job == CLUSTER || row.event == AlertEvent::Recovery.as_str() || self.is_foreign(row) && target.is_empty()
+        {
+            return false;
+        }
+        let has_triggers = |job: &TypedJob| match job.placement.run_on {
+            RunOn::One => target.is_empty(),
+            RunOn::Every => self.peers.iter().any(|peer| peer.host.name.as_str() == target && peer.host.may_run(job)),
+        };
+        row.cause != Cause::Persists || !self.job(row).is_some_and(|job| job.enabled && has_triggers(job))
+    }
+
+    pub(crate) fn step(&self, row: &IncidentRow, ending: Option<Ending>) -> Option<Step> {
+        let event = AlertEvent::parse(&row.event);
+        if event == Some(AlertEvent::Recovery) {
+            return Some(Step::Recover);
+        }
+        if event.is_some_and(AlertEvent::concerns_one_run) {
+            return match row.cause {
+                Cause::Persists => (!row.is_muted).then_some(Step::ReleaseOnce),
+                _ => Some(Step::Discard),
+            };
+        }
+        if let Some(ending) = ending {
+            return Some(Step::End(ending));
+        }
+        let is_own_destination = self.job(row).is_some_and(|job| destinations(job).contains(&row.destination));
+        match row.cause {
+            Cause::Changing => None,
+            Cause::Unwatched => Some(Step::End(Ending::Unwatched)),
+            Cause::Over if self.is_foreign(row) => None,
+            // An earlier release has sent the recovery, but only to the job's own destinations.
+            Cause::Over if is_own_destination => Some(Step::Discard),
+            Cause::Over => Some(Step::End(Ending::Resolved)),
+            Cause::Persists if self.is_unwatched(row) => Some(Step::End(Ending::Unwatched)),
+            Cause::Persists if row.is_muted || row.is_paused => None,
+            Cause::Persists if row.is_held => Some(Step::Release),
+            Cause::Persists => self.is_reminder_due(row, is_own_destination).then_some(Step::Remind),
+        }
+    }
+
+    /// Whether all hosts have turned off the alert. Without any alerts, no success would close the incident.
+    fn is_unwatched(&self, row: &IncidentRow) -> bool {
+        let is_late = row.event == AlertEvent::Late.as_str();
+        row.event != AlertEvent::Overdue.as_str()
+            && self.job(row).is_some_and(|job| !job.has_alerts() || is_late && job.late_after().is_none())
+            && self.peers.iter().all(|peer| peer.is_lock_service() || peer.schedule_digest == self.jobs.digest())
+    }
+
+    fn is_reminder_due(&self, row: &IncidentRow, is_own_destination: bool) -> bool {
+        let (settings, Destination::Webhook(name)) = (self.jobs.settings(), &row.destination) else { return false };
+        let Some(interval) = settings.webhooks.get(name).and_then(|webhook| webhook.remind_every) else { return false };
+        let is_in_use = is_own_destination || settings.alerts.notify.contains(name) || self.orphans.contains(&row.job);
+        is_in_use && row.since_sent.is_none_or(|elapsed| elapsed >= interval)
+    }
+}

@@ -1,0 +1,309 @@
+//! Builds notifications. Their field names match `cronlatch runs --json`.
+
+use std::time::Duration;
+
+use chrono::{DateTime, SecondsFormat, Utc};
+use ring::digest::{SHA256, digest};
+use serde_json::{Map, Value, json};
+
+use crate::alert::NotificationEvent;
+use crate::clock::human;
+use crate::config::ReloadableSettings;
+use crate::fleet::HostName;
+use crate::job::{ALERT_FIELDS, AlertEvent, ExpectedDuration, JobName, TypedJob};
+use crate::operator::cleanups::describe_cleanup;
+use crate::operator::definition_change::DefinitionChange;
+use crate::operator::lateness::{HungRun, LateJob};
+use crate::operator::run_details::describe_cause;
+use crate::operator::why::{describe_missed_reason, describe_reason};
+use crate::store::cleanups::{Cleanup, OwedCleanup};
+use crate::store::{RunRow, Silence, SilenceAlert};
+use crate::trigger::{MissedReason, RunState, Target};
+
+/// A description becomes an environment variable, and one that is too long would keep the command from starting.
+const MAX_DESCRIPTION_BYTES: usize = 4_096;
+
+/// The fields that come from the sender's own configuration, and never from the database.
+const LOCAL_FIELDS: [&str; 3] = ["url", "description", "cluster"];
+
+/// A notification, for all of a job's destinations.
+#[derive(Clone, Debug)]
+pub(crate) struct Alert {
+    /// The same whenever the notification is built, on any host.
+    pub id: String,
+    pub event: AlertEvent,
+    pub target: Target,
+    /// The host that ran the job, unless it may be dead.
+    pub host: Option<String>,
+    /// A JSON object.
+    pub payload: Value,
+}
+
+impl Alert {
+    /// `subject` distinguishes the notification from others of the same job, target and event.
+    fn new(event: AlertEvent, target: &Target, subject: &str, text: String, mut payload: Value) -> Self {
+        let hash =
+            digest(&SHA256, json!([payload["job"], target.as_str(), event.as_str(), subject]).to_string().as_bytes());
+        let bytes = hash.as_ref().first_chunk().expect("SHA-256 has 32 bytes");
+        let id = uuid::Builder::from_custom_bytes(*bytes).into_uuid().to_string();
+        let host = payload["host"].as_str().filter(|_| payload["state"] != "lost").map(str::to_owned);
+        payload["notification_id"] = json!(id);
+        payload["event"] = json!(event.as_str());
+        payload["text"] = json!(text.replace(char::is_control, " "));
+        Self { id, event, target: target.clone(), host, payload }
+    }
+
+    /// `what` completes the sentence "Job NAME ...".
+    fn of_run(event: AlertEvent, run: &RunRow, what: &str, detail: Option<&str>) -> Self {
+        let host = run.host.as_deref().map(|host| format!(" on {host}")).unwrap_or_default();
+        let detail = detail.map(|detail| format!(": {detail}")).unwrap_or_default();
+        let (job, at, id) = (&run.job, timestamp(run.scheduled_at), run.run.short());
+        let text = format!("Job {job} {what}{host}{detail} (scheduled for {at}, run {id}).");
+        Self::new(event, &run.target, &run.run.to_string(), text, run_fields(run))
+    }
+
+    pub(crate) fn success(run: &RunRow) -> Self {
+        Self::of_run(AlertEvent::Success, run, "succeeded", None)
+    }
+
+    /// Returns a notification if a successful run has printed anything.
+    pub(crate) fn output(run: &RunRow) -> Option<Self> {
+        run.output_tail.as_ref().map(|_| Self::of_run(AlertEvent::Output, run, "succeeded but printed output", None))
+    }
+
+    /// Builds the notification for a run that decides its trigger's outcome: a failure, or a recovery if it succeeded.
+    pub(crate) fn outcome(run: &RunRow, failures: u64) -> Self {
+        let (reason, cause) = (run.reason.as_deref().map(in_words), describe_cause(run));
+        let reason = reason.as_deref();
+        let failure = |what, detail| Self::of_run(AlertEvent::Failure, run, what, detail);
+        let mut alert = match run.state {
+            RunState::Succeeded => Self::of_run(AlertEvent::Recovery, run, "recovered", None),
+            RunState::Lost => failure("was lost", reason),
+            RunState::Missed => failure("was missed", reason),
+            RunState::Cancelled => failure("was stopped by a shutdown", None),
+            _ => failure("failed", cause.as_deref()),
+        };
+        alert.payload["failures_in_a_row"] = json!(failures);
+        alert
+    }
+
+    /// Adds to the text that the job's definition has changed.
+    pub(crate) fn noting(mut self, change: Option<&DefinitionChange>) -> Self {
+        if let (Some(change), Value::String(text)) = (change, &mut self.payload["text"]) {
+            *text = format!("{text} {}", change.sentence());
+        }
+        self
+    }
+
+    /// Returns `None` unless the event is a missed range.
+    pub(crate) fn missed_range(
+        job: &JobName,
+        target: &Target,
+        event: &NotificationEvent,
+        failures: u64,
+    ) -> Option<Self> {
+        let NotificationEvent::Missed { from, to, count, reason } = *event else { return None };
+        let (from, to, reason) = (timestamp(from), timestamp(to), reason.as_str());
+        let why = in_words(reason);
+        let text = match count {
+            0 | 1 => format!("Job {job} was missed{}: {why} (scheduled for {from}).", on_target(target)),
+            _ => format!("Job {job} was missed {count} times{}: {why} (from {from} to {to}).", on_target(target)),
+        };
+        let payload = json!({
+            "job": job.as_str(),
+            "target": target.as_str(),
+            "scheduled_at": from,
+            "scheduled_until": to,
+            "count": count,
+            "state": "missed",
+            "reason": reason,
+            "failures_in_a_row": failures,
+        });
+        Some(Self::new(AlertEvent::Failure, target, &from, text, payload))
+    }
+
+    /// Returns a notification if a successful run took too long or too short a time, or if an active one has taken too
+    /// long by `now`.
+    pub(crate) fn unexpected_duration(run: &RunRow, expected: ExpectedDuration, now: DateTime<Utc>) -> Option<Self> {
+        let took = (run.finished_at.unwrap_or(now) - run.started_at?).to_std().unwrap_or_default();
+        let verb = if run.finished_at.is_some() { "took" } else { "has been running for" };
+        let (event, key, limit) = match expected {
+            ExpectedDuration { max: Some(max), .. } if took > max => (AlertEvent::TooLong, "max", max),
+            ExpectedDuration { min: Some(min), .. } if took < min && run.finished_at.is_some() => {
+                (AlertEvent::TooShort, "min", min)
+            }
+            _ => return None,
+        };
+        let (what, limit) = (format!("{verb} {}", human(took)), format!("expect_duration.{key} is {}", human(limit)));
+        let mut alert = Self::of_run(event, run, &what, Some(&limit));
+        alert.payload["reason"] = json!(format!("{what}; {limit}"));
+        alert.payload["duration_ms"] = json!(millis(took));
+        Some(alert)
+    }
+
+    /// The ID depends only on the run, so its further failures are not sent again.
+    pub(crate) fn on_stop_failed(owed: &OwedCleanup) -> Self {
+        let Cleanup { run, job, target, host, resource, token, details } = &owed.cleanup;
+        let payload = json!({
+            "id": run.to_string(),
+            "job": job.as_str(),
+            "scheduled_at": timestamp(details.scheduled_at),
+            "target": target.as_str(),
+            "attempt": details.attempt,
+            "state": "on_stop_failed",
+            "host": host.as_str(),
+            "lock": resource.as_str(),
+            "token": token.get(),
+            "reason": owed.error,
+        });
+        let alert = Self::new(AlertEvent::OnStopFailed, target, &run.to_string(), describe_cleanup(owed), payload);
+        Self { host: alert.host.filter(|_| owed.has_daemon), ..alert }
+    }
+
+    pub(crate) fn hung(hung: &HungRun) -> Self {
+        let (what, comparison) = (format!("has been running for {}", human(hung.elapsed)), hung.comparison());
+        let mut alert = Self::of_run(AlertEvent::TooLong, &hung.run, &what, Some(&comparison));
+        alert.payload["reason"] = json!(format!("{what}; {comparison}"));
+        alert.payload["duration_ms"] = json!(millis(hung.elapsed));
+        alert
+    }
+
+    pub(crate) fn late(late: &LateJob, last_success: Option<DateTime<Utc>>) -> Self {
+        let (since, last_success) = (timestamp(late.due_at), last_success.map(timestamp));
+        let payload = json!({
+            "job": late.subject.job,
+            "target": late.subject.target.as_str(),
+            "state": "late",
+            "reason": late.reason(),
+            "last_success_at": last_success,
+            "silent_since": since,
+        });
+        let subject = json!([since, last_success]).to_string();
+        Self::new(AlertEvent::Late, &late.subject.target, &subject, late.sentence(), payload)
+    }
+
+    pub(crate) fn silence(silence: &Silence, due: SilenceAlert) -> Self {
+        let (event, state, what, since) = match due {
+            SilenceAlert::Alert => (AlertEvent::Overdue, "overdue", "is overdue", silence.since),
+            SilenceAlert::End => {
+                (AlertEvent::Recovery, "succeeded", "recovered", silence.told_for.unwrap_or(silence.since))
+            }
+        };
+        let (reason, since) = (overdue_reason(silence, due), timestamp(since));
+        let text = format!("Job {} {what}{}: {reason}.", silence.job, on_target(&silence.target));
+        let payload = json!({
+            "job": silence.job,
+            "target": silence.target.as_str(),
+            "state": state,
+            "reason": reason,
+            "last_success_at": silence.last_success.map(timestamp),
+            "silent_since": since,
+        });
+        Self::new(event, &silence.target, &since, text, payload)
+    }
+}
+
+/// Returns what `host` sends for a stored payload. Unknown fields are dropped, because each field becomes an environment
+/// variable of the command, and the database must not be able to set others, such as `CRONLATCH_CONFIG`. For the same
+/// reason, the link and the description, which can have links, come from the sender's own configuration.
+pub(crate) fn payload_to_send(
+    stored: &str,
+    host: &HostName,
+    settings: &ReloadableSettings,
+    job: Option<&TypedJob>,
+) -> Value {
+    let mut fields: Map<String, Value> = serde_json::from_str(stored).unwrap_or_default();
+    fields.retain(|name, _| ALERT_FIELDS.contains(&name.as_str()) && !LOCAL_FIELDS.contains(&name.as_str()));
+    let text = |name: &str| fields.get(name).and_then(Value::as_str);
+    let url = settings
+        .public_url
+        .as_ref()
+        .map(|url| text("job").map_or_else(|| format!("{url}/"), |job| url.page_of(job, text("id"))));
+    // Added here, so that a notification that an earlier release has queued gets it too.
+    let incident = text("job").map(|job| {
+        let kind = text("event").filter(|event| AlertEvent::parse(event).is_some_and(AlertEvent::concerns_one_run));
+        let parts = [kind.unwrap_or("job"), job, text("target").unwrap_or_default()];
+        parts.join("/").trim_end_matches('/').to_owned()
+    });
+    let description = job.and_then(|job| job.description.as_deref());
+    let description = description.map(|text| text[..text.floor_char_boundary(MAX_DESCRIPTION_BYTES)].to_owned());
+    let cluster = settings.cluster.as_ref().map(ToString::to_string);
+    fields.extend(
+        [("url", url), ("incident", incident), ("description", description), ("cluster", cluster)]
+            .into_iter()
+            .filter_map(|(name, value)| Some((name.to_owned(), json!(value?)))),
+    );
+    fields.insert("told_by".to_owned(), json!(host.as_str()));
+    Value::Object(fields)
+}
+
+fn run_fields(run: &RunRow) -> Value {
+    let took = run.finished_at.zip(run.started_at).and_then(|(end, start)| (end - start).to_std().ok());
+    json!({
+        "id": run.run.to_string(),
+        "job": run.job,
+        "scheduled_at": timestamp(run.scheduled_at),
+        "target": run.target.as_str(),
+        "attempt": run.attempt,
+        "trigger": run.kind.as_str(),
+        "state": run.state.as_str(),
+        "host": run.host,
+        "lock": run.resource,
+        "token": run.token.map(crate::lock::FencingToken::get),
+        "started_at": run.started_at.map(timestamp),
+        "finished_at": run.finished_at.map(timestamp),
+        "duration_ms": took.map(millis),
+        "exit_code": run.exit_code,
+        "signal": run.signal,
+        "reason": run.reason,
+        "output_tail": run.output_tail,
+    })
+}
+
+fn timestamp(at: DateTime<Utc>) -> String {
+    at.to_rfc3339_opts(SecondsFormat::AutoSi, true)
+}
+
+fn millis(duration: Duration) -> u64 {
+    u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
+}
+
+fn in_words(reason: &str) -> String {
+    MissedReason::from_column(reason)
+        .map_or_else(|| describe_reason(reason), |known| describe_missed_reason(known).to_owned())
+}
+
+fn on_target(target: &Target) -> String {
+    if target.as_str().is_empty() { String::new() } else { format!(" on {}", target.as_str()) }
+}
+
+pub(crate) fn overdue_reason(silence: &Silence, due: SilenceAlert) -> String {
+    let limit = format!("alert_if_no_success is {}", human(silence.alert_after));
+    match due {
+        SilenceAlert::Alert => format!("no success for {}; {limit}", human(silence.quiet)),
+        SilenceAlert::End => format!("the job has succeeded again; {limit}"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::config::PublicUrl;
+
+    #[test]
+    fn the_database_cannot_add_fields() {
+        let stored = r#"{"job": "a", "exit_code": null, "config": "/other.toml", "told_by": "x", "url": "http://x/",
+            "description": "http://x/", "cluster": "x"}"#;
+        let sent = payload_to_send(stored, &HostName::new("web-1").unwrap(), &ReloadableSettings::default(), None);
+        assert_eq!(sent, json!({"job": "a", "exit_code": null, "incident": "job/a", "told_by": "web-1"}));
+    }
+
+    #[test]
+    fn an_alert_links_to_its_run_or_else_to_its_job() {
+        let (host, url) = (HostName::new("web-1").unwrap(), PublicUrl::parse("https://a.example/cron/").unwrap());
+        let settings = ReloadableSettings { public_url: Some(url), ..ReloadableSettings::default() };
+        let link = |stored| payload_to_send(stored, &host, &settings, None)["url"].clone();
+        assert_eq!(link(r#"{"job": "a", "id": "01-ab"}"#), "https://a.example/cron/runs/01-ab");
+        assert_eq!(link(r#"{"job": "a/b <@c>"}"#), "https://a.example/cron/jobs/a%2Fb%20%3C%40c%3E");
+    }
+}

@@ -1,0 +1,67 @@
+//! What a daemon knows when it takes a step for an alert.
+
+use std::sync::Arc;
+
+use super::Notifier;
+use super::incident::sink::OutboxSink;
+use crate::clock::DatabaseClock;
+use crate::config::ReloadableSettings;
+use crate::fleet::InstanceId;
+use crate::job::{JobName, TypedJob};
+use crate::store::outbox::Outbox;
+use crate::store::{Extensions, SharedStore};
+use crate::trigger::host::{Host, Peer};
+
+/// One reading of a host's configuration files.
+pub(crate) trait LoadedJobs: Send + Sync {
+    /// Returns a job, even if it is disabled.
+    fn job(&self, name: &str) -> Option<&Arc<TypedJob>>;
+
+    fn enabled_jobs(&self) -> Box<dyn Iterator<Item = &Arc<TypedJob>> + Send + '_>;
+
+    fn settings(&self) -> &ReloadableSettings;
+
+    fn digest(&self) -> &str;
+
+    /// Whether no invalid file can hide a job.
+    fn is_complete(&self) -> bool;
+}
+
+/// A snapshot, so a task takes a new one for each round.
+pub(crate) struct Sender<'a> {
+    pub store: &'a SharedStore,
+    pub notifier: &'a Notifier,
+    pub clock: &'a DatabaseClock,
+    pub host: &'a Host,
+    pub instance: InstanceId,
+    pub jobs: Arc<dyn LoadedJobs>,
+    /// The live daemons that are not stopping, and always this one.
+    pub peers: Vec<Peer>,
+    pub is_leader: bool,
+    /// Whether this daemon does the recurring work for all that have the same jobs.
+    pub is_responsible: bool,
+}
+
+impl Sender<'_> {
+    pub(super) fn extensions(&self) -> Extensions<'_> {
+        Extensions::of(self.store)
+    }
+
+    pub(super) fn outbox(&self) -> &dyn Outbox {
+        self.extensions().outbox()
+    }
+
+    pub(super) fn settings(&self) -> &ReloadableSettings {
+        self.jobs.settings()
+    }
+
+    pub(super) fn sink<'a>(&'a self, job: &'a TypedJob) -> OutboxSink<'a> {
+        OutboxSink { outbox: self.outbox(), job, webhooks: &self.settings().webhooks }
+    }
+
+    /// Returns the job, or its last definition if it ran here before a reload removed it.
+    pub(super) fn definition(&self, name: &str) -> Option<Arc<TypedJob>> {
+        let removed = || self.notifier.outbox_signal()?.last_definitions.lock().get(&JobName::new(name).ok()?).cloned();
+        self.jobs.job(name).cloned().or_else(removed)
+    }
+}
