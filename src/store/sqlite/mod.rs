@@ -129,6 +129,11 @@ impl SqliteStore {
 
     /// Begins a call that may be the store's first, and checks that all users of the database have the same view of it.
     async fn first_call(&self, operation: &'static str) -> Result<Call<SqliteConnection>, StoreError> {
+        // Other processes change `/proc/locks` while it is read, so the check would take a varying amount of virtual time.
+        #[cfg(test)]
+        if self.work.link.is_simulated() {
+            return self.work.call(operation).await;
+        }
         let path = self.work.options().get_filename();
         let check = async || {
             // Even an unused connection would apply a log that belongs to another database when it closes.
