@@ -40,6 +40,7 @@ pub(crate) struct Sender<'a> {
     pub is_leader: bool,
     /// Whether this daemon does the recurring work for all that have the same jobs.
     pub is_responsible: bool,
+    pub has_unrecorded_outage: bool,
 }
 
 impl Sender<'_> {
@@ -56,7 +57,7 @@ impl Sender<'_> {
     }
 
     pub(super) fn sink<'a>(&'a self, job: &'a TypedJob) -> OutboxSink<'a> {
-        OutboxSink { outbox: self.outbox(), job, webhooks: &self.settings().webhooks }
+        OutboxSink { store: self.store, outbox: self.outbox(), job, webhooks: &self.settings().webhooks }
     }
 
     /// Returns the job, or its last definition if it ran here before a reload removed it.

@@ -11,8 +11,17 @@ use super::overrides::{self, EPHEMERAL_VARIABLE};
 const DEFAULT_ALERT_AFTER: Duration = Duration::from_secs(120);
 
 /// The kinds of problem whose alerts `ignore_problems` can turn off.
-pub(crate) const IGNORABLE_PROBLEMS: [&str; 7] =
-    ["stopped_host", "duplicate_host", "on_stop_pending", "replaced", "disagreement", "token_file", "endless_window"];
+pub(crate) const IGNORABLE_PROBLEMS: [&str; 9] = [
+    "stopped_host",
+    "duplicate_host",
+    "on_stop_pending",
+    "replaced",
+    "undelivered",
+    "disagreement",
+    "token_file",
+    "endless_window",
+    "endless_pause",
+];
 
 #[derive(Clone, Debug)]
 pub(crate) struct ClusterAlerts {
@@ -22,7 +31,7 @@ pub(crate) struct ClusterAlerts {
     pub after: Duration,
     /// The kinds of problem about which this host sends no alert.
     pub ignored: BTreeSet<&'static str>,
-    /// Whether a clean stop forgets this host.
+    /// Whether this host is forgotten when it stops or dies.
     pub is_ephemeral: bool,
     /// The sender's name and state directory, which are known even if other settings are invalid.
     pub sender: Option<DaemonSettings>,

@@ -125,6 +125,12 @@ impl HostRow {
     pub(crate) fn predates_alert_rules(&self) -> bool {
         ["0.1.", "0.2.", "0.3."].iter().any(|release| self.version.starts_with(release))
     }
+
+    /// Whether the daemon is of release 0.4.0 or earlier, which would deliver the recovery of `too_long` and its like as
+    /// that of the job's failures.
+    pub(crate) fn predates_run_incidents(&self) -> bool {
+        self.predates_alert_rules() || self.version.starts_with("0.4.")
+    }
 }
 
 impl HostRow {

@@ -16,7 +16,7 @@ pub(crate) enum AlertEvent {
     TooLong,
     /// A run succeeded in less than `expect_duration.min`.
     TooShort,
-    /// The first success after a failure or overdue notification.
+    /// The end of one of a job's incidents.
     Recovery,
     /// Any successful run.
     Success,
@@ -85,7 +85,7 @@ impl AlertEvent {
         !self.is_recovery() && self != Self::Success
     }
 
-    /// Whether the event is a problem that concerns one run and has no recovery.
+    /// Whether the event is a problem that concerns one run, and so has an incident of its own.
     pub(crate) fn concerns_one_run(self) -> bool {
         matches!(self, Self::TooLong | Self::TooShort | Self::OnStopFailed | Self::Output)
     }

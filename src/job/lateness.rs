@@ -112,7 +112,7 @@ impl TypedJob {
     }
 
     pub(crate) fn hang_limit(&self) -> HangLimit {
-        if self.timeout.is_some() || self.keys().tolerances.any_duration {
+        if self.keys().tolerances.any_duration {
             return HangLimit::Never;
         }
         self.keys().expect_duration.and_then(|expected| expected.max).map_or(HangLimit::Usual, HangLimit::After)

@@ -29,6 +29,12 @@ struct Life {
     end: Option<(DateTime<Utc>, Beginning)>,
 }
 
+impl Life {
+    fn includes(&self, at: DateTime<Utc>) -> bool {
+        self.daemon.started_at <= at && self.end.as_ref().is_none_or(|end| at <= end.0)
+    }
+}
+
 /// A period without a daemon. `Display` gives a phrase to follow "no daemon".
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Downtime {
@@ -86,8 +92,17 @@ impl Uptime {
 
     /// Whether the records show if a daemon was running at `at`.
     pub(crate) fn covers(&self, at: DateTime<Utc>) -> bool {
-        let was_running = |life: &Life| life.daemon.started_at <= at && life.end.as_ref().is_none_or(|end| at <= end.0);
-        self.known_since.is_some_and(|since| since <= at) || self.lives.iter().any(was_running)
+        self.known_since.is_some_and(|since| since <= at) || self.lives.iter().any(|life| life.includes(at))
+    }
+
+    /// Returns the hosts that had a daemon at `at` and may run the job's triggers for `target`. Returns `None` if that is
+    /// not known, or no such host has ever had one.
+    pub(crate) fn eligible_at(&self, job: &TypedJob, target: &str, at: DateTime<Utc>) -> Option<Vec<&HostName>> {
+        let eligible = self.lives.iter().filter(|Life { daemon, .. }| {
+            ["", daemon.host.as_str()].contains(&target) && job.placement.admits(&daemon.host, &daemon.labels)
+        });
+        let is_known = self.covers(at) && eligible.clone().next().is_some();
+        is_known.then(|| eligible.filter(|life| life.includes(at)).map(|life| &life.daemon.host).collect())
     }
 
     /// `target` is the host of a per-host trigger, or else empty. Without `job`, every host counts as eligible.

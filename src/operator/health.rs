@@ -6,11 +6,12 @@
 //! Pauses, blackouts and drains are intentional and are not problems, unless they leave a job without a host.
 
 mod alerting;
-mod chains;
+pub(super) mod chains;
 mod cluster;
 mod hosts;
 mod inputs;
 mod lateness;
+pub(crate) mod next_step;
 mod notifications;
 mod pauses;
 mod placement;
@@ -150,13 +151,14 @@ kinds! {
     Starved = "starved", Warning, ThroughJobs;
     Late = "late", Warning, OwnEvent;
     Replaced = "replaced", Warning, After(Hours(1));
-    Undelivered = "undelivered", Warning, StatusOnly;
+    Undelivered = "undelivered", Warning, After(AlertAfter(5));
     Disagreement = "disagreement", Warning, After(Hours(1));
     InvalidConfig = "invalid_config", Warning, OwnEvent;
     TokenFile = "token_file", Warning, After(AlertAfter(5));
     OutdatedTzdata = "outdated_tzdata", Warning, StatusOnly;
     UpstreamFailed = "upstream_failed", Warning, ThroughJobs;
     EndlessWindow = "endless_window", Warning, After(Hours(24));
+    EndlessPause = "endless_pause", Warning, After(AlertAfter(1));
     PauseWithoutJob = "pause_without_job", Warning, StatusOnly;
 }
 
@@ -216,6 +218,7 @@ pub(crate) fn problems(status: &ClusterStatus, inputs: &HealthInputs, now: DateT
     }
     of_jobs.extend(pauses::problems(inputs));
     of_jobs.extend(pauses::endless_window(inputs, pauses::FORGOTTEN_AFTER, now));
+    of_jobs.extend(pauses::endless_pauses(inputs, now));
     let disabled = inputs.dependencies.iter().map(|(_, job)| job.as_str()).filter(|job| definitions.is_disabled(job));
     let idle = pauses::with_downstream(paused.iter().copied().chain(disabled).collect(), inputs);
     of_jobs.extend(hosts::problems(status, inputs, |job| idle.contains(job) || muted.contains(job), now));

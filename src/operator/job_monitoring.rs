@@ -41,11 +41,10 @@ pub(crate) fn describe_thresholds(job: &TypedJob) -> String {
         count => format!("{count} failures in a row"),
     };
     let expected = job.keys().expect_duration.unwrap_or_default();
-    // `expect_duration.max` also applies to a job whose hung runs are left to its `timeout`.
-    let too_long = match (expected.max, job.hang_limit()) {
-        (Some(max), _) | (None, HangLimit::After(max)) => Some(format!("a run longer than {}", human(max))),
-        (None, HangLimit::Usual) => Some("a run far longer than usual".to_owned()),
-        (None, HangLimit::Never) => None,
+    let too_long = match job.hang_limit() {
+        HangLimit::After(max) => Some(format!("a run longer than {}", human(max))),
+        HangLimit::Usual => Some("a run far longer than usual".to_owned()),
+        HangLimit::Never => None,
     };
     let thresholds = [
         Some(failures),

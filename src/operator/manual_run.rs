@@ -3,11 +3,13 @@
 pub(crate) mod idempotency;
 mod parameters;
 mod rerun;
+mod unrepaired;
 
 use chrono::{DateTime, Utc};
 use uuid::Uuid;
 
 pub(crate) use self::rerun::Repetition;
+pub(crate) use self::unrepaired::Unrepaired;
 use super::{Refusal, RefusalKind, did_you_mean, restored, timestamp};
 use crate::fleet::{HostName, HostRow};
 use crate::job::{Job, JobName, TypedJob, validate_parameters};

@@ -20,7 +20,7 @@ pub(crate) async fn mute_job(store: &SharedStore, mute: &Mute) -> Result<String,
 /// Returns the message.
 pub(crate) async fn unmute_job(store: &SharedStore, job: &JobName, by: &Attribution) -> Result<String, StoreError> {
     Ok(match Extensions::of(store).outbox().unmute(job, by).await? {
-        true => format!("Unmuted job {job}. A problem that began during the mute is alerted if it remains.\n"),
+        true => format!("Unmuted job {job}. Any problem that remains is alerted.\n"),
         false => format!("Job {job} is not muted.\n"),
     })
 }

@@ -39,6 +39,19 @@ impl AbsentHost {
     }
 }
 
+/// A member with `[daemon] ephemeral`.
+#[derive(Clone, Debug)]
+pub struct EphemeralHost {
+    pub(crate) name: HostName,
+    /// Whether one of its runs has an `on_stop` that no host has completed.
+    pub(crate) owes_cleanup: bool,
+    /// Whether its last daemon was pruned as dead.
+    pub(crate) is_pruned: bool,
+}
+
+/// The author of the drain that stands for a daemon's shutdown. That of an operator has the form `USER@HOST`.
+pub(crate) const SHUTDOWN: &str = "a shutdown of its daemon";
+
 /// The expected part of a host's drain, or a maintenance window with an end, which covers all hosts.
 #[derive(Clone, Debug)]
 pub struct HostExcuse {
@@ -72,6 +85,17 @@ pub trait Members: Send + Sync {
 
     /// Lets the host's current drain excuse it for `time` from now.
     async fn expect_drain(&self, host: &HostName, time: Duration) -> Result<(), StoreError>;
+
+    /// Records that the host's daemon is stopping and waits for its runs, as a drain that ends `time` from now. A drain
+    /// with an end refuses no claims, so it only excuses. Zero ends it.
+    async fn expect_shutdown(&self, host: &HostName, time: Duration) -> Result<(), StoreError>;
+
+    async fn set_ephemeral(&self, host: &HostName, is_ephemeral: bool) -> Result<(), StoreError>;
+
+    async fn ephemeral_hosts(&self) -> Result<Vec<EphemeralHost>, StoreError>;
+
+    /// Whether no host could start a run at this time, because of lost commits or the wait after their repair.
+    async fn were_starts_held(&self, at: DateTime<Utc>) -> Result<bool, StoreError>;
 
     /// Returns the excuses that are planned or in effect, or that ended in the last day.
     async fn host_excuses(&self) -> Result<Vec<HostExcuse>, StoreError>;
@@ -107,6 +131,27 @@ impl<B: Backend> Members for B {
         self.write("record the length of a drain", EXPECT_DRAIN).bind(host).bind(time).execute().await
     }
 
+    async fn expect_shutdown(&self, host: &HostName, time: Duration) -> Result<(), StoreError> {
+        let write = |sql| self.write("record this host's shutdown", sql).bind(host).bind(SHUTDOWN).bind(time);
+        if write(EXTEND_SHUTDOWN).has_row().await? || time.is_zero() {
+            return Ok(());
+        }
+        write(BEGIN_SHUTDOWN).execute().await?;
+        self.write(OPERATION, PRUNE_DRAINS).execute().await
+    }
+
+    async fn set_ephemeral(&self, host: &HostName, is_ephemeral: bool) -> Result<(), StoreError> {
+        self.write("record this host's jobs", SET_EPHEMERAL).bind(host).bind(is_ephemeral).execute().await
+    }
+
+    async fn ephemeral_hosts(&self) -> Result<Vec<EphemeralHost>, StoreError> {
+        self.read("list the ephemeral hosts", EPHEMERAL_HOSTS).map(ephemeral_host).await
+    }
+
+    async fn were_starts_held(&self, at: DateTime<Utc>) -> Result<bool, StoreError> {
+        self.read("read the restores", WERE_STARTS_HELD).bind(at).has_row().await
+    }
+
     async fn host_excuses(&self) -> Result<Vec<HostExcuse>, StoreError> {
         self.read("list drains and maintenance windows", EXCUSES).map(excuse).await
     }
@@ -137,6 +182,14 @@ fn absent_host(row: &impl Row) -> Result<AbsentHost, StoreError> {
         since: column(row, "stopped_at")?,
         labels: labels(row.text("labels")?),
         has_died: column(row, "has_died")?,
+    })
+}
+
+fn ephemeral_host(row: &impl Row) -> Result<EphemeralHost, StoreError> {
+    Ok(EphemeralHost {
+        name: column(row, "host")?,
+        owes_cleanup: column(row, "owes_cleanup")?,
+        is_pruned: column(row, "is_pruned")?,
     })
 }
 
@@ -195,6 +248,41 @@ const EXPECT_DRAIN: Sql = Sql::Composed(|dialect| {
     let until = dialect.plus_millis("cronlatch_now_v1()", "$2");
     format!("UPDATE host_drains SET expected_until = {until} WHERE host = $1 AND drained_to IS NULL")
 });
+
+const BEGIN_SHUTDOWN: Sql = Sql::Composed(|dialect| {
+    let until = dialect.plus_millis("c.now", "$3");
+    format!(
+        "INSERT INTO host_drains (host, made_by, drained_from, drained_to, expected_until)
+SELECT $1, $2, c.now, {until}, {until} FROM {}",
+        dialect.clock()
+    )
+});
+
+const EXTEND_SHUTDOWN: Sql = Sql::Composed(|dialect| {
+    let until = dialect.plus_millis("cronlatch_now_v1()", "$3");
+    format!(
+        "UPDATE host_drains SET drained_to = {until}, expected_until = {until}
+WHERE host = $1 AND made_by = $2 AND drained_to > (SELECT cronlatch_now_v1()) RETURNING host"
+    )
+});
+
+const PRUNE_DRAINS: Sql = Sql::Composed(|dialect| {
+    format!("DELETE FROM host_drains WHERE drained_to < {}", dialect.plus("(SELECT cronlatch_now_v1())", "-90 days"))
+});
+
+const SET_EPHEMERAL: Sql = Sql::Same("UPDATE host_jobs SET is_ephemeral = $2 WHERE host = $1 AND is_ephemeral <> $2");
+
+const EPHEMERAL_HOSTS: Sql = Sql::Composed(|_| {
+    format!(
+        "SELECT host, host IN (SELECT host FROM cleanups WHERE NOT is_for_own_host) AS owes_cleanup,
+       has_died AND {IS_ABSENT} AS is_pruned
+FROM host_jobs WHERE NOT forgotten AND is_ephemeral"
+    )
+});
+
+const WERE_STARTS_HELD: Sql = Sql::Same(
+    "SELECT id FROM restores WHERE coalesce(noticed_at, restored_at) <= $1 AND (restored_at IS NULL OR held_until > $1)",
+);
 
 const EXCUSES: Sql = Sql::Composed(|dialect| {
     let (ends_at, day_ago) = (drain_excuses_until(dialect), dialect.plus("(SELECT cronlatch_now_v1())", "-1 day"));

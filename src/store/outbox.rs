@@ -17,9 +17,10 @@ use chrono::{DateTime, Utc};
 
 pub(crate) use self::incidents::{Cause, IncidentRow, Incidents, Unrecorded};
 pub(crate) use self::mutes::{Mute, Mutes};
+pub(super) use self::queries::undelivered_queues;
 use super::StoreError;
 use crate::store::activity::Attribution;
-use crate::trigger::Target;
+use crate::trigger::{RunState, Target};
 
 /// The name of a queue's destination. What it refers to is defined only in the configuration files.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -88,6 +89,14 @@ pub struct QueueHead {
     /// The time until the row is due, and the time since then. At least one is zero.
     pub due_in: Duration,
     pub due_for: Duration,
+}
+
+impl QueueHead {
+    /// Whether the row is a missed time that is about to be decided. Nothing waits longer than this for that decision.
+    pub(crate) fn is_recent_miss(&self) -> bool {
+        const PATIENCE: Duration = Duration::from_secs(120);
+        self.destination == Destination::Undecided && self.event == RunState::Missed.as_str() && self.age < PATIENCE
+    }
 }
 
 /// A row that the caller may handle until its lease ends.

@@ -5,14 +5,17 @@
 use std::collections::BTreeMap;
 
 use async_trait::async_trait;
-use chrono::{DateTime, Utc};
+use chrono::{DateTime, TimeDelta, Utc};
 
 use super::backend::{Backend, Sql};
 use super::health::{IS_COVERED, latest_runs};
 use super::members::IS_ABSENT;
-use super::outbox::Destination;
+use super::outbox::{Destination, undelivered_queues};
 use super::rows::{self, Row, column};
 use super::{Attempt, StoreError};
+
+/// A job's own pause without an end is planned work until it is this old.
+pub(crate) const FORGOTTEN_PAUSE: TimeDelta = TimeDelta::days(7);
 
 /// A fact on which a problem can depend. While the signs stay the same, so do the problems.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -115,6 +118,8 @@ fn sign(row: &impl Row) -> Result<Sign, StoreError> {
 const SIGNS: Sql = Sql::Composed(|dialect| {
     let (is_live, has_restarted) = (host_is_live!(dialect, "h"), host_has_restarted!("h"));
     let replacing = dialect.pick("unnest($1::text[]) AS j (value)", "json_each($1) j");
+    let undelivered = undelivered_queues(dialect);
+    let forgotten = dialect.plus("(SELECT cronlatch_now_v1())", &format!("-{} hours", FORGOTTEN_PAUSE.num_hours()));
     format!(
         "WITH cancelled AS MATERIALIZED (
     SELECT j.value AS job, (
@@ -136,6 +141,8 @@ UNION ALL SELECT 'absent', host || ' ' || stopped_at, NULL FROM host_jobs WHERE 
 UNION ALL SELECT 'token', host, NULL FROM host_jobs
           WHERE token_error IS NOT NULL AND host IN (SELECT name FROM daemons WHERE is_live)
 UNION ALL SELECT 'cleanup', job || ' ' || has_daemon, NULL FROM cronlatch_owed_cleanups_v1
+UNION ALL SELECT 'undelivered', '', NULL WHERE EXISTS ({undelivered})
+UNION ALL SELECT 'pause', job, NULL FROM pause_windows WHERE NOT is_shared AND ends_at IS NULL AND starts_at <= {forgotten}
 UNION ALL SELECT 'window', '', NULL FROM pause_windows WHERE job = '' AND ends_at IS NULL AND starts_at <= cronlatch_now_v1()"
     )
 });

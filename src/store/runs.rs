@@ -5,6 +5,7 @@ pub(super) mod chains;
 // After `chains`, whose macro it uses.
 pub(super) mod backfills;
 pub(super) mod policies;
+mod returned;
 
 use std::time::Duration;
 

@@ -19,7 +19,7 @@ use crate::support::wait::{WAIT_TIMEOUT, eventually, stays};
 const WATCHED: [&str; 2] = ["run_on = 'every'", "alert_if_no_success = '1d'"];
 
 /// No live host has this job, so none runs its `on_stop`.
-const OWED_CLEANUP: &str = r#"INSERT INTO cleanups VALUES (
+pub(super) const OWED_CLEANUP: &str = r#"INSERT INTO cleanups VALUES (
     '01a2b112-55d4-71db-ab16-c524445281ea', 'elsewhere', '', 'gone', 'lock', 'lock', 1, false, false,
     '{"scheduled_at": "2026-01-01T00:00:00Z", "attempt": 1, "particulars": {"parameters": {}}}', 'lost', 0, NULL,
     '2026-01-01T00:00:00.000Z', '2026-01-01T00:00:00.000Z')"#;

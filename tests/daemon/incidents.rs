@@ -128,6 +128,9 @@ on_both!(
     a_mute_holds_back_only_new_problems,
     reminders_do_not_pile_up_or_follow_the_recovery,
     an_incident_closes_when_its_job_is_gone,
+    a_further_failure_is_sent_after_twelve_hours_unless_repeats_are_off,
+    the_incidents_of_runs_close_separately,
+    a_pattern_reruns_each_trigger_that_needs_it,
     the_daemons_webhooks_stand_in_for_a_dead_host
 );
 
@@ -182,6 +185,72 @@ fn reminders_do_not_pile_up_or_follow_the_recovery(mut stage: Stage) {
     let alerts = stage.alerts("team", "job/job");
     assert_eq!(alerts.last().unwrap()["event"], "recovery");
     assert_eq!(alerts.iter().map(|alert| &alert["notification_id"]).collect::<HashSet<_>>().len(), alerts.len());
+}
+
+fn a_further_failure_is_sent_after_twelve_hours_unless_repeats_are_off(mut stage: Stage) {
+    stage.webhook_keys = "remind_every = 'never'";
+    stage.start("a", &[("job", &[TEAM, COMMANDS])]);
+    stage.open_incident("a", "job");
+    eventually("the command has run", WAIT_TIMEOUT, || notifications(&stage.fleet).len() == 1);
+    stage.database.execute("UPDATE incidents SET raised_at = '2020-01-01T00:00:00.000Z'");
+    stage.fleet.trigger("a", "job");
+    eventually("it has run again", WAIT_TIMEOUT, || notifications(&stage.fleet).len() == 2);
+    assert_eq!(notifications(&stage.fleet)[1]["failures_in_a_row"], 2);
+    stage.cli(&["mute", "job", "--for", "1s"]);
+    let reminder = stage.expect("team", "job/job", &["failure"; 2]);
+    assert!(
+        reminder["text"].as_str().unwrap().starts_with("Reminder") && reminder["failures_in_a_row"] == 2,
+        "{reminder}"
+    );
+    stage.repair("a", "job");
+    stage.expect("team", "job/job", &["failure", "failure", "recovery"]);
+}
+
+fn the_incidents_of_runs_close_separately(mut stage: Stage) {
+    stage.start(
+        "a",
+        &[("slow", &[TEAM, "expect_duration = { max = '2s' }"]), ("fast", &[TEAM, "expect_duration = { min = '1h' }"])],
+    );
+    ["slow.hangs", "slow.works", "fast.works"].iter().for_each(|file| stage.touch(file));
+    ["slow", "fast"].iter().for_each(|job| stage.fleet.trigger("a", job));
+    let hung = stage.expect("team", "too_long/slow", &["too_long"]);
+    assert!(hung["text"].as_str().unwrap().contains("cronlatch cancel"), "{hung}");
+    fs::remove_file(stage.fleet.folder().join("slow.hangs")).unwrap();
+    stage.database.wait_for_run("slow", "it ends", |run| run.is_final());
+    stage.expect("team", "too_short/fast", &["too_short"]);
+
+    // Without the key, the job's own definition no longer has its successes queued.
+    stage.stop("a");
+    stage.database.execute("DELETE FROM subscriptions WHERE digest <> ''");
+    stage.start("a", &[("slow", &[TEAM])]);
+    stage.fleet.trigger("a", "slow");
+    assert_ne!(stage.expect("team", "too_long/slow", &["too_long", "recovery"])["id"], hung["id"]);
+    assert_eq!(stage.expect("team", "too_short/fast", &["too_short", "recovery"])["reason"], "removed");
+    assert_eq!(stage.receiver.requests().len(), 4);
+}
+
+fn a_pattern_reruns_each_trigger_that_needs_it(mut stage: Stage) {
+    let jobs: [(&str, &[&str]); 5] =
+        [("r-copy", &[EVERY]), ("r-one", &[]), ("r-paused", &[]), ("r-well", &[]), ("unmatched", &[])];
+    stage.touch("r-well.works");
+    ["a", "b"].iter().for_each(|host| stage.start(host, &jobs));
+    for (job, _) in jobs {
+        run_cli(&stage.fleet.config_path("a"), &["trigger", job, "--wait"]);
+    }
+    stage.cli(&["pause", "r-paused"]);
+    let listed = |flag: &str| {
+        let objects: Vec<Value> = serde_json::from_str(&stage.cli(&["rerun", "r-*", "--json", flag])).unwrap();
+        Vec::from_iter(objects.iter().map(|it| format!("{} {}", it["job"], it["state"]).replace('"', "")))
+    };
+    assert_eq!(listed("--dry-run"), ["r-copy failed", "r-copy failed", "r-one failed"]);
+    assert_eq!(stage.database.runs().len(), 6);
+
+    stage.touch("r-one.works");
+    assert_eq!(run_cli(&stage.fleet.config_path("a"), &["rerun", "r-*", "--wait"]).code, 1, "the copies fail again");
+    stage.touch("r-copy.works");
+    assert_eq!(listed("--wait"), ["r-copy succeeded"; 2]);
+    assert!(stage.cli(&["rerun", "r-*"]).contains("Nothing to rerun"));
+    assert_eq!(run_cli(&stage.fleet.config_path("a"), &["rerun", "typo-*"]).code, 64);
 }
 
 fn an_incident_closes_when_its_job_is_gone(mut stage: Stage) {

@@ -105,6 +105,7 @@ mod stalled_commits;
 mod stalled_start;
 mod start;
 mod stop;
+mod stoppages;
 mod stored_output;
 mod time_zones;
 mod upgrade;

@@ -1,11 +1,14 @@
 //! The daemon's health pings: `[daemon] ping_url`.
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU16, Ordering};
 use std::time::Duration;
 
 use rustix::process::Signal;
 
 use crate::daemon::accounting::unexpected_runs;
 use crate::daemon::job_pings::{HangingService, closed_port};
+use crate::support::cli::run_cli;
 use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::postgres::Cluster;
@@ -108,4 +111,57 @@ fn a_hanging_or_unreachable_service_delays_no_run_and_is_logged_once() {
     let logged = fleet["a"].wait_for_event("daemon.ping_failed", |_| true);
     assert_eq!(logged["service"], address, "{logged}");
     stays("it is logged once", QUIET_PERIOD, || fleet["a"].log().events("daemon.ping_failed").len() == 1);
+}
+
+#[test]
+fn the_ping_stops_while_no_webhook_accepts_alerts() {
+    let mut fleet = Fleet::new();
+    let database = Database::sqlite_in(fleet.folder());
+    let status = Arc::new(AtomicU16::new(404));
+    let answer = status.clone();
+    let webhook = Receiver::start(move |_, _| answer.load(Ordering::Relaxed));
+    let service = Receiver::start(|_, _| 200);
+    let schedule = Schedule::new(&fleet, &database).job("job", NEVER, "false", &["notify = ['ops']"]);
+    let config = config_with_ping(&schedule, &service.url).replacen(
+        "[daemon]\n",
+        "[daemon]\nnotify = ['ops']\nalert_after = '1s'\n",
+        1,
+    );
+    fleet.start(&["a"], |_| format!("{config}\n[notify.ops]\nurl = '{}'\n", webhook.url));
+    fleet.wait_until_up();
+    fleet.trigger("a", "job");
+    let logged = fleet["a"].wait_for_event("daemon.ping_withheld", |_| true);
+    assert!(logged["reason"].as_str().unwrap().contains("no webhook"), "{logged}");
+    status.store(200, Ordering::Relaxed);
+    fleet["a"].wait_for_event("daemon.ping_recovered", |_| true);
+}
+
+#[test]
+#[ignore = "needs PostgreSQL"]
+fn the_ping_continues_in_a_shutdown_and_in_an_outage_that_a_window_covers() {
+    let mut fleet = Fleet::new();
+    let database = Database::postgres();
+    let service = Receiver::start(|_, _| 200);
+    let proxy = Proxy::to_port(Cluster::shared().port());
+    let schedule = Schedule::new(&fleet, &database).url(proxy.url(database.url())).drain(Duration::from_secs(600));
+    let schedule = schedule.job("backup", NEVER, "until test -e done; do sleep 0.1; done", &[]);
+    let pings_continue = |when: &str| {
+        let before = service.requests().len();
+        eventually(format!("it pings {when}"), WAIT_TIMEOUT, || service.requests().len() >= before + 2);
+    };
+    fleet.start(&["a"], |_| config_with_ping(&schedule, &service.url));
+    fleet.wait_until_up();
+    fleet.trigger("a", "backup");
+    fleet["a"].wait_for_event("run.started", |_| true);
+    assert_eq!(run_cli(&fleet.config_path("a"), &["pause", "--all", "--for", "1h"]).code, 0);
+    pings_continue("in the window");
+    fleet["a"].signal(Signal::TERM);
+    fleet["a"].wait_for_event("daemon.draining", |_| true);
+    pings_continue("while it stops");
+    std::fs::write(fleet.folder().join("done"), "").unwrap();
+    fleet["a"].wait_exit(WAIT_TIMEOUT);
+
+    proxy.set(Mode::Reset);
+    fleet.launch("a");
+    pings_continue("after a start without the database");
 }

@@ -37,6 +37,8 @@ pub fn trouble(seed: u64, limit: Time, directory: &Path) -> Scenario {
     }
     if generator.percent(30) {
         generator.scenario.files.webhook = keys(json!({ "remind_every": text(limit) }));
+    } else if generator.percent(10) {
+        generator.scenario.files.webhook = keys(json!({ "remind_every": "never" }));
     }
     if generator.percent(25) {
         generator.scenario.files.history = keys(json!({ "keep": "2m", "keep_runs": 1 }));
@@ -47,6 +49,11 @@ pub fn trouble(seed: u64, limit: Time, directory: &Path) -> Scenario {
     ]);
     generator.scenario.hosts.values_mut().for_each(|host| host.extend(daemon.clone()));
     generator.add(0, Action::Wait { lasts: if limit == SHORT_LIMIT { 4 * limit } else { 3 * limit } });
+    if limit == SHORT_LIMIT && generator.percent(20) {
+        // What is still open on the next day has to be repeated.
+        generator.add(7 * limit, Action::Skip { how: Some(Halt::Stop), lasts: 25 * DEFAULT_LIMIT });
+        generator.add(7 * limit, Action::Wait { lasts: limit });
+    }
     generator.scenario
 }
 
@@ -172,6 +179,7 @@ impl<'a> Generator<'a> {
 
     fn fragile_keys(&mut self, job: &Keys) -> Keys {
         let is_short = self.limit == SHORT_LIMIT;
+        let catch_up = self.pick([json!({ "catch_up": "none" }), json!({ "catch_up_max_age": "15s" })]);
         chosen([
             (self.percent(60), json!({ "lock": "db" })),
             (self.percent(25), json!({ "overlap": "wait", "wait_for": text(self.limit / 2) })),
@@ -183,7 +191,7 @@ impl<'a> Generator<'a> {
             (self.percent(15), json!({ "_fails": 50, "retries": 1, "retry_delay": "20s" })),
             (self.percent(15), json!({ "on_crash": "rerun" })),
             (self.percent(15), json!({ "failures_before_notice": 50 })),
-            (job.contains_key("every") && self.percent(15), json!({ "catch_up": "none" })),
+            (job.contains_key("every") && self.percent(40), catch_up),
         ])
     }
 
@@ -237,7 +245,8 @@ impl<'a> Generator<'a> {
             2 | 3 => self.add(at, Action::Mute { job, lasts, ends_by_itself }),
             4 => self.add(at, Action::Drain { host, lasts, expect: None }),
             5 => self.add(at, Action::Cancel { job }),
-            6 => self.add(at, Action::RerunLatest { job }),
+            6 if self.random.bool() => self.add(at, Action::RerunLatest { job }),
+            6 => self.add(at, Action::RerunAll {}),
             7 => self.edit(at + lasts, &job, json!({ "_absent": true })),
             _ => self.disable(at, &job, lasts),
         }

@@ -160,6 +160,9 @@ impl Cluster {
     async fn run(self: Arc<Self>) {
         let operator = self.start();
         self.background.spawn(observe(self.clone(), operator.clone()));
+        if self.scenario.hosts.values().any(|daemon| daemon.contains_key("ephemeral")) {
+            self.background.spawn(operator.clone().observe_ephemeral_hosts());
+        }
         self.take_steps(&operator).await;
         sleep_until(now() + 15 * SECOND).await;
         self.trace.lock().healed = now();

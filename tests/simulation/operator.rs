@@ -22,7 +22,7 @@ use crate::operator::backfill::Backfill;
 use crate::operator::cleanups::forget_host;
 use crate::operator::forecast::read_situation;
 use crate::operator::health::{self, HealthInputs};
-use crate::operator::manual_run::{Repetition, RunRequest};
+use crate::operator::manual_run::{Repetition, RunRequest, Unrepaired};
 use crate::operator::mute::{mute_job, unmute_job};
 use crate::operator::pause::Outcome::Done;
 use crate::operator::{ClusterStatus, cancel, held_locks, history, pause};
@@ -77,6 +77,7 @@ impl Operator {
                 self.backfill(&name(job), *since, *is_cancelled, host.as_deref()).await
             }
             Action::RerunLatest { job } => self.rerun_latest(&name(job)).await,
+            Action::RerunAll {} => self.rerun_all().await,
             Action::Cancel { job } => self.cancel(&name(job)).await,
             Action::CancelAll { job } => unconstrained(self.cancel_all(&name(job))).await,
             Action::PauseAndWait { job } => self.pause_and_wait(job).await,
@@ -252,6 +253,34 @@ impl Operator {
         };
         if let Ok(repetition) = repetition {
             self.rerun(repetition, true).await;
+        }
+    }
+
+    async fn rerun_all(&self) {
+        let jobs = self.store.job_names().await.unwrap();
+        for _ in 0..2 {
+            for trigger in unconstrained(Unrepaired::find(&self.store, &jobs, None)).await.unwrap() {
+                if let Ok(repetition) = trigger.repetition(&self.store, None).await.unwrap() {
+                    self.rerun(repetition, true).await;
+                }
+            }
+        }
+    }
+
+    /// Records when the daemons forget an ephemeral host, and when it returns. `absent_hosts` checks that they may.
+    pub async fn observe_ephemeral_hosts(self: Arc<Self>) {
+        let mut known = BTreeSet::<String>::new();
+        loop {
+            let hosts = Extensions::of(&self.store).members().ephemeral_hosts().await.unwrap();
+            let members = hosts.iter().map(|host| host.name.to_string()).collect();
+            for host in known.difference(&members) {
+                if !self.cluster.is_in(host, State::Forgotten) {
+                    self.cluster.note_forgotten(host);
+                }
+            }
+            members.difference(&known).for_each(|host| self.cluster.end_all(host, |state| state == State::Forgotten));
+            known = members;
+            sleep_until(now() + SECOND).await;
         }
     }
 

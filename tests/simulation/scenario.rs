@@ -107,6 +107,8 @@ pub enum Action {
     RerunLatest {
         job: String,
     },
+    /// `cronlatch rerun '*'`, twice in a row.
+    RerunAll {},
     /// Cancels the job's pending request or, if it has none, its newest open run.
     Cancel {
         job: String,

@@ -13,6 +13,7 @@ pub(super) mod job_queues;
 pub(super) mod orphans;
 pub(super) mod outbox;
 pub(super) mod ping;
+pub(super) mod reach;
 pub(super) mod route;
 pub(super) mod turn;
 pub(super) mod webhook;

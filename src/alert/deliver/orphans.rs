@@ -6,7 +6,8 @@ use serde_json::Value;
 
 use crate::alert::LoadedJobs;
 use crate::alert::detect::report::AlertSink;
-use crate::alert::incident::sink::{OutboxSink, incident_name};
+use crate::alert::incident::JobProblem;
+use crate::alert::incident::sink::OutboxSink;
 use crate::alert::message::Alert;
 use crate::job::{AlertEvent, CLUSTER, JobName};
 use crate::store::StoreError;
@@ -40,7 +41,8 @@ pub(crate) async fn forward(
     if event.is_recovery() {
         let recovery =
             NewNotification { id: &id, job, target, destination, event: &head.event, payload: stored, host: None };
-        return sink.outbox.adopt(&incident_name(job, target), &recovery).await;
+        let problem = JobProblem::new(payload["incident"].as_str().unwrap_or_default(), job, target.as_str());
+        return sink.outbox.adopt(&problem.row_name(), &recovery).await;
     }
     sink.accept(&Alert { id, event, target: target.clone(), host: None, payload }).await.map(drop)
 }

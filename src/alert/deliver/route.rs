@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use super::Gates;
 use super::orphans::find_orphans;
+use super::outbox::DATABASE_RETRY;
 use super::turn::{RETRY_PERIOD, Rank, wait_for_turn};
 use crate::alert::Sender;
 use crate::job::webhook::Webhook;
@@ -51,6 +52,10 @@ impl<'a> Router<'a> {
         let ran_on = |name: &str| head.host.as_deref() == Some(name);
         let rank = match &action {
             Action::Abandon => return self.plan_fallback(head, self.orphans.contains(&head.job)),
+            // The outage may explain the miss.
+            Action::Decide(_) if head.is_recent_miss() && self.sender.has_unrecorded_outage => {
+                return (action, DATABASE_RETRY);
+            }
             Action::Drop => Rank::LastResort,
             _ if ran_on(own.name.as_str()) || target == own.name.as_str() => Rank::First,
             // The command of a per-host job may act on the host that runs it.

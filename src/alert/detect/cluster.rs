@@ -5,23 +5,23 @@ use std::time::Duration;
 
 use chrono::{DateTime, Utc};
 
+use super::hosts::{DeadHosts, Verdict, host_down};
 use super::lasting::{Check, Evidence};
 use crate::alert::Sender;
-use crate::alert::incident::{ClusterAlert, Incident};
-use crate::clock::{BootInstant, human};
+use crate::alert::incident::ClusterProblem;
+use crate::alert::message::ClusterAlert;
+use crate::clock::BootInstant;
 use crate::events;
 use crate::fleet::HostRow;
 use crate::job::{AlertEvent, CLUSTER, Overlap};
 use crate::operator::HostRoster;
 use crate::operator::health::{Kind, Surveyor};
 use crate::store::StoreError;
-use crate::store::members::HostExcuse;
 use crate::store::outbox::{Destination, NewNotification, OpenIncident};
 use crate::store::problems::Sign;
 use crate::trigger::Target;
 
-const LOST_COMMITS: &str = "the database has lost commits in a restore or failover. Check that it is the right \
-                            server, then run `cronlatch migrate --after-restore`";
+const LOST_COMMITS: &str = "the database has lost commits in a restore or failover";
 
 pub(crate) struct ClusterCheck<'a> {
     pub sender: Sender<'a>,
@@ -108,10 +108,10 @@ impl ClusterCheck<'_> {
         let is_live = |host: &str| live.iter().any(|row| row.name.as_str() == host);
         let mut alerts = Vec::new();
         // The database decides, because this host can be the last to notice the loss or the repair.
-        if is_behind || open.iter().any(|row| row.name == Incident::LostCommits.name()) {
+        if is_behind || open.iter().any(|row| row.name == ClusterProblem::LostCommits.name()) {
             alerts.extend(match self.sender.store.counter().await?.noticed {
-                Some(_) => Some(Incident::LostCommits.begins(LOST_COMMITS)),
-                None => (!is_behind).then(|| Incident::LostCommits.ends()),
+                Some(_) => Some(ClusterProblem::LostCommits.begins(LOST_COMMITS)),
+                None => (!is_behind).then(|| ClusterProblem::LostCommits.ends()),
             });
         }
         let may_judge =
@@ -120,13 +120,12 @@ impl ClusterCheck<'_> {
         if let Some(watched_for) = watched_for
             && !gone.is_empty()
         {
-            let excuses = self.sender.extensions().members().host_excuses().await?;
-            alerts.extend(gone.iter().filter_map(|row| self.host_down(row, watched_for, &excuses)));
+            alerts.extend(self.judge_dead_hosts(&gone, watched_for).await?);
         }
         for OpenIncident { name, is_dismissed, .. } in open.chunk_by(|a, b| a.name == b.name).map(|rows| &rows[0]) {
-            alerts.extend(match Incident::parse(name) {
-                Some(incident @ Incident::Host(host)) if is_live(host) => Some(incident.ends()),
-                Some(incident @ (Incident::Host(host) | Incident::Config(host))) if *is_dismissed => {
+            alerts.extend(match ClusterProblem::parse(name) {
+                Some(incident @ ClusterProblem::Host(host)) if is_live(host) => Some(incident.ends()),
+                Some(incident @ (ClusterProblem::Host(host) | ClusterProblem::Config(host))) if *is_dismissed => {
                     Some(incident.dismissed(host))
                 }
                 _ => None,
@@ -139,15 +138,30 @@ impl ClusterCheck<'_> {
         Ok(has_changed)
     }
 
-    /// Returns the alert about a dead daemon, if it has been silent for long enough without an excuse.
-    fn host_down(&self, row: &HostRow, watched_for: Duration, excuses: &[HostExcuse]) -> Option<ClusterAlert> {
-        let now = self.sender.clock.now();
-        let silent_for = (now - row.seen_at).to_std().unwrap_or_default();
-        let observed = now - watched_for.min(silent_for)..now;
-        let limit = Kind::DeadHost.alert_delay(self.sender.settings().alerts.after)?.max(row.stale_after);
-        let reason = format!("its daemon has sent no heartbeat for {}", human(silent_for));
-        let unexcused = HostExcuse::periods(excuses, &row.name).time_outside(&observed);
-        (unexcused >= limit).then(|| Incident::Host(row.name.as_str()).begins(&reason))
+    /// Returns the alerts about the hosts that are down.
+    async fn judge_dead_hosts(&self, gone: &[HostRow], watched_for: Duration) -> Result<Vec<ClusterAlert>, StoreError> {
+        let extensions = self.sender.extensions();
+        let settings = &self.sender.settings().alerts;
+        let dead = DeadHosts {
+            excuses: extensions.members().host_excuses().await?,
+            ephemeral: extensions.members().ephemeral_hosts().await?,
+            alert_after: settings.after,
+            watched_for,
+            now: self.sender.clock.now(),
+        };
+        let mut alerts = Vec::new();
+        for row in gone {
+            match dead.judge(row) {
+                Verdict::Down => alerts.push(host_down(row, dead.now)),
+                Verdict::Forget if extensions.health().forget_host(&row.name, None).await? => {
+                    for webhook in &settings.notify {
+                        self.resolve_outage(row.name.as_str(), webhook).await?;
+                    }
+                }
+                Verdict::Forget | Verdict::Wait => {}
+            }
+        }
+        Ok(alerts)
     }
 
     /// A problem goes to this host's destinations that have not had it, and a recovery to all that have.
@@ -166,7 +180,7 @@ impl ClusterCheck<'_> {
             let notification = NewNotification {
                 id: &alert.id,
                 job: CLUSTER,
-                target: &Target::default(),
+                target: &queue_of(alert),
                 destination,
                 event: alert.event.as_str(),
                 payload: &alert.payload.to_string(),
@@ -174,12 +188,14 @@ impl ClusterCheck<'_> {
             };
             let outbox = self.sender.outbox();
             let is_first = outbox.record_incident(&alert.incident, begins, &notification, is_sent).await?;
-            let (true, Some(Incident::Host(host))) = (is_first, Incident::parse(&alert.incident)) else { continue };
+            let (true, Some(ClusterProblem::Host(host))) = (is_first, ClusterProblem::parse(&alert.incident)) else {
+                continue;
+            };
             match destination {
                 Destination::Log if begins => events::host_down(host, &alert.text),
                 Destination::Log => events::host_up(host, &alert.text),
                 Destination::Webhook(name) if alert.payload["reason"] == "forgotten" => {
-                    self.resolve_outage(host, name, &notification).await?;
+                    self.resolve_outage(host, name).await?;
                 }
                 _ => {}
             }
@@ -189,16 +205,31 @@ impl ClusterCheck<'_> {
 
     /// A forgotten host may have been cut off, and have sent a `database_down` of which the database knows nothing. A
     /// webhook with a template for recoveries keeps incidents, and ignores the end of one that is not open.
-    async fn resolve_outage(&self, host: &str, webhook: &str, host_up: &NewNotification<'_>) -> Result<(), StoreError> {
+    async fn resolve_outage(&self, host: &str, name: &str) -> Result<(), StoreError> {
         let settings = self.sender.settings();
-        let alert = Incident::Database(host).dismissed(host);
-        let webhook = settings.webhooks.get(webhook).filter(|webhook| webhook.wants(alert.event));
+        let alert = ClusterProblem::Database(host).dismissed(host);
+        let webhook = settings.webhooks.get(name).filter(|webhook| webhook.wants(alert.event));
         if !webhook.is_some_and(|webhook| webhook.bodies.contains_key(&AlertEvent::Recovery)) {
             return Ok(());
         }
-        let payload = &alert.payload.to_string();
-        let notification = NewNotification { id: &alert.id, event: alert.event.as_str(), payload, ..*host_up };
+        let notification = NewNotification {
+            id: &alert.id,
+            job: CLUSTER,
+            target: &Target::default(),
+            destination: &Destination::Webhook(name.to_owned()),
+            event: alert.event.as_str(),
+            payload: &alert.payload.to_string(),
+            host: None,
+        };
         self.sender.outbox().enqueue(&notification).await
+    }
+}
+
+/// The alert about undelivered alerts goes to failing webhooks too, so it has its own queue and delays no other.
+fn queue_of(alert: &ClusterAlert) -> Target {
+    match ClusterProblem::parse(&alert.incident) {
+        Some(ClusterProblem::Problem(Kind::Undelivered, _)) => Target::from_column("(undelivered)"),
+        _ => Target::default(),
     }
 }
 
@@ -210,7 +241,10 @@ fn quiet_for(signs: &[Sign], alert_after: Duration, now: DateTime<Utc>) -> Optio
             Sign::Heartbeat(at) => silent_for = Some((now - *at).to_std().unwrap_or_default()),
             Sign::Incident { name, is_dismissed }
                 if *is_dismissed
-                    || matches!(Incident::parse(name), Some(Incident::Host(_) | Incident::LostCommits)) =>
+                    || matches!(
+                        ClusterProblem::parse(name),
+                        Some(ClusterProblem::Host(_) | ClusterProblem::LostCommits)
+                    ) =>
             {
                 return None;
             }

@@ -8,6 +8,8 @@ use crate::trigger::RunState;
 pub(crate) enum Decision {
     /// Send a failure or recovery, once the notification lease is available, and then record this state.
     Send(NotifiedState),
+    /// A further failure of a series that was reported. Each destination's incident decides whether it is sent.
+    Further,
     /// Record this state without sending anything.
     Record(NotifiedState),
     /// The decision depends on a notification that another host is still delivering.
@@ -40,8 +42,11 @@ pub(crate) fn decide(standing: &Standing, threshold: u32) -> Decision {
     let is_failed_repair = standing.is_manual_rerun && state != RunState::Missed;
     let is_stale = standing.is_outdated && (told.through >= ended_at || is_failed_repair);
     let changes_kind = standing.told_state.is_some_and(|told| told != state) && ended_at >= told.through;
-    if failures < u64::from(threshold) || is_reported && !changes_kind || is_stale {
+    if failures < u64::from(threshold) || is_stale {
         return Decision::Nothing;
+    }
+    if is_reported && !changes_kind {
+        return if ended_at > told.through && !standing.is_outdated { Decision::Further } else { Decision::Nothing };
     }
     Decision::Send(NotifiedState { through: ended_at, recovery_due: true })
 }

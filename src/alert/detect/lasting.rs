@@ -8,8 +8,10 @@ use std::time::Duration;
 
 use chrono::{DateTime, Utc};
 
-use crate::alert::incident::{ClusterAlert, Incident};
-use crate::clock::Period;
+use super::hosts::forget_pruned_hosts;
+use crate::alert::incident::ClusterProblem;
+use crate::alert::message::ClusterAlert;
+use crate::clock::{Period, counted};
 use crate::config::ReloadableSettings;
 use crate::fleet::HostRow;
 use crate::job::AlertEvent;
@@ -67,11 +69,12 @@ impl Check<'_> {
     /// Cancel safe.
     pub(crate) async fn run(&self, surveyor: &mut Surveyor, evidence: &Evidence) -> Result<Decision, StoreError> {
         let extensions = Extensions::of(self.store);
+        forget_pruned_hosts(extensions).await?;
         let mut timers = extensions.problems().timers().await?;
         // This host may lack a job that another has found to be replaced.
         let known = timers.keys().chain(self.open.iter().map(|row| &row.name));
-        let known = known.filter_map(|name| match Incident::parse(name)? {
-            Incident::Problem(Kind::Replaced, job) => Some(job),
+        let known = known.filter_map(|name| match ClusterProblem::parse(name)? {
+            ClusterProblem::Problem(Kind::Replaced, job) => Some(job),
             _ => None,
         });
         let replaced = Vec::from_iter(BTreeSet::from_iter(known.chain(evidence.cancelled_jobs())));
@@ -87,7 +90,12 @@ impl Check<'_> {
     ) -> Result<(), StoreError> {
         let (records, active) = (Extensions::of(self.store).problems(), by_incident(&survey.active));
         let Period { start, end: now } = self.unobserved;
-        for name in timers.keys().filter(|name| Incident::parse(name).is_some() && !active.contains_key(*name)) {
+        // Migration 39 starts the timer of `endless_pause` a week ahead.
+        let is_obsolete = |(name, since): &(&String, &DateTime<Utc>)| match ClusterProblem::parse(name) {
+            Some(ClusterProblem::Problem(Kind::EndlessPause, _)) if **since > now => false,
+            known => known.is_some() && !active.contains_key(*name),
+        };
+        for (name, _) in timers.iter().filter(is_obsolete) {
             records.delete_timer(name).await?;
         }
         for (name, problem) in active {
@@ -117,37 +125,51 @@ impl Check<'_> {
         for (name, _) in existing.iter().filter(|(_, problem)| is_wanted(problem)) {
             match active.get(name).zip(timers.get(name)) {
                 Some((problem, since)) if self.has_lasted(problem, *since, excuses) => {
-                    decision.alerts.push(Incident::of(problem).begins(&problem.finding.text));
+                    decision.alerts.push(alert_about(problem, survey));
                 }
                 _ => decision.is_settled = false,
             }
         }
         let open = BTreeSet::from_iter(self.open.iter().filter(|row| !row.is_dismissed).map(|row| &row.name));
         let ended = open.into_iter().filter(|name| !existing.contains_key(*name));
-        decision.alerts.extend(ended.filter_map(|name| end_of(Incident::parse(name)?, survey)));
+        decision.alerts.extend(ended.filter_map(|name| end_of(ClusterProblem::parse(name)?, survey)));
         decision.alerts.retain(|alert| !is_mixed || matches!(alert.event, AlertEvent::HostDown | AlertEvent::HostUp));
         decision
     }
 
     fn has_lasted(&self, problem: &Problem, since: DateTime<Utc>, excuses: &[HostExcuse]) -> bool {
         let (alert_after, now) = (self.settings.alerts.after, self.unobserved.end);
-        let absent_host = problem.host.as_ref().filter(|_| matches!(Incident::of(problem), Incident::Host(_)));
+        let absent_host =
+            problem.host.as_ref().filter(|_| matches!(ClusterProblem::of(problem), ClusterProblem::Host(_)));
         let excused = absent_host.map(|host| HostExcuse::periods(excuses, host)).unwrap_or_default();
         let lasted = excused.time_outside(&(since..now));
         self.watched_for >= alert_after && problem.kind.alert_delay(alert_after).is_some_and(|delay| lasted >= delay)
     }
 }
 
+/// Words the first of the problems that share an incident.
+pub(crate) fn alert_about(problem: &Problem, survey: &Survey) -> ClusterAlert {
+    let incident = ClusterProblem::of(problem);
+    let others =
+        survey.active.iter().filter(|it| it.finding.job != problem.finding.job && ClusterProblem::of(it) == incident);
+    let text = &problem.finding.text;
+    match others.count() {
+        0 => incident.has_lasted(text),
+        count => incident
+            .has_lasted(&format!("{text} `cronlatch status` shows {} of this kind.", counted(count, "more problem"))),
+    }
+}
+
 /// Returns the first problem of each incident.
 fn by_incident(problems: &[Problem]) -> BTreeMap<String, &Problem> {
-    problems.iter().rev().map(|problem| (Incident::of(problem).name(), problem)).collect()
+    problems.iter().rev().map(|problem| (ClusterProblem::of(problem).name(), problem)).collect()
 }
 
 /// Returns the recovery of an incident for which the survey has no problem, if the survey covers it.
-fn end_of(incident: Incident<'_>, survey: &Survey) -> Option<ClusterAlert> {
+fn end_of(incident: ClusterProblem<'_>, survey: &Survey) -> Option<ClusterAlert> {
     match incident {
-        Incident::Problem(..) => Some(incident.ends()),
-        Incident::Host(host) if survey.absent.iter().any(|absent| absent.name.as_str() == host) => {
+        ClusterProblem::Problem(..) => Some(incident.ends()),
+        ClusterProblem::Host(host) if survey.absent.iter().any(|absent| absent.name.as_str() == host) => {
             let text = format!("Host {host} is stopped, but no job with alerts needs it any more.");
             Some(incident.alert(AlertEvent::HostUp, text, Some("not_needed")))
         }

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use super::outcome::{queue_check, queue_end};
 use super::report::AlertSink;
 use crate::alert::Sender;
+use crate::alert::deliver::orphans::find_orphans;
 use crate::alert::incident::sink::OutboxSink;
 use crate::alert::message::Alert;
 use crate::events;
@@ -31,6 +32,9 @@ impl JobCheck<'_> {
             let Some(due) = silence.due().filter(|_| !silence.is_being_told) else { continue };
             // A live host reports its own copy of a job itself.
             let is_unattended = peers.iter().all(|peer| peer.host.name.as_str() != silence.target.as_str());
+            if is_unattended && due == SilenceAlert::Alert && self.is_ephemeral(silence.target.as_str()).await? {
+                continue;
+            }
             let may_be_in_invalid_file = !self.sender.jobs.is_complete()
                 && ["", self.sender.host.name.as_str()].contains(&silence.target.as_str());
             let is_watched_here = |job: &&Arc<TypedJob>| {
@@ -54,6 +58,12 @@ impl JobCheck<'_> {
         Ok(())
     }
 
+    /// The copies of a host that is about to be forgotten are not expected to run.
+    async fn is_ephemeral(&self, target: &str) -> Result<bool, StoreError> {
+        let members = self.sender.extensions().members();
+        Ok(!target.is_empty() && members.ephemeral_hosts().await?.iter().any(|host| host.name.as_str() == target))
+    }
+
     /// `reported` only saves writes. The outbox ignores a notification that it already has.
     pub(crate) async fn long_runs(&self, reported: &mut HashSet<RunId>) -> Result<(), StoreError> {
         let filter = RunFilter {
@@ -73,8 +83,7 @@ impl JobCheck<'_> {
                 && let Some(alert) = Alert::unexpected_duration(run, expected, self.sender.clock.now())
                 && let Some(sink) = self.sink(job)
             {
-                sink.accept(&alert).await?;
-                reported.insert(run.run);
+                reported.extend(sink.accept(&alert).await?.then_some(run.run));
                 self.sender.notifier.wake_outbox();
             }
         }
@@ -85,8 +94,7 @@ impl JobCheck<'_> {
             if let Some(job) = self.sender.jobs.job(name).cloned().or_else(|| self.sender.stand_in(name))
                 && let Some(sink) = self.sink(&job)
             {
-                sink.accept(&Alert::hung(&hung)).await?;
-                reported.insert(hung.run.run);
+                reported.extend(sink.accept(&Alert::hung(&hung)).await?.then_some(hung.run.run));
                 self.sender.notifier.wake_outbox();
             }
         }
@@ -110,7 +118,13 @@ impl JobCheck<'_> {
 
     /// Reports an `on_stop` that has failed. Returns false if the call has to be repeated later.
     pub(crate) async fn failed_cleanup(&self, owed: &OwedCleanup) -> Result<bool, StoreError> {
-        let Some(job) = self.sender.jobs.job(owed.cleanup.job.as_str()) else { return Ok(false) };
+        let name = owed.cleanup.job.as_str();
+        let is_orphan = !find_orphans(self.sender.outbox(), &*self.sender.jobs, vec![name]).await?.is_empty();
+        let job = match is_orphan {
+            true => self.sender.stand_in(name).or_else(|| self.sender.definition(name)),
+            false => self.sender.jobs.job(name).cloned(),
+        };
+        let Some(job) = &job else { return Ok(false) };
         let is_accepted = self.sender.sink(job).accept(&Alert::on_stop_failed(owed)).await?;
         self.sender.notifier.wake_outbox();
         Ok(is_accepted)

@@ -6,23 +6,24 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use chrono::{DateTime, Utc};
 use uuid::Uuid;
 
 use super::decision::{Decision, decide};
+use super::misses::excuse_miss;
 use crate::alert::NotificationEvent;
 use crate::alert::deliver::ping::{PingKind, Pings};
 use crate::alert::message::{Alert, overdue_reason};
 use crate::events::{self, OverdueLabel};
-use crate::fleet::HostRow;
 use crate::job::TypedJob;
 use crate::operator::definition_change::DefinitionChange;
 use crate::operator::lateness::late_jobs;
 use crate::store::watches::Subject;
 use crate::store::{
-    Extensions, NotificationLease, NotifiedState, OutcomeSubject, SharedStore, Silence, SilenceAlert, StoreError,
-    TriggerOutcome,
+    Extensions, NotificationLease, NotifiedState, OutcomeSubject, RunRow, SharedStore, Silence, SilenceAlert,
+    StoreError,
 };
-use crate::trigger::{RunState, Target, TriggerKind};
+use crate::trigger::{RunState, Target};
 
 /// Takes over the notifications of one job.
 pub(crate) trait AlertSink: Sync {
@@ -31,6 +32,20 @@ pub(crate) trait AlertSink: Sync {
 
     /// Returns false if the notification has to be offered again later.
     fn accept(&self, alert: &Alert) -> impl Future<Output = Result<bool, StoreError>> + Send;
+
+    /// Takes a failure of a series that has been reported. A sink that keeps no incidents ignores it.
+    fn accept_further_failure(&self, _: &Alert) -> impl Future<Output = Result<(), StoreError>> + Send {
+        async { Ok(()) }
+    }
+
+    /// Closes the incidents about earlier runs, except for the problems that this success has too.
+    fn close_run_incidents(
+        &self,
+        _success: &RunRow,
+        _its_own: &[Alert],
+    ) -> impl Future<Output = Result<(), StoreError>> + Send {
+        async { Ok(()) }
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -68,10 +83,20 @@ impl Reporter {
         }
         let history = &standing.outcome;
         let decision = decide(&standing, job.notices.as_ref().map_or(1, |notices| notices.failures_before_notice));
+        let is_excused = excuse_miss(&self.store, job, target, event, &standing).await?;
+        let alert = |change: Option<&DefinitionChange>| match &history.run {
+            Some(run) => Some(Alert::outcome(run, history.failures).noting(change)),
+            None => Alert::missed_range(&job.name, target, event, history.failures),
+        };
         match decision {
             Decision::Nothing => {}
             Decision::CheckAgain => return Ok(Reported::NotYet),
-            Decision::Send(_) if self.is_missed_in_drain(job, target, event, history).await? => {}
+            Decision::Send(_) | Decision::Further if is_excused => {}
+            Decision::Further => {
+                if let Some(alert) = alert(None) {
+                    sink.accept_further_failure(&alert).await?;
+                }
+            }
             Decision::Send(state) | Decision::Record(state) => {
                 let change = match (decision, &history.run) {
                     // The alert matters more than this remark.
@@ -84,10 +109,7 @@ impl Reporter {
                 if !self.store.start_telling(&lease, history.told, S::LEASE).await? {
                     return Ok(Reported::NotYet);
                 }
-                let alert =
-                    history.run.as_ref().map(|run| Alert::outcome(run, history.failures).noting(change.as_ref()));
-                let alert = alert.or_else(|| Alert::missed_range(&job.name, target, event, history.failures));
-                let is_accepted = match (decision, alert) {
+                let is_accepted = match (decision, alert(change.as_ref())) {
                     (Decision::Send(_), Some(alert)) => sink.accept(&alert).await?,
                     _ => true,
                 };
@@ -102,45 +124,9 @@ impl Reporter {
         if let (NotificationEvent::Ended { state: RunState::Succeeded, .. }, Some(run)) = (event, &history.run)
             && run.state == RunState::Succeeded
         {
-            sink.accept(&Alert::success(run)).await?;
-            if let Some(alert) = Alert::output(run).filter(|_| job.keys().alert_on_output) {
-                sink.accept(&alert).await?;
-            }
-            let expected = job.keys().expect_duration.unwrap_or_default();
-            if let Some(alert) = Alert::unexpected_duration(run, expected, history.ended_at) {
-                sink.accept(&alert).await?;
-            }
+            report_success(job, run, history.ended_at, sink).await?;
         }
         Ok(Reported::Done)
-    }
-
-    /// Whether an expected drain caused a miss. If the job does not run again in time, it then becomes late or overdue.
-    async fn is_missed_in_drain(
-        &self,
-        job: &TypedJob,
-        target: &Target,
-        event: &NotificationEvent,
-        outcome: &TriggerOutcome,
-    ) -> Result<bool, StoreError> {
-        if outcome.state != RunState::Missed || job.late_after().or(job.alert_if_no_success).is_none() {
-            return Ok(false);
-        }
-        let (first, last) = match (event, &outcome.run) {
-            (&NotificationEvent::Missed { from, to, .. }, _) => (from + job.start_delay, to + job.start_delay),
-            // Neither a request nor the failure before a later attempt would be noticed in any other way.
-            (_, Some(run)) if run.attempt == 1 && run.kind != TriggerKind::Manual => match run.kind {
-                TriggerKind::After => (outcome.ended_at, outcome.ended_at),
-                _ => (run.scheduled_at + job.start_delay, run.scheduled_at + job.start_delay),
-            },
-            _ => return Ok(false),
-        };
-        let hosts = Extensions::of(&self.store).watches().drain_history(first).await?;
-        let drains = hosts.expected_drains(&Subject::new(job.name.as_str(), target));
-        if !drains.containing(first).is_some_and(|drain| drain.contains(&last)) {
-            return Ok(false);
-        }
-        // Beside an older daemon, no job becomes late.
-        Ok(!self.store.hosts().await?.iter().any(HostRow::predates_alert_rules))
     }
 
     /// Reports that the job is overdue or late, if it is and no open alert covers that.
@@ -226,6 +212,23 @@ impl Reporter {
         }
         Ok(())
     }
+}
+
+async fn report_success(
+    job: &TypedJob,
+    run: &RunRow,
+    ended_at: DateTime<Utc>,
+    sink: &impl AlertSink,
+) -> Result<(), StoreError> {
+    let output = Alert::output(run).filter(|_| job.keys().alert_on_output);
+    let duration = Alert::unexpected_duration(run, job.keys().expect_duration.unwrap_or_default(), ended_at);
+    let problems = Vec::from_iter(output.into_iter().chain(duration));
+    sink.close_run_incidents(run, &problems).await?;
+    sink.accept(&Alert::success(run)).await?;
+    for alert in &problems {
+        sink.accept(alert).await?;
+    }
+    Ok(())
 }
 
 fn new_lease(job: &TypedJob, target: &Target) -> NotificationLease {

@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use chrono::{DateTime, Utc};
 use futures_util::future::join_all;
@@ -13,9 +14,10 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
-use super::{ClusterAlert, Incident};
+use super::{ClusterProblem, Incident};
 use crate::alert::deliver::turn::retry_delay;
 use crate::alert::deliver::webhook::post_webhook;
+use crate::alert::message::ClusterAlert;
 use crate::alert::message::payload_to_send;
 use crate::clock::{Period, Periods, human, with_disk_timeout};
 use crate::config::ReloadableSettings;
@@ -37,7 +39,7 @@ struct State {
     /// The webhooks for which the database has a record of the open `config_invalid`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     shared: Vec<String>,
-    /// For each open incident, when each webhook with `remind_every` last got it.
+    /// For each open incident, when each webhook last got it.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     sent_at: BTreeMap<String, BTreeMap<String, DateTime<Utc>>>,
 }
@@ -62,13 +64,24 @@ impl State {
     }
 
     /// Queues the reminders that are due, unless a webhook has undelivered alerts. Returns whether the state has changed.
-    fn remind(&mut self, incident: Incident<'_>, reason: &str, settings: &ReloadableSettings) -> bool {
-        let (now, mut has_changed) = (Utc::now(), false);
+    fn remind(&mut self, incident: ClusterProblem<'_>, reason: &str, settings: &ReloadableSettings) -> bool {
+        let now = Utc::now();
+        let since = |at: DateTime<Utc>| (now - at).to_std().unwrap_or(Duration::MAX);
+        let is_outage = matches!(incident, ClusterProblem::Database(_));
+        let windows = Periods::from_iter(self.windows.iter().filter(|_| is_outage).cloned());
+        let as_sent_at = |at: DateTime<Utc>| Incident {
+            is_lasting: true,
+            since_alert: since(at),
+            since_sent: since(at),
+            is_excused: windows.containing(now).is_some(),
+            since_mute: None,
+            since_pause: windows.last_up_to(now).map(since),
+        };
+        let mut has_changed = false;
         for webhook in settings.alerts.notify.iter().filter_map(|name| settings.webhooks.get(name)) {
-            let Some(interval) = webhook.remind_every else { continue };
             let sent_at = self.sent_at.entry(incident.name()).or_default();
-            let is_recent = |at: &DateTime<Utc>| (now - *at).to_std().is_ok_and(|elapsed| elapsed < interval);
-            if sent_at.get(&webhook.name).is_some_and(is_recent) {
+            let known = sent_at.get(&webhook.name).copied().map(as_sent_at);
+            if known.is_some_and(|it| !it.needs_reminder(Some(webhook.remind_every), settings.alerts.after)) {
                 continue;
             }
             has_changed = true;
@@ -126,7 +139,7 @@ impl LocalAlerts {
 
     /// Records why the host's files are invalid, or with `None` that they are valid.
     pub(crate) async fn set_config(&self, problem: Option<&str>, settings: &ReloadableSettings) {
-        self.set(Incident::Config(self.host.as_str()), problem, settings).await;
+        self.set(ClusterProblem::Config(self.host.as_str()), problem, settings).await;
     }
 
     /// Records that calls to the database have failed throughout `outage`, which ends now.
@@ -135,12 +148,12 @@ impl LocalAlerts {
         if windows.time_outside(&outage) >= settings.alerts.after {
             let lasted = human((outage.end - outage.start).to_std().unwrap_or_default());
             let reason = format!("calls have failed for {lasted}. The last error: {error}");
-            self.set(Incident::Database(self.host.as_str()), Some(&reason), settings).await;
+            self.set(ClusterProblem::Database(self.host.as_str()), Some(&reason), settings).await;
         }
     }
 
     pub(crate) async fn database_works(&self, settings: &ReloadableSettings) {
-        self.set(Incident::Database(self.host.as_str()), None, settings).await;
+        self.set(ClusterProblem::Database(self.host.as_str()), None, settings).await;
     }
 
     /// Cancel safe, but an alert that is being sent is repeated later.
@@ -150,6 +163,16 @@ impl LocalAlerts {
 
     pub(crate) fn has_undelivered(&self) -> bool {
         !self.state.lock().queue.is_empty()
+    }
+
+    /// Returns the webhooks that have refused an alert since `before` or longer.
+    pub(crate) fn failing_webhooks(&self, before: DateTime<Utc>) -> BTreeSet<String> {
+        let state = self.state.lock();
+        state.queue.iter().filter(|it| it.tries > 0 && it.queued_at <= before).map(|it| it.webhook.clone()).collect()
+    }
+
+    pub(crate) fn is_in_window(&self, now: DateTime<Utc>) -> bool {
+        self.state.lock().windows.iter().any(|window| window.contains(&now))
     }
 
     pub(crate) fn retry_now(&self) {
@@ -166,7 +189,7 @@ impl LocalAlerts {
 
     /// Records an open `config_invalid` in the database, so that the other hosts can end it if this one is forgotten.
     pub(crate) async fn share(&self, extensions: Extensions<'_>, has_rejoined: bool) -> Result<(), StoreError> {
-        let name = Incident::Config(self.host.as_str()).name();
+        let name = ClusterProblem::Config(self.host.as_str()).name();
         if !has_rejoined {
             let recorded = extensions.outbox().open_incidents().await?;
             self.state.lock().reconcile(&name, &recorded);
@@ -191,7 +214,7 @@ impl LocalAlerts {
     }
 
     /// Records that a problem lasts, or with `None` that it does not.
-    async fn set(&self, incident: Incident<'_>, reason: Option<&str>, settings: &ReloadableSettings) {
+    async fn set(&self, incident: ClusterProblem<'_>, reason: Option<&str>, settings: &ReloadableSettings) {
         let is_news = self.queue_news(incident, reason, settings);
         let has_reminded = reason.is_some_and(|reason| self.state.lock().remind(incident, reason, settings));
         if is_news || has_reminded {
@@ -201,12 +224,12 @@ impl LocalAlerts {
 
     /// Queues a problem for the webhooks that have not had it, and a recovery for all that have. Returns whether there
     /// were any.
-    fn queue_news(&self, incident: Incident<'_>, reason: Option<&str>, settings: &ReloadableSettings) -> bool {
+    fn queue_news(&self, incident: ClusterProblem<'_>, reason: Option<&str>, settings: &ReloadableSettings) -> bool {
         let State { open, queue, sent_at, .. } = &mut *self.state.lock();
         let names: Vec<String> = match reason {
             Some(reason) => {
                 // Invalid files do more harm after a restart, but an outage is the same however long it lasts.
-                let news = if matches!(incident, Incident::Config(_)) { reason } else { "" };
+                let news = if matches!(incident, ClusterProblem::Config(_)) { reason } else { "" };
                 let told = open.entry(incident.name()).or_default();
                 let mut names = Vec::from_iter(settings.alerts.notify.iter().cloned());
                 names.retain(|name| {

@@ -1,13 +1,38 @@
-//! The problems of the cluster itself, and the alerts about their beginning and end.
-
-use serde_json::{Value, json};
-use uuid::Uuid;
+//! What an incident is about, and its name. Receivers and earlier releases rely on these names.
 
 use crate::job::AlertEvent;
 use crate::operator::health::{Kind, Problem};
 
+/// A problem of a job, or of one host's copy of it.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Incident<'a> {
+pub(crate) struct JobProblem<'a> {
+    pub job: &'a str,
+    pub target: &'a str,
+    /// Each event that [concerns one run](AlertEvent::concerns_one_run) has an incident of its own. The others share one.
+    pub run_event: Option<AlertEvent>,
+}
+
+impl<'a> JobProblem<'a> {
+    /// `kind` is an event, or either form of an incident's name.
+    pub(crate) fn new(kind: &str, job: &'a str, target: &'a str) -> Self {
+        let event = kind.split('/').next().and_then(AlertEvent::parse);
+        Self { job, target, run_event: event.filter(|event| event.concerns_one_run()) }
+    }
+
+    /// The name of its rows in `incidents`. The last slash is always present, because a job's name can have one too.
+    pub(crate) fn row_name(self) -> String {
+        format!("{}/{}/{}", self.run_event.map_or("job", AlertEvent::as_str), self.job, self.target)
+    }
+
+    /// The `incident` field, which is the same in the alert and in its recovery.
+    pub(crate) fn name(self) -> String {
+        self.row_name().trim_end_matches('/').to_owned()
+    }
+}
+
+/// A problem of the cluster itself.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum ClusterProblem<'a> {
     /// This host cannot use the database.
     Database(&'a str),
     /// This host's files are invalid.
@@ -18,13 +43,13 @@ pub(crate) enum Incident<'a> {
     Problem(Kind, &'a str),
 }
 
-impl<'a> Incident<'a> {
+impl<'a> ClusterProblem<'a> {
     pub(crate) fn of(problem: &'a Problem) -> Self {
         match (problem.kind, &problem.host) {
             (Kind::DeadHost | Kind::StoppedHost, Some(host)) => Self::Host(host.as_str()),
             (kind, Some(host)) => Self::Problem(kind, host.as_str()),
-            // One stale file makes many jobs differ.
-            (Kind::Disagreement, None) => Self::Problem(Kind::Disagreement, ""),
+            // One file, webhook or command gives these to many jobs.
+            (kind @ (Kind::Disagreement | Kind::Undelivered | Kind::EndlessPause), None) => Self::Problem(kind, ""),
             (kind, None) => Self::Problem(kind, problem.finding.job.as_deref().unwrap_or_default()),
         }
     }
@@ -54,58 +79,4 @@ impl<'a> Incident<'a> {
             Self::Problem(kind, subject) => format!("{}/{subject}", kind.as_str()),
         }
     }
-
-    pub(crate) fn begins(self, reason: &str) -> ClusterAlert {
-        let (event, text) = match self {
-            Self::Database(host) => (AlertEvent::DatabaseDown, format!("Host {host} cannot use the database")),
-            Self::Config(host) => (AlertEvent::ConfigInvalid, format!("The configuration on {host} is invalid")),
-            Self::Host(host) => (AlertEvent::HostDown, format!("Host {host} is down")),
-            Self::LostCommits => (AlertEvent::DatabaseBehind, "All jobs are halted".to_owned()),
-            Self::Problem(kind, _) => return self.alert(AlertEvent::Problem, reason.to_owned(), Some(kind.as_str())),
-        };
-        self.alert(event, format!("{text}: {}.", reason.trim_end_matches('.')), Some(reason))
-    }
-
-    pub(crate) fn ends(self) -> ClusterAlert {
-        let (event, text) = match self {
-            Self::Database(host) => (AlertEvent::DatabaseUp, format!("Host {host} can use the database again.")),
-            Self::Config(host) => (AlertEvent::ConfigValid, format!("The configuration on {host} is valid again.")),
-            Self::Host(host) => (AlertEvent::HostUp, format!("Host {host} is up again.")),
-            Self::LostCommits => (AlertEvent::DatabaseRestored, "The database is repaired; jobs resume.".to_owned()),
-            Self::Problem(..) => (AlertEvent::ProblemEnded, format!("The problem {} has ended.", self.name())),
-        };
-        self.alert(event, text, None)
-    }
-
-    /// The recovery of an incident whose host was forgotten.
-    pub(crate) fn dismissed(self, host: &str) -> ClusterAlert {
-        let text = format!("Host {host} was removed with `cronlatch hosts forget`.");
-        self.alert(self.ends().event, text, Some("forgotten"))
-    }
-
-    pub(crate) fn alert(self, event: AlertEvent, text: String, reason: Option<&str>) -> ClusterAlert {
-        let host = match self {
-            Self::Database(host) | Self::Config(host) | Self::Host(host) => Some(host),
-            Self::Problem(Kind::DuplicateHost | Kind::TokenFile, host) => Some(host),
-            Self::LostCommits | Self::Problem(..) => None,
-        };
-        let (id, incident, text) = (Uuid::now_v7().to_string(), self.name(), text.replace(char::is_control, " "));
-        let payload = json!({
-            "notification_id": id,
-            "incident": incident,
-            "event": event.as_str(),
-            "text": text,
-            "reason": reason,
-            "host": host,
-        });
-        ClusterAlert { id, incident, event, text, payload }
-    }
-}
-
-pub(crate) struct ClusterAlert {
-    pub id: String,
-    pub incident: String,
-    pub event: AlertEvent,
-    pub text: String,
-    pub payload: Value,
 }

@@ -4,14 +4,18 @@
 //! Every host reviews, because each may have other jobs and webhooks, and the database lets one of them take each step.
 
 use super::ending::{ClusterJobs, Ending};
-use super::sink::{destinations, incident_name, selects};
+use super::latest_facts::{Facts, latest_facts};
+use super::sink::{destinations, selects};
 use super::step::{Step, View};
+use super::{ClusterProblem, JobProblem};
 use crate::alert::Sender;
 use crate::alert::deliver::orphans::find_orphans;
 use crate::alert::deliver::turn::RETRY_PERIOD;
 use crate::alert::message::Message;
+use crate::fleet::{HostName, HostRow};
 use crate::job::AlertEvent;
 use crate::store::StoreError;
+use crate::store::members::HostExcuse;
 use crate::store::outbox::{Cause, Destination, IncidentRow, Outbox};
 
 /// Every method is cancel safe.
@@ -29,7 +33,8 @@ impl Review<'_> {
         for problem in self.outbox().unrecorded_incidents().await? {
             let job = self.sender.jobs.job(&problem.job).filter(|job| job.enabled);
             let Some(job) = job.filter(|job| self.sender.host.target(job) == problem.target) else { continue };
-            let (name, message) = (incident_name(&problem.job, &problem.target), Message::substitute(&problem));
+            let name = JobProblem::new(&problem.event, &problem.job, problem.target.as_str()).row_name();
+            let message = Message::substitute(&problem);
             for destination in &destinations(job) {
                 self.outbox().adopt(&name, &message.addressed(&problem.job, &problem.target, destination)).await?;
             }
@@ -41,14 +46,38 @@ impl Review<'_> {
         let mut rows = self.outbox().incident_rows(None).await?;
         // Hosts that review at the same time then rarely compete for a row.
         fastrand::shuffle(&mut rows);
+        self.excuse_hosts(&mut rows).await?;
         Ok(rows)
+    }
+
+    /// A drain or a maintenance window is to a host what a pause is to a job.
+    async fn excuse_hosts(&self, rows: &mut [IncidentRow]) -> Result<(), StoreError> {
+        let host_of = |row: &IncidentRow| match ClusterProblem::parse(&row.name)? {
+            ClusterProblem::Host(host) => HostName::new(host).ok(),
+            _ => None,
+        };
+        if rows.iter().all(|row| host_of(row).is_none()) {
+            return Ok(());
+        }
+        let excuses = self.sender.extensions().members().host_excuses().await?;
+        let now = self.sender.clock.now();
+        for row in rows {
+            let Some(host) = host_of(row) else { continue };
+            let excused = HostExcuse::periods(&excuses, &host);
+            row.is_paused = excused.containing(now).is_some();
+            row.since_pause = excused.last_up_to(now).and_then(|end| (now - end).to_std().ok());
+        }
+        Ok(())
     }
 
     /// The evidence is read after the rows, so that no incident is ended on evidence from before it began.
     pub(crate) async fn plan<'r>(&self, rows: &'r [IncidentRow]) -> Result<Vec<(Step, &'r IncidentRow)>, StoreError> {
         let Sender { store, ref jobs, ref peers, is_responsible, .. } = self.sender;
         let names = rows.iter().map(|row| row.job.as_str()).collect();
-        let view = View { jobs: &**jobs, peers, orphans: &find_orphans(self.outbox(), &**jobs, names).await? };
+        let orphans = &find_orphans(self.outbox(), &**jobs, names).await?;
+        let has_older_daemon =
+            rows.iter().any(concerns_one_run) && store.hosts().await?.iter().any(HostRow::predates_run_incidents);
+        let view = View { jobs: &**jobs, peers, orphans, has_older_daemon };
         // An incident of a stopped host can last, so only one daemon keeps reading the cluster's jobs for it.
         let needs_cluster =
             rows.iter().any(|row| view.may_have_ended(row) && (is_responsible || row.cause != Cause::Persists));
@@ -68,7 +97,6 @@ impl Review<'_> {
                 let is_wanted = payload.is_some();
                 self.outbox().resend(row, &Message::stored(row, payload).for_row(row), is_wanted).await
             }
-            Step::ReleaseOnce => self.settle(row, true).await,
             Step::End(ending) => self.end(row, ending, all).await,
             Step::Recover => match self.selects(row, AlertEvent::Recovery) {
                 None if row.age < RETRY_PERIOD => Ok(()),
@@ -93,7 +121,11 @@ impl Review<'_> {
     /// If there is nothing to repeat, this only restarts the interval.
     async fn remind(&self, row: &IncidentRow) -> Result<(), StoreError> {
         let payload = self.outbox().incident_payload(row).await?;
-        let reminder = Message::reminder(row, payload.as_deref());
+        let reminder = match latest_facts(&self.sender, row, payload.as_deref()).await? {
+            Facts::New(event, fields) if self.selects(row, event) == Some(true) => Message::reminder_with(fields, ""),
+            Facts::Ignored => None,
+            Facts::New(..) | Facts::AsStored => Message::reminder(row, payload.as_deref()),
+        };
         let event = reminder.as_ref().and_then(|reminder| AlertEvent::parse(&reminder.event));
         // The interval of a row from release 0.3.0 starts now.
         let is_wanted = row.since_sent.is_some() && event.and_then(|event| self.selects(row, event)) == Some(true);
@@ -103,7 +135,7 @@ impl Review<'_> {
 
     async fn end(&self, row: &IncidentRow, ending: Ending, all: &[IncidentRow]) -> Result<(), StoreError> {
         let recovery = Message::ending(row, ending);
-        if matches!(row.cause, Cause::Persists | Cause::Changing) {
+        if matches!(row.cause, Cause::Persists | Cause::Changing) && !concerns_one_run(row) {
             self.outbox().reset_reported(&row.job, &row.target).await?;
         }
         match row.since_sent.map_or(Some(false), |_| self.selects(row, AlertEvent::Recovery)) {
@@ -134,4 +166,8 @@ impl Review<'_> {
         }
         Ok(())
     }
+}
+
+fn concerns_one_run(row: &IncidentRow) -> bool {
+    AlertEvent::parse(&row.event).is_some_and(AlertEvent::concerns_one_run)
 }

@@ -1,27 +1,24 @@
 //! Queues a job's notifications for each of its destinations, and records its incidents.
 //!
-//! The problems of a muted job are only recorded. `review/` sends those that outlast the mute.
+//! The problems of a muted job are only recorded. `review` sends those that outlast the mute.
 
 use serde_json::Value;
 use std::time::Duration;
 
+use super::{Incident, JobProblem};
 use crate::alert::detect::report::AlertSink;
-use crate::alert::message::Alert;
-use crate::job::webhook::Webhooks;
+use crate::alert::message::{Alert, run_of};
+use crate::fleet::HostRow;
+use crate::job::webhook::{Reminders, Webhooks};
 use crate::job::{AlertEvent, TypedJob};
-use crate::store::StoreError;
-use crate::store::outbox::{Destination, NewNotification, Outbox};
-use crate::trigger::Target;
+use crate::store::outbox::{Destination, IncidentRow, NewNotification, Outbox};
+use crate::store::{RunRow, SharedStore, StoreError};
 
 pub(crate) struct OutboxSink<'a> {
+    pub store: &'a SharedStore,
     pub outbox: &'a dyn Outbox,
     pub job: &'a TypedJob,
     pub webhooks: &'a Webhooks,
-}
-
-/// The name of a job's rows in `incidents`. The last slash is always present, because a job's name can have one too.
-pub(crate) fn incident_name(job: &str, target: &Target) -> String {
-    format!("job/{job}/{}", target.as_str())
 }
 
 pub(crate) fn without_output(mut payload: Value) -> Value {
@@ -49,6 +46,12 @@ pub(crate) fn selects(
         Destination::Command => job.filter(|job| job.notices.is_some()).map(|job| job.command_for(event).is_some()),
         _ => None,
     }
+}
+
+/// Returns `None` unless the destination is a webhook that this host knows.
+pub(super) fn reminders(destination: &Destination, webhooks: &Webhooks) -> Option<Reminders> {
+    let Destination::Webhook(name) = destination else { return None };
+    Some(webhooks.get(name)?.remind_every)
 }
 
 impl OutboxSink<'_> {
@@ -80,31 +83,40 @@ impl OutboxSink<'_> {
         Ok(())
     }
 
-    async fn raise(&self, event: AlertEvent, alert: &NewNotification<'_>, run: &str) -> Result<(), StoreError> {
-        let (destinations, is_muted) = (destinations(self.job), self.outbox.is_muted(&self.job.name).await?);
-        let name = match event.concerns_one_run() {
-            true if !is_muted => return self.enqueue(event, alert, &destinations).await,
-            true => format!("{}/{run}", alert.event),
-            false => incident_name(alert.job, alert.target),
-        };
+    /// Opens an incident, or gives it a new alert. Returns whether a mute has held that back.
+    async fn open(&self, event: AlertEvent, alert: &NewNotification<'_>) -> Result<bool, StoreError> {
+        let is_muted = self.outbox.is_muted(&self.job.name).await?;
+        let mut destinations = destinations(self.job);
+        destinations.retain(|it| !event.concerns_one_run() || self.selects(it, event) == Some(true));
         for destination in &destinations {
-            let is_wanted = self.selects(destination, event) == Some(true);
-            let payload = &self.payload_for(destination, alert.payload);
-            self.outbox.raise(&name, &NewNotification { destination, payload, ..*alert }, is_wanted, is_muted).await?;
+            self.raise(event, &NewNotification { destination, ..*alert }, is_muted).await?;
         }
-        Ok(())
+        if event.concerns_one_run() && !destinations.is_empty() {
+            self.outbox.await_success(alert.job).await?;
+        }
+        Ok(is_muted)
+    }
+
+    async fn raise(&self, event: AlertEvent, alert: &NewNotification<'_>, is_held: bool) -> Result<(), StoreError> {
+        let is_wanted = self.selects(alert.destination, event) == Some(true);
+        let payload = &self.payload_for(alert.destination, alert.payload);
+        self.outbox.raise(&row_name(alert), &NewNotification { payload, ..*alert }, is_wanted, is_held).await
     }
 
     /// Sends a recovery to the destinations that got the problem and to the job's current ones, unless a mute has hidden
     /// the whole incident.
     async fn recover(&self, recovery: &NewNotification<'_>) -> Result<(), StoreError> {
-        let name = incident_name(recovery.job, recovery.target);
-        let mut rows = self.outbox.incident_rows(Some(&name)).await?;
+        let rows = self.outbox.incident_rows(Some(&row_name(recovery))).await?;
         if rows.is_empty() || rows.iter().any(|row| row.since_sent.is_some()) {
             let mut others = destinations(self.job);
             others.retain(|destination| rows.iter().all(|row| row.destination != *destination));
             self.enqueue(AlertEvent::Recovery, recovery, &others).await?;
         }
+        self.close(rows, recovery).await
+    }
+
+    /// `rows` are those of one incident.
+    async fn close(&self, mut rows: Vec<IncidentRow>, recovery: &NewNotification<'_>) -> Result<(), StoreError> {
         while let Some(row) = rows.pop() {
             let payload = &self.payload_for(&row.destination, recovery.payload);
             let recovery = NewNotification { destination: &row.destination, payload, ..*recovery };
@@ -116,11 +128,36 @@ impl OutboxSink<'_> {
             };
             if !self.outbox.settle(&row, &recovery, is_wanted).await? {
                 // Another host has just sent a reminder or a held alert.
-                rows = self.outbox.incident_rows(Some(&name)).await?;
+                rows = self.outbox.incident_rows(Some(&row.name)).await?;
             }
         }
         Ok(())
     }
+
+    /// Whether a success ends the incident. That of the run which hung does not.
+    async fn is_ended_by(&self, row: &IncidentRow, success: &RunRow) -> Result<bool, StoreError> {
+        if row.is_lasting || self.store.hosts().await?.iter().any(HostRow::predates_run_incidents) {
+            return Ok(false);
+        }
+        Ok(run_of(self.outbox.incident_payload(row).await?.as_deref()) != Some(success.run))
+    }
+
+    /// Addresses an alert to the log.
+    fn notification<'a>(&'a self, alert: &'a Alert, payload: &'a str) -> NewNotification<'a> {
+        NewNotification {
+            id: &alert.id,
+            job: self.job.name.as_str(),
+            target: &alert.target,
+            destination: &Destination::Log,
+            event: alert.event.as_str(),
+            payload,
+            host: alert.host.as_deref(),
+        }
+    }
+}
+
+fn row_name(alert: &NewNotification<'_>) -> String {
+    JobProblem::new(alert.event, alert.job, alert.target.as_str()).row_name()
 }
 
 impl AlertSink for OutboxSink<'_> {
@@ -128,24 +165,64 @@ impl AlertSink for OutboxSink<'_> {
     const LEASE: Duration = Duration::from_secs(10);
 
     async fn accept(&self, alert: &Alert) -> Result<bool, StoreError> {
-        let notification = NewNotification {
-            id: &alert.id,
-            job: self.job.name.as_str(),
-            target: &alert.target,
-            destination: &Destination::Log,
-            event: alert.event.as_str(),
-            payload: &alert.payload.to_string(),
-            host: alert.host.as_deref(),
-        };
+        let payload = alert.payload.to_string();
+        let notification = self.notification(alert, &payload);
+        let mut is_held = false;
         match alert.event {
             AlertEvent::Success => self.enqueue(alert.event, &notification, &destinations(self.job)).await?,
             AlertEvent::Recovery => self.recover(&notification).await?,
-            problem => self.raise(problem, &notification, alert.payload["id"].as_str().unwrap_or_default()).await?,
+            problem => is_held = self.open(problem, &notification).await?,
         }
         // The other events already have their own log entries.
         if matches!(alert.event, AlertEvent::TooLong | AlertEvent::TooShort) {
             self.outbox.enqueue(&notification).await?;
         }
-        Ok(true)
+        // Release 0.4.0 deletes the incidents of runs, and a held alert with them.
+        Ok(!(is_held && alert.event.concerns_one_run()))
+    }
+
+    async fn accept_further_failure(&self, alert: &Alert) -> Result<(), StoreError> {
+        let payload = alert.payload.to_string();
+        let failure = self.notification(alert, &payload);
+        let name = row_name(&failure);
+        let rows = self.outbox.incident_rows(Some(&name)).await?;
+        for destination in destinations(self.job).iter().filter(|it| self.selects(it, alert.event) == Some(true)) {
+            let failure = NewNotification { destination, payload: &self.payload_for(destination, &payload), ..failure };
+            let Some(&IncidentRow { is_muted, .. }) = rows.first() else {
+                // An earlier release has sent the first alert, at an unknown time.
+                self.outbox.adopt(&name, &failure).await?;
+                continue;
+            };
+            let is_due = match rows.iter().find(|row| row.destination == *destination) {
+                // An `overdue` that a mute has held back must not be lost.
+                Some(row) if row.is_held => row.event == failure.event,
+                Some(row) => is_muted || Incident::of(row).repeats_failure(reminders(destination, self.webhooks)),
+                None => true,
+            };
+            if is_due {
+                self.raise(alert.event, &failure, is_muted).await?;
+            } else {
+                // Only a rerun of the latest failure closes the incident, so a reminder has to name that one.
+                self.outbox.update_facts(&name, &failure).await?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn close_run_incidents(&self, success: &RunRow, its_own: &[Alert]) -> Result<(), StoreError> {
+        let is_absent = |event: &AlertEvent| event.concerns_one_run() && its_own.iter().all(|it| it.event != *event);
+        let problem = |kind: &str| JobProblem::new(kind, &success.job, success.target.as_str());
+        let names =
+            Vec::from_iter(AlertEvent::ALL.into_iter().filter(is_absent).map(|it| problem(it.as_str()).row_name()));
+        let mut rows = self.outbox.rows_of_incidents(&Vec::from_iter(names.iter().map(String::as_str))).await?;
+        rows.retain(|row| row.event != AlertEvent::Recovery.as_str());
+        rows.sort_by(|a, b| a.name.cmp(&b.name));
+        for rows in rows.chunk_by(|a, b| a.name == b.name) {
+            if self.is_ended_by(&rows[0], success).await? {
+                let recovery = Alert::success_without(problem(&rows[0].name), success);
+                self.close(rows.to_vec(), &self.notification(&recovery, &recovery.payload.to_string())).await?;
+            }
+        }
+        Ok(())
     }
 }

@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 
 use super::ending::Ending;
-use super::sink::destinations;
+use super::sink::{destinations, reminders};
+use super::{Incident, JobProblem};
 use crate::alert::LoadedJobs;
 use crate::job::{AlertEvent, CLUSTER, RunOn, TypedJob};
 use crate::store::outbox::{Cause, Destination, IncidentRow};
@@ -14,8 +15,6 @@ pub(crate) enum Step {
     Remind,
     /// Send the alert that a mute has held back.
     Release,
-    /// The same for an alert without a recovery, whose row is then deleted.
-    ReleaseOnce,
     End(Ending),
     /// Send the recovery that another host could not.
     Recover,
@@ -28,6 +27,8 @@ pub(crate) struct View<'a> {
     pub jobs: &'a dyn LoadedJobs,
     pub peers: &'a [Peer],
     pub orphans: &'a BTreeSet<String>,
+    /// Whether a live daemon [predates the incidents of runs](crate::fleet::HostRow::predates_run_incidents).
+    pub has_older_daemon: bool,
 }
 
 impl View<'_> {
@@ -60,27 +61,41 @@ impl View<'_> {
             return Some(Step::Recover);
         }
         if event.is_some_and(AlertEvent::concerns_one_run) {
-            return match row.cause {
-                Cause::Persists => (!row.is_muted).then_some(Step::ReleaseOnce),
-                _ => Some(Step::Discard),
-            };
+            return self.step_for_run(row, ending);
         }
         if let Some(ending) = ending {
             return Some(Step::End(ending));
         }
-        let is_own_destination = self.job(row).is_some_and(|job| destinations(job).contains(&row.destination));
         match row.cause {
             Cause::Changing => None,
             Cause::Unwatched => Some(Step::End(Ending::Unwatched)),
             Cause::Over if self.is_foreign(row) => None,
             // An earlier release has sent the recovery, but only to the job's own destinations.
-            Cause::Over if is_own_destination => Some(Step::Discard),
+            Cause::Over if self.is_own_destination(row) => Some(Step::Discard),
             Cause::Over => Some(Step::End(Ending::Resolved)),
             Cause::Persists if self.is_unwatched(row) => Some(Step::End(Ending::Unwatched)),
-            Cause::Persists if row.is_muted || row.is_paused => None,
-            Cause::Persists if row.is_held => Some(Step::Release),
-            Cause::Persists => self.is_reminder_due(row, is_own_destination).then_some(Step::Remind),
+            Cause::Persists => self.repeat(row),
         }
+    }
+
+    /// A run can hang, and its `on_stop` can block a lock, after its job was removed.
+    fn step_for_run(&self, row: &IncidentRow, ending: Option<Ending>) -> Option<Step> {
+        if self.has_older_daemon {
+            return None;
+        }
+        // Release 0.4.0 names a held alert after its run. If the problem lasts, this release finds it again.
+        if row.name != JobProblem::new(&row.event, &row.job, row.target.as_str()).row_name() {
+            return Some(Step::Discard);
+        }
+        match (row.is_lasting, row.since_sent) {
+            (true, _) => self.repeat(row),
+            (false, None) => Some(Step::Discard),
+            (false, Some(_)) => ending.or_else(|| self.is_unwatched(row).then_some(Ending::Unwatched)).map(Step::End),
+        }
+    }
+
+    fn is_own_destination(&self, row: &IncidentRow) -> bool {
+        self.job(row).is_some_and(|job| destinations(job).contains(&row.destination))
     }
 
     /// Whether all hosts have turned off the alert. Without any alerts, no success would close the incident.
@@ -91,10 +106,17 @@ impl View<'_> {
             && self.peers.iter().all(|peer| peer.is_lock_service() || peer.schedule_digest == self.jobs.digest())
     }
 
-    fn is_reminder_due(&self, row: &IncidentRow, is_own_destination: bool) -> bool {
-        let (settings, Destination::Webhook(name)) = (self.jobs.settings(), &row.destination) else { return false };
-        let Some(interval) = settings.webhooks.get(name).and_then(|webhook| webhook.remind_every) else { return false };
-        let is_in_use = is_own_destination || settings.alerts.notify.contains(name) || self.orphans.contains(&row.job);
-        is_in_use && row.since_sent.is_none_or(|elapsed| elapsed >= interval)
+    fn repeat(&self, row: &IncidentRow) -> Option<Step> {
+        let incident = Incident::of(row);
+        if row.is_held {
+            return (!incident.is_excused).then_some(Step::Release);
+        }
+        let settings = self.jobs.settings();
+        let reminders = reminders(&row.destination, &settings.webhooks);
+        let is_in_use = self.is_own_destination(row)
+            || matches!(&row.destination, Destination::Webhook(name) if settings.alerts.notify.contains(name))
+            || reminders.is_some() && self.orphans.contains(&row.job);
+        (is_in_use && !row.is_undelivered && incident.needs_reminder(reminders, settings.alerts.after))
+            .then_some(Step::Remind)
     }
 }

@@ -2,10 +2,12 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::Incident;
 use super::ending::Ending;
 use super::step::{Step, View};
 use crate::alert::LoadedJobs;
 use crate::config::{self, ReloadableSettings};
+use crate::job::webhook::Reminders;
 use crate::job::{CLUSTER, TypedJob};
 use crate::store::outbox::{Cause, Destination, IncidentRow};
 use crate::trigger::Target;
@@ -53,7 +55,7 @@ fn step(row: &IncidentRow) -> Option<Step> {
     assert!(loaded.problems.is_empty(), "{:?}", loaded.problems);
     let jobs = Jobs(loaded.reloadable.clone(), loaded.into_typed_jobs().map(|(job, _)| job).collect());
     let orphans = BTreeSet::from(["orphan".to_owned()]);
-    View { jobs: &jobs, peers: &[], orphans: &orphans }.step(row, None)
+    View { jobs: &jobs, peers: &[], orphans: &orphans, has_older_daemon: false }.step(row, None)
 }
 
 /// A failure that was sent an hour ago.
@@ -68,8 +70,12 @@ fn row(job: &str, webhook: &str) -> IncidentRow {
         age: HOUR,
         since_sent: Some(HOUR),
         is_held: false,
+        is_undelivered: false,
         is_muted: false,
         is_paused: false,
+        since_mute: None,
+        since_pause: None,
+        is_lasting: false,
         cause: Cause::Persists,
     }
 }
@@ -98,10 +104,42 @@ fn nothing_is_sent_while_the_job_is_muted_paused_or_recovering() {
 
 #[test]
 fn a_held_alert_about_a_run_is_sent_only_if_its_cause_outlasts_the_mute() {
-    let held = IncidentRow { event: "too_long".to_owned(), is_held: true, ..row("job", "team") };
-    assert_eq!(step(&held), Some(Step::ReleaseOnce));
+    let held = IncidentRow {
+        name: "too_long/job/".to_owned(),
+        event: "too_long".to_owned(),
+        since_sent: None,
+        is_held: true,
+        is_lasting: true,
+        ..row("job", "team")
+    };
+    assert_eq!(step(&held), Some(Step::Release));
     assert_eq!(step(&IncidentRow { is_muted: true, ..held.clone() }), None);
-    assert_eq!(step(&IncidentRow { cause: Cause::Over, ..held }), Some(Step::Discard));
+    assert_eq!(step(&IncidentRow { is_lasting: false, ..held }), Some(Step::Discard));
+}
+
+#[test]
+fn failures_repeat_after_twelve_hours_and_states_after_a_day() {
+    let after = |hours: u32, is_lasting| {
+        Incident::of(&IncidentRow {
+            age: hours * HOUR,
+            since_sent: Some(hours * HOUR),
+            is_lasting,
+            ..row("job", "team")
+        })
+    };
+    let destinations = [Some(Reminders::Default), Some(Reminders::Every(4 * HOUR)), Some(Reminders::Never), None];
+    assert_eq!(destinations.map(|it| after(12, false).repeats_failure(it)), [false; 4]);
+    assert_eq!(destinations.map(|it| after(13, false).repeats_failure(it)), [true, true, false, true]);
+    assert_eq!(destinations.map(|it| after(23, true).needs_reminder(it, HOUR)), [false, true, false, false]);
+    assert_eq!(destinations.map(|it| after(24, true).needs_reminder(it, HOUR)), [true, true, false, false]);
+    assert_eq!(destinations.map(|it| after(24, false).needs_reminder(it, HOUR)), [false, true, false, false]);
+}
+
+#[test]
+fn after_a_pause_a_job_has_time_to_recover_unless_it_fails_again() {
+    let resumed = |ago| Incident::of(&IncidentRow { since_pause: Some(ago), ..row("job", "team") });
+    let repeats = |it: Incident| (it.repeats_failure(None), it.needs_reminder(None, HOUR / 4));
+    assert_eq!([HOUR / 8, HOUR / 2, HOUR * 2].map(resumed).map(repeats), [(true, false), (true, true), (false, false)]);
 }
 
 #[test]

@@ -4,8 +4,8 @@ use serde_json::{Value, json};
 use siphasher::sip128::SipHasher13;
 use uuid::Uuid;
 
-use crate::alert::incident::Incident;
 use crate::alert::incident::ending::Ending;
+use crate::alert::incident::{ClusterProblem, JobProblem};
 use crate::clock::human;
 use crate::job::AlertEvent;
 use crate::store::outbox::{Destination, IncidentRow, NewNotification, Unrecorded};
@@ -35,18 +35,24 @@ impl Message {
 
     /// Returns `None` if the row has no alert to repeat.
     pub(crate) fn reminder(row: &IncidentRow, payload: Option<&str>) -> Option<Self> {
-        let (mut fields, age) = match payload {
-            Some(payload) => {
-                (Value::Object(serde_json::from_str(payload).ok()?), format!(" Reported {} ago.", human(row.age)))
-            }
+        let (fields, age) = match payload {
+            Some(payload) => (
+                Value::Object(serde_json::from_str(payload).ok()?),
+                format!(" The incident has been open for at least {}.", human(row.age)),
+            ),
             // Release 0.3.0 records only the names of its two incidents.
             None if row.event.is_empty() => {
-                let incident = Incident::parse(&row.name)?;
+                let incident = ClusterProblem::parse(&row.name)?;
                 (incident.begins("run `cronlatch status` for details").payload, String::new())
             }
             None => return None,
         };
-        fields["text"] = json!(format!("Reminder: {}{age}", fields["text"].as_str()?));
+        Self::reminder_with(fields, &age)
+    }
+
+    /// Repeats an alert with these fields, and appends `remark` to its text.
+    pub(crate) fn reminder_with(mut fields: Value, remark: &str) -> Option<Self> {
+        fields["text"] = json!(format!("Reminder: {}{remark}", fields["text"].as_str()?));
         Some(Self::new(fields))
     }
 
@@ -59,6 +65,7 @@ impl Message {
             id,
             json!({
                 "event": AlertEvent::Recovery.as_str(),
+                "incident": JobProblem::new(&row.name, &row.job, row.target.as_str()).name(),
                 "job": row.job,
                 "target": row.target.as_str(),
                 "reason": reason,
@@ -69,7 +76,8 @@ impl Message {
 
     /// Takes the place of an alert that was not recorded.
     pub(crate) fn substitute(Unrecorded { job, target, event }: &Unrecorded) -> Self {
-        let text = format!("Job {} has not recovered since its {event} alert.", subject(job, target));
+        let text =
+            format!("Job {} has not recovered since its {event} alert. Run `cronlatch status`.", subject(job, target));
         Self::new(json!({ "event": event, "job": job, "target": target.as_str(), "text": text }))
     }
 

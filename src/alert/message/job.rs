@@ -4,27 +4,21 @@ use std::time::Duration;
 
 use chrono::{DateTime, SecondsFormat, Utc};
 use ring::digest::{SHA256, digest};
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 
 use crate::alert::NotificationEvent;
+use crate::alert::incident::JobProblem;
 use crate::clock::human;
-use crate::config::ReloadableSettings;
-use crate::fleet::HostName;
-use crate::job::{ALERT_FIELDS, AlertEvent, ExpectedDuration, JobName, TypedJob};
+use crate::job::{AlertEvent, ExpectedDuration, JobName};
 use crate::operator::cleanups::describe_cleanup;
 use crate::operator::definition_change::DefinitionChange;
+use crate::operator::health::next_step;
 use crate::operator::lateness::{HungRun, LateJob};
 use crate::operator::run_details::describe_cause;
 use crate::operator::why::{describe_missed_reason, describe_reason};
 use crate::store::cleanups::{Cleanup, OwedCleanup};
 use crate::store::{RunRow, Silence, SilenceAlert};
-use crate::trigger::{MissedReason, RunState, Target};
-
-/// A description becomes an environment variable, and one that is too long would keep the command from starting.
-const MAX_DESCRIPTION_BYTES: usize = 4_096;
-
-/// The fields that come from the sender's own configuration, and never from the database.
-const LOCAL_FIELDS: [&str; 3] = ["url", "description", "cluster"];
+use crate::trigger::{MissedReason, RunId, RunState, Target};
 
 /// A notification, for all of a job's destinations.
 #[derive(Clone, Debug)]
@@ -42,10 +36,7 @@ pub(crate) struct Alert {
 impl Alert {
     /// `subject` distinguishes the notification from others of the same job, target and event.
     fn new(event: AlertEvent, target: &Target, subject: &str, text: String, mut payload: Value) -> Self {
-        let hash =
-            digest(&SHA256, json!([payload["job"], target.as_str(), event.as_str(), subject]).to_string().as_bytes());
-        let bytes = hash.as_ref().first_chunk().expect("SHA-256 has 32 bytes");
-        let id = uuid::Builder::from_custom_bytes(*bytes).into_uuid().to_string();
+        let id = hashed_id(&json!([payload["job"], target.as_str(), event.as_str(), subject]));
         let host = payload["host"].as_str().filter(|_| payload["state"] != "lost").map(str::to_owned);
         payload["notification_id"] = json!(id);
         payload["event"] = json!(event.as_str());
@@ -53,13 +44,8 @@ impl Alert {
         Self { id, event, target: target.clone(), host, payload }
     }
 
-    /// `what` completes the sentence "Job NAME ...".
     fn of_run(event: AlertEvent, run: &RunRow, what: &str, detail: Option<&str>) -> Self {
-        let host = run.host.as_deref().map(|host| format!(" on {host}")).unwrap_or_default();
-        let detail = detail.map(|detail| format!(": {detail}")).unwrap_or_default();
-        let (job, at, id) = (&run.job, timestamp(run.scheduled_at), run.run.short());
-        let text = format!("Job {job} {what}{host}{detail} (scheduled for {at}, run {id}).");
-        Self::new(event, &run.target, &run.run.to_string(), text, run_fields(run))
+        Self::new(event, &run.target, &run.run.to_string(), run_sentence(run, what, detail), run_fields(run))
     }
 
     pub(crate) fn success(run: &RunRow) -> Self {
@@ -68,7 +54,9 @@ impl Alert {
 
     /// Returns a notification if a successful run has printed anything.
     pub(crate) fn output(run: &RunRow) -> Option<Self> {
-        run.output_tail.as_ref().map(|_| Self::of_run(AlertEvent::Output, run, "succeeded but printed output", None))
+        run.output_tail.as_ref()?;
+        let alert = Self::of_run(AlertEvent::Output, run, "succeeded but printed output", None);
+        Some(alert.followed_by(next_step::check_work(run)))
     }
 
     /// Builds the notification for a run that decides its trigger's outcome: a failure, or a recovery if it succeeded.
@@ -84,15 +72,33 @@ impl Alert {
             _ => failure("failed", cause.as_deref()),
         };
         alert.payload["failures_in_a_row"] = json!(failures);
-        alert
+        alert.followed_by(next_step::repair(run))
     }
 
     /// Adds to the text that the job's definition has changed.
-    pub(crate) fn noting(mut self, change: Option<&DefinitionChange>) -> Self {
-        if let (Some(change), Value::String(text)) = (change, &mut self.payload["text"]) {
-            *text = format!("{text} {}", change.sentence());
+    pub(crate) fn noting(self, change: Option<&DefinitionChange>) -> Self {
+        self.followed_by(change.map(DefinitionChange::sentence))
+    }
+
+    fn followed_by(mut self, sentence: impl Into<Option<String>>) -> Self {
+        if let (Some(sentence), Value::String(text)) = (sentence.into(), &mut self.payload["text"]) {
+            *text = format!("{text} {}", sentence.replace(char::is_control, " "));
         }
         self
+    }
+
+    /// The recovery of an incident that was about an earlier run.
+    pub(crate) fn success_without(problem: JobProblem<'_>, run: &RunRow) -> Self {
+        let what = match problem.run_event {
+            Some(AlertEvent::Output) => "succeeded without printing output",
+            Some(AlertEvent::OnStopFailed) => "is no longer blocked by its `on_stop`, and succeeded",
+            Some(AlertEvent::TooShort) => "no longer ends too soon, and succeeded",
+            _ => "no longer takes too long, and succeeded",
+        };
+        let mut fields = run_fields(run);
+        fields["incident"] = json!(problem.name());
+        let subject = format!("{} {}", run.run, problem.name());
+        Self::new(AlertEvent::Recovery, &run.target, &subject, run_sentence(run, what, None), fields)
     }
 
     /// Returns `None` unless the event is a missed range.
@@ -103,6 +109,7 @@ impl Alert {
         failures: u64,
     ) -> Option<Self> {
         let NotificationEvent::Missed { from, to, count, reason } = *event else { return None };
+        let next_step = next_step::make_up(job.as_str(), from..=to, target.as_str());
         let (from, to, reason) = (timestamp(from), timestamp(to), reason.as_str());
         let why = in_words(reason);
         let text = match count {
@@ -119,7 +126,7 @@ impl Alert {
             "reason": reason,
             "failures_in_a_row": failures,
         });
-        Some(Self::new(AlertEvent::Failure, target, &from, text, payload))
+        Some(Self::new(AlertEvent::Failure, target, &from, text, payload).followed_by(next_step))
     }
 
     /// Returns a notification if a successful run took too long or too short a time, or if an active one has taken too
@@ -138,7 +145,8 @@ impl Alert {
         let mut alert = Self::of_run(event, run, &what, Some(&limit));
         alert.payload["reason"] = json!(format!("{what}; {limit}"));
         alert.payload["duration_ms"] = json!(millis(took));
-        Some(alert)
+        let next_step = if run.finished_at.is_some() { next_step::check_work } else { next_step::cancel_if_hung };
+        Some(alert.followed_by(next_step(run)))
     }
 
     /// The ID depends only on the run, so its further failures are not sent again.
@@ -165,7 +173,7 @@ impl Alert {
         let mut alert = Self::of_run(AlertEvent::TooLong, &hung.run, &what, Some(&comparison));
         alert.payload["reason"] = json!(format!("{what}; {comparison}"));
         alert.payload["duration_ms"] = json!(millis(hung.elapsed));
-        alert
+        alert.followed_by(next_step::cancel_if_hung(&hung.run))
     }
 
     pub(crate) fn late(late: &LateJob, last_success: Option<DateTime<Utc>>) -> Self {
@@ -199,42 +207,28 @@ impl Alert {
             "last_success_at": silence.last_success.map(timestamp),
             "silent_since": since,
         });
-        Self::new(event, &silence.target, &since, text, payload)
+        let next_step = (due == SilenceAlert::Alert).then(|| next_step::find_cause(&silence.job));
+        Self::new(event, &silence.target, &since, text, payload).followed_by(next_step)
     }
 }
 
-/// Returns what `host` sends for a stored payload. Unknown fields are dropped, because each field becomes an environment
-/// variable of the command, and the database must not be able to set others, such as `CRONLATCH_CONFIG`. For the same
-/// reason, the link and the description, which can have links, come from the sender's own configuration.
-pub(crate) fn payload_to_send(
-    stored: &str,
-    host: &HostName,
-    settings: &ReloadableSettings,
-    job: Option<&TypedJob>,
-) -> Value {
-    let mut fields: Map<String, Value> = serde_json::from_str(stored).unwrap_or_default();
-    fields.retain(|name, _| ALERT_FIELDS.contains(&name.as_str()) && !LOCAL_FIELDS.contains(&name.as_str()));
-    let text = |name: &str| fields.get(name).and_then(Value::as_str);
-    let url = settings
-        .public_url
-        .as_ref()
-        .map(|url| text("job").map_or_else(|| format!("{url}/"), |job| url.page_of(job, text("id"))));
-    // Added here, so that a notification that an earlier release has queued gets it too.
-    let incident = text("job").map(|job| {
-        let kind = text("event").filter(|event| AlertEvent::parse(event).is_some_and(AlertEvent::concerns_one_run));
-        let parts = [kind.unwrap_or("job"), job, text("target").unwrap_or_default()];
-        parts.join("/").trim_end_matches('/').to_owned()
-    });
-    let description = job.and_then(|job| job.description.as_deref());
-    let description = description.map(|text| text[..text.floor_char_boundary(MAX_DESCRIPTION_BYTES)].to_owned());
-    let cluster = settings.cluster.as_ref().map(ToString::to_string);
-    fields.extend(
-        [("url", url), ("incident", incident), ("description", description), ("cluster", cluster)]
-            .into_iter()
-            .filter_map(|(name, value)| Some((name.to_owned(), json!(value?)))),
-    );
-    fields.insert("told_by".to_owned(), json!(host.as_str()));
-    Value::Object(fields)
+pub(super) fn hashed_id(parts: &Value) -> String {
+    let hash = digest(&SHA256, parts.to_string().as_bytes());
+    let bytes = hash.as_ref().first_chunk().expect("SHA-256 has 32 bytes");
+    uuid::Builder::from_custom_bytes(*bytes).into_uuid().to_string()
+}
+
+/// Returns the run that a stored alert is about.
+pub(crate) fn run_of(stored: Option<&str>) -> Option<RunId> {
+    serde_json::from_str::<Value>(stored?).ok()?["id"].as_str()?.parse().ok().map(RunId::from_uuid)
+}
+
+/// `what` completes the sentence "Job NAME ...".
+fn run_sentence(run: &RunRow, what: &str, detail: Option<&str>) -> String {
+    let host = run.host.as_deref().map(|host| format!(" on {host}")).unwrap_or_default();
+    let detail = detail.map(|detail| format!(": {detail}")).unwrap_or_default();
+    let (job, at, id) = (&run.job, timestamp(run.scheduled_at), run.run.short());
+    format!("Job {job} {what}{host}{detail} (scheduled for {at}, run {id}).")
 }
 
 fn run_fields(run: &RunRow) -> Value {
@@ -282,28 +276,5 @@ pub(crate) fn overdue_reason(silence: &Silence, due: SilenceAlert) -> String {
     match due {
         SilenceAlert::Alert => format!("no success for {}; {limit}", human(silence.quiet)),
         SilenceAlert::End => format!("the job has succeeded again; {limit}"),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::config::PublicUrl;
-
-    #[test]
-    fn the_database_cannot_add_fields() {
-        let stored = r#"{"job": "a", "exit_code": null, "config": "/other.toml", "told_by": "x", "url": "http://x/",
-            "description": "http://x/", "cluster": "x"}"#;
-        let sent = payload_to_send(stored, &HostName::new("web-1").unwrap(), &ReloadableSettings::default(), None);
-        assert_eq!(sent, json!({"job": "a", "exit_code": null, "incident": "job/a", "told_by": "web-1"}));
-    }
-
-    #[test]
-    fn an_alert_links_to_its_run_or_else_to_its_job() {
-        let (host, url) = (HostName::new("web-1").unwrap(), PublicUrl::parse("https://a.example/cron/").unwrap());
-        let settings = ReloadableSettings { public_url: Some(url), ..ReloadableSettings::default() };
-        let link = |stored| payload_to_send(stored, &host, &settings, None)["url"].clone();
-        assert_eq!(link(r#"{"job": "a", "id": "01-ab"}"#), "https://a.example/cron/runs/01-ab");
-        assert_eq!(link(r#"{"job": "a/b <@c>"}"#), "https://a.example/cron/jobs/a%2Fb%20%3C%40c%3E");
     }
 }

@@ -12,7 +12,7 @@ use std::time::Duration;
 use super::document::{Field, InvalidValue, Located, Location, NOTIFY, Section, Value, all, find_expansion};
 use super::problem::{Problem, Scope};
 use crate::job::AlertEvent;
-use crate::job::webhook::{BodyTemplate, Headers, InvalidTemplate, UrlSource, Webhook, Webhooks};
+use crate::job::webhook::{BodyTemplate, Headers, InvalidTemplate, Reminders, UrlSource, Webhook, Webhooks};
 use crate::text::spelling::closest_match;
 pub(crate) use destination::Destination;
 use destination::{add_header, header_name, parse_webhook_url};
@@ -77,7 +77,7 @@ impl WebhookTables {
         let events = section.field("events", read_events);
         let body = section.field("body", read_body);
         let bodies = section.field("bodies", read_bodies);
-        let remind_every = section.field("remind_every", |value| value.duration(Duration::from_secs(1)));
+        let remind_every = section.field("remind_every", read_reminders);
         if url.is_absent() && url_file.is_absent() {
             section.push(section.location().missing_key("url", "Set `url = \"https://HOST/PATH\"` or `url_file`."));
         } else if let (false, Some(file)) = (url.is_absent(), url_file.located()) {
@@ -98,7 +98,7 @@ impl WebhookTables {
             events: events.value().unwrap_or_else(default_events),
             body: body.value(),
             bodies: bodies.value().unwrap_or_default(),
-            remind_every: remind_every.value(),
+            remind_every: remind_every.value().unwrap_or_default(),
         })
     }
 
@@ -169,6 +169,13 @@ fn read_headers(value: &Value<'_>) -> Result<Headers, InvalidValue> {
         add_header(&mut headers, name, &entry.string()?).map_err(|error| error.at(entry))
     }))?;
     Ok(headers)
+}
+
+fn read_reminders(value: &Value<'_>) -> Result<Reminders, InvalidValue> {
+    if value.string().is_ok_and(|text| text == "never") {
+        return Ok(Reminders::Never);
+    }
+    value.duration(Duration::from_secs(1)).map(Reminders::Every)
 }
 
 /// `failure` selects every problem, like `on_failure`, and `recovery` the end of each.

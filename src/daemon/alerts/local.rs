@@ -3,17 +3,23 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use tokio::sync::oneshot;
 use tokio::time::sleep;
 
 use crate::alert::LocalAlerts;
-use crate::daemon::monitoring::StatusReporter;
+use crate::daemon::monitoring::{StatusReporter, send_health_pings};
 
 const INTERVAL: Duration = Duration::from_millis(500);
 
-/// Runs until dropped. Cancel safe.
-pub(crate) async fn send_local_alerts(status: Arc<StatusReporter>) {
-    let StatusReporter { ctx, db, jobs, config_validity, .. } = &*status;
-    let alerts = LocalAlerts::load(&ctx.host.name, ctx.options.state_dir.as_deref()).await;
+/// Sends this host's own alerts and its health pings, until dropped. `started` completes when the daemon begins to
+/// schedule. Cancel safe.
+pub(crate) async fn report_own_health(status: Arc<StatusReporter>, started: oneshot::Receiver<()>) {
+    let alerts = LocalAlerts::load(&status.ctx.host.name, status.ctx.options.state_dir.as_deref()).await;
+    tokio::join!(send_alerts(&status, &alerts), send_health_pings(&status, &alerts, started));
+}
+
+async fn send_alerts(status: &StatusReporter, alerts: &LocalAlerts) {
+    let StatusReporter { ctx, db, jobs, config_validity, .. } = status;
     let mut reloads = jobs.watch();
     let mut has_rejoined = false;
     loop {
@@ -27,13 +33,16 @@ pub(crate) async fn send_local_alerts(status: Arc<StatusReporter>) {
         if let Some((lasted, error)) = db.health.trouble() {
             let now = ctx.clock.now();
             alerts.database_fails(now - lasted..now, &error, settings).await;
-        } else if db.health.has_written() {
+        } else if db.health.has_written() && !db.health.awaits_claim() {
             alerts.database_works(settings).await;
             has_rejoined |= db.health.on_error(alerts.share(db.extensions(), has_rejoined).await).is_some();
         }
         alerts.deliver_due(settings).await;
+        // The ping needs the windows too.
+        let is_needed =
+            !settings.alerts.notify.is_empty() || alerts.has_undelivered() || ctx.options.life_sign.is_some();
         tokio::select! {
-            () = sleep(INTERVAL), if !settings.alerts.notify.is_empty() || alerts.has_undelivered() => {}
+            () = sleep(INTERVAL), if is_needed => {}
             // A reload may have repaired a webhook. The sender outlives this future.
             _ = reloads.changed() => alerts.retry_now(),
         }

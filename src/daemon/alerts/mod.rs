@@ -16,7 +16,7 @@ use super::membership::Membership;
 use super::slots::RunSlots;
 use crate::alert::{Notifier, Sender};
 pub(crate) use late_watch::register_watches;
-pub(crate) use local::send_local_alerts;
+pub(crate) use local::report_own_health;
 pub(crate) use outbox::{OutboxWorker, subscribe};
 
 pub(crate) struct AlertTasks {
@@ -44,6 +44,7 @@ impl AlertTasks {
             peers: self.membership.live(),
             is_leader: self.membership.is_leader(),
             is_responsible: self.membership.acts_for(&jobs.digest),
+            has_unrecorded_outage: self.db.health.has_unrecorded_outage(),
             jobs,
         }
     }

@@ -6,7 +6,9 @@ use tokio::sync::Notify;
 use tokio::time::sleep;
 
 use super::AlertTasks;
-use crate::alert::Review;
+use crate::alert::{Review, Step};
+use crate::clock::BootInstant;
+use crate::job::webhook::Reminders;
 use crate::store::StoreError;
 
 /// The interval is a quarter of `alert_after` or of the shortest `remind_every`, within these bounds.
@@ -40,7 +42,10 @@ impl AlertTasks {
 
     fn review_interval(&self) -> Duration {
         let jobs = self.jobs.current();
-        let reminders = jobs.settings.webhooks.values().filter_map(|webhook| webhook.remind_every);
+        let reminders = jobs.settings.webhooks.values().filter_map(|webhook| match webhook.remind_every {
+            Reminders::Every(interval) => Some(interval),
+            Reminders::Default | Reminders::Never => None,
+        });
         (reminders.fold(jobs.settings.alerts.after, Duration::min) / 4).clamp(MIN_INTERVAL, MAX_INTERVAL)
     }
 
@@ -48,7 +53,14 @@ impl AlertTasks {
     async fn review(&self) -> Result<bool, StoreError> {
         let review = Review { sender: self.sender() };
         let rows = review.open_rows().await?;
+        // After a start or an outage, a problem may be about to end, as the other hosts return and catch up.
+        let time_to_settle = (self.ctx.options.heartbeat * 2).min(self.jobs.current().settings.alerts.after);
+        let has_settled =
+            self.db.health.results_due_at().is_some_and(|at| BootInstant::now().since(at) >= time_to_settle);
         for (step, row) in review.plan(&rows).await? {
+            if step == Step::Remind && row.is_lasting && !has_settled {
+                continue;
+            }
             let _work = self.ctx.handover.begin_work().await;
             review.take(step, row, &rows).await?;
             self.notifier.wake_outbox();

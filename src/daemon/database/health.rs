@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use tokio::sync::watch;
 
+use super::failing_claims::FailingClaims;
 use crate::clock::BootInstant;
 use crate::events;
 use crate::run::RESULT_GRACE;
@@ -34,8 +35,12 @@ struct State {
     last_success: Option<BootInstant>,
     /// Since when heartbeats have failed, and the last error. This also covers a database that is always busy.
     missed_heartbeats: Option<(BootInstant, String)>,
-    /// For how long the database has refused every claim, since when, and the last error. Heartbeats may still work.
-    refused_claims: Option<(Duration, BootInstant, String)>,
+    /// How many heartbeats in a row were written, but had not completed.
+    partial_heartbeats: u32,
+    last_complete_heartbeat: Option<BootInstant>,
+    /// Whether a heartbeat has found the database locked since then.
+    was_busy: bool,
+    failing_claims: Option<FailingClaims>,
     has_written: bool,
     /// Finished outages, each from the last success before it to the first one after it.
     unrecorded: Vec<(BootInstant, BootInstant)>,
@@ -70,14 +75,8 @@ impl DatabaseHealth {
     /// Like [`Self::observe`], for a claim.
     pub(crate) fn observe_claim<T>(&self, result: Result<T, StoreError>) -> Option<T> {
         self.0.send_if_modified(|state| {
-            match &result {
-                Ok(_) => state.refused_claims = None,
-                Err(error @ StoreError::Refused { .. }) => {
-                    let since = state.refused_claims.take().map_or_else(BootInstant::now, |(_, since, _)| since);
-                    state.refused_claims = Some((BootInstant::now().since(since), since, error.to_string()));
-                }
-                Err(_) => {}
-            }
+            let earlier = state.failing_claims.take();
+            state.failing_claims = result.as_ref().err().map(|error| FailingClaims::after(earlier, error));
             false
         });
         self.observe(result)
@@ -92,9 +91,21 @@ impl DatabaseHealth {
         self.record_answer(true);
     }
 
+    /// Records that the calls that follow the heartbeat's write have succeeded too.
+    pub(crate) fn record_complete_heartbeat(&self) {
+        self.0.send_if_modified(|state| {
+            state.note_hidden_outage();
+            let follows_missed_one = state.missed_heartbeats.take().is_some();
+            state.failing_claims = state.failing_claims.take().and_then(|it| it.on_heartbeat(follows_missed_one));
+            state.partial_heartbeats = 0;
+            false
+        });
+    }
+
     pub(crate) fn record_missed_heartbeat(&self, error: &StoreError) {
         self.0.send_if_modified(|state| {
             let since = state.missed_heartbeats.take().map_or_else(BootInstant::now, |(since, _)| since);
+            state.was_busy |= matches!(error, StoreError::Busy { .. });
             state.missed_heartbeats = Some((since, error.to_string()));
             false
         });
@@ -106,7 +117,8 @@ impl DatabaseHealth {
         let mut to_log = None;
         self.0.send_if_modified(|state| {
             if is_heartbeat {
-                (state.missed_heartbeats, state.has_written) = (None, true);
+                state.has_written = true;
+                state.partial_heartbeats = state.partial_heartbeats.saturating_add(1);
             }
             let continues = |it: &Outage| now.since(it.last_failure) < IN_FLIGHT || it.needs_write && !is_heartbeat;
             if state.outage.as_ref().is_some_and(continues) {
@@ -132,6 +144,10 @@ impl DatabaseHealth {
     }
 
     pub(crate) fn record_failure(&self, error: &StoreError) {
+        self.0.send_if_modified(|state| {
+            state.failing_claims.iter_mut().for_each(FailingClaims::on_other_failure);
+            false
+        });
         // A locked row does not mean that the database is unreachable.
         if matches!(error, StoreError::Busy { .. }) {
             return;
@@ -175,6 +191,23 @@ impl DatabaseHealth {
         self.0.borrow().refuses_writes()
     }
 
+    /// Whether heartbeats are written, but claims or the calls after each heartbeat keep failing.
+    pub(crate) fn answers_only_heartbeats(&self) -> bool {
+        let state = self.0.borrow();
+        // The last heartbeat may be in progress.
+        state.partial_heartbeats > 2 || state.failing_claims.as_ref().is_some_and(FailingClaims::is_ongoing)
+    }
+
+    /// Whether a claim has just failed, so that a heartbeat does not yet prove that the database works.
+    pub(crate) fn awaits_claim(&self) -> bool {
+        self.0.borrow().failing_claims.as_ref().is_some_and(FailingClaims::awaits_retry)
+    }
+
+    pub(crate) fn has_unrecorded_outage(&self) -> bool {
+        let state = self.0.borrow();
+        state.missed_heartbeats.is_some() || !state.unrecorded.is_empty()
+    }
+
     /// Whether a heartbeat has ever succeeded.
     pub(crate) fn has_written(&self) -> bool {
         self.0.borrow().has_written
@@ -185,7 +218,7 @@ impl DatabaseHealth {
         let state = self.0.borrow();
         let outage = state.outage.as_ref().map(|outage| (outage.since, outage.error.clone()));
         let lasting = outage.into_iter().chain(state.missed_heartbeats.clone());
-        let refused = state.refused_claims.clone().map(|(lasted, _, error)| (lasted, error));
+        let refused = state.failing_claims.as_ref().and_then(FailingClaims::trouble);
         lasting.map(|(since, error)| (BootInstant::now().since(since), error)).chain(refused).max()
     }
 
@@ -239,6 +272,18 @@ impl DatabaseHealth {
 }
 
 impl State {
+    /// A database that was locked, or answered only heartbeats, has never counted as unreachable for long. The triggers that
+    /// were missed meanwhile still need the record of an outage. Call this when a heartbeat has completed.
+    fn note_hidden_outage(&mut self) {
+        let now = BootInstant::now();
+        let has_failed = std::mem::take(&mut self.was_busy) || self.partial_heartbeats > 2;
+        let Some(previous) = self.last_complete_heartbeat.replace(now) else { return };
+        let of_claims = self.failing_claims.as_ref().and_then(|claims| claims.began_if_after(previous));
+        if let Some(since) = of_claims.into_iter().chain(has_failed.then_some(previous)).min() {
+            self.unrecorded.push((since, now));
+        }
+    }
+
     fn refuses_writes(&self) -> bool {
         self.outage.as_ref().is_some_and(|outage| outage.needs_write)
     }
@@ -297,6 +342,27 @@ mod tests {
             assert_eq!(grace(), None);
             health.record_success();
             assert_eq!(grace(), Some(expected));
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn claims_that_fail_between_heartbeats_are_trouble_until_one_is_answered_or_all_is_quiet() {
+        for is_answered in [true, false] {
+            let health = DatabaseHealth::default();
+            for _ in 0..3 {
+                health.observe_claim::<()>(Err(timed_out()));
+                advance(LOG_INTERVAL).await;
+                health.record_heartbeat();
+                health.record_complete_heartbeat();
+            }
+            assert_eq!(health.trouble().unwrap().0, 2 * LOG_INTERVAL);
+            assert!(health.answers_only_heartbeats());
+            if is_answered {
+                health.observe_claim(Ok(()));
+            } else {
+                advance(LOG_INTERVAL).await;
+            }
+            assert!(health.trouble().is_none() && !health.answers_only_heartbeats());
         }
     }
 

@@ -3,6 +3,7 @@
 //! `health` tracks whether it answers. `restore_guard` stops all claims if it has lost commits, with the evidence that
 //! `token_record` keeps on disk and `grant_audit` checks.
 
+mod failing_claims;
 mod grant_audit;
 mod health;
 mod recent_grants;

@@ -9,7 +9,7 @@ use super::changes::describe_reload;
 use super::job_set::JobSet;
 use super::registry::JobRegistry;
 use super::time_zones::ZoneRules;
-use crate::alert::record_passed_times;
+use crate::alert::{ReturningJob, record_passed_times};
 use crate::clock::{Backoff, BootInstant};
 use crate::daemon::alerts::subscribe;
 use crate::daemon::context::Context;
@@ -72,6 +72,10 @@ impl Registrar {
             extensions.members().retire_if_forgotten(&host.name, new.settings.alerts.after * 5).await?;
             extensions.watches().retire_watches().await?;
         }
+        // This is done on both sides of the registration: a second try would not find the jobs, and until the first has
+        // ended, further times can be missed.
+        let returning = ReturningJob::find(extensions, new, host).await?;
+        self.record_missed_times(new, &returning).await?;
         // These come first, so that a definition is never in force without its policy.
         self.register_policies(new).await?;
         let registrations = new.registrations(host, old);
@@ -88,9 +92,20 @@ impl Registrar {
         extensions.queues().set_limits(*instance, &new.settings.lock_slots).await?;
         subscribe(extensions.outbox(), new).await?;
         record_passed_times(extensions.alerts(), new, host, self.ctx.clock.now(), known_for).await?;
+        self.record_missed_times(new, &returning).await?;
         self.record_jobs(old, new, since).await?;
         // The arguments above take megabytes for thousands of jobs.
         shim::trim_heap();
+        Ok(())
+    }
+
+    async fn record_missed_times(&self, jobs: &JobSet, returning: &[ReturningJob<'_>]) -> Result<(), StoreError> {
+        if !returning.is_empty() {
+            subscribe(self.db.extensions().outbox(), jobs).await?;
+        }
+        for job in returning {
+            job.record_missed_times(self.db.extensions()).await?;
+        }
         Ok(())
     }
 

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use std::{fmt, io};
 
-use tokio::sync::{mpsc, watch};
+use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout_at};
 
@@ -14,7 +14,7 @@ use super::shutdown::{ControlMessage, Shutdown};
 use super::tasks::DaemonExit;
 use super::{startup, tasks};
 use crate::clock::DatabaseClock;
-use crate::daemon::alerts::send_local_alerts;
+use crate::daemon::alerts::report_own_health;
 use crate::daemon::context::Context;
 use crate::daemon::dispatch::BlockedRuns;
 use crate::daemon::jobs::{ConfigValidity, JobSet};
@@ -140,7 +140,8 @@ impl Daemon {
         // Tasks of their own, which also run while inherited and offline runs do and the daemon is not connected.
         let mut background = JoinSet::new();
         background.spawn(store_output(parts.runner.clone(), parts.jobs.watch()));
-        background.spawn(send_local_alerts(parts.status.clone()));
+        let (announce_start, started) = oneshot::channel();
+        background.spawn(report_own_health(parts.status.clone(), started));
         let mut shutdown = Shutdown::new(&parts.ctx, &parts.slots, &parts.status, &mut control);
         let connected = tokio::select! {
             connected = startup::connect(&parts) => connected.map(Some).map_err(DaemonError::from),
@@ -150,6 +151,7 @@ impl Daemon {
         let (exit_by, result) = match connected {
             Ok(Some(connected)) => {
                 let start = startup::begin_scheduling(&parts, connected, inherited);
+                announce_start.send(()).ok();
                 tokio::select! {
                     exit = tasks::run(&parts, start, &mut shutdown, &mut reloads) => match exit {
                         tasks::Exit::Drained { exit_by } => (exit_by, Ok(DaemonExit::Stopped)),
@@ -203,7 +205,7 @@ async fn leave_cluster(Components { ctx, db, jobs, runner, .. }: &Components, de
         if jobs.current().settings.alerts.is_ephemeral {
             db.extensions().health().forget_host(&ctx.host.name, None).await?;
         }
-        Ok::<(), StoreError>(())
+        db.extensions().members().expect_shutdown(&ctx.host.name, Duration::ZERO).await
     };
     if let Err(error) = timeout_at(deadline, leave).await {
         tracing::debug!("Cannot record this daemon's shutdown in the database: {error}");

@@ -18,7 +18,6 @@ use crate::daemon::maintenance::{
     CatchUp, OfflineRecorder, Predecessors, Recovery, index_history, prune_history, prune_stored_output,
 };
 use crate::daemon::membership::HeartbeatReply;
-use crate::daemon::monitoring::send_health_pings;
 use crate::events;
 use crate::run::PreciseTimer;
 
@@ -125,7 +124,6 @@ async fn run_background_tasks(
         requests.run(manual_sender),
         parts.manual.run(manual_requests),
         parts.send_alerts(),
-        send_health_pings(ctx, status),
         prune_history(ctx, db, jobs, membership),
         prune_stored_output(ctx, db, jobs, membership, runner.outputs.recordings.watch_uploaded()),
         zones.poll(),

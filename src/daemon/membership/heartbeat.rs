@@ -63,6 +63,7 @@ impl Heartbeat {
         loop {
             watchdog.expect_within(MAX_DURATION);
             let digest = self.jobs.registered_digest();
+            let was_stopping = self.ctx.is_stopping();
             // Just after a reload, the other hosts are probably about to reload too, so a difference means nothing.
             let reply = self.send(!follows_reload).await;
             let reply = reply.inspect_err(|error| self.db.health.record_missed_heartbeat(error));
@@ -80,6 +81,7 @@ impl Heartbeat {
             follows_reload = tokio::select! {
                 () = self.until_registered_digest_is_not(&digest) => true,
                 () = sleep(delay) => false,
+                () = self.until_waiting_to_stop(), if !was_stopping => false,
                 // Only a heartbeat ends that state.
                 () = self.db.health.until_writes_are_refused().then(|()| sleep(soon)) => false,
             };
@@ -95,6 +97,23 @@ impl Heartbeat {
             self.membership.refresh(&self.db).await;
             sleep(MIN_DISCOVERY_INTERVAL).await;
         }
+    }
+
+    /// Never completes if the daemon has no run to wait for. Cancel safe.
+    async fn until_waiting_to_stop(&self) {
+        self.ctx.stopping().await;
+        if self.slots.in_use() == 0 {
+            std::future::pending::<()>().await;
+        }
+    }
+
+    /// Excuses the jobs that wait for this daemon's shutdown, unless its successor is already running.
+    async fn excuse_shutdown(&self, beat: &HostHeartbeat, live: &[HostRow]) -> Result<(), StoreError> {
+        let is_successor = |row: &HostRow| row.name == beat.name && row.instance > beat.instance;
+        if !beat.draining || self.db.restore.is_behind() || live.iter().any(is_successor) {
+            return Ok(());
+        }
+        self.db.extensions().members().expect_shutdown(&beat.name, beat.stale_after).await
     }
 
     async fn until_registered_digest_is_not(&self, digest: &str) {
@@ -142,11 +161,15 @@ impl Heartbeat {
         db.restore.check_counter(&fleet.counter, token_floor, self.registrar.register_after_restore()).await?;
         self.register_if_forgotten(&fleet.live).await?;
         db.record_outages().await?;
+        self.excuse_shutdown(&beat, &fleet.live).await?;
         db.correct_future_times(fleet.sample.at).await?;
         if self.jobs.current().jobs().any(|job| job.may_run_offline() && ctx.host.may_run(job)) {
             self.jobs.set_pause_windows(db.extensions().pause_windows().windows().await?);
             self.jobs.set_pauses(db.store.paused_jobs().await?);
         }
+        db.health.record_complete_heartbeat();
+        // That may have ended another outage.
+        db.health.on_error(db.record_outages().await);
         membership.set_live(&fleet.live);
         warnings.check_clock_skew(ctx);
         warnings.check_duplicate_name(ctx, &fleet.live);
@@ -170,6 +193,8 @@ impl Heartbeat {
                 self.registrar.register_after_restore().await?;
             }
             self.db.extensions().members().join(self.ctx.instance).await?;
+            // The previous daemon may have been killed during its shutdown.
+            self.db.extensions().members().expect_shutdown(&self.ctx.host.name, Duration::ZERO).await?;
         }
         *self.row_created_at.lock() = created_at;
         Ok(())

@@ -1,17 +1,21 @@
-//! Pings a monitoring service while the daemon is healthy.
+//! Pings a monitoring service for as long as the daemon would report anything that is wrong.
 //!
 //! An unhealthy daemon stays silent instead of reporting a failure. The service alerts after a grace period, so a brief
 //! problem alerts nobody, and a dead host looks the same as a broken daemon.
 
 use std::mem::discriminant;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tokio::sync::oneshot;
+use tokio::time::{MissedTickBehavior, interval, sleep};
 
 use super::status::StatusReporter;
+use crate::alert::{FailingWebhooks, LocalAlerts, ping_once};
 use crate::clock::BootInstant;
-use crate::daemon::context::Context;
 use crate::daemon::options::HealthPing;
 use crate::events;
 use crate::job::PingUrl;
-use crate::run::ping_once;
 
 #[derive(Debug)]
 enum NoPing {
@@ -27,19 +31,58 @@ struct Streak {
     count: u64,
 }
 
-/// Pings until dropped. Cancel safe.
-pub(crate) async fn send_health_pings(ctx: &Context, status: &StatusReporter) {
-    let Some(HealthPing { url, every }) = &ctx.options.life_sign else { return };
-    let mut streak = None;
-    loop {
-        if !ctx.is_stopping() {
-            let result = match status.problem() {
+/// Pings until dropped: once the daemon has `started`, and before that only while a window excuses it. Cancel safe.
+pub(crate) async fn send_health_pings(
+    status: &StatusReporter,
+    alerts: &LocalAlerts,
+    mut started: oneshot::Receiver<()>,
+) {
+    let Some(HealthPing { url, every }) = &status.ctx.options.life_sign else { return };
+    let failing = Mutex::<FailingWebhooks>::default();
+    let ping = async {
+        // The rate does not depend on how long the service takes to answer.
+        let mut ticks = interval((*every).max(Duration::from_millis(1)));
+        ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
+        let mut streak = None;
+        let mut has_started = false;
+        loop {
+            tokio::select! {
+                biased;
+                _ = &mut started, if !has_started => {
+                    has_started = true;
+                    ticks.reset();
+                }
+                _ = ticks.tick() => {}
+            }
+            let is_in_window = alerts.is_in_window(status.ctx.clock.now());
+            if !has_started && !is_in_window {
+                continue;
+            }
+            let reaches_nobody = failing.lock().are_all(alerts, &status.jobs.current().settings);
+            let result = match status.problem(is_in_window) {
                 Some(problem) => Err(NoPing::Withheld(problem)),
+                None if reaches_nobody => Err(NoPing::Withheld("no webhook in `[daemon] notify` accepts alerts")),
                 None => ping_once(url).await.map_err(NoPing::Failed),
             };
             streak = update_streak(streak, result, url);
         }
-        tokio::time::sleep(*every).await;
+    };
+    tokio::join!(ping, watch_webhooks(status, *every, &failing));
+}
+
+/// This runs beside the pings, so that a slow database does not delay them.
+async fn watch_webhooks(status: &StatusReporter, every: Duration, failing: &Mutex<FailingWebhooks>) {
+    let StatusReporter { ctx, db, jobs, .. } = status;
+    loop {
+        sleep(every).await;
+        let settings = &jobs.current().settings;
+        if settings.alerts.notify.is_empty() || !db.health.has_written() || !db.health.is_reachable() {
+            continue;
+        }
+        let found = FailingWebhooks::read(db.extensions().outbox(), settings, ctx.clock.now()).await;
+        if let Some(found) = db.health.on_error(found) {
+            *failing.lock() = found;
+        }
     }
 }
 

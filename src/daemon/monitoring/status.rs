@@ -92,12 +92,14 @@ impl StatusReporter {
         );
     }
 
-    /// Returns why the daemon is unhealthy, if it is.
-    pub(super) fn problem(&self) -> Option<&'static str> {
+    /// Returns why the daemon is unhealthy, if it is. A maintenance window excuses the database.
+    pub(super) fn problem(&self, is_in_window: bool) -> Option<&'static str> {
         if self.watchdogs.stalled().is_some() {
             Some("the scheduler, heartbeat or lease renewal loop has stalled")
-        } else if !self.db.health.is_reachable() {
+        } else if !is_in_window && !self.db.health.is_reachable() {
             Some("the database is unreachable")
+        } else if !is_in_window && self.db.health.answers_only_heartbeats() {
+            Some("the database answers heartbeats, but other calls keep failing")
         } else if !self.config_validity.get() {
             Some("the configuration files have problems; run `cronlatch check`")
         } else {
@@ -124,7 +126,9 @@ impl Vitals {
     }
 
     pub(crate) fn database_refuses_writes(&self) -> bool {
-        self.status.upgrade().is_some_and(|status| status.db.health.refuses_writes())
+        self.status
+            .upgrade()
+            .is_some_and(|status| status.db.health.refuses_writes() || status.db.health.answers_only_heartbeats())
     }
 
     /// Returns the daemon's state without querying the database, or `None` once the daemon has ended.

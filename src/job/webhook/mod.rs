@@ -32,8 +32,17 @@ pub(crate) struct Webhook {
     pub body: Option<BodyTemplate>,
     /// Templates that replace `body` for single events.
     pub bodies: BTreeMap<AlertEvent, BodyTemplate>,
-    /// How often an open incident is repeated.
-    pub remind_every: Option<Duration>,
+    pub remind_every: Reminders,
+}
+
+/// How often a webhook gets an open incident again.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Reminders {
+    /// Daily, if the problem is a state that lasts.
+    #[default]
+    Default,
+    Every(Duration),
+    Never,
 }
 
 pub(crate) enum UrlSource {
@@ -70,7 +79,11 @@ impl Webhook {
         let mut text =
             json!([name, url, headers, headers_file, events, body.as_ref().map(BodyTemplate::as_secret)]).to_string();
         text.extend(bodies.iter().map(|(event, body)| json!([event.as_str(), body.as_secret()]).to_string()));
-        text.extend(remind_every.map(|interval| format!("remind_every={}", interval.as_millis())));
+        text.extend(match remind_every {
+            Reminders::Default => None,
+            Reminders::Every(interval) => Some(format!("remind_every={}", interval.as_millis())),
+            Reminders::Never => Some("remind_every=never".to_owned()),
+        });
         text
     }
 }

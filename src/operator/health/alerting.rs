@@ -87,6 +87,7 @@ impl Surveyor {
             absent,
             token_errors: extensions.members().token_errors().await?,
             cleanups: extensions.cleanups().owed().await?,
+            undelivered: extensions.outbox().undelivered().await?,
             pause_windows: extensions.pause_windows().windows().await?,
             ..self.definitions.clone()
         };

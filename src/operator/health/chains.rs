@@ -8,12 +8,13 @@ use super::{Kind, Problem};
 use crate::operator::history::chain::Graph;
 use crate::operator::history::{failed_upstream, latest_blocked};
 use crate::operator::timestamp;
+use crate::operator::why::rerun_command;
 use crate::store::{Extensions, MissedRow, SharedStore, StoreError};
 use crate::trigger::outcome::Verdict;
 
 /// Returns the latest trigger of each job that a problem upstream blocks, unless both the job and the cause have
 /// succeeded for a later time. Cancel safe.
-pub(super) async fn read_blocked(
+pub(in crate::operator) async fn read_blocked(
     store: &SharedStore,
     graph: &Graph,
     now: DateTime<Utc>,
@@ -37,11 +38,12 @@ pub(super) async fn read_blocked(
     latest_blocked(store, graph, since, still_blocks, now).await
 }
 
-pub(super) fn problem(blocked: &MissedRow, cause: &str) -> Problem {
+pub(in crate::operator) fn problem(blocked: &MissedRow, cause: &str) -> Problem {
     let (job, at) = (&blocked.job, timestamp::display(blocked.to));
+    let rerun = rerun_command(cause, blocked.to, blocked.target.as_str());
     let text = format!(
-        "Job {job} depends on job {cause}, whose trigger at {at} did not succeed. Use `cronlatch rerun` on that \
-         trigger; `cronlatch trigger` would start a chain for a new time instead."
+        "Job {job} depends on job {cause}, whose trigger at {at} did not succeed. Run `{rerun}`; \
+         `cronlatch trigger` would start a chain for a new time instead."
     );
     Problem::new(Kind::UpstreamFailed, format!("{job} is blocked by {cause}"), text).of_job(job)
 }

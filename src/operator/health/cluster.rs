@@ -2,7 +2,7 @@
 
 use chrono::{DateTime, Utc};
 
-use super::{Kind, Problem, argument};
+use super::{Kind, Problem, next_step};
 use crate::fleet::HostRow;
 use crate::operator::{ClusterStatus, describe_clock_offset, overdue, restored};
 
@@ -25,7 +25,7 @@ pub(super) fn problems(status: &ClusterStatus, full_disk: Option<&str>, now: Dat
     }
     for silence in status.overdue() {
         let short = format!("{} is overdue", overdue::subject(silence));
-        let text = format!("{} Check `cronlatch runs {}`.", overdue::sentence(silence), argument(&silence.job));
+        let text = format!("{} {}", overdue::sentence(silence), next_step::find_cause(&silence.job));
         problems.push(Problem::new(Kind::Overdue, short, text).of_job(&silence.job));
     }
     for job in status.disagreements.iter().map(|found| &found.job) {

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use chrono::{DateTime, Utc};
 
+use super::next_step::CHECK_DAEMON;
 use super::{HealthInputs, Kind, Problem, argument};
 use crate::fleet::{HostName, HostRow};
 use crate::job::outline::{HostJobs, JobOutline, JobOutlines};
@@ -91,8 +92,8 @@ fn duplicate(host: &HostName) -> Problem {
 
 fn dead(host: &HostName, seen_at: DateTime<Utc>, now: DateTime<Utc>) -> Problem {
     let text = format!(
-        "The daemon on {host} stopped sending heartbeats. It was last seen {}. \
-         Restart it, or run `cronlatch hosts forget {}` if the host is gone for good.",
+        "The daemon on {host} stopped sending heartbeats. It was last seen {}. {CHECK_DAEMON} \
+         Only if the host is gone for good, run `cronlatch hosts forget {}`.",
         timestamp::relative(now.min(seen_at), now),
         argument(host.as_str())
     );

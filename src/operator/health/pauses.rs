@@ -1,4 +1,4 @@
-//! The pauses of jobs that were renamed or removed, and maintenance windows that were not ended.
+//! The pauses of jobs that were renamed or removed, and the pauses and windows that were not ended.
 
 use std::collections::HashSet;
 
@@ -6,6 +6,7 @@ use chrono::{DateTime, TimeDelta, Utc};
 
 use super::{HealthInputs, Kind, Problem, argument};
 use crate::operator::timestamp;
+use crate::store::problems::FORGOTTEN_PAUSE;
 
 /// A maintenance window without an end is planned work until it is this old.
 pub(super) const FORGOTTEN_AFTER: TimeDelta = TimeDelta::days(1);
@@ -19,6 +20,24 @@ pub(super) fn endless_window(inputs: &HealthInputs, min_age: TimeDelta, now: Dat
         timestamp::display(window.from)
     );
     Some(Problem::new(Kind::EndlessWindow, "a maintenance window has no end", text))
+}
+
+/// Returns the pauses of enabled jobs that seem to be forgotten, oldest first.
+pub(super) fn endless_pauses(inputs: &HealthInputs, now: DateTime<Utc>) -> impl Iterator<Item = Problem> {
+    let is_enabled = |job: &&str| {
+        inputs.host_jobs.iter().any(|host| !host.is_forgotten && host.jobs.get(*job).is_some_and(|job| !job.disabled))
+    };
+    let old = inputs.pause_windows.iter().filter(move |it| it.until.is_none() && now - it.from >= FORGOTTEN_PAUSE);
+    old.filter_map(move |pause| {
+        let job = pause.job.as_deref().filter(is_enabled)?;
+        let name = argument(job);
+        let text = format!(
+            "Job {job} has been paused without an end since {}. Run `cronlatch resume {name}`, give the pause an end with \
+             `cronlatch pause {name} --for DURATION`, or set `enabled = false`.",
+            timestamp::display(pause.from)
+        );
+        Some(Problem::new(Kind::EndlessPause, format!("the pause of {job} has no end"), text).of_job(job))
+    })
 }
 
 /// Adds the jobs that are downstream of `jobs`.

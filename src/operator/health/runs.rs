@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use chrono::{DateTime, Utc};
 
 use super::placement::Definitions;
-use super::{HealthInputs, Kind, Problem, argument, starvation, subject};
+use super::{HealthInputs, Kind, Problem, next_step, starvation, subject};
 use crate::clock::human;
 use crate::operator::history::Entry;
 use crate::operator::history::line::Line;
@@ -45,7 +45,7 @@ pub(super) fn problems(
     let mut problems = Vec::new();
     for ((job, target), latest) in &jobs {
         let streak = streak_sentence(inputs, job, target);
-        let miss = latest.miss.map(|line| missed(line, &streak));
+        let miss = latest.miss.map(|line| missed(line, latest.outcome.filter(|run| run.started_at.is_some()), &streak));
         problems.extend(miss.or_else(|| outcome_problem(latest.outcome?, &streak, definitions, now)));
         problems.extend(latest.open.iter().filter_map(|run| too_long(run, definitions, now)));
         problems.extend(starvation::problem(latest, now));
@@ -75,8 +75,7 @@ fn outcome_problem(run: &RunRow, streak: &str, definitions: &Definitions<'_>, no
         }
         RunState::Cancelled => {
             let what = last_run("was stopped by a shutdown");
-            let text =
-                format!("{what} and was not rerun.{streak} Check for partial work, then run `cronlatch rerun {id}`.");
+            let text = format!("{what} and was not rerun.{streak} {}", next_step::repair(run)?);
             Problem::new(Kind::Interrupted, format!("{name} was stopped by a shutdown"), text)
         }
         RunState::Succeeded
@@ -94,10 +93,11 @@ fn outcome_problem(run: &RunRow, streak: &str, definitions: &Definitions<'_>, no
             let took = (run.finished_at? - run.started_at?).to_std().unwrap_or_default();
             let min = definitions.expected_duration(run).min.filter(|min| took < *min)?;
             let text = format!(
-                "{} after only {}, but `expect_duration.min` is {}. Check in `cronlatch logs {id}` that it did its work.",
+                "{} after only {}, but `expect_duration.min` is {}. {}",
                 last_run("succeeded"),
                 human(took),
-                human(min)
+                human(min),
+                next_step::check_work(run)
             );
             Problem::new(Kind::TooShort, format!("{name} finished too quickly"), text)
         }
@@ -108,21 +108,20 @@ fn outcome_problem(run: &RunRow, streak: &str, definitions: &Definitions<'_>, no
     Some(problem.of_run(run))
 }
 
-fn missed(line: &Line, streak: &str) -> Problem {
+fn missed(line: &Line, last_run: Option<&RunRow>, streak: &str) -> Problem {
     let (job, target, at) = (line.job(), line.target().as_str(), line.counts_for());
-    let (name, argument_time, at) = (subject(job, target), timestamp::argument(at), timestamp::display(at));
+    let name = subject(job, target);
+    let at = timestamp::display(at);
     let why = match &line.entry {
         Entry::Run(run) => describe_miss(run).unwrap_or_default(),
         Entry::Range(range) => {
             MissedReason::from_column(&range.reason).map_or(&*range.reason, |it| describe_missed_reason(it)).to_owned()
         }
     };
-    let host = if target.is_empty() { String::new() } else { format!(" --host {}", argument(target)) };
-    let text = format!(
-        "Job {name} missed its trigger at {at} and has not run since: {why}.{streak} \
-         To run it now, use `cronlatch rerun {} --scheduled-at {argument_time}{host}`.",
-        argument(job)
-    );
+    let next = next_step::make_up(job, line.counts_for()..=line.counts_for(), target);
+    let since =
+        if last_run.is_some_and(|run| run.scheduled_at > line.counts_for()) { "" } else { " and has not run since" };
+    let text = format!("Job {name} missed its trigger at {at}{since}: {why}.{streak} {next}");
     let mut problem = Problem::new(Kind::Missed, format!("{name} was missed"), text).of_job(job);
     problem.finding.run = line.entry.id();
     problem
@@ -133,12 +132,12 @@ fn too_long(run: &RunRow, definitions: &Definitions<'_>, now: DateTime<Utc>) -> 
     let max = definitions.expected_duration(run).max.filter(|max| elapsed > *max)?;
     let id = run.run.short();
     let text = format!(
-        "Run {id} of {}{} has been running for {}, but `expect_duration.max` is {}. \
-         Read `cronlatch logs {id}`, and run `cronlatch cancel {id}` if it hangs.",
+        "Run {id} of {}{} has been running for {}, but `expect_duration.max` is {}. {}",
         run.job,
         on_host(run),
         human(elapsed),
-        human(max)
+        human(max),
+        next_step::cancel_if_hung(run)
     );
     let short = format!("{} is running too long", subject(&run.job, run.target.as_str()));
     Some(Problem::new(Kind::TooLong, short, text).of_run(run))

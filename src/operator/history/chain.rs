@@ -297,10 +297,7 @@ impl Records {
     pub(crate) fn outcome(&self, job: &str, at: DateTime<Utc>, target: &str) -> Outcome<'_> {
         let runs = || self.runs(job, at).iter().rev().filter(|run| run.target.as_str() == target);
         let is_rerun = |request: &OpenStart| {
-            request.job == job
-                && request.particulars.rerun_of.is_some_and(|of| of.scheduled_at == at)
-                && (target.is_empty() || request.host.as_ref().is_some_and(|host| host.as_str() == target))
-                && !runs().any(|run| run.origin.as_str() == request.request.to_string())
+            repeats(request, job, at, target) && !runs().any(|run| run.origin.as_str() == request.request.to_string())
         };
         let covers = |it: &&UnrunRange| it.range.job == job && it.range.target.as_str() == target && it.contains(at);
         (runs().find(|run| run.state == RunState::Succeeded).map(Outcome::Succeeded))
@@ -310,4 +307,11 @@ impl Records {
             .or_else(|| self.ranges.iter().find(covers).map(|it| Outcome::Unrun(&it.range)))
             .unwrap_or(Outcome::Absent)
     }
+}
+
+/// Whether the request is for a rerun of this trigger.
+pub(crate) fn repeats(request: &OpenStart, job: &str, at: DateTime<Utc>, target: &str) -> bool {
+    request.job == job
+        && request.particulars.rerun_of.is_some_and(|of| of.scheduled_at == at)
+        && (target.is_empty() || request.host.as_ref().is_some_and(|host| host.as_str() == target))
 }

@@ -4,9 +4,11 @@
 
 use chrono::{DateTime, TimeDelta, Utc};
 
+use super::joins::BlockedJoins;
 use crate::job::JobName;
 use crate::lock::{HTTP_USER, Resource, split_slot};
-use crate::operator::health::argument;
+use crate::operator::health::{argument, chains, next_step};
+use crate::operator::history::failed_upstream;
 use crate::operator::redaction::Redact;
 use crate::operator::run_details::describe_holder;
 use crate::operator::timestamp;
@@ -37,7 +39,11 @@ pub(super) async fn explain(
     }
     let advice = format!("Check `cronlatch why {}`", argument(&watch.subject.job));
     let Some(mut attempt) = due_attempt(store, watch).await? else {
-        return Ok(format!("No host has claimed that run. {advice}"));
+        let blocked = BlockedJoins::read(store, std::slice::from_ref(watch), now).await?;
+        return Ok(match blocked.trigger_of(watch).and_then(|line| Some((line, failed_upstream(line)?))) {
+            Some((line, cause)) => chains::problem(line, cause).finding.text.trim_end_matches('.').to_owned(),
+            None => format!("No host has claimed that run. {advice}"),
+        });
     };
     let holder = current_holder(store, &attempt.row.resource).await?;
     attempt.redact();
@@ -62,8 +68,11 @@ fn no_host(watch: &Watch, hosts: &Availability) -> String {
     }
     let state = |is_absent| if is_absent { "has no running daemon" } else { "is drained" };
     let states = eligible.iter().take(MAX_HOSTS).map(|(host, is_absent)| format!("{host} {}", state(*is_absent)));
-    let advice = if eligible.iter().any(|(_, is_absent)| *is_absent) {
-        "If a host is gone for good, run `cronlatch hosts forget HOST`; `[daemon] ephemeral` does that at each clean stop"
+    let advice = if hosts.has_silent_host(&watch.subject) {
+        next_step::CHECK_DAEMON.trim_end_matches('.')
+    } else if eligible.iter().any(|(_, is_absent)| *is_absent) {
+        "Start a daemon. If a host is gone for good, run `cronlatch hosts forget HOST`; \
+         `[daemon] ephemeral` does that at each clean stop"
     } else {
         "Run `cronlatch hosts undrain HOST`"
     };

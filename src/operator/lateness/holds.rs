@@ -108,7 +108,7 @@ impl Hold {
     }
 }
 
-/// When each lock, or any slot of it, was held by a run that was not hung.
+/// When each lock, or any slot of it, was held by a run that was not hung and did not time out.
 #[derive(Default)]
 pub(super) struct Holds(HashMap<String, Periods>);
 
@@ -130,7 +130,11 @@ impl Holds {
             holds.extend(runs.get(subject).into_iter().flatten().map(|run| Hold {
                 job: subject.job.clone(),
                 lock: lock.clone(),
-                period: run.claimed_at.unwrap_or(run.started_at)..run.finished_at.unwrap_or(now),
+                period: run.claimed_at.unwrap_or(run.started_at)..if run.has_timed_out {
+                    run.started_at
+                } else {
+                    run.finished_at.unwrap_or(now)
+                },
                 started_at: run.started_at,
             }));
         }

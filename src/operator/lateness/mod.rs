@@ -13,6 +13,7 @@
 mod cause;
 mod due;
 mod holds;
+mod joins;
 mod placement;
 #[cfg(test)]
 mod tests;
@@ -24,6 +25,7 @@ use chrono::{DateTime, TimeDelta, Utc};
 
 use self::holds::Holds;
 pub(crate) use self::holds::{HungRun, hung_runs};
+use self::joins::BlockedJoins;
 use self::verdict::{Circumstances, Verdict};
 use super::timestamp;
 use crate::clock::Periods;
@@ -65,6 +67,18 @@ pub(crate) async fn late_jobs(store: &SharedStore, only: Option<&Subject>) -> Re
     Ok(watches.iter().filter_map(LateJob::of).collect())
 }
 
+/// Returns the job if it was late at its last check, with the cause as it is now. Cancel safe.
+pub(crate) async fn late_job_now(
+    store: &SharedStore,
+    subject: &Subject,
+    now: DateTime<Utc>,
+) -> Result<Option<LateJob>, StoreError> {
+    let records = Extensions::of(store).watches();
+    let Some(mut watch) = records.late_watches(Some(subject)).await?.pop() else { return Ok(None) };
+    watch.cause = cause::explain(store, &watch, &records.availability(now).await?, now).await?;
+    Ok(LateJob::of(&watch))
+}
+
 #[derive(Debug, Default)]
 pub(crate) struct Checked {
     /// How many watches were updated or deleted.
@@ -83,6 +97,10 @@ pub(crate) async fn check(
 ) -> Result<Checked, StoreError> {
     let records = Extensions::of(store).watches();
     let mut watches = records.watches_to_check().await?;
+    let joins = BlockedJoins::read(store, &watches, now).await?;
+    for watch in watches.iter_mut().filter(|watch| watch.due.is_none() && watch.repeat.is_none()) {
+        watch.repeat = joins.due_time(store, watch).await?;
+    }
     let excuses = due::update(records, &mut watches, now).await?;
     let (suspects, mut watches): (Vec<_>, Vec<_>) =
         watches.into_iter().partition(|watch| verdict::may_be_late(watch, now));
@@ -119,8 +137,13 @@ impl Judge<'_> {
         let over_limit = over_limit.filter(|(watch, it)| verdict::judge(watch, it, now) == Verdict::BecomesLate);
         let over_limit: Vec<_> = over_limit.map(|(watch, _)| watch).collect();
         let holds = Holds::read(self.store, &over_limit, now).await?;
+        let undecided = if over_limit.is_empty() { HashSet::new() } else { self.with_undecided_miss().await? };
         let mut checked = Checked::default();
         for (watch, circumstances) in watches.iter_mut().zip(&mut circumstances) {
+            if undecided.contains(&watch.subject) && watch.late_since.is_none() {
+                watch.check_at = now + TimeDelta::seconds(5);
+                continue;
+            }
             circumstances.lock_held = holds.of(watch);
             if verdict::judge(watch, circumstances, now) == Verdict::BecomesLate
                 && let Some(start) = placement::consider(self.store, &self.hosts, watch, circumstances).await?
@@ -143,6 +166,16 @@ impl Judge<'_> {
             }
         }
         Ok(checked)
+    }
+
+    /// If an outage has caused the miss, the job gets more time to resume.
+    async fn with_undecided_miss(&self) -> Result<HashSet<Subject>, StoreError> {
+        let heads = Extensions::of(self.store).outbox().queue_heads().await?;
+        Ok(heads
+            .iter()
+            .filter(|head| head.is_recent_miss())
+            .map(|head| Subject::new(&head.job, &head.target))
+            .collect())
     }
 
     fn circumstances(&self, watch: &Watch) -> Circumstances {

@@ -119,7 +119,7 @@ fn the_limits_follow_from_the_keys() {
         ("splay = '10m'\noverlap = 'wait'\nwait_for = '5m'", Some(75), HangLimit::Usual),
         ("overlap = 'wait'\nexpect_duration.min = '1s'", Some(60), HangLimit::Usual),
         ("alert_if_late = 'never'\nexpect_duration = {}", None, HangLimit::Never),
-        ("alert_if_no_success = '2d'\ntimeout = '9h'", None, HangLimit::Never),
+        ("alert_if_no_success = '2d'\ntimeout = '9h'", None, HangLimit::Usual),
         ("alert_if_no_success = '2d'\nalert_if_late = '9m'", Some(9), HangLimit::Usual),
         ("expect_duration.max = '3m'", Some(60), HangLimit::After(minutes(3))),
     ] {

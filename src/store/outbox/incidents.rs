@@ -34,8 +34,16 @@ pub struct IncidentRow {
     pub since_sent: Option<Duration>,
     /// Whether the alert waits for the end of a mute.
     pub is_held: bool,
+    /// Whether the latest alert or reminder is still in the outbox.
+    pub is_undelivered: bool,
     pub is_muted: bool,
     pub is_paused: bool,
+    /// The times since the job's last mute and pause ended.
+    pub since_mute: Option<Duration>,
+    pub since_pause: Option<Duration>,
+    /// Whether the problem is a state that still holds: any of the cluster, a late or overdue job, a run that has not
+    /// ended, or an `on_stop` that is still owed.
+    pub is_lasting: bool,
     pub cause: Cause,
 }
 
@@ -74,6 +82,9 @@ pub trait Incidents: Send + Sync {
     /// Records an alert without queueing it, unless the destination has a row.
     async fn adopt(&self, name: &str, alert: &NewNotification<'_>) -> Result<(), StoreError>;
 
+    /// Replaces the payload that a reminder would repeat, if the row has an alert of the same event.
+    async fn update_facts(&self, name: &str, alert: &NewNotification<'_>) -> Result<(), StoreError>;
+
     /// Queues a reminder or a held alert. A reminder is left out while the previous alert is undelivered.
     async fn resend(&self, row: &IncidentRow, alert: &NewNotification<'_>, is_wanted: bool) -> Result<(), StoreError>;
 
@@ -85,6 +96,12 @@ pub trait Incidents: Send + Sync {
 
     /// Returns the rows of one incident, or of all.
     async fn incident_rows(&self, name: Option<&str>) -> Result<Vec<IncidentRow>, StoreError>;
+
+    /// Returns the rows of several incidents.
+    async fn rows_of_incidents(&self, names: &[&str]) -> Result<Vec<IncidentRow>, StoreError>;
+
+    /// Has every success of the job queued for as long as it has an incident.
+    async fn await_success(&self, job: &str) -> Result<(), StoreError>;
 
     /// Returns `None` if the destination does not select the alert, or the row has changed.
     async fn incident_payload(&self, row: &IncidentRow) -> Result<Option<String>, StoreError>;

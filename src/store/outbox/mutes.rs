@@ -67,8 +67,10 @@ fn mute(row: &impl Row) -> Result<Mute, StoreError> {
 const MUTE: Sql =
     Sql::Same("UPDATE jobs SET muted_until = $2, muted_by = $3, muted_reason = $4 WHERE name = $1 RETURNING name");
 
-const UNMUTE: Sql =
-    Sql::Same("UPDATE jobs SET muted_until = NULL WHERE name = $1 AND muted_until > cronlatch_now_v1() RETURNING name");
+/// The time stays, so that the incidents that are still open are repeated.
+const UNMUTE: Sql = Sql::Same(
+    "UPDATE jobs SET muted_until = cronlatch_now_v1() WHERE name = $1 AND muted_until > cronlatch_now_v1() RETURNING name",
+);
 
 const IS_MUTED: Sql = Sql::Same("SELECT name FROM jobs WHERE name = $1 AND muted_until > cronlatch_now_v1()");
 

@@ -242,8 +242,10 @@ const CLOSE: Sql =
 
 const DELETE: Sql = Sql::Same("DELETE FROM notifications WHERE seq = $1");
 
+const UNDELIVERED: Sql = Sql::Composed(undelivered_queues);
+
 /// Three minutes cover a command that times out, and the removal of outcomes that no host wants.
-const UNDELIVERED: Sql = Sql::Composed(|dialect| {
+pub(in crate::store) fn undelivered_queues(dialect: Dialect) -> String {
     let (clock, day_ago, late) =
         (dialect.clock(), dialect.plus("c.now", "-1 day"), dialect.plus("c.now", "-3 minutes"));
     format!(
@@ -255,7 +257,7 @@ GROUP BY job, target, destination, ended_at IS NOT NULL, c.now
 HAVING max(error) IS NOT NULL OR min(created_at) < {late}
 ORDER BY 1, 2, 3, 4"
     )
-});
+}
 
 const DISCARD: Sql = Sql::Same(
     "DELETE FROM notifications WHERE job = $1 AND destination = $2 AND (ended_at IS NULL OR error IS NOT NULL)
@@ -275,12 +277,13 @@ const PRUNE_CLOSED: Sql = Sql::Composed(|dialect| {
 });
 
 /// A daemon registers a definition before it subscribes, so the old subscriptions of a job that was just registered
-/// stay. So do those of a job that has an unfinished run.
+/// stay. So do those of a job that has an unfinished run, and the one with which an incident awaits a success.
 const PRUNE_SUBSCRIPTIONS: Sql = Sql::Composed(|dialect| {
     let (clock, recently) = (dialect.clock(), dialect.plus("c.now", "-10 minutes"));
     format!(
         "DELETE FROM subscriptions
 WHERE job NOT IN (SELECT job FROM runs WHERE state IN ('waiting', 'claimed', 'running'))
+  AND NOT (digest = '' AND job IN (SELECT job FROM incidents))
   AND NOT EXISTS (
     SELECT 1 FROM job_definitions d CROSS JOIN {clock}
     WHERE d.job = subscriptions.job AND (d.digest = subscriptions.digest OR d.seen_at > {recently}))"

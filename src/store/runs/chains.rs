@@ -9,12 +9,14 @@ use std::ops::Range;
 use async_trait::async_trait;
 use chrono::{DateTime, Utc};
 
+use super::returned;
 use crate::job::JobName;
 use crate::job::schedule::Schedule;
 use crate::store::backend::{Backend, Dialect, List, Sql};
 use crate::store::health::IS_COVERED;
 use crate::store::outcomes::{ended_as, is_original, latest_time, repeats};
 use crate::store::rows::{self, RUN_COLUMNS, Row, column};
+use crate::store::watches::Subject;
 use crate::store::{MissedRow, RunRow, StoreError, schedules};
 use crate::trigger::{Origin, Target};
 
@@ -34,6 +36,14 @@ pub struct Dependency {
 pub trait Chains: Send + Sync {
     /// Replaces the upstream jobs of each given job, which must be registered. Idempotent.
     async fn register_upstreams(&self, jobs: &[(&JobName, &[JobName])]) -> Result<(), StoreError>;
+
+    /// Returns since when each of these downstream jobs may have been missing, if it was enabled until then. That is at
+    /// most a week ago.
+    async fn recent_removals(&self, jobs: &[&str]) -> Result<Vec<(Subject, DateTime<Utc>)>, StoreError>;
+
+    /// Records the run that this upstream success would have queued as missed. Returns whether this call did, and no pause
+    /// excuses it.
+    async fn record_unqueued(&self, job: &str, at: DateTime<Utc>, upstream: &RunRow) -> Result<bool, StoreError>;
 
     /// Returns the dependencies of all registered jobs.
     async fn dependencies(&self) -> Result<Vec<Dependency>, StoreError>;
@@ -78,6 +88,14 @@ impl<B: Backend> Chains for B {
         let (downstream, upstream) = pairs.unzip();
         let query = self.write("register job dependencies", REGISTER_UPSTREAMS).unprepared();
         query.bind(names).bind([("job", List::Texts(downstream)), ("upstream", List::Texts(upstream))]).execute().await
+    }
+
+    async fn recent_removals(&self, jobs: &[&str]) -> Result<Vec<(Subject, DateTime<Utc>)>, StoreError> {
+        returned::removals(self, jobs).await
+    }
+
+    async fn record_unqueued(&self, job: &str, at: DateTime<Utc>, upstream: &RunRow) -> Result<bool, StoreError> {
+        returned::record(self, job, at, upstream).await
     }
 
     async fn dependencies(&self) -> Result<Vec<Dependency>, StoreError> {

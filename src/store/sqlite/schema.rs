@@ -66,6 +66,7 @@ pub(super) const MIGRATIONS: &[Migration] = &[
     Migration { version: 36, min_reader: 2, sql: include_str!("../../../migrations/sqlite/0036_lock_clients.sql") },
     Migration { version: 37, min_reader: 2, sql: include_str!("../../../migrations/sqlite/0037_declines.sql") },
     Migration { version: 38, min_reader: 2, sql: include_str!("../../../migrations/sqlite/0038_repeated_calls.sql") },
+    Migration { version: 39, min_reader: 2, sql: include_str!("../../../migrations/sqlite/0039_ephemeral_hosts.sql") },
 ];
 
 #[async_trait]

@@ -31,6 +31,8 @@ struct Member {
     jobs: Arc<JobOutlines>,
     /// Whether it has no live daemon now.
     is_absent: bool,
+    /// Whether its last daemon stopped cleanly, or has been dead for a day.
+    has_left: bool,
     /// Its drains and its present absence.
     unavailable: Periods,
     /// The part of each drain that `--expect` covers.
@@ -94,6 +96,11 @@ impl Availability {
         self.eligible(subject).map(|host| (&host.name, host.is_absent)).collect()
     }
 
+    /// Whether a host that may run the job has stopped sending heartbeats, and so may only be cut off.
+    pub(crate) fn has_silent_host(&self, subject: &Subject) -> bool {
+        self.eligible(subject).any(|host| host.is_absent && !host.has_left)
+    }
+
     /// Returns a host that may run the job, but lacks it because of an invalid file.
     pub(crate) fn host_with_invalid_file(&self, subject: &Subject) -> Option<&HostName> {
         self.eligible(subject).find(|host| !host.has_loaded(subject)).map(|host| &host.name)
@@ -139,6 +146,7 @@ pub(super) async fn read(
         hosts.push(Member {
             labels: labels(row.text("labels")?),
             is_absent: absence.is_some(),
+            has_left: column::<i32>(row, "source")? == 2,
             unavailable: drains.clone().map(|drain| drain.period.clone()).chain(absence).collect(),
             expected: drains.map(|drain| drain.period.start..drain.expected_until).collect(),
             jobs,

@@ -39,7 +39,7 @@ impl Subject {
         Self { job: job.to_owned(), target: target.clone() }
     }
 
-    fn read(row: &impl Row) -> Result<Self, StoreError> {
+    pub(super) fn read(row: &impl Row) -> Result<Self, StoreError> {
         Ok(Self { job: column(row, "job")?, target: column(row, "target")? })
     }
 }
@@ -87,7 +87,7 @@ pub struct Watch {
     pub settled_through: DateTime<Utc>,
     /// The earliest due time that is not settled. It is stored because pruning can delete its evidence.
     pub due: Option<Due>,
-    /// Earlier time does not count, because the target's host was absent.
+    /// Earlier time does not count, because the target's host was absent or no daemon could claim.
     pub counted_from: Option<DateTime<Utc>>,
     pub late_since: Option<DateTime<Utc>>,
     /// A sentence that explains why the job is late.
@@ -95,7 +95,7 @@ pub struct Watch {
     pub check_at: DateTime<Utc>,
     /// Every write increments it.
     pub revision: i64,
-    /// The earliest retry or rerun that has not started. It is not stored.
+    /// The earliest retry or rerun that has not started, or else the time for which a join is blocked. It is not stored.
     pub repeat: Option<Due>,
 }
 
@@ -108,6 +108,7 @@ pub struct StartedRun {
     pub started_at: DateTime<Utc>,
     pub finished_at: Option<DateTime<Utc>>,
     pub has_succeeded: bool,
+    pub has_timed_out: bool,
 }
 
 /// What the attempts and reruns for one scheduled time have done.
@@ -148,6 +149,9 @@ pub trait Watches: Send + Sync {
     /// Stores the results of a check, and returns the subjects whose watch had not changed since it was read.
     async fn save_watches(&self, watches: &[Watch]) -> Result<Vec<Subject>, StoreError>;
 
+    /// Lets the job's time count from `from`, unless it is late or this was done before for the same due time.
+    async fn restart_count(&self, subject: &Subject, from: DateTime<Utc>) -> Result<(), StoreError>;
+
     async fn delete_watches(&self, watches: &[Watch]) -> Result<(), StoreError>;
 
     /// Returns the definitions that have one of these job names or [lock keys](lock_key).
@@ -167,7 +171,8 @@ pub trait Watches: Send + Sync {
     /// Like [`Self::availability`], but cheaper, for a caller that only needs [`Availability::expected_drains`].
     async fn drain_history(&self, since: DateTime<Utc>) -> Result<Availability, StoreError>;
 
-    /// Returns the subjects that no open alert covers, neither their own nor a failure or overdue alert upstream.
+    /// Returns the subjects that no open alert covers, neither their own nor a failure or overdue alert upstream. A
+    /// failure covers only the day after it.
     async fn unreported(&self, subjects: &[Subject]) -> Result<Vec<(Subject, NotifiedState)>, StoreError>;
 
     /// Returns when the subject's latest successful run ended.

@@ -14,7 +14,7 @@ use super::{
 use crate::store::backend::{Backend, Column, List};
 use crate::store::rows::{Row, column};
 use crate::store::{Cancel, NotifiedState, StoreError};
-use crate::trigger::RunId;
+use crate::trigger::{Reason, ReasonCode, RunId};
 
 const CHECK: &str = "check for late jobs";
 const REGISTER: &str = "register the checks for late jobs";
@@ -106,6 +106,10 @@ impl<B: Backend> Watches for B {
         self.write(CHECK, sql::SAVE).unprepared().bind(NO_TIME).bind(table).map(Subject::read).await
     }
 
+    async fn restart_count(&self, subject: &Subject, from: DateTime<Utc>) -> Result<(), StoreError> {
+        self.write(CHECK, sql::RESTART_COUNT).bind(&subject.job).bind(&subject.target).bind(from).execute().await
+    }
+
     async fn delete_watches(&self, watches: &[Watch]) -> Result<(), StoreError> {
         if watches.is_empty() {
             return Ok(());
@@ -159,7 +163,10 @@ impl<B: Backend> Watches for B {
             .unprepared()
             .bind(key_columns(subjects.iter()))
             .map(|row| {
-                Ok((Subject::read(row)?, NotifiedState { through: column(row, "through")?, recovery_due: false }))
+                Ok((
+                    Subject::read(row)?,
+                    NotifiedState { through: column(row, "through")?, recovery_due: column(row, "recovery_due")? },
+                ))
             })
             .await
     }
@@ -232,6 +239,8 @@ fn started_run(row: &impl Row) -> Result<StartedRun, StoreError> {
         started_at: column(row, "started_at")?,
         finished_at: column(row, "finished_at")?,
         has_succeeded: column(row, "has_succeeded")?,
+        has_timed_out: column::<Option<&str>>(row, "reason")?
+            .is_some_and(|reason| Reason::parse(reason).begins_with(ReasonCode::Timeout)),
     })
 }
 

@@ -86,6 +86,11 @@ pub(super) const DELETE: Sql = Sql::Composed(|dialect| {
     format!("DELETE FROM start_watches WHERE (job, target) IN ({unchanged})")
 });
 
+pub(super) const RESTART_COUNT: Sql = Sql::Same(
+    "UPDATE start_watches SET counted_from = $3, revision = revision + 1
+WHERE job = $1 AND target = $2 AND late_since IS NULL AND (counted_from IS NULL OR counted_from <= settled_through)",
+);
+
 /// `$1` stands for null.
 pub(super) const SAVE: Sql = Sql::Composed(|dialect| {
     let columns = [
@@ -188,7 +193,7 @@ pub(super) const STARTED_RUNS: Sql = Sql::Composed(|dialect| {
     };
     format!(
         "SELECT r.job, r.target, coalesce({}, r.scheduled_at) AS counts_for, r.claimed_at,
-       {} AS started_at, r.finished_at, r.state = 'succeeded' AS has_succeeded
+       {} AS started_at, r.finished_at, r.state = 'succeeded' AS has_succeeded, r.reason
 FROM {} CROSS JOIN {runs} WHERE r.finished_at IS NULL OR r.finished_at > i.at",
         repeats(dialect, "r"),
         start(dialect),
@@ -222,20 +227,23 @@ GROUP BY t.job, t.target, t.at",
 /// An open alert about a late job has the state `waiting`. That of an upstream job covers nothing, and neither does the
 /// state of an upstream job that has no alerts.
 pub(super) const UNREPORTED: Sql = Sql::Composed(|dialect| {
+    let day_ago = dialect.plus("(SELECT cronlatch_now_v1())", "-24 hours");
     format!(
         "WITH RECURSIVE chain (job, target, member) AS (
     SELECT i.job, i.target, i.job FROM {}
     UNION
     SELECT c.job, c.target, u.upstream FROM chain c JOIN job_upstreams u ON u.job = c.member
 )
-SELECT c.job, c.target, max(CASE WHEN c.member = c.job THEN n.told_through END) AS through
+SELECT c.job, c.target, max(CASE WHEN c.member = c.job THEN n.told_through END) AS through,
+       count(CASE WHEN c.member = c.job AND n.recovery_due THEN 1 END) > 0 AS recovery_due
 FROM chain c
 LEFT JOIN notices n ON n.job = c.member AND n.target = c.target AND n.told_through <= (SELECT cronlatch_now_v1())
 LEFT JOIN silences s ON s.job = c.member AND s.target = c.target
 WHERE c.member = c.job OR EXISTS (SELECT 1 FROM subscriptions WHERE job = c.member)
 GROUP BY c.job, c.target
 HAVING count(s.told_for) = 0
-   AND count(CASE WHEN n.recovery_due AND (c.member = c.job OR n.told_state IS DISTINCT FROM 'waiting') THEN 1 END) = 0
+   AND count(CASE WHEN n.recovery_due AND CASE WHEN n.told_state = 'waiting' THEN c.member = c.job
+                  ELSE n.told_through > {day_ago} OR n.failed_through > {day_ago} END THEN 1 END) = 0
 ORDER BY c.job, c.target",
         dialect.table(1, &[JOB, TARGET])
     )

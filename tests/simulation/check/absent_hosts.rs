@@ -6,13 +6,13 @@ use super::lateness::Bound::{self, Certain, Possible};
 use super::model::{GRACE, Model};
 use super::spans::Spans;
 use crate::simulation::runtime::Time;
-use crate::simulation::scenario::{Keys, SECOND};
+use crate::simulation::scenario::{Action, Keys, SECOND};
 use crate::simulation::trace::{State, clock};
 
-pub const CHECKS: &[Check] = &[missing_host_down, false_host_down];
+pub const CHECKS: &[Check] = &[missing_host_down, false_host_down, ephemeral_hosts];
 
 /// Any daemon may send the alert, and each uses its own `alert_after`.
-fn alert_after(model: &Model<'_>) -> impl Iterator<Item = Time> {
+pub fn alert_after(model: &Model<'_>) -> impl Iterator<Item = Time> {
     let of_host = |daemon: &Keys| daemon.get("alert_after").and_then(parse_duration).unwrap_or(120 * SECOND);
     model.scenario.hosts.values().map(of_host)
 }
@@ -25,7 +25,7 @@ fn has_own_work(model: &Model<'_>, host: &str, bound: Bound) -> Spans {
     own.map(|subject| subject.when(bound, |job| subject.is_defined_by(job)) - excused(subject.job)).collect()
 }
 
-fn excused(model: &Model<'_>, host: &str) -> Spans {
+pub fn excused(model: &Model<'_>, host: &str) -> Spans {
     model.during(host, &[State::DrainExpected, State::Maintenance])
 }
 
@@ -34,14 +34,21 @@ fn missing_host_down(model: &Model<'_>) {
     for host in model.hosts() {
         let joined = model.connected(host).shifted(GRACE, 0).next(0);
         let member = Spans::between(joined, model.now) - model.during(host, &[State::Forgotten]);
-        let silent = (member & model.watched()) - excused(model, host) - model.open(&format!("host/{host}"));
+        let silent = (member & model.watched())
+            - excused(model, host)
+            - model.stopping(host, Possible)
+            - model.open(&format!("host/{host}"));
         // A stopped host stays so until its next daemon reaches the database.
         let absent = model.during(host, &[State::Down, State::Cut]);
         let stops = model.periods(host, State::Stopped);
         let stopped: Spans = stops.map(|it| (it.from, (Spans::always() - absent.clone()).next(it.from))).collect();
         let work = has_own_work(model, host, Certain);
         let left_work: Spans = stopped.iter().filter(|(from, _)| work.contains(*from)).collect();
-        for (absent, limit) in [(absent - stopped, after.max(3 * model.heartbeat())), (left_work & work, 5 * after)] {
+        // An ephemeral host has to be forgotten by then.
+        let dead_after = if is_ephemeral(model, host) { 5 * after } else { after };
+        for (absent, limit) in
+            [(absent - stopped, dead_after.max(3 * model.heartbeat())), (left_work & work, 5 * after)]
+        {
             if let Some((from, to)) = (absent & silent.clone()).first_longer_than(limit + model.time_to_notice()) {
                 let text = format!("{host} was absent without an incident from {} to {}", clock(from), clock(to));
                 model.report("silent_host", text);
@@ -71,6 +78,28 @@ fn false_host_down(model: &Model<'_>) {
         // A host is silent from its last heartbeat until its next one.
         if !model.impaired(host).shifted(-model.heartbeat(), model.heartbeat()).iter().any(is_cause) {
             model.report("false_host_down", format!("{host} at {}", clock(alert.received)));
+        }
+    }
+}
+
+fn is_ephemeral(model: &Model<'_>, host: &str) -> bool {
+    model.scenario.hosts[host].contains_key("ephemeral")
+}
+
+/// An ephemeral host is down only if it may owe an `on_stop`, and is forgotten no sooner than the rule allows.
+fn ephemeral_hosts(model: &Model<'_>) {
+    let limit = 5 * alert_after(model).min().unwrap() - model.heartbeat();
+    for host in model.hosts().filter(|host| is_ephemeral(model, host)) {
+        let may_owe = model.trace.executions.iter().any(|it| it.host == host && it.definition.has("on_stop"));
+        if !may_owe && model.alerts().any(|alert| alert.event == "host_down" && alert.text("host") == host) {
+            model.report("false_host_down", format!("{host} is ephemeral"));
+        }
+        let by_operator = model.scenario.steps.iter().any(|it| it.action == Action::Forget { host: host.to_owned() });
+        for at in model.periods(host, State::Forgotten).map(|period| period.from).filter(|_| !by_operator) {
+            let has_stopped = model.was(host, State::Stopping, at - GRACE, at);
+            if !has_stopped && model.connected(host).touches(at - limit + SECOND, at - GRACE) {
+                model.report("forgotten_too_soon", format!("{host} at {}", clock(at)));
+            }
         }
     }
 }

@@ -14,7 +14,7 @@ use crate::simulation::runtime::Time;
 use crate::simulation::scenario::{SECOND, parse_time};
 use crate::simulation::trace::{State, clock};
 
-pub const CHECKS: &[Check] = &[failures, false_alerts, recoveries, false_overdue, missing_overdue];
+pub const CHECKS: &[Check] = &[failures, misses_in_outages, false_alerts, recoveries, false_overdue, missing_overdue];
 
 /// Returns the first delivery of each alert about the job's state.
 fn alerts<'a>(model: &Model<'a>, job: &str, target: &str) -> Vec<(Time, &'a str, &'a Value)> {
@@ -23,7 +23,7 @@ fn alerts<'a>(model: &Model<'a>, job: &str, target: &str) -> Vec<(Time, &'a str,
 }
 
 /// Whether alerts are expected to arrive within seconds during this time.
-fn is_prompt(model: &Model<'_>, job: &str, from: Time, to: Time) -> bool {
+pub fn is_prompt(model: &Model<'_>, job: &str, from: Time, to: Time) -> bool {
     to < model.now
         && model.is_calm(from - 30 * SECOND, to)
         && !model.was("", State::ReceiverDown, from - 300 * SECOND, to)
@@ -32,7 +32,7 @@ fn is_prompt(model: &Model<'_>, job: &str, from: Time, to: Time) -> bool {
 }
 
 /// Returns the outcomes that were the job's latest when they ended.
-fn decisive<'a>(outcomes: &[Outcome<'a>]) -> Vec<Outcome<'a>> {
+pub fn decisive<'a>(outcomes: &[Outcome<'a>]) -> Vec<Outcome<'a>> {
     let judge = |(index, outcome): (usize, &Outcome<'a>)| {
         let (time, verdict) = latest(&outcomes[..=index])?;
         (time == outcome.time).then_some(Outcome { verdict, ..*outcome })
@@ -49,7 +49,8 @@ fn failures(model: &Model<'_>) {
             let began = std::mem::replace(&mut since, series[series.len() - 1].ended);
             let mut failures: Vec<_> = series.iter().filter(|it| it.verdict == Verdict::Failure).collect();
             let subject = Subject { model, job, target };
-            failures.retain(|failure| !subject.is_missed_in_a_drain(failure));
+            failures
+                .retain(|failure| !subject.is_missed_in_a_drain(failure) && !subject.is_missed_in_an_outage(failure));
             failures.dedup_by_key(|failure| failure.time);
             let Some(first) = failures.first() else { continue };
             let Some(definition) = model.stable(job, first.ended - GRACE, model.now) else { continue };
@@ -77,6 +78,22 @@ fn failures(model: &Model<'_>) {
             if is_delivered && !is_reported && !model.is_withheld(subject, first.ended..last.ended, end) {
                 model.report("no_failure_alert", format!("no alert for {job}@{} {target}", clock(last.time)));
             }
+        }
+    }
+}
+
+/// Alert rule 6: an outage after which a job resumes by itself sends no alert about the job's missed times.
+fn misses_in_outages(model: &Model<'_>) {
+    let reachable: Spans =
+        model.hosts().map(|host| Spans::always() - model.during(host, &[State::Down, State::Cut])).collect();
+    let is_unclaimed = |alert: &Value| {
+        alert["reason"] == "too_old" || alert["reason"] == "start_deadline" && alert["trigger"] == "catch_up"
+    };
+    for alert in model.alerts().filter(|alert| alert.event == "failure" && is_unclaimed(alert.fields)) {
+        let time = parse_time(alert.fields["scheduled_until"].as_str().unwrap_or(alert.text("scheduled_at")));
+        let Some(job) = model.stable(alert.text("job"), time, alert.received) else { continue };
+        if job.splay() == 0 && job.resumes_after(time) && !reachable.touches(time - SECOND, time + GRACE) {
+            model.report("alert_after_outage", format!("{} for {}", alert.incident, clock(time)));
         }
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::Check;
-use super::definition::HOUR;
+use super::definition::{HOUR, WEEK};
 use super::model::Model;
 use crate::simulation::runtime::Time;
 use crate::simulation::scenario::SECOND;
@@ -35,6 +35,8 @@ fn has_cause(model: &Model<'_>, incident: &str, time: Time) -> bool {
         "on_stop_pending" => model.ever(subject, 0, time, |job| job.has("on_stop")),
         "replaced" => model.ever(subject, 0, time - HOUR, |job| job.text("overlap") == "replace"),
         "disagreement" => model.files(time - HOUR, time).count() > 1,
+        "undelivered" => model.was("", State::ReceiverDown, 0, time),
+        "endless_pause" => model.jobs().any(|job| model.was(job, State::Paused, time - WEEK, time - WEEK)),
         _ => false,
     }
 }

@@ -87,6 +87,16 @@ impl Job {
         self.duration("alert_if_late").unwrap_or(default)
     }
 
+    /// Whether only the job's latest time matters, and it is due again before a miss of this one would make it late.
+    pub fn resumes_after(&self, time: Time) -> bool {
+        let tolerance = match self.late_after() {
+            NEVER => self.duration("alert_if_no_success").unwrap_or(0) / 2,
+            limit => limit,
+        };
+        matches!(self.text("catch_up"), "" | "latest")
+            && self.times(time + 1, time + tolerance + self.splay() - 1).iter().any(|it| !self.is_blacked_out(*it))
+    }
+
     pub fn longest_expected(&self) -> Option<Time> {
         parse_duration(&self.0.get("expect_duration")?["max"])
     }

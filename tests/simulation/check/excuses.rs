@@ -2,10 +2,26 @@
 
 use super::lateness::Bound::{self, Certain, Possible};
 use super::lateness::Subject;
-use super::model::{GRACE, lock_of};
+use super::model::{GRACE, Model, lock_of};
 use super::spans::Spans;
 use crate::simulation::scenario::Job;
 use crate::simulation::trace::{NEVER, Row, State};
+
+impl Model<'_> {
+    /// When the host's daemon waited for its runs in order to stop. Without a clean end, that lasts until it counts as dead.
+    pub fn stopping(&self, host: &str, bound: Bound) -> Spans {
+        let stopping = self.during(host, &[State::Stopping]);
+        let faults = self.during(host, &[State::Cut, State::Degraded, State::Suspended]);
+        let is_clean = |at| self.was(host, State::Stopped, at, at) && !faults.touches(at - GRACE, at);
+        match bound {
+            Certain => (stopping - faults).shifted(GRACE, 0),
+            Possible => stopping
+                .iter()
+                .map(|(from, to)| (from, if is_clean(to) { to } else { to + 3 * self.heartbeat() }))
+                .collect(),
+        }
+    }
+}
 
 impl Subject<'_> {
     /// When planned work covered the job.
@@ -22,14 +38,14 @@ impl Subject<'_> {
         by_definition | self.model.during(self.job, &[State::Paused])
     }
 
-    fn eligible_hosts(&self, job: &Job) -> impl Iterator<Item = &str> {
+    pub fn eligible_hosts(&self, job: &Job) -> impl Iterator<Item = &str> {
         let hosts = self.model.hosts().filter(|host| self.target.is_empty() || *host == self.target);
         hosts.filter(move |host| self.model.admits(job, host))
     }
 
     /// When only hosts within the expected time of a drain could have run the job.
     pub fn drained(&self, bound: Bound) -> Spans {
-        let expected = |host| self.model.during(host, &[State::DrainExpected]);
+        let expected = |host| self.model.during(host, &[State::DrainExpected]) | self.model.stopping(host, bound);
         self.select(bound, |job| self.eligible_hosts(job).map(expected).collect()) & self.without_host(bound)
     }
 
@@ -43,16 +59,28 @@ impl Subject<'_> {
     }
 
     pub fn without_host(&self, bound: Bound) -> Spans {
-        let available = |host| Spans::always() - self.absent(host, bound) - self.model.during(host, &[State::Drained]);
+        let available = |host| {
+            Spans::always()
+                - self.absent(host, bound)
+                - self.model.during(host, &[State::Drained])
+                - self.model.stopping(host, bound)
+        };
         self.select(bound, |job| match job.has("_invalid") {
             true => Spans::always(),
             false => Spans::always() - self.eligible_hosts(job).map(available).collect(),
         })
     }
 
-    /// `absent_hosts` checks that `host_down` replaces `late` for a host's own copy.
+    /// `absent_hosts` checks that `host_down` replaces `late` for a host's own copy. It cannot while no daemon is
+    /// there to send it.
     pub fn left_to_host_down(&self, bound: Bound) -> Spans {
-        if self.target.is_empty() { Spans::default() } else { self.absent(self.target, bound) }
+        match bound {
+            _ if self.target.is_empty() => Spans::default(),
+            Certain => {
+                self.absent(self.target, bound) & self.model.hosts().map(|host| self.model.connected(host)).collect()
+            }
+            Possible => self.absent(self.target, bound),
+        }
     }
 
     /// When a run that was not hung held the job's lock.
@@ -78,6 +106,7 @@ impl Subject<'_> {
         let holder = Subject { model, job: &row.job, target: &row.target };
         let not_hung = holder.select(bound, |job| Spans::between(0, model.hung_at(process, job)));
         match bound {
+            Certain if row.reason.starts_with("timeout") => Spans::default(),
             Certain => claimed & not_hung & Spans::between(0, process.end),
             Possible => claimed & not_hung,
         }

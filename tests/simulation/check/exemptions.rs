@@ -53,7 +53,12 @@ impl Model<'_> {
                 }
                 "history_pruned" => !self.scenario.files.history.is_empty(),
                 "too_many" => row.kind == "after" && self.root(row).kind == "schedule" && self.has_full_queue(row),
-                _ => to - from >= WEEK,
+                // A retry waits from its failure, even if a suspended host records it much later.
+                _ => {
+                    let failed =
+                        self.attempts(row).iter().find(|it| row.kind == "retry" && it.attempt + 1 == row.attempt);
+                    to - failed.map_or(from, |it| it.ended().min(from)) >= WEEK
+                }
             }
     }
 
@@ -286,6 +291,36 @@ impl Subject<'_> {
             model.during(cause.host.as_deref().unwrap(), &[State::DrainExpected]) & Spans::between(cause.ended(), done)
         };
         tied & successes().filter(|row| upstream.contains(&row.job.as_str())).map(drained).collect::<Spans>()
+    }
+
+    /// Alert rule 6: whether a miss of a job with `catch_up = "latest"` needs no alert, because it may be due to an outage
+    /// and the job is due again in time. `docs/alerts.md` counts one host without the database as an outage.
+    pub fn is_missed_in_an_outage(&self, failure: &Outcome<'_>) -> bool {
+        let Outcome { time, ended, run, .. } = *failure;
+        let model = self.model;
+        let is_in_outage = |job: &Job| {
+            let until = time + job.splay() + job.start_deadline();
+            let is_affected = |times: Spans| times.shifted(-model.heartbeat(), GRACE).touches(time, until);
+            self.eligible_hosts(job).any(|host| is_affected(model.during(host, &[State::Cut, State::Degraded])))
+                || self.eligible_hosts(job).all(|host| is_affected(model.impaired(host)))
+        };
+        model
+            .trace
+            .rows
+            .get(run)
+            .is_none_or(|row| row.state == "missed" && row.origin == "schedule" && row.attempt == 1)
+            && model.ever(self.job, time, ended + GRACE, |job| job.resumes_after(time) && is_in_outage(job))
+    }
+
+    /// Alert rule 6: the part of such an outage that precedes its last missed time, and in which no daemon could report
+    /// the job. It does not make a job late that is about to resume.
+    pub fn before_resuming(&self) -> Spans {
+        let outcomes = self.model.outcomes(self.job, self.target);
+        let misses = Vec::from_iter(outcomes.iter().filter(|it| self.is_missed_in_an_outage(it)).map(|it| it.time));
+        let unwatched = Spans::always() - self.model.watched();
+        let until_miss =
+            |(from, to)| misses.iter().filter(move |at| (from..to).contains(*at)).map(move |at| (from, *at));
+        unwatched.iter().flat_map(until_miss).collect()
     }
 
     /// Alert rule 4: whether an expected drain caused a miss. It alerts as `late` or `overdue` instead, if the job does

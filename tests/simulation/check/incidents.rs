@@ -1,49 +1,21 @@
-//! The life of an incident: a mute holds it back, `remind_every` repeats it, and the removal of its subject ends it.
-
-use std::collections::BTreeSet;
+//! The life of an incident: a mute holds it back, and the end of its problem or subject closes it.
 
 use super::Check;
-use super::definition::parse_duration;
+use super::definition::DAY;
 use super::lateness::Bound::Certain;
 use super::model::{GRACE, Model};
-use super::receiver::job_incident;
+use super::receiver::{Alert, job_incident};
 use super::spans::Spans;
-use crate::simulation::trace::{State, clock};
+use crate::simulation::scenario::SECOND;
+use crate::simulation::trace::{NEVER, Row, State, clock};
 
-pub const CHECKS: &[Check] = &[mutes, reminders, removals, invalid_files];
+pub const CHECKS: &[Check] = &[mutes, run_incidents, removals, invalid_files];
 
 fn mutes(model: &Model<'_>) {
     for alert in model.alerts_and_reminders().filter(|alert| alert.is_problem()) {
         let undelivered = Spans::between(model.decided_after(&alert), alert.received);
         if (undelivered - model.during(alert.text("job"), &[State::Muted])).length() == 0 {
             model.report("muted_alert", format!("{} of {} at {}", alert.event, alert.incident, clock(alert.received)));
-        }
-    }
-}
-
-fn reminders(model: &Model<'_>) {
-    let interval = model.scenario.files.webhook.get("remind_every").and_then(parse_duration);
-    for incident in BTreeSet::from_iter(model.alerts_and_reminders().map(|alert| alert.incident)) {
-        let alerts = Vec::from_iter(model.alerts_and_reminders().filter(|alert| alert.incident == incident));
-        for (index, alert) in alerts.iter().enumerate().filter(|(_, alert)| alert.is_reminder()) {
-            let previous = alerts[..index].last().filter(|previous| previous.is_problem());
-            if previous.zip(interval).is_none_or(|(it, interval)| alert.received < model.decided_after(it) + interval) {
-                model.report("false_reminder", format!("{incident} at {}", clock(alert.received)));
-            }
-        }
-        let Some(interval) = interval else { continue };
-        let (job, host) = (alerts[0].text("job"), alerts[0].text("host"));
-        let held_back = match incident.split('/').next() {
-            Some("job") => model.during(job, &[State::Muted, State::Paused]),
-            Some("host") => Spans::default(),
-            // Each host sends these itself.
-            Some("config" | "database") => model.during(host, &[State::Down, State::Stopping]),
-            _ => continue,
-        };
-        let recent = alerts.iter().map(|alert| (alert.received, alert.received + interval)).collect();
-        let owed = (model.open(incident) & model.watched()) - recent - held_back;
-        if let Some((from, _)) = owed.first_longer_than(model.time_to_notice()) {
-            model.report("no_reminder", format!("{incident} was not repeated at {}", clock(from)));
         }
     }
 }
@@ -56,11 +28,40 @@ fn require_closed(model: &Model<'_>, incident: &str, times: Spans) {
     }
 }
 
+/// An incident about one run closes when the job next succeeds without that problem, and not before.
+fn run_incidents(model: &Model<'_>) {
+    let is_of_run = |alert: &Alert<'_>| alert.fields["job"].is_string() && !alert.incident.starts_with("job/");
+    for alert in model.alerts().filter(is_of_run) {
+        let rows = || model.rows().filter(|row| row.job == alert.text("job") && row.target == alert.text("target"));
+        let problems = || model.alerts().filter(|it| it.incident == alert.incident && it.is_problem());
+        let is_clean = |row: &Row| row.state == "succeeded" && problems().all(|it| it.text("id") != row.id);
+        if !alert.is_problem() {
+            let previous =
+                model.alerts().take_while(|it| it.fields != alert.fields).filter(|it| it.incident == alert.incident);
+            let is_open = previous.last().is_some_and(|it| it.is_problem());
+            if !is_open || rows().any(|row| row.id == alert.text("id") && !is_clean(row)) {
+                model.report("false_recovery", format!("{} at {}", alert.incident, clock(alert.received)));
+            }
+            continue;
+        }
+        let over = rows().find(|row| row.id == alert.text("id")).map_or(0, Row::ended).max(alert.received);
+        let is_muted = |row: &Row| model.was(&row.job, State::Muted, row.waited_until(), row.ended() + GRACE);
+        let success =
+            rows().filter(|row| row.waited_until() > over && is_clean(row) && !is_muted(row)).map(Row::ended).min();
+        let next = problems().map(|it| it.received).find(|time| *time > alert.received);
+        require_closed(model, alert.incident, Spans::between(success.unwrap_or(NEVER), next.unwrap_or(NEVER)));
+    }
+}
+
 fn removals(model: &Model<'_>) {
     for subject in model.defined_subjects() {
         let removed =
             subject.when(Certain, |job| job.has("_absent")) | model.during(subject.target, &[State::Forgotten]);
         require_closed(model, &job_incident(subject.job, subject.target), removed);
+    }
+    let failing = model.during("", &[State::ReceiverDown]).shifted(0, 300 * SECOND);
+    if model.trace.periods.iter().all(|period| period.state != State::ReceiverDown || period.to - period.from < DAY) {
+        require_closed(model, "undelivered", Spans::always() - failing);
     }
     for host in model.hosts() {
         let connected = model.connected(host);

@@ -5,6 +5,7 @@
 
 use super::definition::{DAY, HOUR};
 use super::model::{GRACE, Model};
+use super::outcome::Verdict;
 use super::spans::Spans;
 use crate::simulation::runtime::Time;
 use crate::simulation::scenario::{Job, SECOND};
@@ -56,7 +57,7 @@ impl Model<'_> {
     pub fn hung_at(&self, process: &Execution, job: &Job) -> Time {
         if let Some(max) = job.longest_expected() {
             return process.start + max;
-        } else if job.has("timeout") || !job.reports_hung_runs() {
+        } else if !job.reports_hung_runs() {
             return NEVER;
         }
         let earlier = self.trace.executions.iter().filter(|it| it.job == process.job && it.end <= process.start);
@@ -100,7 +101,8 @@ impl Subject<'_> {
     pub fn late(&self, bound: Bound) -> Spans {
         let unwatched = self.unwatched(bound.opposite());
         let excused = self.excused(bound.opposite()) | self.left_to_host_down(bound.opposite());
-        let excused = if bound == Certain { excused | self.required_host_drained() } else { excused };
+        let excused =
+            if bound == Certain { excused | self.required_host_drained() | self.before_resuming() } else { excused };
         let (held, without_host) = (self.lock_held(bound.opposite()), self.without_host(bound));
         let paused = self.model.during(self.job, &[State::Paused]);
         let endings = if bound == Certain { unwatched.clone() | self.recoveries() } else { Spans::default() };
@@ -165,7 +167,13 @@ impl Subject<'_> {
     }
 
     fn due_times(&self, bound: Bound) -> Vec<Due> {
-        let all = [self.scheduled(bound), self.downstream(bound), self.further_attempts(), self.requested(bound)];
+        let all = [
+            self.scheduled(bound),
+            self.downstream(bound),
+            self.further_attempts(),
+            self.requested(bound),
+            self.blocked(bound),
+        ];
         let mut all = Vec::from_iter(all.into_iter().flatten());
         all.sort_by_key(|due| due.earliest);
         all
@@ -214,6 +222,21 @@ impl Subject<'_> {
             }
         }
         all
+    }
+
+    /// A join may be due once a trigger upstream has failed, and again whenever an incident there may have closed.
+    fn blocked(&self, bound: Bound) -> Vec<Due> {
+        if bound == Certain || self.model.scenario.files.jobs[self.job].list("after").len() < 2 {
+            return Vec::new();
+        }
+        let upstream = self.chain().into_iter().filter(|it| it.job != self.job);
+        let outcomes = upstream.flat_map(|it| {
+            let mut outcomes = self.model.outcomes(it.job, it.target);
+            outcomes
+                .dedup_by(|later, earlier| later.verdict == Verdict::Success && earlier.verdict == Verdict::Success);
+            outcomes.into_iter().skip_while(|it| it.verdict == Verdict::Success)
+        });
+        outcomes.map(|it| Due { earliest: it.ended, latest: it.ended, cancelled: NEVER }).collect()
     }
 
     /// Retries, and reruns after a crash. `progress` checks that each has a record.

@@ -26,6 +26,7 @@ mod pauses;
 mod progress;
 mod queue_length;
 mod receiver;
+mod repeats;
 mod restarts;
 mod safety;
 mod silence;
@@ -81,6 +82,7 @@ pub fn all(scenario: &Scenario, trace: &Trace, now: Time) -> Vec<Violation> {
         silence::CHECKS,
         absent_hosts::CHECKS,
         incidents::CHECKS,
+        repeats::CHECKS,
         expected::CHECKS,
         forecast::CHECKS,
     ];

@@ -1,20 +1,29 @@
 //! Silence means that the work is being done: a late job and a hung run are alerted, and only those are called so.
 
 use super::Check;
-use super::definition::HOUR;
+use super::absent_hosts::alert_after;
+use super::definition::{DAY, HOUR};
 use super::lateness::Bound::{Certain, Possible};
 use super::lateness::Subject;
 use super::model::{GRACE, Model};
 use super::receiver::job_incident;
 use super::spans::Spans;
 use crate::simulation::scenario::SECOND;
-use crate::simulation::trace::{State, clock};
+use crate::simulation::trace::{NEVER, State, clock};
 
-pub const CHECKS: &[Check] = &[late_jobs, false_late, hung_runs, false_too_long];
+pub const CHECKS: &[Check] = &[late_jobs, false_late, hung_runs, false_too_long, critical_problems];
 
-/// When the receiver had an open incident for the job or for an upstream job.
+/// When the receiver had an open incident for the job or for an upstream job. A failure counts for a day.
 fn reported(subject: Subject<'_>) -> Spans {
-    subject.chain().iter().map(|it| subject.model.open(&job_incident(it.job, it.target))).collect()
+    let model = subject.model;
+    let covered = |it: &Subject<'_>| {
+        let incident = job_incident(it.job, it.target);
+        let alerts = model.alerts().filter(|alert| alert.incident == incident && alert.is_problem());
+        let told = alerts.map(|it| (it.received, if it.event == "failure" { it.received + DAY } else { NEVER }));
+        let ended = model.outcomes(it.job, it.target).into_iter().map(|outcome| (outcome.ended, outcome.ended + DAY));
+        model.open(&incident) & told.chain(ended).collect()
+    };
+    subject.chain().iter().map(covered).collect()
 }
 
 /// While a job is late, the receiver has an open incident for it and `status` shows a problem.
@@ -46,7 +55,9 @@ fn false_late(model: &Model<'_>) {
         for incident in subject.chain().iter().map(|it| job_incident(it.job, it.target)) {
             let previous = model.alerts().filter(|it| it.incident == incident && it.received < alert.received).last();
             let Some(previous) = previous.filter(|it| it.is_problem() && it.received < decided) else { continue };
-            if previous.event != "late" || incident == alert.incident {
+            let has_expired =
+                previous.event == "failure" && model.decided_after(&previous) + DAY - HOUR < alert.received;
+            if !has_expired && (previous.event != "late" || incident == alert.incident) {
                 let text = format!("{} at {at} follows the open {} of {incident}", alert.incident, previous.event);
                 model.report("redundant_late", text);
             }
@@ -88,6 +99,25 @@ fn false_too_long(model: &Model<'_>) {
         });
         if !is_hung {
             model.report("false_too_long", format!("{} was not hung at {}", process.name(), clock(alert.received)));
+        }
+    }
+}
+
+/// Alert rule 2: a job's critical problem has an incident. `no_daemon` is left to the ping, and `all_drained` to rule 1.
+fn critical_problems(model: &Model<'_>) {
+    let kinds = [("overdue", "job"), ("on_stop_failed", "on_stop_failed")];
+    for (job, (kind, incident)) in model.jobs().flat_map(|job| kinds.map(|kind| (job, kind))) {
+        let problem = (kind, job.to_owned());
+        let pairs =
+            model.trace.inspections.windows(2).filter(|pair| pair.iter().all(|it| it.problems.contains(&problem)));
+        let shown: Spans = pairs.map(|pair| (pair[0].time, pair[1].time)).collect();
+        let names = model.hosts().flat_map(|host| [format!("{incident}/{job}/{host}"), format!("host/{host}")]);
+        let open: Spans = names.chain([format!("{incident}/{job}")]).map(|name| model.open(&name)).collect();
+        let silent = (shown & model.watched()) - open - model.during(job, &[State::Muted, State::Paused]);
+        if let Some((from, _)) =
+            silent.first_longer_than(5 * alert_after(model).max().unwrap() + model.time_to_notice())
+        {
+            model.report("silent_critical_problem", format!("{kind} of {job} from {}", clock(from)));
         }
     }
 }

@@ -128,7 +128,7 @@ mod tests {
     use std::net::TcpListener;
 
     use super::*;
-    use crate::job::webhook::UrlSource;
+    use crate::job::webhook::{Reminders, UrlSource};
 
     #[test]
     fn base64_pads_every_length() {
@@ -160,8 +160,16 @@ mod tests {
         });
         let (name, headers) = ("ops".to_owned(), Headers::new());
         let (events, bodies) = Default::default();
-        let webhook =
-            Webhook { name, url, headers, headers_file: None, events, body: None, bodies, remind_every: None };
+        let webhook = Webhook {
+            name,
+            url,
+            headers,
+            headers_file: None,
+            events,
+            body: None,
+            bodies,
+            remind_every: Reminders::Default,
+        };
         post(&webhook, &json!({}), Instant::now() + timeout)
     }
 

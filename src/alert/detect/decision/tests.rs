@@ -69,7 +69,7 @@ fn repairing_an_older_time_sends_no_recovery_and_begins_no_series() {
     assert_eq!(decide(&outdated(Succeeded, told(2, true)), 1), Decision::Record(told(3, true)));
     let mut next = latest(Failed, told(3, true));
     next.outcome = TriggerOutcome { ended_at: minute(4), last_success: Some(minute(3)), ..next.outcome };
-    assert_eq!(decide(&next, 1), Decision::Nothing);
+    assert_eq!(decide(&next, 1), Decision::Further);
 }
 
 #[test]

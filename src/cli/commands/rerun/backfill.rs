@@ -29,9 +29,9 @@ pub(super) struct Period {
     /// With `--since`, the last time or day to include [default: now]
     #[arg(long, value_name = "TIME", value_parser = parse, requires = "since")]
     until: Option<TimeInput>,
-    /// With `--since`, list the scheduled times and their states, and queue nothing
-    #[arg(long, requires = "since", conflicts_with = "wait")]
-    dry_run: bool,
+    /// With `--since` or a pattern, list the scheduled times and their states, and queue nothing
+    #[arg(long, conflicts_with = "wait")]
+    pub(super) dry_run: bool,
     /// With `--since`, also run the times that have no record, such as those before the job existed
     #[arg(long, requires = "since")]
     include_unrecorded: bool,

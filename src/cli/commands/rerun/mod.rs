@@ -1,6 +1,7 @@
 //! `cronlatch rerun`: requests a new run that repeats a finished one, or makes up for a period.
 
 mod backfill;
+mod pattern;
 mod progress;
 
 use std::path::Path;
@@ -11,12 +12,12 @@ use clap::{ArgGroup, Args};
 
 use self::backfill::Period;
 use super::trigger::{Trigger, TriggerOptions};
-use crate::cli::lookup::{find_run, unregistered_job};
+use crate::cli::lookup::{find_run, select_jobs, unregistered_job};
 use crate::cli::output::print_stderr;
 use crate::cli::{Database, Failure};
 use crate::fleet::HostName;
-use crate::job::JobName;
 use crate::job::instant::{TimeDirection, TimeInput, parse};
+use crate::job::{JobName, JobSelector};
 use crate::operator::backfill::only_time_of_day;
 use crate::operator::manual_run::Repetition;
 use crate::store::{RunRow, SharedStore};
@@ -24,6 +25,8 @@ use crate::store::{RunRow, SharedStore};
 #[derive(Args, Debug)]
 #[command(after_help = "Examples:
   cronlatch rerun backup                           # Rerun the latest run of a job
+  cronlatch rerun \"*\" --dry-run                    # List the jobs that need a rerun
+  cronlatch rerun \"report-*\"                       # Rerun those that match a pattern
   cronlatch rerun a390bfce --wait                  # Rerun one run and wait for it
   cronlatch rerun backup --reason \"disk was full\"  # Record why
   cronlatch rerun backup --host db-1               # On one host
@@ -32,7 +35,8 @@ use crate::store::{RunRow, SharedStore};
   cronlatch rerun backup --since 7d --wait         # Make up for it",
     group(ArgGroup::new("times").args(["scheduled_at", "since"])))]
 pub(super) struct Rerun {
-    /// The ID of a finished run (or at least six hex digits from its start or end), or a job name for its latest run
+    /// The ID of a finished run (or at least six hex digits from its start or end), a job name for its latest run, or a
+    /// pattern such as "report-*" for each matching job whose latest trigger failed or was lost, interrupted or missed
     #[arg(value_name = "RUN")]
     run: String,
     /// Rerun the job RUN for this scheduled time, even if the trigger was missed and has no run. A day is enough if the
@@ -51,18 +55,31 @@ pub(super) struct Rerun {
 impl Rerun {
     pub(super) fn run(&self, path: &Path) -> Result<(), Failure> {
         let db = Database::open(path)?;
+        if let Ok(name) = JobName::new(self.run.as_str())
+            && let pattern @ JobSelector::Pattern(_) = select_jobs(&db, &name)?
+        {
+            return self.repair_all(&db, &pattern, path);
+        }
         if let Some(since) = &self.period.since {
             return self.backfill(&db, since, path);
+        }
+        if self.period.dry_run {
+            return Err(Failure::usage("--dry-run needs --since, or a pattern such as \"report-*\""));
         }
         let repetition = match &self.scheduled_at {
             Some(time) => self.of_time(&db, time, path)?,
             None => self.of_run(&db)?,
         };
+        self.trigger_for(&db, repetition)?.request(&db, path)
+    }
+
+    /// Also prints the warnings about the rerun.
+    fn trigger_for(&self, db: &Database, repetition: Repetition) -> Result<Trigger, Failure> {
         for warning in db.query(async |store| repetition.warnings(store).await)? {
             print_stderr(&format!("{warning}\n"));
         }
         let Repetition { job, host, particulars, .. } = repetition;
-        Trigger::for_rerun(job, host, particulars, self.options.clone()).request(&db, path)
+        Ok(Trigger::for_rerun(job, host, particulars, self.options.clone()))
     }
 
     fn of_run(&self, db: &Database) -> Result<Repetition, Failure> {

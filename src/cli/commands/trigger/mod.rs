@@ -15,7 +15,7 @@ use crate::cli::lookup::unregistered_job;
 use crate::cli::output::{output_tail, print_stderr};
 use crate::cli::process::requester;
 use crate::cli::{Database, Failure, print, print_json, print_notice, timestamp};
-use crate::clock::human;
+use crate::clock::{BootInstant, human};
 use crate::fleet::HostName;
 use crate::job::JobName;
 use crate::job::instant::{TimeDirection, TimeInput, parse};
@@ -76,6 +76,14 @@ pub(super) struct TriggerOptions {
     pub(super) json: bool,
 }
 
+struct Submitted {
+    requests: Vec<Request>,
+    /// The time given with `--at`.
+    at: Option<DateTime<Utc>>,
+    /// The database's time.
+    now: DateTime<Utc>,
+}
+
 impl Trigger {
     pub(super) fn for_rerun(
         job: JobName,
@@ -90,8 +98,7 @@ impl Trigger {
         self.request(&Database::open(path)?, path)
     }
 
-    /// Records the request and reports its progress.
-    pub(super) fn request(&self, db: &Database, path: &Path) -> Result<(), Failure> {
+    fn submit(&self, db: &Database, path: &Path) -> Result<Submitted, Failure> {
         let (name, local_job) = (&self.job, db.config().typed_job(&self.job));
         let row = db.query_checked(async |store| {
             JobLookup { store, name, local: local_job }.loaded_on(self.host.as_ref()).await
@@ -111,11 +118,43 @@ impl Trigger {
             })
         })??;
         start.uninherited(db.config().typed_jobs()).iter().for_each(|warning| print_stderr(&format!("{warning}\n")));
-        let mut requests: Vec<_> =
-            recorded.into_iter().map(|recorded| Request { id: recorded.request, at: recorded.at, run: None }).collect();
+        let requests =
+            recorded.into_iter().map(|recorded| Request { id: recorded.request, at: recorded.at, run: None });
+        Ok(Submitted { requests: requests.collect(), at, now: row.now })
+    }
+
+    /// Records the requests of several jobs, and then reports their progress. One that is refused or fails does not stop the
+    /// others. Returns the failures.
+    pub(super) fn request_all(all: &[Self], db: &Database, path: &Path, json: bool) -> Result<Vec<Failure>, Failure> {
+        let mut failures = Vec::new();
+        let mut submitted = Vec::new();
+        for trigger in all {
+            match trigger.submit(db, path) {
+                Ok(Submitted { requests, .. }) => submitted.push((trigger, requests)),
+                Err(failure) => failures.push(failure),
+            }
+        }
+        let claimed_by = BootInstant::now() + CLAIM_TIMEOUT;
+        for (Self { job, options, .. }, requests) in &mut submitted {
+            let watcher = RequestWatcher { db, job, quiet: json };
+            watcher.report(&format!("Requested a run of {job}."));
+            watcher.follow(requests, (!options.wait).then(|| claimed_by.remaining()))?;
+            let ended = requests.iter().filter(|request| options.wait || never_runs(request));
+            failures.extend(ended.filter_map(|request| request.to_result().err()));
+        }
+        if json {
+            let runs = submitted.iter().flat_map(|(_, requests)| requests).filter_map(|request| request.run.as_ref());
+            print_json(&Vec::from_iter(runs.map(|run| json!(RunJson::from(run)))))?;
+        }
+        Ok(failures)
+    }
+
+    /// Records the request and reports its progress.
+    pub(super) fn request(&self, db: &Database, path: &Path) -> Result<(), Failure> {
+        let Submitted { mut requests, at, now } = self.submit(db, path)?;
         let watcher = RequestWatcher { db, job: &self.job, quiet: self.options.json };
         if let (Some(at), false) = (at, self.options.wait) {
-            return self.print_planned(&requests, at, row.now);
+            return self.print_planned(&requests, at, now);
         }
         watcher.report(&format!("Requested a run of {}.", self.job));
         if self.options.wait {
@@ -127,7 +166,7 @@ impl Trigger {
         }
         let claim_timeout = (!self.options.wait).then_some(CLAIM_TIMEOUT);
         watcher.follow(&mut requests, claim_timeout)?;
-        self.print_result(db, &requests, local_job.map(|job| job.start_deadline))
+        self.print_result(db, &requests, db.config().job(&self.job).map(|job| job.start_deadline))
     }
 
     fn start(&self, at: Option<DateTime<Utc>>) -> RunRequest {
@@ -215,9 +254,10 @@ impl Trigger {
             let counter = db.query(async |store| store.counter().await).ok();
             print(&self.unclaimed_message(counter.as_ref(), deadline))?;
         }
-        let never_runs = |request: &&Request| {
-            request.run.as_ref().is_some_and(|row| matches!(row.state, RunState::Skipped | RunState::Missed))
-        };
-        requests.iter().filter(never_runs).try_for_each(Request::to_result)
+        requests.iter().filter(|request| never_runs(request)).try_for_each(Request::to_result)
     }
+}
+
+fn never_runs(request: &Request) -> bool {
+    request.run.as_ref().is_some_and(|row| matches!(row.state, RunState::Skipped | RunState::Missed))
 }

@@ -249,10 +249,12 @@ impl PlanBuilder<'_> {
         };
         let recent: Vec<_> = found.newest.iter().copied().filter(|at| *at > self.bounds.since).collect();
         let late: Vec<_> = recent.iter().copied().rev().take(most).filter(|at| self.may_be_late(*at)).collect();
+        // With `latest`, `most` is 0 once a later period has supplied the late run.
+        let is_replaced = most == 0 || found.newest.iter().all(|at| self.has_newer_run(*at));
         let reason = match (self.bounds.cannot_run, self.job.catch_up) {
             (Some(why), _) => why,
             (None, CatchUp::None) => MissedReason::NoCatchUp,
-            (None, CatchUp::Latest) if recent.is_empty() => MissedReason::TooOld,
+            (None, CatchUp::Latest) if recent.is_empty() && !is_replaced => MissedReason::TooOld,
             (None, CatchUp::Latest) => MissedReason::Superseded,
             (None, CatchUp::All { .. }) if recent.len() > late.len() => MissedReason::TooMany,
             (None, CatchUp::All { .. }) => MissedReason::TooOld,
@@ -263,14 +265,14 @@ impl PlanBuilder<'_> {
 
     /// With `catch_up = "latest"`, a trigger does not run late once a newer one has a run, whatever its result.
     fn may_be_late(&self, at: DateTime<Utc>) -> bool {
-        let has_newer = || {
-            let mut rows = self.progress.with_row.iter().rev();
-            // Runs scheduled in the future were written under a wrong clock.
-            rows.find(|row| **row <= self.bounds.now).is_some_and(|newest| *newest > at)
-        };
         self.bounds.cannot_run.is_none()
             && (matches!(self.job.catch_up, CatchUp::All { .. })
-                || !has_newer() && self.until_next(at).is_none_or(|left| left > MIN_WAIT))
+                || !self.has_newer_run(at) && self.until_next(at).is_none_or(|left| left > MIN_WAIT))
+    }
+
+    fn has_newer_run(&self, at: DateTime<Utc>) -> bool {
+        // Runs scheduled in the future were written under a wrong clock.
+        self.progress.with_row.iter().rfind(|row| **row <= self.bounds.now).is_some_and(|newest| *newest > at)
     }
 
     /// Returns the time until the next trigger after `at` is due that no pause stops.

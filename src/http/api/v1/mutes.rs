@@ -69,7 +69,7 @@ struct UnmuteBody {
 
 /// Unmute a job.
 ///
-/// A problem that began during the mute is alerted if it remains. Also succeeds if the job is not muted.
+/// Any problem that remains is alerted. Also succeeds if the job is not muted.
 #[utoipa::path(post, path = "/api/v1/jobs/{name}/unmute", tag = "jobs", request_body = Option<UnmuteBody>,
     params(("name" = String, Path, description = "The job name, percent-encoded.")),
     responses(

@@ -29,7 +29,7 @@ const REWRITES: &[(Kind, &str, &str)] = &[
         "$4. The run succeeded $2$1 ($3). If they ",
     ),
     (Kind::TooLong, r"Run (\w+) of .+?( on \S+)? has been running (for .+?)\. ", "running $3 (run $1$2). "),
-    (Kind::Missed, r"Job .+? missed its trigger at (.+?) and has not run since: (.+?)\.( |$)", "$2 (due $1).$3"),
+    (Kind::Missed, r"Job .+? missed its trigger at (.+?)(?: and has not run since)?: (.+?)\.( |$)", "$2 (due $1).$3"),
     (Kind::Overdue, r"Job .+? has not succeeded for ", "no success for "),
     (Kind::Late, r"Job .+? is late(?: on \S+)?: ", ""),
     (Kind::Starved, r"Job .+? skipped its last (\d+ \w+) because (.+?)\. Check ", "$2 (last $1 skipped). Check "),

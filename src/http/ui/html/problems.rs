@@ -35,7 +35,7 @@ impl ProblemList<'_> {
             Some((cause, _)) if rerun.is_some() || *kind == Kind::TooShort => format!("{cause}."),
             _ => finding.text.clone(),
         };
-        let text = match (kind, text.split_once(" Use `cronlatch rerun`")) {
+        let text = match (kind, text.split_once(" Run `cronlatch rerun ")) {
             (Kind::UpstreamFailed, Some((cause, _))) => format!("{cause} Rerun that trigger to repair the chain."),
             _ => text,
         };

@@ -28,6 +28,7 @@ impl Records {
     fn succeed(&mut self, job: &str, scheduled: i64, finished: i64) {
         self.progress(job, scheduled).first_success.get_or_insert(at(finished));
         self.upstream.entry(Subject::new(job, &Target::fleet())).or_default().push(StartedRun {
+            has_timed_out: false,
             counts_for: at(scheduled),
             claimed_at: None,
             started_at: at(finished),

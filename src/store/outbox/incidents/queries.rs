@@ -33,6 +33,11 @@ impl<B: Backend> Incidents for B {
         alert.bind(self.write(RECORD, Sql::Same(INSERT_INCIDENT))).bind(name).execute().await
     }
 
+    async fn update_facts(&self, name: &str, alert: &NewNotification<'_>) -> Result<(), StoreError> {
+        let query = self.write(RECORD, UPDATE_FACTS).bind(name).bind(alert.destination.to_column());
+        query.bind(alert.event).bind(alert.payload).execute().await
+    }
+
     async fn resend(&self, row: &IncidentRow, alert: &NewNotification<'_>, is_wanted: bool) -> Result<(), StoreError> {
         row.bind(alert.bind(self.write(RECORD, RESEND)), is_wanted).execute().await
     }
@@ -46,11 +51,18 @@ impl<B: Backend> Incidents for B {
     }
 
     async fn incident_rows(&self, name: Option<&str>) -> Result<Vec<IncidentRow>, StoreError> {
-        let query = match name {
-            Some(name) => self.read("read an incident", ROWS_OF_ONE).bind(name),
-            None => self.read("review the open incidents", ALL_ROWS),
-        };
-        query.unprepared().map(incident_row).await
+        match name {
+            Some(name) => self.rows_of_incidents(&[name]).await,
+            None => self.read("review the open incidents", ALL_ROWS).unprepared().map(incident_row).await,
+        }
+    }
+
+    async fn rows_of_incidents(&self, names: &[&str]) -> Result<Vec<IncidentRow>, StoreError> {
+        self.read("read an incident", ROWS_OF_SOME).unprepared().bind(names).map(incident_row).await
+    }
+
+    async fn await_success(&self, job: &str) -> Result<(), StoreError> {
+        self.write(RECORD, AWAIT_SUCCESS).bind(job).execute().await
     }
 
     async fn incident_payload(&self, row: &IncidentRow) -> Result<Option<String>, StoreError> {
@@ -93,6 +105,7 @@ fn incident_row(row: &impl Row) -> Result<IncidentRow, StoreError> {
     let now: DateTime<Utc> = column(row, "now")?;
     // A time that was written while the clock was ahead must not postpone reminders.
     let since = |at: DateTime<Utc>| (now - at).to_std().unwrap_or(Duration::MAX);
+    let since_end = |name| column::<Option<DateTime<Utc>>>(row, name).map(|end| (now - end?).to_std().ok());
     Ok(IncidentRow {
         name: column(row, "name")?,
         destination: Destination::from_column(column(row, "destination")?),
@@ -103,8 +116,12 @@ fn incident_row(row: &impl Row) -> Result<IncidentRow, StoreError> {
         age: between(column::<Option<_>>(row, "raised_at")?.unwrap_or(now), now),
         since_sent: column::<Option<_>>(row, "sent_at")?.map(since),
         is_held: column(row, "is_held")?,
+        is_undelivered: column(row, "is_undelivered")?,
         is_muted: column(row, "is_muted")?,
         is_paused: column(row, "is_paused")?,
+        since_mute: since_end("muted_until")?,
+        since_pause: since_end("paused_until")?,
+        is_lasting: column(row, "is_lasting")?,
         cause: match column::<&str>(row, "cause")? {
             "persists" => Cause::Persists,
             "changing" => Cause::Changing,
@@ -125,16 +142,18 @@ const IS_REPORTED: &str = "(EXISTS (SELECT 1 FROM notices WHERE job = $2 AND tar
     OR EXISTS (SELECT 1 FROM silences WHERE job = $2 AND target = $3 AND told_for IS NOT NULL))";
 
 /// A problem that is reported but has no row was sent by an earlier release, so it needs its recovery even if this alert
-/// is held. An alert that the destination does not select leaves one that it does in place.
+/// is held. An alert that the destination does not select leaves one that it does in place, and so does one that
+/// has been queued before.
 const RAISE: Sql = Sql::Composed(|dialect| {
     let upsert = format!(
         "INSERT INTO incidents (name, destination, job, target, alert_id, event, payload, raised_at, sent_at, is_held)
 VALUES ($8, $4, $2, $3, $1, $5, CASE WHEN $10 THEN $6 END, cronlatch_now_v1(),
-        CASE WHEN NOT $11 OR {IS_REPORTED} THEN cronlatch_now_v1() END, $11)
+        CASE WHEN NOT $11 OR $8 LIKE 'job/%' AND {IS_REPORTED} THEN cronlatch_now_v1() END, $11)
 ON CONFLICT (name, destination) DO UPDATE
 SET alert_id = $1, event = $5, payload = excluded.payload, raised_at = excluded.raised_at, is_held = $11,
     sent_at = CASE WHEN $11 THEN incidents.sent_at ELSE excluded.sent_at END
-WHERE $10 OR incidents.payload IS NULL OR incidents.event = 'recovery'"
+WHERE ($10 OR incidents.payload IS NULL OR incidents.event = 'recovery')
+  AND NOT EXISTS (SELECT 1 FROM notifications n WHERE n.id = $1 AND n.destination = $4)"
     );
     change_incident(dialect, &upsert)
 });
@@ -143,11 +162,14 @@ WHERE $10 OR incidents.payload IS NULL OR incidents.event = 'recovery'"
 const RESEND: Sql = Sql::Composed(|dialect| {
     let update = format!(
         "UPDATE incidents SET alert_id = $1, sent_at = cronlatch_now_v1(), is_held = false
-WHERE {IS_UNCHANGED} AND (job = '(cluster)' OR {IS_REPORTED})
+WHERE {IS_UNCHANGED} AND (name NOT LIKE 'job/%' OR {IS_REPORTED})
   AND NOT EXISTS (SELECT 1 FROM notifications n WHERE n.id = $10 AND n.destination = $4 AND n.ended_at IS NULL)"
     );
     change_incident(dialect, &update)
 });
+
+const UPDATE_FACTS: Sql =
+    Sql::Same("UPDATE incidents SET payload = $4 WHERE name = $1 AND destination = $2 AND event = $3");
 
 const DEFER_RECOVERY: Sql = Sql::Composed(|_| {
     format!(
@@ -160,17 +182,28 @@ const SETTLE: Sql =
     Sql::Composed(|dialect| change_incident(dialect, &format!("DELETE FROM incidents WHERE {IS_UNCHANGED}")));
 
 /// An interrupted report is repeated soon after its lease has expired, if at all. Two of the cluster's incidents concern
-/// a job, whose mute or pause stops their reminders.
+/// a job, whose mute or pause stops their reminders. A pause does not excuse a run that hangs or blocks its lock.
 fn rows_where(dialect: Dialect, condition: &str) -> String {
     let (clock, recently) = (dialect.clock(), dialect.plus("c.now", "-1 minute"));
+    let obeys_pause = "(i.job = '(cluster)' OR i.name LIKE 'job/%')";
     let is_paused = paused_now!("j", "c.now");
     format!(
-        "SELECT i.name, i.destination, i.job, i.target, i.alert_id, i.event, i.raised_at, i.sent_at, i.is_held, c.now,
-       coalesce(j.muted_until > c.now, false) AS is_muted, coalesce({is_paused}, false) AS is_paused,
-       CASE WHEN i.job = '(cluster)' THEN 'persists'
-            WHEN i.name NOT LIKE 'job/%' THEN CASE WHEN i.name IN (
-                SELECT 'too_long/' || id FROM runs WHERE state IN ('waiting', 'claimed', 'running')
-                UNION ALL SELECT 'on_stop_failed/' || run FROM cleanups) THEN 'persists' ELSE 'over' END
+        "WITH open_runs AS MATERIALIZED (SELECT job, target, started_at FROM runs WHERE state IN ('waiting', 'claimed', 'running'))
+SELECT i.name, i.destination, i.job, i.target, i.alert_id, i.event, i.raised_at, i.sent_at, i.is_held, c.now,
+       EXISTS (SELECT 1 FROM notifications q WHERE q.id = i.alert_id AND q.destination = i.destination AND q.ended_at IS NULL)
+           AS is_undelivered,
+       coalesce(j.muted_until > c.now, false) AS is_muted, j.muted_until,
+       coalesce({is_paused} AND {obeys_pause}, false) AS is_paused,
+       CASE WHEN {obeys_pause} THEN j.paused_until END AS paused_until,
+       CASE WHEN i.job = '(cluster)' THEN true
+            WHEN i.name LIKE 'job/%' THEN s.told_for IS NOT NULL OR i.event = 'late' AND EXISTS (
+                SELECT 1 FROM start_watches w WHERE w.job = i.job AND w.target = i.target AND w.late_since IS NOT NULL)
+            WHEN i.event = 'too_long' THEN EXISTS (
+                SELECT 1 FROM open_runs r WHERE r.job = i.job AND r.target = i.target AND r.started_at < i.raised_at)
+            WHEN i.event = 'on_stop_failed' THEN EXISTS (
+                SELECT 1 FROM cronlatch_owed_cleanups_v1 o WHERE o.job = i.job AND o.target = i.target AND o.error IS NOT NULL)
+            ELSE false END AS is_lasting,
+       CASE WHEN i.name NOT LIKE 'job/%' THEN 'persists'
             WHEN n.telling_until > {recently} OR s.telling_until > {recently} THEN 'changing'
             WHEN n.recovery_due THEN 'persists'
             WHEN s.told_for < s.succeeded_at THEN 'changing'
@@ -190,7 +223,11 @@ WHERE {condition}"
 
 const ALL_ROWS: Sql = Sql::Composed(|dialect| rows_where(dialect, "i.destination <> 'log'"));
 
-const ROWS_OF_ONE: Sql = Sql::Composed(|dialect| rows_where(dialect, "i.name = $1"));
+const ROWS_OF_SOME: Sql = Sql::Composed(|dialect| rows_where(dialect, &format!("i.name {}", dialect.in_list("$1"))));
+
+/// No definition has the empty digest.
+const AWAIT_SUCCESS: Sql =
+    Sql::Same("INSERT INTO subscriptions (job, digest, successes) VALUES ($1, '', true) ON CONFLICT DO NOTHING");
 
 const PAYLOAD: Sql = Sql::Same(
     "SELECT payload FROM incidents WHERE name = $1 AND destination = $2 AND alert_id = $3 AND payload IS NOT NULL",

@@ -81,7 +81,7 @@ WHEN (NEW.told_for < NEW.succeeded_at) EXECUTE FUNCTION cronlatch_queue_outcome_
 -- The problems that have been reported to a destination or held back by a mute, and whose end has not been reported.
 CREATE TABLE incidents (
     -- The `incident` field of its alerts, such as 'host/NAME'.
-    -- For a job, 'job/JOB/TARGET', or 'EVENT/RUN' for a held alert about one run.
+    -- For a job, 'job/JOB/TARGET', or 'EVENT/JOB/TARGET' if it is about one run. Release 0.4.0 uses 'EVENT/RUN'.
     name         text    NOT NULL,
     destination  text    NOT NULL,
     -- Set when the host that is down is forgotten.

@@ -169,7 +169,9 @@ CREATE TABLE host_jobs (
     -- Why the daemon refuses its token file.
     token_error     text,
     -- Equals schedule_digest if all of the host's files were valid, so that a missing job was removed on purpose.
-    complete_digest text
+    complete_digest text,
+    -- `[daemon] ephemeral`.
+    is_ephemeral    boolean NOT NULL DEFAULT false
 );
 
 -- The separate pauses that make up the one in a job's row, and those that are planned.
@@ -217,7 +219,7 @@ CREATE TABLE start_watches (
     -- The first later due time, once a check has seen it, and the scheduled time of its run.
     due_at          timestamptz,
     due_for         timestamptz,
-    -- Earlier time does not count, because the target's host was absent.
+    -- Earlier time does not count, because the target's host was absent or no daemon could claim.
     counted_from    timestamptz,
     -- When the job was found to be late, and why.
     late_since      timestamptz,

@@ -125,7 +125,7 @@ WHERE EXISTS (
 -- The problems that have been reported to a destination or held back by a mute, and whose end has not been reported.
 CREATE TABLE incidents (
     -- The `incident` field of its alerts, such as 'host/NAME'.
-    -- For a job, 'job/JOB/TARGET', or 'EVENT/RUN' for a held alert about one run.
+    -- For a job, 'job/JOB/TARGET', or 'EVENT/JOB/TARGET' if it is about one run. Release 0.4.0 uses 'EVENT/RUN'.
     name         TEXT    NOT NULL,
     destination  TEXT    NOT NULL,
     -- Set when the host that is down is forgotten.

@@ -187,7 +187,9 @@ CREATE TABLE host_jobs (
     -- Why the daemon refuses its token file.
     token_error     TEXT,
     -- Equals schedule_digest if all of the host's files were valid, so that a missing job was removed on purpose.
-    complete_digest TEXT
+    complete_digest TEXT,
+    -- `[daemon] ephemeral`.
+    is_ephemeral    INTEGER NOT NULL DEFAULT 0
 );
 
 -- The separate pauses that make up the one in a job's row, and those that are planned.
@@ -256,7 +258,7 @@ CREATE TABLE start_watches (
     -- The first later due time, once a check has seen it, and the scheduled time of its run.
     due_at          TEXT    CHECK (due_at GLOB '????-??-??T??:??:??.???Z'),
     due_for         TEXT    CHECK (due_for GLOB '????-??-??T??:??:??.???Z'),
-    -- Earlier time does not count, because the target's host was absent.
+    -- Earlier time does not count, because the target's host was absent or no daemon could claim.
     counted_from    TEXT    CHECK (counted_from GLOB '????-??-??T??:??:??.???Z'),
     -- When the job was found to be late, and why.
     late_since      TEXT    CHECK (late_since GLOB '????-??-??T??:??:??.???Z'),

@@ -1,0 +1,58 @@
+//! The sentences that say what to do about a problem, which `status` and the alerts share.
+
+use std::ops::RangeInclusive;
+
+use chrono::{DateTime, Utc};
+
+use super::argument;
+use crate::operator::backfill::period_options;
+use crate::operator::why::{rerun_command, rerun_with};
+use crate::store::RunRow;
+use crate::trigger::{RunState, TriggerKind};
+
+/// For a host without heartbeats, which may only be cut off.
+pub(crate) const CHECK_DAEMON: &str =
+    "Check there that the daemon runs, and with `cronlatch doctor` that it can reach the database.";
+
+/// Returns `None` unless the run has ended without doing its work.
+pub(crate) fn repair(run: &RunRow) -> Option<String> {
+    let id = run.run.short();
+    Some(match run.state {
+        RunState::Failed => format!("Read `cronlatch logs {id}`, then try again with `cronlatch rerun {id}`."),
+        RunState::Lost | RunState::Cancelled => format!("Check for partial work, then run `cronlatch rerun {id}`."),
+        RunState::Missed if run.kind == TriggerKind::Manual || run.attempt > 1 => {
+            format!("To run it now, use `cronlatch rerun {id}`.")
+        }
+        RunState::Missed => make_up(&run.job, run.scheduled_at..=run.scheduled_at, run.target.as_str()),
+        RunState::Waiting | RunState::Claimed | RunState::Running | RunState::Succeeded | RunState::Skipped => {
+            return None;
+        }
+    })
+}
+
+/// For scheduled times that were missed.
+pub(crate) fn make_up(job: &str, times: RangeInclusive<DateTime<Utc>>, target: &str) -> String {
+    let (first, last) = times.into_inner();
+    let latest = rerun_command(job, last, target);
+    if first == last {
+        return format!("To run it now, use `{latest}`.");
+    }
+    let host = if target.is_empty() { String::new() } else { format!(" --host {}", argument(target)) };
+    let all = rerun_with(job, &(period_options(first, last) + &host));
+    format!("To run the last time now, use `{latest}`, or for all of them `{all}`.")
+}
+
+/// For a success that looks wrong.
+pub(crate) fn check_work(run: &RunRow) -> String {
+    format!("Check in `cronlatch logs {}` that it did its work.", run.run.short())
+}
+
+pub(crate) fn cancel_if_hung(run: &RunRow) -> String {
+    let id = run.run.short();
+    format!("Read `cronlatch logs {id}`, and run `cronlatch cancel {id}` if it hangs.")
+}
+
+/// For a job without a recent success.
+pub(crate) fn find_cause(job: &str) -> String {
+    format!("Check `cronlatch runs {}`.", argument(job))
+}
