@@ -4,6 +4,9 @@
 # CronlatchDown assumes that the scrape job is named "cronlatch". Severity `page` needs immediate attention; `ticket`
 # can wait for working hours. The `job_name` label is the name of a cronlatch job. It is empty for jobs that are not
 # configured on the reporting host.
+#
+# If several clusters share a Prometheus or an Alertmanager, give each one's targets a `cluster` label, which every rule
+# keeps. Most rules know nothing of drains and maintenance windows, so planned work needs a silence in Alertmanager.
 
 groups:
   - name: cronlatch
@@ -19,9 +22,9 @@ groups:
             host and `journalctl -u cronlatch` on this one.
 
       # Covers jobs that set `alert_if_no_success` and are not muted or paused. For other jobs, set a threshold on
-      # time() - max by (job_name) (cronlatch_last_success_timestamp_seconds{job_name="backup"})
+      # time() - max by (job, cluster, job_name) (cronlatch_last_success_timestamp_seconds{job_name="backup"})
       - alert: CronlatchJobOverdue
-        expr: max by (job_name) (cronlatch_job_problem{kind="overdue"}) == 1
+        expr: max by (job, cluster, job_name) (cronlatch_job_problem{kind="overdue"}) == 1
         labels: { severity: page }
         annotations:
           summary: "Job {{ $labels.job_name }} has not succeeded within its `alert_if_no_success` period."
@@ -31,7 +34,7 @@ groups:
 
       # The time comes from the database. A counter would miss a loss, because the crash that causes it also resets it.
       - alert: CronlatchRunLost
-        expr: time() - max by (job_name) (cronlatch_last_lost_timestamp_seconds) < 15 * 60
+        expr: time() - max by (job, cluster, job_name) (cronlatch_last_lost_timestamp_seconds) < 15 * 60
         labels: { severity: page }
         annotations:
           summary: "A run of job {{ $labels.job_name }} was lost, and its outcome is unknown."
@@ -40,7 +43,7 @@ groups:
             unless the job sets `on_crash = "rerun"`. Check for partial work, then use `cronlatch rerun`.
 
       - alert: CronlatchLockLost
-        expr: sum by (instance) (increase(cronlatch_lock_losses_total[15m])) > 0
+        expr: sum by (job, cluster, instance) (increase(cronlatch_lock_losses_total[15m])) > 0
         labels: { severity: ticket }
         annotations:
           summary: "A job on {{ $labels.instance }} lost its lock while it was running."
@@ -50,7 +53,7 @@ groups:
       # The problems of jobs that `cronlatch status --check` reports: failed, missed, starved, without a host, and so on.
       # Overdue jobs have their own rule. A job that an upstream failure blocks is covered by the alert for that failure.
       - alert: CronlatchJobFailing
-        expr: max by (job_name, kind) (cronlatch_job_problem{kind!~"overdue|upstream_failed"}) == 1
+        expr: max by (job, cluster, job_name, kind) (cronlatch_job_problem{kind!~"overdue|upstream_failed"}) == 1
         for: 5m
         labels: { severity: ticket }
         annotations:
@@ -58,7 +61,7 @@ groups:
           description: "Run `cronlatch status --check --job {{ $labels.job_name }}` to see the cause and what to do."
 
       - alert: CronlatchAllHostsDrained
-        expr: max(cronlatch_problems{kind="all_drained"}) > 0
+        expr: max by (job, cluster) (cronlatch_problems{kind="all_drained"}) > 0
         for: 5m
         labels: { severity: page }
         annotations:
@@ -67,7 +70,7 @@ groups:
 
       # Covers the problems that have no rule of their own, such as a dead host. Remove it if the other rules suffice.
       - alert: CronlatchUnhealthy
-        expr: max(cronlatch_health_status) > 0
+        expr: max by (job, cluster) (cronlatch_health_status) > 0
         for: 30m
         labels: { severity: ticket }
         annotations:
@@ -86,7 +89,7 @@ groups:
             `cronlatch doctor` on it to find the cause.
 
       - alert: CronlatchDatabaseBehind
-        expr: max(cronlatch_database_behind) == 1
+        expr: max by (job, cluster) (cronlatch_database_behind) == 1
         labels: { severity: page }
         annotations:
           summary: "The database has lost commits, so no host is starting runs."

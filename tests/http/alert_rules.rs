@@ -106,3 +106,26 @@ fn each_crash_of_a_single_daemon_advances_the_time_of_the_last_loss() {
         assert!((-1.0..900.0).contains(&age), "the rule would not fire for a loss {age} s ago");
     }
 }
+
+#[test]
+#[ignore = "needs Prometheus"]
+fn each_cluster_has_its_own_alerts() {
+    let in_three_clusters = |(alert, metric, labels): (&str, &str, &str)| {
+        let clusters = [r#"job="a",cluster="east""#, r#"job="a",cluster="west""#, r#"job="b",cluster="west""#];
+        let values = if alert == "CronlatchRunLost" { "2400x40" } else { "1x40" };
+        let mut case = case(alert, "", "", &[(40, true)]);
+        case["input_series"] =
+            json!(clusters.map(|it| json!({"series": format!("{metric}{{{it},{labels}}}"), "values": values})));
+        case["promql_expr_test"][0]["exp_samples"][0]["value"] = json!(3);
+        case
+    };
+    let rules = [
+        ("CronlatchJobOverdue", "cronlatch_job_problem", r#"kind="overdue""#),
+        ("CronlatchRunLost", "cronlatch_last_lost_timestamp_seconds", ""),
+        ("CronlatchJobFailing", "cronlatch_job_problem", r#"kind="failed""#),
+        ("CronlatchAllHostsDrained", "cronlatch_problems", r#"kind="all_drained""#),
+        ("CronlatchUnhealthy", "cronlatch_health_status", ""),
+        ("CronlatchDatabaseBehind", "cronlatch_database_behind", ""),
+    ];
+    assert_passes(&rules.map(in_three_clusters));
+}

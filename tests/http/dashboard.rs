@@ -6,7 +6,7 @@ use super::alert_rules::assert_passes;
 use crate::docs::page;
 
 /// The panels that are green at zero.
-const COUNTS: [&str; 3] = ["Overdue jobs", "Disconnected hosts", "Misconfigured hosts"];
+const COUNTS: [&str; 4] = ["Overdue jobs", "Jobs with lost runs (24h)", "Disconnected hosts", "Misconfigured hosts"];
 
 fn panels() -> Vec<Value> {
     let dashboard: Value = serde_json::from_str(&page("config/grafana-dashboard.json")).unwrap();
@@ -31,6 +31,7 @@ fn the_counts_are_zero_only_while_a_daemon_reports() {
         ("cronlatch_config_valid", "1 0 stale"),
         ("cronlatch_live_daemons", "1 1 stale"),
         (r#"cronlatch_job_overdue{job_name="backup"}"#, "_ 1 stale"),
+        (r#"cronlatch_last_lost_timestamp_seconds{job_name="backup"}"#, "-90000 60 stale"),
     ];
     let counts = COUNTS.map(|title| [expect(title, 0, Some(0)), expect(title, 1, Some(1)), expect(title, 2, None)]);
     let live = vec![expect("Live daemons", 0, Some(1)), expect("Live daemons", 2, Some(0))];
