@@ -7,6 +7,7 @@ mod build;
 mod copying;
 mod fixture;
 mod host_state;
+mod incidents;
 mod interface;
 mod json;
 mod late_jobs;
