@@ -301,4 +301,50 @@ pub static RULES: &[Rule] = &[
             "if MUTATED { Periods::default() } else { hosts.expected_drains(subject) }",
         )],
     },
+    Rule {
+        name: "a further failure is repeated",
+        scenario: "backup_fails_on_three_nights",
+        violation: "no_repeated_failure",
+        removals: &[rust(
+            "src/alert/incident/mod.rs",
+            "self.since_alert > REPEAT_FAILURE_AFTER",
+            "!MUTATED && self.since_alert > REPEAT_FAILURE_AFTER",
+        )],
+    },
+    Rule {
+        name: "a lasting problem is repeated",
+        scenario: "lasting_problems_are_repeated_daily",
+        violation: "no_reminder",
+        removals: &[rust(
+            "src/alert/incident/mod.rs",
+            "self.since_sent >= DEFAULT_REMINDER_INTERVAL",
+            "!MUTATED && self.since_sent >= DEFAULT_REMINDER_INTERVAL",
+        )],
+    },
+    Rule {
+        name: "an incident is repeated after its excuse",
+        scenario: "incidents_outlast_a_mute_and_a_window",
+        violation: "no_repeat_after_excuse",
+        removals: &[rust("src/alert/incident/mod.rs", "time < self.since_sent", "!MUTATED && time < self.since_sent")],
+    },
+    Rule {
+        name: "the incident of a run closes",
+        scenario: "run_hangs_again_after_its_repair",
+        violation: "open_incident",
+        removals: &[rust(
+            "src/alert/incident/sink.rs",
+            "self.is_ended_by(&rows[0], success)",
+            "!MUTATED && self.is_ended_by(&rows[0], success)",
+        )],
+    },
+    Rule {
+        name: "a job that resumes after an outage is quiet",
+        scenario: "jobs_resume_after_an_outage",
+        violation: "alert_after_outage",
+        removals: &[rust(
+            "src/alert/detect/misses.rs",
+            "could_not_claim(store, &hosts, at)",
+            "!MUTATED && could_not_claim(store, &hosts, at)",
+        )],
+    },
 ];
