@@ -7,6 +7,8 @@ use std::process::{Child, Command, Output, Stdio};
 
 use serde_json::Value;
 
+use cronlatch::selftest::ledger::{Entries, Mark};
+
 use crate::support::daemon::binary;
 use crate::support::database::Database;
 use crate::support::scratch::{CleanupSignal, Scratch};
@@ -61,11 +63,32 @@ impl Fixture {
         eventually("jobs write to the ledger", WAIT_TIMEOUT, || self.written() > before + 1_000);
     }
 
+    /// Waits until each of the three hosts has started a job. The test period begins only when all are up.
+    #[track_caller]
+    pub fn wait_for_all_hosts(&self) {
+        eventually("every host starts a job", WAIT_TIMEOUT, || self.entries().runs_by_host().len() == 3);
+    }
+
+    /// Waits until `count` triggers have started whose times are later than any in the ledger.
+    #[track_caller]
+    pub fn wait_for_new_triggers(&self, count: usize) {
+        let newest = self.entries().marked(Mark::Start).map(|start| start.scheduled_at.clone()).max().unwrap();
+        for started in 0..count {
+            eventually("another trigger starts", WAIT_TIMEOUT, || {
+                self.entries().runs_per_trigger().keys().filter(|(_, time)| *time > newest).count() > started
+            });
+        }
+    }
+
     /// Waits until a job has run in the second slot of the workload's counted lock.
     #[track_caller]
     pub fn wait_for_second_slot(&self) {
         let is_used = |ledger: PathBuf| fs::read_to_string(ledger).is_ok_and(|text| text.contains("\tcounted#slot2\t"));
         eventually("a job runs in slot 2", WAIT_TIMEOUT, || self.ledgers().any(is_used));
+    }
+
+    fn entries(&self) -> Entries {
+        fs::read_to_string(self.ledgers().next().unwrap()).unwrap().parse().unwrap()
     }
 
     fn ledgers(&self) -> impl Iterator<Item = PathBuf> {

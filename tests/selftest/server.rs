@@ -19,10 +19,11 @@ use crate::support::wait::{WAIT_TIMEOUT, eventually};
 /// The server's `max_connections`.
 const CONNECTIONS: usize = 50;
 
-/// Starts a self-test that runs until [`judged`] stops it.
+/// Starts a self-test that runs until [`stop_and_verify`] stops it.
 pub fn start(corner: &Fixture, env: &[(&str, &str)]) -> Child {
     let command = corner.start(&["--for", "10m", "--json"], env);
     corner.wait_for_work();
+    corner.wait_for_all_hosts();
     command
 }
 
@@ -39,6 +40,8 @@ pub fn stop_and_verify(corner: &Fixture, command: Child) {
 #[track_caller]
 fn wait_for_a_while(corner: &Fixture) {
     let written = corner.written();
+    // A few long runs write as much as many short ones, and the report counts triggers.
+    corner.wait_for_new_triggers(20);
     // The timeout applies to each step, so that it requires progress and not a fast machine.
     while corner.written() <= written + 200_000 {
         corner.wait_for_work();
