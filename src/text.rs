@@ -3,10 +3,12 @@
 //! A byte order mark is removed, UTF-16 is converted, and line endings become `\n`. Bytes that are not valid UTF-8 are
 //! replaced and their positions recorded, so that each format can ignore them in comments and reject them elsewhere.
 //! Every read has a size limit. [`spelling`] suggests corrections for the names that users write, and
-//! [`escape`] makes their text safe to display.
+//! [`escape`] makes their text safe to display. [`styled`] and [`tail`] do the same for the output of their jobs.
 
 pub(crate) mod escape;
 pub(crate) mod spelling;
+pub(crate) mod styled;
+pub(crate) mod tail;
 
 use std::fs::{File, Metadata, OpenOptions};
 use std::io::{self, Read};

@@ -16,6 +16,7 @@ use crate::events;
 use crate::fleet::HostName;
 use crate::job::{Job, JobName, TypedJob};
 use crate::store::{Extensions, RunResult, SharedStore, Silence, SilenceAlert};
+use crate::text::tail::plain_tail;
 use crate::trigger::{MissedReason, RunState, Target, TerminationSignal, Trigger};
 
 /// An event that may cause a notification. It must already be recorded in the run history.
@@ -181,7 +182,7 @@ impl Notifier {
         };
         let signal = result.signal.map(|signal| format!("killed by {}", TerminationSignal(signal)));
         let cause = result.reason.clone().or(signal);
-        let body = [output, cause.as_deref()].map(Option::unwrap_or_default).concat();
+        let body = [output.map(plain_tail), cause].map(Option::unwrap_or_default).concat();
         self.pings.enqueue(job, Some(trigger), kind, &body);
     }
 

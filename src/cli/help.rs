@@ -1,6 +1,7 @@
 //! The top-level `--help`, which lists the commands by task. clap can only list them under one heading.
 
 use clap::builder::Styles;
+use clap::error::{ContextKind, ContextValue};
 use clap::{Command, CommandFactory};
 
 use super::Arguments;
@@ -37,6 +38,22 @@ fn command_line(command: &Command) -> String {
     format!("  {literal}{:<11}{literal:#}  {about}{aliases}\n", command.get_name())
 }
 
+/// Names the right command if the unknown one is what other tools call it. clap only knows similar spellings.
+pub(super) fn redirection(error: &clap::Error) -> Option<String> {
+    let Some(ContextValue::String(name)) = error.get(ContextKind::InvalidSubcommand) else { return None };
+    let advice = match name.as_str() {
+        "list" | "ls" => "`cronlatch jobs` lists the jobs, `cronlatch hosts` the hosts and `cronlatch locks` the locks",
+        "history" => "`cronlatch runs` lists past runs, and `cronlatch activity` what operators did",
+        "reload" => "run `sudo systemctl reload cronlatch`, or send SIGHUP to the daemon",
+        "stop" | "kill" => {
+            "`cronlatch cancel JOB` stops a run, `cronlatch pause JOB` a job, and `sudo systemctl stop cronlatch` the daemon"
+        }
+        "validate" => "`cronlatch check` validates the configuration",
+        _ => return None,
+    };
+    Some(format!("there is no command `{name}`; {advice}"))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -57,5 +74,16 @@ mod tests {
         let help = parser().term_width(10_000).render_help().to_string();
         let (commands, _) = help.split_once("Options:").unwrap();
         assert_eq!(commands.lines().filter(|line| line.len() > 80).collect::<Vec<_>>(), [""; 0]);
+    }
+
+    #[test]
+    fn the_commands_of_other_tools_lead_to_ours() {
+        let advice = |name| redirection(&parser().try_get_matches_from(["cronlatch", name]).unwrap_err());
+        let pairs =
+            [("list", "jobs"), ("history", "runs"), ("reload", "systemctl"), ("stop", "cancel"), ("validate", "check")];
+        for (typed, meant) in pairs {
+            assert!(advice(typed).unwrap().contains(meant), "{typed}");
+        }
+        assert_eq!(advice("stauts"), None);
     }
 }

@@ -171,7 +171,7 @@ pub(super) fn unregistered_job(db: &Database, job: &JobName, path: &Path) -> Fai
         }
     };
     // A file with a problem may define the job, and makes the daemon refuse a reload. Only a daemon needs jobs.
-    let is_invalid = db.config().problems.iter().any(|problem| problem.wrong != "No jobs are defined.");
+    let is_invalid = db.config().problems.iter().any(|problem| !problem.is_lack_of_jobs());
     let hint = "\nThis host's files have problems, which prevent a reload. Run `cronlatch check`.";
     Failure::usage(if is_invalid { message + hint } else { message })
 }

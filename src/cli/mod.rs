@@ -18,6 +18,7 @@ mod lookup;
 mod output;
 mod process;
 mod table;
+mod time_column;
 mod wrap;
 
 use std::ffi::OsString;
@@ -55,6 +56,9 @@ pub(crate) fn run(arguments: impl Iterator<Item = OsString>) -> ExitCode {
             let is_json = matches!(matches.try_get_one("json"), Ok(Some(&true)));
             arguments.run(is_json).unwrap_or_else(Failure::report)
         }
-        Err(error) => failure::report_clap_error(error),
+        Err(error) => match help::redirection(&error) {
+            Some(advice) => Failure::usage(advice).report(),
+            None => failure::report_clap_error(error),
+        },
     }
 }

@@ -25,6 +25,8 @@ pub(super) enum Overflow {
     Keep,
     /// Wrapped between words.
     Wrap,
+    /// Cut off. For a description that another command shows in full.
+    Cut,
     /// Omitted.
     Omit,
 }
@@ -69,6 +71,16 @@ struct Layout {
     index: usize,
     width: usize,
     min_width: usize,
+    overflow: Overflow,
+}
+
+impl Layout {
+    fn lines_of(&self, cell: &str) -> Vec<String> {
+        if self.overflow == Overflow::Cut && cell.chars().count() > self.width {
+            return vec![cell.chars().take(self.width - 1).chain(['…']).collect()];
+        }
+        wrap(String::new(), cell, 0, self.width)
+    }
 }
 
 /// Lays out the header and the rows in `limit` columns, given the `widths` of their contents.
@@ -79,9 +91,10 @@ fn fit(columns: &[Column<'_>], rows: &[Vec<String>], widths: &[usize], limit: us
         let min_width = match overflow {
             Overflow::Keep => width,
             Overflow::Wrap => word_widths.fold(MIN_TEXT_WIDTH.max(heading.len()), usize::max).min(width),
+            Overflow::Cut => heading.len(),
             Overflow::Omit => return None,
         };
-        Some(Layout { index, width, min_width })
+        Some(Layout { index, width, min_width, overflow: *overflow })
     });
     let mut layouts = layouts.peekable();
     let (mut lines, mut indent) = (Vec::new(), 0);
@@ -93,6 +106,8 @@ fn fit(columns: &[Column<'_>], rows: &[Vec<String>], widths: &[usize], limit: us
         {
             group.push(next);
         }
+        // Without room for even its heading, it is not worth a line of its own.
+        layouts.next_if(|next| next.overflow == Overflow::Cut);
         shrink(&mut group, room);
         lines.extend(group_lines(&group, rows, indent));
         indent = GAP;
@@ -119,7 +134,7 @@ fn group_lines(group: &[Layout], rows: &[Vec<String>], indent: usize) -> Vec<(us
         if indent > 0 && group.iter().all(|column| cell(column) == "-") {
             continue;
         }
-        let cells: Vec<_> = group.iter().map(|column| wrap(String::new(), cell(column), 0, column.width)).collect();
+        let cells: Vec<_> = group.iter().map(|column| column.lines_of(cell(column))).collect();
         for line in 0..cells.iter().map(Vec::len).max().unwrap_or(0) {
             numbers.push(number);
             lines.push(cells.iter().map(|cell| cell.get(line).cloned().unwrap_or_default()).collect());

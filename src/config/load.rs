@@ -313,7 +313,7 @@ impl Loader {
                 dir.join("NAME.toml").display()
             ),
         };
-        self.problems.push(Problem::for_file(Scope::Settings, main.to_owned(), "No jobs are defined.", remedy));
+        self.problems.push(Problem::no_jobs(main.to_owned(), remedy));
     }
 
     fn finish(self, settings: Option<Settings>) -> Loaded {

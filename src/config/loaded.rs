@@ -88,7 +88,7 @@ impl Loaded {
     pub(crate) fn require_a_job(&mut self, main: &Path) {
         if self.jobs.is_empty() && self.problems.is_empty() {
             let remedy = "Restore the job files, or restart the daemon to run it as a lock service.";
-            self.problems.push(Problem::for_file(Scope::Settings, main.to_owned(), "No jobs are defined.", remedy));
+            self.problems.push(Problem::no_jobs(main.to_owned(), remedy));
         }
     }
 

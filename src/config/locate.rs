@@ -7,6 +7,7 @@ use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 
 use super::document::check_root_ownership;
+use super::problem::USE_SUDO;
 use super::problem::{Problem, Scope};
 
 /// The default path of the main file.
@@ -46,7 +47,8 @@ pub fn list_job_files(dir: &Path, is_root: bool) -> (Vec<PathBuf>, Vec<Problem>)
             (Vec::new(), vec![Problem::for_file(scope, dir.to_owned(), message, remedy)])
         }
         Err(error) => {
-            let remedy = "Make it readable by the user that runs cronlatch, or remove it.";
+            let is_denied = error.kind() == io::ErrorKind::PermissionDenied;
+            let remedy = if is_denied { USE_SUDO } else { "Replace it with a directory, or remove it." };
             let message = format!("Cannot read the directory: {error}.");
             (Vec::new(), vec![Problem::for_file(scope, dir.to_owned(), message, remedy)])
         }

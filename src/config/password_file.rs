@@ -4,6 +4,7 @@ use std::io;
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
+use super::problem::USE_SUDO;
 use crate::text::{self, Text};
 
 /// The reason a password file cannot be used. Messages never quote its contents.
@@ -31,10 +32,8 @@ impl InvalidPasswordFile {
                 "Create it with the password on the first line.".to_owned()
             }
             Self::Unreadable(error) if error.kind() == io::ErrorKind::InvalidData => "Save it as UTF-8.".to_owned(),
-            Self::Unreadable(error) if error.kind() == io::ErrorKind::FileTooLarge => {
-                "Check that the path names the right file.".to_owned()
-            }
-            Self::Unreadable(_) => "Make it readable by the user that runs cronlatch.".to_owned(),
+            Self::Unreadable(error) if error.kind() == io::ErrorKind::PermissionDenied => USE_SUDO.to_owned(),
+            Self::Unreadable(_) => "Check that the path names the right file.".to_owned(),
             Self::Irregular => "Specify a file that has the password on its first line.".to_owned(),
             Self::Open(_) => format!("Run `chmod 640 {}`.", path.display()),
             Self::Empty => "Put the password on that line.".to_owned(),

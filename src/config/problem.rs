@@ -65,6 +65,17 @@ pub struct Problem {
 }
 
 impl Problem {
+    const NO_JOBS: &str = "No jobs are defined.";
+
+    pub(super) fn no_jobs(main: PathBuf, remedy: impl Into<String>) -> Self {
+        Self::for_file(Scope::Settings, main, Self::NO_JOBS, remedy)
+    }
+
+    /// Only a daemon needs jobs. The type is released, so it cannot have a field for its kind.
+    pub(crate) fn is_lack_of_jobs(&self) -> bool {
+        self.wrong == Self::NO_JOBS
+    }
+
     /// Creates a problem that concerns a whole file.
     pub(super) fn for_file(scope: Scope, file: PathBuf, message: impl Into<String>, remedy: impl Into<String>) -> Self {
         Self {
@@ -159,6 +170,9 @@ impl Problems {
         self.kept
     }
 }
+
+/// The remedy if permission to read a file is denied. A file with secrets is refused if all users can read it.
+pub(super) const USE_SUDO: &str = "Run the command with `sudo`. If the daemon cannot read it, give its group access.";
 
 #[cfg(test)]
 mod tests {

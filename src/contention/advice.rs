@@ -79,7 +79,16 @@ impl Observed {
 
 /// Returns whether a trigger was skipped because it could not get its lock.
 pub(super) fn is_skip(trigger: &BlockedTrigger) -> bool {
-    matches!(skip_reason(trigger), Some(SkipReason::LockHeld | SkipReason::AlreadyWaiting | SkipReason::WaitTimedOut))
+    !trigger.by.is_waiting_retry()
+        && matches!(
+            skip_reason(trigger),
+            Some(SkipReason::LockHeld | SkipReason::AlreadyWaiting | SkipReason::WaitTimedOut)
+        )
+}
+
+/// Returns whether a hold is known only from the triggers that it blocked.
+pub(super) fn lacks_a_blocker(activity: &Activity<'_>) -> bool {
+    !replay::unrecorded_holds(activity).is_empty()
 }
 
 fn skip_reason(trigger: &BlockedTrigger) -> Option<SkipReason> {

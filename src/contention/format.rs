@@ -44,8 +44,14 @@ impl Blocker {
         match &self.forced_by {
             Some(forced_by) => format!("{forced_by}'s force-release"),
             None if self.is_waiter() => format!("{name} (waiting for all slots)"),
+            None if self.is_waiting_retry() => format!("a waiting retry of {name}"),
             None => name,
         }
+    }
+
+    /// Whether this is a retry of the job that waited without the lock, and so has neither a host nor a lease.
+    pub(crate) fn is_waiting_retry(&self) -> bool {
+        self.run.is_some() && self.host.is_none() && self.held.is_some() && self.left == Some(Duration::ZERO)
     }
 
     /// Whether this is a waiter for all slots, which blocked the trigger without holding any. It has no lease.

@@ -92,7 +92,7 @@ pub fn parse_log_line(line: &str) -> LogLine {
 }
 
 /// The groups of cronlatch's events besides `run`, `lock` and `daemon`.
-const OTHER_GROUPS: [&str; 16] = [
+const OTHER_GROUPS: [&str; 18] = [
     "clock",
     "config",
     "database",
@@ -103,6 +103,8 @@ const OTHER_GROUPS: [&str; 16] = [
     "job",
     "log",
     "notice",
+    "offline",
+    "operator",
     "orphans",
     "ping",
     "schedule",
@@ -239,6 +241,7 @@ impl Fields<'_> {
                 let closed = state.filter(|state| state != "claimed").map(|state| self.closed(at, &state));
                 [self.waited(at, closed.is_none()), closed.flatten()]
             }
+            "hold.ended" => [self.ended_hold(), self.abnormal_ending()],
             "run.skipped" | "run.missed" => [self.closed(at, event), None],
             _ => [None, None],
         };
@@ -255,6 +258,30 @@ impl Fields<'_> {
         let host = self.name("holder_host").filter(|_| from.is_none()).or_else(|| self.name("host"));
         let (job, run) = (self.name("job"), self.name("run"));
         Some(Fact::Held(Hold { lock, token, host, job, command: None, run, from, end }))
+    }
+
+    fn ended_hold(&self) -> Option<Fact> {
+        let command = self.name("user").zip(self.name("command"));
+        Some(Fact::Held(Hold {
+            lock: self.name("lock")?,
+            token: self.number("token")?,
+            host: self.name("holder"),
+            job: None,
+            command: command.map(|(user, program)| Command { user, program, pid: None }),
+            run: None,
+            from: Some(parse_time(self.value("acquired_at"))?),
+            end: Some(HoldEnd { at: parse_time(self.value("ended_at"))?, held: None }),
+        }))
+    }
+
+    fn abnormal_ending(&self) -> Option<Fact> {
+        let lock = self.name("lock")?;
+        let token = self.number("token")?;
+        match self.name("ending")?.as_str() {
+            "expired" => Some(Fact::Expired { lock, token }),
+            "forced" => Some(Fact::TakenAway { lock, token, why: String::new() }),
+            _ => None,
+        }
     }
 
     fn taken_over(&self) -> Option<Fact> {
@@ -295,9 +322,11 @@ impl Fields<'_> {
     fn holder(&self) -> Blocker {
         let (run, name) = (self.name("holder_run"), self.name("holder_job"));
         let is_http_client = run.is_none() && name.as_ref().is_some_and(|name| name.starts_with(HTTP_CLIENT));
+        let is_waiting_retry = run.is_some() && self.number("remaining_ms") == Some(0);
+        let owner = self.name("holder").filter(|_| !is_waiting_retry);
         Blocker {
             forced_by: self.name("forced_by"),
-            host: self.name("holder_host").or_else(|| self.name("holder")).filter(|_| !is_http_client),
+            host: self.name("holder_host").or(owner).filter(|_| !is_http_client),
             held: self.duration("held_ms"),
             left: self.duration("remaining_ms"),
             ..party(run, name)

@@ -46,6 +46,8 @@ pub struct Tally {
     /// By run ID, as is `closed`.
     blocked: BTreeMap<String, LockConflict>,
     closed: HashMap<String, (DateTime<Utc>, RunState, String)>,
+    /// Whether some hosts or periods may be missing.
+    is_from_logs: bool,
     pub(crate) sharing: Sharing,
     pub(crate) refusals: RefusalCounts,
 }
@@ -83,6 +85,10 @@ struct HoldInterval<'a> {
 }
 
 impl Tally {
+    pub(crate) fn of_logs() -> Self {
+        Self { is_from_logs: true, ..Self::default() }
+    }
+
     /// Adds a fact. Of several reports that a run was lost or blocked, the earliest is kept.
     pub fn add(&mut self, fact: Fact) {
         match fact {

@@ -4,7 +4,7 @@ use chrono_tz::Tz;
 
 use super::note::{Note, NoteKind};
 use super::source::{Line, Source};
-use crate::job::schedule::{ParseOptions, Schedule, Usage};
+use crate::job::schedule::{ParseOptions, translate_calendar};
 
 /// Returns one error for a file whose first line shows that it has another format. Its lines would otherwise be
 /// misread: `OnCalendar=daily` is a valid variable.
@@ -35,10 +35,8 @@ fn calendar_advice(source: &Source) -> Option<String> {
         _ => None,
     });
     let calendar = calendars.next().filter(|_| calendars.next().is_none())?;
-    let options = ParseOptions::in_zone(Tz::UTC);
-    let message = Schedule::parse_with([&calendar], &options).err()?.explain(&calendar, &options, Usage::Schedule);
-    let (_, translation) = message.split_once(". Use `")?;
-    Some(format!(" For its `schedule`, use `{translation}"))
+    let translation = translate_calendar(&calendar, &ParseOptions::in_zone(Tz::UTC))?;
+    Some(format!(" For its `schedule`, use {translation}."))
 }
 
 /// Returns the error for a line whose first word cannot be a time field.

@@ -18,6 +18,7 @@
 //! | Module | Responsibility |
 //! |---|---|
 //! | `context` | This daemon's identity, clock, stop level and wake-up signals |
+//! | `cluster_log` | The log lines about what no daemon does itself, such as operators' actions |
 //! | `database` | Whether the database is reachable, and whether it has lost commits |
 //! | `jobs` | The loaded jobs: reloads, registration and time zone rules |
 //! | `membership` | The host heartbeat; live and drained hosts |
@@ -33,6 +34,7 @@
 //! peer and drain lists only avoid useless claims; mutual exclusion comes from the database alone.
 
 mod alerts;
+mod cluster_log;
 mod compat;
 mod context;
 mod database;

@@ -17,6 +17,8 @@ pub(crate) struct Wakeups {
     pub stuck_runs: Notify,
     /// A cleanup may be owed.
     pub cleanups: Notify,
+    /// The cluster may have events to log.
+    pub cluster_log: Notify,
 }
 
 /// This host saw waiting runs that need a decision stored, so recovery should run at once.

@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 
+use super::cluster::{UnrunCause, UnrunTimes, emit_unrun};
 use super::wording::with_period;
 use super::{event, human, ms};
 
@@ -24,6 +25,8 @@ pub(super) enum Failure {
     Authentication { reason: String },
     /// `http.access_denied`
     Token { client: String, reason: String },
+    /// `trigger.blocked` or `trigger.paused`
+    Unrun { job: String, cause: UnrunCause },
 }
 
 /// The repeats of each failure since it was last logged.
@@ -34,6 +37,7 @@ struct RepeatedFailures(BTreeMap<Failure, Repeats>);
 struct Repeats {
     since: Instant,
     count: u64,
+    times: Option<UnrunTimes>,
 }
 
 /// How often a failure occurred within a period.
@@ -42,14 +46,20 @@ struct Summary {
     failure: Failure,
     count: u64,
     within: Duration,
+    times: Option<UnrunTimes>,
 }
 
 static FAILURES: Mutex<RepeatedFailures> = Mutex::new(RepeatedFailures(BTreeMap::new()));
 
 /// Logs a failure, or only counts it if an identical one is already being tracked.
 pub(super) fn log_or_count(failure: Failure) {
-    if FAILURES.lock().is_first(&failure, Instant::now()) {
-        emit(&Summary { failure, count: 1, within: Duration::ZERO });
+    log_or_count_times(failure, None);
+}
+
+/// Like [`log_or_count`], with the scheduled times that the failure concerns.
+pub(super) fn log_or_count_times(failure: Failure, times: Option<UnrunTimes>) {
+    if FAILURES.lock().is_first(&failure, times, Instant::now()) {
+        emit(&Summary { failure, count: 1, within: Duration::ZERO, times });
     }
 }
 
@@ -80,12 +90,16 @@ pub fn flush_repeated_failures() {
 
 impl RepeatedFailures {
     /// Records an occurrence and returns whether it is the first.
-    fn is_first(&mut self, failure: &Failure, now: Instant) -> bool {
+    fn is_first(&mut self, failure: &Failure, times: Option<UnrunTimes>, now: Instant) -> bool {
         if let Some(repeats) = self.0.get_mut(failure) {
             repeats.count += 1;
+            match (&mut repeats.times, times) {
+                (Some(all), Some(more)) => all.add(more),
+                (all, _) => *all = times,
+            }
             return false;
         }
-        self.0.insert(failure.clone(), Repeats { since: now, count: 0 });
+        self.0.insert(failure.clone(), Repeats { since: now, count: 0, times: None });
         true
     }
 
@@ -100,7 +114,7 @@ impl RepeatedFailures {
             let count = std::mem::take(&mut repeats.count);
             repeats.since = now;
             if count > 0 {
-                summaries.push(Summary { failure: failure.clone(), count, within });
+                summaries.push(Summary { failure: failure.clone(), count, within, times: repeats.times.take() });
             }
             count > 0
         });
@@ -136,6 +150,7 @@ fn emit(summary: &Summary) {
                 client, reason, count, within_ms,
             }, "Refused a token from {client}{repeats}: {}", with_period(reason));
         }
+        Failure::Unrun { job, cause } => summary.times.into_iter().for_each(|times| emit_unrun(job, cause, times)),
         Failure::ForkServer { reason } => {
             event!(error, "fork_server.died", {
                 reason, count, within_ms,
@@ -158,14 +173,17 @@ mod tests {
         let mut failures = RepeatedFailures(BTreeMap::new());
         let start = Instant::now();
         let at = |seconds| start + Duration::from_secs(seconds);
-        assert!(failures.is_first(&ping("a", "refused"), at(0)));
-        assert!((1..=5).all(|second| !failures.is_first(&ping("a", "refused"), at(second))));
-        assert!(failures.is_first(&ping("b", "refused"), at(1)) && failures.is_first(&ping("a", "timed out"), at(1)));
+        assert!(failures.is_first(&ping("a", "refused"), None, at(0)));
+        assert!((1..=5).all(|second| !failures.is_first(&ping("a", "refused"), None, at(second))));
+        assert!(
+            failures.is_first(&ping("b", "refused"), None, at(1))
+                && failures.is_first(&ping("a", "timed out"), None, at(1))
+        );
         assert_eq!(failures.take(at(599), INTERVAL), []);
-        let summary = Summary { failure: ping("a", "refused"), count: 5, within: INTERVAL };
+        let summary = Summary { failure: ping("a", "refused"), count: 5, within: INTERVAL, times: None };
         assert_eq!(failures.take(at(600), INTERVAL), [summary]);
-        assert!(!failures.is_first(&ping("a", "refused"), at(700)), "the failure is still tracked");
-        let last = Summary { failure: ping("a", "refused"), count: 1, within: Duration::from_secs(120) };
+        assert!(!failures.is_first(&ping("a", "refused"), None, at(700)), "the failure is still tracked");
+        let last = Summary { failure: ping("a", "refused"), count: 1, within: Duration::from_secs(120), times: None };
         assert_eq!(failures.take(at(720), Duration::ZERO), [last]);
     }
 
@@ -173,9 +191,9 @@ mod tests {
     fn a_failure_that_did_not_recur_is_logged_immediately_next_time() {
         let mut failures = RepeatedFailures(BTreeMap::new());
         let start = Instant::now();
-        assert!(failures.is_first(&ping("a", "refused"), start));
+        assert!(failures.is_first(&ping("a", "refused"), None, start));
         assert_eq!(failures.take(start + INTERVAL, INTERVAL), []);
         assert!(failures.0.is_empty());
-        assert!(failures.is_first(&ping("a", "refused"), start + INTERVAL));
+        assert!(failures.is_first(&ping("a", "refused"), None, start + INTERVAL));
     }
 }

@@ -95,17 +95,20 @@ pub(crate) struct ContentionDetails {
     pub behind: Option<HolderName>,
     /// Whether only that waiter is in its way.
     pub has_free_slot: bool,
+    /// Whether the holder is a waiting retry of the job, and the lock is free.
+    pub is_behind_retry: bool,
     pub settings: LockSettings,
 }
 
 pub(crate) fn lock_contended_by(label: RunLabel<'_>, by: Contention<'_>, details: ContentionDetails) {
-    let ContentionDetails { action, holder: name, behind, has_free_slot, settings } = details;
+    let ContentionDetails { action, holder: name, behind, has_free_slot, is_behind_retry, settings } = details;
     let queue = behind.as_ref().map(|waiter| format!(" It cannot pass {waiter}, which waits for all slots."));
     let (has_free_slot, behind) = (behind.is_some().then_some(has_free_slot), behind.unwrap_or_default());
     metrics::lock_contended(label.trigger.job.as_str());
     let name = HolderName { run: by.holder_run.or(name.run), ..name }.or_owner(by.holder);
     let state = match by.holder.forced_by() {
         Some(user) => format!("which was force-released by {user} and will be free in at most {}", human(by.remaining)),
+        None if is_behind_retry => format!("which goes to the job's waiting retry first{}", name.citation()),
         None => format!("held by {name} for {}{}", human(by.held), name.citation()),
     };
     event!(warn, "lock.contended", {

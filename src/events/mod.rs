@@ -12,6 +12,7 @@
 
 mod changes;
 mod cleanup;
+mod cluster;
 mod compat;
 mod daemon;
 mod folding;
@@ -38,6 +39,7 @@ use crate::metrics;
 pub use crate::metrics::{DatabaseFailure, Margin, database_failed};
 pub use changes::*;
 pub(crate) use cleanup::*;
+pub(crate) use cluster::*;
 #[doc(hidden)]
 pub use compat::*;
 pub use daemon::*;

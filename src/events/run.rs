@@ -4,11 +4,12 @@ use std::time::Duration;
 
 use chrono::{DateTime, Utc};
 
-use super::wording::{because, count_of, processes, scheduled, with_period};
+use super::wording::{because, processes, scheduled, trigger_range, with_period};
 use super::{HolderName, LockSettings, LockWait, at, event, human, ms};
 use crate::job::JobName;
 use crate::lock::{FencingToken, Resource, split_slot};
 use crate::metrics::{self, Outcome};
+use crate::telemetry::RESTATED_TARGET;
 use crate::trigger::{MissedReason, ReasonCode, RunId, SkipReason, TerminationSignal, Trigger};
 
 /// Identifies the run that an event is about.
@@ -305,11 +306,25 @@ pub fn run_lost(label: RunLabel<'_>, on_host: &str, held: Option<Duration>, reas
 
 /// Logs `run.skipped` at info level, because [`lock_contended`](super::lock_contended) has already warned.
 pub fn run_skipped_after_contention(label: RunLabel<'_>, reason: SkipReason) {
-    run_skipped_at_once(label, reason, &HolderName::default());
+    run_skipped_as_announced(label, reason, &HolderName::default(), false);
 }
 
-/// Like [`run_skipped_after_contention`], with the holder that blocked the run.
-pub(crate) fn run_skipped_at_once(label: RunLabel<'_>, reason: SkipReason, by: &HolderName) {
+/// Like [`run_skipped_after_contention`], with what blocked the run. The text format leaves this event out.
+pub(crate) fn run_skipped_as_announced(label: RunLabel<'_>, reason: SkipReason, by: &HolderName, is_retry: bool) {
+    label.count(Outcome::Skipped, None);
+    let cause = match is_retry {
+        true => format!("a retry of the job was waiting{}.", by.citation()),
+        false => because(reason.as_str()) + &blocked_by(by),
+    };
+    run_event!(
+        info target: RESTATED_TARGET, "run.skipped", label,
+        { reason = reason.as_str(), holder_job = by.job, holder_host = by.host, holder_run = by.run_id(), },
+        "Job {} was skipped: {cause}", scheduled(label.trigger)
+    );
+}
+
+/// Logs `run.skipped` at info level, because there was a warning when the run began to wait.
+pub(crate) fn run_skipped_after_waiting(label: RunLabel<'_>, reason: SkipReason, by: &HolderName) {
     label.count(Outcome::Skipped, None);
     run_event!(
         info, "run.skipped", label,
@@ -423,15 +438,6 @@ pub fn triggers_left_out(job: &JobName, from: DateTime<Utc>, to: DateTime<Utc>, 
     event!(info, "run.left_out", {
         job = job.as_str(), from = at(from), to = at(to), count, reason = reason.as_str(),
     }, "Job {job} skipped {}: {}", trigger_range(from, to, count), because(reason.as_str()));
-}
-
-fn trigger_range(from: DateTime<Utc>, to: DateTime<Utc>, count: u64) -> String {
-    let triggers = count_of(count, "trigger");
-    if from == to {
-        format!("{triggers} at {}", at(from))
-    } else {
-        format!("{triggers} from {} to {}", at(from), at(to))
-    }
 }
 
 /// A successful run made a downstream job due.

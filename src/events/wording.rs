@@ -1,7 +1,8 @@
 //! Phrases that the messages of several events share. Log fields keep the raw values; only messages use these.
 
-use chrono::SecondsFormat;
+use chrono::{DateTime, SecondsFormat, Utc};
 
+use super::at;
 use crate::trigger::{Reason, ReasonCode, Trigger};
 
 /// Names a trigger after the word "job": `backup (scheduled for 2026-12-03T06:29:20Z)`.
@@ -69,6 +70,15 @@ fn meaning(code: ReasonCode) -> Option<&'static str> {
         ReasonCode::WaitTimedOut => "the wait for the lock timed out",
         _ => return None,
     })
+}
+
+pub(super) fn trigger_range(from: DateTime<Utc>, to: DateTime<Utc>, count: u64) -> String {
+    let triggers = count_of(count, "trigger");
+    if from == to {
+        format!("{triggers} at {}", at(from))
+    } else {
+        format!("{triggers} from {} to {}", at(from), at(to))
+    }
 }
 
 #[cfg(test)]

@@ -171,7 +171,7 @@ impl Server {
         let graceful = GracefulShutdown::new();
         let reason = tokio::select! {
             never = self.accept(&mount, &graceful, &tasks) => match never {},
-            never = ui.data.poller.run(&ui.store, &ui.clock) => match never {},
+            never = ui.data.poller.run(&ui.store, &ui.clock, || ui.data.plan()) => match never {},
             never = ui.auth.sign_outs.run(&ui.store) => match never {},
             never = self.access.report_token_file(&ui.store, &ui.host) => match never {},
             never = api.refusals.run(&api.store) => match never {},

@@ -17,6 +17,7 @@ use self::survey::{BATCH, is_pruned_record};
 pub(crate) use self::survey::{DueTime, Standing, survey};
 use super::history::chain::{Graph, Outcome, Records};
 use super::manual_run::{RunRequest, TypedLocalJob};
+use super::refusal::Interface;
 use super::same_host::upstream_hosts;
 use super::why::rerun_with;
 use super::{Refusal, timestamp};
@@ -40,6 +41,7 @@ pub(crate) struct Backfill {
     pub includes_unrecorded: bool,
     pub includes_succeeded: bool,
     pub even_if_paused: bool,
+    pub interface: Interface,
     pub by: String,
     pub reason: Option<String>,
 }
@@ -145,20 +147,21 @@ impl Backfill {
             .for_each(|(time, _)| *counts.entry(time.standing).or_default() += 1);
         let upstream = Vec::from_iter(graph.ancestors([self.job.as_str()])).join(", ");
         let blocked = format!("blocked by an upstream job ({upstream}). Rerun that job for the period instead");
+        let succeeded = self.interface.option("include_succeeded");
+        let unrecorded = self.interface.option("include_unrecorded");
         let sentence = |(standing, count)| {
-            let why = match standing {
-                Standing::Succeeded => "already succeeded. To repeat such times, use `--include-succeeded`",
+            let why: &str = match standing {
+                Standing::Succeeded => &format!("already succeeded. To repeat such times, use {succeeded}"),
                 Standing::Open => "already queued or running",
                 Standing::Blocked => &blocked,
                 Standing::Undecided => "no daemon has decided yet whether to catch up. Try again later",
-                Standing::Unrecorded => {
-                    "no record, because the job did not exist or had another schedule. To run such times, use \
-                     `--include-unrecorded`"
-                }
-                Standing::Unknown => {
+                Standing::Unrecorded => &format!(
+                    "no record, because the job did not exist or had another schedule. To run such times, use {unrecorded}"
+                ),
+                Standing::Unknown => &format!(
                     "the history is pruned or lost, so a success may be missing from it. To run such times, use both \
-                     `--include-succeeded` and `--include-unrecorded`"
-                }
+                     {succeeded} and {unrecorded}"
+                ),
                 Standing::Unsuccessful(_) => return None,
             };
             Some(format!("Leaving out {}: {why}.", counted(count, "time")))
@@ -292,7 +295,7 @@ impl Backfill {
         (target, host): &Placement,
     ) -> Result<Result<(), Refusal>, StoreError> {
         let runs_on_every_host = row.hosts.iter().any(|host| host.own_triggers);
-        Ok(self.request(row, host.clone()).targets(store, row, local).await?.and_then(|_| {
+        Ok(self.request(row, host.clone()).targets(store, row, local, self.interface).await?.and_then(|_| {
             match runs_on_every_host == target.is_empty() {
                 true => Err(Refusal::invalid(format!(
                     "cannot backfill times from before `run_on` of job {} changed; rerun each with `--scheduled-at`",

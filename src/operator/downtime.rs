@@ -99,17 +99,16 @@ impl Uptime {
     /// not known, or no such host has ever had one.
     pub(crate) fn eligible_at(&self, job: &TypedJob, target: &str, at: DateTime<Utc>) -> Option<Vec<&HostName>> {
         let eligible = self.lives.iter().filter(|Life { daemon, .. }| {
-            ["", daemon.host.as_str()].contains(&target) && job.placement.admits(&daemon.host, &daemon.labels)
+            ["", daemon.host.as_str()].contains(&target) && is_eligible(daemon, Some(job))
         });
         let is_known = self.covers(at) && eligible.clone().next().is_some();
         is_known.then(|| eligible.filter(|life| life.includes(at)).map(|life| &life.daemon.host).collect())
     }
 
-    /// `target` is the host of a per-host trigger, or else empty. Without `job`, every host counts as eligible.
+    /// `target` is the host of a per-host trigger, or else empty. Without `job`, every host with jobs is eligible.
     pub(crate) fn downtimes(&self, job: Option<&TypedJob>, target: &str) -> Downtimes {
-        let is_eligible = |it: &DaemonRecord| job.is_none_or(|job| job.placement.admits(&it.host, &it.labels));
         let of_own_hosts = match target {
-            "" => self.gaps(&Hosts::Eligible, is_eligible),
+            "" => self.gaps(&Hosts::Eligible, |daemon| is_eligible(daemon, job)),
             host => self.gaps(&Hosts::Target(host.to_owned()), |daemon| daemon.host.as_str() == host),
         };
         Downtimes { of_cluster: self.gaps(&Hosts::All, |_| true), of_own_hosts, splay: splay(job, target) }
@@ -134,6 +133,10 @@ impl Uptime {
         gaps.push(open);
         gaps
     }
+}
+
+fn is_eligible(daemon: &DaemonRecord, job: Option<&TypedJob>) -> bool {
+    !daemon.is_lock_service && job.is_none_or(|job| job.placement.admits(&daemon.host, &daemon.labels))
 }
 
 /// A daemon that stops deletes its own row. The row of one that crashed is deleted when it is stale, or earlier by its
@@ -192,6 +195,7 @@ mod tests {
         DaemonRecord {
             instance: InstanceId::generate(),
             host: HostName::new(host).unwrap(),
+            is_lock_service: false,
             labels: [].into(),
             started_at: at(started),
             seen_at: at(seen),

@@ -7,6 +7,7 @@
 
 mod alerting;
 pub(super) mod chains;
+mod cleanups;
 mod cluster;
 mod hosts;
 mod inputs;
@@ -15,6 +16,7 @@ pub(crate) mod next_step;
 mod notifications;
 mod pauses;
 mod placement;
+mod problem;
 mod runs;
 mod starvation;
 #[cfg(test)]
@@ -28,15 +30,15 @@ use chrono::{DateTime, Utc};
 use self::alerting::Alerting::{self, After, OwnEvent, Ping, StatusOnly, ThroughJobs};
 use self::alerting::Delay::{AlertAfter, Hours};
 pub(crate) use self::alerting::{Survey, Surveyor};
+pub(crate) use self::cleanups::problem as cleanup_problem;
 pub(crate) use self::inputs::HealthInputs;
 use self::placement::Definitions;
+pub(crate) use self::problem::{Action, Occasion, Problem};
 use super::ClusterStatus;
-use super::cleanups::describe_cleanup;
 use super::history::failed_upstream;
 use super::history::line::Line;
 use super::time_zones::mismatches;
 use crate::clock::counted;
-use crate::fleet::HostName;
 use crate::job::TypedJob;
 use crate::store::RunRow;
 use crate::trigger::{RunId, RunState};
@@ -57,7 +59,7 @@ pub enum Severity {
 impl Severity {
     /// The highest severity among `problems`.
     pub(crate) fn of(problems: &[Problem]) -> Self {
-        problems.iter().map(|problem| problem.finding.severity).max().unwrap_or(Self::Ok)
+        problems.iter().map(Problem::severity).max().unwrap_or(Self::Ok)
     }
 
     pub(crate) fn label(self) -> &'static str {
@@ -162,36 +164,6 @@ kinds! {
     PauseWithoutJob = "pause_without_job", Warning, StatusOnly;
 }
 
-/// A finding and its kind.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Problem {
-    pub kind: Kind,
-    pub finding: Finding,
-    /// The host, if the problem is about one and not about a job.
-    pub host: Option<HostName>,
-}
-
-impl Problem {
-    /// `text` states the problem and what to do next.
-    fn new(kind: Kind, short: impl Into<String>, text: impl Into<String>) -> Self {
-        Self { kind, finding: Finding::new(kind.severity(), short, text), host: None }
-    }
-
-    fn of_host(self, host: &HostName) -> Self {
-        Self { host: Some(host.clone()), ..self }
-    }
-
-    fn of_job(mut self, job: &str) -> Self {
-        self.finding.job = Some(job.to_owned());
-        self
-    }
-
-    fn of_run(mut self, run: &RunRow) -> Self {
-        self.finding.run = Some(run.run);
-        self.of_job(&run.job)
-    }
-}
-
 /// Returns the problems that the database shows, most severe first. `now` is by the database's clock.
 pub(crate) fn problems(status: &ClusterStatus, inputs: &HealthInputs, now: DateTime<Utc>) -> Vec<Problem> {
     let definitions = Definitions::new(status, inputs);
@@ -202,7 +174,7 @@ pub(crate) fn problems(status: &ClusterStatus, inputs: &HealthInputs, now: DateT
     let paused = paused_jobs(status);
     let is_suspended = |job: &str| paused.contains(job) || definitions.is_disabled(job);
     let needs_attention =
-        |problem: &Problem| problem.kind == Kind::TooLong || !problem.finding.job.as_deref().is_some_and(is_suspended);
+        |problem: &Problem| problem.kind == Kind::TooLong || !problem.job.as_deref().is_some_and(is_suspended);
     of_jobs.retain(needs_attention);
     let muted: HashSet<_> = inputs.mutes.iter().map(|mute| mute.job.as_str()).collect();
     for blocked in inputs.blocked.iter().filter(|blocked| !is_suspended(&blocked.job)) {
@@ -211,10 +183,7 @@ pub(crate) fn problems(status: &ClusterStatus, inputs: &HealthInputs, now: DateT
     }
     // A job for each host is not held up on a host without a daemon.
     for owed in inputs.cleanups.iter().filter(|owed| owed.has_daemon || owed.cleanup.target.as_str().is_empty()) {
-        let (kind, state) =
-            if owed.error.is_some() { (Kind::OnStopFailed, "failed") } else { (Kind::OnStopPending, "is pending") };
-        let job = owed.cleanup.job.as_str();
-        of_jobs.push(Problem::new(kind, format!("on_stop of {job} {state}"), describe_cleanup(owed)).of_job(job));
+        of_jobs.push(cleanups::problem(owed));
     }
     of_jobs.extend(pauses::problems(inputs));
     of_jobs.extend(pauses::endless_window(inputs, pauses::FORGOTTEN_AFTER, now));
@@ -224,17 +193,17 @@ pub(crate) fn problems(status: &ClusterStatus, inputs: &HealthInputs, now: DateT
     of_jobs.extend(hosts::problems(status, inputs, |job| idle.contains(job) || muted.contains(job), now));
     of_jobs.extend(notifications::problems(&inputs.undelivered, now));
     let mut all = with(cluster::problems(status, inputs.full_disk.as_deref(), now), of_jobs);
-    all.retain(|problem| problem.finding.job.as_deref().is_none_or(|job| !muted.contains(job)));
+    all.retain(|problem| problem.job.as_deref().is_none_or(|job| !muted.contains(job)));
     all
 }
 
 /// Returns the severity of the cluster and a headline for it.
-pub(crate) fn verdict<'a>(findings: impl ExactSizeIterator<Item = &'a Finding>) -> (Severity, String) {
-    let count = findings.len();
-    match findings.map(|finding| finding.severity).max() {
-        Some(worst) => (worst, format!("{} found", counted(count, "problem"))),
-        None => (Severity::Ok, "No problems".to_owned()),
-    }
+pub(crate) fn verdict(problems: &[Problem]) -> (Severity, String) {
+    let headline = match problems.len() {
+        0 => "No problems".to_owned(),
+        count => format!("{} found", counted(count, "problem")),
+    };
+    (Severity::of(problems), headline)
 }
 
 /// Merges two lists of problems, most severe first.
@@ -266,12 +235,13 @@ pub(crate) fn local_problems<'a>(
         LocalFiles::Loaded { is_valid: false } => Some("problems".to_owned()),
     };
     let invalid = invalid.map(|problems| {
-        let text = format!("The configuration on this host has {problems}. Run `cronlatch check` for details.");
-        Problem::new(Kind::InvalidConfig, format!("configuration has {problems}"), text)
+        let opening = format!("The configuration on this host has {problems}");
+        Problem::new(Kind::InvalidConfig, format!("configuration has {problems}"), opening, "")
+            .advising("Run `cronlatch check` on this host for details.")
     });
     let outdated = mismatches(jobs, &inputs.tzdata, now).into_iter().map(|mismatch| {
         let short = format!("outdated time zone rules for {}", mismatch.zone);
-        Problem::new(Kind::OutdatedTzdata, short, mismatch.to_string())
+        Problem::new(Kind::OutdatedTzdata, short, "", mismatch.cause()).noting([mismatch.effect()])
     });
     invalid.into_iter().chain(outdated).collect()
 }
@@ -282,7 +252,7 @@ pub(crate) fn local_problems<'a>(
 pub fn findings(status: &ClusterStatus, outcomes: &[RunRow], now: DateTime<Utc>) -> Vec<Finding> {
     let mut inputs = HealthInputs::default();
     inputs.set_outcomes(&Vec::from_iter(outcomes.iter().cloned().map(Line::from)));
-    problems(status, &inputs, now).into_iter().map(|problem| problem.finding).collect()
+    problems(status, &inputs, now).into_iter().map(|problem| problem.to_finding()).collect()
 }
 
 /// Returns the unsuccessful outcomes, except those of paused jobs, which the operator already knows about.

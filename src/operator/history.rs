@@ -11,7 +11,7 @@ pub(crate) mod page;
 use chrono::{DateTime, TimeDelta, Utc};
 use uuid::Uuid;
 
-pub(crate) use self::blocked::{UPSTREAM_FAILED, failed_upstream, latest_blocked};
+pub(crate) use self::blocked::{UPSTREAM_FAILED, blocked_triggers, failed_upstream, latest_blocked};
 use super::timestamp;
 use crate::job::JobName;
 use crate::store::{MissedRow, RunFilter, RunRow, SharedStore, StoreError};

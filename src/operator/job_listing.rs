@@ -14,6 +14,7 @@ use super::history::json::{EntryJson, RunJson};
 use super::history::latest::{Latest, read_latest};
 use super::history::line::Line;
 use super::history::open_runs;
+use super::orphans::{HOST_DEAD, Orphans};
 use super::pause::{next_outside_pauses, planned_for};
 use super::{millis, timestamp};
 use crate::job::{Accepts, JobName, Parameter, TypedJob};
@@ -31,6 +32,8 @@ pub(crate) struct ListedJob {
     pub planned_pauses: Vec<PauseWindow>,
     /// The number of claimed and running runs.
     pub running: usize,
+    /// How many of those have a dead daemon.
+    pub on_dead_hosts: usize,
     pub waiting: usize,
     pub latest: Latest,
 }
@@ -64,6 +67,8 @@ pub(crate) async fn read_jobs(
     for run in &open {
         *counts.entry((&run.job, run.state == RunState::Waiting)).or_default() += 1;
     }
+    let orphans = Orphans::read(store, &Vec::from_iter(&open)).await?;
+    let orphans = Vec::from_iter(open.iter().filter(|run| orphans.includes(run)));
     let listed = |name: &JobName| ListedJob {
         name: name.clone(),
         definition: definitions.get(name).map(|job| Arc::clone(job)),
@@ -71,6 +76,7 @@ pub(crate) async fn read_jobs(
         mute: mutes.remove(name.as_str()),
         planned_pauses: planned_for(&windows, name.as_str()).cloned().collect(),
         running: counts.get(&(name.as_str(), false)).copied().unwrap_or_default(),
+        on_dead_hosts: orphans.iter().filter(|run| run.job == name.as_str()).count(),
         waiting: counts.get(&(name.as_str(), true)).copied().unwrap_or_default(),
         latest: latest.remove(name.as_str()).unwrap_or_default(),
     };
@@ -86,6 +92,11 @@ impl ListedJob {
             Self { definition: Some(job), .. } if !job.enabled => "disabled",
             _ => "idle",
         }
+    }
+
+    /// Like [`Self::state`], for people.
+    pub(crate) fn shown_state(&self) -> &'static str {
+        if self.on_dead_hosts > 0 && self.pause.is_none() { HOST_DEAD } else { self.state() }
     }
 
     /// Returns the next scheduled time that falls in no pause.
@@ -106,6 +117,7 @@ impl ListedJob {
             name: self.name.to_string(),
             state: self.state(),
             running: self.running,
+            host_dead: self.on_dead_hosts > 0,
             waiting: self.waiting,
             paused: pause.is_some(),
             paused_since: pause.map(|pause| timestamp::json(pause.from)),
@@ -147,6 +159,8 @@ pub(crate) struct JobJson {
     state: &'static str,
     /// The number of claimed and running runs.
     running: usize,
+    /// Whether the daemon of one of those runs is dead.
+    host_dead: bool,
     /// The number of waiting runs.
     waiting: usize,
     paused: bool,

@@ -10,6 +10,7 @@ use uuid::Uuid;
 
 pub(crate) use self::rerun::Repetition;
 pub(crate) use self::unrepaired::Unrepaired;
+use super::refusal::Interface;
 use super::{Refusal, RefusalKind, did_you_mean, restored, timestamp};
 use crate::fleet::{HostName, HostRow};
 use crate::job::{Job, JobName, TypedJob, validate_parameters};
@@ -86,7 +87,7 @@ impl RunRequest {
         row: &JobRow,
         local: Option<TypedLocalJob<'_>>,
     ) -> Result<Result<Vec<SubmittedTrigger>, Refusal>, StoreError> {
-        let targets = match self.targets(store, row, local).await? {
+        let targets = match self.targets(store, row, local, Interface::CommandLine).await? {
             Ok(targets) => targets,
             Err(refusal) => return Ok(Err(refusal)),
         };
@@ -103,13 +104,15 @@ impl RunRequest {
         store: &SharedStore,
         row: &JobRow,
         local: Option<TypedLocalJob<'_>>,
+        interface: Interface,
     ) -> Result<Result<Vec<Option<HostName>>, Refusal>, StoreError> {
         let (live, known) = (store.hosts().await?, store.known_hosts().await?);
         // Drains and pauses are ignored for a future trigger, because they may have ended by then.
         let drains = if self.at.is_none() { store.drains().await? } else { Vec::new() };
         let absent =
             if self.host.is_some() { Extensions::of(store).members().absent_hosts().await? } else { Vec::new() };
-        match self.validate(row, local, ClusterHosts { live: &live, known: &known, absent: &absent, drains: &drains }) {
+        let cluster = ClusterHosts { live: &live, known: &known, absent: &absent, drains: &drains };
+        match self.validate(row, local, cluster, interface) {
             Ok(targets) => Ok(Ok(targets)),
             Err(refusal) => {
                 // Heartbeats cannot be written to a full disk, so every daemon looks dead.
@@ -166,13 +169,14 @@ impl RunRequest {
         row: &JobRow,
         local: Option<TypedLocalJob<'_>>,
         cluster: ClusterHosts<'_>,
+        interface: Interface,
     ) -> Result<Vec<Option<HostName>>, Refusal> {
         let targets = self.candidate_targets(row, cluster)?;
         local.map_or(Ok(()), |local| self.check_local_job(local, cluster.live))?;
         let targets = remove_drained(row, targets, local, cluster)?;
         match &row.pause {
             Some(pause) if !self.even_if_paused && self.at.is_none() => {
-                Err(Refusal::not_applicable(describe_pause(pause)))
+                Err(Refusal::not_applicable(describe_pause(pause, interface)))
             }
             _ => Ok(targets),
         }
@@ -185,7 +189,8 @@ impl RunRequest {
         }
         let with_job: Vec<&JobHost> = row.hosts.iter().collect();
         if with_job.is_empty() {
-            let alive = join_names(cluster.live.iter().map(|host| &host.name));
+            let alive = join_names(cluster.live.iter().filter(|host| !host.is_lock_service()).map(|host| &host.name));
+            let alive = if alive.is_empty() { "only lock services" } else { &alive };
             return Err(Refusal::invalid(format!("no live host has loaded it; live hosts: {alive}")));
         }
         let runs_on_every_host = with_job.iter().any(|known| known.own_triggers);
@@ -247,7 +252,7 @@ impl RunRequest {
             ManualDetails { rerun_of: None, parameters } => validate_parameters(&job.parameters, parameters),
         }
         .map_err(Refusal::invalid)?;
-        let may_run = |host: &HostRow| job.placement.admits(&host.name, &host.labels);
+        let may_run = |host: &HostRow| !host.is_lock_service() && job.placement.admits(&host.name, &host.labels);
         if live.iter().any(|host| self.allows_host(&host.name) && may_run(host)) {
             return Ok(());
         }
@@ -312,11 +317,16 @@ fn join_names<'a>(hosts: impl Iterator<Item = &'a HostName>) -> String {
     sorted.join(", ")
 }
 
-fn describe_pause(pause: &PausedJob) -> String {
+fn describe_pause(pause: &PausedJob, interface: Interface) -> String {
+    let alternative = match interface {
+        Interface::CommandLine => ", or use `--even-if-paused`",
+        Interface::Api => ", or send `\"even_if_paused\": true`",
+        Interface::WebUi => " first",
+    };
     let by = pause.by.as_deref().map(|by| format!(" by {by}")).unwrap_or_default();
     let why = pause.reason.as_deref().map(|reason| format!(" ({reason})")).unwrap_or_default();
     let until = pause.until.map(|until| format!(" until {}", timestamp::display(until))).unwrap_or_default();
-    format!("it was paused{by} at {}{until}{why}; resume it, or use `--even-if-paused`", timestamp::display(pause.from))
+    format!("it was paused{by} at {}{until}{why}; resume it{alternative}", timestamp::display(pause.from))
 }
 
 #[doc(hidden)]

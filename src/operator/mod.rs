@@ -17,11 +17,13 @@ pub mod cancel;
 pub(crate) mod cleanups;
 mod compat;
 pub(crate) mod contention;
+pub(crate) mod deadlines;
 pub(crate) mod definition_change;
 pub(crate) mod downtime;
 pub(crate) mod drift;
 pub(crate) mod failure_streaks;
 pub(crate) mod forecast;
+pub(crate) mod full_hosts;
 pub mod health;
 pub mod held_locks;
 pub mod history;
@@ -51,6 +53,7 @@ pub mod why;
 
 #[doc(hidden)]
 pub use compat::*;
+pub(crate) use refusal::Interface;
 pub use refusal::{Refusal, RefusalKind};
 pub use status::{ClusterStatus, HostRoster, JobOutcomes, describe_clock_offset};
 pub use suggest::did_you_mean;

@@ -14,16 +14,18 @@ pub fn subject(silence: &Silence) -> String {
 
 /// States that the job is overdue and when it last succeeded.
 pub fn sentence(silence: &Silence) -> String {
-    let last = match silence.last_success {
+    format!("Job {} {}. {}", subject(silence), cause(silence), last_success(silence))
+}
+
+pub(super) fn cause(silence: &Silence) -> String {
+    format!("has not succeeded for {} (`alert_if_no_success` is {})", human(silence.quiet), human(silence.alert_after))
+}
+
+pub(super) fn last_success(silence: &Silence) -> String {
+    match silence.last_success {
         Some(at) => format!("Its last success was at {}.", timestamp::display(at)),
         None => {
             format!("It has had no successful run since it was first seen at {}.", timestamp::display(silence.since))
         }
-    };
-    format!(
-        "Job {} has not succeeded for {} (`alert_if_no_success` is {}). {last}",
-        subject(silence),
-        human(silence.quiet),
-        human(silence.alert_after)
-    )
+    }
 }

@@ -44,3 +44,21 @@ impl fmt::Display for Refusal {
         f.write_str(&self.text)
     }
 }
+
+/// Where a request was made, which decides how advice names its options.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Interface {
+    CommandLine,
+    Api,
+    WebUi,
+}
+
+impl Interface {
+    /// Names the option that has this field in the API.
+    pub(crate) fn option(self, field: &str) -> String {
+        match self {
+            Self::Api => format!("`{field}`"),
+            Self::CommandLine | Self::WebUi => format!("`--{}`", field.replace('_', "-")),
+        }
+    }
+}

@@ -7,6 +7,7 @@ use chrono::{DateTime, TimeDelta, Utc};
 use super::downtime::Uptime;
 use super::history::line::Line;
 use super::history::{Entry, failed_upstream, run_by_id};
+use super::orphans::Orphans;
 use super::timestamp::elapsed;
 use super::why::{describe_missed_reason, describe_reason};
 use crate::clock::human;
@@ -88,7 +89,9 @@ pub fn describe_holder(held: &HeldBy) -> String {
     if let Some(by) = &held.forced_by {
         return format!("a force release by {by}");
     }
-    let run = held.run.map(|run| format!("run {run}"));
+    let run = held
+        .run
+        .map(|run| if held.is_waiting_retry() { format!("the waiting retry {run}") } else { format!("run {run}") });
     let job = held.job.as_deref().map(|job| format!("of {job}"));
     let command = held.holding.as_ref().map(describe_command);
     let is_named = run.is_some() || command.is_some();
@@ -179,6 +182,9 @@ pub fn explain_state(row: &RunRow, now: DateTime<Utc>) -> Option<String> {
         RunState::Skipped => skipped.map(str::to_owned),
         RunState::Missed => describe_miss(row),
         RunState::Waiting if skipped.is_some() || row.blocked_by.is_some() => Some("its lock is held".to_owned()),
+        RunState::Waiting if row.kind == TriggerKind::Retry && row.not_before > Some(now) => {
+            Some("its retry delay has not passed".to_owned())
+        }
         RunState::Waiting => Some("it needs a host and its lock".to_owned()),
         _ => state_reason(row, now).map(|reason| describe_reason(&reason)),
     }
@@ -208,6 +214,18 @@ pub fn state_reason_with_attempt(row: &RunRow, now: DateTime<Utc>) -> String {
         (Some(reason), attempt) => format!("{reason} (attempt {attempt})"),
         (None, attempt) => format!("attempt {attempt}"),
     }
+}
+
+/// Returns the reason that a table of runs shows.
+pub(crate) fn listed_reason(row: &RunRow, orphans: &Orphans, blocker: Option<&HeldBy>, now: DateTime<Utc>) -> String {
+    orphans.reason(row).or_else(|| behind_retry(row, blocker)).unwrap_or_else(|| state_reason_with_attempt(row, now))
+}
+
+/// Explains a run that a waiting retry has blocked. Its recorded reason is `lock_held`, although no lock was held.
+pub(crate) fn behind_retry(row: &RunRow, blocker: Option<&HeldBy>) -> Option<String> {
+    let retry = blocker.filter(|held| held.is_waiting_retry())?.run?;
+    let is_blocked = row.claimed_at.is_none() && row.reason.as_deref() == Some(SkipReason::LockHeld.as_str());
+    is_blocked.then(|| format!("behind a waiting retry (run {})", retry.short()))
 }
 
 #[doc(hidden)]

@@ -6,7 +6,7 @@ pub(crate) mod report;
 use chrono::TimeDelta;
 
 use super::history::open_runs;
-use crate::clock::human;
+use crate::clock::{counted, human};
 use crate::fleet::HostRow;
 use crate::job::JobName;
 use crate::store::{
@@ -95,6 +95,20 @@ impl HostRoster {
         let known = store.known_hosts().await?;
         let live = store.hosts().await?;
         Ok(Self { gone: dead_hosts(known, &live), live })
+    }
+
+    /// Returns the live daemons other than lock services.
+    pub(crate) fn with_jobs(&self) -> impl Iterator<Item = &HostRow> {
+        self.live.iter().filter(|host| !host.is_lock_service())
+    }
+
+    /// Counts the live daemons, for example `2 hosts, 1 lock service`.
+    pub(crate) fn describe_live(&self) -> String {
+        let with_jobs = self.with_jobs().count();
+        match self.live.len() - with_jobs {
+            0 => counted(with_jobs, "host"),
+            services => format!("{}, {}", counted(with_jobs, "host"), counted(services, "lock service")),
+        }
     }
 }
 

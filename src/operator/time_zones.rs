@@ -110,16 +110,26 @@ pub(crate) fn mismatches<'a>(
     found.into_values().collect()
 }
 
+impl Mismatch {
+    pub(super) fn cause(&self) -> String {
+        let hosts = self.hosts.join(", ");
+        format!(
+            "The cronlatch version on {hosts} has only the outdated tzdata {} rules for {}",
+            released::version(),
+            self.zone
+        )
+    }
+
+    pub(super) fn effect(&self) -> String {
+        let effect = if self.may_run_twice { "may run twice" } else { "follow the outdated rules on all hosts" };
+        let (named, others) = self.jobs.split_at(self.jobs.len().min(MAX_NAMED));
+        let others = if others.is_empty() { String::new() } else { format!(" and {} more", others.len()) };
+        format!("Until it is upgraded or stopped, these jobs {effect}: {}{others}.", named.join(", "))
+    }
+}
+
 impl fmt::Display for Mismatch {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (hosts, old, zone) = (self.hosts.join(", "), released::version(), self.zone);
-        let effect = if self.may_run_twice { "may run twice" } else { "follow the outdated rules on all hosts" };
-        let named = self.jobs[..self.jobs.len().min(MAX_NAMED)].join(", ");
-        write!(f, "The cronlatch version on {hosts} has only the outdated tzdata {old} rules for {zone}. ")?;
-        write!(f, "Until it is upgraded or stopped, these jobs {effect}: {named}")?;
-        match self.jobs.len().saturating_sub(MAX_NAMED) {
-            0 => f.write_str("."),
-            more => write!(f, " and {more} more."),
-        }
+        write!(f, "{}. {}", self.cause(), self.effect())
     }
 }

@@ -14,6 +14,7 @@ use crate::run::adhoc::wait_with_output;
 use crate::run::environment::{START_TIMEOUT, base_environment, job_variables};
 use crate::shim::{Child, Program, SpawnError, SpawnRequest, Spawner};
 use crate::store::SharedStore;
+use crate::text::tail::plain_tail;
 
 /// The command receives SIGTERM this long before [`COMMAND_TIMEOUT`].
 const KILL_GRACE: Duration = Duration::from_secs(5);
@@ -65,6 +66,7 @@ fn environment(job: &TypedJob, payload: &Value) -> Vec<(String, String)> {
     for (name, value) in payload.as_object().into_iter().flatten() {
         let value = match value {
             Value::Null => continue,
+            Value::String(text) if name == "output_tail" => plain_tail(text),
             Value::String(text) => text.clone(),
             other => other.to_string(),
         };

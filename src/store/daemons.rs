@@ -16,7 +16,7 @@ use super::StoreError;
 use super::backend::{Backend, Sql};
 use super::fleet::labels;
 use super::rows::{Row, column};
-use crate::fleet::{HostName, InstanceId, Label};
+use crate::fleet::{HostName, InstanceId, Label, NO_JOBS_DIGEST};
 
 /// A current or deleted row of `hosts`. A daemon has several if it returned after its row was deleted.
 #[derive(Clone, Debug)]
@@ -24,6 +24,7 @@ pub struct DaemonRecord {
     pub(crate) instance: InstanceId,
     pub(crate) host: HostName,
     pub(crate) labels: BTreeSet<Label>,
+    pub(crate) is_lock_service: bool,
     /// The first heartbeat, or the start of an earlier outage that the daemon reported.
     pub(crate) started_at: DateTime<Utc>,
     pub(crate) seen_at: DateTime<Utc>,
@@ -66,6 +67,7 @@ fn daemon(row: &impl Row) -> Result<DaemonRecord, StoreError> {
         instance: column(row, "instance")?,
         host: column(row, "name")?,
         labels: labels(row.text("labels")?),
+        is_lock_service: column::<Option<String>>(row, "schedule_digest")?.is_some_and(|it| it == NO_JOBS_DIGEST),
         started_at: first_outage.map_or(first_heartbeat, |at| at.min(first_heartbeat)),
         seen_at: column(row, "seen_at")?,
         stale_after: column(row, "stale_after_ms")?,
@@ -76,7 +78,8 @@ fn daemon(row: &impl Row) -> Result<DaemonRecord, StoreError> {
 /// One statement, so that a daemon that stops meanwhile is in one of the two tables. The limit bounds the cost of a
 /// daemon that restarts in a loop.
 const DAEMONS: Sql = Sql::Composed(|dialect| {
-    let (clock, columns) = (dialect.clock(), "instance, name, labels, stale_after_ms, started_at, seen_at");
+    let (clock, columns) =
+        (dialect.clock(), "instance, name, labels, stale_after_ms, started_at, seen_at, schedule_digest");
     format!(
         "SELECT d.*, c.now, (SELECT min(outage_from) FROM outages o WHERE o.instance = d.instance) AS outage_from,
        (SELECT max(coalesce(restored_at, cronlatch_now_v1())) FROM restores) AS restored_at

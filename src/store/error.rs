@@ -139,11 +139,10 @@ const POOLER_ADVICE: &str = "behind a connection pooler, even in session mode, s
                              set `direct_url` to a URL that bypasses it";
 
 /// Recognizes PgBouncer's refusal of the session settings, and a prepared statement that is missing or duplicated
-/// because the session changed. An error that combines those of several servers already has the advice.
+/// because the session changed.
 fn reveals_pooler(error: &dyn DatabaseError) -> bool {
-    let is_symptom = error.message().contains("unsupported startup parameter")
-        || matches!(error.code().as_deref(), Some("26000" | "42P05"));
-    is_symptom && !error.message().contains(POOLER_ADVICE)
+    error.message().contains("unsupported startup parameter")
+        || matches!(error.code().as_deref(), Some("26000" | "42P05"))
 }
 
 /// Formats a driver error for users, without the line number in PostgreSQL's source that sqlx appends.
@@ -153,7 +152,10 @@ pub(super) fn driver_message(error: &sqlx::Error) -> String {
         sqlx::Error::Database(database) if database.code().as_deref() == Some("22P05") => {
             format!("{}; remove the character from the name or text, or use a UTF8 database", database.message())
         }
-        sqlx::Error::Database(database) if reveals_pooler(&**database) => {
+        // An error that combines those of several servers already has the advice.
+        sqlx::Error::Database(database)
+            if reveals_pooler(&**database) && !database.message().contains(POOLER_ADVICE) =>
+        {
             format!("{}; {POOLER_ADVICE}", database.message())
         }
         sqlx::Error::Database(database) => database.message().to_owned(),
@@ -166,6 +168,16 @@ pub(super) fn driver_message(error: &sqlx::Error) -> String {
 }
 
 impl StoreError {
+    /// Whether the message advises setting `pooler = true`.
+    pub(crate) fn suggests_pooler(&self) -> bool {
+        let source = std::error::Error::source(self).and_then(|source| source.downcast_ref::<Box<sqlx::Error>>());
+        source.and_then(|source| source.as_database_error()).is_some_and(reveals_pooler)
+    }
+
+    pub(crate) fn is_tls_failure(&self) -> bool {
+        matches!(self, Self::NotSent { source, .. } if matches!(**source, sqlx::Error::Tls(_)))
+    }
+
     /// Returns whether a retry can succeed without a change on this host. This includes refusals, because an
     /// administrator can restore a missing privilege.
     pub fn is_transient(&self) -> bool {

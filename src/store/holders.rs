@@ -32,6 +32,11 @@ pub trait Holders: Send + Sync {
         None
     }
 
+    /// Returns when the oldest run or hold in the history began.
+    async fn first_use(&self) -> Result<Option<DateTime<Utc>>, StoreError> {
+        Ok(None)
+    }
+
     /// Returns those of `runs` that exist, each with its recorded blocker, in no particular order.
     async fn with_blockers(&self, runs: &[RunId]) -> Result<Vec<Attempt>, StoreError>;
 
@@ -57,6 +62,10 @@ pub trait Holders: Send + Sync {
 impl<B: Backend> Holders for B {
     fn refusals(&self) -> Option<&dyn RefusalLog> {
         Some(self)
+    }
+
+    async fn first_use(&self) -> Result<Option<DateTime<Utc>>, StoreError> {
+        self.read("find the start of the history", FIRST_USE).one(|row| column(row, "at")).await
     }
 
     async fn with_blockers(&self, runs: &[RunId]) -> Result<Vec<Attempt>, StoreError> {
@@ -121,6 +130,10 @@ fn party(row: &impl Row) -> Result<HeldBy, StoreError> {
         (column(row, "run")?, column(row, "job")?, column(row, "host")?, rows::holding(row)?);
     Ok(HeldBy { run, job, host, resource: None, since: None, left: None, holding, forced_by: None })
 }
+
+const FIRST_USE: Sql = Sql::Same(
+    "SELECT min(at) AS at FROM (SELECT min(created_at) AS at FROM runs UNION ALL SELECT min(acquired_at) FROM holds) firsts",
+);
 
 const WITH_BLOCKERS: Sql = Sql::Composed(|dialect| {
     format!(

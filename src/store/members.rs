@@ -90,7 +90,10 @@ pub trait Members: Send + Sync {
     /// with an end refuses no claims, so it only excuses. Zero ends it.
     async fn expect_shutdown(&self, host: &HostName, time: Duration) -> Result<(), StoreError>;
 
-    async fn set_ephemeral(&self, host: &HostName, is_ephemeral: bool) -> Result<(), StoreError>;
+    async fn set_settings(&self, host: &HostName, is_ephemeral: bool, max_running_jobs: u32) -> Result<(), StoreError>;
+
+    /// Returns the `max_running_jobs` of the hosts that have recorded it.
+    async fn run_limits(&self) -> Result<Vec<(HostName, i64)>, StoreError>;
 
     async fn ephemeral_hosts(&self) -> Result<Vec<EphemeralHost>, StoreError>;
 
@@ -140,8 +143,18 @@ impl<B: Backend> Members for B {
         self.write(OPERATION, PRUNE_DRAINS).execute().await
     }
 
-    async fn set_ephemeral(&self, host: &HostName, is_ephemeral: bool) -> Result<(), StoreError> {
-        self.write("record this host's jobs", SET_EPHEMERAL).bind(host).bind(is_ephemeral).execute().await
+    async fn set_settings(&self, host: &HostName, is_ephemeral: bool, max_running_jobs: u32) -> Result<(), StoreError> {
+        self.write("record this host's jobs", SET_SETTINGS)
+            .bind(host)
+            .bind(is_ephemeral)
+            .bind(max_running_jobs)
+            .execute()
+            .await
+    }
+
+    async fn run_limits(&self) -> Result<Vec<(HostName, i64)>, StoreError> {
+        let query = self.read("read the run limits of the hosts", RUN_LIMITS);
+        query.map(|row| Ok((column(row, "host")?, column(row, "max_running_jobs")?))).await
     }
 
     async fn ephemeral_hosts(&self) -> Result<Vec<EphemeralHost>, StoreError> {
@@ -270,7 +283,12 @@ const PRUNE_DRAINS: Sql = Sql::Composed(|dialect| {
     format!("DELETE FROM host_drains WHERE drained_to < {}", dialect.plus("(SELECT cronlatch_now_v1())", "-90 days"))
 });
 
-const SET_EPHEMERAL: Sql = Sql::Same("UPDATE host_jobs SET is_ephemeral = $2 WHERE host = $1 AND is_ephemeral <> $2");
+const SET_SETTINGS: Sql = Sql::Same(
+    "UPDATE host_jobs SET is_ephemeral = $2, max_running_jobs = $3
+WHERE host = $1 AND (is_ephemeral <> $2 OR max_running_jobs IS DISTINCT FROM $3)",
+);
+
+const RUN_LIMITS: Sql = Sql::Same("SELECT host, max_running_jobs FROM host_jobs WHERE max_running_jobs IS NOT NULL");
 
 const EPHEMERAL_HOSTS: Sql = Sql::Composed(|_| {
     format!(

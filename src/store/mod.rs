@@ -55,6 +55,7 @@ mod catch_up;
 mod checkup;
 mod claims;
 pub(crate) mod cleanups;
+pub(crate) mod cluster_events;
 mod compat;
 mod connect;
 mod contention;
@@ -102,6 +103,7 @@ mod schema;
 mod sessions;
 mod silences;
 mod sqlite;
+mod stand_ins;
 #[cfg(test)]
 pub(crate) mod test_support;
 mod time_zones;

@@ -18,7 +18,7 @@ use uuid::Uuid;
 
 use super::rows::{self, Row, column};
 use super::waits::Waits;
-use super::{Acquire, Acquired, CommandHolder, Holder, StoreError};
+use super::{Acquire, Acquired, CommandHolder, StoreError};
 use crate::fleet::InstanceId;
 use crate::lock::Resource;
 use crate::trigger::RunId;
@@ -28,17 +28,6 @@ pub(crate) const PRESENCE: Duration = Duration::from_secs(3);
 
 /// How often a waiter looks at its lock if it cannot be woken. An HTTP client leaves it a free lock for twice as long.
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(250);
-
-/// A run that a waiter for all slots keeps from a free slot gets that waiter as its [`Holder`], with an owner that begins
-/// with this text. Also in `cronlatch_exclusive_waiter_v1` and SQLite's `EXCLUSIVE_WAITER`.
-pub(super) const EXCLUSIVE_WAITER: &str = "the exclusive waiter";
-
-impl Holder {
-    /// Whether this is a waiter for all slots, which holds none yet.
-    pub(crate) fn is_waiter(&self) -> bool {
-        self.remaining.is_zero() && self.owner.as_str().starts_with(EXCLUSIVE_WAITER)
-    }
-}
 
 /// Waiters beyond a lock's slots are counted only up to this number.
 pub(super) const NEAR_THE_FRONT: u32 = 8;

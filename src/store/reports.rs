@@ -14,7 +14,7 @@ use super::history::{MissedRow, RunRow};
 use super::holders::Holders;
 use super::holds::CommandHolder;
 use super::pages::HistoryPages;
-use super::queues::EXCLUSIVE_WAITER;
+use super::stand_ins::StandIn;
 use crate::fleet::{HostName, HostRow, InstanceId};
 use crate::job::JobName;
 use crate::lock::{FencingToken, PublicOwner, Resource};
@@ -81,6 +81,11 @@ impl HeldBy {
     /// Whether this is a waiter for all slots, which blocked the run without holding any. It has no lease.
     pub(crate) fn is_waiter(&self) -> bool {
         self.since.is_none() && self.left.is_some()
+    }
+
+    /// Whether this is a retry that blocked the run while it waited without the lock, and so without a host.
+    pub(crate) fn is_waiting_retry(&self) -> bool {
+        self.run.is_some() && self.host.is_none() && self.since.is_some() && self.forced_by.is_none()
     }
 
     /// Returns this run or command as a waiter for all slots. A run has no host while it waits.
@@ -257,10 +262,12 @@ pub(super) fn scan_start(since: DateTime<Utc>) -> DateTime<Utc> {
 /// `held.host` comes from the blocking run's row and takes precedence over the host in `owner`. A retry that was
 /// waiting has no host, wherever it ran later.
 pub(super) fn held_by(held: HeldBy, owner: Option<&str>, left_ms: Option<i64>) -> Option<HeldBy> {
-    if let Some(command) = owner.and_then(|owner| owner.strip_prefix(EXCLUSIVE_WAITER)).filter(|_| left_ms == Some(0)) {
-        return Some(HeldBy { holding: waiting_command(command), ..held }.into_waiter());
-    }
-    let is_waiting_retry = held.run.is_some() && owner.is_some_and(|it| it.starts_with("the waiting retry of job "));
+    let is_waiting_retry = match owner.and_then(|owner| StandIn::decode(owner, left_ms != Some(0), held.run.is_some()))
+    {
+        Some(StandIn::ExclusiveWaiter(holding)) => return Some(HeldBy { holding, ..held }.into_waiter()),
+        Some(StandIn::WaitingRetry) => true,
+        None => false,
+    };
     let owner = owner.map(PublicOwner::of);
     let forced_by = owner.as_ref().and_then(PublicOwner::forced_by).map(str::to_owned);
     let owner_host = owner.filter(|_| forced_by.is_none()).map(|owner| owner.describe().into_owned());
@@ -268,16 +275,4 @@ pub(super) fn held_by(held: HeldBy, owner: Option<&str>, left_ms: Option<i64>) -
     let left = left_ms.map(|ms| Duration::from_millis(u64::try_from(ms).unwrap_or_default()));
     let has_blocker = held.run.is_some() || host.is_some() || forced_by.is_some();
     has_blocker.then_some(HeldBy { host, left, forced_by, ..held })
-}
-
-/// Parses ` HOST USER: PROGRAM`, which follows [`EXCLUSIVE_WAITER`] unless the waiter is a run.
-fn waiting_command(text: &str) -> Option<CommandHolder> {
-    let (host, text) = text.strip_prefix(' ')?.split_once(' ')?;
-    let (user, command) = text.split_once(": ")?;
-    Some(CommandHolder {
-        host: HostName::new(host).ok()?,
-        user: user.to_owned(),
-        command: command.to_owned(),
-        pid: None,
-    })
 }

@@ -32,6 +32,9 @@ use crate::text::escape;
 /// The `tracing` target of job output, which has its own byte limit in the queue.
 pub const OUTPUT_TARGET: &str = "cronlatch::events::run::output";
 
+/// The `tracing` target of events whose message says what the previous one did. Only programs need both.
+pub(crate) const RESTATED_TARGET: &str = "cronlatch::events::run::restated";
+
 static QUEUE: OnceLock<Arc<Queue>> = OnceLock::new();
 
 /// The format of the log.
@@ -125,10 +128,11 @@ pub fn start(format: LogFormat, level: &str) -> Result<Log, LogError> {
         let timer = ChronoUtc::new("%Y-%m-%dT%H:%M:%S%.3fZ".to_owned());
         let writer = QueueWriter(queue.clone());
         let builder = tracing_subscriber::fmt().with_target(false).with_timer(timer).with_writer(writer);
-        let builder = builder.with_env_filter(filter);
         if is_text {
+            let builder = builder.with_env_filter(self::filter(&format!("{level},{RESTATED_TARGET}=off"))?);
             builder.with_ansi(colours_enabled(terminal)).fmt_fields(debug_fn(format_text_field)).try_init().is_ok()
         } else {
+            let builder = builder.with_env_filter(filter);
             builder.json().flatten_event(true).with_current_span(false).with_span_list(false).try_init().is_ok()
         }
     };

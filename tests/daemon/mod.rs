@@ -36,6 +36,7 @@ mod chain_repair;
 mod clock;
 mod clock_steps;
 pub(crate) mod cluster_alerts;
+mod cluster_log;
 mod commands;
 mod connections;
 mod crash;

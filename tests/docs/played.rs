@@ -153,13 +153,15 @@ fn status_check_prints_the_documented_output() {
 #[test]
 fn doctor_runs_the_documented_checks() {
     let cluster = Cluster::start(&["web-1"], |schedule| schedule.job("idle", NEVER, "true", &[]));
-    // Only the names are compared, because the findings depend on the machine.
-    let checks = |table: &str| -> Vec<String> {
+    // Only the names are compared, because the findings and so their order depend on the machine.
+    let checks = |table: &str| -> std::collections::BTreeSet<String> {
         let second_column =
             |line: &str| line.split("  ").map(str::trim).filter(|cell| !cell.is_empty()).nth(1).map(str::to_owned);
         table.lines().filter_map(second_column).collect()
     };
     let page = page(MONITORING);
     let documented = block(&page, "## Check a host with `doctor`", "console");
-    assert_eq!(checks(&cluster.run("cronlatch doctor")), checks(documented));
+    let table = cluster.run("cronlatch doctor");
+    assert_eq!(checks(&table), checks(documented));
+    assert!(table.lines().is_sorted_by_key(|line| line.starts_with("ok ")), "problems come first:\n{table}");
 }

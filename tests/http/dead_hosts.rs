@@ -33,7 +33,7 @@ fn a_run_of_a_dead_daemon_is_marked_on_every_page() {
     stage.fleet["web-2"].kill9();
     let overview = "on 1 host · 1 running · 1 with a dead host";
     eventually("the overview knows", WAIT_TIMEOUT, || browser.read("/").text.contains(overview));
-    browser.read("/").has("web-2 is dead").has(">Last heartbeat ").has("whose daemon is dead; expires");
+    browser.read("/").has("web-2 is dead").has(">Last seen ").has("whose daemon is dead; expires");
     browser.read("/?state=running").has("data-job=\"here\"").lacks("data-job=\"there\"");
     for path in ["/jobs/there", "/runs?job=there", &there] {
         let page = browser.read(path);

@@ -93,7 +93,7 @@ fn only_a_job_that_will_run_counts_down() {
     let mut browser = Browser::new(&stage.door);
     browser.act("/jobs/paused", "pause", &[]).lacks("class=\"coming\"");
     let timed = browser.act("/jobs/timed", "pause", &[("until", "2090-06-01T12:00:00Z")]).text;
-    assert!(between(&timed, "<ol class=\"coming\">", "</li>").contains(">2091-01-01 00:00:00 "), "{timed}");
+    assert!(between(&timed, "<ol class=\"coming\">", "</li>").contains(">1 Jan 2091 00:00:00<"), "{timed}");
     let overview = browser.read("/").text;
     for (job, text) in [
         ("due", ">in "),
@@ -105,7 +105,7 @@ fn only_a_job_that_will_run_counts_down() {
         let page = browser.read(&format!("/jobs/{job}")).text;
         assert_eq!(page.contains("Run now"), job != "off", "{job}");
         for next in [cell(&overview, job, "next").as_str(), between(&page, "<dt>Next runs</dt>", "</dd>")] {
-            assert!(next.contains(text) && next.contains("data-far") == (job == "due"), "{job}: {next}");
+            assert!(next.contains(text) && next.contains("data-until") == (job == "due"), "{job}: {next}");
         }
     }
 }
@@ -288,7 +288,11 @@ fn problems_come_first_in_a_long_list_and_a_missed_time_can_be_rerun() {
     let page = browser.read("/");
     let rows = page.text.split("<tr data-job=\"j").skip(1).map(|row| &row[..2]);
     assert_eq!(Vec::from_iter(rows.take(4)), ["07", "11", "00", "01"]);
-    page.lacks("cronlatch rerun").lacks("The last run of").lacks("missed its trigger").has("(due 2020-01-01 ");
+    page.lacks("cronlatch rerun")
+        .lacks("The last run of")
+        .lacks("missed its trigger")
+        .has(", due <time")
+        .has(">2020-01-01 00:00:00 UTC<");
     browser.act("/jobs/j11", "rerun", &[]).has("Requested a run of j11");
     assert_eq!(stage.database.rows("requests")[0]["rerun_at"], "2020-01-01T00:00:00.000Z");
 }

@@ -33,4 +33,5 @@ mod redaction;
 mod renewal_margin;
 mod scopes;
 mod signing_in;
+mod situations;
 mod timeline;

@@ -161,7 +161,7 @@ fn slots_share_a_lane_and_failures_are_marked(stage: &Fixture) {
     let names = |html: &str| lanes(html).into_iter().map(|lane| lane.name).collect::<Vec<_>>();
     assert_eq!(names(&page(&stage.door, "/timeline?since=1h")), ["db", "db#slot1"]);
     let all = page(&stage.door, "/timeline?since=1h");
-    assert_eq!(names(between(&all, "1 lock that blocked nothing", "</details>")[0]), ["db#slot1"]);
+    assert_eq!(names(between(&all, "1 other lock without contention", "</details>")[0]), ["db#slot1"]);
     let first = page(&stage.door, "/timeline?since=1h&locks=1");
     assert!(first.contains("slot 10 of db") && first.contains("1 more lock "), "{first}");
     let html = page(&stage.door, "/timeline?since=1h&lock=db");

@@ -53,7 +53,12 @@ fn check_forecast(fleet: Fleet, database: Database) {
     let page =
         |query: &str| String::from_utf8(stage.door.ask("GET", &format!("/timeline?{query}"), None).body).unwrap();
     let clash = "report is skipped once because of backup on lock db";
-    assert!(page("").contains(clash) && page("since=1m&ahead=2h").contains(clash) && !page("since=1h").contains(clash));
+    assert!(!page("").contains(clash), "the span fits the short history");
+    assert!(
+        page("since=24h").contains(clash)
+            && page("since=1m&ahead=2h").contains(clash)
+            && !page("since=1h").contains(clash)
+    );
 
     stage.fleet.configure("edited", &jobs(Schedule::new(&stage.fleet, &stage.database), hour).on("edited"));
     assert_eq!(run_cli(&stage.fleet.config_path("edited"), &["forecast", "--check"]).code, 0);

@@ -197,10 +197,45 @@ fn a_terminal_of_any_width_shows_the_short_run_id() {
     let listings = Listings::new(&fleet, &database);
     let id = listings.run("report-a", "2025-10-26T00:30:00.000Z");
     for (arguments, columns) in [("runs", "100"), ("runs", "80"), ("runs", "40"), ("jobs report-a", "100")] {
-        let mut script = std::process::Command::new("script");
-        script.args(["-qec", &format!("COLUMNS={columns} \"$C\" {arguments}"), "/dev/null"]);
-        script.env("C", crate::support::daemon::binary()).env("CRONLATCH_CONFIG", &listings.config);
-        let text = String::from_utf8(script.output().unwrap().stdout).unwrap();
-        assert!(text.lines().any(|line| line.trim_end().ends_with(&format!(" {}", &id[28..]))), "{columns}:\n{text}");
+        let text = on_terminal(&listings, arguments, columns);
+        assert!(text.split_whitespace().any(|word| word == &id[28..]), "{columns}:\n{text}");
     }
+}
+
+fn on_terminal(listings: &Listings<'_>, arguments: &str, columns: &str) -> String {
+    let mut script = std::process::Command::new("script");
+    script.args(["-qec", &format!("COLUMNS={columns} \"$C\" {arguments}"), "/dev/null"]);
+    script.env("C", crate::support::daemon::binary()).env("CRONLATCH_CONFIG", &listings.config);
+    String::from_utf8(script.output().unwrap().stdout).unwrap()
+}
+
+#[test]
+fn a_run_or_job_takes_one_line_of_80_columns() {
+    let fleet = Fleet::new();
+    let database = Database::sqlite_in(fleet.folder());
+    let listings = Listings::new(&fleet, &database);
+    let job = "[jobs.export-customer-orders]\nschedule = '15 2,14 * * MON-FRI'\nshell = 'true'\n";
+    fleet.configure("a", &(std::fs::read_to_string(&listings.config).unwrap() + job));
+    listings.run("export-customer-orders", "2025-10-26T00:30:00.000Z");
+    for command in ["runs export-customer-orders", "jobs 'export-*'"] {
+        let text = on_terminal(&listings, command, "80");
+        let rest = Vec::from_iter(text.lines().skip_while(|line| !line.starts_with("export-")));
+        assert!(rest[0].chars().count() <= 80 && rest[1].starts_with("Times are "), "{text}");
+    }
+    // The clocks were set back in between, so only the offsets tell these times apart.
+    listings.run("export-customer-orders", "2025-10-26T01:30:00.000Z");
+    let text = on_terminal(&listings, "runs export-customer-orders", "80");
+    assert!(text.contains("02:30:00+02:00") && text.contains("02:30:00+01:00"), "{text}");
+}
+
+#[test]
+fn a_forecast_of_many_jobs_lists_the_clashes_and_counts_the_rest() {
+    let fleet = Fleet::new();
+    let database = Database::sqlite_in(fleet.folder());
+    let listings = Listings::new(&fleet, &database);
+    let job = |n: u32| format!("[jobs.n{n}]\nschedule = '0 12 * * *'\nshell = 'true'\nlock = 'l{}'\n", n.min(198));
+    fleet.configure("a", &(std::fs::read_to_string(&listings.config).unwrap() + &String::from_iter((0..200).map(job))));
+    let text = listings.text(&["forecast"]);
+    assert!(text.lines().count() < 25 && text.contains("l198") && text.contains("without waits or skips"), "{text}");
+    assert_eq!(text.matches("assumed").count(), 1, "{text}");
 }

@@ -156,14 +156,16 @@ fn a_day_is_summarized_and_its_exceptions_are_grouped_by_cause() {
     assert_eq!(summary["counts"], json!({ "on_time": 1375, "late": 1, "missed": 60, "failed": 4 }));
     let missed = json!([{ "from": format!("{day}T17:00:00Z"), "to": format!("{day}T17:59:00Z"), "count": 60 }]);
     assert_eq!(summary["exceptions"][0]["ranges"], missed);
-    // The later failures started on time.
     let latest = output(&config, &["why", "tick"]);
-    assert!(latest.contains(&format!("on time:\ntick at {day} 22:00:00Z")), "{latest}");
+    assert!(latest.contains(&format!("wrong:\ntick at {day} 23:50:00Z")) && latest.contains("exit code 3"), "{latest}");
+    database.execute("UPDATE runs SET state = 'succeeded' WHERE state = 'failed'");
+    let latest = output(&config, &["why", "tick"]);
+    assert!(latest.contains(&format!("wrong:\ntick at {day} 22:00:00Z")), "{latest}");
     database.execute(
         "UPDATE runs SET trigger = 'manual', state = 'skipped', reason = 'lock_held', claimed_at = NULL
          WHERE scheduled_at GLOB '*T23:30:*'",
     );
     let latest = output(&config, &["why", "tick"]);
-    assert!(latest.contains(&format!("on time:\ntick at {day} 23:30:00Z")), "{latest}");
+    assert!(latest.contains(&format!("wrong:\ntick at {day} 23:30:00Z")), "{latest}");
     assert_eq!(run_cli(&config, &["why", "tock"]).code, 64);
 }

@@ -149,11 +149,12 @@ fn schedules_without_an_expression_are_described() {
         let [period, offset] = [period, offset].map(Duration::from_secs);
         Schedule::every(period, offset, Tz::UTC).expect("valid").describe()
     };
-    assert_eq!(every(90, 10), "every 90 seconds, counted from the epoch plus 10s");
-    assert_eq!(every(1, 0), "every second, counted from the epoch");
-    assert_eq!(every(300, 0), "every 5 minutes, counted from the epoch");
-    assert_eq!(every(5_400, 1_800), "every 90 minutes, counted from the epoch plus 30m");
-    assert_eq!(every(86_400, 7_200), "every day, counted from the epoch plus 2h");
+    assert_eq!(every(90, 10), "every 90 seconds, offset by 10s");
+    assert_eq!(every(1, 0), "every second");
+    assert_eq!(every(300, 0), "every 5 minutes");
+    assert_eq!(every(5_400, 1_800), "every 90 minutes from 00:30 UTC");
+    assert_eq!(every(86_400, 7_200), "every day at 02:00 UTC");
+    assert_eq!(every(7 * 86_400, 86_400), "every 7 days on Friday at 00:00 UTC");
     let at = |text: &str| Schedule::at(instant(text), Tz::Europe__Berlin).describe();
     assert_eq!(at("2027-01-01T02:00:00Z"), "once, at 2027-01-01 03:00 +01:00");
     assert_eq!(at("2027-07-01T02:00:05Z"), "once, at 2027-07-01 04:00:05 +02:00");

@@ -18,6 +18,7 @@ use crate::daemon::JobSet;
 use crate::fleet::HostName;
 use crate::job::JobName;
 use crate::lock::Resource;
+use crate::operator::Interface;
 use crate::operator::backfill::Backfill;
 use crate::operator::cleanups::forget_host;
 use crate::operator::forecast::read_situation;
@@ -136,7 +137,7 @@ impl Operator {
 
     async fn submit(&self, request: RunRequest, is_of_latest: bool) {
         let Some(row) = self.store.job(&request.job).await.unwrap() else { return };
-        let Ok(hosts) = request.targets(&self.store, &row, None).await.unwrap() else { return };
+        let Ok(hosts) = request.targets(&self.store, &row, None, Interface::CommandLine).await.unwrap() else { return };
         let triggers = request.submit(&self.store, &row, None).await.unwrap().unwrap_or_default();
         self.cluster.trace.lock().requests.extend(triggers.iter().zip(hosts).map(|(trigger, host)| Request {
             id: trigger.request.to_string(),
@@ -207,6 +208,7 @@ impl Operator {
     async fn queue_backfill(&self, job: &JobName, since: Time, host: Option<&str>) {
         let Some(row) = self.store.job(job).await.unwrap() else { return };
         let backfill = Backfill {
+            interface: Interface::CommandLine,
             job: job.clone(),
             period: date(now() - since)..date(now()),
             host: host.map(|host| HostName::new(host).unwrap()),
@@ -449,7 +451,7 @@ impl Operator {
         let read = async { (ClusterStatus::read(&self.store).await, HealthInputs::read(&self.store).await) };
         let (status, inputs) = unconstrained(read).await;
         let problems = health::problems(&status.unwrap(), &inputs.unwrap(), date(now())).into_iter();
-        let problems = problems.map(|it| (it.kind.as_str(), it.finding.job.unwrap_or_default())).collect();
+        let problems = problems.map(|it| (it.kind.as_str(), it.job.unwrap_or_default())).collect();
         self.cluster.trace.lock().inspections.push(Inspection { time: now(), problems });
     }
 

@@ -150,9 +150,8 @@ impl Check<'_> {
 /// Words the first of the problems that share an incident.
 pub(crate) fn alert_about(problem: &Problem, survey: &Survey) -> ClusterAlert {
     let incident = ClusterProblem::of(problem);
-    let others =
-        survey.active.iter().filter(|it| it.finding.job != problem.finding.job && ClusterProblem::of(it) == incident);
-    let text = &problem.finding.text;
+    let others = survey.active.iter().filter(|it| it.job != problem.job && ClusterProblem::of(it) == incident);
+    let text = &problem.message();
     match others.count() {
         0 => incident.has_lasted(text),
         count => incident

@@ -34,7 +34,7 @@ pub(super) async fn excuse_miss(
     if miss.is_in_expected_drain(store).await? {
         return Ok(true);
     }
-    if !miss.is_replaced_by_next() || !miss.is_due_again_in_time() || !miss.is_in_outage(store, &daemons).await? {
+    if !miss.is_replaced_by_next() || !miss.is_due_again_in_time() || !miss.is_in_outage(store).await? {
         return Ok(false);
     }
     // Otherwise an outage that was longer than `alert_if_late` would make the job late just before it resumes.
@@ -93,11 +93,10 @@ impl<'a> Miss<'a> {
     }
 
     /// An outage can also begin while a trigger waits for a run slot.
-    async fn is_in_outage(&self, store: &SharedStore, daemons: &[HostRow]) -> Result<bool, StoreError> {
+    async fn is_in_outage(&self, store: &SharedStore) -> Result<bool, StoreError> {
         let uptime = Uptime::read(store).await?;
         for at in [self.last, self.last + self.job.start_deadline] {
-            let Some(mut hosts) = uptime.eligible_at(self.job, self.subject.target.as_str(), at) else { continue };
-            hosts.retain(|host| !daemons.iter().any(|row| row.name == **host && row.is_lock_service()));
+            let Some(hosts) = uptime.eligible_at(self.job, self.subject.target.as_str(), at) else { continue };
             if hosts.is_empty() || could_not_claim(store, &hosts, at).await? {
                 return Ok(true);
             }

@@ -50,7 +50,7 @@ impl<'a> ClusterProblem<'a> {
             (kind, Some(host)) => Self::Problem(kind, host.as_str()),
             // One file, webhook or command gives these to many jobs.
             (kind @ (Kind::Disagreement | Kind::Undelivered | Kind::EndlessPause), None) => Self::Problem(kind, ""),
-            (kind, None) => Self::Problem(kind, problem.finding.job.as_deref().unwrap_or_default()),
+            (kind, None) => Self::Problem(kind, problem.job.as_deref().unwrap_or_default()),
         }
     }
 

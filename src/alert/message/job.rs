@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use chrono::{DateTime, SecondsFormat, Utc};
+use chrono::{DateTime, SecondsFormat, SubsecRound, Utc};
 use ring::digest::{SHA256, digest};
 use serde_json::{Value, json};
 
@@ -227,7 +227,7 @@ pub(crate) fn run_of(stored: Option<&str>) -> Option<RunId> {
 fn run_sentence(run: &RunRow, what: &str, detail: Option<&str>) -> String {
     let host = run.host.as_deref().map(|host| format!(" on {host}")).unwrap_or_default();
     let detail = detail.map(|detail| format!(": {detail}")).unwrap_or_default();
-    let (job, at, id) = (&run.job, timestamp(run.scheduled_at), run.run.short());
+    let (job, at, id) = (&run.job, timestamp(run.scheduled_at.trunc_subsecs(0)), run.run.short());
     format!("Job {job} {what}{host}{detail} (scheduled for {at}, run {id}).")
 }
 

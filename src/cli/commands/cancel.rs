@@ -12,11 +12,13 @@ use crate::cli::{Database, Failure, print, print_notice, timestamp};
 use crate::clock::counted;
 use crate::job::JobName;
 use crate::operator::cancel::{CancelledRuns, cancel_run, describe_outcome};
+use crate::operator::full_hosts::SlotWait;
 use crate::operator::health::argument;
 use crate::operator::history::{Found, find, matches_id, newest_run, open_runs, run_by_id};
 use crate::operator::run_details::state_reason;
 use crate::operator::{backfill, cancel, parse_reason, pause};
 use crate::store::{Cancel as Cancellation, CancelOutcome, Extensions, OpenStart, RunRow, SharedStore, StoreError};
+use crate::trigger::reason::{Reason, Summary};
 use crate::trigger::{RunId, RunState};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
@@ -92,9 +94,12 @@ impl Cancel {
         let local = db.config().typed_job(&job);
         let CancelledRuns { waiting, active } =
             db.query(async |store| cancel::cancel_all(store, (&job, local), cancellation).await)?;
+        let slot_wait = describe_slot_wait(db, job.as_str())?;
         if waiting == 0 && active.is_empty() {
-            return Err(Failure::nothing_to_do(format!("nothing to cancel: job {job} has no active or waiting run")));
+            let none = || format!("nothing to cancel: job {job} has no active or waiting run");
+            return Err(Failure::nothing_to_do(slot_wait.unwrap_or_else(none)));
         }
+        slot_wait.iter().for_each(|text| print_notice(text));
         if waiting > 0 {
             print(&format!("Cancelled {} of job {job}.\n", counted(waiting, "waiting run")))?;
         }
@@ -130,6 +135,11 @@ impl Cancel {
         {
             return Ok(CancelTarget::Request(Box::new(open)));
         }
+        if matches!(found, Found::None)
+            && let Some(text) = describe_slot_wait(db, input)?
+        {
+            return Err(Failure::nothing_to_do(text));
+        }
         if all_finished {
             return Err(Failure::nothing_to_do(format!("nothing to cancel: job {input} has no active or waiting run")));
         }
@@ -153,6 +163,16 @@ enum CancelTarget {
     Run(Box<RunRow>),
     /// A manual trigger that no host has claimed.
     Request(Box<OpenStart>),
+}
+
+/// Explains a trigger that waits for a run slot, and so has no run to cancel.
+fn describe_slot_wait(db: &Database, job: &str) -> Result<Option<String>, Failure> {
+    let Ok(job) = JobName::new(job) else { return Ok(None) };
+    let waits = db.query(async |store| SlotWait::read(store, db.config().typed_job(&job)).await)?;
+    Ok(waits.first().map(|wait| {
+        let at = timestamp::display(wait.scheduled_at);
+        format!("the trigger of job {job} at {at} has no run to cancel yet. It {}", wait.describe())
+    }))
 }
 
 /// Says how to cancel the job's queued backfill runs, if it has any.
@@ -209,7 +229,7 @@ async fn wait_until_finished(store: &SharedStore, run: &RunRow) -> Result<Option
 fn describe_final_state(row: &RunRow) -> String {
     match state_reason(row, Utc::now()) {
         // "cancelled by ..." already names the state.
-        Some(why) if why.starts_with(row.state.as_str()) => why,
+        Some(why) if matches!(Reason::parse(&why).summary, Summary::Cancelled(_)) => why,
         Some(why) => format!("{} ({why})", row.state),
         None => row.state.to_string(),
     }

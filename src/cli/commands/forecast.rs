@@ -1,5 +1,6 @@
 //! `cronlatch forecast`: predicts what will run, wait and be skipped.
 
+use std::cmp::Reverse;
 use std::fmt::Write;
 use std::path::Path;
 use std::process::ExitCode;
@@ -71,7 +72,7 @@ impl Forecast {
             let details = match (self.runs, self.check) {
                 (true, _) => listing(&forecast.runs),
                 (false, true) => String::new(),
-                (false, false) => job_table(&forecast),
+                (false, false) => job_table(&forecast, !self.jobs.is_empty()),
             };
             print(&(details + &summary(&forecast, zone)))?;
         }
@@ -141,8 +142,11 @@ const JOB_COLUMNS: [Column<'static>; 7] = [
     ("NEXT START", Overflow::Omit),
 ];
 
+/// A longer table has only the jobs that clash the most, and a longer section is cut off.
+const MAX_LINES: usize = 30;
+
 /// The lock is left out if it is the job's own.
-fn job_table(forecast: &forecast::Forecast) -> String {
+fn job_table(forecast: &forecast::Forecast, are_named: bool) -> String {
     let idle = JobTally::default();
     let cells = |(job, lock, takes): &(JobName, Resource, Duration)| {
         let JobTally { runs, waits, skips, next_start, .. } = forecast.tally.jobs.get(job.as_str()).unwrap_or(&idle);
@@ -157,8 +161,22 @@ fn job_table(forecast: &forecast::Forecast) -> String {
             next_start.map(timestamp::display).unwrap_or_default(),
         ]
     };
-    let rows = Vec::from_iter(forecast.jobs.iter().map(cells));
-    if rows.is_empty() { String::new() } else { table(&JOB_COLUMNS, &rows, width()) + "\n" }
+    let mut jobs = Vec::from_iter(&forecast.jobs);
+    let mut note = String::new();
+    if jobs.len() > MAX_LINES && !are_named {
+        let clashes = |job: &JobName| forecast.tally.jobs.get(job.as_str()).map_or((0, 0), |it| (it.skips, it.waits));
+        jobs.retain(|(job, ..)| clashes(job) != (0, 0));
+        jobs.sort_by_key(|(job, ..)| Reverse(clashes(job)));
+        let calm = counted(forecast.jobs.len() - jobs.len(), "job");
+        let further = match jobs.len().saturating_sub(MAX_LINES) {
+            0 => String::new(),
+            count => format!(", and {count} more with some"),
+        };
+        note = format!("Not listed: {calm} without waits or skips{further}.\nName jobs to see them.\n\n");
+        jobs.truncate(MAX_LINES);
+    }
+    let rows = Vec::from_iter(jobs.into_iter().map(cells));
+    if rows.is_empty() { note } else { table(&JOB_COLUMNS, &rows, width()) + "\n" + &note }
 }
 
 /// Lines are not wrapped, so that a run and its blocker stay on one.
@@ -192,7 +210,10 @@ fn summary(forecast: &forecast::Forecast, configured_zone: Tz) -> String {
         ("Notes", describe_gaps(forecast, zone)),
     ];
     for (title, lines) in sections.iter().filter(|(_, lines)| !lines.is_empty()) {
-        writeln!(text, "\n{title}:\n  {}", lines.join("\n  ")).ok();
+        writeln!(text, "\n{title}:\n  {}", lines[..lines.len().min(MAX_LINES)].join("\n  ")).ok();
+        if lines.len() > MAX_LINES {
+            writeln!(text, "  ... and {} more.", lines.len() - MAX_LINES).ok();
+        }
     }
     text
 }

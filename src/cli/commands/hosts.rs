@@ -238,12 +238,15 @@ impl HostState {
 
     fn cells(&self, now: DateTime<Utc>) -> Vec<String> {
         let drained = self.drain.as_ref().map(|drain| {
-            let by = drain.describe();
-            format!("{} {}", timestamp::relative(drain.from.min(now), now), by.trim_start_matches("drained "))
+            let reason = drain.reason.as_ref().map(|reason| format!(" because {reason:?}")).unwrap_or_default();
+            format!("{} by {}{reason}", timestamp::relative(drain.from.min(now), now), drain.by)
         });
         vec![
             self.name.to_string(),
-            self.state().to_owned(),
+            match &self.newest {
+                Some(daemon) if daemon.is_lock_service() => format!("{}, lock service", self.state()),
+                _ => self.state().to_owned(),
+            },
             self.seen_at().map(|at| timestamp::relative(at.min(now), now)).unwrap_or_default(),
             self.running.to_string(),
             drained.unwrap_or_default(),

@@ -6,22 +6,21 @@ use chrono::{DateTime, Utc};
 use clap::Args;
 
 use super::activity::activity_table;
-use super::runs::history_table;
+use super::runs::{history_table, read_lines};
 use crate::cli::lookup::{is_known_job, listed_jobs, matching_jobs, select_jobs, unregistered_job};
 use crate::cli::output::time_with_age;
 use crate::cli::table::{Column, Overflow, table, width};
+use crate::cli::time_column::TimeColumn;
 use crate::cli::wrap::wrap_line;
 use crate::cli::{Database, Failure, escape, print, print_json, print_notice, timestamp};
 use crate::job::{JobName, JobSelector};
 use crate::operator::activity;
 use crate::operator::definition_change::describe_unloaded;
 use crate::operator::failure_streaks;
-use crate::operator::history::line::Line;
 use crate::operator::history::{Entry, entries, newest, range_state};
 use crate::operator::job_definition::describe_definition;
 use crate::operator::job_listing::{ListedJob, current_names};
 use crate::operator::mute::describe_mute;
-use crate::operator::run_details::name_downtimes;
 use crate::store::{PausedJob, RunFilter};
 
 const COLUMNS: [Column<'static>; 5] = [
@@ -29,7 +28,7 @@ const COLUMNS: [Column<'static>; 5] = [
     ("STATE", Overflow::Keep),
     ("LAST TRIGGER", Overflow::Keep),
     ("NEXT", Overflow::Keep),
-    ("SCHEDULE", Overflow::Wrap),
+    ("SCHEDULE", Overflow::Cut),
 ];
 
 const NOT_CONFIGURED: &str = "not configured on this host";
@@ -81,17 +80,21 @@ impl Jobs {
                 let details = details(&db, job, unloaded, now)?;
                 print(&format!("{details}\n{}{}", latest_activity(&db, &job.name)?, recent_runs(&db, &job.name)?))
             }
-            _ => print(&table(&COLUMNS, &jobs.iter().map(|job| cells(job, now)).collect::<Vec<_>>(), width())),
+            _ => {
+                let times = TimeColumn::new(jobs.iter().filter_map(|job| job.next_start(now)), width(), now);
+                let rows = Vec::from_iter(jobs.iter().map(|job| cells(job, &times, now)));
+                print(&(table(&COLUMNS, &rows, width()) + &times.footnote()))
+            }
         }
     }
 }
 
-fn cells(job: &ListedJob, now: DateTime<Utc>) -> Vec<String> {
+fn cells(job: &ListedJob, times: &TimeColumn, now: DateTime<Utc>) -> Vec<String> {
     vec![
         job.name.to_string(),
-        if job.mute.is_some() { format!("{}, muted", job.state()) } else { job.state().to_owned() },
+        if job.mute.is_some() { format!("{}, muted", job.shown_state()) } else { job.shown_state().to_owned() },
         last_trigger(job, now).unwrap_or_default(),
-        job.next_start(now).map(timestamp::display).unwrap_or_default(),
+        job.next_start(now).map(|at| times.cell(at)).unwrap_or_default(),
         job.definition.as_ref().map_or_else(|| NOT_CONFIGURED.to_owned(), |job| job.describe_schedule()),
     ]
 }
@@ -108,7 +111,7 @@ fn details(db: &Database, job: &ListedJob, unloaded: Option<String>, now: DateTi
     let state = [
         ("job", Some(job.name.to_string())),
         ("warning", unloaded),
-        ("state", Some(job.state().to_owned())),
+        ("state", Some(job.shown_state().to_owned())),
         ("paused", job.pause.as_ref().map(describe_pause)),
         ("muted", job.mute.as_ref().map(describe_mute)),
         ("last trigger", last_trigger(job, now)),
@@ -141,7 +144,9 @@ fn latest_activity(db: &Database, job: &JobName) -> Result<String, Failure> {
 
 fn recent_runs(db: &Database, job: &JobName) -> Result<String, Failure> {
     let filter = RunFilter { job: Some(job.clone()), ..newest(RECENT_RUNS) };
-    let lines = db.query(async |store| Line::read(store, entries(store, &filter, &[]).await?).await)?;
-    let lines = db.query(async |store| name_downtimes(store, db.config().typed_jobs(), lines).await)?;
-    Ok(if lines.is_empty() { "No runs yet.\n".to_owned() } else { format!("Recent runs:\n{}", history_table(&lines)) })
+    let (lines, orphans) = read_lines(db, db.query(async |store| entries(store, &filter, &[]).await)?)?;
+    if lines.is_empty() {
+        return Ok("No runs yet.\n".to_owned());
+    }
+    Ok(format!("Recent runs:\n{}", history_table(db, lines, &orphans)?))
 }

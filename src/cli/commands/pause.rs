@@ -141,7 +141,9 @@ impl Plan {
             print_notice("`cronlatch resume --planned JOB` withdraws a planned pause");
         }
         let health = db.query(HealthInputs::read)?;
-        jobs.iter().filter_map(|job| health.pause_without_job(job.as_str())).for_each(|text| warn(&text));
+        jobs.iter()
+            .filter_map(|job| health.pause_without_job(job.as_str()))
+            .for_each(|problem| warn(&problem.message()));
         Ok(jobs)
     }
 

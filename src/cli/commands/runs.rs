@@ -10,11 +10,13 @@ use crate::cli::args::resolve_time;
 use crate::cli::lookup::{find_run, is_known_job, matching_jobs, select_jobs, single_run, unknown_job};
 use crate::cli::output::{output_tail, time_with_age};
 use crate::cli::table::{Column, Overflow, table, width};
+use crate::cli::time_column::{TimeColumn, is_narrow};
 use crate::cli::{Database, Failure, print, print_json, print_notice, timestamp};
 use crate::clock::human;
 use crate::fleet::HostName;
 use crate::job::instant::{TimeDirection, TimeInput, parse};
 use crate::job::{JobName, JobSelector};
+use crate::operator::deadlines;
 use crate::operator::definition_change::DefinitionChange;
 use crate::operator::did_you_mean;
 use crate::operator::downtime::Uptime;
@@ -23,9 +25,10 @@ use crate::operator::history::line::Line;
 use crate::operator::history::page::{PageFilter, Position};
 use crate::operator::history::{Entry, StateFilter, entries, parse_state_filter};
 use crate::operator::history::{find, newest, newest_run, range_state};
+use crate::operator::orphans::Orphans;
 use crate::operator::run_details::{RunContext, blocked_by, describe_holder, memory, parameters};
 use crate::operator::run_details::{
-    name_downtime, name_downtimes, run_duration, state_reason, state_reason_with_attempt,
+    behind_retry, listed_reason, name_downtime, name_downtimes, run_duration, state_reason,
 };
 use crate::store::{Extensions, RunFilter, RunRow, StartedBy};
 use crate::trigger::{RerunOf, RunId, TerminationSignal};
@@ -100,18 +103,17 @@ impl Runs {
         if let (Some(host), true) = (&self.host, entries.is_empty()) {
             note_unknown_host(&db, host)?;
         }
-        let entries = db.query(async |store| Line::read(store, entries).await)?;
+        let (entries, orphans) = read_lines(&db, entries)?;
         if self.json {
-            return print_json(&entries.iter().map(|entry| json!(EntryJson::from(entry))).collect::<Vec<_>>());
+            return print_json(&entries.iter().map(|entry| json!(EntryJson::new(entry, &orphans))).collect::<Vec<_>>());
         }
         if entries.is_empty() {
             return print("No runs found.\n");
         }
-        let entries = db.query(async |store| name_downtimes(store, db.config().typed_jobs(), entries).await)?;
-        print(&history_table(&entries))?;
+        print(&history_table(&db, entries.clone(), &orphans)?)?;
         match entries.iter().rev().find_map(|line| line.entry.id()) {
             Some(id) if width().is_some() && entries.len() >= usize::try_from(self.limit).unwrap_or(usize::MAX) => {
-                print(&format!("For older runs, repeat the command with `--before {id}`.\n"))
+                print(&format!("For older runs, add `--before {id}`.\n"))
             }
             _ => Ok(()),
         }
@@ -184,23 +186,50 @@ fn require_known(db: &Database, job: &JobName, path: &Path) -> Result<(), Failur
     if ran { Ok(()) } else { Err(unknown_job(db, job.as_str(), path)) }
 }
 
-/// A terminal gets the short run IDs, which every command accepts. A script gets the whole ones, which are never ambiguous.
-pub(super) fn history_table(lines: &[Line]) -> String {
-    let (now, width) = (Utc::now(), width());
-    let format_id = if width.is_some() { RunId::short } else { RunId::to_string };
-    table(&COLUMNS, &lines.iter().map(|line| entry_cells(line, format_id, now)).collect::<Vec<_>>(), width)
+/// Also returns the runs whose daemon is dead.
+pub(super) fn read_lines(db: &Database, entries: Vec<Entry>) -> Result<(Vec<Line>, Orphans), Failure> {
+    db.query(async |store| {
+        let lines = Line::read(store, entries).await?;
+        let orphans = Line::orphans(store, &lines).await?;
+        Ok((lines, orphans))
+    })
 }
 
-fn entry_cells(line: &Line, format_id: fn(&RunId) -> String, now: DateTime<Utc>) -> Vec<String> {
+/// A terminal gets the short run IDs, which every command accepts. A script gets the whole ones, which are never ambiguous.
+pub(super) fn history_table(db: &Database, lines: Vec<Line>, orphans: &Orphans) -> Result<String, Failure> {
+    let lines = db.query(async |store| Line::name_blockers(store, lines).await)?;
+    let lines = db.query(async |store| name_downtimes(store, db.config().typed_jobs(), lines).await)?;
+    let now = Utc::now();
+    let width = width();
+    let format_id = if width.is_some() { RunId::short } else { RunId::to_string };
+    let times = TimeColumn::new(lines.iter().map(|line| line.record().scheduled_at), width, now);
+    let mut columns = COLUMNS;
+    let mut rows = Vec::from_iter(lines.iter().map(|line| entry_cells(line, orphans, &times, format_id, now)));
+    if is_narrow(width) {
+        // With the reason last, only the rows that have one can need a second line.
+        const LAST: usize = COLUMNS.len() - 1;
+        columns.swap(LAST - 1, LAST);
+        rows.iter_mut().for_each(|row| row.swap(LAST - 1, LAST));
+    }
+    Ok(table(&columns, &rows, width) + &times.footnote())
+}
+
+fn entry_cells(
+    line: &Line,
+    orphans: &Orphans,
+    times: &TimeColumn,
+    format_id: fn(&RunId) -> String,
+    now: DateTime<Utc>,
+) -> Vec<String> {
     match &line.entry {
         Entry::Run(row) => vec![
             row.job.clone(),
-            timestamp::display(row.scheduled_at),
+            times.cell(row.scheduled_at),
             timestamp::ago(row.scheduled_at, now),
-            row.state.to_string(),
+            orphans.state_of(row).to_owned(),
             row.host.clone().unwrap_or_default(),
             run_duration(row).unwrap_or_default(),
-            match (state_reason_with_attempt(row, now), line.remark()) {
+            match (listed_reason(row, orphans, line.blocker.as_ref(), now), line.remark()) {
                 (reason, Some(remark)) if !reason.is_empty() => format!("{reason}; {remark}"),
                 (reason, remark) => remark.unwrap_or(reason),
             },
@@ -208,7 +237,7 @@ fn entry_cells(line: &Line, format_id: fn(&RunId) -> String, now: DateTime<Utc>)
         ],
         Entry::Range(missed) => vec![
             missed.job.clone(),
-            timestamp::display(missed.to),
+            times.cell(missed.to),
             timestamp::ago(missed.to, now),
             range_state(missed).to_owned(),
             missed.target.as_str().to_owned(),
@@ -234,28 +263,30 @@ impl Show {
     fn run(&self, path: &Path) -> Result<(), Failure> {
         let db = Database::open(path)?;
         let mut row = find_run(&db, &self.run)?;
+        let orphans = db.query(async |store| Orphans::read(store, &[&row]).await)?;
         let context = db.query(async |store| RunContext::read(store, &row).await)?;
         let change = db.query(async |store| DefinitionChange::before_run(store, &row).await)?;
         if self.json {
-            return print_json(&[json!(DetailsJson::new(&row, &context, change.as_ref()))]);
+            return print_json(&[json!(DetailsJson::new(&row, &context, change.as_ref(), &orphans))]);
         }
+        db.query(async |store| deadlines::correct(store, [&mut row], |job| db.config().typed_job(job)).await)?;
         name_downtime(&db.query(Uptime::read)?, db.config().typed_jobs(), &mut row);
-        let RunContext { blocker, started_by, held } = context;
-        let held = held.as_ref().filter(|_| row.blocked_by.is_none()).map(describe_holder);
-        print(&run_details(&row, blocker.as_ref(), held, started_by.as_ref(), change.as_ref(), Utc::now()))
+        print(&run_details(&row, &context, &orphans, change.as_ref(), Utc::now()))
     }
 }
 
 fn run_details(
     row: &RunRow,
-    blocker: Option<&RunRow>,
-    held: Option<String>,
-    started_by: Option<&StartedBy>,
+    context: &RunContext,
+    orphans: &Orphans,
     change: Option<&DefinitionChange>,
     now: DateTime<Utc>,
 ) -> String {
     let at = |at: DateTime<Utc>| time_with_age(at, now);
-    let blocked_by = row.blocked_by.map(|run| blocked_by(run, blocker)).or(held);
+    let held = context.held.as_ref();
+    let started_by = context.started_by.as_ref();
+    let reason = orphans.reason(row).or_else(|| behind_retry(row, held)).or_else(|| state_reason(row, now));
+    let blocked_by = row.blocked_by.map(|run| blocked_by(run, context.blocker.as_ref())).or(held.map(describe_holder));
     let rerun_of = started_by.and_then(|request| request.particulars.rerun_of);
     let original = |of: RerunOf| of.original().map_or("a trigger without a run".to_owned(), |run| run.to_string());
     let fields = [
@@ -267,8 +298,8 @@ fn run_details(
         ("parameters", started_by.map(parameters).filter(|text| !text.is_empty())),
         ("rerun of", rerun_of.map(|of| format!("{}, scheduled for {}", original(of), at(of.scheduled_at)))),
         ("attempt", Some(row.attempt.to_string())),
-        ("state", Some(row.state.to_string())),
-        ("reason", state_reason(row, now)),
+        ("state", Some(orphans.state_of(row).to_owned())),
+        ("reason", reason),
         ("definition", change.map(DefinitionChange::describe)),
         ("host", row.host.clone()),
         ("lock", Some(row.resource.clone())),

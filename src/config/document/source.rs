@@ -9,6 +9,7 @@ use std::rc::Rc;
 
 use super::budget::{Budget, MAX_FILE_BYTES, MAX_TOTAL_BYTES};
 use super::lexer::first_outside_comments;
+use crate::config::problem::USE_SUDO;
 use crate::config::problem::{Position, Problem, Scope};
 use crate::text::{Text, describe_size, open_regular};
 
@@ -146,7 +147,7 @@ fn describe_read_error(error: &io::Error, scope: &Scope) -> (String, &'static st
 fn read_error_remedy(kind: io::ErrorKind, scope: &Scope) -> &'static str {
     match (kind, scope) {
         (io::ErrorKind::NotFound, Scope::Settings) => "Create it, or specify another file with `--config FILE`.",
-        (io::ErrorKind::PermissionDenied, _) => "Make it readable by the user that runs cronlatch.",
+        (io::ErrorKind::PermissionDenied, _) => USE_SUDO,
         (_, Scope::Settings) => "Specify a configuration file with `--config FILE`.",
         (_, Scope::JobFile(_)) => "Replace it with a TOML file, or remove it.",
     }

@@ -117,9 +117,9 @@ fn blocker_start(trigger: &BlockedTrigger) -> DateTime<Utc> {
     trigger.at - trigger.by.held.unwrap_or_default()
 }
 
-/// Reconstructs the holds that are known only from the triggers that they blocked, such as those of a host whose log
-/// is missing. Each lasted at least until the last of these was skipped.
-fn unrecorded_holds<'a>(activity: &Activity<'a>) -> Vec<Request<'a>> {
+/// Reconstructs the holds that are known only from the triggers that they blocked, such as those that have been
+/// pruned. Each lasted at least until the last of these was skipped.
+pub(super) fn unrecorded_holds<'a>(activity: &Activity<'a>) -> Vec<Request<'a>> {
     let runs: HashSet<&str> = activity.holds.iter().flat_map(|hold| &hold.runs).copied().collect();
     let starts = activity.holds.iter().filter(|hold| hold.runs.is_empty()).map(|hold| hold.from);
     let mut starts: Vec<_> = starts.collect();
@@ -134,7 +134,12 @@ fn unrecorded_holds<'a>(activity: &Activity<'a>) -> Vec<Request<'a>> {
     };
     let mut holds: Vec<Request<'a>> = Vec::new();
     let mut latest = HashMap::new();
-    for trigger in activity.report.held_off.iter().filter(|trigger| !trigger.by.is_waiter() && !is_recorded(trigger)) {
+    for trigger in activity
+        .report
+        .held_off
+        .iter()
+        .filter(|trigger| !trigger.by.is_waiter() && !trigger.by.is_waiting_retry() && !is_recorded(trigger))
+    {
         let (holder, arrival) = ((&trigger.by.run, &trigger.by.host), blocker_start(trigger));
         let is_same = |index: &usize| elapsed(holds[*index].arrival, arrival) <= CLOCK_TOLERANCE;
         let index = latest.get(&holder).copied().filter(is_same).unwrap_or(holds.len());

@@ -23,6 +23,8 @@ pub(crate) struct LockSummary {
     /// The number of holds that took all slots, and their total time.
     pub exclusive: (usize, Duration),
     pub suggestions: Vec<Suggestion>,
+    /// Whether there are no suggestions because a hold that blocked a trigger is in none of the logs.
+    pub lacks_logs: bool,
     /// The HTTP clients that were refused the lock, the most often refused first.
     pub refused: Vec<RefusedClient>,
 }
@@ -82,25 +84,23 @@ impl Tally {
         let mut holds: Vec<_> = names.iter().flat_map(|name| self.intervals(name)).collect();
         holds.retain(|hold| hold.from <= window.to && hold.to.is_none_or(|to| to >= window.from));
         let highest = slots.keys().next_back().copied().unwrap_or(1);
-        let suggestions = if report.held_off.iter().any(advice::is_skip) {
-            let holds = holds.iter().map(usage).collect();
-            advice::suggest(&Activity {
-                report: &report,
-                slots: highest as usize,
-                holds,
-                sharing: &self.sharing,
-                now: window.to,
-            })
-        } else {
-            Vec::new()
-        };
+        let activity = report.held_off.iter().any(advice::is_skip).then(|| Activity {
+            report: &report,
+            slots: highest as usize,
+            holds: holds.iter().map(usage).collect(),
+            sharing: &self.sharing,
+            now: window.to,
+        });
+        let lacks_logs = self.is_from_logs && activity.as_ref().is_some_and(advice::lacks_a_blocker);
+        let suggestions =
+            activity.filter(|_| !lacks_logs).map(|activity| advice::suggest(&activity)).unwrap_or_default();
         let slot = |(number, name): (&u32, &&str)| (*number, self.report(name, &[*name], Vec::new(), window));
         let slots = slots.iter().filter(|_| highest > 1).map(slot).collect();
         let exclusive = holds.iter().filter(|hold| self.sharing.is_exclusive_hold(hold.token));
         let time = |hold: &HoldInterval<'_>| elapsed(hold.from.max(window.from), hold.to.unwrap_or(window.to));
         let exclusive = (exclusive.clone().count(), exclusive.map(time).sum());
         let refused = self.refusals.by_client(&names, window.from, |refusals| self.last_holder(refusals));
-        LockSummary { report, slots, peak_holders: peak_holders(&holds), exclusive, suggestions, refused }
+        LockSummary { report, slots, peak_holders: peak_holders(&holds), exclusive, suggestions, lacks_logs, refused }
     }
 
     /// Returns the holder at the last refusal, with its job or command if its hold is known.

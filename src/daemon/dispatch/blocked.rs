@@ -79,6 +79,7 @@ impl BlockedRuns {
         let (became, action) = describe(outcome, run.and_then(|run| run.row.wait_until), now);
         // The run records an exclusive waiter as its blocker. The event names both that and the holder.
         let (lock, has_free_slot) = (&claim.claimant.resource, holder.is_waiter());
+        let is_behind_retry = holder.is_waiting_retry();
         let oldest = if has_free_slot { db.oldest_holder(lock).await } else { None };
         let (Holder { owner, run, resource, held, remaining, .. }, holder) =
             oldest.unwrap_or_else(|| (holder.clone(), name.clone()));
@@ -88,10 +89,17 @@ impl BlockedRuns {
             false if job.lock_limit() > 1 => db.exclusive_waiter(lock, claim.run).await,
             false => None,
         };
-        let details = ContentionDetails { action, holder, behind, has_free_slot, settings: LockSettings::of(job) };
+        let details = ContentionDetails {
+            action,
+            holder,
+            behind,
+            has_free_slot,
+            is_behind_retry,
+            settings: LockSettings::of(job),
+        };
         events::lock_contended_by(label(claim), by, details);
         if let BlockedOutcome::Skipped(reason) = outcome {
-            events::run_skipped_at_once(label(claim), reason, &name);
+            events::run_skipped_as_announced(label(claim), reason, &name, is_behind_retry);
         }
     }
 
@@ -146,7 +154,7 @@ impl BlockedRun {
             }
             // A row with a host was skipped, and logged, by that host.
             (RunState::Skipped, None) if reason == SkipReason::Superseded.as_str() => {
-                return events::run_skipped_at_once(label, SkipReason::Superseded, &holder);
+                return events::run_skipped_after_waiting(label, SkipReason::Superseded, &holder);
             }
             (RunState::Cancelled, _) if row.claimed_at.is_none() => {
                 return events::run_cancelled_while_waiting(label, reason);

@@ -127,7 +127,10 @@ impl Registrar {
         let (extensions, host) = (self.db.extensions(), &self.ctx.host.name);
         let digest = if outlines.len() > jobs.len() { amended_digest(outlines) } else { jobs.digest.clone() };
         extensions.health().set_host_jobs(host, &digest, outlines).await?;
-        extensions.members().set_ephemeral(host, jobs.settings.alerts.is_ephemeral).await?;
+        extensions
+            .members()
+            .set_settings(host, jobs.settings.alerts.is_ephemeral, self.ctx.options.max_running_jobs)
+            .await?;
         extensions.outbox().set_complete_digest(host, jobs.complete_digest()).await
     }
 }

@@ -6,6 +6,7 @@ use std::sync::atomic::AtomicUsize;
 
 use crate::clock::LoopWatchdog;
 use crate::daemon::alerts::{AlertTasks, OutboxWorker};
+use crate::daemon::cluster_log::ClusterLog;
 use crate::daemon::context::Context;
 use crate::daemon::database::Database;
 use crate::daemon::dispatch::{
@@ -42,6 +43,7 @@ pub(super) struct Components {
     pub runner: Arc<Runner>,
     alerts: Arc<AlertTasks>,
     pub outbox: OutboxWorker,
+    pub cluster_log: ClusterLog,
     pub cleanups: OwedCleanups,
     pub status: Arc<StatusReporter>,
 }
@@ -119,6 +121,7 @@ impl Components {
             executor.clone(),
         );
 
+        let cluster_log = ClusterLog::new(ctx.clone(), db.clone(), jobs.clone(), membership.clone());
         let outbox = OutboxWorker::new(alerts.clone());
 
         let (config_validity, systemd) = (ConfigValidity::valid(), Arc::new(SystemdNotifier::from_environment()));
@@ -152,6 +155,7 @@ impl Components {
             runner,
             alerts,
             outbox,
+            cluster_log,
             cleanups,
             status,
         }

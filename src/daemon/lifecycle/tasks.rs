@@ -24,6 +24,9 @@ use crate::run::PreciseTimer;
 /// How long shutdown waits for a heartbeat in progress, which may never be answered.
 const LAST_HEARTBEAT: Duration = Duration::from_secs(2);
 
+/// How long shutdown takes at most to log the cluster's latest events.
+const LAST_EVENTS: Duration = Duration::from_secs(1);
+
 /// How a daemon ended without an error.
 #[derive(Debug)]
 pub enum DaemonExit {
@@ -74,6 +77,7 @@ async fn handle_control_messages(parts: &Components, shutdown: &mut Shutdown<'_>
                 }
                 prepared = upgrade::prepare(parts) => match prepared {
                     Ok(prepared) => {
+                        events::flush_repeated_failures();
                         parts.status.systemd.reloading();
                         return Exit::Upgrade(Box::new(prepared));
                     }
@@ -87,6 +91,7 @@ async fn handle_control_messages(parts: &Components, shutdown: &mut Shutdown<'_>
     };
     shutdown.begin(signal);
     let exit_by = shutdown.drain().await;
+    timeout_at(exit_by.min(Instant::now() + LAST_EVENTS), parts.cluster_log.finish()).await.ok();
     timeout_at(exit_by.min(Instant::now() + LAST_HEARTBEAT), parts.heartbeat.until_idle()).await.ok();
     Exit::Drained { exit_by }
 }
@@ -126,6 +131,7 @@ async fn run_background_tasks(
         parts.send_alerts(),
         prune_history(ctx, db, jobs, membership),
         prune_stored_output(ctx, db, jobs, membership, runner.outputs.recordings.watch_uploaded()),
+        parts.cluster_log.run(),
         zones.poll(),
         index_history(ctx, db),
         registrar.apply_reloads(reloads, || status.systemd.ready()),

@@ -69,6 +69,8 @@ impl<'a> RequestListener<'a> {
         let mut until = BootInstant::now() + INTERVAL;
         if relies_on_notifications {
             until = until.max(self.check_stuck_at.min(BootInstant::now() + IDLE_INTERVAL));
+        } else {
+            self.ctx.wakeups.cluster_log.notify_one();
         }
         loop {
             tokio::select! {
@@ -76,7 +78,10 @@ impl<'a> RequestListener<'a> {
                 Some(notified) = async { Some(self.connection.as_mut()?.notified().await) } => match notified {
                     // The next regular poll comes soon enough.
                     Ok(Notified::RunsWait) if !relies_on_notifications => {}
-                    Ok(Notified::RunsWait | Notified::Asked) => return tokio::time::sleep(self.stagger()).await,
+                    Ok(Notified::RunsWait | Notified::Asked) => {
+                        self.ctx.wakeups.cluster_log.notify_one();
+                        return tokio::time::sleep(self.stagger()).await;
+                    }
                     Err(error) => {
                         // The connection worked until now, which dates the start of an outage.
                         if self.db.health.is_reachable() {

@@ -129,7 +129,7 @@ impl MetricsCache {
 
 fn health_state(problems: &[Problem], inputs: &HealthInputs, losses: Vec<(String, DateTime<Utc>)>) -> HealthState {
     let count = |kind: &Kind| (kind.as_str(), problems.iter().filter(|problem| problem.kind == *kind).count());
-    let of_job = |problem: &Problem| Some((problem.finding.job.clone()?, problem.kind.as_str()));
+    let of_job = |problem: &Problem| Some((problem.job.clone()?, problem.kind.as_str()));
     HealthState {
         status: Severity::of(problems).code(),
         problems: Kind::ALL.iter().map(count).collect(),

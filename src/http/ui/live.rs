@@ -101,9 +101,9 @@ impl Topic {
         windows
             .filter(|it| it.job.as_deref().is_none_or(|job| is_covered(job, None)))
             .for_each(|it| it.hash(&mut hasher));
-        for finding in snapshot.problems.iter().map(|problem| &problem.finding) {
-            if is_covered(finding.job.as_deref().unwrap_or_default(), finding.run) {
-                finding.short.hash(&mut hasher);
+        for problem in &snapshot.problems {
+            if is_covered(problem.job.as_deref().unwrap_or_default(), problem.run) {
+                problem.title.hash(&mut hasher);
             }
         }
         if let Self::Run(run) = self {

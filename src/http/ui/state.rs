@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use chrono::{DateTime, Utc};
 use chrono_tz::Tz;
 use tokio::sync::{Semaphore, watch};
 use tokio_util::sync::CancellationToken;
@@ -49,6 +50,7 @@ pub struct PageData {
     pub(in crate::http) poller: Arc<SnapshotPoller>,
     /// The newest runs of each job on one page of the job list.
     pub(super) recent_runs: QueryCache<Vec<JobName>, Vec<RunRow>>,
+    pub(super) first_use: QueryCache<(), Option<DateTime<Utc>>>,
     pub(super) last_triggers: QueryCache<Vec<JobName>, Vec<Line>>,
     pub(super) failure_streaks: QueryCache<JobName, Vec<FailureStreak>>,
     pub(super) run_lists: QueryCache<RunListQuery, Vec<Line>>,
@@ -73,6 +75,7 @@ impl PageData {
             config_is_valid: daemon.config_validity(),
             poller: Arc::default(),
             recent_runs: QueryCache::cheap(),
+            first_use: QueryCache::cheap(),
             last_triggers: QueryCache::cheap(),
             failure_streaks: QueryCache::cheap(),
             run_lists: QueryCache::cheap(),
@@ -92,7 +95,7 @@ impl PageData {
     }
 
     /// Returns the jobs that this host currently has loaded.
-    pub(super) fn plan(&self) -> Arc<JobSet> {
+    pub(in crate::http) fn plan(&self) -> Arc<JobSet> {
         self.schedule.borrow().clone()
     }
 }

@@ -71,7 +71,7 @@ pub use ScheduleWarning as Caution;
 pub use TriggerCounts as Passed;
 #[doc(hidden)]
 pub use TriggerSpan as Span;
-pub(crate) use advice::{Usage, interval_setting, quartz_weekday_warning, quartz_weekdays};
+pub(crate) use advice::{Usage, interval_setting, quartz_weekday_warning, quartz_weekdays, translate_calendar};
 pub use blackout::{Blackout, InvalidBlackout};
 pub use count::{TriggerCounts, TriggerSpan};
 pub(crate) use describe::join_list;

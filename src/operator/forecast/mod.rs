@@ -12,7 +12,7 @@ use super::held_locks::HeldLock;
 use super::history::open_runs;
 use super::orphans::Orphans;
 use crate::contention::forecast::{Durations, ForecastHost, HolderKind, OpenWork, Progress, Situation};
-use crate::fleet::{HostName, HostRow};
+use crate::fleet::HostName;
 use crate::job::{JobName, TypedJob};
 use crate::lock::HTTP_USER;
 use crate::operator::pause::planned_for;
@@ -42,7 +42,7 @@ pub(crate) async fn read_situation(
     let mut situation = empty_situation(host, now);
     let (daemons, drains) = (store.hosts().await?, store.drains().await?);
     if !daemons.is_empty() {
-        let mut live = daemons.clone();
+        let mut live = daemons;
         live.retain(|host| !host.is_lock_service() && drains.iter().all(|drain| drain.host != host.name));
         live.sort_by(|a, b| a.name.cmp(&b.name));
         live.dedup_by(|a, b| a.name == b.name);
@@ -62,7 +62,7 @@ pub(crate) async fn read_situation(
     read_history(store, jobs, &mut situation).await?;
     let has_pauses = !windows.is_empty() || !situation.pauses.is_empty();
     let overrides = if has_pauses { Extensions::of(store).pause_windows().overrides().await? } else { HashSet::new() };
-    situation.open = open_work(store, jobs, &daemons, &situation.hosts, &overrides, now).await?;
+    situation.open = open_work(store, jobs, &situation.hosts, &overrides, now).await?;
     let is_paused = |it: &OpenStart| {
         situation.pauses.get(&it.job).is_some_and(|end| end.is_none_or(|end| end > it.at))
             || planned_for(&windows, &it.job).any(|pause| pause.contains(it.at))
@@ -115,7 +115,6 @@ fn requested(OpenStart { job, host, at, particulars, .. }: OpenStart, ignores_pa
 async fn open_work(
     store: &SharedStore,
     jobs: &[&TypedJob],
-    daemons: &[HostRow],
     hosts: &[ForecastHost],
     overrides: &HashSet<String>,
     now: DateTime<Utc>,
@@ -123,7 +122,7 @@ async fn open_work(
     let extensions = Extensions::of(store);
     let runs = open_runs(store, None).await?;
     let locks = HeldLock::read(store, store.locks().await?.into_iter().filter(LockRow::is_live).collect()).await?;
-    let orphans = Orphans::read(store, &runs, &locks, daemons).await?;
+    let orphans = Orphans::read(store, &Vec::from_iter(&runs)).await?;
     let since = locks.iter().map(|lock| lock.row.holder.acquired_at).fold(now, Ord::min);
     let exclusive = extensions.holders().shared_uses(since, false).await?;
     let exclusive: HashSet<i64> = exclusive.into_iter().filter_map(|it| it.token).collect();

@@ -1,6 +1,7 @@
 //! Describes a forecast in words.
 
 use std::cmp::Reverse;
+use std::collections::BTreeMap;
 use std::fmt;
 
 use chrono::{DateTime, Utc};
@@ -140,7 +141,11 @@ pub(crate) fn describe_shift(shift: &Shift, zone: Tz) -> String {
 /// Returns a sentence about each group of jobs that the forecast leaves out or has to guess about.
 pub(crate) fn describe_gaps(forecast: &Forecast, zone: Tz) -> Vec<String> {
     let unknown = forecast.durations.iter().filter(|(_, durations)| durations.samples == 0);
-    let unknown = unknown.map(|(job, durations)| format!("{job} ({} assumed)", human(durations.typical)));
+    let mut by_assumption: BTreeMap<_, Vec<&str>> = BTreeMap::new();
+    unknown.for_each(|(job, durations)| by_assumption.entry(durations.typical).or_default().push(job.as_str()));
+    let unknown = by_assumption
+        .into_iter()
+        .map(|(time, jobs)| format!("{} ({} assumed)", short_list(jobs.into_iter()), human(time)));
     let paused = forecast.paused.iter().map(|(job, until)| match until {
         Some(until) => format!("{job} (until {})", display_in(*until, zone)),
         None => job.to_string(),
@@ -153,6 +158,6 @@ pub(crate) fn describe_gaps(forecast: &Forecast, zone: Tz) -> Vec<String> {
     groups
         .into_iter()
         .filter(|(_, jobs)| !jobs.is_empty())
-        .map(|(name, jobs)| format!("{name}: {}.", jobs.join(", ")))
+        .map(|(name, jobs)| format!("{name}: {}.", short_list(jobs.iter().map(String::as_str))))
         .collect()
 }

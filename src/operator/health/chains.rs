@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use chrono::{DateTime, Utc};
 
-use super::{Kind, Problem};
+use super::{Action, Kind, Problem};
 use crate::operator::history::chain::Graph;
 use crate::operator::history::{failed_upstream, latest_blocked};
 use crate::operator::timestamp;
@@ -41,9 +41,10 @@ pub(in crate::operator) async fn read_blocked(
 pub(in crate::operator) fn problem(blocked: &MissedRow, cause: &str) -> Problem {
     let (job, at) = (&blocked.job, timestamp::display(blocked.to));
     let rerun = rerun_command(cause, blocked.to, blocked.target.as_str());
-    let text = format!(
-        "Job {job} depends on job {cause}, whose trigger at {at} did not succeed. Run `{rerun}`; \
-         `cronlatch trigger` would start a chain for a new time instead."
-    );
-    Problem::new(Kind::UpstreamFailed, format!("{job} is blocked by {cause}"), text).of_job(job)
+    let title = format!("{job} is blocked by {cause}");
+    let failure = format!("depends on job {cause}, whose trigger at {at} did not succeed");
+    Problem::new(Kind::UpstreamFailed, title, format!("Job {job} "), failure)
+        .advising(format!("Run `{rerun}`; `cronlatch trigger` would start a chain for a new time instead."))
+        .offering(Action::RerunTime { job: cause.to_owned(), target: blocked.target.clone(), at: blocked.to })
+        .of_job(job)
 }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use chrono::{DateTime, Utc};
 
 use super::next_step::CHECK_DAEMON;
-use super::{HealthInputs, Kind, Problem, argument};
+use super::{HealthInputs, Kind, Occasion, Problem, argument};
 use crate::fleet::{HostName, HostRow};
 use crate::job::outline::{HostJobs, JobOutline, JobOutlines};
 use crate::operator::{ClusterStatus, timestamp};
@@ -45,10 +45,10 @@ pub(super) fn problems(
     let duplicates = live.iter().filter(|row| live.iter().any(|other| are_duplicates(row, other)));
     problems.extend(BTreeSet::from_iter(duplicates.map(|row| &row.name)).into_iter().map(duplicate));
     for (host, error) in inputs.token_errors.iter().filter(|(host, _)| live.iter().any(|row| row.name == *host)) {
-        let text = format!(
-            "The daemon on {host} refused its token file, and accepts only the previous tokens that are still in it. {error}"
-        );
-        problems.push(Problem::new(Kind::TokenFile, format!("{host} refused its token file"), text).of_host(host));
+        let opening = format!("The daemon on {host} refused its token file, and ");
+        let cause = "accepts only the previous tokens that are still in it";
+        let problem = Problem::new(Kind::TokenFile, format!("{host} refused its token file"), opening, cause);
+        problems.push(problem.noting([error.clone()]).of_host(host));
     }
     problems
 }
@@ -83,33 +83,34 @@ fn are_duplicates(one: &HostRow, other: &HostRow) -> bool {
 }
 
 fn duplicate(host: &HostName) -> Problem {
-    let text = format!(
-        "Several daemons use the host name {host}, so each runs only some of the times of an every-host job. \
-         Stop all but one, or give each its own `[daemon] host`."
-    );
-    Problem::new(Kind::DuplicateHost, format!("several daemons are named {host}"), text).of_host(host)
+    let opening = format!("Several daemons use the host name {host}, so ");
+    let cause = "each runs only some of the times of an every-host job";
+    Problem::new(Kind::DuplicateHost, format!("several daemons are named {host}"), opening, cause)
+        .advising("Stop all but one, or give each its own `[daemon] host`.")
+        .of_host(host)
 }
 
 fn dead(host: &HostName, seen_at: DateTime<Utc>, now: DateTime<Utc>) -> Problem {
-    let text = format!(
-        "The daemon on {host} stopped sending heartbeats. It was last seen {}. {CHECK_DAEMON} \
-         Only if the host is gone for good, run `cronlatch hosts forget {}`.",
-        timestamp::relative(now.min(seen_at), now),
-        argument(host.as_str())
-    );
-    Problem::new(Kind::DeadHost, format!("{host} is dead"), text).of_host(host)
+    let opening = format!("The daemon on {host} stopped sending heartbeats. It was ");
+    let cause = format!("last seen {}", timestamp::relative(now.min(seen_at), now));
+    let name = argument(host.as_str());
+    Problem::new(Kind::DeadHost, format!("{host} is dead"), opening, cause)
+        .advising(format!("{CHECK_DAEMON} Only if the host is gone for good, run `cronlatch hosts forget {name}`."))
+        .of_host(host)
 }
 
 fn stopped(AbsentHost { name, since, .. }: &AbsentHost, jobs: &[&str], now: DateTime<Utc>) -> Problem {
     let (named, others) = jobs.split_at(jobs.len().min(MAX_JOBS));
     let others = if others.is_empty() { String::new() } else { format!(" and {} more", others.len()) };
-    let text = format!(
-        "The daemon on {name} was stopped {}, so these jobs do not run there: {}{others}. Start it, or run \
-         `cronlatch hosts forget {}` if the host is gone for good. On hosts that come and go, set \
+    let opening = format!("The daemon on {name} was stopped {}, so ", timestamp::relative(now.min(*since), now));
+    let cause = format!("these jobs do not run there: {}{others}", named.join(", "));
+    let advice = format!(
+        "Start it, or run `cronlatch hosts forget {}` if the host is gone for good. On hosts that come and go, set \
          `[daemon] ephemeral = true`.",
-        timestamp::relative(now.min(*since), now),
-        named.join(", "),
         argument(name.as_str())
     );
-    Problem::new(Kind::StoppedHost, format!("{name} is stopped"), text).of_host(name)
+    Problem::new(Kind::StoppedHost, format!("{name} is stopped"), opening, cause)
+        .on(Occasion::Stopped(*since))
+        .advising(advice)
+        .of_host(name)
 }

@@ -1,5 +1,6 @@
 //! Jobs that are late, and runs that are hung.
 
+use super::runs::running_too_long;
 use super::{HealthInputs, Kind, Problem, subject};
 use crate::clock::human;
 use crate::operator::lateness::{HungRun, LateJob};
@@ -10,16 +11,11 @@ pub(super) fn problems(inputs: &HealthInputs) -> impl Iterator<Item = Problem> {
 
 fn late(late: &LateJob) -> Problem {
     let (job, target) = (&late.subject.job, late.subject.target.as_str());
-    Problem::new(Kind::Late, format!("{} is late", subject(job, target)), late.sentence()).of_job(job)
+    Problem::new(Kind::Late, format!("{} is late", subject(job, target)), late.opening(), late.reason()).of_job(job)
 }
 
 fn hung(hung: &HungRun) -> Problem {
-    let (name, id) = (subject(&hung.run.job, hung.run.target.as_str()), hung.run.run.short());
-    let text = format!(
-        "Run {id} of {name} has been running for {}, and {}. \
-         Run `cronlatch cancel {id}` if it hangs, or set `expect_duration.max` if this is normal.",
-        human(hung.elapsed),
-        hung.comparison()
-    );
-    Problem::new(Kind::TooLong, format!("{name} is running too long"), text).of_run(&hung.run)
+    let id = hung.run.run.short();
+    running_too_long(&hung.run, format!("running for {}, and {}", human(hung.elapsed), hung.comparison()))
+        .advising(format!("Run `cronlatch cancel {id}` if it hangs, or set `expect_duration.max` if this is normal."))
 }

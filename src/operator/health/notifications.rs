@@ -12,14 +12,13 @@ use crate::store::outbox::{Destination, Undelivered};
 pub(super) fn problems(queues: &[Undelivered], now: DateTime<Utc>) -> impl Iterator<Item = Problem> {
     queues.chunk_by(|one, next| one.job == next.job).map(move |queues| {
         let job = &queues[0].job;
-        let details: String = queues.iter().map(|queue| describe(queue, now)).collect();
+        let cause = Vec::from_iter(queues.iter().map(|queue| describe(queue, now))).join(". ");
         let subject = if job == CLUSTER { "The cluster".to_owned() } else { format!("Job {job}") };
-        let text = format!(
-            "{subject} has undelivered notifications. {details}Repair the cause and reload, or delete them with \
-             `cronlatch notify discard {}`.",
-            argument(job)
-        );
-        let problem = Problem::new(Kind::Undelivered, format!("{job} has undelivered alerts"), text);
+        let opening = format!("{subject} has undelivered notifications. ");
+        let advice =
+            format!("Repair the cause and reload, or delete them with `cronlatch notify discard {}`.", argument(job));
+        let problem =
+            Problem::new(Kind::Undelivered, format!("{job} has undelivered alerts"), opening, cause).advising(advice);
         if job == CLUSTER { problem } else { problem.of_job(job) }
     })
 }
@@ -33,7 +32,7 @@ fn describe(queue: &Undelivered, now: DateTime<Utc>) -> String {
     let count = counted(usize::try_from(queue.count).unwrap_or(usize::MAX), "notification");
     let (state, since) =
         (if queue.is_abandoned { "abandoned" } else { "waiting" }, timestamp::relative(queue.since.min(now), now));
-    format!("{count} {state}, first queued {since}: {cause}. ")
+    format!("{count} {state}, first queued {since}: {cause}")
 }
 
 fn untried(destination: &Destination) -> String {

@@ -5,7 +5,7 @@
 
 use std::collections::HashSet;
 
-use super::cluster::takes_runs;
+use super::cluster::{are_all_drained, takes_runs};
 use super::{HealthInputs, Kind, Problem, argument};
 use crate::fleet::HostRow;
 use crate::job::outline::{HostJobs, JobOutline, JobOutlines};
@@ -60,6 +60,8 @@ impl Daemon<'_> {
 pub(super) struct Definitions<'a> {
     daemons: Vec<Daemon<'a>>,
     inputs: &'a HealthInputs,
+    /// Whether no host at all starts runs, which is a single, critical problem.
+    is_halted: bool,
 }
 
 impl<'a> Definitions<'a> {
@@ -71,7 +73,11 @@ impl<'a> Definitions<'a> {
             false => daemon(row, Some(if row.draining { "stopping" } else { "drained" })),
         });
         let dead = status.roll.gone.iter().map(|row| daemon(row, Some("dead")));
-        Self { daemons: live.chain(dead).collect(), inputs }
+        Self {
+            daemons: live.chain(dead).collect(),
+            inputs,
+            is_halted: status.roll.live.is_empty() || are_all_drained(status),
+        }
     }
 
     fn outlines<'s>(&'s self, job: &'s str) -> impl Iterator<Item = (&'a HostRow, &'a JobOutline)> + 's {
@@ -97,10 +103,9 @@ impl<'a> Definitions<'a> {
         self.outline_of(run).is_some_and(|outline| outline.ignores_background_kill)
     }
 
-    /// Returns nothing if no host at all starts runs, which is a single, critical problem.
     pub(super) fn jobs_without_host(&self) -> Vec<Problem> {
         let available: Vec<_> = self.daemons.iter().filter(|daemon| daemon.obstacle.is_none()).collect();
-        if available.is_empty() {
+        if self.is_halted {
             return Vec::new();
         }
         let may_run = |job: &str| {
@@ -108,42 +113,39 @@ impl<'a> Definitions<'a> {
         };
         let stranded = self.inputs.names.iter().map(JobName::as_str).filter(|job| !may_run(job));
         let left_behind = self.inputs.left_behind.iter().map(|(job, HostJobs { host, .. })| {
-            let why = format!(
-                "The last host that had it, {host}, is stopped. Start its daemon, add the job to another host, \
-                 or run `cronlatch hosts forget {}` if the job is no longer needed.",
+            no_host(job.as_str(), format!("The last host that had it, {host}, is stopped")).advising(format!(
+                "Start its daemon, add the job to another host, or run `cronlatch hosts forget {}` if the job is no \
+                 longer needed.",
                 argument(host.as_str())
-            );
-            (job.as_str(), why)
+            ))
         });
-        let problem = |(job, why): (&str, String)| {
-            let text = format!("No live host can run job {job}. {why}");
-            Problem::new(Kind::NoHost, format!("no host can run {job}"), text).of_job(job)
-        };
-        stranded.filter_map(|job| Some((job, self.explain(job)?))).chain(left_behind).map(problem).collect()
+        stranded.filter_map(|job| self.explain(job)).chain(left_behind).collect()
     }
 
     /// Returns `None` unless a known daemon has the job enabled.
-    fn explain(&self, job: &str) -> Option<String> {
+    fn explain(&self, job: &str) -> Option<Problem> {
         let (_, outline) = self.outlines(job).find(|(_, outline)| !outline.disabled)?;
         let eligible = self.daemons.iter().filter(|daemon| daemon.is_eligible(job));
         if let Some(daemon) = eligible.clone().find(|daemon| !daemon.has_loaded(job)) {
-            let host = &daemon.row.name;
-            return Some(format!("Host {host} has an invalid file and did not load it. Run `cronlatch check` there."));
+            let cause = format!("Host {} has an invalid file and did not load it", daemon.row.name);
+            return Some(no_host(job, cause).advising("Run `cronlatch check` there."));
         }
         let mut eligible: Vec<_> =
             eligible.filter_map(|daemon| Some(format!("{} is {}", daemon.row.name, daemon.obstacle?))).collect();
         for host in self.inputs.absent.iter().filter(|host| outline.placement.admits(&host.name, &host.labels)) {
-            eligible.push(format!("{} is {}", host.name, host.state()));
+            let is_lock_service = self.inputs.host_jobs.iter().any(|it| it.host == host.name && it.jobs.is_empty());
+            eligible.extend((!is_lock_service).then(|| format!("{} is {}", host.name, host.state())));
         }
         Some(match eligible.as_slice() {
-            [] => format!(
-                "It requires {}. Start such a host with this job, change the job's `hosts` or `labels`, or disable it.",
-                outline.placement
-            ),
-            _ => format!(
-                "Of its eligible hosts, {}. Restart one, run `cronlatch hosts undrain HOST`, or make another host eligible.",
-                eligible.join(", ")
-            ),
+            [] => no_host(job, format!("It requires {}", outline.placement))
+                .advising("Start such a host with this job, change the job's `hosts` or `labels`, or disable it."),
+            _ => no_host(job, format!("Of its eligible hosts, {}", eligible.join(", ")))
+                .advising("Restart one, run `cronlatch hosts undrain HOST`, or make another host eligible."),
         })
     }
+}
+
+fn no_host(job: &str, cause: String) -> Problem {
+    let opening = format!("No live host can run job {job}. ");
+    Problem::new(Kind::NoHost, format!("no host can run {job}"), opening, cause).of_job(job)
 }

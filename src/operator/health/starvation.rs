@@ -3,7 +3,7 @@
 use chrono::{DateTime, TimeDelta, Utc};
 
 use super::runs::Latest;
-use super::{Kind, Problem, argument, subject};
+use super::{Kind, Occasion, Problem, argument, subject};
 use crate::clock::counted;
 use crate::operator::run_details::describe_holder;
 use crate::store::{Attempt, RunRow};
@@ -74,25 +74,26 @@ fn starved(newest: &Attempt, streak: &[&Attempt]) -> Problem {
         None => "held".to_owned(),
     };
     let (triggers, lock) = (counted(streak.len(), "trigger"), argument(&run.resource));
-    let cause = match is_behind_waiting_run(newest) {
-        true => format!("an earlier run was still waiting for a host or its lock. Check `cronlatch locks {lock}`."),
-        false => format!(
-            "lock {} was {state}. Check `cronlatch locks {lock}`, and change the schedules or let the job wait \
-             with `overlap` and `wait_for`.",
-            run.resource
+    let (cause, further_advice) = match is_behind_waiting_run(newest) {
+        true => ("an earlier run was still waiting for a host or its lock".to_owned(), ""),
+        false => (
+            format!("lock {} was {state}", run.resource),
+            ", and change the schedules or let the job wait with `overlap` and `wait_for`",
         ),
     };
-    let text = format!("Job {name} skipped its last {triggers} because {cause}");
-    Problem::new(Kind::Starved, format!("{name} is starved"), text).of_job(&run.job)
+    let opening = format!("Job {name} skipped its last {triggers} because ");
+    Problem::new(Kind::Starved, format!("{name} is starved"), opening, cause)
+        .on(Occasion::Due(run.scheduled_at))
+        .advising(format!("Check `cronlatch locks {lock}`{further_advice}."))
+        .of_job(&run.job)
 }
 
 fn replaced(newest: &Attempt, streak: &[&Attempt]) -> Problem {
     let run = &newest.row;
     let name = subject(&run.job, run.target.as_str());
-    let text = format!(
-        "Newer triggers replaced the last {} of {name} before completion. \
-         Schedule the job less often, or change `overlap = \"replace\"`.",
-        counted(streak.len(), "run")
-    );
-    Problem::new(Kind::Replaced, format!("{name} is always replaced"), text).of_job(&run.job)
+    let cause =
+        format!("Newer triggers replaced the last {} of {name} before completion", counted(streak.len(), "run"));
+    Problem::new(Kind::Replaced, format!("{name} is always replaced"), "", cause)
+        .advising("Schedule the job less often, or change `overlap = \"replace\"`.")
+        .of_job(&run.job)
 }

@@ -353,7 +353,7 @@ fn a_downstream_job_that_hangs_is_reported() {
     cluster.displace(&[HOUR, 2 * HOUR], RunState::Skipped, "already_waiting", &hung);
     cluster.inputs.displaced.iter_mut().for_each(|run| (run.held, run.row.blocked_by) = (None, None));
     let texts = |cluster: &Cluster| -> String {
-        problems(&cluster.status, &cluster.inputs, ago(0)).into_iter().map(|problem| problem.finding.text).collect()
+        problems(&cluster.status, &cluster.inputs, ago(0)).into_iter().map(|problem| problem.message()).collect()
     };
     assert!(texts(&cluster).contains("an earlier run was still waiting"));
     cluster.status.open = vec![hung.clone()];

@@ -33,7 +33,7 @@ pub(crate) fn failed_upstream(range: &MissedRow) -> Option<&str> {
 
 /// Returns the newest `limit` blocked triggers that both filters accept, newest first, and any others with the same
 /// scheduled time as the last. Cancel safe.
-pub(super) async fn blocked_triggers(
+pub(crate) async fn blocked_triggers(
     store: &SharedStore,
     accepts_job: impl Fn(&str) -> bool,
     accepts_line: impl Fn(&MissedRow) -> bool,

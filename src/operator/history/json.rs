@@ -10,6 +10,7 @@ use super::line::Line;
 use super::{Entry, UPSTREAM_FAILED, failed_upstream, range_state};
 use crate::lock::FencingToken;
 use crate::operator::definition_change::DefinitionChange;
+use crate::operator::orphans::Orphans;
 use crate::operator::run_details::RunContext;
 use crate::operator::{millis, timestamp};
 use crate::store::{MissedRow, RunRow};
@@ -37,6 +38,7 @@ pub(crate) struct RunJson {
     claimed_at: Option<String>,
     started_at: Option<String>,
     finished_at: Option<String>,
+    /// The latest time at which a wait ends. A declined trigger gives up sooner if no host is left.
     wait_until: Option<String>,
     exit_code: Option<i32>,
     signal: Option<i32>,
@@ -85,6 +87,8 @@ pub(crate) struct ListedRunJson {
     run: RunJson,
     /// For a manual rerun, the scheduled time that it repeats.
     rerun_scheduled_at: Option<String>,
+    /// Whether the run is recorded as claimed or running although its daemon is dead.
+    host_dead: bool,
 }
 
 /// Triggers that have no run: they were missed, paused, in a blackout or blocked by an upstream failure.
@@ -138,11 +142,24 @@ pub(crate) enum EntryJson {
     Range(Box<RangeJson>),
 }
 
+impl EntryJson {
+    /// For a line that may be an active run.
+    pub(crate) fn new(line: &Line, orphans: &Orphans) -> Self {
+        let mut entry = Self::from(line);
+        if let Self::Run(listed) = &mut entry {
+            listed.host_dead = line.run().is_some_and(|run| orphans.includes(run));
+        }
+        entry
+    }
+}
+
 impl From<&Line> for EntryJson {
     fn from(line: &Line) -> Self {
         let rerun_scheduled_at = line.repeats.map(timestamp::json);
         match &line.entry {
-            Entry::Run(run) => Self::Run(Box::new(ListedRunJson { run: RunJson::from(&**run), rerun_scheduled_at })),
+            Entry::Run(run) => {
+                Self::Run(Box::new(ListedRunJson { run: RunJson::from(&**run), rerun_scheduled_at, host_dead: false }))
+            }
             Entry::Range(range) => Self::Range(Box::new(RangeJson::new(range, line.made_up))),
         }
     }
@@ -154,6 +171,8 @@ impl From<&Line> for EntryJson {
 pub(crate) struct DetailsJson {
     #[serde(flatten)]
     run: RunJson,
+    /// Whether the run is recorded as claimed or running although its daemon is dead.
+    host_dead: bool,
     asked_by: Option<String>,
     asked_reason: Option<String>,
     holder_host: Option<String>,
@@ -171,12 +190,18 @@ pub(crate) struct DetailsJson {
 }
 
 impl DetailsJson {
-    pub(crate) fn new(row: &RunRow, context: &RunContext, change: Option<&DefinitionChange>) -> Self {
+    pub(crate) fn new(
+        row: &RunRow,
+        context: &RunContext,
+        change: Option<&DefinitionChange>,
+        orphans: &Orphans,
+    ) -> Self {
         let (request, held) = (context.started_by.as_ref(), context.held.as_ref());
         let holding = held.and_then(|held| held.holding.as_ref());
         let rerun_of = request.and_then(|request| request.particulars.rerun_of);
         Self {
             run: row.into(),
+            host_dead: orphans.includes(row),
             asked_by: request.map(|request| request.by.clone()),
             asked_reason: request.and_then(|request| request.reason.clone()),
             holder_host: held.and_then(|held| held.host.clone()),

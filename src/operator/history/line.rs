@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, HashMap};
 use chrono::{DateTime, Utc};
 
 use super::{Entry, describe_range, failed_upstream};
+use crate::operator::orphans::Orphans;
 use crate::operator::timestamp;
 use crate::store::{Extensions, HeldBy, RunRow, SharedStore, StoreError};
 use crate::trigger::outcome::Record;
@@ -66,6 +67,11 @@ impl Line {
         let mut blockers = read_blockers(store, lines.iter().filter_map(Self::run)).await?;
         lines.iter_mut().for_each(|line| line.blocker = line.run().and_then(|run| blockers.remove(&run.run)));
         Ok(lines)
+    }
+
+    /// Finds the runs whose daemon is dead. Cancel safe.
+    pub(crate) async fn orphans(store: &SharedStore, lines: &[Self]) -> Result<Orphans, StoreError> {
+        Orphans::read(store, &Vec::from_iter(lines.iter().filter_map(Self::run))).await
     }
 
     /// Groups lines by job and target, which is what an outcome belongs to.

@@ -41,7 +41,7 @@ pub(super) async fn explain(
     let Some(mut attempt) = due_attempt(store, watch).await? else {
         let blocked = BlockedJoins::read(store, std::slice::from_ref(watch), now).await?;
         return Ok(match blocked.trigger_of(watch).and_then(|line| Some((line, failed_upstream(line)?))) {
-            Some((line, cause)) => chains::problem(line, cause).finding.text.trim_end_matches('.').to_owned(),
+            Some((line, cause)) => chains::problem(line, cause).message().trim_end_matches('.').to_owned(),
             None => format!("No host has claimed that run. {advice}"),
         });
     };

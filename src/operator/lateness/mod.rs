@@ -52,9 +52,13 @@ impl LateJob {
     }
 
     pub(crate) fn sentence(&self) -> String {
+        format!("{}{}.", self.opening(), self.reason())
+    }
+
+    pub(super) fn opening(&self) -> String {
         let Subject { job, target } = &self.subject;
         let host = if target.as_str().is_empty() { String::new() } else { format!(" on {}", target.as_str()) };
-        format!("Job {job} is late{host}: {}.", self.reason())
+        format!("Job {job} is late{host}: ")
     }
 }
 

@@ -18,7 +18,7 @@ pub(crate) fn render(report: &Report) -> Vec<Value> {
     let health = Severity::of(&report.problems);
     let live = status.roll.live.iter().map(|host| host_json("host", host, tzdata, drift.as_ref(), health));
     live.chain(status.roll.gone.iter().map(|host| host_json("dead_host", host, tzdata, None, health)))
-        .chain(status.open.iter().map(run_json))
+        .chain(status.open.iter().map(|run| run_json(run, report.orphans.includes(run))))
         .chain(status.asked.iter().map(request_json))
         .chain(status.overdue().map(overdue_json))
         .chain(report.inputs.undelivered.iter().map(undelivered_json))
@@ -34,7 +34,7 @@ pub(crate) fn render(report: &Report) -> Vec<Value> {
 /// The output of `--check --json`. [`render`] does not list problems: it must keep returning the same objects as earlier
 /// releases do for the same cluster.
 pub(crate) fn problems(problems: &[Problem]) -> Vec<Value> {
-    problems.iter().map(|it| problem(it.kind.as_str(), &it.finding)).collect()
+    problems.iter().map(|it| problem(it.kind.as_str(), &it.to_finding())).collect()
 }
 
 pub(crate) fn problem(kind: &str, finding: &Finding) -> Value {
@@ -83,7 +83,7 @@ fn drift_json(drift: &Drift) -> Option<Value> {
     Some(json!({ "fix": drift.fix()?.as_str(), "settings": drift.settings, "message": drift.warning()? }))
 }
 
-fn run_json(run: &RunRow) -> Value {
+fn run_json(run: &RunRow, host_dead: bool) -> Value {
     json!({
         "kind": "run",
         "id": run.run.to_string(),
@@ -92,6 +92,7 @@ fn run_json(run: &RunRow) -> Value {
         "attempt": run.attempt,
         "state": run.state.as_str(),
         "host": run.host,
+        "host_dead": host_dead,
         "target": run.target.as_str(),
         "lock": run.resource,
         "since": timestamp::json(state_since(run)),

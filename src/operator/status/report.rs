@@ -11,15 +11,21 @@ use crate::job::TypedJob;
 use crate::operator::drift::Drift;
 use crate::operator::failure_streaks;
 use crate::operator::health::{self, HealthInputs, LocalFiles, Problem};
+use crate::operator::history::line::read_blockers;
+use crate::operator::orphans::Orphans;
 use crate::operator::redaction::redact_health;
 use crate::operator::time_zones::TzdataReport;
-use crate::store::{Extensions, RunRow, SharedStore, StoreError};
+use crate::store::{Extensions, HeldBy, RunRow, SharedStore, StoreError};
+use crate::trigger::RunId;
 
 /// What every form of `status` shows.
 pub(crate) struct Report {
     pub status: ClusterStatus,
     pub inputs: HealthInputs,
     pub problems: Vec<Problem>,
+    pub orphans: Orphans,
+    /// What has blocked the waiting runs.
+    pub blockers: HashMap<RunId, HeldBy>,
     pub tzdata: TzdataReport,
     /// The scheduled time that each open rerun repeats, by its origin.
     pub repeats: HashMap<String, DateTime<Utc>>,
@@ -55,14 +61,16 @@ impl Report {
         let local_jobs = local_jobs.iter().map(|job| &**job).filter(|job| is_selected(job.name.as_str()));
         let local = health::local_problems(files, local_jobs, &inputs, inputs.read_at);
         let mut problems = health::with(health::problems(&status, &inputs, inputs.read_at), local);
-        problems.retain(|problem| problem.finding.job.as_deref().is_none_or(is_selected));
+        problems.retain(|problem| problem.job.as_deref().is_none_or(is_selected));
         inputs.names.retain(|job| is_selected(job.as_str()));
         status.open.retain(|run| is_selected(&run.job));
         inputs.pause_windows.retain(|window| window.job.as_deref().is_none_or(is_selected));
         inputs.mutes.retain(|mute| is_selected(&mute.job));
         status.paused.retain(|paused| is_selected(&paused.job));
         let repeats = Extensions::of(store).chains().repeated_times(&Vec::from_iter(&status.open)).await?;
-        Ok(Self { status, inputs, problems, tzdata, repeats, drift: None })
+        let orphans = Orphans::read(store, &Vec::from_iter(&status.open)).await?;
+        let blockers = read_blockers(store, status.open.iter().filter(|run| run.blocked_by.is_some())).await?;
+        Ok(Self { status, inputs, problems, orphans, blockers, tzdata, repeats, drift: None })
     }
 }
 

@@ -7,6 +7,7 @@ use super::{Evidence, Finding};
 use crate::clock::human;
 use crate::fleet::HostRow;
 use crate::job::TypedJob;
+use crate::operator::orphans::Orphans;
 use crate::operator::run_details::{abnormal_exit, describe_holder, run_duration};
 use crate::operator::timestamp::{self, elapsed};
 use crate::store::{Attempt, HeldBy, RunRow};
@@ -14,24 +15,27 @@ use crate::trigger::{
     MissedReason, Origin, Reason, ReasonCode, RunState, SkipReason, Target, Trigger, TriggerKind, rank,
 };
 
-pub(super) fn finding(evidence: &Evidence, attempt: &Attempt, job: Option<&TypedJob>) -> Finding {
+pub(super) fn finding(evidence: &Evidence, attempt: &Attempt, job: Option<&TypedJob>, orphans: &Orphans) -> Finding {
     let row = &attempt.row;
     let (kind, sentence) = match row.state {
         RunState::Waiting => ("waiting", describe_waiting(attempt)),
-        RunState::Claimed | RunState::Running => ("running", describe_run(evidence, attempt, job)),
+        RunState::Claimed | RunState::Running => ("running", describe_run(evidence, attempt, job, orphans)),
         RunState::Cancelled if row.host.is_none() => ("ran", describe_unclaimed(attempt)),
-        RunState::Succeeded | RunState::Failed | RunState::Cancelled => ("ran", describe_run(evidence, attempt, job)),
+        RunState::Succeeded | RunState::Failed | RunState::Cancelled => {
+            ("ran", describe_run(evidence, attempt, job, orphans))
+        }
         // A restore also marks waiting runs as lost.
         RunState::Lost if row.host.is_none() => {
             ("lost", format!("Was waiting for a host, and {}.", describe_end(attempt)))
         }
-        RunState::Lost => ("lost", describe_run(evidence, attempt, job)),
+        RunState::Lost => ("lost", describe_run(evidence, attempt, job, orphans)),
         RunState::Skipped if row.is_declined() => ("skipped", describe_declined(row)),
         RunState::Skipped => ("skipped", describe_skipped(attempt)),
         RunState::Missed => ("missed", describe_missed(evidence, attempt, job) + &describe_blocker(attempt)),
     };
     let prefix = prefix(&row.target, row.attempt);
     with_run(Finding::new(kind, format!("{prefix}{sentence}")), row, attempt.held.as_ref())
+        .with("host_dead", orphans.includes(row))
 }
 
 /// Adds the fields that every finding about a run has. `held` is the holder that blocked it.
@@ -73,7 +77,7 @@ fn describe_unclaimed(attempt: &Attempt) -> String {
     format!("Never started (run {}). It {}.", attempt.row.run, describe_end(attempt))
 }
 
-fn describe_run(evidence: &Evidence, attempt: &Attempt, job: Option<&TypedJob>) -> String {
+fn describe_run(evidence: &Evidence, attempt: &Attempt, job: Option<&TypedJob>, orphans: &Orphans) -> String {
     let row = &attempt.row;
     let host = row.host.as_deref().unwrap_or("an unknown host");
     let cause = match row.kind {
@@ -89,8 +93,11 @@ fn describe_run(evidence: &Evidence, attempt: &Attempt, job: Option<&TypedJob>) 
         TriggerKind::Rerun => "rerun after a lost attempt".to_owned(),
         TriggerKind::After => "after its upstream job succeeded".to_owned(),
     };
-    let verb = if row.state.is_final() { "Ran" } else { "Running" };
-    // The run's own web page removes "; run ID" from this sentence.
+    let (verb, end) = match orphans.reason(row) {
+        Some(reason) => ("Last known to run", format!("its host is dead: {reason}")),
+        None if row.state.is_final() => ("Ran", describe_end(attempt)),
+        None => ("Running", describe_end(attempt)),
+    };
     let mut sentence = format!("{verb} on {host} ({cause}; run {}).", row.run);
     if let (Some(held), Some(until)) = (&attempt.held, row.claimed_at.or(row.finished_at)) {
         let waited = elapsed(attempt.created_at, until);
@@ -99,7 +106,7 @@ fn describe_run(evidence: &Evidence, attempt: &Attempt, job: Option<&TypedJob>) 
     let started = row.started_at.map(|at| ("started", at));
     match started.or(row.claimed_at.map(|at| ("was claimed", at))) {
         Some((event, at)) => {
-            format!("{sentence} It {event} at {} and {}.", timestamp::display(at), describe_end(attempt))
+            format!("{sentence} It {event} at {} and {end}.", timestamp::display(at))
         }
         None => format!("{sentence} It {}.", describe_end(attempt)),
     }
@@ -204,7 +211,9 @@ fn describe_lock(held: &HeldBy, at: DateTime<Utc>) -> String {
     if held.is_waiter() {
         return format!("{} was waiting for all slots of {lock}", describe_holder(held));
     }
-    if let (Some(run), Some(job), None, Some(_)) = (held.run, &held.job, &held.host, held.since) {
+    if held.is_waiting_retry()
+        && let (Some(run), Some(job)) = (held.run, &held.job)
+    {
         return format!("a retry of {job} was waiting (run {run})");
     }
     let since = held.since.map(|since| {

@@ -59,7 +59,7 @@ pub(super) fn downtime_finding(downtime: &Downtime) -> Finding {
 
 /// Returns a finding if the trigger is older than the records and than every registered daemon.
 pub(super) fn unknown_finding(evidence: &Evidence, uptime: &Uptime) -> Option<Finding> {
-    let first = evidence.hosts.iter().min_by_key(|host| host.started_at)?;
+    let first = evidence.hosts.iter().filter(|host| !host.is_lock_service()).min_by_key(|host| host.started_at)?;
     (first.started_at > evidence.at && !uptime.covers(evidence.at)).then(|| {
         let sentence = format!(
             "It is unknown whether a daemon was running at that time. The oldest registered one (on {}) started later, \

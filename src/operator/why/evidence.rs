@@ -6,6 +6,7 @@ use super::{Finding, attempts, daemons, unclaimed};
 use crate::fleet::HostRow;
 use crate::job::{Job, JobName, RunOn, TypedJob};
 use crate::operator::downtime::Uptime;
+use crate::operator::orphans::Orphans;
 use crate::operator::timestamp;
 use crate::store::{Attempt, HostDrain, Outage, RangeAt, SharedStore, Silence, StoreError, StoredJobState};
 use crate::trigger::{RangeKind, RunState, TriggerKind};
@@ -75,14 +76,26 @@ impl Evidence {
 
     /// Explains the trigger. Returns at least one finding. A job that cannot be decoded is logged and not used.
     pub fn findings(&self, job: Option<&Job>) -> Vec<Finding> {
-        self.explain(job.and_then(TypedJob::decode_or_log).as_ref(), Vec::new(), &Uptime::default())
+        self.explain(
+            job.and_then(TypedJob::decode_or_log).as_ref(),
+            Vec::new(),
+            &Uptime::default(),
+            &Orphans::default(),
+        )
     }
 
     /// Like [`Self::findings`], with the findings about upstream jobs that keep the job from running, and with the
     /// times at which daemons ran.
-    pub(crate) fn explain(&self, job: Option<&TypedJob>, upstream: Vec<Finding>, uptime: &Uptime) -> Vec<Finding> {
+    pub(crate) fn explain(
+        &self,
+        job: Option<&TypedJob>,
+        upstream: Vec<Finding>,
+        uptime: &Uptime,
+        orphans: &Orphans,
+    ) -> Vec<Finding> {
         let is_blocked = !upstream.is_empty();
-        let mut findings: Vec<_> = self.attempts.iter().map(|attempt| attempts::finding(self, attempt, job)).collect();
+        let mut findings: Vec<_> =
+            self.attempts.iter().map(|attempt| attempts::finding(self, attempt, job, orphans)).collect();
         // A trigger can have both a run and a range: it may have run on one host and been missed on another, and
         // catch-up records a range for the triggers before a late run.
         findings.extend(self.ranges.iter().map(|range| unclaimed::range_finding(range, job)));
@@ -137,11 +150,9 @@ fn drain_findings(evidence: &Evidence, job: Option<&TypedJob>) -> Vec<Finding> {
     // A host whose per-host trigger has no row yet is missing from `targets`.
     let runs_on_every_host = job.is_some_and(|job| job.placement.run_on == RunOn::Every);
     let is_relevant = |drain: &&HostDrain| {
-        let labels = evidence.hosts.iter().find(|host| host.name == drain.host).map(|host| &host.labels);
-        let admits = match (job, labels) {
-            (Some(job), Some(labels)) => job.placement.admits(&drain.host, labels),
-            _ => true,
-        };
+        let admits = evidence.hosts.iter().find(|host| host.name == drain.host).is_none_or(|host| {
+            !host.is_lock_service() && job.is_none_or(|job| job.placement.admits(&host.name, &host.labels))
+        });
         admits && (is_any_host || runs_on_every_host || targets.contains(&drain.host.as_str()))
     };
     evidence.drains.iter().filter(is_relevant).map(drain_finding).collect()

@@ -13,7 +13,7 @@ mod unclaimed;
 mod upstream;
 mod waits;
 
-use chrono::{DateTime, SubsecRound, Utc};
+use chrono::{DateTime, Utc};
 use chrono_tz::Tz;
 use serde_json::{Map, Value, json};
 
@@ -75,7 +75,7 @@ impl Finding {
 /// Formats a time in `zone`, followed by the time as listings show it if that is in another zone.
 pub fn local(at: DateTime<Utc>, zone: Tz) -> String {
     let listed = timestamp::display(at);
-    let is_same = listed.starts_with(&tzdata::local_time(at, zone).naive_local().trunc_subsecs(0).to_string());
+    let is_same = tzdata::local_time(at, zone).offset() == tzdata::local_time(at, timestamp::display_zone()).offset();
     if is_same { listed } else { format!("{}, {listed}", timestamp::local(at, zone)) }
 }
 

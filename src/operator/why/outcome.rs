@@ -79,6 +79,8 @@ pub(super) struct Cause {
     pub detail: String,
     /// Whether the trigger was due to start without a request, and started late or never.
     pub is_off_schedule: bool,
+    /// Whether it was off schedule, or one of its attempts did not succeed.
+    pub went_wrong: bool,
     /// The start of the downtime in which the trigger was due.
     pub down_from: Option<DateTime<Utc>>,
 }
@@ -87,7 +89,14 @@ impl Cause {
     /// For a trigger that has no run.
     pub(super) fn new(outcome: Outcome, target: &str, detail: impl Into<String>) -> Self {
         let is_off_schedule = outcome >= Outcome::Unclaimed;
-        Self { outcome, target: target.to_owned(), detail: detail.into(), is_off_schedule, down_from: None }
+        Self {
+            outcome,
+            target: target.to_owned(),
+            detail: detail.into(),
+            is_off_schedule,
+            went_wrong: is_off_schedule,
+            down_from: None,
+        }
     }
 
     pub(super) fn of_range(range: &MissedRow) -> Self {
@@ -135,7 +144,13 @@ impl Cause {
             Outcome::Skipped | Outcome::Waiting => format!("{reason:?} {holder:?}"),
             _ => reason.or_else(|| abnormal_exit(row)).unwrap_or_default(),
         };
-        Self { is_off_schedule, ..Self::new(outcome, row.target.as_str(), detail) }
+        let has_failed = |Attempt { row, .. }: &Attempt| {
+            matches!(row.state, RunState::Failed | RunState::Lost | RunState::Cancelled)
+                && !row.is_withdrawn()
+                && !row.is_needless_rerun()
+        };
+        let went_wrong = is_off_schedule || attempts.iter().any(has_failed);
+        Self { is_off_schedule, went_wrong, ..Self::new(outcome, row.target.as_str(), detail) }
     }
 }
 

@@ -14,8 +14,10 @@ use super::{ChainEvidence, Finding, JobContext, daemons};
 use crate::job::schedule::ScheduleHistory;
 use crate::job::{JobName, RunOn, TypedJob};
 use crate::operator::downtime::{Uptime, splay};
+use crate::operator::full_hosts::SlotWait;
 use crate::operator::history::chain::Graph;
-use crate::store::{Attempt, Extensions, SharedStore, StoreError};
+use crate::operator::orphans::Orphans;
+use crate::store::{Attempt, Extensions, PauseDetails, PausedJob, SharedStore, StoreError};
 use crate::trigger::RunState;
 
 /// The most attempts that [`Reports::attempts`](crate::store::Reports::attempts) returns.
@@ -24,7 +26,7 @@ const PAGE: usize = 1_000;
 /// More than the triggers of a day.
 const MAX_UPSTREAM_FAILURES: u32 = 100_000;
 
-/// The search for the latest trigger that did not run on time ends at this age, or after this many triggers.
+/// The search for the latest trigger that went wrong ends at this age, or after this many triggers.
 const MAX_SEARCH_AGE: TimeDelta = TimeDelta::days(366);
 const MAX_SEARCHED: usize = 20_000;
 
@@ -38,6 +40,9 @@ pub(crate) struct Subject<'a> {
     pub context: JobContext,
     pub graph: Graph,
     pub uptime: Uptime,
+    /// Their triggers may not have been recorded yet.
+    pub ended_pauses: Vec<PausedJob>,
+    pub slot_waits: Vec<SlotWait>,
     /// The registered schedules, which say what was due before the last edit.
     pub schedules: ScheduleHistory,
 }
@@ -78,6 +83,21 @@ impl Subject<'_> {
         Some(job.with_schedule(self.schedules.at(at)?.clone()))
     }
 
+    fn ended_pause_at(&self, at: DateTime<Utc>) -> Option<&PausedJob> {
+        self.ended_pauses.iter().find(|pause| pause.from <= at && Some(at) < pause.until)
+    }
+
+    /// Returns the context with the pause that contained `at`, which need not be the latest.
+    pub(crate) fn context_at(&self, at: DateTime<Utc>) -> JobContext {
+        let mut context = self.context.clone();
+        if let (Some(standing), Some(pause)) = (&mut context.job, self.ended_pause_at(at)) {
+            let PausedJob { by, reason, from, until, .. } = pause.clone();
+            standing.pause = Some(PauseDetails { by, reason, from: Some(from), until });
+            standing.is_paused = false;
+        }
+        context
+    }
+
     /// Classifies the triggers of the schedule and those on record. Cancel safe.
     pub(crate) async fn survey(
         &self,
@@ -92,6 +112,10 @@ impl Subject<'_> {
         self.add_runs(store, within, &mut period).await?;
         self.add_ranges(store, within, &mut period).await?;
         self.add_blocked(store, within, &mut period).await?;
+        for wait in self.slot_waits.iter().filter(|wait| within.contains(&wait.scheduled_at)) {
+            let cause = Cause::new(Outcome::Unclaimed, wait.target.as_str(), "full");
+            period.0.entry(wait.scheduled_at).or_default().push(cause);
+        }
         let mut downtimes = HashMap::new();
         for (at, causes) in &mut period.0 {
             if causes.is_empty() {
@@ -113,7 +137,7 @@ impl Subject<'_> {
         let now = self.context.now;
         let (mut since, mut length) = (now, TimeDelta::minutes(10));
         let (mut all, mut searched) = (Period::default(), 0);
-        while all.latest_off_schedule().is_none() && searched < MAX_SEARCHED && now - since < MAX_SEARCH_AGE {
+        while all.was_on_schedule() && searched < MAX_SEARCHED && now - since < MAX_SEARCH_AGE {
             let within = (since - length).max(now - MAX_SEARCH_AGE)..since;
             let mut period = self.survey(store, &within).await?;
             searched += period.0.len();
@@ -153,10 +177,13 @@ impl Subject<'_> {
             let is_same_trigger = |Attempt { row: a, .. }: &Attempt, Attempt { row: b, .. }: &Attempt| {
                 (a.scheduled_at, &a.target, &a.origin) == (b.scheduled_at, &b.target, &b.origin)
             };
+            let orphans = Orphans::read(store, &Vec::from_iter(page.iter().map(|attempt| &attempt.row))).await?;
             for attempts in page.chunk_by(is_same_trigger) {
                 let first = &attempts[0];
                 let splay = self.job.map(|job| splay(Some(job), first.row.target.as_str()));
-                period.0.entry(first.row.scheduled_at).or_default().push(Cause::of_attempts(attempts, splay));
+                let mut cause = Cause::of_attempts(attempts, splay);
+                cause.went_wrong |= attempts.iter().any(|attempt| orphans.includes(&attempt.row));
+                period.0.entry(first.row.scheduled_at).or_default().push(cause);
             }
         }
         Ok(())
@@ -213,7 +240,7 @@ impl Subject<'_> {
         let Some(standing) = standing else { return Outcome::Unrecorded };
         if standing.pruned_through.is_some_and(|through| through >= at) {
             Outcome::Pruned
-        } else if pause_at(standing, at).is_some() {
+        } else if pause_at(standing, at).is_some() || self.ended_pause_at(at).is_some() {
             Outcome::Paused
         } else if standing.caught_up_through.iter().any(|(_, through)| *through < at) {
             Outcome::Unclaimed
@@ -257,8 +284,12 @@ impl Period {
         counts
     }
 
-    pub(crate) fn latest_off_schedule(&self) -> Option<DateTime<Utc>> {
-        self.0.iter().rfind(|(_, causes)| causes.iter().any(|cause| cause.is_off_schedule)).map(|(at, _)| *at)
+    pub(crate) fn was_on_schedule(&self) -> bool {
+        !self.0.values().flatten().any(|cause| cause.is_off_schedule)
+    }
+
+    pub(crate) fn latest_gone_wrong(&self) -> Option<DateTime<Utc>> {
+        self.0.iter().rfind(|(_, causes)| causes.iter().any(|cause| cause.went_wrong)).map(|(at, _)| *at)
     }
 
     /// Returns the exceptions, ordered by their first trigger.

@@ -115,10 +115,12 @@ pub(super) fn findings(evidence: &Evidence, job: Option<&TypedJob>) -> Vec<Findi
             Finding::new("unknown", "No host has registered the job. Start a daemon whose configuration includes it.")
         }
         Some(through) if through < evidence.at => {
-            let through = timestamp::display(through);
-            let state =
-                if pause_finding(evidence).is_some() { "It is not in the history" } else { "No host has claimed it" };
-            Finding::new("open", format!("{state} yet. The job's triggers have been processed through {through}."))
+            let state = if pause_finding(evidence).is_some() {
+                "`cronlatch runs` does not list it"
+            } else {
+                "No host has claimed it"
+            };
+            Finding::new("open", format!("{state} yet."))
         }
         Some(_) if job.is_none() => Finding::new(
             "unknown",

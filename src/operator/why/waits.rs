@@ -10,7 +10,10 @@ use crate::clock::counted;
 use crate::fleet::{HostName, HostRow};
 use crate::job::{JobName, TypedJob};
 use crate::lock::split_slot;
+use crate::operator::deadlines;
+use crate::operator::full_hosts::FullHosts;
 use crate::operator::history::{open_runs, run_by_id};
+use crate::operator::redaction::Redact;
 use crate::operator::run_details::describe_holder;
 use crate::operator::timestamp;
 use crate::store::cleanups::{Cleanup, OwedCleanup};
@@ -32,6 +35,8 @@ pub(crate) struct WaitEvidence<'a> {
     open: Vec<RunRow>,
     /// The retries that a host has claimed but not started, with the end of their delay.
     claimed_retries: Vec<(RunRow, DateTime<Utc>)>,
+    deadlines: HashMap<RunId, DateTime<Utc>>,
+    full_hosts: FullHosts,
     drains: Vec<HostDrain>,
     /// The present holders of their locks, and the job's own active runs.
     holders: Vec<HeldBy>,
@@ -79,7 +84,22 @@ impl<'a> WaitEvidence<'a> {
         }
         let is_loaded = runs.is_empty() || store.job(name).await?.is_some_and(|row| !row.hosts.is_empty());
         let exclusive_waiters = read_exclusive_waiters(store, &runs).await?;
-        Ok(Self { job, hosts, runs, open, claimed_retries, drains, holders, exclusive_waiters, cleanups, is_loaded })
+        let deadlines = deadlines::read(store, &runs, |_| job).await?;
+        let full_hosts = if runs.is_empty() { FullHosts::default() } else { FullHosts::read(store).await? };
+        Ok(Self {
+            job,
+            hosts,
+            runs,
+            open,
+            claimed_retries,
+            deadlines,
+            full_hosts,
+            drains,
+            holders,
+            exclusive_waiters,
+            cleanups,
+            is_loaded,
+        })
     }
 
     /// Adds the present cause to the finding about a waiting run. Its record only says how the wait began.
@@ -122,6 +142,7 @@ impl<'a> WaitEvidence<'a> {
             TriggerKind::Manual if run.particulars.rerun_of.is_some() => "manual rerun",
             TriggerKind::Manual => "manual run",
             TriggerKind::CatchUp => "late run",
+            TriggerKind::Retry if !run.declined_by.is_empty() => "next attempt",
             TriggerKind::Retry => "retry",
             TriggerKind::Rerun => "crash rerun",
             TriggerKind::Schedule | TriggerKind::After => "run",
@@ -143,10 +164,10 @@ impl<'a> WaitEvidence<'a> {
             upstream_backlog: 0,
         });
         let (id, at) = (run.run, timestamp::display);
+        let deadline = at(self.deadlines[&id]);
         let details = match &run.declined_by[..] {
-            [] => format!("deadline {}; run {id}", at(self.job.map_or(run.wait_until, |job| run.deadline(job)))),
-            // Its deadline depends on the other hosts.
-            hosts => format!("declined on {}; run {id}", hosts.join(", ")),
+            [] => format!("deadline {deadline}; run {id}"),
+            hosts => format!("declined on {}; deadline {deadline}; run {id}", hosts.join(", ")),
         };
         let held = |until: String| format!("Held until {until} (run {id}). It starts afterwards.");
         match decide(run, definition, None) {
@@ -219,7 +240,11 @@ impl<'a> WaitEvidence<'a> {
                 let waiter = waiter.map(|waiter| format!(" It cannot pass {waiter}, which waits for all slots."));
                 ("lock", format!("Waiting for its lock ({details}).{} {holder}.", waiter.unwrap_or_default()))
             }
-            None => ("turn", format!("Waiting for a host with a free run slot to take it ({details}).")),
+            None => {
+                let hosts = Vec::from_iter(self.live_hosts(run).filter(|host| !self.is_drained(host)));
+                let cause = self.full_hosts.describe(&hosts).map(|cause| format!(": {cause}")).unwrap_or_default();
+                ("turn", format!("Waiting for a host with a free run slot to take it ({details}){cause}."))
+            }
         }
     }
 
@@ -290,6 +315,12 @@ impl<'a> WaitEvidence<'a> {
             (None, true) => "no eligible host has a daemon".to_owned(),
             (None, false) => format!("every eligible host is drained ({})", live.join(", ")),
         })
+    }
+}
+
+impl Redact for WaitEvidence<'_> {
+    fn redact(&mut self) {
+        self.holders.iter_mut().chain(self.exclusive_waiters.values_mut()).for_each(Redact::redact);
     }
 }
 

@@ -25,20 +25,6 @@ pub(super) fn is_ambiguous(output: &[u8]) -> bool {
     output.split(|byte| *byte == b'\n').map(escape_line).any(|line| line.contains("\\u{1b}") || line.contains("\\r"))
 }
 
-/// Restores the escape sequences in a tail, for a [`Styler`](super::Styler). A carriage return hides the text before it,
-/// so it is restored only next to a sequence or in a line of percentages.
-pub(crate) fn unescape_tail(tail: &str) -> String {
-    let has_percentage = |part: &&str| part.as_bytes().windows(2).any(|pair| matches!(pair, [b'0'..=b'9', b'%']));
-    let unescape = |line: &str| {
-        let line = line.replace("\\u{1b}", "\x1b").replace("\\u{7}", "\x07").replace("\\u{8}", "\x08");
-        if line.split("\\r").filter(has_percentage).count() > 1 {
-            return line.replace("\\r", "\r");
-        }
-        line.replace("\\r\x1b[", "\r\x1b[").replace("\x1b[K\\r", "\r").replace("\x1b[2K\\r", "\r")
-    };
-    tail.split_inclusive('\n').map(unescape).collect()
-}
-
 /// Takes the text from unescaped `output`, without its colour sequences and with other control characters escaped. If
 /// more output follows, an end that it could turn into a colour sequence or CRLF is left in `output`.
 pub(crate) fn take_plain_text(output: &mut String, has_more: bool) -> String {
@@ -67,6 +53,7 @@ fn after_colour_sequence(text: &str) -> Option<&str> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::text::tail::unescape_tail;
 
     #[test]
     fn a_tail_gets_its_sequences_back_but_keeps_its_backslashes() {

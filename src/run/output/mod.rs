@@ -28,20 +28,20 @@ mod sink;
 mod stderr_end;
 mod stored;
 mod stream;
-mod styled;
 mod tail;
 
 use super::TypedAssignment;
 use crate::events::RunLabel;
 use crate::lock::FencingToken;
-pub(crate) use escape::{take_plain_text, unescape_tail};
+pub(crate) use crate::text::styled::{Style, StyledText, Styler};
+pub(crate) use crate::text::tail::unescape_tail;
+pub(crate) use escape::take_plain_text;
 pub(super) use file_writer::{FileOutput, FileWriter, WriterSnapshot, finish_writing};
 pub(super) use masker::Masker;
 pub(super) use pump::Pump;
 pub(super) use reader::ReaderSnapshot;
 pub(super) use stored::Recorder;
 pub(crate) use stored::{RecordingsSnapshot, Transcript, missing_output};
-pub(crate) use styled::{Style, StyledText, Styler};
 pub use tail::LiveOutputs;
 pub(crate) use tail::{STDOUT_OMITTED, TAIL_SIZE, is_whole_tail};
 

@@ -19,6 +19,7 @@ use self::definitions::DefinitionRecords;
 pub(crate) use self::entry::{Action, Attribution, NewEntry, Object};
 use super::StoreError;
 use super::backend::{Backend, Dialect, Sql};
+use super::cluster_events::ClusterEvents;
 use super::outcomes::ended_as;
 use super::pruning::{BATCH, OPERATION as PRUNING};
 use super::rows::{Row, column};
@@ -52,7 +53,7 @@ pub struct ActivityFilter {
 }
 
 #[async_trait]
-pub trait ActivityLog: DefinitionRecords {
+pub trait ActivityLog: DefinitionRecords + ClusterEvents {
     /// Records an action that has no transaction of its own. Idempotent.
     async fn record(&self, entry: &NewEntry) -> Result<(), StoreError>;
 

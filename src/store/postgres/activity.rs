@@ -21,12 +21,15 @@ impl PostgresStore {
         entry_for: impl FnOnce(&[PgRow]) -> Result<Option<NewEntry>, StoreError> + Send,
     ) -> Result<Vec<PgRow>, StoreError> {
         let mut call = self.work.call(operation).await?;
+        let mut notifies = access == Access::WriteAndNotify;
         let transaction = async {
             let begin = sql::begin(self.schema.as_ref());
             call.run(|connection| connection.execute(AssertSqlSafe(begin))).await?;
             let rows = call.run(|connection| query.fetch_all(connection)).await?;
             if let Some(entry) = entry_for(&rows)? {
                 insert_entry(&mut call, &entry).await?;
+                // An idle leader has to log the action.
+                notifies = true;
             }
             call.run(|connection| connection.execute(sql::COMMIT)).await?;
             Ok(rows)
@@ -37,7 +40,7 @@ impl PostgresStore {
             Err(error @ StoreError::Busy { .. }) => return Err(error),
             Err(error) => return Err(call.failed(error)),
         };
-        if access != Access::WriteAndNotify {
+        if !notifies {
             call.done();
         } else if let Err(error) = self.notify(call, Notified::Asked).await {
             tracing::debug!("Cannot notify the daemons, so they will see the change at their next poll: {error}");

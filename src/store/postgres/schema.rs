@@ -108,6 +108,7 @@ const MIGRATIONS: &[Migration] = &[
         min_reader: 2,
         sql: include_str!("../../../migrations/postgres/0039_ephemeral_hosts.sql"),
     },
+    Migration { version: 40, min_reader: 2, sql: include_str!("../../../migrations/postgres/0040_report_facts.sql") },
 ];
 
 #[async_trait]

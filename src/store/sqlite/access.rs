@@ -92,7 +92,7 @@ fn explain(path: &Path, error: &io::Error) -> io::Error {
                 )
             } else {
                 format!(
-                    "; it belongs to {owner} (mode {mode:04o}) and cronlatch runs as {user}; run cronlatch as the owner, \
+                    "; it belongs to {owner} (mode {mode:04o}) and cronlatch runs as {user}; run cronlatch as the owner with sudo, \
                      change the owner with chown, or set `database.url` to another path"
                 )
             }

@@ -159,12 +159,15 @@ pub(crate) fn after_decline(run: &WaitFacts, job: Option<&Job>, remaining: Remai
     match remaining {
         RemainingHosts::None => Some(DropCause::Declined),
         RemainingHosts::Available => None,
-        RemainingHosts::Unavailable => {
-            let next = job.and_then(|job| next_due(job, run.created_at - job.start_delay, &run.paused_time()));
-            let is_next_due = next.is_some_and(|at| at - DECLINE_MARGIN <= run.now);
-            (is_next_due || later(run.created_at, run.start_deadline) <= run.now).then_some(DropCause::NoHost)
-        }
+        RemainingHosts::Unavailable => (decline_deadline(run, job) <= run.now).then_some(DropCause::NoHost),
     }
+}
+
+/// Returns when a declined trigger stops waiting for the hosts that are unavailable.
+pub(crate) fn decline_deadline(run: &WaitFacts, job: Option<&Job>) -> DateTime<Utc> {
+    let next = job.and_then(|job| next_due(job, run.created_at - job.start_delay, &run.paused_time()));
+    let limit = later(run.created_at, run.start_deadline);
+    next.map_or(limit, |next| limit.min(next - DECLINE_MARGIN))
 }
 
 /// Applies every pause since the run became due, whether or not a daemon was running then.

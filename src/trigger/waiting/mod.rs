@@ -9,7 +9,8 @@ mod facts;
 mod policy;
 
 pub(crate) use decision::{
-    Decision, DropCause, HoldCause, Promotion, Terms, after_decline, decide, holding_blackout, is_held_by_blackouts,
+    Decision, DropCause, HoldCause, Promotion, Terms, after_decline, decide, decline_deadline, holding_blackout,
+    is_held_by_blackouts,
 };
 pub(crate) use facts::{
     AtDeadline, Blocker, Definition, PauseSpan, QueueEntry, RemainingHosts, SwitchedOff, WaitFacts, later, next_due,

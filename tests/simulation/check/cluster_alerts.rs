@@ -17,6 +17,9 @@ const LONG: Time = 200 * SECOND;
 /// An `alert_after` of 10 s, plus a heartbeat and the time limit of its call, with a margin.
 const NOTICED_WITHIN: Time = 44 * SECOND;
 
+/// Five times the shortest `alert_after` of any scenario.
+const SHORTEST_DELAY: Time = 50 * SECOND;
+
 /// Returns the first delivery of each alert about the cluster, by incident.
 fn alerts<'a>(model: &Model<'a>) -> BTreeMap<&'a str, Vec<(Time, &'a str)>> {
     let mut incidents = BTreeMap::<_, Vec<_>>::new();
@@ -35,7 +38,7 @@ fn has_cause(model: &Model<'_>, incident: &str, time: Time) -> bool {
         "on_stop_pending" => model.ever(subject, 0, time, |job| job.has("on_stop")),
         "replaced" => model.ever(subject, 0, time - HOUR, |job| job.text("overlap") == "replace"),
         "disagreement" => model.files(time - HOUR, time).count() > 1,
-        "undelivered" => model.was("", State::ReceiverDown, 0, time),
+        "undelivered" => model.was("", State::ReceiverDown, 0, time - SHORTEST_DELAY),
         "endless_pause" => model.jobs().any(|job| model.was(job, State::Paused, time - WEEK, time - WEEK)),
         _ => false,
     }

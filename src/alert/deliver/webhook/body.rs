@@ -8,6 +8,7 @@ use serde_json::Value;
 
 use crate::job::AlertEvent;
 use crate::job::webhook::{BodyTemplate, CHAT_TEXT, READABLE_CHAT_TEXT};
+use crate::text::tail::plain_tail;
 
 /// In bytes after escaping. Together they stay below Discord's 2,000 characters, the lowest limit of these services.
 const MAX_SUMMARY: usize = 600;
@@ -43,6 +44,9 @@ pub(super) fn build(template: Option<&BodyTemplate>, payload: &Value) -> Value {
         fields["text"] = text;
         return fields;
     };
+    if let Some(Value::String(tail)) = fields.get_mut("output_tail") {
+        *tail = plain_tail(tail);
+    }
     fields[CHAT_TEXT] = text;
     fields[READABLE_CHAT_TEXT] = chat_text(payload, Brackets::Readable).into();
     template.render(&fields)
@@ -60,7 +64,8 @@ fn chat_text(payload: &Value, brackets: Brackets) -> String {
     let room = MAX_DESCRIPTION.min(MAX_LINK.saturating_sub(link.len()));
     let description = description_line(field("description"), brackets, room);
     let summary = summary[..kept].concat() + mark + &link + &description;
-    let output = field("output_tail").trim_end();
+    let output = plain_tail(field("output_tail"));
+    let output = output.trim_end();
     if output.is_empty() || AlertEvent::parse(field("event")).is_some_and(|event| !event.is_problem()) {
         return summary;
     }
@@ -221,5 +226,13 @@ mod tests {
                 assert!(text.len() < 2_000 && text.ends_with("FATAL\n```"), "{text}");
             }
         }
+    }
+
+    #[test]
+    fn the_chat_text_has_no_colour_codes_and_the_field_for_programs_is_unchanged() {
+        let output = r"\u{1b}[31mdisk full\u{1b}[0m";
+        let body = build(None, &json!({"event": "failure", "text": "Failed.", "output_tail": output}));
+        assert_eq!(body["text"], "Failed.\n```\ndisk full\n```");
+        assert_eq!(body["output_tail"], output);
     }
 }

@@ -16,12 +16,14 @@ use crate::shim::CommandReader;
 use crate::text::describe_size;
 
 /// The events that concern locks.
-const EVENTS: [&str; 16] = [
+const EVENTS: [&str; 18] = [
     "hold.contended",
+    "hold.ended",
     "lock.acquired",
     "lock.taken_over",
     "lock.released",
     "lock.contended",
+    "lock.wait_ended",
     "run.started",
     "run.retrying",
     "run.succeeded",
@@ -96,7 +98,7 @@ fn run_journalctl(since: DateTime<Utc>, lock: Option<&str>, matches: &[String]) 
 impl LogEvents {
     fn new(since: Option<DateTime<Utc>>, lock: Option<&str>) -> Self {
         Self {
-            tally: Tally::default(),
+            tally: Tally::of_logs(),
             span: None,
             other_locks: BTreeSet::new(),
             selection: Selection { since, lock: lock.map(str::to_owned) },

@@ -30,6 +30,10 @@ const MAX_LISTED: usize = 5;
 /// The most suggestions listed per lock.
 const MAX_SUGGESTIONS: usize = 20;
 
+/// The most locks that get a section, and the most that get a row.
+const MAX_SECTIONS: usize = 10;
+const MAX_ROWS: usize = 20;
+
 const BAR_WIDTH: usize = 20;
 
 pub(super) fn render(reports: &[LockSummary], window: Window, heading: &str, width: Option<usize>) -> String {
@@ -38,20 +42,32 @@ pub(super) fn render(reports: &[LockSummary], window: Window, heading: &str, wid
         return text + "\nNo lock was held and no trigger was blocked.\n";
     }
     let (detailed, uncontended): (Vec<_>, Vec<_>) = reports.iter().partition(|report| needs_section(report));
+    let (detailed, further) = detailed.split_at(detailed.len().min(MAX_SECTIONS));
     for report in detailed {
         text.push('\n');
         text.push_str(&lock_section(report, window, width));
     }
+    if !further.is_empty() {
+        let blocked = counted(further.iter().map(|report| report.held_off.len()).sum(), "blocked trigger");
+        let lost = counted(further.iter().map(|report| report.lost.len()).sum(), "lost run");
+        text += &format!("\n... and {}, with {blocked} and {lost}.\n", counted(further.len(), "more lock"));
+    }
     if !uncontended.is_empty() {
-        let rows: Vec<_> = uncontended.into_iter().map(|report| cells(report)).collect();
+        let rows: Vec<_> = uncontended.iter().take(MAX_ROWS).map(|report| cells(report)).collect();
         text.push_str("\nLocks that blocked no triggers (MEDIAN, P99 and MAX are hold times):\n");
         text.push_str(&table(&UNCONTENDED, &rows, width));
     }
-    text + &suggestions(reports, width)
+    if uncontended.len() > MAX_ROWS {
+        text += &format!("... and {}.\n", counted(uncontended.len() - MAX_ROWS, "more lock"));
+    }
+    if uncontended.len() > MAX_ROWS || !further.is_empty() {
+        text += "Name a lock to see it, or use `--json` to see all.\n";
+    }
+    text + &suggestions(detailed, width)
 }
 
 /// Lists each suggested setting once. The TOML is never wrapped, so that it can be pasted.
-fn suggestions(reports: &[LockSummary], width: Option<usize>) -> String {
+fn suggestions(reports: &[&LockSummary], width: Option<usize>) -> String {
     let (mut text, mut shown) = (String::new(), HashSet::new());
     let paragraph = |text: String| format!("\n{}", wrap_line(&(None, text), width));
     for report in reports {
@@ -139,6 +155,11 @@ fn lock_section(report: &LockSummary, window: Window, width: Option<usize>) -> S
         (Some("  lost run"), format!("{who} at {}: {}, run {}", time_with_age(loss.at, now), loss.reason, loss.run))
     }));
     lines.extend(omitted_line(report.lost.len(), "lost run"));
+    if report.lacks_logs {
+        let note = "These logs lack a hold that blocked a trigger, so nothing is suggested. It has not ended, or is in \
+                    the log of another host.";
+        lines.push((Some("  incomplete"), note.to_owned()));
+    }
     lines.iter().map(|line| wrap_line(line, width)).collect()
 }
 
@@ -217,8 +238,9 @@ fn describe_latest(last: &BlockedTrigger, now: DateTime<Utc>) -> String {
     let pid = command.as_ref().and_then(|command| command.pid).map(|pid| format!(" by pid {pid}"));
     let run = run.clone().or_else(|| Some(enclosing_run(&last.by)?.run.to_string()));
     let run = run.map(|run| format!(" by run {run}")).or(pid).unwrap_or_default();
-    let held = held.map(|held| format!(", lock held for {}", human(held))).unwrap_or_default();
-    let left = left.filter(|_| !last.by.is_waiter());
+    let has_lease = !last.by.is_waiter() && !last.by.is_waiting_retry();
+    let held = held.filter(|_| has_lease).map(|held| format!(", lock held for {}", human(held))).unwrap_or_default();
+    let left = left.filter(|_| has_lease);
     let left = left.map(|left| format!(", {} left on the lease", human(left))).unwrap_or_default();
     format!("most recently at {}{run}{held}{left}", time_with_age(last.at, now))
 }

@@ -92,11 +92,10 @@ async fn check_round_trips(store: &SharedStore, settings: &Settings, timing: Lea
 
 fn connection_failure(error: &StoreError, settings: &Settings) -> Finding {
     let text = sentence(error);
-    if text.contains("`pooler = true`") {
+    if error.suggests_pooler() {
         return Finding::fail("pooler", text, "");
     }
-    let is_tls = matches!(error, StoreError::NotSent { .. }) && text.contains(": TLS: ");
-    if is_tls || settings.database.url.sqlite_path().is_some() {
+    if error.is_tls_failure() || settings.database.url.sqlite_path().is_some() {
         // These errors include their own advice, and SQLite has no server or password.
         return Finding::fail("database", text, "");
     }

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use crate::cli::Failure;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Status {
     Ok,
     /// The daemon works, but is degraded or at risk.

@@ -40,7 +40,9 @@ fn check_live_hosts(hosts: &[HostRow]) -> Finding {
     if hosts.is_empty() {
         return Finding::warn("hosts", "No daemon is running.", "Start one with `systemctl start cronlatch`.");
     }
-    let names: Vec<_> = hosts.iter().map(|host| host.name.as_str()).collect();
+    let name =
+        |host: &HostRow| format!("{}{}", host.name, if host.is_lock_service() { " (only a lock service)" } else { "" });
+    let names: Vec<_> = hosts.iter().map(name).collect();
     let versions: std::collections::BTreeSet<_> = hosts.iter().map(|host| host.version.as_str()).collect();
     let found = format!("Found {}: {}.", counted(hosts.len(), "live host"), names.join(", "));
     if versions.len() > 1 {

@@ -13,6 +13,7 @@ mod sqlite;
 mod state_directory;
 mod time_zones;
 
+use std::cmp::Reverse;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -54,10 +55,11 @@ impl Doctor {
     pub(super) fn run(&self, path: &Path) -> Result<(), Failure> {
         let loaded = config::check(path);
         display_in_configured_zone(&loaded);
-        let findings = run_checks(path, &loaded);
+        let mut findings = run_checks(path, &loaded);
         if self.json {
             print_json(&findings.iter().map(Finding::to_json).collect::<Vec<_>>())?;
         } else {
+            findings.sort_by_key(|finding| Reverse(finding.status));
             print(&table(&COLUMNS, &findings.iter().map(Finding::cells).collect::<Vec<_>>(), width()))?;
         }
         let failed: Vec<_> = findings.iter().filter(|finding| finding.status == Status::Fail).collect();

@@ -16,6 +16,7 @@ use crate::cli::table::{self, Overflow};
 use crate::cli::{Database, Failure, print, print_json, timestamp};
 use crate::clock::counted;
 use crate::job::instant::{TimeDirection, TimeInput, parse};
+use crate::operator::Interface;
 use crate::operator::backfill::{Backfill, DueTime, Plan, Standing};
 use crate::operator::job_lookup::JobLookup;
 use crate::operator::manual_run::TypedLocalJob;
@@ -57,6 +58,7 @@ impl Rerun {
         let row = db.query_checked(async |store| JobLookup { store, name: &job, local }.registered().await)?;
         let row = row.ok_or_else(|| unregistered_job(db, &job, path))?;
         let backfill = Backfill {
+            interface: Interface::CommandLine,
             job: job.clone(),
             period: self.period.resolve(since, zone, row.now)?,
             host: self.host.clone(),

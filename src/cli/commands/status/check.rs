@@ -70,18 +70,18 @@ fn gather(path: &Path, selected_jobs: &[String]) -> Result<Report, Failure> {
 
 impl Report {
     fn plugin_output(&self, now: DateTime<Utc>) -> String {
-        let findings = || self.problems.iter().map(|problem| &problem.finding);
+        let findings = || self.problems.iter().map(|problem| problem.to_finding());
         let more = self.problems.len().saturating_sub(MAX_IN_SUMMARY);
-        let mut named: Vec<_> = findings().take(MAX_IN_SUMMARY).map(|finding| finding.short.clone()).collect();
+        let mut named: Vec<_> = findings().take(MAX_IN_SUMMARY).map(|finding| finding.short).collect();
         if more > 0 {
             named.push(format!("{more} more"));
         }
-        let (jobs, hosts) = (counted(self.inputs.names.len(), "job"), counted(self.status.roll.live.len(), "host"));
+        let (jobs, hosts) = (counted(self.inputs.names.len(), "job"), self.status.roll.describe_live());
         let summary = match named.as_slice() {
             [] => format!("{jobs} on {hosts}"),
             named => named.join(", "),
         };
-        let detail = |finding: &Finding| format!("{}: {}\n", finding.severity.label(), sanitize(&finding.text));
+        let detail = |finding: Finding| format!("{}: {}\n", finding.severity.label(), sanitize(&finding.text));
         let details: String = findings().map(detail).chain(self.notes(now)).collect();
         let (label, summary) = (Severity::of(&self.problems).label(), sanitize(&summary));
         format!("CRONLATCH {label} - {summary} | {}\n{details}", self.performance_data())
@@ -121,7 +121,7 @@ impl Report {
             ("overdue", of_kinds(&[Kind::Overdue]), ";;0"),
             ("failed", of_kinds(&[Kind::Failed, Kind::Interrupted, Kind::Missed]), ";0"),
             ("paused", paused.len(), ""),
-            ("running", in_state(RunState::Running) + in_state(RunState::Claimed), ""),
+            ("running", in_state(RunState::Running) + in_state(RunState::Claimed) - self.orphans.ids().count(), ""),
             ("waiting", in_state(RunState::Waiting), ""),
         ];
         values.map(|(name, value, thresholds)| format!("{name}={value}{thresholds}")).join(" ")

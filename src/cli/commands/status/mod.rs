@@ -80,5 +80,5 @@ async fn read_report(store: &SharedStore, path: &Path, loaded: &Loaded, jobs: &[
 fn count_file_problems(loaded: &Loaded, status: &ClusterStatus) -> usize {
     let host = loaded.settings.as_ref().map(|settings| &settings.daemon.host);
     let has_daemon = status.roll.live.iter().any(|daemon| Some(&daemon.name) == host);
-    loaded.problems.iter().filter(|problem| has_daemon || problem.wrong != "No jobs are defined.").count()
+    loaded.problems.iter().filter(|problem| has_daemon || !problem.is_lack_of_jobs()).count()
 }

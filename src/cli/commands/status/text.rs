@@ -13,7 +13,7 @@ use crate::operator::health::{Kind, Problem, verdict};
 use crate::operator::overdue::subject;
 use crate::operator::pause::describe_window;
 use crate::operator::restored::{REMEDY, behind, describe_repair_wait};
-use crate::operator::run_details::state_reason_with_attempt;
+use crate::operator::run_details::listed_reason;
 use crate::operator::time_zones::TzdataReport;
 use crate::store::members::AbsentHost;
 use crate::store::outbox::Mute;
@@ -76,8 +76,7 @@ pub(super) fn render(report: &Report, now: DateTime<Utc>) -> String {
     let dead = status.roll.gone.iter().filter(|_| !is_disk_full).map(|host| dead_host_cells(host, tzdata, now));
     let absent = report.inputs.absent.iter().map(|host| absent_host_cells(host, now));
     let requests = status.asked.iter().map(|request| request_cells(request, now));
-    let runs =
-        status.open.iter().map(|run| run_cells(run, report.repeats.get(run.origin.as_str()), now)).chain(requests);
+    let runs = status.open.iter().map(|run| run_cells(run, report, now)).chain(requests);
     let parts = [
         restore_warning(&status.counter, now),
         verdict_line(report),
@@ -98,8 +97,8 @@ pub(super) fn render(report: &Report, now: DateTime<Utc>) -> String {
 }
 
 fn verdict_line(Report { status, inputs, problems, .. }: &Report) -> String {
-    let (severity, headline) = verdict(problems.iter().map(|problem| &problem.finding));
-    let (jobs, hosts) = (counted(inputs.names.len(), "job"), counted(status.roll.live.len(), "host"));
+    let (severity, headline) = verdict(problems);
+    let (jobs, hosts) = (counted(inputs.names.len(), "job"), status.roll.describe_live());
     let paused = (!status.paused.is_empty()).then(|| format!(", {} paused", status.paused.len()));
     let muted = (!inputs.mutes.is_empty()).then(|| format!(", {} muted", inputs.mutes.len()));
     format!(
@@ -114,7 +113,7 @@ fn verdict_line(Report { status, inputs, problems, .. }: &Report) -> String {
 fn problem_section(problems: &[Problem]) -> String {
     let is_listed =
         |problem: &&Problem| !matches!(problem.kind, Kind::DatabaseBehind | Kind::StartsHeld | Kind::Disagreement);
-    let findings: Vec<_> = problems.iter().filter(is_listed).map(|problem| &problem.finding).collect();
+    let findings: Vec<_> = problems.iter().filter(is_listed).map(Problem::to_finding).collect();
     let listed = findings.iter().take(MAX_PROBLEMS);
     let lines: String = listed.map(|finding| format!("{}: {}\n", finding.severity.label(), finding.text)).collect();
     match findings.len() {
@@ -140,7 +139,11 @@ fn host_cells(host: &HostRow, tzdata: &TzdataReport, now: DateTime<Utc>) -> Vec<
     let seen = timestamp::relative(host.seen_at.min(now), now);
     vec![
         host.name.to_string(),
-        if host.draining { format!("draining, {seen}") } else { seen },
+        match (host.draining, host.is_lock_service()) {
+            (true, _) => format!("draining, {seen}"),
+            (false, true) => format!("lock service, {seen}"),
+            (false, false) => seen,
+        },
         timestamp::ago(host.started_at.min(now), now),
         describe_clock_offset(host.clock_offset_ms),
         host.version.clone(),
@@ -165,16 +168,16 @@ fn absent_host_cells(host: &AbsentHost, now: DateTime<Utc>) -> Vec<String> {
     cells
 }
 
-/// A rerun is listed with the time that it `repeats`.
-fn run_cells(run: &RunRow, repeats: Option<&DateTime<Utc>>, now: DateTime<Utc>) -> Vec<String> {
+/// A rerun is listed with the time that it repeats.
+fn run_cells(run: &RunRow, report: &Report, now: DateTime<Utc>) -> Vec<String> {
     vec![
         run.job.clone(),
-        timestamp::display(*repeats.unwrap_or(&run.scheduled_at)),
-        run.state.to_string(),
+        timestamp::display(*report.repeats.get(run.origin.as_str()).unwrap_or(&run.scheduled_at)),
+        report.orphans.state_of(run).to_owned(),
         run.host.clone().unwrap_or_else(|| run.target.as_str().to_owned()),
         timestamp::ago(state_since(run).min(now), now),
         run.run.short(),
-        state_reason_with_attempt(run, now),
+        listed_reason(run, &report.orphans, report.blockers.get(&run.run), now),
     ]
 }
 
@@ -242,6 +245,7 @@ fn restore_warning(counter: &TokenCounter, now: DateTime<Utc>) -> String {
     }
 }
 
+/// Returns nothing while the hosts and the cluster have the same tzdata.
 fn time_zone_section(report: &TzdataReport) -> String {
     let rows = report.zones.iter().map(|history| {
         let latest = history.latest();
@@ -250,5 +254,5 @@ fn time_zone_section(report: &TzdataReport) -> String {
     let outdated = report.outdated_hosts().join(", ");
     let newest = report.newest_version().filter(|_| !outdated.is_empty());
     let outdated = newest.map(|newest| format!("\nThe tzdata on these hosts is older than {newest}: {outdated}.\n"));
-    section(&ZONES, rows) + &outdated.unwrap_or_default()
+    outdated.map(|outdated| section(&ZONES, rows) + &outdated).unwrap_or_default()
 }

@@ -9,6 +9,8 @@ use crate::cli::wrap::wrap_line;
 use crate::job::{JobName, TypedJob};
 use crate::lock::split_slot;
 use crate::operator::cleanups::describe_cleanup;
+use crate::operator::history::open_runs;
+use crate::operator::orphans::Orphans;
 use crate::operator::overdue;
 use crate::operator::why::{ChainEvidence, Evidence, Finding, Subject, WaitEvidence, queue_finding};
 use crate::store::cleanups::Cleanup;
@@ -27,7 +29,7 @@ impl Explanation {
         subject: &Subject<'_>,
         times: &[DateTime<Utc>],
     ) -> Result<Vec<Self>, StoreError> {
-        let Subject { name, job, context, graph, uptime, schedules } = subject;
+        let Subject { name, job, context, graph, uptime, slot_waits, schedules, .. } = subject;
         let (Some(first), Some(last)) = (times.first(), times.last()) else { return Ok(Vec::new()) };
         let millisecond = TimeDelta::milliseconds(1);
         let mut chain = ChainEvidence::gather(store, graph, name, &(*first..*last + millisecond), 0).await?;
@@ -39,9 +41,14 @@ impl Explanation {
             let mut attempts = store.attempts(name, &(at..at + millisecond)).await?;
             attempts.retain(|attempt| attempt.row.scheduled_at == at);
             attempts.extend(chain.reruns(at));
-            let evidence = Evidence::gather(store, name, at, attempts, context.clone()).await?;
+            let evidence = Evidence::gather(store, name, at, attempts, subject.context_at(at)).await?;
             let job_then = subject.before_edit(at);
-            let mut findings = evidence.explain(job_then.as_ref().or(*job), chain.findings(at), uptime);
+            let orphans = Orphans::read(store, &Vec::from_iter(evidence.attempts.iter().map(|it| &it.row))).await?;
+            let mut findings = evidence.explain(job_then.as_ref().or(*job), chain.findings(at), uptime, &orphans);
+            for wait in slot_waits.iter().filter(|wait| wait.scheduled_at == at) {
+                let finding = Finding::new("host_full", format!("It {}", wait.describe()));
+                findings.push(finding.with("target", wait.target.as_str()));
+            }
             if let Some(edited_at) = schedules.edited_at().filter(|edited_at| at <= *edited_at) {
                 add_edit(&mut findings, edited_at, job_then.is_some());
             }
@@ -87,6 +94,22 @@ pub(super) async fn current_findings(
         findings.push(Finding::new("on_stop", describe_cleanup(owed)).with("run", owed.cleanup.run.to_string()));
     }
     Ok(findings)
+}
+
+/// Describes the job's runs whose daemon is dead, except those for a time that is explained anyway.
+pub(super) async fn dead_host_findings(
+    store: &SharedStore,
+    job: &JobName,
+    explained: Option<DateTime<Utc>>,
+) -> Result<Vec<Finding>, StoreError> {
+    let open = open_runs(store, Some(job)).await?;
+    let others = Vec::from_iter(open.iter().filter(|run| Some(run.scheduled_at) != explained));
+    let orphans = Orphans::read(store, &others).await?;
+    let findings = others.into_iter().filter_map(|run| {
+        let sentence = format!("Run {} is on the dead host {}: {}.", run.run, run.host.as_ref()?, orphans.reason(run)?);
+        Some(Finding::new("host_dead", sentence).with("run", run.run.to_string()))
+    });
+    Ok(findings.collect())
 }
 
 /// Returns the reasons that hosts have recorded for taking the attempts.

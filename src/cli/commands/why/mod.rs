@@ -1,4 +1,4 @@
-//! `cronlatch why`: explains one trigger of a job, the triggers of a day, or the latest one that did not run on time.
+//! `cronlatch why`: explains one trigger of a job, the triggers of a day, or the latest one that went wrong.
 
 mod explanation;
 mod summary;
@@ -11,7 +11,7 @@ use chrono::{DateTime, TimeDelta, Utc};
 use chrono_tz::Tz;
 use clap::Args;
 
-use self::explanation::{Explanation, current_findings, findings_text, paragraph};
+use self::explanation::{Explanation, current_findings, dead_host_findings, findings_text, paragraph};
 use crate::cli::lookup::unknown_job;
 use crate::cli::{Database, Failure, print, print_json, timestamp};
 use crate::job::instant::parse;
@@ -19,9 +19,11 @@ use crate::job::{JobName, TypedJob};
 use crate::operator::definition_change::DefinitionChange;
 use crate::operator::downtime::Uptime;
 use crate::operator::failure_streaks;
+use crate::operator::full_hosts::SlotWait;
 use crate::operator::history::chain::Graph;
 use crate::operator::time_zones::load_shared_rules;
 use crate::operator::why::{Finding, JobContext, Outcome, Period, Subject, WaitEvidence, local, read_schedules};
+use crate::store::Extensions;
 
 /// Up to this many triggers, the text explains each one instead of only the exceptions.
 const MAX_IN_TEXT: usize = 5;
@@ -31,7 +33,7 @@ const MAX_IN_JSON: usize = 50;
 
 #[derive(Args, Debug)]
 #[command(after_help = "Examples:
-  cronlatch why backup                              # The latest trigger that did not run on time
+  cronlatch why backup                              # The latest trigger that went wrong
   cronlatch why backup 02:15                        # Today's 02:15 trigger
   cronlatch why backup yesterday                    # A summary of a day, and its exceptions
   cronlatch why backup 2026-12-02T01:15:00Z --json  # One trigger, as JSON")]
@@ -40,7 +42,7 @@ pub(super) struct Why {
     job: String,
     /// The scheduled time, as shown by `runs` (2026-12-02T01:15:00Z) or in the job's time zone (2026-12-02 02:15,
     /// 02:15, today 02:15, yesterday 02:15). A date alone selects every trigger of that day. The default is the latest
-    /// trigger that did not run on time
+    /// trigger that went wrong
     #[arg(value_name = "TIME", num_args = 1..)]
     instant: Vec<String>,
     /// Print a JSON array instead of text
@@ -68,7 +70,10 @@ impl Why {
         let context = db.query(async |store| JobContext::gather(store, &name).await)?;
         let (uptime, schedules) =
             (db.query(Uptime::read)?, db.query(async |store| read_schedules(store, &name).await)?);
-        let subject = Subject { name: &name, job: job.as_ref(), context, graph, uptime, schedules };
+        let slot_waits = db.query(async |store| SlotWait::read(store, job.as_ref()).await)?;
+        let ended_pauses = db.query(async |store| Extensions::of(store).activity().ended_pauses_of(&name).await)?;
+        let subject =
+            Subject { name: &name, job: job.as_ref(), context, graph, uptime, ended_pauses, slot_waits, schedules };
         let range = span()?.map(|range| as_scheduled(subject.job, range));
         let (since, period) = db.query(async |store| match &range {
             Some(range) => Ok((range.start, subject.survey(store, range).await?)),
@@ -108,9 +113,11 @@ impl Answer<'_> {
     fn print_latest(mut self, period: &Period, since: DateTime<Utc>) -> Result<(), Failure> {
         let Subject { name, job, context, .. } = &self.subject;
         let waits = self.db.query(async |store| WaitEvidence::read(store, name, *job, &context.hosts).await)?;
-        self.current.extend(waits.findings_apart_from(period.latest_off_schedule()));
+        self.current.extend(waits.findings_apart_from(period.latest_gone_wrong()));
         self.current.extend(self.subject.current_downtimes());
-        let Some(at) = period.latest_off_schedule() else {
+        self.current
+            .extend(self.db.query(async |store| dead_host_findings(store, name, period.latest_gone_wrong()).await)?);
+        let Some(at) = period.latest_gone_wrong() else {
             let findings = vec![summary::on_time_finding(&self.subject, period, since)];
             let answer = Explanation { at: since, findings: [findings, self.current].concat() };
             return match self.is_json {
@@ -118,7 +125,16 @@ impl Answer<'_> {
                 false => print(&findings_text(&answer.findings)),
             };
         };
-        self.print_triggers("The latest trigger that did not run on time:\n", &[at], None)
+        if self.is_json && period.was_on_schedule() {
+            // Programs read this finding, which a failure does not contradict.
+            let name = self.subject.name;
+            let findings =
+                [vec![summary::on_time_finding(&self.subject, period, since)], self.current.clone()].concat();
+            let mut objects = Explanation { at: since, findings }.to_json(name);
+            objects.extend(self.explain(&[at])?.iter().flat_map(|one| one.to_json(name)));
+            return print_json(&objects);
+        }
+        self.print_triggers("The latest trigger that went wrong:\n", &[at], None)
     }
 
     fn print_period(mut self, period: &Period, range: &Range<DateTime<Utc>>) -> Result<(), Failure> {

@@ -11,10 +11,11 @@ use utoipa::ToSchema;
 use super::caller::Caller;
 use super::input::{Input, sentence};
 use super::lookup::{self, Segment};
-use super::triggers::{conflict, in_api_terms};
+use super::triggers::conflict;
 use crate::http::api::state::ApiState;
 use crate::http::problem::Problem;
 use crate::job::instant::{self, TimeDirection};
+use crate::operator::Interface;
 use crate::operator::backfill::{self, Backfill, BackfillTime};
 use crate::operator::manual_run::TypedLocalJob;
 use crate::store::Cancel;
@@ -96,6 +97,7 @@ pub async fn backfill_job(
     let until = input.text("until", |text| instant::parse(text)?.span_toward(zone, now, TimeDirection::Past))?;
     let is_dry_run = input.flag("dry_run")?;
     let backfill = Backfill {
+        interface: Interface::Api,
         job: job.clone(),
         period: since..until.map_or(now, |until| until.end),
         host: input.host()?,
@@ -116,7 +118,7 @@ pub async fn backfill_job(
         backfill.queue(&api.store, &row, local, &mut plan).await?.map_err(conflict)?;
     }
     let mut warnings = input.time_warnings(&["since", "until"]);
-    warnings.extend(plan.warnings.iter().map(|warning| in_api_terms(warning)));
+    warnings.extend(plan.warnings.iter().cloned());
     caller.json(&Backfilled { job: job.to_string(), times: plan.json(), warnings })
 }
 

@@ -24,6 +24,7 @@ use crate::operator::history::json::{DetailsJson, EntryJson};
 use crate::operator::history::line::Line;
 use crate::operator::history::page::{PageFilter, Position};
 use crate::operator::history::{parse_state_filter, run_by_id};
+use crate::operator::orphans::Orphans;
 use crate::operator::run_details::{RunContext, printable};
 use crate::run::{Transcript, missing_output};
 use crate::store::{Cancel, CancelOutcome, RunRow};
@@ -72,7 +73,9 @@ pub async fn list_runs(
     if let (Some(job), true) = (&filter.job, page.entries.is_empty()) {
         lookup::require_job(&api, job).await?;
     }
-    let runs = Line::read(&api.store, page.entries).await?.iter().map(EntryJson::from).collect();
+    let lines = Line::read(&api.store, page.entries).await?;
+    let orphans = Line::orphans(&api.store, &lines).await?;
+    let runs = lines.iter().map(|line| EntryJson::new(line, &orphans)).collect();
     caller.json(&RunPage { runs, next_cursor: page.next.map(|position| position.to_string()), warnings })
 }
 
@@ -115,7 +118,8 @@ pub async fn show_run(
 async fn details_response(api: &ApiState, caller: &Caller, row: &RunRow) -> Result<Response, Problem> {
     let context = RunContext::read(&api.store, row).await?;
     let change = DefinitionChange::before_run(&api.store, row).await?;
-    caller.json(&DetailsJson::new(row, &context, change.as_ref()))
+    let orphans = Orphans::read(&api.store, &[row]).await?;
+    caller.json(&DetailsJson::new(row, &context, change.as_ref(), &orphans))
 }
 
 /// What the database has of a run's output.

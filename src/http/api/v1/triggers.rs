@@ -19,6 +19,7 @@ use crate::http::api::state::ApiState;
 use crate::http::problem::Problem;
 use crate::job::instant::TimeDirection;
 use crate::job::{JobName, validate_parameters};
+use crate::operator::Interface;
 use crate::operator::history::json::RunJson;
 use crate::operator::history::run_by_id;
 use crate::operator::manual_run::idempotency::{Accepted, Submission, stored_request};
@@ -210,16 +211,11 @@ async fn find_targets(
 ) -> Result<Result<Vec<Option<HostName>>, Refusal>, Problem> {
     let (definition, file) = (api.metrics.local_job(&request.job), format!("the configuration of {}", api.host));
     let local = definition.as_deref().map(|job| TypedLocalJob { job, file: &file });
-    Ok(request.targets(&api.store, row, local).await?)
+    Ok(request.targets(&api.store, row, local, Interface::Api).await?)
 }
 
 pub(super) fn conflict(refusal: Refusal) -> Problem {
-    Problem::conflict(sentence(&in_api_terms(&refusal.text)))
-}
-
-/// Names the body's fields in place of command-line options.
-pub(super) fn in_api_terms(text: &str) -> String {
-    text.replace("use `--even-if-paused`", "send `\"even_if_paused\": true`").replace("`--include-", "`include_")
+    Problem::conflict(sentence(&refusal.text))
 }
 
 /// Stores the plan and answers from it, or from what an earlier call with the same key has stored.

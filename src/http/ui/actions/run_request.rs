@@ -12,6 +12,7 @@ use super::{ActionError, Submission, Success, unknown_job};
 use crate::fleet::HostName;
 use crate::http::ui::paths::run_path;
 use crate::job::JobName;
+use crate::operator::Interface;
 use crate::operator::Refusal;
 use crate::operator::manual_run::idempotency::{self, Accepted};
 use crate::operator::manual_run::{Repetition, RunRequest, SubmittedTrigger, TypedLocalJob};
@@ -62,7 +63,7 @@ impl Submission<'_> {
         let Some(once) = self.idempotency_key() else {
             return Ok(self.answer(&request.job, &request.submit_typed(store, &row, local).await??, warnings).await);
         };
-        let stored = match request.targets(store, &row, local).await? {
+        let stored = match request.targets(store, &row, local, Interface::WebUi).await? {
             Ok(targets) => once.store(store, &request, targets, warnings).await?.ok_or_else(already_used),
             Err(refusal) => Err(refusal),
         };

@@ -18,10 +18,12 @@ const span = seconds => {
 };
 
 const tellTimes = () => {
-  for (const time of document.querySelectorAll("time[data-far], time[data-since]")) {
+  for (const time of document.querySelectorAll("time[data-far], time[data-since], time[data-until]")) {
     const left = (Date.parse(time.dateTime) - Date.now() - ahead) / 1000;
     const far = span(Math.abs(left));
-    const text = "since" in time.dataset ? far : left > 0 ? `in ${far}` : `${far} ago`;
+    let text = left > 0 ? `in ${far}` : `${far} ago`;
+    if ("since" in time.dataset) text = far;
+    if ("until" in time.dataset && left < 1) text = "now";
     if (time.textContent !== text) time.textContent = text;
   }
 };

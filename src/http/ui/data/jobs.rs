@@ -154,7 +154,7 @@ impl<'a> JobIndex<'a> {
         let mutes = snapshot.into_iter().flat_map(|snapshot| &snapshot.jobs.mutes);
         let mut problems: HashMap<&str, Vec<&Problem>> = HashMap::new();
         for problem in snapshot.into_iter().flat_map(|snapshot| &snapshot.problems) {
-            if let Some(job) = &problem.finding.job {
+            if let Some(job) = &problem.job {
                 problems.entry(job).or_default().push(problem);
             }
         }
@@ -212,7 +212,7 @@ impl<'a> JobIndex<'a> {
             |name: &&'a JobName| filter.status.is_none_or(|(status, _)| self.summary(name).status() == status);
         let mut found: Vec<_> = self.names.iter().filter(has_name).copied().filter(has_status).collect();
         if self.is_long() {
-            let worst = |name: &JobName| Some(self.problems.get(name.as_str())?.first()?.finding.severity);
+            let worst = |name: &JobName| Some(self.problems.get(name.as_str())?.first()?.severity());
             found.sort_by_cached_key(|name| Reverse(worst(name)));
         }
         let page = found.iter().skip((filter.page - 1).saturating_mul(JOBS_PER_PAGE)).take(JOBS_PER_PAGE);

@@ -1,7 +1,7 @@
 //! Finds the manual reruns that have not finished, so that pages do not advise another one.
 
 use crate::operator::ClusterStatus;
-use crate::operator::health::{Kind, Problem};
+use crate::operator::health::{Action, Problem};
 use crate::store::{SharedStore, StoreError};
 use crate::trigger::{Origin, RerunOf, RunId};
 
@@ -23,7 +23,7 @@ impl PendingRerun {
         status: &ClusterStatus,
         problems: &[Problem],
     ) -> Result<Vec<Self>, StoreError> {
-        let has_problem = |job: &str| problems.iter().any(|problem| problem.finding.job.as_deref() == Some(job));
+        let has_problem = |job: &str| problems.iter().any(|problem| problem.job.as_deref() == Some(job));
         let manual = status.open.iter().filter(|run| run.origin != Origin::schedule() && has_problem(&run.job));
         let mut reruns = Vec::new();
         for run in Vec::from_iter(manual.take(MAX_LOOKUPS)) {
@@ -41,21 +41,19 @@ impl PendingRerun {
     }
 }
 
-/// Replaces the advice to rerun, which is the last sentence of a problem's text, if that rerun is pending.
+/// Replaces the advice to rerun if that rerun is pending.
 pub fn withdraw_advice(problems: &mut [Problem], reruns: &[PendingRerun]) {
-    for Problem { kind, finding, .. } in problems {
-        let repairs = |rerun: &&PendingRerun| match kind {
-            Kind::Failed | Kind::Interrupted => finding.run == Some(rerun.of.run),
-            Kind::Missed => finding.job.as_ref() == Some(&rerun.job) && finding.run == rerun.of.original(),
-            Kind::UpstreamFailed => finding.short.ends_with(&format!(" is blocked by {}", rerun.job)),
-            _ => false,
+    for problem in problems {
+        let repairs = |rerun: &&PendingRerun| match &problem.action {
+            Some(Action::Rerun(run)) => rerun.repeats(*run),
+            Some(Action::RerunTime { job, at, .. }) => rerun.job == *job && rerun.of.scheduled_at == *at,
+            Some(Action::ReadOutput) | None => false,
         };
         let Some(rerun) = reruns.iter().find(repairs) else { continue };
-        let cause = finding.text.rsplit_once(". ").map_or(finding.text.as_str(), |(cause, _)| cause);
-        let cause = cause.trim_end_matches(" and was not rerun");
-        finding.text = match rerun.run {
-            Some(run) => format!("{cause}. A rerun is in progress (run {}).", run.short()),
-            None => format!("{cause}. A rerun has been requested."),
+        problem.action = None;
+        problem.advice = match rerun.run {
+            Some(run) => format!("A rerun is in progress (run {}).", run.short()),
+            None => "A rerun has been requested.".to_owned(),
         };
     }
 }

@@ -8,17 +8,19 @@ use crate::fleet::HostName;
 use crate::http::ui::fields::Fields;
 use crate::job::JobName;
 use crate::job::instant::{self, TimeDirection};
+use crate::operator::deadlines;
 use crate::operator::definition_change::DefinitionChange;
 use crate::operator::downtime::Uptime;
 use crate::operator::history::line::Line;
 use crate::operator::history::page::{PageFilter, Position};
 use crate::operator::history::{Found, find, newest, run_by_id};
 use crate::operator::history::{StateFilter, entries, parse_state_filter};
+use crate::operator::orphans::Orphans;
 use crate::operator::redaction::Visibility;
 use crate::operator::run_details::{RunContext, name_downtimes};
-use crate::operator::why::{Evidence, Finding, JobContext};
+use crate::operator::why::{Evidence, Finding, JobContext, WaitEvidence};
 use crate::store::{RunFilter, RunRow, SharedStore, StoreError};
-use crate::trigger::RunId;
+use crate::trigger::{RunId, RunState};
 
 /// Turns a typed time into the start or the end of a period.
 type Resolve = fn(&instant::TimeInput, Tz, DateTime<Utc>, TimeDirection) -> Result<DateTime<Utc>, String>;
@@ -113,7 +115,7 @@ pub async fn look_up_run(
     plan: &JobSet,
     visibility: Visibility,
 ) -> Result<RunLookup, StoreError> {
-    let row = match find(store, id).await? {
+    let mut row = match find(store, id).await? {
         Found::None => return Ok(RunLookup::None),
         Found::One(row) => visibility.apply(*row),
         Found::Many(rows) => {
@@ -121,6 +123,7 @@ pub async fn look_up_run(
             return Ok(RunLookup::Many(visibility.apply(lines)));
         }
     };
+    deadlines::correct(store, [&mut row], |job| plan.find_typed(job).map(AsRef::as_ref)).await?;
     let context = visibility.apply(RunContext::read(store, &row).await?);
     let (mut attempts, mut findings) = (Vec::new(), Vec::new());
     if let Ok(name) = JobName::new(row.job.as_str()) {
@@ -130,7 +133,13 @@ pub async fn look_up_run(
         attempts = all.iter().map(|other| Line { blocker: other.held.clone(), ..other.row.clone().into() }).collect();
         let standing = JobContext::gather(store, &name).await?;
         let evidence = Evidence::gather(store, &name, at, all, standing).await?;
-        findings = evidence.explain(plan.find_typed(&name).map(AsRef::as_ref), Vec::new(), &Uptime::read(store).await?);
+        let job = plan.find_typed(&name).map(AsRef::as_ref);
+        let orphans = Orphans::read(store, &Vec::from_iter(evidence.attempts.iter().map(|it| &it.row))).await?;
+        findings = evidence.explain(job, Vec::new(), &Uptime::read(store).await?, &orphans);
+        if evidence.attempts.iter().any(|it| matches!(it.row.state, RunState::Waiting | RunState::Claimed)) {
+            let waits = visibility.apply(WaitEvidence::read(store, &name, job, &evidence.hosts).await?);
+            findings.iter_mut().for_each(|finding| waits.update(finding));
+        }
     }
     let change = DefinitionChange::before_run(store, &row).await?;
     Ok(RunLookup::One(Box::new(RunDetails { row, context, change, attempts, findings })))

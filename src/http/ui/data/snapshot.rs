@@ -14,8 +14,10 @@ use tokio::time::{Instant, timeout};
 
 use super::reruns::{PendingRerun, withdraw_advice};
 use crate::clock::DatabaseClock;
+use crate::daemon::JobSet;
 use crate::http::ui::viewer::Viewer;
 use crate::operator::ClusterStatus;
+use crate::operator::deadlines;
 use crate::operator::failure_streaks;
 use crate::operator::health::{self, HealthInputs, Problem};
 use crate::operator::held_locks::HeldLock;
@@ -155,7 +157,7 @@ impl SnapshotPoller {
     }
 
     /// Refreshes the snapshot on demand. Cancel safe; pages then use the last snapshot.
-    pub async fn run(&self, store: &SharedStore, clock: &DatabaseClock) -> Infallible {
+    pub async fn run(&self, store: &SharedStore, clock: &DatabaseClock, plan: impl Fn() -> Arc<JobSet>) -> Infallible {
         let (mut version, mut jobs) = (0, ThrottledJobs::default());
         loop {
             self.wait_for_demand().await;
@@ -165,7 +167,7 @@ impl SnapshotPoller {
             if *self.invalidated_at.lock() >= self.latest.borrow().started {
                 jobs.next_read = None;
             }
-            let snapshot = timeout(REFRESH_TIMEOUT, Snapshot::read(store, clock, version, &mut jobs)).await;
+            let snapshot = timeout(REFRESH_TIMEOUT, Snapshot::read(store, clock, &plan(), version, &mut jobs)).await;
             let snapshot = match snapshot {
                 Ok(result) => result.map_err(|error| error.to_string()),
                 Err(_) => Err(format!("no response within {}s", REFRESH_TIMEOUT.as_secs())),
@@ -221,13 +223,15 @@ impl Snapshot {
     async fn read(
         store: &SharedStore,
         clock: &DatabaseClock,
+        plan: &JobSet,
         version: u64,
         jobs: &mut ThrottledJobs,
     ) -> Result<Self, StoreError> {
-        let situation = ClusterStatus::read(store).await?;
+        let mut situation = ClusterStatus::read(store).await?;
+        deadlines::correct(store, &mut situation.open, |job| plan.find_typed(job).map(AsRef::as_ref)).await?;
         let locks = store.locks().await?.into_iter().filter(LockRow::is_live).collect();
         let locks = HeldLock::read(store, locks).await?;
-        let orphans = Orphans::read(store, &situation.open, &locks, &situation.roll.live).await?;
+        let orphans = Orphans::read(store, &Vec::from_iter(&situation.open)).await?;
         let since = Some(clock.now() - MAX_BLOCKED_AGE);
         let blocked = RunFilter { state: Some(RunState::Skipped), since, ..newest(MAX_BLOCKED) };
         let blocked = store.history(&blocked).await?;

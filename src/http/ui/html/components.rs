@@ -11,6 +11,7 @@ use crate::http::ui::data::snapshot::{Snapshot, SnapshotState};
 use crate::http::ui::paths::{job_path, run_path};
 use crate::job::tzdata;
 use crate::operator::orphans::Orphans;
+use crate::operator::run_details::behind_retry;
 use crate::operator::run_details::describe_holder;
 use crate::operator::run_details::explain_state;
 use crate::operator::timestamp::{convert_within, json};
@@ -30,7 +31,29 @@ pub fn relative_time(at: DateTime<Utc>, zone: Tz, now: DateTime<Utc>) -> Markup 
 }
 
 pub fn relative_and_absolute_time(at: DateTime<Utc>, zone: Tz, now: DateTime<Utc>) -> Markup {
-    html! { (relative_time(at, zone, now)) " " small.soft.below { (absolute_time(at, zone)) } }
+    html! { (relative_time(at, zone, now)) " " span.soft.below { (absolute_time(at, zone)) } }
+}
+
+/// Like [`relative_time`], for something that is expected. Until the page is updated, a time that has come is "now".
+pub fn countdown(at: DateTime<Utc>, zone: Tz, now: DateTime<Utc>) -> Markup {
+    let left = (at - now).to_std().unwrap_or_default();
+    html! {
+        time datetime=(json(at)) title=(zoned(at, zone)) data-until {
+            @if left.as_secs() > 0 { "in " (coarse_duration(left)) } @else { "now" }
+        }
+    }
+}
+
+/// Shows a time in a list, with its day only if that is not today. The tooltip has the rest.
+pub fn short_time(at: DateTime<Utc>, zone: Tz, now: DateTime<Utc>) -> Markup {
+    let local = tzdata::local_time(at, zone);
+    let today = tzdata::local_time(now, zone).date_naive();
+    let format = match local.date_naive() {
+        day if day == today => "%H:%M:%S",
+        day if (day - today).num_days().abs() < 180 => "%-d %b %H:%M:%S",
+        _ => "%-d %b %Y %H:%M:%S",
+    };
+    html! { time.absolute datetime=(json(at)) title=(zoned(at, zone)) { (local.format(format)) } }
 }
 
 pub fn absolute_time(at: DateTime<Utc>, zone: Tz) -> Markup {
@@ -71,7 +94,7 @@ pub fn run_link(run: RunId) -> Markup {
 
 /// Returns the style and the name of a run's state. A run whose daemon is dead is not known to be running.
 pub fn shown_state(run: &RunRow, orphans: &Orphans) -> (&'static str, &'static str) {
-    if orphans.includes(run) { ("dead", "host dead") } else { (run.state.as_str(), run.state.as_str()) }
+    (if orphans.includes(run) { "dead" } else { run.state.as_str() }, orphans.state_of(run))
 }
 
 /// The style sheet adds an icon that differs in shape as well as in color.
@@ -81,18 +104,16 @@ pub fn state_badge(run: &RunRow, orphans: &Orphans) -> Markup {
 }
 
 /// Explains the state of a run whose daemon is dead. Returns `None` for any other run.
-pub fn orphan_reason(run: &RunRow, orphans: &Orphans, zone: Tz, now: DateTime<Utc>) -> Option<Markup> {
-    let seen_at = orphans.last_seen(run)?.min(now);
-    Some(html! {
-        "its daemon was last seen " (relative_time(seen_at, zone, now))
-        "; unless it returns, the run is recorded as lost when its lock expires"
-    })
+pub fn orphan_reason(run: &RunRow, orphans: &Orphans, zone: Tz) -> Option<Markup> {
+    Some(html! { (orphans.reason_with(run, |at| zoned(at, zone))?) })
 }
 
 /// Explains a run's state, and names the holder that blocked it.
 pub fn run_reason(row: &RunRow, blocker: Option<&HeldBy>, zone: Tz, now: DateTime<Utc>) -> Markup {
     html! {
-        @if let Some(why) = explain_state(row, now) {
+        @if let Some((why, retry)) = behind_retry(row, blocker).zip(row.blocked_by) {
+            a href=(run_path(retry)) { (why) }
+        } @else if let Some(why) = explain_state(row, now) {
             (convert_within(&why, |at| zoned(at, zone)))
             @match (row.blocked_by, blocker) {
                 (Some(run), Some(HeldBy { job: Some(job), host, .. })) => {

@@ -1,6 +1,5 @@
 //! Markup that several pages share.
 
-mod causes;
 pub mod components;
 pub mod duration_chart;
 pub mod forms;

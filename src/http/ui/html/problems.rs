@@ -3,14 +3,14 @@
 use chrono_tz::Tz;
 use maud::{Markup, html};
 
-use super::causes::cause_first;
+use super::components::{absolute_time, relative_time, run_link};
 use super::forms;
 use super::layout::severity_name;
 use super::prose::prose;
 use crate::http::ui::data::snapshot::Snapshot;
 use crate::http::ui::paths::{job_path, run_path};
 use crate::http::ui::viewer::Viewer;
-use crate::operator::health::{Finding, Kind, Problem};
+use crate::operator::health::{Action, Kind, Occasion, Problem};
 
 /// What the problems of a page are rendered with.
 #[derive(Clone, Copy)]
@@ -25,29 +25,18 @@ pub struct ProblemList<'a> {
 }
 
 impl ProblemList<'_> {
-    pub fn item(self, Problem { kind, finding, .. }: &Problem) -> Markup {
-        let path = finding.run.map(run_path).or_else(|| finding.job.as_deref().map(job_path));
-        let output = finding.run.filter(|_| *kind != Kind::Missed);
-        // The advice is the last sentence. A pending rerun has replaced it.
-        let cause = finding.text.rsplit_once(". ").filter(|(_, advice)| advice.contains("`cronlatch "));
-        let rerun = cause.and_then(|_| self.rerun_form(*kind, finding));
-        let text = match cause {
-            Some((cause, _)) if rerun.is_some() || *kind == Kind::TooShort => format!("{cause}."),
-            _ => finding.text.clone(),
-        };
-        let text = match (kind, text.split_once(" Run `cronlatch rerun ")) {
-            (Kind::UpstreamFailed, Some((cause, _))) => format!("{cause} Rerun that trigger to repair the chain."),
-            _ => text,
-        };
+    pub fn item(self, problem: &Problem) -> Markup {
+        let path = problem.run.map(run_path).or_else(|| problem.job.as_deref().map(job_path));
+        let output = problem.run.filter(|_| problem.kind != Kind::Missed);
         html! {
-            li data-severity=(severity_name(finding.severity)) {
+            li data-severity=(severity_name(problem.severity())) {
                 p {
-                    strong { @if let Some(path) = &path { a href=(path) { (finding.short) } } @else { (finding.short) } }
+                    strong { @if let Some(path) = &path { a href=(path) { (problem.title) } } @else { (problem.title) } }
                     " "
-                    span.soft { (prose(&cause_first(*kind, &text), finding.run, self.zone)) }
+                    span.soft { (self.explanation(problem)) }
                 }
                 @if let Some(run) = output { a href={ (run_path(run)) "#output" } { "Output" } }
-                @match (rerun, self.links_to_forms) {
+                @match (self.rerun_form(problem), self.links_to_forms) {
                     (Some(form), false) => (form),
                     (Some(_), true) if self.viewer.can_write() => a href=[path] { "Rerun" },
                     _ => {},
@@ -56,20 +45,56 @@ impl ProblemList<'_> {
         }
     }
 
-    fn rerun_form(self, kind: Kind, finding: &Finding) -> Option<Markup> {
-        match (kind, finding.run) {
-            (Kind::Failed | Kind::Interrupted | Kind::Missed, Some(run)) => {
-                Some(forms::rerun(self.viewer, run, self.back))
+    /// The cause comes first, because a phone shows only two lines.
+    fn explanation(self, problem: &Problem) -> Markup {
+        let text = |text: &str| prose(text, problem.run, self.zone);
+        let has_cause = !problem.cause.is_empty();
+        html! {
+            (text(&capitalize(&problem.cause)))
+            @if let Some(occasion) = &problem.occasion { @if has_cause { ", " } (self.occasion(occasion)) }
+            @if let Some(run) = problem.run { " (run " (run_link(run)) ")" }
+            @if has_cause || problem.occasion.is_some() { "." }
+            @for note in &problem.notes { " " (text(note)) }
+            @if problem.action.is_none() {
+                " " (text(&problem.advice))
+            } @else if problem.kind == Kind::UpstreamFailed {
+                " Rerun that trigger to repair the chain."
             }
-            (Kind::Missed, None) => {
-                let job = finding.job.as_deref()?;
-                // The summary names the host if the job runs on every host.
-                let is_on = |host: &str| host.is_empty() || finding.short.starts_with(&format!("{job} on {host} "));
-                let line =
-                    self.snapshot.jobs.missed.iter().find(|it| it.job() == job && is_on(it.target().as_str()))?;
-                Some(forms::rerun_time(self.viewer, (job, line.target().as_str()), line.counts_for(), self.back))
-            }
-            _ => None,
         }
     }
+
+    fn occasion(self, occasion: &Occasion) -> Markup {
+        let now = self.snapshot.at;
+        html! {
+            @match occasion {
+                Occasion::Ended { at, host } => {
+                    (relative_time(*at, self.zone, now))
+                    @if let Some(host) = host { " on " (host) }
+                },
+                Occasion::Running { host } => { "on " (host.as_deref().unwrap_or("an unknown host")) },
+                Occasion::Due(at) => { "due " (absolute_time(*at, self.zone)) },
+                Occasion::Stopped(at) => { "stopped " (relative_time(now.min(*at), self.zone, now)) },
+            }
+        }
+    }
+
+    fn rerun_form(self, problem: &Problem) -> Option<Markup> {
+        match problem.action.as_ref()? {
+            Action::Rerun(run) => Some(forms::rerun(self.viewer, *run, self.back)),
+            Action::RerunTime { job, target, at } => {
+                Some(forms::rerun_time(self.viewer, (job, target.as_str()), *at, self.back))
+            }
+            Action::ReadOutput => None,
+        }
+    }
+}
+
+/// Leaves the text alone if it begins with a name, such as a path or `start_deadline`.
+fn capitalize(text: &str) -> String {
+    let is_word = text.split(' ').next().unwrap_or_default().bytes().all(|byte| byte.is_ascii_lowercase());
+    let mut text = text.to_owned();
+    if let Some(first) = text.get_mut(..1).filter(|_| is_word) {
+        first.make_ascii_uppercase();
+    }
+    text
 }

@@ -4,7 +4,7 @@ use chrono::{DateTime, Utc};
 use chrono_tz::Tz;
 use maud::{Markup, html};
 
-use super::components::{job_link, orphan_reason, relative_and_absolute_time, run_reason, state_link};
+use super::components::{job_link, orphan_reason, relative_time, run_reason, short_time, state_link};
 use super::prose::with_local_times;
 use crate::operator::history::line::Line;
 use crate::operator::history::{Entry, failed_upstream, range_state};
@@ -32,7 +32,7 @@ pub fn run_table<'a>(
                 tr {
                     th scope="col" { "State" }
                     @if job_column == JobColumn::Shown { th scope="col" { "Job" } }
-                    th scope="col" { "Scheduled" }
+                    th scope="col" { "Scheduled (" (zone.name()) ")" }
                     th scope="col" { "Duration" }
                     th scope="col" { "Host" }
                     th scope="col" { "Reason" }
@@ -64,11 +64,11 @@ fn run_row(
         tr data-run=(row.run) {
             td.first { (state_link(row, orphans)) }
             @if job_column == JobColumn::Shown { td.name { (job_link(&row.job)) } }
-            td.at { (relative_and_absolute_time(row.scheduled_at, zone, now)) }
+            td.at { (short_time(row.scheduled_at, zone, now)) " " span.soft { (relative_time(row.scheduled_at, zone, now)) } }
             td.took { @if let Some(duration) = run_duration(row) { (duration) } }
             td.host { @if let Some(host) = &row.host { (host) } }
             td.why {
-                (orphan_reason(row, orphans, zone, now).unwrap_or_else(|| run_reason(row, blocker, zone, now)))
+                (orphan_reason(row, orphans, zone).unwrap_or_else(|| run_reason(row, blocker, zone, now)))
                 @if let Some(remark) = remark { " " span.soft { (remark) } }
             }
         }
@@ -81,7 +81,7 @@ fn range_row(range: &MissedRow, remark: Option<String>, job_column: JobColumn, z
         tr {
             td.first { span.state data-state=(range_state(range)) { (range_state(range)) } }
             @if job_column == JobColumn::Shown { td.name { (job_link(&range.job)) } }
-            td.at { (relative_and_absolute_time(range.to, zone, now)) }
+            td.at { (short_time(range.to, zone, now)) " " span.soft { (relative_time(range.to, zone, now)) } }
             td.took {}
             td.host { (range.target.as_str()) }
             td.why {

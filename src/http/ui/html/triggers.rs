@@ -4,7 +4,7 @@ use chrono::{DateTime, Utc};
 use chrono_tz::Tz;
 use maud::{Markup, html};
 
-use super::components::{absolute_time, job_link, relative_time, state_link};
+use super::components::{absolute_time, countdown, job_link, state_link};
 use crate::http::ui::data::jobs::JobSummary;
 use crate::http::ui::data::recent::RecentRuns;
 use crate::operator::history::{Entry, describe_range, failed_upstream};
@@ -41,7 +41,7 @@ pub fn next_trigger(summary: &JobSummary<'_>, zone: Tz, now: DateTime<Utc>) -> M
             (None, None) => span.soft title="This job is not configured on this host." { "not on this host" },
             (Some(job), None) => {
                 @match summary.upcoming_times(now).next() {
-                    Some(next) => (relative_time(next, zone, now)),
+                    Some(next) => (countdown(next, zone, now)),
                     None if job.schedule.next_after(now).is_some() => span.soft { "pause planned" },
                     None if !job.after.is_empty() => span.soft { "after upstream" },
                     None if job.schedule.is_manual() => span.soft { "on request" },

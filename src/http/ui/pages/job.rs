@@ -14,6 +14,7 @@ use maud::{Markup, html};
 
 use super::activity::{self, activity_table};
 use super::job_definition::definition;
+use super::job_output::latest_output;
 use super::runs::{run_list, state_select};
 use crate::http::problem::Problem;
 use crate::http::ui::data::jobs::{JobIndex, JobSummary};
@@ -22,7 +23,7 @@ use crate::http::ui::data::runs::{RUNS_PER_PAGE, RunListQuery};
 use crate::http::ui::data::snapshot::SnapshotState;
 use crate::http::ui::fields::Fields;
 use crate::http::ui::html::components::{
-    absolute_time, outage_banner, pause_details, relative_and_absolute_time, state_link,
+    absolute_time, outage_banner, pause_details, relative_time, short_time, state_link,
 };
 use crate::http::ui::html::duration_chart::{duration_chart, duration_of};
 use crate::http::ui::html::forms;
@@ -85,41 +86,30 @@ pub async fn job_page(
     let entries = if found.is_some() { load_activity(&ui, &latest, &latest_of(&name)).await } else { None };
     let may_be_failing = found.is_some() && !summary.problems.is_empty();
     let streaks = if may_be_failing { load_omitted_streaks(&ui, &latest, &name).await } else { None };
+    let output = latest_output(&ui, &viewer, &latest, &summary, timed.as_deref(), now).await;
     Ok(Page::new(&ui, &viewer, NavSection::Other, name.as_str()).live(Topic::Job(name.clone()).stream_url(snapshot)).render(html! {
         (outage_banner(&latest, ui.timezone, now))
-        .columns {
-            section #job .part.side data-part aria-label="Job details" {
-                @if let Some(description) = summary.job.and_then(|job| job.description.as_ref()) {
-                    p { (linked_text(description)) }
-                }
-                @for streak in streaks.iter().flat_map(|streaks| streaks.iter()) {
-                    p { "The job " (with_local_times(&failure_streaks::describe(streak), zone)) "." }
-                }
-                (job_status(&summary, &recent, problems, zone, now))
-                .acts {
-                    @if summary.job.is_none_or(|job| job.enabled) {
-                        (forms::trigger(&viewer, name.as_str(), summary.job.map(AsRef::as_ref), summary.paused.is_some(), &path))
-                    }
-                    @if summary.paused.is_some() { (forms::resume(&viewer, name.as_str(), &path)) }
-                    @else { (forms::pause(&viewer, name.as_str(), &path)) }
-                    @if summary.mute.is_some() { (forms::unmute(&viewer, name.as_str(), &path)) }
-                    @else { (forms::mute(&viewer, name.as_str(), &path)) }
-                }
-                (definition(&viewer, &summary, &plan, snapshot))
+        section #job .part data-part aria-label="State" {
+            @if let Some(description) = summary.job.and_then(|job| job.description.as_ref()) {
+                p { (linked_text(description)) }
             }
+            @for streak in streaks.iter().flat_map(|streaks| streaks.iter()) {
+                p { "The job " (with_local_times(&failure_streaks::describe(streak), zone)) "." }
+            }
+            (job_status(&summary, &recent, problems, zone, now))
+            .acts {
+                @if summary.job.is_none_or(|job| job.enabled) {
+                    (forms::trigger(&viewer, name.as_str(), summary.job.map(AsRef::as_ref), summary.paused.is_some(), &path))
+                }
+                @if summary.paused.is_some() { (forms::resume(&viewer, name.as_str(), &path)) }
+                @else { (forms::pause(&viewer, name.as_str(), &path)) }
+                @if summary.mute.is_some() { (forms::unmute(&viewer, name.as_str(), &path)) }
+                @else { (forms::mute(&viewer, name.as_str(), &path)) }
+            }
+        }
+        .columns {
             div {
-                section #durations .part data-part aria-labelledby="durations-title" {
-                    h2 #durations-title { "Durations" }
-                    @match &timed {
-                        Some(runs) => (duration_chart(runs.iter(), zone)),
-                        None => p.soft { "Cannot load the run history." },
-                    }
-                }
-                section #activity .part data-part aria-labelledby="activity-title" {
-                    h2 #activity-title { "Latest activity" }
-                    (activity_table(entries.as_deref(), zone, now))
-                    p { a href=(with_query(activity::PATH, &[("job", Some(name.as_str()))])) { "All activity of this job" } }
-                }
+                (output)
                 section.part aria-labelledby="runs-title" {
                     h2 #runs-title { "Runs" }
                     form.filter method="get" action=(path) role="search" {
@@ -129,6 +119,24 @@ pub async fn job_page(
                     #runs data-part { (run_list(found.as_deref(), summary.orphans, &query, page_url, JobColumn::Hidden, zone, now)) }
                 }
             }
+            div {
+                section #durations .part data-part aria-labelledby="durations-title" {
+                    h2 #durations-title { "Durations" }
+                    @match &timed {
+                        Some(runs) => (duration_chart(runs.iter(), zone)),
+                        None => p.soft { "Cannot load the run history." },
+                    }
+                }
+                section #definition .part data-part aria-labelledby="definition-title" {
+                    h2 #definition-title { "Definition" }
+                    (definition(&viewer, &summary, &plan, snapshot))
+                }
+            }
+        }
+        section #activity .part data-part aria-labelledby="activity-title" {
+            h2 #activity-title { "Latest activity" }
+            (activity_table(entries.as_deref(), zone, now))
+            p { a href=(with_query(activity::PATH, &[("job", Some(name.as_str()))])) { "All activity of this job" } }
         }
     }))
 }
@@ -158,7 +166,7 @@ fn job_status(
     zone: Tz,
     now: DateTime<Utc>,
 ) -> Markup {
-    let time = |at: DateTime<Utc>| relative_and_absolute_time(at.min(now), zone, now);
+    let time = |at: DateTime<Utc>| relative_time(at.min(now), zone, now);
     let last = recent.last_trigger(summary.name).and_then(Entry::id);
     let planned = Vec::from_iter(planned_for(summary.windows, summary.name.as_str()));
     let upcoming = Vec::from_iter(summary.upcoming_times(now).take(UPCOMING_RUNS));
@@ -180,7 +188,7 @@ fn job_status(
                 ul.findings aria-label="Problems" { @for problem in &summary.problems { (list.item(problem)) } }
             }
         }
-        dl.facts {
+        dl.facts.glance {
             @for run in &summary.open {
                 div { dt { "Current run" } dd { (state_link(run, summary.orphans)) @if let Some(host) = &run.host { " on " (host) } } }
             }
@@ -197,7 +205,7 @@ fn job_status(
                     (next_trigger(summary, zone, now))
                     @if !upcoming.is_empty() {
                         @if summary.paused.is_some() { small.soft.below { "then at" } }
-                        ol.coming { @for at in upcoming { li { (absolute_time(at, zone)) } } }
+                        ol.coming { @for at in upcoming { li { (short_time(at, zone, now)) } } }
                     }
                 }
             }

@@ -5,6 +5,7 @@ pub mod download;
 pub mod error;
 pub mod job;
 mod job_definition;
+mod job_output;
 pub mod overview;
 pub mod run;
 pub mod runs;

@@ -31,11 +31,9 @@ use crate::http::ui::viewer::Viewer;
 use crate::job::JobName;
 use crate::operator::health::Severity;
 use crate::operator::history::Entry;
-use crate::operator::history::line::Line;
 use crate::operator::orphans::Orphans;
 use crate::operator::run_details::run_duration;
 use crate::operator::run_details::{describe_holder, memory, parameters, printable};
-use crate::operator::why::Finding;
 use crate::run::{StyledText, Transcript, missing_output, unescape_tail};
 use crate::store::{Extensions, RunRow, StartedBy};
 use crate::trigger::{RunState, TerminationSignal};
@@ -86,7 +84,7 @@ pub async fn run_page(
         #run .columns data-part {
             div {
                 @if row.state != RunState::Waiting { (output(row, shown.as_ref())) }
-                (trigger_outcome(details, orphans, zone))
+                (trigger_outcome(details, zone))
                 (attempts(details, orphans, zone, now))
             }
             section.part aria-label="Run details" {
@@ -141,8 +139,8 @@ fn severity(row: &RunRow, orphans: &Orphans) -> Option<Severity> {
     }
 }
 
-struct ShownOutput {
-    text: StyledText,
+pub(super) struct ShownOutput {
+    pub text: StyledText,
     /// Clauses that explain what the text lacks.
     notes: Vec<String>,
     may_grow: bool,
@@ -150,7 +148,7 @@ struct ShownOutput {
 
 impl ShownOutput {
     /// Loads the stored output. Without any, uses the tail: from memory if the run is active here, else from its row.
-    async fn load(ui: &UiState, row: &RunRow, is_reachable: bool) -> Self {
+    pub(super) async fn load(ui: &UiState, row: &RunRow, is_reachable: bool) -> Self {
         let mut transcript = Transcript::unescaped();
         let stored = if is_reachable { read_stored_output(&ui.store, row.run, &mut transcript).await } else { None };
         let live = ui.data.outputs.unescaped_lines(row.run);
@@ -205,23 +203,14 @@ fn output(row: &RunRow, shown: Option<&ShownOutput>) -> Markup {
     }
 }
 
-fn trigger_outcome(details: &RunDetails, orphans: &Orphans, zone: Tz) -> Markup {
-    // Remove this run's own ID from the sentences.
-    let own_id = format!("; run {}", details.row.run);
-    let has_orphan = details.attempts.iter().filter_map(Line::run).any(|run| orphans.includes(run));
-    let sentence = |finding: &Finding| match finding.sentence.replace(&own_id, "") {
-        text if has_orphan && finding.kind == "running" => {
-            text.replacen("Running on ", "Last known to run on ", 1) + " Its daemon has stopped responding."
-        }
-        text => text,
-    };
+fn trigger_outcome(details: &RunDetails, zone: Tz) -> Markup {
     html! {
         @if !details.findings.is_empty() {
             section #why .part aria-labelledby="why-title" {
                 h2 #why-title { "Trigger outcome" }
                 ul.plain {
                     @for finding in &details.findings {
-                        li data-kind=(finding.kind) { p { (prose(&sentence(finding), None, zone)) } }
+                        li data-kind=(finding.kind) { p { (prose(&finding.sentence, None, zone)) } }
                     }
                 }
             }
@@ -253,8 +242,7 @@ fn detail_list(
     let rerun_of = started_by.and_then(|started_by| started_by.particulars.rerun_of);
     let parameter_text = started_by.map(parameters).filter(|parameter_text| !parameter_text.is_empty());
     let orphans = orphans(snapshot);
-    let why =
-        orphan_reason(row, orphans, zone, now).unwrap_or_else(|| run_reason(row, context.held.as_ref(), zone, now));
+    let why = orphan_reason(row, orphans, zone).unwrap_or_else(|| run_reason(row, context.held.as_ref(), zone, now));
     let held = context.held.as_ref().filter(|_| row.blocked_by.is_none()).map(describe_holder);
     let fields = [
         ("Job", Some(job_link(&row.job))),

@@ -41,11 +41,7 @@ enum Replacement {
 impl InvalidSchedule {
     /// Returns the message for this error, which resulted from parsing `expression` with `options`.
     pub(crate) fn explain(&self, expression: &str, options: &ParseOptions<'_>, usage: Usage) -> String {
-        let text = expression.trim_matches([' ', '\t']);
-        // Translations repeat parts of the text, so it must be safe to print.
-        if text.len() > MAX_BYTES || !text.chars().all(|c| c.is_ascii_graphic() || matches!(c, ' ' | '\t')) {
-            return self.to_string();
-        }
+        let Some(text) = printable(expression) else { return self.to_string() };
         let translation = quartz::translate(text, self).or_else(|| interval::translate(text));
         let translation = translation.or_else(|| systemd::translate(text)).or_else(|| close_spaces(text, options));
         let Some(Translation { origin, replacement }) = translation else {
@@ -64,11 +60,31 @@ impl InvalidSchedule {
 }
 
 fn expression_remedy(text: String, zone: Option<&str>, options: &ParseOptions<'_>) -> String {
-    match (unwrap_ranges(text, options), zone.filter(|zone| *zone != options.zone.name())) {
-        (Ok(text), None) => format!("Use `{text}`."),
-        (Ok(text), Some(zone)) => format!("Use `{text}` with `timezone = \"{zone}\"`."),
-        (Err(error), _) => format!("It cannot be translated. {error}"),
+    match quoted_expression(text, zone, options) {
+        Ok(expression) => format!("Use {expression}."),
+        Err(error) => format!("It cannot be translated. {error}"),
     }
+}
+
+fn quoted_expression(text: String, zone: Option<&str>, options: &ParseOptions<'_>) -> Result<String, InvalidSchedule> {
+    let zone = zone.filter(|zone| *zone != options.zone.name()).map(|zone| format!(" with `timezone = \"{zone}\"`"));
+    Ok(format!("`{}`{}", unwrap_ranges(text, options)?, zone.unwrap_or_default()))
+}
+
+/// Returns what to use in place of the `OnCalendar` of a systemd timer, quoted for a message.
+pub(crate) fn translate_calendar(calendar: &str, options: &ParseOptions<'_>) -> Option<String> {
+    let text = printable(calendar)?;
+    match interval::translate(text).or_else(|| systemd::translate(text))?.replacement {
+        Replacement::Expression { text, zone } => quoted_expression(text, zone.as_deref(), options).ok(),
+        Replacement::Setting(setting) => Some(format!("`{setting}` instead")),
+        Replacement::Unsupported(_) => None,
+    }
+}
+
+/// Translations repeat parts of the text, so it must be safe to print.
+fn printable(expression: &str) -> Option<&str> {
+    let text = expression.trim_matches([' ', '\t']);
+    (text.len() <= MAX_BYTES && text.chars().all(|c| c.is_ascii_graphic() || matches!(c, ' ' | '\t'))).then_some(text)
 }
 
 /// Checks a translation and rewrites its ranges that wrap around, such as `22-2`, which Quartz and AWS accept.

@@ -20,9 +20,15 @@ pub(super) use date::month_name;
 impl Schedule {
     /// Describes the schedule in English, such as `at 02:15 on Monday to Friday, Europe/Berlin`.
     pub fn describe(&self) -> String {
+        self.describe_within(None)
+    }
+
+    /// Like [`Self::describe`], but leaves out the zone if it is the one that the reader assumes.
+    pub(crate) fn describe_within(&self, assumed: Option<Tz>) -> String {
         let zone = self.zone.name;
         let time = |at| format_time(at, zone);
         let mut parts = vec![match &self.source {
+            Source::Cron(cron_set) if assumed == Some(zone) => describe_cron(cron_set),
             Source::Cron(cron_set) => format!("{}, {zone}", describe_cron(cron_set)),
             Source::Every(every) => describe_every(*every),
             Source::At(at) => format!("once, at {}", time(*at)),
@@ -67,8 +73,15 @@ fn describe_every(every: Every) -> String {
         seconds if seconds % 60 == 0 => count(seconds / 60, "minute"),
         seconds => count(seconds, "second"),
     };
-    let plus = if every.offset == 0 { String::new() } else { format!(" plus {}", format_duration(every.offset)) };
-    format!("{period}, counted from the epoch{plus}")
+    let first = DateTime::from_timestamp(every.offset.rem_euclid(every.period), 0).unwrap_or_default();
+    let time = first.format(if every.offset % 60 == 0 { "%H:%M UTC" } else { "%H:%M:%S UTC" });
+    match every.period {
+        seconds if seconds % (7 * 86_400) == 0 => format!("{period} on {} at {time}", first.format("%A")),
+        seconds if seconds % 86_400 == 0 && every.offset < 86_400 => format!("{period} at {time}"),
+        seconds if seconds > 3_600 && 86_400 % seconds == 0 => format!("{period} from {time}"),
+        _ if every.offset == 0 => period,
+        _ => format!("{period}, offset by {}", format_duration(every.offset)),
+    }
 }
 
 /// Includes the UTC offset, because a local time can occur twice.

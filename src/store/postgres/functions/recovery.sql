@@ -201,8 +201,10 @@ BEGIN
     IF TG_RELID <> 'hosts'::regclass THEN
         RAISE EXCEPTION 'only rows of hosts are kept';
     END IF;
-    INSERT INTO former_daemons (removed_at, instance, name, labels, stale_after_ms, started_at, seen_at)
-    VALUES (cronlatch_now_v1(), OLD.instance, OLD.name, OLD.labels, OLD.stale_after_ms, OLD.started_at, OLD.seen_at)
+    INSERT INTO former_daemons
+        (removed_at, instance, name, labels, stale_after_ms, started_at, seen_at, schedule_digest)
+    VALUES (cronlatch_now_v1(), OLD.instance, OLD.name, OLD.labels, OLD.stale_after_ms, OLD.started_at, OLD.seen_at,
+           OLD.schedule_digest)
     ON CONFLICT DO NOTHING;
     RETURN NULL;
 END $$;

@@ -69,6 +69,8 @@ CREATE TABLE former_daemons (
     stale_after_ms bigint      NOT NULL,
     started_at     timestamptz NOT NULL,
     seen_at        timestamptz NOT NULL,
+    -- Null if the row is from before schema 40.
+    schedule_digest text,
     PRIMARY KEY (removed_at, instance)
 );
 

@@ -171,7 +171,13 @@ CREATE TABLE host_jobs (
     -- Equals schedule_digest if all of the host's files were valid, so that a missing job was removed on purpose.
     complete_digest text,
     -- `[daemon] ephemeral`.
-    is_ephemeral    boolean NOT NULL DEFAULT false
+    is_ephemeral    boolean NOT NULL DEFAULT false,
+    -- `[daemon] max_running_jobs`. Releases up to 0.4.0 do not set it.
+    max_running_jobs bigint,
+    -- The time up to which this host, as the leader, has logged the cluster's events.
+    logged_through  timestamptz,
+    -- When the oldest hold or upstream run began that was open at that time.
+    log_open_since  timestamptz
 );
 
 -- The separate pauses that make up the one in a job's row, and those that are planned.

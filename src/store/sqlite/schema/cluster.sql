@@ -62,8 +62,10 @@ CREATE TABLE hosts (
 
 -- Copies a deleted row to former_daemons.
 CREATE TRIGGER hosts_keep_daemon AFTER DELETE ON hosts BEGIN
-    INSERT OR IGNORE INTO former_daemons (removed_at, instance, name, labels, stale_after_ms, started_at, seen_at)
-    SELECT now, OLD.instance, OLD.name, OLD.labels, OLD.stale_after_ms, OLD.started_at, OLD.seen_at
+    INSERT OR IGNORE INTO former_daemons
+        (removed_at, instance, name, labels, stale_after_ms, started_at, seen_at, schedule_digest)
+    SELECT now, OLD.instance, OLD.name, OLD.labels, OLD.stale_after_ms, OLD.started_at, OLD.seen_at,
+           OLD.schedule_digest
     FROM cronlatch_now_v1;
 END;
 
@@ -77,6 +79,8 @@ CREATE TABLE former_daemons (
     stale_after_ms INTEGER NOT NULL,
     started_at     TEXT    NOT NULL CHECK (started_at GLOB '????-??-??T??:??:??.???Z'),
     seen_at        TEXT    NOT NULL CHECK (seen_at GLOB '????-??-??T??:??:??.???Z'),
+    -- Null if the row is from before schema 40.
+    schedule_digest TEXT,
     PRIMARY KEY (removed_at, instance)
 );
 

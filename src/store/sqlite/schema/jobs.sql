@@ -189,7 +189,13 @@ CREATE TABLE host_jobs (
     -- Equals schedule_digest if all of the host's files were valid, so that a missing job was removed on purpose.
     complete_digest TEXT,
     -- `[daemon] ephemeral`.
-    is_ephemeral    INTEGER NOT NULL DEFAULT 0
+    is_ephemeral    INTEGER NOT NULL DEFAULT 0,
+    -- `[daemon] max_running_jobs`. Releases up to 0.4.0 do not set it.
+    max_running_jobs INTEGER,
+    -- The time up to which this host, as the leader, has logged the cluster's events.
+    logged_through  TEXT CHECK (logged_through GLOB '????-??-??T??:??:??.???Z'),
+    -- When the oldest hold or upstream run began that was open at that time.
+    log_open_since  TEXT CHECK (log_open_since GLOB '????-??-??T??:??:??.???Z')
 );
 
 -- The separate pauses that make up the one in a job's row, and those that are planned.

@@ -58,6 +58,7 @@ fn live_host(view: &Overview<'_>, host: &HostRow) -> Markup {
     let (state, status) = match (drain, host.draining) {
         (Some(_), _) => ("drained", "drained"),
         (None, true) => ("drained", "stopping"),
+        (None, false) if host.is_lock_service() => ("alive", "lock service"),
         (None, false) => ("alive", "alive"),
     };
     html! {

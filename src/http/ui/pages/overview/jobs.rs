@@ -84,7 +84,7 @@ fn row(
     zone: Tz,
     now: DateTime<Utc>,
 ) -> Markup {
-    let time = |at: DateTime<Utc>| html! { small.soft { (relative_time(at.min(now), zone, now)) } };
+    let time = |at: DateTime<Utc>| relative_time(at.min(now), zone, now);
     let last = recent.last_trigger(summary.name);
     // A trigger that did not run must not hide the result before it.
     let has_not_run =
@@ -104,7 +104,11 @@ fn row(
     html! {
         tr data-job=(summary.name) {
             th scope="row" { (job_link(summary.name.as_str())) }
-            td.ticks { @if let Some(job) = summary.job { (job.describe_schedule()) } }
+            td.ticks {
+                @if let Some(job) = summary.job {
+                    @if job.after.is_empty() { (job.schedule.describe_within(Some(zone))) } @else { (job.describe_schedule()) }
+                }
+            }
             td.last {
                 (last_trigger(summary, recent, time))
                 @if let Some(run) = earlier { " " small.soft.below { "before: " (state_link(run, summary.orphans)) } }
@@ -113,7 +117,7 @@ fn row(
                 }
                 @for problem in summary.problems.iter().filter(|problem| !is_shown(problem.kind)) {
                     @let state = match problem.kind { Kind::Overdue | Kind::Failed => problem.kind.as_str(), _ => "missed" };
-                    " " span.state data-state=(state) title=(with_local_times(&problem.finding.text, zone)) { (problem.kind.as_str().replace('_', " ")) }
+                    " " span.state data-state=(state) title=(with_local_times(&problem.message(), zone)) { (problem.kind.as_str().replace('_', " ")) }
                 }
             }
             td.next { (next_trigger(summary, zone, now)) }

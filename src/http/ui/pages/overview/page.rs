@@ -23,6 +23,9 @@ use crate::http::ui::state::UiState;
 use crate::http::ui::viewer::Viewer;
 use crate::operator::health::{Severity, verdict};
 
+/// A list of this many jobs is as tall as all other sections together.
+const LONG_LIST: usize = 30;
+
 pub async fn overview_page(State(ui): State<Arc<UiState>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Response {
     let latest = ui.data.poller.fresh_for(&viewer).await;
     let (now, plan) = (ui.clock.now(), ui.data.plan());
@@ -42,8 +45,10 @@ pub async fn overview_page(State(ui): State<Arc<UiState>>, Extension(viewer): Ex
     let problems = view.problems();
     let (severity, title) = match latest.outage {
         Some(_) => (Severity::Critical, "Database unreachable".to_owned()),
-        None => verdict(problems.iter().map(|problem| &problem.finding)),
+        None => verdict(&problems),
     };
+    let fleet = html! { (hosts_section(&view)) (locks_section(&view)) (paused_section(&view)) };
+    let has_room_beside = index.len() >= LONG_LIST && !filter.is_active();
     Page::new(&ui, &viewer, NavSection::Overview, &title)
         .live(Topic::All.stream_url(Some(snapshot)))
         .severity(Some(severity))
@@ -59,10 +64,9 @@ pub async fn overview_page(State(ui): State<Arc<UiState>>, Extension(viewer): Ex
                 div {
                     (running_section(&view))
                     (waiting_section(&view))
-                    (hosts_section(&view))
-                    (locks_section(&view))
-                    (paused_section(&view))
+                    @if has_room_beside { (fleet) }
                 }
             }
+            @if !has_room_beside { .cards { (fleet) } }
         })
 }

@@ -4,7 +4,7 @@ use maud::{Markup, html};
 
 use super::view::Overview;
 use crate::http::ui::html::components::{
-    elapsed_time, folded_list, job_link, orphan_reason, queue_place, relative_time, run_reason, state_link,
+    countdown, elapsed_time, folded_list, job_link, orphan_reason, queue_place, relative_time, run_reason, state_link,
 };
 use crate::http::ui::html::forms;
 use crate::http::ui::html::output::{output_markup, preview};
@@ -39,7 +39,7 @@ fn running_item(view: &Overview<'_>, run: &RunRow) -> Markup {
                 (job_link(&run.job))
                 span.soft {
                     @if let Some(host) = &run.host { "on " (host) " " }
-                    @match orphan_reason(run, &view.snapshot.orphans, view.ui.timezone, view.now) {
+                    @match orphan_reason(run, &view.snapshot.orphans, view.ui.timezone) {
                         Some(reason) => { "(" (reason) ")" },
                         None => { "for " (elapsed_time(since, view.ui.timezone, view.now)) },
                     }
@@ -85,7 +85,7 @@ fn waiting_item(view: &Overview<'_>, run: &RunRow) -> Markup {
                 (job_link(&run.job))
                 span.soft {
                     (run_reason(run, view.snapshot.blockers.get(&run.run), view.ui.timezone, view.now))
-                    @if let Some(until) = run.wait_until { ", times out " (relative_time(until, view.ui.timezone, view.now)) }
+                    @if let Some(until) = run.wait_until { ", times out " (countdown(until, view.ui.timezone, view.now)) }
                 }
             }
             @if let Some(place) = queue_place(view.snapshot, run) { p.soft { (place) } }

@@ -43,7 +43,7 @@ impl Overview<'_> {
         let running = in_state(&[RunState::Running, RunState::Claimed]) - orphans;
         let waiting = in_state(&[RunState::Waiting]) + situation.asked.len();
         let counts = [
-            Some(format!("{} on {}", counted(jobs, "job"), counted(situation.roll.live.len(), "host"))),
+            Some(format!("{} on {}", counted(jobs, "job"), situation.roll.describe_live())),
             Some(format!("{running} running")),
             (orphans > 0).then(|| format!("{orphans} with a dead host")),
             (waiting > 0).then(|| format!("{waiting} waiting")),
@@ -64,8 +64,7 @@ pub fn problems_section(view: &Overview<'_>, problems: &[Problem], shows_all: bo
     let folded_list = ProblemList { links_to_forms: true, ..list };
     let listed = if shows_all { problems } else { &problems[..problems.len().min(MAX_PROBLEMS)] };
     let (shown, folded) = listed.split_at(listed.len().min(SHOWN_PROBLEMS));
-    let is_short =
-        folded.is_empty() && shown.iter().all(|it| it.finding.short.len() + it.finding.text.len() <= SHORT_TEXT);
+    let is_short = folded.is_empty() && shown.iter().all(|it| it.title.len() + it.message().len() <= SHORT_TEXT);
     html! {
         section #wrong data-part class=[is_short.then_some("short")] aria-label=[(!problems.is_empty()).then_some("Problems")] {
             @if !problems.is_empty() {

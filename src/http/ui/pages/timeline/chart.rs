@@ -60,8 +60,8 @@ pub fn timeline_chart(model: &TimelineModel) -> Markup {
                 @if !quiet.is_empty() {
                     details.fold #quiet-locks {
                         summary {
-                            (counted(quiet.len(), "lock")) " that blocked nothing"
-                            @if let Some(failures) = failures { " " strong.failures { (failures) } }
+                            (counted(quiet.len(), "other lock")) " without contention"
+                            @if let Some(failures) = failures { " (runs: " strong.failures { (failures) } ")" }
                         }
                         @for lock in quiet { (lane(model, lock)) }
                     }
@@ -307,7 +307,11 @@ fn blocked_rows(past: Option<Side<'_>>, future: Option<Side<'_>>) -> Markup {
                 span {
                     @for (index, (side, row)) in parts.iter().enumerate() {
                         @if index > 0 { ", " }
-                        strong { (row.count) } (if side.is_expected { " ahead" } else { " blocked" })
+                        @match (side.is_expected, index) {
+                            (false, _) => { "blocked " strong { (times(row.count)) } },
+                            (true, 0) => { "will be blocked " strong { (times(row.count)) } },
+                            (true, _) => { strong { (row.count) } " more expected" },
+                        }
                     }
                 }
             }
@@ -367,6 +371,8 @@ fn patterns() -> Markup {
 fn legend(model: &TimelineModel) -> Markup {
     let slots = || model.locks.iter().flat_map(|lock| &lock.slots);
     let names: BTreeSet<_> = model.color_names().collect();
+    let (others, names): (Vec<_>, Vec<_>) =
+        names.iter().partition(|name| model.palette.style(Some(name)) == HostStyle::Other);
     let icons: BTreeSet<_> = slots().flat_map(|slot| &slot.layout.marks).map(|mark| mark.kind).collect();
     let any_failed = model.locks.iter().any(|lock| lock.failures().next().is_some());
     let any_blocked = model.locks.iter().chain(&model.future).any(|lock| !lock.blocked.is_empty());
@@ -375,6 +381,12 @@ fn legend(model: &TimelineModel) -> Markup {
             @for name in &names {
                 @let (class, fill) = paint(model.palette.style(Some(name)));
                 li { svg class=(class) width="18" height="12" aria-hidden="true" { rect fill=(fill) x="1" y="1" width="16" height="10" rx="2" {} } (name) }
+            }
+            @if !others.is_empty() {
+                li {
+                    svg.host-other width="18" height="12" aria-hidden="true" { rect fill="currentColor" x="1" y="1" width="16" height="10" rx="2" {} }
+                    (counted(others.len(), if model.colors_by_job { "other job" } else { "other host" }))
+                }
             }
             @if !model.future.is_empty() {
                 li { svg.host-other .expected width="18" height="12" aria-hidden="true" { rect fill="currentColor" x="1" y="1" width="16" height="10" rx="2" {} } "expected" }

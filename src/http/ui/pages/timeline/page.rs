@@ -7,7 +7,7 @@ use axum::Extension;
 use axum::extract::State;
 use axum::http::{StatusCode, Uri};
 use axum::response::{IntoResponse, Response};
-use chrono::{DateTime, SecondsFormat};
+use chrono::{DateTime, SecondsFormat, Utc};
 use chrono_tz::Tz;
 use maud::{Markup, html};
 
@@ -19,6 +19,7 @@ use crate::clock::counted;
 use crate::contention::forecast::MAX_PERIOD;
 use crate::daemon::JobSet;
 use crate::http::ui::data::jobs::with_suggestion;
+use crate::http::ui::data::snapshot::SnapshotState;
 use crate::http::ui::data::timeline::future::Sources;
 use crate::http::ui::data::timeline::model::TimelineModel;
 use crate::http::ui::data::timeline::query::{TIMELINE_PATH, TimelineParams};
@@ -33,6 +34,7 @@ use crate::http::ui::viewer::Viewer;
 use crate::job::JobName;
 use crate::job::tzdata::local_time;
 use crate::lock::Resource;
+use crate::store::Extensions;
 
 const TITLE: &str = "Lock timeline";
 
@@ -42,9 +44,11 @@ const PRESETS: [&str; 5] = ["15m", "1h", "6h", "24h", "7d"];
 /// Shows the timeline, with live updates if the span ends now.
 pub async fn timeline_page(State(ui): State<Arc<UiState>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Response {
     let (params, now) = (TimelineParams::from_fields(&Fields::from_query(&uri)), ui.clock.now());
+    let latest = ui.data.poller.fresh_for(&viewer).await;
+    let fitted = fit_to_history(&ui, &latest, params.clone(), now).await;
     let page = Page::new(&ui, &viewer, NavSection::Timeline, TITLE);
     let plan = ui.data.plan();
-    let request = match params.parse(ui.timezone, now) {
+    let request = match fitted.parse(ui.timezone, now) {
         Ok(request) => request,
         Err(message) => {
             let content =
@@ -52,15 +56,11 @@ pub async fn timeline_page(State(ui): State<Arc<UiState>>, Extension(viewer): Ex
             return (StatusCode::UNPROCESSABLE_ENTITY, page.render(content)).into_response();
         }
     };
-    let latest = ui.data.poller.fresh_for(&viewer).await;
     let snapshot = latest.snapshot.as_deref();
     let page = if request.is_live { page.live(Topic::All.stream_url(snapshot)) } else { page };
     let sources = Sources { store: &ui.store, plan: &plan, host: &ui.host, forecast_turn: &ui.data.forecast_turn };
-    let model = ui
-        .data
-        .timelines
-        .get_or_load(&latest, params.clone(), TimelineModel::load(sources, &latest, request, now))
-        .await;
+    let model =
+        ui.data.timelines.get_or_load(&latest, fitted, TimelineModel::load(sources, &latest, request, now)).await;
     page.render(html! {
         (outage_banner(&latest, ui.timezone, now))
         (filter_form(&params, &plan, ui.timezone))
@@ -71,6 +71,26 @@ pub async fn timeline_page(State(ui): State<Arc<UiState>>, Extension(viewer): Ex
             },
         }
     })
+}
+
+/// Unless times were entered, chooses the shortest span that covers a history of less than a day.
+async fn fit_to_history(
+    ui: &UiState,
+    latest: &SnapshotState,
+    mut params: TimelineParams,
+    now: DateTime<Utc>,
+) -> TimelineParams {
+    const SPANS: [(&str, i64); 7] =
+        [("1m", 1), ("2m", 2), ("5m", 5), ("15m", 15), ("1h", 60), ("3h", 180), ("6h", 360)];
+    if params.since.is_empty() && params.until.is_empty() {
+        let first_use =
+            ui.data.first_use.get_or_load(latest, (), Extensions::of(&ui.store).holders().first_use()).await;
+        let age = first_use.and_then(|first| Some((now - (*first)?).num_minutes()));
+        if let Some((since, _)) = age.and_then(|age| SPANS.into_iter().find(|(_, minutes)| age < *minutes)) {
+            since.clone_into(&mut params.since);
+        }
+    }
+    params
 }
 
 fn content(model: &TimelineModel, plan: &JobSet) -> Markup {

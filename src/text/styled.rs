@@ -1,4 +1,4 @@
-//! Interprets the escape sequences in a job's output, for display in a browser.
+//! Interprets the escape sequences in a job's output, for display in a browser or an alert.
 //!
 //! Colours and text attributes are kept, and a carriage return starts its line again. Every other sequence is dropped.
 //! A line feed ends an unterminated sequence, so that a damaged one cannot hide the following lines.
