@@ -159,11 +159,22 @@ pub(super) async fn read(backend: &impl Backend, job: Option<&JobName>) -> Resul
 
 const ANY_ALERT: Sql = Sql::Same("SELECT job FROM silences LIMIT 1");
 
+/// Whether the latest registration of the job `i` has the other `run_on`.
+macro_rules! has_moved {
+    () => {
+        concat!(
+            "EXISTS (SELECT 1 FROM job_progress p WHERE p.job = i.job AND (p.target = '') <> (i.target = '') AND ",
+            watermark_is_active!("p"),
+            ")"
+        )
+    };
+}
+
 /// Takes a table of job, target and alert delay. The advisory lock excludes a registration that retires watermarks,
-/// which also deletes their `silences` rows.
+/// which also deletes their `silences` rows. Nothing would delete a row that a slower host added after that.
 #[rustfmt::skip]
 const WATCH: Sql = Sql::Separate {
-    postgres: "
+    postgres: concat!("
 WITH turn AS MATERIALIZED (
     SELECT pg_advisory_xact_lock_shared(1668246384, 0)
 ), i AS MATERIALIZED (
@@ -174,15 +185,15 @@ WITH turn AS MATERIALIZED (
 INSERT INTO silences AS s (job, target, alert_after_ms, watched_since)
 SELECT i.job, i.target, i.after_ms, cronlatch_now_v1()
 FROM i LEFT JOIN silences k ON k.job = i.job AND k.target = i.target
-WHERE i.after_ms IS NOT NULL AND k.alert_after_ms IS DISTINCT FROM i.after_ms
+WHERE i.after_ms IS NOT NULL AND k.alert_after_ms IS DISTINCT FROM i.after_ms AND NOT ", has_moved!(), "
 ORDER BY i.job, i.target
 ON CONFLICT (job, target) DO UPDATE SET alert_after_ms = excluded.alert_after_ms
-WHERE s.alert_after_ms <> excluded.alert_after_ms",
+WHERE s.alert_after_ms <> excluded.alert_after_ms"),
     sqlite: concat!("
 INSERT INTO silences AS s (job, target, alert_after_ms, watched_since)
 SELECT i.job, i.target, i.after_ms, c.now
 FROM cronlatch_now_v1 c CROSS JOIN ", json_table!("$1", [job, target, after_ms]), "
-WHERE i.after_ms IS NOT NULL
+WHERE i.after_ms IS NOT NULL AND NOT ", has_moved!(), "
 ON CONFLICT (job, target) DO UPDATE SET alert_after_ms = excluded.alert_after_ms
 WHERE s.alert_after_ms <> excluded.alert_after_ms;
 DELETE FROM silences WHERE (job, target) IN (

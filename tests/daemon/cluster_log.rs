@@ -154,7 +154,7 @@ fn the_text_format_has_one_line_for_a_skip() {
     let log = fleet.folder().join("text.log");
     let mut command = Command::new("sh");
     command.args(["-c", "CRONLATCH_LOG_FORMAT=text exec \"$0\" daemon --config \"$1\" 2>\"$2\"", binary()]);
-    let _daemon = Daemon::from_command("a", command.arg(fleet.config_path("a")).arg(&log));
+    let _daemon = Daemon::from_command("a", command.arg(fleet.config_path("a")).arg(&log).current_dir(fleet.folder()));
     let count = |event: &str| fs::read_to_string(&log).unwrap_or_default().matches(event).count();
     eventually("two triggers are skipped", WAIT_TIMEOUT, || count("event=lock.contended") >= 2);
     assert_eq!(count("event=run.skipped"), 0);

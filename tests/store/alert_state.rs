@@ -18,6 +18,7 @@ use super::notification_leases::{notification_lease, record_notification};
 
 on_both_databases!(
     a_rerun_counts_for_the_time_that_it_repeats,
+    a_slow_host_leaves_no_timer_for_the_former_run_on,
     failures_still_count_when_their_runs_are_pruned,
     the_end_of_an_overdue_alert_is_queued_whichever_commits_second,
     blackouts_inactive_time_and_upstream_pauses_do_not_count,
@@ -232,4 +233,26 @@ async fn a_host_that_joins_after_a_time_has_run_elsewhere_records_no_miss(db: &T
     assert_eq!(db.count("trigger_ranges", "1 = 1").await, 0);
     db.sql("DELETE FROM runs").await;
     assert!(join(&Host::new(db, "web-3"), 6).await, "no host ran it");
+}
+
+async fn a_slow_host_leaves_no_timer_for_the_former_run_on(db: &TestDb) {
+    let host = Host::new(db, "web-1");
+    let targets = [Target::fleet(), Target::from_column("web-1")];
+    for target in targets.clone() {
+        let digest = format!("for {}", target.as_str());
+        let registration = JobRegistration {
+            job: job("backup"),
+            digest,
+            target,
+            serves: true,
+            start_delay: Duration::ZERO,
+            schedule: None,
+        };
+        host.store.register(host.instance, &[registration], Duration::ZERO).await.unwrap();
+    }
+    host.beat().await;
+    let timers = targets.map(|target| WatchedJob { job: job("backup"), target, alert_after: Some(MINUTE) });
+    host.store.watch(&timers).await.unwrap();
+    let silences = host.store.silences().await.unwrap();
+    assert_eq!(Vec::from_iter(silences.iter().map(|silence| silence.target.as_str())), ["web-1"]);
 }

@@ -36,7 +36,9 @@ impl Review<'_> {
             let name = JobProblem::new(&problem.event, &problem.job, problem.target.as_str()).row_name();
             let message = Message::substitute(&problem);
             for destination in &destinations(job) {
-                self.outbox().adopt(&name, &message.addressed(&problem.job, &problem.target, destination)).await?;
+                self.outbox()
+                    .adopt_reported(&name, &message.addressed(&problem.job, &problem.target, destination))
+                    .await?;
             }
         }
         Ok(())

@@ -79,6 +79,9 @@ pub trait Incidents: Send + Sync {
         is_held: bool,
     ) -> Result<(), StoreError>;
 
+    /// Like [`Self::adopt`], unless the problem is no longer reported because another host has closed its incident.
+    async fn adopt_reported(&self, name: &str, alert: &NewNotification<'_>) -> Result<(), StoreError>;
+
     /// Records an alert without queueing it, unless the destination has a row.
     async fn adopt(&self, name: &str, alert: &NewNotification<'_>) -> Result<(), StoreError>;
 

@@ -33,6 +33,10 @@ impl<B: Backend> Incidents for B {
         alert.bind(self.write(RECORD, Sql::Same(INSERT_INCIDENT))).bind(name).execute().await
     }
 
+    async fn adopt_reported(&self, name: &str, alert: &NewNotification<'_>) -> Result<(), StoreError> {
+        alert.bind(self.write(RECORD, ADOPT_REPORTED)).bind(name).execute().await
+    }
+
     async fn update_facts(&self, name: &str, alert: &NewNotification<'_>) -> Result<(), StoreError> {
         let query = self.write(RECORD, UPDATE_FACTS).bind(name).bind(alert.destination.to_column());
         query.bind(alert.event).bind(alert.payload).execute().await
@@ -140,6 +144,13 @@ const IS_UNCHANGED: &str = "name = $8 AND destination = $4 AND alert_id = $10 AN
 /// Whether a problem of the job has been reported, and its end has not.
 const IS_REPORTED: &str = "(EXISTS (SELECT 1 FROM notices WHERE job = $2 AND target = $3 AND recovery_due)
     OR EXISTS (SELECT 1 FROM silences WHERE job = $2 AND target = $3 AND told_for IS NOT NULL))";
+
+const ADOPT_REPORTED: Sql = Sql::Composed(|_| {
+    format!(
+        "INSERT INTO incidents (name, destination, job, target, alert_id, event, payload, raised_at, sent_at)
+SELECT $8, $4, $2, $3, $1, $5, $6, cronlatch_now_v1(), cronlatch_now_v1() WHERE {IS_REPORTED} ON CONFLICT DO NOTHING"
+    )
+});
 
 /// A problem that is reported but has no row was sent by an earlier release, so it needs its recovery even if this alert
 /// is held. An alert that the destination does not select leaves one that it does in place, and so does one that
