@@ -208,9 +208,14 @@ const PAUSED_DOWNSTREAM: Sql = Sql::Same(
 WHERE created_at > $1 AND created_at <= $2 AND r.trigger = 'after' AND reason = 'paused' AND finished_at IS NOT NULL",
 );
 
-const CLAIM: Sql = Sql::Same(
-    "UPDATE host_jobs SET logged_through = $3, log_open_since = $4
+/// The commit is asynchronous. Its loss only repeats some lines, whereas waiting for an absent standby would keep a
+/// connection from the heartbeat.
+const CLAIM: Sql = Sql::Composed(|dialect| {
+    format!(
+        "UPDATE host_jobs SET logged_through = $3, log_open_since = $4
 WHERE host = $1 AND NOT EXISTS (
     SELECT 1 FROM host_jobs WHERE host <> $1 AND logged_through > $2 AND logged_through <= cronlatch_now_v1())
-RETURNING host",
-);
+RETURNING {}",
+        dialect.pick("set_config('synchronous_commit', 'off', true)", "host")
+    )
+});
