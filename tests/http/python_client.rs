@@ -55,3 +55,15 @@ fn authenticates_over_tcp() {
 fn sends_its_label() {
     run_class("Label", &Fixture::sqlite());
 }
+
+#[test]
+#[ignore = "needs Python"]
+fn works_with_threads_forks_and_signals() {
+    run_class("Concurrency", &Fixture::sqlite());
+}
+
+#[test]
+#[ignore = "needs Python"]
+fn handles_exceptions_and_malformed_answers() {
+    run_class("Errors", &Fixture::sqlite());
+}
