@@ -28,7 +28,7 @@ const OVERRIDES: [(&str, &str); 4] = [
 pub(crate) struct Fingerprint(BTreeMap<String, String>);
 
 impl Fingerprint {
-    /// Covers everything that a reload applies.
+    /// Covers the jobs, and the settings that are loaded with them.
     pub(crate) fn of_reloadable(loaded: &Loaded) -> Self {
         let mut fingerprint = Self::default();
         fingerprint.add("jobs", [loaded.schedule_digest()]);
@@ -49,7 +49,17 @@ impl Fingerprint {
         fingerprint
     }
 
-    /// Covers the settings that only a restart applies.
+    /// Covers the settings that only a restart applies. The password in the URL is not one of them.
+    pub(crate) fn of_identity(Settings { database, daemon, .. }: &Settings) -> Self {
+        let mut fingerprint = Self::default();
+        fingerprint.add("database.url", [&database.url]);
+        fingerprint.add("database.schema", database.url.schema());
+        fingerprint.add("daemon.host", [&daemon.host]);
+        fingerprint.add("daemon.state_dir", daemon.state_dir.as_ref().map(|path| path.display()));
+        fingerprint
+    }
+
+    /// Covers the settings that [`Self::of_reloadable`] does not.
     pub(crate) fn of_settings(settings: &Settings) -> Self {
         let mut fingerprint = Self::default();
         fingerprint.add_database(settings);
@@ -133,7 +143,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn covers_every_key_that_needs_a_restart() {
+    fn covers_every_key_of_the_settings() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("cronlatch.toml");
         std::fs::write(&path, "[database]\nurl = \"sqlite:///a.db\"\n[http]\nlisten = \"127.0.0.1:1\"\n").unwrap();

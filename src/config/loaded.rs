@@ -41,7 +41,7 @@ pub struct Loaded {
     pub(crate) reloadable: ReloadableSettings,
 }
 
-/// The settings that a reload applies. Those in [`Settings`] need a restart.
+/// The settings that a reload applies together with the jobs. Those in [`Settings`] need a handover to a new daemon.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ReloadableSettings {
     /// `[daemon] watch`.

@@ -57,6 +57,7 @@ mod wakeups;
 pub use compat::*;
 pub(crate) use holders::holder_name;
 pub use jobs::{ConfigValidity, JobSet};
+pub(crate) use lifecycle::SwitchRequest;
 pub use lifecycle::{ControlMessage, Daemon, DaemonError, DaemonExit, HandoverState, PreparedUpgrade, STATE_VERSION};
 pub use maintenance::unknown_triggers;
 pub use monitoring::{SystemdNotifier, Vitals};

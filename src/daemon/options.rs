@@ -1,4 +1,4 @@
-//! The daemon's settings, which are fixed for the life of the process.
+//! The daemon's settings, which change only with a handover to a new daemon.
 
 use std::collections::BTreeSet;
 use std::ffi::OsString;

@@ -75,7 +75,26 @@ pub fn daemon_upgrade_refused(reason: &str) {
 pub fn daemon_reload_ignored(sections: &str) {
     event!(warn, "daemon.reload_ignored", {
         sections,
-    }, "Changes to {sections} require a daemon restart. The previous settings stay in use until then.");
+    }, "Some changes to {sections} are not applied: only a restart changes the database, `host` or `state_dir`.");
+}
+
+pub(crate) fn settings_applied(sections: &str) {
+    event!(info, "daemon.settings_applied", {
+        sections,
+    }, "The new settings in {sections} are in use. Running jobs continue.");
+}
+
+pub(crate) fn settings_delayed(reason: &str) {
+    event!(warn, "daemon.settings_delayed", {
+        reason,
+    }, "The new settings are not in use yet, and the daemon will try again: {}", with_period(reason));
+}
+
+/// The files are valid, but their settings cannot be used on this host.
+pub(crate) fn settings_refused(reason: &str) {
+    event!(error, "daemon.reload_refused", {
+        problems = 1, reason,
+    }, "The new settings cannot be used, and running jobs continue: {} Fix that and reload.", with_period(reason));
 }
 
 /// A configuration file has a problem.

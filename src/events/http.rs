@@ -13,7 +13,7 @@ pub fn http_listening(address: &str) {
 pub fn http_not_listening(error: &str) {
     event!(error, "http.not_listening", {
         error = error,
-    }, "The daemon continues without its HTTP listener. Fix the cause and restart it: {}", with_period(error));
+    }, "The daemon continues without its HTTP listener. Fix the cause and reload it: {}", with_period(error));
 }
 
 /// The token file is refused, so only the previous tokens that are still in it stay in use.

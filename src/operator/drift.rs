@@ -18,6 +18,8 @@ pub(crate) struct Drift {
     pub(crate) jobs: JobDrift,
     /// The changed keys that only a restart applies.
     pub(crate) settings: Vec<String>,
+    /// Why a reload did not apply the other settings.
+    refusal: Option<String>,
     /// Whether the settings could be compared.
     has_record: bool,
 }
@@ -55,13 +57,19 @@ impl Drift {
     fn from_record(path: &Path, record: LoadRecord) -> Option<Self> {
         let is_same_user = record.uid == rustix::process::geteuid().as_raw();
         let loaded = if is_same_user { config::load_to_run(path) } else { config::load(path) };
-        let is_same = || record.reloadable.changed_keys(&Fingerprint::of_reloadable(&loaded)).is_empty();
-        let jobs = compare_jobs(&loaded, is_same_user, is_same);
-        let changed = |settings| record.settings.changed_keys(&Fingerprint::of_settings(settings));
-        let settings = loaded.settings.as_ref().map(changed).unwrap_or_default();
-        // A changed setting is worth reporting even if the jobs cannot be compared.
-        let jobs = jobs.or((!settings.is_empty()).then_some(JobDrift::Same))?;
-        Some(Self { host: record.host, jobs, settings, has_record: true })
+        let changed = loaded.settings.as_ref().map(|settings| record.changed_settings(settings));
+        let (settings, reloadable) = changed.unwrap_or_default();
+        let is_same =
+            || reloadable.is_empty() && record.reloadable.changed_keys(&Fingerprint::of_reloadable(&loaded)).is_empty();
+        let jobs = match compare_jobs(&loaded, is_same_user, is_same) {
+            Some(jobs) => jobs,
+            // A changed setting is worth reporting even if the jobs cannot be compared.
+            None if !reloadable.is_empty() => JobDrift::Changed,
+            None if !settings.is_empty() => JobDrift::Same,
+            None => return None,
+        };
+        let refusal = record.refusal.filter(|_| jobs == JobDrift::Changed);
+        Some(Self { host: record.host, jobs, settings, refusal, has_record: true })
     }
 
     /// A daemon that has just crashed is still listed beside its successor, so one matching row is enough.
@@ -71,7 +79,7 @@ impl Drift {
         let loaded = config::load(path);
         let digest = loaded.schedule_digest().to_string();
         let jobs = compare_jobs(&loaded, false, || daemons.iter().any(|row| row.schedule_digest == digest))?;
-        Some(Self { host, jobs, settings: Vec::new(), has_record: false })
+        Some(Self { host, jobs, settings: Vec::new(), refusal: None, has_record: false })
     }
 
     /// Returns `None` if nothing differs.
@@ -110,6 +118,9 @@ impl fmt::Display for Drift {
         if self.jobs == JobDrift::Invalid {
             f.write_str(" They are invalid, so a reload would be refused.")?;
         }
+        if let Some(refusal) = &self.refusal {
+            write!(f, " The last reload failed: {}.", refusal.trim_end_matches('.'))?;
+        }
         if !self.settings.is_empty() {
             write!(f, " A reload does not apply these changed settings: `{}`.", self.settings.join("`, `"))?;
         }
@@ -130,7 +141,9 @@ impl Fix {
     pub(crate) fn remedy(self) -> &'static str {
         match self {
             Self::Check => "Run `cronlatch check` as the daemon's user, fix the problems, and reload the daemon.",
-            Self::Restart => "Restart the daemon, for example with `systemctl restart cronlatch`.",
+            Self::Restart => {
+                "Restart the daemon with `systemctl restart cronlatch`. That stops its jobs, so let them finish first."
+            }
             Self::Reload => "Reload the daemon with `systemctl reload cronlatch` or SIGHUP.",
         }
     }
@@ -201,7 +214,10 @@ mod tests {
             ("[daemon]", "[daemon]\ntimezone = \"Asia/Tokyo\"", Some(Fix::Reload), Some(Fix::Reload)),
             ("[daemon]", "[daemon]\nwatch = true", Some(Fix::Reload), None),
             ("[jobs.one]", "[jobs.one]\ndescription = \"new\"", Some(Fix::Reload), None),
-            ("[daemon]", "[daemon]\nlabels = [\"gpu\"]", Some(Fix::Restart), None),
+            ("[daemon]", "[daemon]\nlabels = [\"gpu\"]", Some(Fix::Reload), None),
+            ("hunter2", "hunter3", Some(Fix::Reload), None),
+            ("@db", "@other", Some(Fix::Restart), None),
+            ("[daemon]", "[daemon]\nstate_dir = \"/srv\"", Some(Fix::Restart), None),
             ("0 3", "0 33", Some(Fix::Check), Some(Fix::Check)),
         ] {
             assert_eq!(recorded.after_edit(old, new).unwrap().fix(), with_record, "{new}");
@@ -210,9 +226,9 @@ mod tests {
     }
 
     #[test]
-    fn a_changed_password_is_detected_but_not_revealed() {
+    fn a_changed_url_is_detected_but_not_revealed() {
         let host = Host::new(true);
-        let warning = host.after_edit("hunter2", "hunter3").unwrap().warning().unwrap();
+        let warning = host.after_edit("hunter2@db", "hunter3@other").unwrap().warning().unwrap();
         assert!(warning.contains("`database.url`") && !warning.contains("hunter"), "{warning}");
         assert_eq!(host.record.unwrap().metadata().unwrap().mode() & 0o077, 0);
     }

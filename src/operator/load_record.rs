@@ -27,8 +27,14 @@ pub(crate) struct LoadRecord {
     pub(super) host: String,
     /// The daemon's user ID, which decides whether it accepts a file.
     pub(super) uid: u32,
-    /// From the start of the daemon.
+    /// The settings that are in use.
     pub(super) settings: Fingerprint,
+    /// Those that need a restart. Before 0.5.0, all did.
+    #[serde(default)]
+    pub(super) identity: Option<Fingerprint>,
+    /// Why the settings of a reload could not be used, until another is accepted.
+    #[serde(default)]
+    pub(crate) refusal: Option<String>,
     /// From the last successful load.
     pub(super) reloadable: Fingerprint,
     /// Earlier releases did not start without jobs.
@@ -37,15 +43,29 @@ pub(crate) struct LoadRecord {
 }
 
 impl LoadRecord {
-    /// Describes this process, which started with `settings` and uses the jobs of `loaded`.
+    /// Describes this process, which uses `settings` and the jobs of `loaded`.
     pub(crate) fn new(settings: &Settings, loaded: &Loaded) -> Self {
         Self {
             host: settings.daemon.host.to_string(),
             uid: rustix::process::geteuid().as_raw(),
             settings: Fingerprint::of_settings(settings),
+            identity: Some(Fingerprint::of_identity(settings)),
+            refusal: None,
             reloadable: Fingerprint::of_reloadable(loaded),
             is_lock_service: loaded.jobs.is_empty(),
         }
+    }
+
+    pub(crate) fn set_settings(&mut self, settings: &Settings) {
+        self.settings = Fingerprint::of_settings(settings);
+    }
+
+    /// Returns the keys in which `settings` differ: those that need a restart, and those that a reload applies.
+    pub(super) fn changed_settings(&self, settings: &Settings) -> (Vec<String>, Vec<String>) {
+        let identity =
+            self.identity.as_ref().map(|identity| identity.changed_keys(&Fingerprint::of_identity(settings)));
+        let changed = self.settings.changed_keys(&Fingerprint::of_settings(settings));
+        changed.into_iter().partition(|key| identity.as_ref().is_none_or(|keys| keys.contains(key)))
     }
 
     /// Replaces the record for the configuration at `config`. It is valid until the returned file is closed.

@@ -21,11 +21,11 @@ use journal::{JournalLayer, JournalSocket, SOCKET};
 use queue::{Queue, QueueWriter};
 use stream::{JsonSink, StreamSink};
 use tracing::field::Field;
-use tracing_subscriber::EnvFilter;
 use tracing_subscriber::fmt::format::{Writer, debug_fn};
 use tracing_subscriber::fmt::time::ChronoUtc;
 use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::SubscriberInitExt;
+use tracing_subscriber::{EnvFilter, Layer, Registry, reload};
 
 use crate::text::escape;
 
@@ -35,7 +35,10 @@ pub const OUTPUT_TARGET: &str = "cronlatch::events::run::output";
 /// The `tracing` target of events whose message says what the previous one did. Only programs need both.
 pub(crate) const RESTATED_TARGET: &str = "cronlatch::events::run::restated";
 
+type BoxedLayer = Box<dyn Layer<Registry> + Send + Sync>;
+
 static QUEUE: OnceLock<Arc<Queue>> = OnceLock::new();
+static LAYER: OnceLock<reload::Handle<BoxedLayer, Registry>> = OnceLock::new();
 
 /// The format of the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -111,36 +114,60 @@ pub fn output_has_room() -> bool {
 
 /// Starts logging all events to standard error or the journal.
 pub fn start(format: LogFormat, level: &str) -> Result<Log, LogError> {
-    let filter = filter(level)?;
-    let terminal = io::stderr().is_terminal();
-    let journal = open_journal(format)?;
-    let to_journal = journal.is_some();
-    let is_text = format == LogFormat::Text || (format == LogFormat::Auto && (terminal || stderr_is_journal()));
-    let queue = match journal {
-        Some(journal) => Queue::start(journal),
-        None if is_text => Queue::start(StreamSink::new(io::stderr())),
-        None => Queue::start(JsonSink(StreamSink::new(io::stderr()))),
-    };
-    let queue = queue.map_err(LogError::Thread)?;
-    let installed = if to_journal {
-        tracing_subscriber::registry().with(filter).with(JournalLayer(queue.clone())).try_init().is_ok()
-    } else {
+    let setup = LogSetup::new(format, level)?;
+    let queue = Queue::start(StreamSink::new(io::stderr())).map_err(LogError::Thread)?;
+    let (layer, handle) = reload::Layer::new(setup.connect(&queue));
+    tracing_subscriber::registry().with(layer).try_init().map_err(|_| LogError::Twice)?;
+    QUEUE.set(queue.clone()).map_err(|_| LogError::Twice)?;
+    LAYER.set(handle).map_err(|_| LogError::Twice)?;
+    Ok(Log { queue })
+}
+
+/// A format and a level that are ready for use.
+pub(crate) struct LogSetup {
+    filter: EnvFilter,
+    journal: Option<JournalSocket>,
+    is_text: bool,
+}
+
+impl LogSetup {
+    pub(crate) fn new(format: LogFormat, level: &str) -> Result<Self, LogError> {
+        let all_events = filter(level)?;
+        let journal = open_journal(format)?;
+        let has_reader = io::stderr().is_terminal() || stderr_is_journal();
+        let is_text = journal.is_none() && (format == LogFormat::Text || (format == LogFormat::Auto && has_reader));
+        let filter = if is_text { filter(&format!("{level},{RESTATED_TARGET}=off"))? } else { all_events };
+        Ok(Self { filter, journal, is_text })
+    }
+
+    /// Changes the log that [`start`] has started.
+    pub(crate) fn apply(self) {
+        if let Some((queue, handle)) = QUEUE.get().zip(LAYER.get()) {
+            // No event is formatted during this call. It fails only if an earlier one has panicked.
+            handle.modify(|layer| *layer = self.connect(queue)).ok();
+        }
+    }
+
+    /// Directs `queue` to the destination, and returns the layer that fills it.
+    fn connect(self, queue: &Arc<Queue>) -> BoxedLayer {
+        if let Some(journal) = self.journal {
+            queue.redirect(journal);
+            return JournalLayer(queue.clone()).and_then(self.filter).boxed();
+        }
         let timer = ChronoUtc::new("%Y-%m-%dT%H:%M:%S%.3fZ".to_owned());
         let writer = QueueWriter(queue.clone());
-        let builder = tracing_subscriber::fmt().with_target(false).with_timer(timer).with_writer(writer);
-        if is_text {
-            let builder = builder.with_env_filter(self::filter(&format!("{level},{RESTATED_TARGET}=off"))?);
-            builder.with_ansi(colours_enabled(terminal)).fmt_fields(debug_fn(format_text_field)).try_init().is_ok()
+        let layer = tracing_subscriber::fmt::layer().with_target(false).with_timer(timer).with_writer(writer);
+        let stream = StreamSink::new(io::stderr());
+        let layer = if self.is_text {
+            queue.redirect(stream);
+            let has_colours = colours_enabled(io::stderr().is_terminal());
+            layer.with_ansi(has_colours).fmt_fields(debug_fn(format_text_field)).boxed()
         } else {
-            let builder = builder.with_env_filter(filter);
-            builder.json().flatten_event(true).with_current_span(false).with_span_list(false).try_init().is_ok()
-        }
-    };
-    if !installed {
-        return Err(LogError::Twice);
+            queue.redirect(JsonSink(stream));
+            layer.json().flatten_event(true).with_current_span(false).with_span_list(false).boxed()
+        };
+        layer.and_then(self.filter).boxed()
     }
-    QUEUE.set(queue.clone()).map_err(|_| LogError::Twice)?;
-    Ok(Log { queue })
 }
 
 /// Connects to the journal if the log goes there. With `Auto`, a failure falls back to text on standard error.

@@ -1,6 +1,7 @@
 //! The byte-bounded queue between the threads that log and the thread that writes.
 
 use std::collections::VecDeque;
+use std::fmt;
 use std::io::{self, Write};
 use std::panic::RefUnwindSafe;
 use std::sync::Arc;
@@ -43,9 +44,16 @@ pub(super) struct Queue {
 
 #[derive(Debug, Default)]
 struct State {
-    lines: VecDeque<Line>,
+    entries: VecDeque<Entry>,
     is_closed: bool,
     writer_exited: bool,
+}
+
+#[derive(Debug)]
+enum Entry {
+    Line(Line),
+    /// The destination of the lines that follow, which may have another format.
+    Sink(Box<dyn Sink>),
 }
 
 #[derive(Debug)]
@@ -58,6 +66,12 @@ struct Line {
 pub(super) trait Sink: Send + 'static {
     /// Writes one line or entry, blocking if necessary. After an error the line is lost, but the next may succeed.
     fn write_line(&mut self, line: &[u8]) -> io::Result<()>;
+}
+
+impl fmt::Debug for dyn Sink {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Sink")
+    }
 }
 
 /// Queues each write as one line, which is how `tracing_subscriber::fmt` writes them.
@@ -85,8 +99,13 @@ impl Queue {
     pub(super) fn start(sink: impl Sink) -> io::Result<Arc<Self>> {
         let queue = Arc::<Self>::default();
         let writer = queue.clone();
-        thread::Builder::new().name("log".to_owned()).spawn(move || writer.run_writer(sink))?;
+        thread::Builder::new().name("log".to_owned()).spawn(move || writer.run_writer(Box::new(sink)))?;
         Ok(queue)
+    }
+
+    /// Sends the lines that are queued from now on to `sink`.
+    pub(super) fn redirect(&self, sink: impl Sink) {
+        self.state.lock().entries.push_back(Entry::Sink(Box::new(sink)));
     }
 
     /// Returns whether a line of output would be accepted now. Each thread can exceed the limit by one line.
@@ -123,28 +142,31 @@ impl Queue {
             return;
         }
         used.fetch_add(line.size(), Ordering::Relaxed);
-        state.lines.push_back(line);
+        state.entries.push_back(Entry::Line(line));
         self.wake_writer.notify_one();
     }
 
     /// The writer thread: writes lines in order until the queue is closed and empty.
-    fn run_writer(&self, mut sink: impl Sink) {
+    fn run_writer(&self, mut sink: Box<dyn Sink>) {
         let mut state = self.state.lock();
         loop {
-            if let Some(line) = state.lines.pop_front() {
-                drop(state);
-                // A failure of the log cannot be logged, only counted.
-                if sink.write_line(&line.text).is_err() {
-                    self.dropped.fetch_add(1, Ordering::Relaxed);
+            match state.entries.pop_front() {
+                Some(Entry::Line(line)) => {
+                    drop(state);
+                    // A failure of the log cannot be logged, only counted.
+                    if sink.write_line(&line.text).is_err() {
+                        self.dropped.fetch_add(1, Ordering::Relaxed);
+                    }
+                    state = self.state.lock();
+                    // Subtracted only now, so that `flush` also waits for the line being written.
+                    self.budget(line.is_output).0.fetch_sub(line.size(), Ordering::Relaxed);
                 }
-                state = self.state.lock();
-                // Subtracted only now, so that `flush` also waits for the line being written.
-                self.budget(line.is_output).0.fetch_sub(line.size(), Ordering::Relaxed);
-            } else if state.is_closed {
-                break;
-            } else {
-                self.drained.notify_all();
-                self.wake_writer.wait(&mut state);
+                Some(Entry::Sink(next)) => sink = next,
+                None if state.is_closed => break,
+                None => {
+                    self.drained.notify_all();
+                    self.wake_writer.wait(&mut state);
+                }
             }
         }
         state.writer_exited = true;

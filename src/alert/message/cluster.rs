@@ -18,7 +18,7 @@ impl ClusterProblem<'_> {
             Self::Config(host) => (
                 AlertEvent::ConfigInvalid,
                 format!("The configuration on {host} is invalid"),
-                "Repair what `cronlatch check` reports there, and reload.",
+                "Repair what `cronlatch check` or `cronlatch status` reports there, and reload.",
             ),
             Self::Host(host) => (AlertEvent::HostDown, format!("Host {host} is down"), next_step::CHECK_DAEMON),
             Self::LostCommits => (

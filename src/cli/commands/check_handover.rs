@@ -5,11 +5,11 @@ use std::path::Path;
 
 use clap::Args;
 
-use super::daemon::describe_database;
+use super::daemon::{check_database, check_log, describe_database};
 use crate::cli::database::{IfMissing, open_store};
 use crate::cli::process::{current_thread_runtime, own_executable};
 use crate::cli::{Failure, internal_error};
-use crate::config::{self, Loaded, Migrate, Settings};
+use crate::config::{self, Loaded, Settings};
 use crate::daemon::STATE_VERSION;
 use crate::http::Access;
 use crate::shim::WIRE_VERSION;
@@ -47,13 +47,11 @@ impl CheckHandover {
         self.check_identity(settings)?;
         // With a refused token file, the new daemon would have to continue without its HTTP listener.
         settings.http.as_ref().map(Access::new).transpose().map_err(Failure::config)?;
+        check_log(settings)?;
         let runtime = current_thread_runtime().map_err(internal_error("cannot start the async runtime"))?;
         runtime.block_on(async {
             let store = open_store(settings, settings.lock.call_timeout(), IfMissing::Fail)?;
-            if settings.database.migrate == Migrate::Auto {
-                store.migrate().await?;
-            }
-            Ok(store.check_schema().await?)
+            Ok(check_database(&store, settings).await?)
         })
     }
 

@@ -133,8 +133,19 @@ impl Daemon {
     /// If the future is dropped, leases are no longer renewed, and jobs are killed before their locks expire.
     pub async fn run(
         self,
+        control: mpsc::Receiver<ControlMessage>,
+        reloads: mpsc::Receiver<Arc<JobSet>>,
+    ) -> Result<DaemonExit, DaemonError> {
+        let (_, no_switches) = mpsc::channel(1);
+        self.run_with_switches(control, reloads, no_switches).await
+    }
+
+    /// Like [`Self::run`], but also ends when it has granted one of the `switches`.
+    pub(crate) async fn run_with_switches(
+        self,
         mut control: mpsc::Receiver<ControlMessage>,
         mut reloads: mpsc::Receiver<Arc<JobSet>>,
+        switches: mpsc::Receiver<tasks::SwitchRequest>,
     ) -> Result<DaemonExit, DaemonError> {
         let Self { parts, mut renewer, inherited } = self;
         // Tasks of their own, which also run while inherited and offline runs do and the daemon is not connected.
@@ -153,7 +164,7 @@ impl Daemon {
                 let start = startup::begin_scheduling(&parts, connected, inherited);
                 announce_start.send(()).ok();
                 tokio::select! {
-                    exit = tasks::run(&parts, start, &mut shutdown, &mut reloads) => match exit {
+                    exit = tasks::run(&parts, start, &mut shutdown, &mut reloads, switches) => match exit {
                         tasks::Exit::Drained { exit_by } => (exit_by, Ok(DaemonExit::Stopped)),
                         tasks::Exit::Upgrade(upgrade) => return Ok(DaemonExit::Departs(upgrade)),
                     },

@@ -47,7 +47,7 @@ pub struct HandoverState {
 /// The part of the state that is needed only once the database has answered.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct SchedulingState {
-    /// `None` if the new binary could not be executed and the same version continues.
+    /// `None` if the same program continues, with new settings or because the new binary could not be executed.
     #[serde(rename = "from")]
     previous_version: Option<String>,
     #[serde(rename = "since")]
@@ -94,12 +94,13 @@ impl SchedulingState {
 /// A quiesced daemon's state, and the binary that is to take it over.
 #[derive(Debug)]
 pub struct PreparedUpgrade {
-    successor: Successor,
+    /// `None` for a change of settings, after which the running program continues.
+    successor: Option<Successor>,
     state: InheritedState<HandoverState>,
 }
 
 impl PreparedUpgrade {
-    pub(super) fn new(parts: &Components, successor: Successor, started_at: BootInstant) -> io::Result<Self> {
+    pub(super) fn new(parts: &Components, successor: Option<Successor>, started_at: BootInstant) -> io::Result<Self> {
         let (ctx, jobs, mut descriptors) = (&parts.ctx, parts.jobs.current(), Descriptors::default());
         // This is the only step that can fail, so it comes before anything is taken from the components.
         let spawner = parts.runner.spawner.snapshot(&mut descriptors)?;
@@ -128,6 +129,10 @@ impl PreparedUpgrade {
         Ok(Self { successor, state: InheritedState { told: state, descriptors } })
     }
 
+    pub(crate) fn has_successor(&self) -> bool {
+        self.successor.is_some()
+    }
+
     /// Passes the HTTP listener on. Clients that connect during the upgrade wait, and no other program can take the address.
     pub fn pass_listener(&mut self, listen: String, socket: OwnedFd) {
         self.state.told.listener = Some((listen, self.state.descriptors.keep(socket)));
@@ -141,7 +146,8 @@ impl PreparedUpgrade {
 
     /// Executes the new binary in this process. Returns only if that fails, with the error and the state to continue from.
     pub fn exec(self) -> (io::Error, InheritedState<HandoverState>) {
-        (self.successor.take_over(&self.state), self.abort())
+        let error = self.successor.as_ref().map(|successor| successor.take_over(&self.state));
+        (error.unwrap_or_else(|| io::ErrorKind::NotFound.into()), self.abort())
     }
 }
 

@@ -17,3 +17,4 @@ pub use daemon::{Daemon, DaemonError};
 pub use handover::{HandoverState, PreparedUpgrade, STATE_VERSION};
 pub use shutdown::ControlMessage;
 pub use tasks::DaemonExit;
+pub(crate) use tasks::SwitchRequest;

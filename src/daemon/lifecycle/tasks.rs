@@ -5,7 +5,7 @@ use std::future::pending;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::sync::{mpsc, watch};
+use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{Instant, timeout_at};
 
 use super::components::Components;
@@ -36,6 +36,10 @@ pub enum DaemonExit {
     Departs(Box<PreparedUpgrade>),
 }
 
+/// Asks a daemon to hand its work over, so that one with other settings can continue it in the same process. The answer is
+/// why that is not possible at present. Dropping the receiver withdraws the request.
+pub(crate) type SwitchRequest = oneshot::Sender<String>;
+
 pub(super) enum Exit {
     Drained { exit_by: Instant },
     Upgrade(Box<PreparedUpgrade>),
@@ -46,6 +50,7 @@ pub(super) async fn run(
     start: Start,
     shutdown: &mut Shutdown<'_>,
     reloads: &mut mpsc::Receiver<Arc<JobSet>>,
+    switches: mpsc::Receiver<SwitchRequest>,
 ) -> Exit {
     // Spawned, because shutdown must wait for it: it may have a claim in flight.
     parts.ctx.tasks.spawn(parts.waiting.clone().run());
@@ -57,15 +62,25 @@ pub(super) async fn run(
         pending::<Infallible>().await
     };
     tokio::select! {
-        exit = handle_control_messages(parts, shutdown) => exit,
+        exit = handle_control_messages(parts, shutdown, switches) => exit,
         never = schedule => match never {},
         never = run_background_tasks(parts, start.heartbeat, reloads) => match never {},
     }
 }
 
-async fn handle_control_messages(parts: &Components, shutdown: &mut Shutdown<'_>) -> Exit {
+async fn handle_control_messages(
+    parts: &Components,
+    shutdown: &mut Shutdown<'_>,
+    mut switches: mpsc::Receiver<SwitchRequest>,
+) -> Exit {
     let signal = loop {
-        match shutdown.next_message().await {
+        let message = tokio::select! {
+            biased;
+            message = shutdown.next_message() => message,
+            prepared = serve_switches(parts, &mut switches) => return Exit::Upgrade(Box::new(prepared)),
+        };
+        upgrade::abort(parts);
+        match message {
             ControlMessage::State => parts.status.log_state(),
             ControlMessage::Stop(signal) => break signal,
             ControlMessage::Upgrade => tokio::select! {
@@ -94,6 +109,22 @@ async fn handle_control_messages(parts: &Components, shutdown: &mut Shutdown<'_>
     timeout_at(exit_by.min(Instant::now() + LAST_EVENTS), parts.cluster_log.finish()).await.ok();
     timeout_at(exit_by.min(Instant::now() + LAST_HEARTBEAT), parts.heartbeat.until_idle()).await.ok();
     Exit::Drained { exit_by }
+}
+
+/// Completes when a request has succeeded. Call [`upgrade::abort`] after dropping the future.
+async fn serve_switches(parts: &Components, requests: &mut mpsc::Receiver<SwitchRequest>) -> PreparedUpgrade {
+    while let Some(mut request) = requests.recv().await {
+        tokio::select! {
+            biased;
+            () = request.closed() => {}
+            prepared = upgrade::prepare_switch(parts) => match prepared {
+                Ok(prepared) => return prepared,
+                Err(obstacle) => request.send(obstacle).unwrap_or_default(),
+            },
+        }
+        upgrade::abort(parts);
+    }
+    pending().await
 }
 
 /// These tasks continue during a drain, and end when the future is dropped.

@@ -29,11 +29,26 @@ const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// Returns the prepared upgrade, or why it is refused. Call [`abort`] after an error or after dropping the future.
 pub(super) async fn prepare(parts: &Components) -> Result<PreparedUpgrade, String> {
-    let (ctx, started_at) = (&parts.ctx, BootInstant::now());
+    let started_at = BootInstant::now();
     let successor = Successor::on_disk().map_err(|error| format!("cannot open the new binary: {error}"))?;
     let path = successor.path().display();
     check(parts, &successor).await.map_err(|why| format!("{path} failed the handover check: {why}"))?;
 
+    quiesce(parts).await.map_err(|obstacle| format!("{obstacle}; try again"))?;
+    if !successor.is_unchanged() {
+        return Err(format!("{path} has changed since it was checked; try again"));
+    }
+    take_state(parts, Some(successor), started_at)
+}
+
+/// Like [`prepare`], for a handover to a daemon of the running program.
+pub(super) async fn prepare_switch(parts: &Components) -> Result<PreparedUpgrade, String> {
+    quiesce(parts).await?;
+    take_state(parts, None, BootInstant::now())
+}
+
+async fn quiesce(parts: &Components) -> Result<(), String> {
+    let ctx = &parts.ctx;
     ctx.handover.set_phase(HandoverPhase::Quiet);
     wait_until_idle(parts, QUIESCE_TIMEOUT, || ctx.handover.counts().calm).await?;
     // Outages are not part of the handover state.
@@ -41,11 +56,14 @@ pub(super) async fn prepare(parts: &Components) -> Result<PreparedUpgrade, Strin
     ctx.handover.set_phase(HandoverPhase::Rest);
     wait_until_idle(parts, DETACH_TIMEOUT, || ctx.handover.counts().resting).await?;
     ctx.handover.set_phase(HandoverPhase::LetGo);
-    wait_until_idle(parts, DETACH_TIMEOUT, || 0).await?;
+    wait_until_idle(parts, DETACH_TIMEOUT, || 0).await
+}
 
-    if !successor.is_unchanged() {
-        return Err(format!("{path} has changed since it was checked; try again"));
-    }
+fn take_state(
+    parts: &Components,
+    successor: Option<Successor>,
+    started_at: BootInstant,
+) -> Result<PreparedUpgrade, String> {
     PreparedUpgrade::new(parts, successor, started_at)
         .map_err(|error| format!("cannot duplicate file descriptors for the handover: {error}"))
 }
@@ -91,10 +109,7 @@ async fn wait_until_idle(parts: &Components, timeout: Duration, parked: impl Fn(
             break "a database query is still running".to_owned();
         }
     };
-    Err(format!(
-        "the daemon did not reach a safe point for the handover within {} ({obstacle}); try again",
-        human(timeout)
-    ))
+    Err(format!("the daemon did not reach a safe point for the handover within {} ({obstacle})", human(timeout)))
 }
 
 /// Resumes normal work from any phase of an upgrade.

@@ -4,7 +4,7 @@
 //! waits for it. The order matters, because later steps drop privileges that earlier ones need:
 //!
 //! 1. Create the session and, unless the daemon has sent the account, look it up, which can be slow.
-//! 2. Set the nice value and resource limits, which only root can raise.
+//! 2. Set the out-of-memory score, and the nice value and resource limits, which only root can raise.
 //! 3. Switch groups and user.
 //! 4. As that user, set the umask and directory, read `env_file` and open standard input.
 //! 5. Check the deadline and the daemon's channel, send [`EXECUTING`] and execute the program.
@@ -12,6 +12,7 @@
 mod account;
 mod environment;
 mod limits;
+mod oom_score;
 mod program;
 mod streams;
 
@@ -165,6 +166,9 @@ fn prepare(
         Some(account) => account,
         None => &Account::look_up(setup.user.as_deref(), setup.group.as_deref(), daemon_user)?,
     };
+    if matches!(request.program, Program::Execute(_)) {
+        oom_score::drop_protection();
+    }
     limits::set_nice(setup.nice)?;
     limits::set_all_except_memory(&setup.limits)?;
     if let Some(user) = account.other_user() {

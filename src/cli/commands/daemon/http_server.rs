@@ -3,9 +3,8 @@
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 
-use crate::cli::Failure;
 use crate::cli::database::CALL_TIMEOUT;
-use crate::config::Settings;
+use crate::config::{HttpSettings, Listen, Settings};
 use crate::daemon::{Daemon, DaemonExit, HandoverState};
 use crate::shim::InheritedState;
 use crate::store::SharedStore;
@@ -57,13 +56,11 @@ impl HttpTask {
     }
 }
 
-/// Binds the configured address, reusing an inherited socket. After an upgrade a failure is only logged, because
-/// exiting would stop the inherited runs.
+/// Binds the configured address, reusing an inherited socket.
 pub(super) fn bind(
     settings: &Settings,
     handover: Option<&mut InheritedState<HandoverState>>,
-) -> Result<Option<http::Server>, Failure> {
-    let is_upgrade = handover.is_some();
+) -> Result<Option<http::Server>, http::BindError> {
     let inherited = handover
         .and_then(InheritedState::take_listener)
         .map(|(listen, socket)| http::HandoverSocket { listen, socket });
@@ -71,11 +68,29 @@ pub(super) fn bind(
         inherited.into_iter().for_each(http::HandoverSocket::close);
         return Ok(None);
     };
-    match http::Server::bind(settings, inherited) {
-        Err(error) if is_upgrade => {
-            events::http_not_listening(&error.to_string());
-            Ok(None)
-        }
-        bound => Ok(Some(bound?)),
+    http::Server::bind(settings, inherited).map(Some)
+}
+
+/// Returns to the `previous` listener after an `error`, or else to none. `settings` then differ from the files, so the next
+/// reload tries again.
+pub(super) fn fall_back(settings: &mut Settings, previous: &Settings, error: &http::BindError) -> Option<http::Server> {
+    let server = bind(previous, None).ok().flatten();
+    settings.http = previous.http.clone().filter(|_| server.is_some());
+    if server.is_none() {
+        events::http_not_listening(&error.to_string());
+    }
+    server
+}
+
+/// Tests whether the `new` listener could replace the `current` one. A port or path that is in use by that cannot be tried.
+pub(super) fn check(new: &HttpSettings, current: Option<&HttpSettings>) -> Result<(), http::BindError> {
+    let is_ours = current.is_some_and(|current| match (&current.listen, &new.listen) {
+        (Listen::Tcp(current), Listen::Tcp(new)) => current.port() == new.port(),
+        (current, new) => current == new,
+    });
+    if is_ours {
+        http::Access::new(new).map(drop).map_err(http::BindError::Access)
+    } else {
+        http::Server::bind(new, None).map(drop)
     }
 }

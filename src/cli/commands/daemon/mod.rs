@@ -2,35 +2,36 @@
 //!
 //! This is the composition root. It opens the stores, starts the HTTP server, and turns signals into control messages
 //! and reloads. On an upgrade it shuts the runtime down and executes the new binary. If that fails, it starts a new
-//! daemon from the same handover state.
+//! daemon from the same handover state. A reload applies changed settings in the same way; see [`switch`].
 
 mod http_server;
 mod options;
 mod reload;
+mod stores;
+mod switch;
 mod watcher;
 
 use std::convert::Infallible;
 use std::io::ErrorKind;
 use std::path::Path;
-use std::time::Duration;
 
 use nix::sys::signal::Signal;
 use tokio::sync::{Notify, mpsc};
 
 use self::http_server::HttpTask;
 use self::reload::{LoadedJobs, Reloader, log_problems, summarize};
+use self::switch::Switch;
 use self::watcher::Watcher;
 use crate::alert::LocalAlerts;
-use crate::cli::database::{CALL_TIMEOUT, IfMissing, open_options, postgres_options};
 use crate::cli::process::{block_on_workers, own_executable};
 use crate::cli::{Failure, internal_error, print_notice};
 use crate::config::{self, DatabaseUrl, Loaded, Settings};
-use crate::daemon::{ControlMessage, Daemon, DaemonExit, HandoverState, JobSet, PreparedUpgrade};
+use crate::daemon::{ControlMessage, Daemon, DaemonExit, HandoverState, PreparedUpgrade};
 use crate::shim::{self, Executable, InheritedState, Signals};
-use crate::store::{OpenOptions, PostgresOptions, SharedStore};
 use crate::{events, store, telemetry};
 
-pub(super) use options::{UNIT_STATE_DIR, describe_database, detect_drift, state_dir};
+pub(super) use options::{UNIT_STATE_DIR, check_log, describe_database, detect_drift, state_dir};
+pub(super) use stores::check_database;
 
 pub(super) fn run(path: &Path) -> Result<(), Failure> {
     // These come first: inherited descriptors have no owner yet, and every later thread must block the signals.
@@ -41,7 +42,7 @@ pub(super) fn run(path: &Path) -> Result<(), Failure> {
     // Opened early because a package upgrade can replace the file at any time.
     let executable = own_executable()?;
     let (watcher, loaded) = Watcher::new(path);
-    let (true, Some(settings)) = (loaded.is_usable(), loaded.settings.clone()) else {
+    let (true, Some(mut settings)) = (loaded.is_usable(), loaded.settings.clone()) else {
         alert_failed_start(&loaded)?;
         return Err(startup_failure(&loaded));
     };
@@ -62,10 +63,18 @@ pub(super) fn run(path: &Path) -> Result<(), Failure> {
     let jobs = LoadedJobs::new(path, loaded, &settings, watcher);
     shim::trim_heap();
     let workers = std::thread::available_parallelism().map_or(2, std::num::NonZero::get).clamp(2, 8);
+    let mut switch = None;
     let result = loop {
-        match block_on_workers(workers, serve(path, &settings, &jobs, &executable, handover.take())) {
+        let serving = serve(path, &mut settings, &jobs, &executable, handover.take(), switch.take());
+        match block_on_workers(workers, serving) {
             Ok(DaemonExit::Stopped) => break Ok(()),
-            Ok(DaemonExit::Departs(upgrade)) => handover = Some(exec_new_binary(*upgrade, &log)),
+            Ok(DaemonExit::Departs(upgrade)) if upgrade.has_successor() => {
+                handover = Some(exec_new_binary(*upgrade, &log))
+            }
+            Ok(DaemonExit::Departs(upgrade)) => {
+                handover = Some(upgrade.abort());
+                switch = jobs.switch.take();
+            }
             Err(failure) => break Err(failure),
         }
     };
@@ -78,17 +87,31 @@ pub(super) fn run(path: &Path) -> Result<(), Failure> {
     result
 }
 
-/// Builds a daemon, from the handover state if there is one, and runs it until it stops or is ready to upgrade.
+/// Builds a daemon, from the handover state if there is one, and runs it until it stops or hands over.
+/// `settings` become those that are in use.
 async fn serve(
     path: &Path,
-    settings: &Settings,
+    settings: &mut Settings,
     jobs: &LoadedJobs,
     executable: &Executable,
     mut handover: Option<InheritedState<HandoverState>>,
+    switch: Option<Switch>,
 ) -> Result<DaemonExit, Failure> {
     let job_set = jobs.job_set.borrow().clone();
-    let (store, http_store) = open_stores(settings, &job_set)?;
-    let server = http_server::bind(settings, handover.as_mut())?;
+    let previous = settings.clone();
+    let (store, http_store) = match switch {
+        Some(switch) => switch.apply(settings),
+        None => stores::open_stores(settings, &job_set)?,
+    };
+    let server = match http_server::bind(settings, handover.as_mut()) {
+        // Exiting would stop the inherited runs.
+        Err(error) if handover.is_some() => {
+            jobs.problem.replace(Some(jobs.record_unusable(&error.to_string())));
+            http_server::fall_back(settings, &previous, &error)
+        }
+        bound => bound?,
+    };
+    jobs.record_settings(settings, &previous);
     let executable = executable.copy().map_err(internal_error("cannot duplicate the executable's file descriptor"))?;
     let options = options::daemon_options(path, settings);
     let daemon = match handover {
@@ -99,17 +122,27 @@ async fn serve(
 
     let (control_sender, control) = mpsc::channel(8);
     let (job_set_sender, job_sets) = mpsc::channel(8);
+    let (switch_sender, switches) = mpsc::channel(1);
     let signals = Signals::listen().map_err(internal_error("cannot listen for signals"))?;
     let reload_requested = Notify::new();
     let (systemd, config_valid) = (daemon.systemd(), daemon.config_validity());
     config_valid.set_problem(jobs.problem.take());
-    let reloader = Reloader { path, settings, jobs, systemd: &systemd, config_valid: &config_valid };
+    let reloader = Reloader {
+        path,
+        settings,
+        jobs,
+        systemd: &systemd,
+        config_valid: &config_valid,
+        job_sets: job_set_sender,
+        jobs_in_use: daemon.schedule(),
+        switches: switch_sender,
+    };
     let mut exit = tokio::select! {
         // The daemon is polled first, because a signal that is read after it has handed over would be lost.
         biased;
-        exit = daemon.run(control, job_sets) => exit.map_err(Failure::from),
+        exit = daemon.run_with_switches(control, job_sets, switches) => exit.map_err(Failure::from),
         result = handle_signals(signals, &reload_requested, control_sender) => result.map(|never| match never {}),
-        () = reloader.run(&reload_requested, job_set_sender) => Ok(DaemonExit::Stopped),
+        () = reloader.run(&reload_requested) => Ok(DaemonExit::Stopped),
     };
     jobs.problem.replace(config_valid.problem());
     if let Some(http) = http {
@@ -153,26 +186,6 @@ fn startup_failure(loaded: &Loaded) -> Failure {
     let mut lines: Vec<_> = loaded.problems.iter().map(ToString::to_string).collect();
     lines.push("cannot start the daemon: the configuration is invalid; fix it and run `cronlatch check`".to_owned());
     Failure::config(lines.join("\n"))
-}
-
-/// Opens the daemon's store and, if HTTP is enabled, a second one so that requests cannot use up the connections that
-/// renewals need.
-fn open_stores(settings: &Settings, job_set: &JobSet) -> Result<(SharedStore, Option<SharedStore>), Failure> {
-    // A renewal has to finish within the time that the job with the shortest heartbeat allows.
-    let job_timeouts = job_set.jobs().map(|job| job.timing.call_timeout());
-    let heartbeat_timeout = job_timeouts.fold(settings.lock.call_timeout(), Duration::min);
-    let options = open_options(settings, CALL_TIMEOUT, heartbeat_timeout, IfMissing::Create)?;
-    let options = OpenOptions { listens: true, ..options };
-    let postgres = PostgresOptions { waits_to_connect: false, ..postgres_options(settings) };
-    let Some(http) = &settings.http else { return Ok((store::open_with(&options, &postgres)?, None)) };
-    let http_options = OpenOptions {
-        max_connections: http.max_connections,
-        listens: false,
-        heartbeat_timeout: CALL_TIMEOUT,
-        ..options.clone()
-    };
-    let (store, http_store) = store::open_pair_with(&options, &http_options, &postgres)?;
-    Ok((store, Some(http_store)))
 }
 
 /// Turns signals into control messages until dropped. A reload is only requested here, so that reading the files cannot

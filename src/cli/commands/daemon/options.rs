@@ -94,3 +94,9 @@ pub(super) fn log_format(settings: &Settings) -> Result<telemetry::LogFormat, Fa
         }),
     }
 }
+
+/// Fails if the log cannot have these settings.
+pub(in crate::cli) fn check_log(settings: &Settings) -> Result<telemetry::LogSetup, Failure> {
+    telemetry::LogSetup::new(log_format(settings)?, settings.log.level.as_str())
+        .map_err(|error| Failure::config(error.to_string()))
+}

@@ -1,24 +1,28 @@
-//! Reloads the jobs on SIGHUP or, with `[daemon] watch`, when the files change, and records what is loaded.
+//! Reloads the configuration on SIGHUP or, with `[daemon] watch`, when the files change, and records what is loaded.
 
 use std::cell::{Cell, RefCell};
+use std::convert::Infallible;
 use std::path::Path;
 use std::sync::Arc;
 
 use tokio::sync::{Notify, mpsc, watch};
 
 use super::options::state_dir;
+use super::switch::{self, Switch};
 use super::watcher::Watcher;
-use crate::config::{DaemonSettings, Loaded, Settings};
-use crate::daemon::{ConfigValidity, JobSet, SystemdNotifier};
+use crate::config::{Loaded, Settings};
+use crate::daemon::{ConfigValidity, JobSet, SwitchRequest, SystemdNotifier};
 use crate::events;
 use crate::operator::load_record::LoadRecord;
 use crate::shim;
 
-/// The result of the latest load. It outlives a daemon, so that reloads still apply after a failed upgrade.
+/// The result of the latest load. It outlives a daemon, so that reloads still apply after a handover in this process.
 pub(super) struct LoadedJobs {
     pub(super) job_set: RefCell<Arc<JobSet>>,
     /// What was wrong with the configuration files, if anything.
     pub(super) problem: RefCell<Option<String>>,
+    /// Settings that were accepted, and wait for the handover.
+    pub(super) switch: RefCell<Option<Switch>>,
     /// `[daemon] watch`. A refused reload leaves it unchanged, so that the repair of the files is noticed.
     is_watching: Cell<bool>,
     watcher: Watcher,
@@ -31,6 +35,7 @@ impl LoadedJobs {
             (!loaded.problems.is_empty()).then(|| summarize("the jobs of invalid files do not run", Some(&loaded)));
         Self {
             problem: RefCell::new(invalid.or_else(|| report_vanished_jobs(path, &loaded, settings))),
+            switch: RefCell::default(),
             is_watching: Cell::new(loaded.reloadable.watch),
             watcher,
             record: watch::Sender::new(LoadRecord::new(settings, &loaded)),
@@ -38,59 +43,72 @@ impl LoadedJobs {
         }
     }
 
-    fn replace(&self, mut loaded: Loaded, settings: &Settings) -> Arc<JobSet> {
-        // The daemon stays in its cluster until it restarts.
-        loaded.reloadable.cluster.clone_from(&settings.database.cluster);
-        self.is_watching.set(loaded.reloadable.watch);
-        self.record.send_replace(LoadRecord::new(settings, &loaded));
-        let job_set = Arc::new(JobSet::from_loaded(loaded));
-        self.job_set.replace(job_set.clone());
-        job_set
+    /// Records the settings of a new daemon, and logs how they differ from the `previous` ones.
+    pub(super) fn record_settings(&self, settings: &Settings, previous: &Settings) {
+        self.record.send_modify(|record| record.set_settings(settings));
+        if settings != previous {
+            events::settings_applied(&switch::changed_sections(settings, previous).join(", "));
+        }
+    }
+
+    /// Logs and records why valid settings cannot be used. Returns the problem for the alert.
+    pub(super) fn record_unusable(&self, cause: &str) -> String {
+        events::settings_refused(cause);
+        self.record.send_modify(|record| record.refusal = Some(cause.to_owned()));
+        format!(
+            "the new settings cannot be used, and the jobs continue: {}. Fix that and reload",
+            cause.trim_end_matches('.')
+        )
     }
 }
 
 pub(super) struct Reloader<'a> {
     pub(super) path: &'a Path,
-    /// The settings that the daemon started with. A reload does not change them.
+    /// The settings of the present daemon.
     pub(super) settings: &'a Settings,
     pub(super) jobs: &'a LoadedJobs,
     pub(super) systemd: &'a SystemdNotifier,
     pub(super) config_valid: &'a ConfigValidity,
+    pub(super) job_sets: mpsc::Sender<Arc<JobSet>>,
+    pub(super) jobs_in_use: watch::Receiver<Arc<JobSet>>,
+    pub(super) switches: mpsc::Sender<SwitchRequest>,
 }
 
 impl Reloader<'_> {
     /// Reloads after each notification or watched change, until dropped. Any number of requests during a reload cause
     /// one more reload.
-    pub(super) async fn run(&self, requested: &Notify, job_sets: mpsc::Sender<Arc<JobSet>>) {
+    pub(super) async fn run(&self, requested: &Notify) {
         // These are separate, so that a hung state directory cannot delay a reload.
-        tokio::join!(self.reload_repeatedly(requested, job_sets), self.publish_records());
+        tokio::join!(self.reload_repeatedly(requested), self.publish_records());
     }
 
-    async fn reload_repeatedly(&self, requested: &Notify, job_sets: mpsc::Sender<Arc<JobSet>>) {
+    async fn reload_repeatedly(&self, requested: &Notify) {
+        let mut jobs_in_use = self.jobs_in_use.clone();
+        // The jobs that the daemon has started with count as delivered.
+        jobs_in_use.mark_changed();
         loop {
-            let mut loaded = self.next_load(requested).await;
-            if let Some(loaded) = &mut loaded
-                && !self.jobs.job_set.borrow().is_empty()
-            {
-                loaded.require_a_job(self.path);
-            }
-            let problem = summarize("a reload was refused, and the previous jobs continue", loaded.as_ref());
-            let loaded = loaded.filter(|loaded| validate(loaded, self.settings));
-            self.config_valid.set_problem(loaded.is_none().then_some(problem));
-            match loaded {
+            let loaded = self.next_load(requested, jobs_in_use.clone()).await;
+            match self.accept(loaded).await {
                 // The daemon notifies systemd once it uses the new jobs. The channel is closed only during shutdown.
-                Some(loaded) => {
+                Ok(job_set) => {
+                    self.config_valid.set_problem(None);
                     crate::alert::forget_root_certificates();
-                    job_sets.send(self.jobs.replace(loaded, self.settings)).await.ok();
+                    jobs_in_use.mark_unchanged();
+                    self.job_sets.send(job_set).await.ok();
                     shim::trim_heap();
                 }
-                None => self.systemd.ready(),
+                Err(problem) => {
+                    self.config_valid.set_problem(Some(problem));
+                    self.systemd.ready();
+                }
             }
         }
     }
 
     /// Waits for a reason to reload, and reads the files. Returns `None` after a panic.
-    async fn next_load(&self, requested: &Notify) -> Option<Loaded> {
+    ///
+    /// A handover is requested only during that wait, because it would drop a reload that is in progress.
+    async fn next_load(&self, requested: &Notify, jobs_in_use: watch::Receiver<Arc<JobSet>>) -> Option<Loaded> {
         let LoadedJobs { watcher, is_watching, .. } = self.jobs;
         tokio::select! {
             biased;
@@ -103,7 +121,49 @@ impl Reloader<'_> {
                 self.systemd.reloading();
                 loaded
             }
+            never = self.request_switch(jobs_in_use) => match never {},
         }
+    }
+
+    /// Makes `loaded` the latest load and returns its jobs, or changes nothing and returns the problem for the alert.
+    async fn accept(&self, loaded: Option<Loaded>) -> Result<Arc<JobSet>, String> {
+        const REFUSED: &str = "a reload was refused, and the previous jobs continue";
+        let mut loaded = loaded.ok_or_else(|| summarize(REFUSED, None))?;
+        if !self.jobs.job_set.borrow().is_empty() {
+            loaded.require_a_job(self.path);
+        }
+        let mut settings = validate(&loaded).ok_or_else(|| summarize(REFUSED, Some(&loaded)))?;
+        let ignored = switch::keep_identity(&mut settings, self.settings);
+        if !ignored.is_empty() {
+            events::daemon_reload_ignored(&ignored.join(", "));
+        }
+        loaded.reloadable.cluster.clone_from(&settings.database.cluster);
+        let is_watching = loaded.reloadable.watch;
+        let record = LoadRecord::new(self.settings, &loaded);
+        let job_set = Arc::new(JobSet::from_loaded(loaded));
+        let switch = if settings == *self.settings {
+            None
+        } else {
+            let prepared = Switch::prepare(settings, self.settings, job_set.clone()).await;
+            Some(prepared.map_err(|failure| self.jobs.record_unusable(&failure.to_string()))?)
+        };
+        self.jobs.switch.replace(switch);
+        self.jobs.is_watching.set(is_watching);
+        self.jobs.record.send_replace(record);
+        self.jobs.job_set.replace(job_set.clone());
+        Ok(job_set)
+    }
+
+    /// Applies the waiting settings, if there are any. The jobs come first, because their reload needs no database.
+    async fn request_switch(&self, mut jobs_in_use: watch::Receiver<Arc<JobSet>>) -> Infallible {
+        let settings = self.jobs.switch.borrow().as_ref().map(|switch| switch.settings.clone());
+        if let Some(settings) = settings {
+            jobs_in_use.changed().await.ok();
+            let cause = switch::request(&settings, &self.switches).await;
+            self.jobs.switch.take();
+            self.config_valid.set_problem(Some(self.jobs.record_unusable(&cause)));
+        }
+        std::future::pending().await
     }
 
     /// Keeps the record for `status` and `doctor` up to date. Without one they compare only the jobs, and
@@ -154,30 +214,11 @@ pub(super) fn log_problems(loaded: &Loaded) {
 
 /// Accepts the configuration only if it has no problems. At startup an invalid file in `jobs.d` disables only its own
 /// jobs, because the others have to run. On a reload the complete old set can be kept instead.
-fn validate(loaded: &Loaded, current: &Settings) -> bool {
+fn validate(loaded: &Loaded) -> Option<Settings> {
     log_problems(loaded);
-    let settings = loaded.settings.as_ref().filter(|_| loaded.is_usable() && loaded.problems.is_empty());
-    let Some(settings) = settings else {
+    let settings = loaded.settings.clone().filter(|_| loaded.is_usable() && loaded.problems.is_empty());
+    if settings.is_none() {
         events::daemon_reload_refused(loaded.problems.len());
-        return false;
-    };
-    let changed = changed_sections(settings, current);
-    if !changed.is_empty() {
-        events::daemon_reload_ignored(&changed.join(", "));
     }
-    true
-}
-
-/// Lists the changed sections that a reload ignores. `[daemon] timezone` is exempt because it is a job default, which a
-/// reload applies.
-fn changed_sections(new: &Settings, current: &Settings) -> Vec<&'static str> {
-    let daemon = DaemonSettings { timezone: current.daemon.timezone, ..new.daemon.clone() };
-    let changed = [
-        ("[database]", new.database != current.database),
-        ("[daemon]", daemon != current.daemon),
-        ("[history]", new.history != current.history),
-        ("[log]", new.log != current.log),
-        ("[http]", new.http != current.http),
-    ];
-    changed.into_iter().filter(|(_, changed)| *changed).map(|(section, _)| section).collect()
+    settings
 }

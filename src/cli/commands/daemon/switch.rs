@@ -1,0 +1,137 @@
+//! Applies changed settings without stopping a job.
+//!
+//! A daemon's settings are fixed, so it hands its work over to a new daemon, as in an upgrade. No program is executed, so a
+//! reload never activates a new version, and the files are not read again after they were checked. Whatever can fail is
+//! tried before the handover.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::{mpsc, oneshot};
+use tokio::task::spawn_blocking;
+use tokio::time::sleep;
+
+use super::http_server;
+use super::options::{check_log, describe_database, state_dir};
+use super::stores::{Stores, check_database, open_stores};
+use crate::cli::database::{CALL_TIMEOUT, IfMissing, open_store};
+use crate::cli::{Failure, internal_error};
+use crate::config::Settings;
+use crate::daemon::{JobSet, SwitchRequest};
+use crate::events;
+use crate::store::StoreError;
+use crate::telemetry::LogSetup;
+
+/// An attempt that fails has delayed new runs for up to ten seconds, so the daemon does not try for ever. The pause between
+/// attempts doubles, and all of them take about four minutes.
+const MAX_ATTEMPTS: u32 = 7;
+const FIRST_PAUSE: Duration = Duration::from_secs(3);
+
+/// New settings, with everything that had to be opened for them.
+pub(super) struct Switch {
+    pub(super) settings: Settings,
+    stores: Stores,
+    log: LogSetup,
+}
+
+impl Switch {
+    /// Fails if a daemon could not use `settings`.
+    pub(super) async fn prepare(settings: Settings, current: &Settings, jobs: Arc<JobSet>) -> Result<Self, Failure> {
+        if settings.database != current.database {
+            try_database(&settings).await??;
+        }
+        let listener = current.http.clone();
+        let open = move || {
+            if let Some(http) = &settings.http {
+                http_server::check(http, listener.as_ref())?;
+            }
+            Ok(Self { stores: open_stores(&settings, &jobs)?, log: check_log(&settings)?, settings })
+        };
+        spawn_blocking(open).await.map_err(internal_error("cannot check the new settings"))?
+    }
+
+    /// Call this between the old daemon and the new one.
+    pub(super) fn apply(self, settings: &mut Settings) -> Stores {
+        if self.settings.log != settings.log {
+            self.log.apply();
+        }
+        *settings = self.settings;
+        self.stores
+    }
+}
+
+/// Asks the daemon to hand over, which ends it. Returns only if that has failed for good, with the reason. Cancel safe.
+pub(super) async fn request(settings: &Settings, daemon: &mpsc::Sender<SwitchRequest>) -> String {
+    let mut failures = 0;
+    loop {
+        if let Err(failure) = wait_for_database(settings).await {
+            return failure.to_string();
+        }
+        let (request, refusal) = oneshot::channel();
+        if daemon.send(request).await.is_err() {
+            // The daemon is about to exit.
+            return std::future::pending().await;
+        }
+        // There is no answer if a signal has interrupted the attempt.
+        let Ok(obstacle) = refusal.await else { continue };
+        failures += 1;
+        if failures == MAX_ATTEMPTS {
+            return obstacle;
+        }
+        events::settings_delayed(&obstacle);
+        sleep(FIRST_PAUSE * 2_u32.pow(failures - 1)).await;
+    }
+}
+
+/// The handover closes the daemon's connections, which may still work while new ones are refused.
+async fn wait_for_database(settings: &Settings) -> Result<(), Failure> {
+    let mut is_logged = false;
+    loop {
+        match try_database(settings).await? {
+            Err(error) if error.is_transient() => {
+                if !std::mem::replace(&mut is_logged, true) {
+                    events::settings_delayed(&error.to_string());
+                }
+                sleep(FIRST_PAUSE).await;
+            }
+            result => return Ok(result?),
+        }
+    }
+}
+
+/// The outer error is that of the settings, and the inner one that of the database.
+async fn try_database(settings: &Settings) -> Result<Result<(), StoreError>, Failure> {
+    let copy = settings.clone();
+    let opened = spawn_blocking(move || open_store(&copy, CALL_TIMEOUT, IfMissing::Fail)).await;
+    let store = opened.map_err(internal_error("cannot open the database"))??;
+    Ok(check_database(&store, settings).await)
+}
+
+/// Undoes the changes that only a restart applies, and returns their sections. Active runs hold their locks in the
+/// database under the host's name, and the state directory has their host locks and the record of their processes.
+pub(super) fn keep_identity(new: &mut Settings, current: &Settings) -> Vec<&'static str> {
+    let mut sections = Vec::new();
+    if describe_database(new) != describe_database(current) {
+        // The other keys, such as `password_file`, may be meant for the new database.
+        new.database.clone_from(&current.database);
+        sections.push("[database]");
+    }
+    if new.daemon.host != current.daemon.host || state_dir(new) != state_dir(current) {
+        new.daemon.host.clone_from(&current.daemon.host);
+        new.daemon.state_dir.clone_from(&current.daemon.state_dir);
+        sections.push("[daemon]");
+    }
+    sections
+}
+
+pub(super) fn changed_sections(new: &Settings, old: &Settings) -> Vec<&'static str> {
+    let changed = [
+        ("[database]", new.database != old.database),
+        ("[daemon]", new.daemon != old.daemon),
+        ("[lock]", new.lock != old.lock),
+        ("[history]", new.history != old.history),
+        ("[log]", new.log != old.log),
+        ("[http]", new.http != old.http),
+    ];
+    changed.into_iter().filter(|(_, changed)| *changed).map(|(section, _)| section).collect()
+}
