@@ -82,6 +82,7 @@ pub mod metrics;
 pub mod operator;
 pub mod run;
 pub mod selftest;
+mod shell;
 pub mod shim;
 #[cfg(test)]
 #[path = "../tests/simulation/mod.rs"]

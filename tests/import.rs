@@ -2,6 +2,7 @@
 //! check`, and the generated commands run in a real shell.
 
 mod adoption;
+mod advice;
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};

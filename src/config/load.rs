@@ -22,7 +22,8 @@ use super::schedule_keys::ScheduleSummary;
 use super::settings::{DaemonSettings, Settings};
 use super::validation::{Inherited, validate_job};
 use super::warnings::{
-    EnvFileChecker, JobChecker, LocalZoneChecker, check_job_values, check_main_values, check_secret_files, unread_files,
+    EnvFileChecker, JobChecker, LocalZoneChecker, check_job_values, check_main_values, check_mask, check_secret_files,
+    unread_files,
 };
 use super::webhooks::is_webhook_problem;
 use crate::job::TypedJob;
@@ -270,6 +271,7 @@ impl Loader {
             self.problems.extend(errors);
             self.warnings.extend(warnings);
         }
+        self.warnings.extend(check_mask(job, keys, self.env_files.names(keys).filter(|_| examines_host)));
     }
 
     /// The daemon checks this too, because its environment and mounts can differ from those of `cronlatch check`.

@@ -5,10 +5,10 @@
 
 use super::lints::truncate;
 use super::note::{Note, NoteKind};
-use super::options::{Syntax, is_listed};
-use super::program::{Program, wrapper_syntax};
-use super::script::Script;
-use super::shell_words::Operator;
+use crate::shell::options::{Syntax, is_listed};
+use crate::shell::program::{Program, wrapper_syntax};
+use crate::shell::script::Script;
+use crate::shell::words::Operator;
 
 pub(super) const SETTING: &str = "linger = \"24h\"";
 
@@ -30,6 +30,7 @@ enum Cause<'a> {
     /// The name of a program that detaches.
     Program(&'a str),
     Laravel,
+    Magento,
 }
 
 /// Returns a note if `script` leaves work running. The job then needs [`SETTING`].
@@ -52,6 +53,10 @@ pub(super) fn check(line: usize, script: &Script) -> Option<Note> {
             "Laravel's `schedule:run` can start tasks in the background.",
             "Laravel never starts the tasks of a skipped minute, so make each task that can take a minute a job of its \
              own. docs/tasks.md has a recipe for the scheduler.",
+        ),
+        Cause::Magento => (
+            "Magento's `cron:run` starts tasks and queue consumers in the background.",
+            "A consumer that waits for messages would block the job, so run those as services. docs/tasks.md says how.",
         ),
     };
     let problem = format!(
@@ -111,6 +116,7 @@ fn cause_in(program: &Program) -> Option<Cause<'_>> {
         // The arguments belong to the program that it runs.
         _ if program.inner().is_some() => return None,
         _ if has_word("schedule:run") => return Some(Cause::Laravel),
+        "magento" if has_word("cron:run") => return Some(Cause::Magento),
         "git" => false,
         _ => has_word("--daemon --daemonize --background --detach --fork"),
     };
@@ -125,9 +131,9 @@ fn controls_service(program: &Program) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::super::script::parse_for_test;
     use super::Cause::{Ampersand, Laravel, Redirection};
     use super::*;
+    use crate::shell::script::parse_for_test;
 
     #[test]
     fn finds_background_work() {
@@ -151,6 +157,7 @@ mod tests {
             ("ssh -i key -fN -L 1:db:2 host", Cause::Program("ssh")),
             ("autossh -M 0 host -f -N", Cause::Program("autossh")),
             ("pidof worker || /etc/init.d/worker start", Cause::Program("worker")),
+            ("php bin/magento cron:run", Cause::Magento),
             ("pg_ctl -D /srv/db restart", Cause::Program("pg_ctl")),
             ("dump >log 2>&1&", Ampersand),
             ("dump & # later", Ampersand),

@@ -6,14 +6,15 @@
 use std::collections::HashSet;
 use std::path::{Path, PathBuf};
 
-use super::lock_tools::{self, LONGEST_WAIT_SECONDS, TakenLock, WhenHeld, whole_seconds};
+use super::lock_notes;
 use super::note::{Note, NoteKind};
 use super::parser::{self, Entry};
-use super::program::base_name;
 use super::source::{Line, Source};
 use super::times::When;
 use super::toml_text::string;
-use super::{lock_notes, shell_words};
+use crate::shell::lock_tools::{self, LONGEST_WAIT_SECONDS, TakenLock, WhenHeld, whole_seconds};
+use crate::shell::program::base_name;
+use crate::shell::words;
 
 /// The most locks of one entry that get a note.
 const MAX_NOTES: usize = 4;
@@ -170,7 +171,7 @@ fn unwrap(line: &str, shell: &str) -> Result<Unwrapped, &'static str> {
 }
 
 fn is_one_command(text: &str) -> bool {
-    let line = shell_words::split(text);
+    let line = words::split(text);
     line.commands.len() == 1 && !line.is_unterminated && !text.trim_end().ends_with('&')
 }
 

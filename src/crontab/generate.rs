@@ -13,8 +13,9 @@ use super::source::Source;
 use super::times::{TimeSpec, When};
 use super::toml_text::{array, comment, inline_table, key, string};
 use super::variable::{DEFAULT_SHELL, Variables};
-use super::{background, document, hidden_failure, lints};
+use super::{background, document, failure_notes, lints};
 use crate::job::schedule::Schedule;
+use crate::shell::hidden_failure::can_print;
 
 /// The value that cron uses unless the crontab sets `PATH`.
 const DEFAULT_PATH: &str = "/usr/bin:/bin";
@@ -53,7 +54,8 @@ impl Seen {
 struct Additions {
     lock: Option<Unwrapped>,
     has_background_work: bool,
-    hides_failures: bool,
+    /// Whether the output can show a failure that the exit code hides.
+    prints_failures: bool,
 }
 
 impl Additions {
@@ -61,9 +63,9 @@ impl Additions {
     fn find(entry: &mut Entry, variables: &Variables, lock_files: &KeptFiles) -> Self {
         let (lock, lock_notes) = lock_files.convert(entry, variables.shell());
         let background = background::check(entry.line, &entry.script);
-        let hidden_failure = hidden_failure::check(entry.line, &entry.script);
+        let (hidden_failure, is_printed) = failure_notes::check(entry.line, &entry.script).unzip();
         let additions =
-            Self { lock, has_background_work: background.is_some(), hides_failures: hidden_failure.is_some() };
+            Self { lock, has_background_work: background.is_some(), prints_failures: is_printed == Some(true) };
         entry.notes.extend(lock_notes.into_iter().chain(background).chain(hidden_failure));
         additions
     }
@@ -134,11 +136,11 @@ fn job_table(
         toml += &format!("env = {}\n", inline_table(env));
     }
     toml += &optional("directory", variable("HOME").filter(|home| Path::new(home).is_absolute()));
-    toml + &alert_suggestions(name, entry, variable("MAILTO"), additions.hides_failures)
+    toml + &alert_suggestions(name, entry, variable("MAILTO"), additions.prints_failures)
 }
 
 /// Returns comments with the keys that replace cron's mail. They are not set, because hosts may have no mail program.
-fn alert_suggestions(name: &str, entry: &Entry, mail_to: Option<&str>, hides_failures: bool) -> String {
+fn alert_suggestions(name: &str, entry: &Entry, mail_to: Option<&str>, prints_failures: bool) -> String {
     let mut toml = String::new();
     let address = mail_to.filter(|address| !address.is_empty());
     if let Some(address) = address {
@@ -146,9 +148,9 @@ fn alert_suggestions(name: &str, entry: &Entry, mail_to: Option<&str>, hides_fai
         let mailed = if entry.mails_only_failures { "the output of failed runs" } else { "all output" };
         toml += &comment(&format!("Cron mailed {mailed}. To mail failures, add: on_failure = {mail}"));
     }
-    if hides_failures {
+    if prints_failures {
         toml += &comment("The exit code hides failures. To be alerted of any output, add: alert_on_output = true");
-    } else if address.is_some() && !entry.mails_only_failures {
+    } else if address.is_some() && !entry.mails_only_failures && can_print(&entry.script) {
         toml += &comment("To mail the output of successful runs too, add: alert_on_output = true");
     }
     toml

@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::options::is_listed;
-use super::program::{self, EXTENSIONS, Program};
-use super::script::Script;
+use crate::shell::options::is_listed;
+use crate::shell::program::{self, EXTENSIONS, Program};
+use crate::shell::script::Script;
 
 #[derive(Debug, Default)]
 pub(super) struct JobNames {
@@ -124,8 +124,8 @@ fn sanitize(text: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::super::script::parse_for_test;
     use super::*;
+    use crate::shell::script::parse_for_test;
 
     #[test]
     fn names_are_sanitized_and_unique() {

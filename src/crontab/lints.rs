@@ -5,13 +5,14 @@ use std::path::Path;
 use super::entry::RawEntry;
 use super::note::{Note, NoteKind};
 use super::percent::CommandParts;
-use super::program::Program;
-use super::script::Script;
 use super::source::{Format, Source};
 use super::times::{TimeSpec, When};
 use super::variable::Variable;
-use super::{extra_fields, shell_words, toml_text, user_column};
+use super::{extra_fields, toml_text, user_column};
 use crate::job::schedule::quartz_weekday_warning;
+use crate::shell::program::Program;
+use crate::shell::script::Script;
+use crate::shell::words;
 
 const MAIL_VARIABLES: [&str; 4] = ["MAILTO", "MAILFROM", "CONTENT_TYPE", "CONTENT_TRANSFER_ENCODING"];
 
@@ -190,9 +191,13 @@ fn check_command(parts: &CommandParts, script: &Script, original: &str, note: &m
     let command = &parts.command;
     if is_truncated(parts) {
         let problem = &format!("An unescaped `%` ends the command, so cron ran only `{}`.", truncate(command));
-        let intended = toml_text::string(&truncate(&original.replace("\\%", "%")));
-        let remedy =
-            &format!("If the percent signs are part of the command, set `shell = {intended}` and remove `stdin`.");
+        let intended = original.replace("\\%", "%");
+        let change = if truncate(&intended) == intended && script.shell == "sh" {
+            format!("set `shell = {}`", toml_text::string(&intended))
+        } else {
+            "put the rest of the line back into it".to_owned()
+        };
+        let remedy = &format!("If the percent signs are part of the command, {change} and remove `stdin`.");
         note(NoteKind::Suspicious, problem, remedy);
     }
     if parts.collapsed_backslash {
@@ -235,7 +240,7 @@ fn discards_output(command: &str) -> bool {
 /// Returns whether a `%` appears to have ended the command by accident: inside quotes or `$(`, or after the `+` of a
 /// `date` format.
 pub(super) fn is_truncated(parts: &CommandParts) -> bool {
-    parts.input.is_some() && (parts.command.ends_with('+') || shell_words::split(&parts.command).is_unterminated)
+    parts.input.is_some() && (parts.command.ends_with('+') || words::split(&parts.command).is_unterminated)
 }
 
 pub(super) fn check_owner(source: &Source) -> Option<Note> {
@@ -256,13 +261,13 @@ pub(super) fn truncate(text: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::super::{entry, percent, script};
+    use super::super::{entry, percent};
     use super::*;
 
     fn lint(line: &str, format: Format) -> String {
         let entry = entry::parse(line, format, false).unwrap_or_else(|error| panic!("{line}: {error}"));
         let parts = percent::split(entry.command);
-        let notes = check_entry(1, &entry, &parts, &script::parse_for_test(&parts.command), None);
+        let notes = check_entry(1, &entry, &parts, &crate::shell::script::parse_for_test(&parts.command), None);
         notes.iter().map(Note::text).collect::<Vec<_>>().join("\n")
     }
 

@@ -2,9 +2,9 @@
 
 use super::flock::{MAX_PATH_BYTES, is_path_char, lock_name};
 use super::lints::truncate;
-use super::lock_tools::{Scope, TakenLock, WhenHeld};
 use super::note::{Note, NoteKind};
 use super::toml_text::string;
+use crate::shell::lock_tools::{Scope, TakenLock, WhenHeld};
 
 const ANY_HOST: &str = "but this job can now run on any host";
 

@@ -1,7 +1,7 @@
 //! Converts crontabs to job definitions and reports every difference in behavior.
 //!
 //! 1. [`parser`] turns the lines of a [`Source`] into entries, and [`lints`] attaches notes to them. The command of
-//!    each is read once into a [`script`], from which its name, its locks and its background work are derived.
+//!    each is read once into a [`script`](crate::shell::script), from which its name, its locks and its background work are derived.
 //! 2. [`generate`] writes a TOML table for each entry, and [`document`] validates them as `cronlatch check` does.
 //! 3. [`compare`] compares each job's run times with those of a [`simulator`] of Debian cron.
 //! 4. [`report`] and [`json`] format the notes and the comparison.
@@ -20,26 +20,21 @@ mod description;
 mod document;
 mod entry;
 mod extra_fields;
+mod failure_notes;
 mod field;
 mod flock;
 mod foreign;
 mod generate;
-mod hidden_failure;
 mod job_names;
 mod json;
 mod limits;
 mod lints;
 mod lock_notes;
-mod lock_tools;
 mod note;
-mod options;
 mod parser;
 mod percent;
-mod program;
 mod relative_days;
 mod report;
-mod script;
-mod shell_words;
 mod simulator;
 mod source;
 mod times;

@@ -8,12 +8,12 @@ use super::description::Description;
 use super::entry::{self, RawEntry};
 use super::note::{Note, NoteKind};
 use super::percent::{self, CommandParts};
-use super::script::Script;
 use super::source::{Line, Source};
 use super::times::When;
 use super::variable::{Variable, Variables};
 use super::{foreign, lints};
 use crate::job::schedule::{parse_zone, parse_zone_quickly};
+use crate::shell::script::Script;
 
 /// How many invalid time zones of a file get a suggestion, which is slow to find.
 const MAX_ZONE_SUGGESTIONS: usize = 20;
@@ -113,7 +113,7 @@ impl<'a> Parser<'a> {
     fn complete_entry(&mut self, number: usize, text: &str, entry: RawEntry<'a>) -> Entry {
         let parts =
             if entry.is_supercronic() { percent::verbatim(entry.command) } else { percent::split(entry.command) };
-        let script = Script::parse(&parts.command, &self.variables);
+        let script = Script::parse(&parts.command, self.variables.shell(), &|name| self.variables.get(name));
         let mut notes = lints::check_entry(number, &entry, &parts, &script, self.variables.get("PATH"));
         if self.is_supercronic {
             notes.extend(lints::check_supercronic(number, &entry, &parts));

@@ -5,8 +5,8 @@ use std::path::Path;
 use super::entry::parse_user;
 use super::limits::MAX_LINE_BYTES;
 use super::note::{Note, NoteKind};
-use super::shell_words;
 use super::variable::{self, Variable};
+use crate::shell::words;
 use crate::text::Text;
 
 const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
@@ -156,7 +156,7 @@ fn classify<'a>(line: &'a str, valid_prefix: Option<&str>) -> Line<'a> {
         Line::Invalid("The line is longer than 128 KiB, the most that Linux passes to a program. Move it to a script.")
     } else if let Some(variable) = variable::parse(text) {
         if valid_prefix.is_some() { Line::Invalid(NOT_UTF8) } else { Line::Variable(text, variable) }
-    } else if valid_prefix.is_none_or(|prefix| shell_words::split(prefix).has_comment && !text.contains('%')) {
+    } else if valid_prefix.is_none_or(|prefix| words::split(prefix).has_comment && !text.contains('%')) {
         // The shell ignores a trailing comment, unless a `%` turns part of it into input.
         Line::Entry(text)
     } else {

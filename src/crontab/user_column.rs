@@ -4,8 +4,8 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
 use super::entry::{is_valid_user, split_options};
-use super::{program, script};
 use crate::job::Job;
+use crate::shell::{program, script};
 
 const COMMON_USERS: [&str; 9] =
     ["root", "nobody", "www-data", "www", "apache", "postgres", "ubuntu", "debian", "ec2-user"];

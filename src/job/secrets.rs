@@ -1,15 +1,19 @@
 //! Selects the secrets among a job's variables, and masks them in its output.
 //!
-//! A secret is recognized only as it is: one that is encoded, quoted or otherwise transformed is not.
+//! A secret is recognized as it is and percent-encoded, but not if it is quoted or otherwise transformed.
+
+mod names;
 
 use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::LazyLock;
 
 use aho_corasick::{AhoCorasick, Input, MatchKind};
-use percent_encoding::percent_decode_str;
+use percent_encoding::{AsciiSet, CONTROLS, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 use regex::Regex;
 use serde::{Deserialize, Serialize};
+
+pub(crate) use self::names::has_secret_name;
 
 /// Shown instead of a secret.
 pub(crate) const MASK: &str = "********";
@@ -17,8 +21,26 @@ pub(crate) const MASK: &str = "********";
 /// Masking a shorter value, such as `true` or `5432`, would garble the output and thereby reveal it.
 const MIN_CHARS: usize = 6;
 
-/// Parts of variable names that usually indicate a secret.
-const SECRET_NAME_PARTS: [&str; 8] = ["PASS", "_PWD", "SECRET", "TOKEN", "KEY", "CREDENTIAL", "AUTH", "DSN"];
+/// A longer value does not appear in a URL.
+const MAX_ENCODED_BYTES: usize = 4096;
+
+/// What URL encoders replace: all but the unreserved characters, as in a query; the same except for `/`, as in Python's
+/// `quote`; what JavaScript's `encodeURIComponent` does; and only what no URL can contain, as in Python's requests.
+const IN_QUERY: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
+const IN_PATH: &AsciiSet = &IN_QUERY.remove(b'/');
+const IN_COMPONENT: &AsciiSet = &IN_QUERY.remove(b'!').remove(b'*').remove(b'\'').remove(b'(').remove(b')');
+const IN_URL: &AsciiSet = &CONTROLS
+    .add(b' ')
+    .add(b'"')
+    .add(b'%')
+    .add(b'<')
+    .add(b'>')
+    .add(b'\\')
+    .add(b'^')
+    .add(b'`')
+    .add(b'{')
+    .add(b'|')
+    .add(b'}');
 
 /// The `mask` key, unless it has its default.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -28,10 +50,27 @@ pub(crate) enum Masking {
     Also(BTreeSet<String>),
 }
 
-pub(crate) fn has_secret_name(name: &str) -> bool {
-    // `GIT_AUTHOR_NAME` is no secret.
-    let name = name.to_uppercase().replace("AUTHORIZ", "AUTH").replace("AUTHOR", "");
-    SECRET_NAME_PARTS.iter().any(|part| name.contains(part))
+/// Returns the texts that are masked because of a variable. Each line of a value also counts by itself, because programs
+/// indent lines and change their endings.
+pub(crate) fn secrets_in(masking: Option<&Masking>, name: &str, value: &str) -> Vec<String> {
+    let is_listed = match masking {
+        Some(Masking::Off) => return Vec::new(),
+        Some(Masking::Also(names)) => names.contains(name),
+        None => false,
+    };
+    let mut found: Vec<_> = passwords_in(value).collect();
+    let identifies_run = name.starts_with("CRONLATCH_") && !name.starts_with("CRONLATCH_PARAM_");
+    if is_listed || !identifies_run && has_secret_name(name) && !is_location(name, value) {
+        found.extend(value.lines().chain([value]).map(|text| text.trim().to_owned()));
+    }
+    found.retain(|text| text.chars().count() >= MIN_CHARS);
+    found
+}
+
+/// Returns the ways to write `text` in a URL, which the errors of HTTP clients quote.
+fn percent_encoded(text: &str) -> impl Iterator<Item = String> {
+    let encoded = [IN_QUERY, IN_PATH, IN_COMPONENT, IN_URL].map(|set| utf8_percent_encode(text, set).to_string());
+    encoded.into_iter().flat_map(|text| [text.replace("%20", "+"), text])
 }
 
 /// Whether a variable only says where to find a secret or a service, as `PGPASSFILE` and `AUTH_HOST` do.
@@ -86,23 +125,18 @@ impl From<Secrets> for BTreeSet<String> {
 }
 
 impl Secrets {
-    /// Adds the secrets among these variables. Each line of a value also counts by itself, because programs indent lines
-    /// and change their endings.
+    /// Adds the secrets among these variables.
     pub(crate) fn add(&mut self, masking: Option<&Masking>, variables: &[(String, String)]) {
-        let named = match masking {
-            Some(Masking::Off) => return,
-            Some(Masking::Also(names)) => names,
-            None => &BTreeSet::new(),
-        };
         let mut found = BTreeSet::new();
         for (name, value) in variables {
-            let identifies_run = name.starts_with("CRONLATCH_") && !name.starts_with("CRONLATCH_PARAM_");
-            if named.contains(name) || has_secret_name(name) && !is_location(name, value) && !identifies_run {
-                found.extend(value.lines().chain([value.as_str()]).map(|text| text.trim().to_owned()));
+            for text in secrets_in(masking, name, value) {
+                if value.len() <= MAX_ENCODED_BYTES {
+                    found.extend(percent_encoded(&text));
+                }
+                found.insert(text);
             }
-            found.extend(passwords_in(value));
         }
-        found.retain(|text| text.chars().count() >= MIN_CHARS && !self.texts.contains(text));
+        found.retain(|text| !self.texts.contains(text));
         if !found.is_empty() {
             found.append(&mut self.texts);
             *self = found.into();
@@ -205,7 +239,8 @@ mod tests {
             "token-0123456789abcdef",
             "two words",
         ];
-        assert_eq!(Vec::from_iter(secrets(None, &variables).texts), expected);
+        let found: BTreeSet<_> = variables.iter().flat_map(|(name, value)| secrets_in(None, name, value)).collect();
+        assert_eq!(Vec::from_iter(found), expected);
         assert!(secrets(Some(&Masking::Off), &variables).is_empty());
         let also = secrets(Some(&Masking::Also(["DATA_DIR".to_owned()].into())), &variables);
         assert!(also.texts.contains("/srv/data") && also.texts.contains("hunter2!"));
@@ -231,6 +266,16 @@ mod tests {
         let secrets = secrets(None, &[("TOKEN", "secret")]);
         for (text, done) in [("progress 50%", 12), ("a sec", 2), ("a secret", 10), ("secre\n", 6)] {
             assert_eq!(secrets.mask(&mut text.into(), 0, false), done, "{text}");
+        }
+    }
+
+    #[test]
+    fn masks_a_secret_that_a_client_has_put_into_a_url() {
+        let secrets = secrets(None, &[("API_PASSWORD", "a+b/c= d!")]);
+        for form in
+            ["a%2Bb%2Fc%3D+d%21", "a%2Bb%2Fc%3D%20d%21", "a%2Bb/c%3D%20d%21", "a%2Bb%2Fc%3D%20d!", "a+b/c=%20d!"]
+        {
+            assert_eq!(masked(&secrets, &["401 for /?p=", form, "&a"]), "401 for /?p=********&a", "{form}");
         }
     }
 }

@@ -152,15 +152,14 @@ fn reload_rejects_an_invalid_job_file_and_logs_ignored_settings() {
     assert!(refused["message"].as_str().unwrap().contains("has 1 problem."), "{refused}");
 
     fs::remove_file(&job_file).unwrap();
-    let changed = more
-        .on("a")
-        .replace("[log]", "[history]\nkeep = \"1d\"\n[log]")
-        .replace("drain = \"2000ms\"", "drain = \"3s\"");
+    let changed =
+        more.on("a").replace("[log]", "[history]\nkeep = \"1d\"\n[log]").replace("host = \"a\"", "host = \"renamed\"");
     fleet.configure("a", &changed);
     fleet["a"].signal(Signal::HUP);
     let ignored = fleet["a"].wait_for_event("daemon.reload_ignored", |_| true);
-    assert_eq!((&ignored["sections"], &ignored["level"]), (&"[daemon], [history]".into(), &"WARN".into()), "{ignored}");
+    assert_eq!((&ignored["sections"], &ignored["level"]), (&"[daemon]".into(), &"WARN".into()), "{ignored}");
     fleet["a"].wait_for_event("daemon.reloaded", |event| event["jobs"] == 2);
+    fleet["a"].wait_for_event("daemon.settings_applied", |event| event["sections"] == "[history]");
     database.wait_for_run("more", "runs after the reload", |run| run.is_final());
 }
 

@@ -19,6 +19,7 @@ mod placement;
 mod process;
 mod sample;
 mod schedule_keys;
+mod silent_mistakes;
 mod warnings;
 mod webhooks;
 

@@ -219,3 +219,24 @@ fn output_that_is_neither_logged_nor_stored_stays_in_the_cluster() {
     assert!(failure.iter().chain(&success).all(|text| !text.contains("salaries")), "{failure:?} {success:?}");
     assert!(cli(&fleet, &["runs", "show", "private"]).contains("salaries"));
 }
+
+#[test]
+fn env_says_which_values_the_output_masks() {
+    let mut fleet = Fleet::new();
+    let (_, file) = env_file(&fleet);
+    let keys = [&file, "mask = ['HOOK']", "env = { HOOK = 'hunter2-of-env', AUTH_USER = 'deployer' }"];
+    let schedule =
+        Schedule::new(&fleet, &Database::sqlite_in(fleet.folder())).job("job", NEVER, "env; echo ended", &keys);
+    fleet.start(&["a"], |host| schedule.on(host));
+    fleet.wait_until_up();
+    fleet.trigger("a", "job");
+    let output = output_with(&fleet, "job", "ended");
+    for variable in run_cli(&fleet.config_path("a"), &["env", "job", "--json"]).objects() {
+        let start = format!("{}=", variable["name"].as_str().unwrap());
+        let is_masked = output.lines().any(|line| line.starts_with(&start) && line.contains("********"));
+        assert_eq!(variable["masked_in_output"], is_masked, "{variable}");
+    }
+    let text = run_cli(&fleet.config_path("a"), &["env", "job"]);
+    assert!(text.stderr.contains("not masked in the job's output: DATA_DIR, PIN, SHORT_KEY;"), "{text:?}");
+    assert!(!text.stdout.contains("hunter2") && text.stdout.contains("AUTH_USER=deployer"), "{text:?}");
+}

@@ -5,14 +5,14 @@ use std::collections::BTreeMap;
 use super::{Folder, jobs, run};
 
 /// An imported entry.
-struct Imported {
+pub(super) struct Imported {
     name: String,
-    toml: String,
+    pub toml: String,
     keys: toml::Table,
-    notes: String,
+    pub notes: String,
 }
 
-fn import(crontab: &str) -> Vec<Imported> {
+pub(super) fn import(crontab: &str) -> Vec<Imported> {
     let output = Folder::with("tab", crontab).import(&["tab", "--user", "root", "--json"]);
     assert_eq!(output.code, 0, "{output:?}");
     let entry = |object: &serde_json::Value| {

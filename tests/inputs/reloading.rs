@@ -105,7 +105,7 @@ fn status_and_doctor_warn_about_changed_jobs_until_a_reload() {
 }
 
 #[test]
-fn a_changed_setting_is_reported_until_a_restart() {
+fn a_changed_setting_is_reported_until_it_is_applied() {
     let mut fleet = start("");
     let (path, state) = (fleet.config_path("a"), fleet.folder().join("a/state-a"));
     let drift = || {
@@ -114,11 +114,16 @@ fn a_changed_setting_is_reported_until_a_restart() {
     };
     // The test daemon's environment overrides `log.format`.
     let changed = config(&fleet, 2, "labels = [\"gpu\"]").replace("[log]", "[log]\nformat = \"text\"");
+    fleet.configure("a", &config(&fleet, 1, "labels = [\"gpu\"]"));
+    eventually("a reload is advised", WAIT_TIMEOUT, || drift()["fix"] == "reload");
     fleet.configure("a", &changed);
     fleet["a"].signal(Signal::HUP);
-    fleet["a"].wait_for_event("daemon.reloaded", |_| true);
+    eventually("the reload has applied everything", WAIT_TIMEOUT, || drift().is_null());
+    fleet.configure("a", &changed.replace("host = \"a\"", "host = \"renamed\""));
+    fleet["a"].signal(Signal::HUP);
+    fleet["a"].wait_for_event("daemon.reload_ignored", |_| true);
     eventually("a restart is advised", WAIT_TIMEOUT, || drift()["fix"] == "restart");
-    assert_eq!(drift()["settings"], json!(["daemon.labels"]));
+    assert_eq!(drift()["settings"], json!(["daemon.host"]));
     fleet.drain(WAIT_TIMEOUT);
     fleet.launch("a");
     fleet.wait_until_up();

@@ -14,7 +14,7 @@ mod source;
 use source::{Kind, Reference, Source};
 
 /// Each top-level module with its level. A layer may use only layers with a lower level.
-const LAYERS: [(&str, u32); 24] = [
+const LAYERS: [(&str, u32); 25] = [
     // A private module.
     ("certificates", 0),
     // A private module.
@@ -27,6 +27,8 @@ const LAYERS: [(&str, u32); 24] = [
     ("fleet", 10),
     ("lock", 11),
     ("job", 12),
+    // A private module.
+    ("shell", 13),
     ("trigger", 13),
     ("contention", 14),
     ("events", 15),

@@ -229,3 +229,25 @@ fn the_daemon_restarts_beside_a_stuck_process() {
 fn an_unprivileged_daemon_restarts_beside_a_stuck_process() {
     check_restart_beside_a_stuck_process("cronlatch-unprivileged");
 }
+
+#[test]
+#[ignore = "needs --long, x86-64 and QEMU"]
+fn many_small_processes_that_exhaust_the_units_memory_do_not_get_the_daemon_killed() {
+    let swarm = "for i in $(seq 60); do dd if=/dev/zero bs=5M count=1 | sleep 40 & done; wait";
+    let mut vm = boot(&[
+        job("score", "cat /proc/self/oom_score_adj", ""),
+        job("backup", "until rm go 2>/dev/null; do sleep 1; done", ""),
+        job("swarm", swarm, ""),
+    ]);
+    for unit in ["cronlatch-unprivileged", "cronlatch"] {
+        vm.must(&format!("systemctl start {unit}"));
+        assert_eq!(vm.run(&format!("cat /proc/$(systemctl show -P MainPID {unit})/oom_score_adj")).1.trim(), "-900");
+        assert_eq!(vm.run_job("score")["output_tail"].as_str().map(str::trim), Some("0"));
+    }
+    vm.must("systemctl set-property --runtime cronlatch MemoryMax=200M && cronlatch trigger backup");
+    vm.wait_for_run("backup", |run| run["state"] == "running");
+    vm.run_job("swarm");
+    vm.must("grep 'oom_kill [1-9]' /sys/fs/cgroup/system.slice/cronlatch.service/memory.events");
+    vm.must("touch /tmp/go && chown cronlatch /tmp/go");
+    assert_succeeded(&vm.wait_for_run("backup", |run| run["state"] != "running"));
+}

@@ -72,7 +72,7 @@ impl Alert {
             _ => failure("failed", cause.as_deref()),
         };
         alert.payload["failures_in_a_row"] = json!(failures);
-        alert.followed_by(next_step::repair(run))
+        alert.followed_by(next_step::raise_ttl(run)).followed_by(next_step::repair(run))
     }
 
     /// Adds to the text that the job's definition has changed.

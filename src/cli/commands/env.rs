@@ -14,7 +14,7 @@ use crate::clock::counted;
 use crate::config;
 use crate::env_file::EnvFile;
 use crate::env_file::exec_limits::Excess;
-use crate::job::secrets::{MASK, has_secret_name};
+use crate::job::secrets::{MASK, has_secret_name, secrets_in};
 use crate::job::{JobName, TypedJob};
 use crate::lock::FencingToken;
 use crate::run::{RunIdentity, spawn_request_typed, unpassed_variables};
@@ -29,7 +29,7 @@ pub(super) struct Env {
     /// The job name
     #[arg(value_name = "JOB", value_parser = |name: &str| JobName::new(name))]
     job: JobName,
-    /// Show masked values: everything from `env_file` and `pass_env`, and `env` values that look like secrets
+    /// Show hidden values: everything from `env_file` and `pass_env`, and `env` values that look like secrets
     #[arg(long)]
     reveal: bool,
     /// Print a JSON array instead of NAME=VALUE lines
@@ -69,28 +69,32 @@ impl Env {
         let passed: HashSet<_> = job.passed_names().collect();
         let is_passed =
             |variable: &Variable| variable.from == VariableSource::Request && passed.contains(variable.name.as_str());
-        let is_masked = |variable: &Variable| !self.reveal && (is_passed(variable) || may_be_secret(variable));
+        let is_masked =
+            |variable: &Variable| !secrets_in(job.keys().mask.as_ref(), &variable.name, &variable.value).is_empty();
+        let is_hidden = |variable: &Variable| {
+            !self.reveal && (is_passed(variable) || may_be_secret(variable) || is_masked(variable))
+        };
         if self.json {
             let object = |variable: &Variable| {
-                let masked = is_masked(variable);
+                let hidden = is_hidden(variable);
                 json!({
                     "name": variable.name,
-                    "value": (!masked).then_some(&variable.value),
-                    "masked": masked,
+                    "value": (!hidden).then_some(&variable.value),
+                    "masked": hidden,
+                    "masked_in_output": is_masked(variable),
                     "source": if is_passed(variable) { "pass_env" } else { source(variable, job) },
                 })
             };
             return print_json(&variables.iter().map(object).collect::<Vec<_>>());
         }
         let line = |variable: &Variable| {
-            let value = if is_masked(variable) { MASK.to_owned() } else { escape::line(&variable.value) };
+            let value = if is_hidden(variable) { MASK.to_owned() } else { escape::line(&variable.value) };
             format!("{}={value}\n", escape::line(&variable.name))
         };
         print(&variables.iter().map(line).collect::<String>())?;
-        let masked = variables.iter().filter(|variable| is_masked(variable)).count();
-        if masked > 0 {
-            print_notice(&format!("{} masked; use `--reveal` to show masked values", counted(masked, "value")));
-        }
+        let hidden = variables.iter().filter(|variable| is_hidden(variable));
+        let (masked, in_clear): (Vec<_>, Vec<_>) = hidden.partition(|variable| is_masked(variable));
+        explain_hidden(&masked, &in_clear);
         let names: Vec<_> = variables.iter().filter(|one| is_passed(one)).map(|one| one.name.as_str()).collect();
         if !names.is_empty() {
             print_notice(&format!(
@@ -99,6 +103,23 @@ impl Env {
             ));
         }
         Ok(())
+    }
+}
+
+/// This command hides more than a job's output does, which must not be taken for protection.
+fn explain_hidden(masked: &[&Variable], in_clear: &[&Variable]) {
+    const MAX_NAMES: usize = 40;
+    if !masked.is_empty() {
+        print_notice(&format!("{} masked; use `--reveal` to show masked values", counted(masked.len(), "value")));
+    }
+    if !in_clear.is_empty() {
+        let names: Vec<_> = in_clear.iter().take(MAX_NAMES).map(|variable| escape::line(&variable.name)).collect();
+        let more = if in_clear.len() > MAX_NAMES { " and others" } else { "" };
+        print_notice(&format!(
+            "hidden here without `--reveal`, but not masked in the job's output: {}{more}; to mask a secret of six or more \
+             characters, list its name in `mask`",
+            names.join(", ")
+        ));
     }
 }
 
@@ -136,7 +157,7 @@ fn omit_fragments(variables: &mut Vec<Variable>, file: &EnvFile) {
 }
 
 /// Values from `env_file` are always treated as secrets. Values from `env` are visible to anyone who can read the
-/// configuration, but are masked if they look like secrets, to hide them from onlookers.
+/// configuration, but are hidden from onlookers if they look like secrets.
 fn may_be_secret(variable: &Variable) -> bool {
     match variable.from {
         VariableSource::Base | VariableSource::User => false,

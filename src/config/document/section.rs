@@ -134,10 +134,14 @@ impl<'a> Section<'a> {
     /// Returns the string at `path` in the subtable `table`, or the strings in the list or table there, whether or not
     /// they are valid. An empty `table` is this one.
     pub fn strings(&self, table: &[&'static str], path: &[&'static str]) -> Vec<Located<&'a str>> {
+        self.nested(table, path).map(|value| value.strings()).unwrap_or_default()
+    }
+
+    /// Returns the value at `path` in the subtable `table`.
+    pub fn nested(&self, table: &[&'static str], path: &[&'static str]) -> Option<Value<'a>> {
         let mut keys = table.iter().chain(path).copied();
         let first = keys.next().and_then(|key| self.value(key));
-        let value = first.and_then(|value| keys.try_fold(value, |value, key| value.get(key)));
-        value.map(|value| value.strings()).unwrap_or_default()
+        first.and_then(|value| keys.try_fold(value, |value, key| value.get(key)))
     }
 
     /// Returns the keys of the subtable `table`, whether or not they are valid.

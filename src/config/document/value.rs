@@ -64,6 +64,10 @@ impl<'a> Value<'a> {
         matches!(self.inner, DeValue::Table(_))
     }
 
+    pub fn is_inline_table(&self) -> bool {
+        self.location.source_text().is_some_and(|text| text.starts_with('{'))
+    }
+
     pub fn is_integer(&self) -> bool {
         matches!(self.inner, DeValue::Integer(_))
     }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::config::document::{Field, InvalidValue, Section, Value, all};
+use crate::config::document::{Field, InvalidValue, JOB, Section, Value, all};
 use crate::job::Command;
 
 /// Parses `command` or `shell`, which are mutually exclusive.
@@ -49,11 +49,30 @@ pub fn read_argv(value: &Value<'_>) -> Result<Command, InvalidValue> {
 
 /// Values often contain passwords, so messages never show them.
 pub fn read_env(value: &Value<'_>) -> Result<BTreeMap<String, String>, InvalidValue> {
+    let is_inline = value.is_inline_table();
     let variables = value.secret().table()?.into_iter().map(|(name, value)| {
         validate_variable_name(&name).map_err(|(message, remedy)| value.reject(message, remedy))?;
+        if let Some((message, remedy)) = misplaced_key(&name).filter(|_| !is_inline && !value.is_string()) {
+            return Err(value.reject(message, remedy));
+        }
         Ok((name, value.c_string()?))
     });
     Ok(all(variables)?.into_iter().collect())
+}
+
+/// Returns a message and a remedy if the `name` of a variable is also a key of jobs.
+pub fn misplaced_key(name: &str) -> Option<(String, String)> {
+    JOB.known.contains(&name).then(|| {
+        let message = format!(
+            "`{name}` is below the header of the `env` table, so it is a variable and does not configure the job."
+        );
+        (
+            message,
+            format!(
+                "Move the line above that header. If it is meant as a variable, write `env = {{ {name} = \"...\" }}`."
+            ),
+        )
+    })
 }
 
 fn validate_variable_name(name: &str) -> Result<(), (&'static str, &'static str)> {

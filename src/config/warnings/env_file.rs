@@ -1,6 +1,6 @@
 //! Validates the `env_file` of each job.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
@@ -15,6 +15,8 @@ use crate::text::{describe_size, open_regular};
 #[derive(Default)]
 pub struct EnvFileChecker {
     reports: HashMap<PathBuf, Vec<Report>>,
+    /// The variables of the files that could be read.
+    names: HashMap<PathBuf, BTreeSet<String>>,
 }
 
 struct Report {
@@ -28,7 +30,9 @@ impl EnvFileChecker {
     pub fn check(&mut self, keys: &RawJob) -> (Vec<Problem>, Vec<Problem>) {
         let (mut errors, mut warnings) = (Vec::new(), Vec::new());
         if let Some(file) = keys.process.env_file.located() {
-            for report in self.reports.entry(file.value.clone()).or_insert_with(|| inspect(&file.value)).iter() {
+            for report in
+                self.reports.entry(file.value.clone()).or_insert_with(|| inspect(&file.value, &mut self.names)).iter()
+            {
                 let is_error = report.prevents_start && keys.enabled.value_or(true);
                 let problems = if is_error { &mut errors } else { &mut warnings };
                 problems.push(file.location.problem(report.message.as_str(), report.remedy));
@@ -36,15 +40,23 @@ impl EnvFileChecker {
         }
         (errors, warnings)
     }
+
+    /// Returns the names of the variables in the `env_file` in `keys`, if [`Self::check`] has read it.
+    pub fn names(&self, keys: &RawJob) -> Option<&BTreeSet<String>> {
+        self.names.get(&keys.process.env_file.located()?.value)
+    }
 }
 
-fn inspect(path: &Path) -> Vec<Report> {
+fn inspect(path: &Path, names: &mut HashMap<PathBuf, BTreeSet<String>>) -> Vec<Report> {
     // Even a non-blocking open of a pipe would wake its writer, whose data is meant for the job.
     if !fs::metadata(path).is_ok_and(|metadata| metadata.is_file()) {
         return Vec::new();
     }
     match open_regular(path).and_then(|(file, _)| EnvFile::read(file)) {
-        Ok(file) => reports(path, &file),
+        Ok(file) => {
+            names.insert(path.to_owned(), file.assignments.iter().map(|one| one.name.clone()).collect());
+            reports(path, &file)
+        }
         Err(error) if error.kind() == io::ErrorKind::FileTooLarge => {
             let message = format!("The file is larger than {}.", describe_size(MAX_BYTES));
             vec![Report { prevents_start: true, message, remedy: Excess::REMEDY }]

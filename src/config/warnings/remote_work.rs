@@ -4,6 +4,7 @@ use super::programs::{is_wrapper, name_of};
 use crate::config::problem::Problem;
 use crate::config::raw_job::RawJob;
 use crate::job::{Command, Job};
+use crate::shell::words::split_with_substitutions;
 
 const CONNECTION_CHECK: &str = "client_connection_check_interval";
 
@@ -15,9 +16,10 @@ pub fn warning(job: &Job, keys: &RawJob) -> Option<Problem> {
         command => Some(command.argv()[1..].join("\n")),
     };
     let (program, remedy) = match &script {
-        Some(script) => script
-            .split([';', '&', '|', '(', '`', '\n'])
-            .find_map(|part| advice(job, &Vec::from_iter(part.split_whitespace()))),
+        Some(script) => split_with_substitutions(script)
+            .iter()
+            .flat_map(|line| &line.commands)
+            .find_map(|command| advice(job, &Vec::from_iter(command.words.iter().map(String::as_str)))),
         None => advice(job, &Vec::from_iter(command.value.argv().iter().map(String::as_str))),
     }?;
     let message = format!(

@@ -1,9 +1,12 @@
-//! Finds text in a shell command that was copied from a crontab or a formatted document, or written for bash.
-//!
-//! This follows quotes, comments and command substitutions, but it is not a shell parser. It stops at a here-document.
+//! Finds shell commands that hide a failure, were copied from a crontab or a formatted document, or were written for bash.
 
 use super::programs::Program;
 use crate::config::document::describe_lookalike;
+use crate::config::problem::Problem;
+use crate::config::raw_job::RawJob;
+use crate::shell::hidden_failure::{Cause, find_all, is_printed};
+use crate::shell::script::{Script, skip_prefix};
+use crate::shell::words::{SimpleCommand, split_with_substitutions};
 
 /// Commands of bash that are common in jobs and that dash lacks, each with its replacement.
 const BASH_COMMANDS: [(&str, &str); 3] = [("source", "`.`"), ("[[", "`[`"), ("pushd", "`cd`")];
@@ -11,16 +14,33 @@ const BASH_COMMANDS: [(&str, &str); 3] = [("source", "`.`"), ("[[", "`[`"), ("pu
 const DASH: &str = "dash, which is /bin/sh on Debian and Ubuntu,";
 const USE_BASH: &str = "or run the command with `[\"/bin/bash\", \"-c\", \"...\"]`";
 
-/// One level of command substitution.
-#[derive(Default)]
-struct Level {
-    /// The character that ends the substitution.
-    closer: Option<char>,
-    quote: Option<char>,
-    /// Whether the current command has a program that gives `\%` a meaning of its own, as SQL and nested shells do.
-    is_interpreted: bool,
-    /// Whether the first word of the current command has been read.
-    has_program: bool,
+/// Debian 12's dash has no `pipefail`.
+const CHECK_PIPE: &str = "Pass the data through a file, as in `FIRST > FILE && SECOND < FILE`, or run the command with \
+                          `command = [\"/bin/bash\", \"-eo\", \"pipefail\", \"-c\", \"...\"]`.";
+
+/// Warns if a pipe or a further command replaces an exit code. Other ways to ignore one, such as `|| true`, are deliberate.
+pub fn hidden_failure(keys: &RawJob) -> Option<Problem> {
+    let command = keys.command.located()?;
+    let script = Script::of_argv(command.value.argv());
+    if script.with_nested().iter().any(|script| script.is_unordered) {
+        return None;
+    }
+    let is_accident = |cause: Cause| matches!(cause, Cause::Pipe | Cause::Search | Cause::Sequence);
+    let (program, cause) = find_all(&script).into_iter().find(|(_, cause)| is_accident(*cause))?;
+    if keys.notices.alert_on_output.value_or(false) && is_printed(&script, (program, cause)) {
+        return None;
+    }
+    let (effect, remedy) = match cause {
+        Cause::Sequence => (
+            "the next command replaces",
+            "Join the commands with `&&`, or start with `set -e` and give each command a line of its own. Add `|| true` to \
+             one that may fail.",
+        ),
+        _ => ("the pipe discards", CHECK_PIPE),
+    };
+    let name = program.name().split_whitespace().next().unwrap_or_default().escape_debug().to_string();
+    let message = format!("If `{name:.60}` fails, the run can still succeed, because {effect} its exit code.");
+    Some(command.location.clone().secret().problem(message, remedy))
 }
 
 /// Returns a message and a remedy for the first mistake. `shell` is the name of the shell that runs `script`.
@@ -28,63 +48,26 @@ struct Level {
 /// `sh` counts as dash even where it is bash, because the job can also run on other hosts.
 pub fn mistake(script: &str, shell: &str) -> Option<(String, String)> {
     let may_be_dash = matches!(shell, "sh" | "dash");
-    let (mut level, mut outer) = (Level::default(), Vec::new());
-    let mut chars = script.char_indices().peekable();
-    let (mut previous, mut word_start) = (' ', 0);
-    while let Some((at, c)) = chars.next() {
-        match (level.quote, c) {
-            (quote, '\\') => {
-                // Outside quotes the shell removes the backslash, so the command works.
-                if quote.is_some() && !level.is_interpreted && script[at..].starts_with("\\%") {
-                    return Some(escaped_percent());
-                }
-                chars.next_if(|(_, next)| quote != Some('\'') || *next == '\\');
-            }
-            (Some(quote), _) if c == quote => level.quote = None,
-            (None, _) if Some(c) == level.closer => level = outer.pop()?,
-            (None | Some('"'), '`' | '(') if c == '`' || previous == '$' => {
-                let closer = Some(if c == '`' { '`' } else { ')' });
-                outer.push(std::mem::replace(&mut level, Level { closer, ..Level::default() }));
-                word_start = at + 1;
-            }
-            (Some(_), _) => {}
-            (None, '"' | '\'') => level.quote = Some(c),
-            (None, '#') if previous.is_whitespace() => while chars.next_if(|(_, c)| *c != '\n').is_some() {},
-            (None, '<') if previous == '<' => return None,
-            (None, '&') if may_be_dash && previous != '&' && script[at..].starts_with("&>") => {
-                return Some(bash_redirection(&script[at..]));
-            }
-            (None, ';' | '|' | '&' | '\n') => {
-                (level.is_interpreted, level.has_program, word_start) = (false, false, at + 1)
-            }
-            (None, ' ' | '\t') => {
-                let word = script[word_start..at].trim_start_matches('(');
-                if let Some(mistake) = bash_command(word).filter(|_| may_be_dash && !level.has_program) {
-                    return Some(mistake);
-                }
-                level.has_program |= !matches!(word, "" | "if" | "then" | "else" | "elif" | "do" | "while" | "{" | "!");
-                level.is_interpreted |= Program::of(word).interprets_text();
-                word_start = at + 1;
-            }
-            (None, _) => {
-                let is_syntax = matches!(c, '\u{a0}' | '\u{202f}' | '\u{200b}' | '\u{feff}' | '“' | '”' | '‘');
-                let is_option = previous == ' ' && typographic_option(&script[at..]).is_some();
-                if let Some((name, remedy)) = (is_syntax || is_option).then(|| describe_lookalike(c)).flatten() {
-                    return Some((
-                        format!("The command contains {name}, which the shell treats as a letter."),
-                        remedy.to_owned(),
-                    ));
-                }
-            }
-        }
-        previous = c;
-    }
-    None
+    split_with_substitutions(script).iter().find_map(|line| {
+        let needs_bash =
+            line.bash_redirection.map(bash_redirection).or_else(|| line.commands.iter().find_map(bash_command));
+        needs_bash.filter(|_| may_be_dash).or_else(|| line.commands.iter().find_map(copied_text))
+    })
 }
 
-/// `rest` starts with the operator.
-fn bash_redirection(rest: &str) -> (String, String) {
-    let operator = if rest.starts_with("&>>") { ">>" } else { ">" };
+fn copied_text(command: &SimpleCommand) -> Option<(String, String)> {
+    // SQL and nested shells give `\%` a meaning of their own.
+    if command.has_quoted_percent_escape && !command.words.iter().any(|word| Program::of(word).interprets_text()) {
+        return Some(escaped_percent());
+    }
+    let dash = command.words.iter().find_map(|word| typographic_option(word));
+    let is_syntax =
+        |c: &char| matches!(c, '\u{a0}' | '\u{202f}' | '\u{200b}' | '\u{feff}' | '“' | '”' | '‘') || Some(*c) == dash;
+    let (name, remedy) = command.unquoted_unicode.chars().filter(is_syntax).find_map(describe_lookalike)?;
+    Some((format!("The command contains {name}, which the shell treats as a letter."), remedy.to_owned()))
+}
+
+fn bash_redirection(operator: &str) -> (String, String) {
     let message = format!(
         "`&{operator}` needs bash. In {DASH} it starts the command in the background, so its exit code is not \
          recorded and it is killed after `linger`."
@@ -92,7 +75,12 @@ fn bash_redirection(rest: &str) -> (String, String) {
     (message, format!("Write `{operator} FILE 2>&1`, {USE_BASH}."))
 }
 
-fn bash_command(word: &str) -> Option<(String, String)> {
+fn bash_command(command: &SimpleCommand) -> Option<(String, String)> {
+    let (word, arguments) = skip_prefix(&command.words).split_first()?;
+    if word == "set" && arguments.iter().any(|option| option == "pipefail") {
+        let message = "`pipefail` needs bash. The /bin/sh of Debian 12 rejects it, and runs nothing.";
+        return Some((message.to_owned(), CHECK_PIPE.to_owned()));
+    }
     let (name, replacement) = BASH_COMMANDS.into_iter().find(|(name, _)| *name == word)?;
     Some((
         format!("`{name}` needs bash. In {DASH} there is no such command."),

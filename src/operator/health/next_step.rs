@@ -8,7 +8,7 @@ use super::argument;
 use crate::operator::backfill::period_options;
 use crate::operator::why::{rerun_command, rerun_with};
 use crate::store::RunRow;
-use crate::trigger::{RunState, TriggerKind};
+use crate::trigger::{Reason, ReasonCode, RunState, TriggerKind};
 
 /// For a host without heartbeats, which may only be cut off.
 pub(crate) const CHECK_DAEMON: &str =
@@ -28,6 +28,16 @@ pub(crate) fn repair(run: &RunRow) -> Option<String> {
             return None;
         }
     })
+}
+
+/// For a run whose lease ran out. After an outage, the reason depends on which host reached the database first.
+pub(crate) fn raise_ttl(run: &RunRow) -> Option<String> {
+    let reason = Reason::parse(run.reason.as_deref()?);
+    let codes = [ReasonCode::LeaseNotRenewed, ReasonCode::LeaseExpired];
+    codes
+        .into_iter()
+        .any(|code| reason.begins_with(code))
+        .then(|| "To let the job survive a longer database outage, raise its `ttl`.".to_owned())
 }
 
 /// For scheduled times that were missed.

@@ -1,17 +1,23 @@
 //! Splits a shell command line into words, accurately enough for names and notes. Nothing is expanded or executed.
 
+use super::output::Streams;
+
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(super) struct ShellLine {
+pub(crate) struct ShellLine {
     pub commands: Vec<SimpleCommand>,
     /// Whether the line ends inside quotes or a command substitution.
     pub is_unterminated: bool,
     pub has_comment: bool,
-    /// Whether the line has `&>` or `&>>`. They are read as in bash.
-    pub has_bash_redirection: bool,
+    /// The first `&>` or `&>>`, without the `&`. They are read as in bash.
+    pub bash_redirection: Option<&'static str>,
+    /// The command lines inside `$(...)` and backquotes.
+    pub substitutions: Vec<String>,
+    /// Whether the line defines a function, whose name and body are read as if they ran at once.
+    pub has_function: bool,
 }
 
-#[derive(Debug, PartialEq, Eq)]
-pub(super) struct SimpleCommand {
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(crate) struct SimpleCommand {
     /// The words, without redirections.
     pub words: Vec<String>,
     /// The operator after the command, or after the group that it ends.
@@ -20,11 +26,19 @@ pub(super) struct SimpleCommand {
     pub writes_file: bool,
     /// Whether the command is the last before `)` or one of [`GROUP_ENDS`].
     pub ends_group: bool,
+    pub streams: Streams,
+    /// The redirections of the group that the command ends.
+    pub group_streams: Streams,
+    /// The characters outside ASCII that are not quoted.
+    pub unquoted_unicode: String,
+    /// Whether `\%` occurs in quotes, where the shell keeps the backslash.
+    pub has_quoted_percent_escape: bool,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Operator {
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Operator {
     /// `;`, or the end of the line.
+    #[default]
     Sequence,
     And,
     Or,
@@ -47,20 +61,36 @@ const OPERATORS: [(&str, Operator); 9] = [
 
 const GROUP_ENDS: [&str; 4] = ["}", "fi", "done", "esac"];
 
-pub(super) fn split(text: &str) -> ShellLine {
+pub(crate) fn split(text: &str) -> ShellLine {
     let mut lexer = Lexer { rest: text, ..Lexer::default() };
     lexer.run();
     lexer.line
+}
+
+/// Splits `text` and the command substitutions in it.
+pub(crate) fn split_with_substitutions(text: &str) -> Vec<ShellLine> {
+    // This keeps the time linear.
+    const MAX_DEPTH: usize = 4;
+    let mut lines = vec![split(text)];
+    let mut searched = 0;
+    for _ in 0..MAX_DEPTH {
+        let inner: Vec<_> =
+            lines[searched..].iter().flat_map(|line| &line.substitutions).map(|text| split(text)).collect();
+        searched = lines.len();
+        lines.extend(inner);
+    }
+    lines
 }
 
 #[derive(Default)]
 struct Lexer<'a> {
     rest: &'a str,
     line: ShellLine,
-    words: Vec<String>,
-    /// Whether the next word is the target of a redirection.
-    in_redirection: bool,
-    writes_file: bool,
+    command: SimpleCommand,
+    /// The descriptor and the operator, if the next word is the target of a redirection.
+    redirection: Option<(String, &'a str)>,
+    /// The delimiters of the here-documents that begin on the next line.
+    here_documents: Vec<String>,
 }
 
 impl<'a> Lexer<'a> {
@@ -70,21 +100,16 @@ impl<'a> Lexer<'a> {
                 ' ' | '\t' => self.skip(1),
                 '#' => {
                     self.line.has_comment = true;
-                    break;
+                    self.skip(self.rest.find('\n').unwrap_or(self.rest.len()));
                 }
+                '\\' if self.rest.starts_with("\\\n") => self.skip(2),
                 '&' if self.rest.starts_with("&>") => {
-                    self.line.has_bash_redirection = true;
+                    self.line.bash_redirection.get_or_insert(if self.rest.starts_with("&>>") { ">>" } else { ">" });
                     self.skip_redirection("");
                 }
                 '<' | '>' if !self.is_at_substitution() => self.skip_redirection(""),
                 _ => match OPERATORS.into_iter().find(|(text, _)| self.rest.starts_with(text)) {
-                    Some((text, operator)) => {
-                        self.skip(text.len());
-                        self.end_command(operator);
-                        if text == ")" {
-                            self.end_group();
-                        }
-                    }
+                    Some((text, operator)) => self.read_operator(text, operator),
                     None => self.read_word(),
                 },
             }
@@ -96,21 +121,48 @@ impl<'a> Lexer<'a> {
         self.rest = &self.rest[bytes..];
     }
 
+    fn read_operator(&mut self, text: &str, operator: Operator) {
+        self.line.has_function |= self.rest.starts_with("()");
+        self.skip(text.len());
+        if text == "|&" {
+            self.command.streams.redirect("2", ">&", "1");
+        }
+        self.end_command(operator);
+        match text {
+            ")" => self.end_group(),
+            "\n" => self.skip_here_documents(),
+            _ => {}
+        }
+    }
+
+    fn skip_here_documents(&mut self) {
+        for delimiter in std::mem::take(&mut self.here_documents) {
+            for line in self.rest.split_inclusive('\n') {
+                self.skip(line.len());
+                if line.trim() == delimiter {
+                    break;
+                }
+            }
+        }
+    }
+
     /// An operator after the end of a group is given to the group's last command, unless that has one of its own.
     fn end_command(&mut self, operator: Operator) {
-        self.in_redirection = false;
-        let words = std::mem::take(&mut self.words);
-        let writes_file = std::mem::take(&mut self.writes_file);
-        if !words.iter().all(|word| GROUP_ENDS.contains(&word.as_str())) {
-            self.line.commands.push(SimpleCommand { words, operator, writes_file, ends_group: false });
+        self.redirection = None;
+        let command = std::mem::take(&mut self.command);
+        if !command.words.iter().all(|word| GROUP_ENDS.contains(&word.as_str())) {
+            self.line.commands.push(SimpleCommand { operator, ..command });
             return;
         }
-        if !words.is_empty() {
+        if !command.words.is_empty() {
             self.end_group();
         }
         if let Some(last) = self.line.commands.last_mut().filter(|last| last.operator == Operator::Sequence) {
             last.operator = operator;
-            last.writes_file |= writes_file;
+            last.writes_file |= command.writes_file;
+            if command.streams != Streams::default() {
+                last.group_streams = command.streams;
+            }
         }
     }
 
@@ -129,9 +181,10 @@ impl<'a> Lexer<'a> {
     fn skip_redirection(&mut self, descriptor: &str) {
         let length = self.rest.bytes().take_while(|byte| matches!(byte, b'<' | b'>' | b'&' | b'|')).count();
         let operator = &self.rest[..length];
-        self.writes_file |= matches!(descriptor, "" | "1") && operator.contains('>') && !operator.ends_with('&');
-        self.skip(length);
-        self.in_redirection = true;
+        self.command.writes_file |=
+            matches!(descriptor, "" | "1") && operator.contains('>') && !operator.ends_with('&');
+        self.skip(length + usize::from(self.rest.starts_with("<<-")));
+        self.redirection = Some((descriptor.to_owned(), operator));
     }
 
     fn read_word(&mut self) {
@@ -148,22 +201,26 @@ impl<'a> Lexer<'a> {
                 '<' | '>' => break,
                 '\\' => {
                     self.skip(1);
-                    word.extend(self.next_char());
+                    word.extend(self.next_char().filter(|c| *c != '\n'));
                 }
                 '\'' => {
                     self.skip(1);
-                    word.push_str(self.read_until(c));
+                    let quoted = self.read_until(c);
+                    self.command.has_quoted_percent_escape |= quoted.split(r"\\").any(|part| part.contains(r"\%"));
+                    word.push_str(quoted);
                 }
-                '`' => {
-                    self.skip(1);
-                    word.extend(["$(", self.read_until(c), ")"]);
-                }
+                '`' => self.read_backquoted(&mut word),
                 '"' => self.read_double_quoted(&mut word),
-                _ => word.extend(self.next_char()),
+                _ => {
+                    self.command.unquoted_unicode.extend(Some(c).filter(|c| !c.is_ascii()));
+                    word.extend(self.next_char());
+                }
             }
         }
-        if !std::mem::take(&mut self.in_redirection) {
-            self.words.push(word);
+        match self.redirection.take() {
+            None => self.command.words.push(word),
+            Some((_, "<<")) => self.here_documents.push(word),
+            Some((descriptor, operator)) => self.command.streams.redirect(&descriptor, operator, &word),
         }
     }
 
@@ -187,7 +244,9 @@ impl<'a> Lexer<'a> {
         while let Some(c) = self.rest.chars().next() {
             match c {
                 '"' => return self.skip(1),
+                '`' => self.read_backquoted(word),
                 '\\' => {
+                    self.command.has_quoted_percent_escape |= self.rest.starts_with(r"\%");
                     self.skip(1);
                     word.extend(self.next_char());
                 }
@@ -198,14 +257,22 @@ impl<'a> Lexer<'a> {
         self.line.is_unterminated = true;
     }
 
+    fn read_backquoted(&mut self, word: &mut String) {
+        self.skip(1);
+        let line = self.read_until('`');
+        word.extend(["$(", line, ")"]);
+        self.line.substitutions.push(line.to_owned());
+    }
+
     /// Reads `$(...)`, `<(...)` or `>(...)`, including nested parentheses.
     fn read_substitution(&mut self, word: &mut String) {
+        let start = word.len() + "$(".len();
         let mut depth = 0_u32;
         while let Some(c) = self.next_char() {
             word.push(c);
             match c {
                 '(' => depth += 1,
-                ')' if depth == 1 => return,
+                ')' if depth == 1 => return self.line.substitutions.push(word[start..word.len() - 1].to_owned()),
                 ')' => depth -= 1,
                 '\'' => word.extend([self.read_until('\''), "'"]),
                 '\\' => word.extend(self.next_char()),
@@ -267,5 +334,11 @@ mod tests {
         for text in ["echo \"it's\"", "echo '\"'", "echo $(a $(b))", "echo \\\"", ""] {
             assert!(!split(text).is_unterminated, "{text}");
         }
+    }
+
+    #[test]
+    fn reads_scripts_of_several_lines() {
+        assert_eq!(commands("# it's\na \\\n  b # c\nd"), ["a|b", "d"]);
+        assert_eq!(commands("a <<-'END' | b\nit's; c\n\tEND\nd <<<e\nf"), ["a", "b", "d", "f"]);
     }
 }

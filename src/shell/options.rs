@@ -2,7 +2,7 @@
 
 /// How a wrapper's arguments are laid out.
 #[derive(Clone, Copy)]
-pub(super) struct Syntax {
+pub(crate) struct Syntax {
     /// The number of operands before the wrapped command.
     pub operands: usize,
     /// The names of the options that take a value, without dashes and separated by spaces.
@@ -10,7 +10,7 @@ pub(super) struct Syntax {
 }
 
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(super) struct Arguments<'a> {
+pub(crate) struct Arguments<'a> {
     /// Each option's name without dashes, and its value, which may be empty.
     options: Vec<(&'a str, &'a str)>,
     pub operands: Vec<&'a str>,
@@ -19,7 +19,7 @@ pub(super) struct Arguments<'a> {
 
 impl Syntax {
     /// Accepts `--name=VALUE`, `--name VALUE`, the same with one dash as in Go programs, and clusters such as `-xw5`.
-    pub(super) fn parse(self, words: &[String]) -> Arguments<'_> {
+    pub(crate) fn parse(self, words: &[String]) -> Arguments<'_> {
         let mut arguments = Arguments { command: words, ..Arguments::default() };
         while let Some((word, rest)) = arguments.command.split_first() {
             if word.starts_with('-') {
@@ -70,11 +70,11 @@ impl<'a> Arguments<'a> {
     }
 
     /// Returns the value of the last option with one of the `names`, which are separated by spaces.
-    pub(super) fn value(&self, names: &str) -> Option<&'a str> {
+    pub(crate) fn value(&self, names: &str) -> Option<&'a str> {
         self.options.iter().rfind(|(name, _)| is_listed(names, name)).map(|(_, value)| *value)
     }
 
-    pub(super) fn has(&self, names: &str) -> bool {
+    pub(crate) fn has(&self, names: &str) -> bool {
         self.value(names).is_some()
     }
 }
@@ -85,7 +85,7 @@ fn is_hyphenated(text: &str) -> bool {
 }
 
 /// Returns whether `word` is in `list`, whose items are separated by spaces.
-pub(super) fn is_listed(list: &str, word: &str) -> bool {
+pub(crate) fn is_listed(list: &str, word: &str) -> bool {
     // Most words are in no list, which a substring search finds out sooner.
     list.contains(word) && list.split_ascii_whitespace().any(|item| item == word)
 }

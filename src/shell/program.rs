@@ -40,12 +40,12 @@ const INTERPRETERS: [(&str, &[&str]); 9] = [
 ];
 
 /// The file extensions of programs.
-pub(super) const EXTENSIONS: [&str; 11] =
+pub(crate) const EXTENSIONS: [&str; 11] =
     [".sh", ".bash", ".py", ".pl", ".rb", ".php", ".js", ".jar", ".exe", ".bin", ".cron"];
 
 /// A program that a command line runs.
 #[derive(Debug, Default)]
-pub(super) struct Program {
+pub(crate) struct Program {
     pub path: String,
     pub arguments: Vec<String>,
     /// Whether `path` is the name of a Python module.
@@ -53,7 +53,7 @@ pub(super) struct Program {
 }
 
 /// What a program runs.
-pub(super) enum Inner<'a> {
+pub(crate) enum Inner<'a> {
     /// A command, which may run another in turn.
     Command(&'a [String]),
     /// A shell command line. The shell is `None` if it is the crontab's `SHELL`, and empty if it is unknown.
@@ -63,16 +63,16 @@ pub(super) enum Inner<'a> {
 }
 
 impl Program {
-    pub(super) fn new(words: &[String]) -> Option<Self> {
+    pub(crate) fn new(words: &[String]) -> Option<Self> {
         let (path, arguments) = words.split_first()?;
         Some(Self { path: path.clone(), arguments: arguments.to_vec(), is_module: false })
     }
 
-    pub(super) fn name(&self) -> &str {
+    pub(crate) fn name(&self) -> &str {
         base_name(&self.path)
     }
 
-    pub(super) fn inner(&self) -> Option<Inner<'_>> {
+    pub(crate) fn inner(&self) -> Option<Inner<'_>> {
         let (name, rest) = (self.name(), &self.arguments[..]);
         match name {
             "run-parts" => rest.iter().rfind(|word| !word.starts_with('-')).map(|path| directory_program(path)),
@@ -91,7 +91,7 @@ impl Program {
 
 impl<'a> Inner<'a> {
     /// For a wrapper that also accepts its command as one quoted argument, which it passes to `sh`.
-    pub(super) fn command_or_script(words: &'a [String]) -> Self {
+    pub(crate) fn command_or_script(words: &'a [String]) -> Self {
         match words {
             [line] if line.contains(' ') => Self::Script { line, shell: Some("sh") },
             _ => Self::Command(words),
@@ -100,7 +100,7 @@ impl<'a> Inner<'a> {
 }
 
 /// Returns whether `name` is a wrapper, shell or interpreter, whose arguments name another program.
-pub(super) fn runs_another(name: &str) -> bool {
+pub(crate) fn runs_another(name: &str) -> bool {
     wrapper_syntax(name).is_some()
         || lock_tools::is_wrapper(name)
         || LAUNCHERS.iter().any(|(launcher, _)| *launcher == name)
@@ -109,7 +109,7 @@ pub(super) fn runs_another(name: &str) -> bool {
         || matches!(name, "java" | "run-parts")
 }
 
-pub(super) fn wrapper_syntax(name: &str) -> Option<Syntax> {
+pub(crate) fn wrapper_syntax(name: &str) -> Option<Syntax> {
     let (_, operands, with_value) = WRAPPERS.into_iter().find(|(names, ..)| is_listed(names, name))?;
     Some(Syntax { operands, with_value })
 }
@@ -184,10 +184,10 @@ fn directory_program(directory: &str) -> Inner<'static> {
     Inner::Program(Program { path: base_name(directory.trim_end_matches('/')).replace('.', "-"), ..Program::default() })
 }
 
-pub(super) fn has_program_extension(path: &str) -> bool {
+pub(crate) fn has_program_extension(path: &str) -> bool {
     EXTENSIONS.iter().any(|extension| path.ends_with(extension))
 }
 
-pub(super) fn base_name(path: &str) -> &str {
+pub(crate) fn base_name(path: &str) -> &str {
     path.rsplit_once('/').map_or(path, |(_, name)| name)
 }

@@ -1,12 +1,12 @@
-//! The structure of an entry's command line: its commands, the wrappers around each, and nested shell command lines.
+//! The structure of a command line: its commands, the wrappers around each, and nested shell command lines.
 //!
 //! This is accurate enough for job names and notes. It follows no loops or conditions and reads no script files.
 
 use super::lock_tools;
 use super::options::is_listed;
+use super::output::Streams;
 use super::program::{self, Inner, Program};
-use super::shell_words::{self, Operator, SimpleCommand};
-use super::variable::Variables;
+use super::words::{self, Operator, SimpleCommand};
 
 /// Bounds the recursion. Real commands are not nested this deeply.
 const MAX_DEPTH: u32 = 8;
@@ -22,16 +22,18 @@ const KEYWORDS: &str = "{ } ! if then else elif fi do done while until time";
 
 /// A shell command line.
 #[derive(Debug, Default)]
-pub(super) struct Script {
+pub(crate) struct Script {
     /// The name of the shell, without a directory. Empty if it is unknown.
     pub shell: String,
     pub steps: Vec<Step>,
     pub has_bash_redirection: bool,
+    /// Whether it has a function or `case`, so that its steps do not show what runs in which order.
+    pub is_unordered: bool,
 }
 
 /// A simple command of a [`Script`].
 #[derive(Debug)]
-pub(super) struct Step {
+pub(crate) struct Step {
     /// The outermost wrapper first. Empty if the command only assigns variables.
     pub programs: Vec<Program>,
     /// The command line that the last program passes to a shell.
@@ -46,16 +48,30 @@ pub(super) struct Step {
     pub ends_group: bool,
     /// The operator after the command.
     pub operator: Operator,
+    pub streams: Streams,
+    /// The redirections of the group that the command ends.
+    pub group_streams: Streams,
+    /// Whether a word contains `$?`.
+    pub reads_status: bool,
+    /// Whether a word contains `PIPESTATUS`, which bash sets.
+    pub reads_pipe_status: bool,
 }
 
 impl Script {
-    /// Parses a line that cron runs with these `variables`.
-    pub(super) fn parse(line: &str, variables: &Variables) -> Self {
-        Reader { variables, expansions: 0 }.script(line, variables.shell(), MAX_DEPTH)
+    /// Parses a line that `shell` runs. `variable` looks up the environment.
+    pub(crate) fn parse<'a>(line: &str, shell: &'a str, variable: &'a dyn Fn(&str) -> Option<&'a str>) -> Self {
+        Reader { shell, variable, expansions: 0 }.script(line, shell, MAX_DEPTH)
+    }
+
+    /// Returns a script whose only step runs a program with its arguments.
+    pub(crate) fn of_argv(words: Vec<String>) -> Self {
+        let mut reader = Reader { shell: "sh", variable: &|_| None, expansions: 0 };
+        let step = reader.step(SimpleCommand { words, ..SimpleCommand::default() }, "", MAX_DEPTH);
+        Self { steps: vec![step], ..Self::default() }
     }
 
     /// Returns the program that does the work: the first under a lock, or else the first that is not a setup command.
-    pub(super) fn main_program(&self) -> Option<&Program> {
+    pub(crate) fn main_program(&self) -> Option<&Program> {
         let work = || self.steps.iter().filter(|step| !step.is_setup());
         let is_locked = |step: &&Step| step.programs.iter().any(|program| lock_tools::find(program).is_some());
         let first = || self.steps.iter().find(|step| !step.programs.is_empty());
@@ -63,33 +79,33 @@ impl Script {
     }
 
     /// Returns this command line and all that are nested in it.
-    pub(super) fn with_nested(&self) -> Vec<&Self> {
+    pub(crate) fn with_nested(&self) -> Vec<&Self> {
         let nested = self.steps.iter().filter_map(|step| step.script.as_ref());
         [self].into_iter().chain(nested.flat_map(Self::with_nested)).collect()
     }
 
     /// Returns every program, including wrappers and those of nested command lines.
-    pub(super) fn programs(&self) -> impl Iterator<Item = &Program> {
+    pub(crate) fn programs(&self) -> impl Iterator<Item = &Program> {
         self.with_nested().into_iter().flat_map(|script| &script.steps).flat_map(|step| &step.programs)
     }
 }
 
 impl Step {
-    pub(super) fn main_program(&self) -> Option<&Program> {
+    pub(crate) fn main_program(&self) -> Option<&Program> {
         self.script.as_ref().and_then(Script::main_program).or(self.programs.last())
     }
 
     /// Returns the arguments if the command is the shell's own `name`.
-    pub(super) fn builtin(&self, name: &str) -> Option<&[String]> {
+    pub(crate) fn builtin(&self, name: &str) -> Option<&[String]> {
         self.programs.first().filter(|program| program.path == name).map(|program| &program.arguments[..])
     }
 
     /// Returns whether the command starts with one of the `keywords`, which are separated by spaces.
-    pub(super) fn has_keyword(&self, keywords: &str) -> bool {
+    pub(crate) fn has_keyword(&self, keywords: &str) -> bool {
         self.keywords.iter().any(|keyword| is_listed(keywords, keyword))
     }
 
-    pub(super) fn is_setup(&self) -> bool {
+    pub(crate) fn is_setup(&self) -> bool {
         let Some(program) = self.main_program() else { return true };
         let is_lookup = self.builtin("command").and_then(<[_]>::first).is_some_and(|option| option.starts_with("-v"));
         // Some crontabs spread load with `perl -e 'sleep int(rand(3600))'`.
@@ -100,28 +116,43 @@ impl Step {
 }
 
 /// Returns whether `name` is a shell keyword or a setup command such as `cd`.
-pub(super) fn is_shell_word(name: &str) -> bool {
+pub(crate) fn is_shell_word(name: &str) -> bool {
     is_listed(KEYWORDS, name) || is_listed(SETUP_COMMANDS, name)
 }
 
 struct Reader<'a> {
-    variables: &'a Variables,
+    /// The value of `SHELL`.
+    shell: &'a str,
+    variable: &'a dyn Fn(&str) -> Option<&'a str>,
     expansions: u32,
 }
 
 impl Reader<'_> {
     fn script(&mut self, line: &str, shell: &str, depth: u32) -> Script {
-        let line = shell_words::split(line);
-        let steps = line.commands.into_iter().map(|command| self.step(command, shell, depth)).collect();
+        let line = words::split(line);
+        let steps: Vec<_> = line.commands.into_iter().map(|command| self.step(command, shell, depth)).collect();
         let shell = program::base_name(shell).to_owned();
-        Script { shell, steps, has_bash_redirection: line.has_bash_redirection }
+        let is_unordered =
+            line.has_function || steps.iter().any(|step| step.builtin("case").or(step.builtin("function")).is_some());
+        Script { shell, steps, has_bash_redirection: line.bash_redirection.is_some(), is_unordered }
     }
 
     fn step(&mut self, command: SimpleCommand, shell: &str, depth: u32) -> Step {
-        let SimpleCommand { words, operator, writes_file, ends_group } = command;
+        let SimpleCommand { words, operator, writes_file, ends_group, streams, group_streams, .. } = command;
         let keywords = words.iter().take_while(|word| is_listed(KEYWORDS, word)).cloned().collect();
-        let mut step =
-            Step { programs: Vec::new(), script: None, captured: None, keywords, writes_file, ends_group, operator };
+        let mut step = Step {
+            programs: Vec::new(),
+            script: None,
+            captured: None,
+            keywords,
+            writes_file,
+            ends_group,
+            operator,
+            streams,
+            group_streams,
+            reads_status: words.iter().any(|word| word.contains("$?")),
+            reads_pipe_status: words.iter().any(|word| word.contains("PIPESTATUS")),
+        };
         self.read_command(&words, &mut step, depth);
         if depth == 0 {
             return step;
@@ -144,7 +175,7 @@ impl Reader<'_> {
         match program.inner().filter(|_| depth > 0) {
             Some(Inner::Command(words)) => self.read_command(words, step, depth - 1),
             Some(Inner::Script { line, shell }) => {
-                step.script = Some(self.script(line, shell.unwrap_or(self.variables.shell()), depth - 1));
+                step.script = Some(self.script(line, shell.unwrap_or(self.shell), depth - 1));
             }
             Some(Inner::Program(inner)) => step.programs.push(inner),
             None => {}
@@ -152,19 +183,19 @@ impl Reader<'_> {
         step.programs.insert(at, program);
     }
 
-    /// Replaces a first word such as `$PHP` with its value in the crontab. Other words are not expanded, because they
+    /// Replaces a first word such as `$PHP` with its value. Other words are not expanded, because they
     /// can become part of the job's name and a variable may hold a secret.
     fn expand_program(&mut self, words: &[String]) -> Option<Vec<String>> {
         let (first, rest) = words.split_first().filter(|_| self.expansions < MAX_EXPANSIONS)?;
         let name = first.strip_prefix('$')?.trim_matches(['{', '}']);
-        let value = self.variables.get(name).filter(|value| value.len() <= MAX_EXPANDED_BYTES)?;
+        let value = (self.variable)(name).filter(|value| value.len() <= MAX_EXPANDED_BYTES)?;
         self.expansions += 1;
         Some(value.split_whitespace().map(str::to_owned).chain(rest.iter().cloned()).collect())
     }
 }
 
 /// Skips leading shell keywords and variable assignments.
-fn skip_prefix(words: &[String]) -> &[String] {
+pub(crate) fn skip_prefix(words: &[String]) -> &[String] {
     let is_prefix = |word: &&String| is_listed(KEYWORDS, word) || is_assignment(word);
     &words[words.iter().take_while(is_prefix).count()..]
 }
@@ -176,13 +207,11 @@ fn is_assignment(word: &str) -> bool {
 
 /// Parses the last line of `text`, with the variables that the lines before it set.
 #[cfg(test)]
-pub(super) fn parse_for_test(text: &str) -> Script {
+pub(crate) fn parse_for_test(text: &str) -> Script {
     let (settings, line) = text.rsplit_once('\n').unwrap_or(("", text));
-    let mut variables = Variables::default();
-    for (number, setting) in settings.lines().enumerate() {
-        variables.set(number, super::variable::parse(setting).unwrap());
-    }
-    Script::parse(line, &variables)
+    let variable =
+        |name: &str| settings.lines().rev().find_map(|setting| setting.strip_prefix(name)?.strip_prefix('='));
+    Script::parse(line, variable("SHELL").unwrap_or("/bin/sh"), &variable)
 }
 
 #[cfg(test)]

@@ -6,7 +6,7 @@ use super::options::{Arguments, Syntax, is_listed};
 use super::program::{Inner, Program, base_name, has_program_extension, runs_another};
 
 /// Most tools can wait without a limit, but `wait_for` needs one. Owed runs have the same.
-pub(super) const LONGEST_WAIT_SECONDS: u64 = 7 * 24 * 60 * 60;
+pub(crate) const LONGEST_WAIT_SECONDS: u64 = 7 * 24 * 60 * 60;
 
 const FOREVER: WhenHeld = WhenHeld::Wait { seconds: LONGEST_WAIT_SECONDS };
 
@@ -33,7 +33,7 @@ const OTHER_WORDS: [&str; 7] = ["block", "clock", "deadlock", "lockdown", "locko
 const LOCK_DIRECTORIES: [&str; 5] = ["/run/", "/var/run/", "/var/lock/", "/tmp/", "/var/tmp/"];
 
 /// A lock that a program takes.
-pub(super) struct TakenLock<'a> {
+pub(crate) struct TakenLock<'a> {
     /// The name of the program.
     pub tool: &'a str,
     /// The file, key or port, if the arguments show it.
@@ -44,7 +44,7 @@ pub(super) struct TakenLock<'a> {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Scope {
+pub(crate) enum Scope {
     Host,
     Cluster,
     /// The program is known only by its name.
@@ -53,14 +53,14 @@ pub(super) enum Scope {
 
 /// What a program does if its lock is held.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum WhenHeld {
+pub(crate) enum WhenHeld {
     Skip,
     Wait { seconds: u64 },
     Replace,
     Unknown,
 }
 
-pub(super) fn find(program: &Program) -> Option<TakenLock<'_>> {
+pub(crate) fn find(program: &Program) -> Option<TakenLock<'_>> {
     let tool = program.name();
     let Some(syntax) = syntax(tool) else { return site_script(tool, &program.arguments) };
     let arguments = syntax.parse(&program.arguments);
@@ -84,13 +84,13 @@ pub(super) fn find(program: &Program) -> Option<TakenLock<'_>> {
 }
 
 /// Returns what `program` runs, if it is a lock tool.
-pub(super) fn inner(program: &Program) -> Option<Inner<'_>> {
+pub(crate) fn inner(program: &Program) -> Option<Inner<'_>> {
     let without_lock = || Some(Inner::Command(syntax("chpst")?.parse(&program.arguments).command));
     find(program).map(|lock| lock.command).or_else(|| (program.name() == "chpst").then(without_lock)?)
 }
 
 /// Returns whether the program `name` has no use other than to run a command. The others are also common user names.
-pub(super) fn is_wrapper(name: &str) -> bool {
+pub(crate) fn is_wrapper(name: &str) -> bool {
     syntax(name).is_some() && !matches!(name, "consul" | "etcdctl" | "solo")
 }
 
@@ -138,7 +138,7 @@ fn wait_at_most(text: &str) -> WhenHeld {
 }
 
 /// Reads a number of seconds, and rounds it up.
-pub(super) fn whole_seconds(text: &str) -> Option<u64> {
+pub(crate) fn whole_seconds(text: &str) -> Option<u64> {
     Duration::try_from_secs_f64(text.parse().ok()?).ok().map(round_up)
 }
 
@@ -148,12 +148,12 @@ fn round_up(wait: Duration) -> u64 {
 
 impl WhenHeld {
     /// Gives up after `seconds`.
-    pub(super) fn after(seconds: u64) -> Self {
+    pub(crate) fn after(seconds: u64) -> Self {
         if seconds == 0 { Self::Skip } else { Self::Wait { seconds: seconds.min(LONGEST_WAIT_SECONDS) } }
     }
 
     /// Returns the TOML settings with the same effect. By default, a job is skipped if its lock is held.
-    pub(super) fn settings(self) -> Vec<String> {
+    pub(crate) fn settings(self) -> Vec<String> {
         let wait_for = |limit: &str| vec!["overlap = \"wait\"".to_owned(), format!("wait_for = \"{limit}\"")];
         match self {
             Self::Skip | Self::Unknown => Vec::new(),
