@@ -337,12 +337,22 @@ impl WaitingRuns {
                 && !self.choice.is_urgent(waiting.wait_until);
         }
         let delay = self.choice.delay(job, &waiting.trigger, waiting.attempt).await;
+        if !delay.is_zero() && state.seen_blocked.contains(&waiting.run) && self.awaits_cleanup(job).await {
+            state.yielding.remove(&waiting.run);
+            return !self.choice.is_urgent(waiting.wait_until);
+        }
         let (since, held_then) = state.yielding.entry(waiting.run).or_insert((now, held));
         // Only an attempt shows whether a lock with slots is full, so the others may have had no chance until this release.
         if held < *held_then {
             (*since, *held_then) = (now, held);
         }
         now.since(*since) < delay && !self.choice.is_urgent(waiting.wait_until)
+    }
+
+    /// An owed `on_stop` blocks a lock without holding a lease.
+    async fn awaits_cleanup(&self, job: &TypedJob) -> bool {
+        let lock = job.resource_on(&self.ctx.host.name);
+        job.lock_limit() == 1 && matches!(self.db.extensions().cleanups().holder(&lock).await, Ok(Some(_)))
     }
 
     async fn is_held_without_run(&self, job: &TypedJob) -> bool {
