@@ -104,6 +104,17 @@ impl DatabaseUrl {
         }
     }
 
+    /// Returns a text that changes with everything but the password. `Display` hides too much for that, because `options`
+    /// can select a schema. It must not be shown.
+    pub(crate) fn identity(&self) -> String {
+        let query = match self {
+            Self::Postgres(url) => url.text.split_once('?').map_or("", |(_, query)| query),
+            Self::Sqlite(_) => "",
+        };
+        let parameters: Vec<_> = query.split('&').filter(|parameter| !parameter.starts_with("password=")).collect();
+        format!("{self} {}", parameters.join("&"))
+    }
+
     pub(crate) fn schema(&self) -> Option<&SchemaName> {
         match self {
             Self::Postgres(url) => url.schema.as_ref(),
@@ -267,5 +278,12 @@ mod tests {
     fn redaction_keeps_harmless_parts() {
         let url = "postgres://cronlatch:x@db.internal:5432/cronlatch?sslmode=verify-full";
         assert_eq!(redact(url), "postgres://cronlatch:***@db.internal:5432/cronlatch?sslmode=verify-full");
+    }
+
+    #[test]
+    fn the_identity_has_the_options_but_not_the_password() {
+        let identity = |rest: &str| DatabaseUrl::parse(&format!("postgres://{rest}")).unwrap().identity();
+        assert_eq!(identity("u:one@h/d"), identity("u:two@h/d"));
+        assert_ne!(identity("h/d?options=-csearch_path%3Da"), identity("h/d?options=-csearch_path%3Db"));
     }
 }

@@ -52,7 +52,7 @@ impl Fingerprint {
     /// Covers the settings that only a restart applies. The password in the URL is not one of them.
     pub(crate) fn of_identity(Settings { database, daemon, .. }: &Settings) -> Self {
         let mut fingerprint = Self::default();
-        fingerprint.add("database.url", [&database.url]);
+        fingerprint.add("database.url", [database.url.identity()]);
         fingerprint.add("database.schema", database.url.schema());
         fingerprint.add("daemon.host", [&daemon.host]);
         fingerprint.add("daemon.state_dir", daemon.state_dir.as_ref().map(|path| path.display()));

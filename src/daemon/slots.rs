@@ -31,6 +31,7 @@ pub(crate) struct RunSlots {
     semaphore: Arc<Semaphore>,
     /// Set from the `host.full` event until slots are available again.
     saturation: Mutex<Option<Saturation>>,
+    surplus: Mutex<Surplus>,
     queued_triggers: AtomicUsize,
     /// The number of runs of each job, including those in a retry delay.
     active: watch::Sender<HashMap<JobName, usize>>,
@@ -39,6 +40,14 @@ pub(crate) struct RunSlots {
     longest_kill_grace: Mutex<Duration>,
     /// The jobs whose latest attempt on this host failed, and whether the latest of all did.
     failures: Mutex<(BTreeSet<JobName>, bool)>,
+}
+
+/// The runs that found no slot after `max_running_jobs` was lowered.
+#[derive(Debug, Default)]
+struct Surplus {
+    runs: BTreeSet<RunId>,
+    /// The slots that other runs have freed since, at most one for each of them.
+    slots: Vec<Slot>,
 }
 
 #[derive(Debug)]
@@ -60,6 +69,7 @@ impl RunSlots {
             max,
             semaphore: Arc::new(Semaphore::new(max.max(1) as usize)),
             saturation: Mutex::default(),
+            surplus: Mutex::default(),
             queued_triggers: AtomicUsize::new(0),
             active: watch::Sender::default(),
             recording: watch::Sender::default(),
@@ -109,7 +119,8 @@ impl RunSlots {
 
     /// Returns the number of slots in use, including those of claims in progress.
     pub(crate) fn in_use(&self) -> usize {
-        self.total().saturating_sub(self.free())
+        let surplus = self.surplus.lock();
+        self.total().saturating_sub(self.free()) + surplus.runs.len() - surplus.slots.len()
     }
 
     /// Like [`Self::in_use`], plus the runs that have freed their slots and are not recorded yet.
@@ -150,6 +161,23 @@ impl RunSlots {
             id: RunId::generate(),
             slot: Mutex::new(slot),
         }
+    }
+
+    /// Like [`Self::track`], for a run that continues after a handover even if there is no slot for it.
+    pub(crate) fn track_inherited(self: &Arc<Self>, job: &Job) -> ActiveRun {
+        let active = self.track(job, self.try_acquire());
+        if active.slot.lock().is_none() {
+            self.surplus.lock().runs.insert(active.id);
+        }
+        active
+    }
+
+    /// Frees the slot of a run, unless a surplus run lacks one.
+    fn give_back(&self, run: RunId, slot: Option<Slot>) {
+        let Surplus { runs, slots } = &mut *self.surplus.lock();
+        runs.remove(&run);
+        slots.extend(slot);
+        slots.truncate(runs.len());
     }
 
     /// Waits for the results that are being recorded now. Later ones do not count, because a busy host always has some.
@@ -216,7 +244,7 @@ impl ActiveRun {
             false
         });
         // The run that gets the slot must find this one among the unrecorded.
-        drop(freed);
+        self.slots.give_back(self.id, freed);
     }
 
     pub(crate) fn ended(&self, result: &RunResult) {
@@ -231,7 +259,7 @@ impl ActiveRun {
 
     pub(crate) fn release(&self) {
         self.slots.recording.send_if_modified(|recording| recording.remove(&self.id).is_some());
-        *self.slot.lock() = None;
+        self.slots.give_back(self.id, self.slot.lock().take());
     }
 
     pub(crate) async fn reacquire(&self) {

@@ -3,6 +3,7 @@
 use std::fs;
 use std::net::{TcpListener, TcpStream};
 use std::process::Command;
+use std::time::Duration;
 
 use rustix::process::Signal;
 use serde_json::Value;
@@ -19,7 +20,7 @@ use crate::support::output::CommandOutput;
 use crate::support::postgres::{Cluster, Port};
 use crate::support::proxy::{Mode, Proxy};
 use crate::support::schedule::{EVERY_SECOND, NEVER, Schedule};
-use crate::support::wait::{WAIT_TIMEOUT, eventually};
+use crate::support::wait::{WAIT_TIMEOUT, eventually, stays};
 
 const APPLIED: &str = "daemon.settings_applied";
 const REFUSED: &str = "daemon.reload_refused";
@@ -113,7 +114,7 @@ fn unusable_settings_are_alerted_and_the_listener_and_jobs_continue() {
         if index == 0 {
             let mut status = command(&fleet.config_path("a"), &["status"]);
             let status =
-                CommandOutput::from(status.env("STATE_DIRECTORY", fleet.folder().join("a/state-a")).output().unwrap());
+                CommandOutput::from(status.env("STATE_DIRECTORY", fleet.folder().join("state-a")).output().unwrap());
             assert!(status.stdout.contains("http.listen"), "{status:?}");
         }
         reload(&fleet, &daemon, &config, "daemon.reloaded");
@@ -157,4 +158,29 @@ fn watched_files_change_the_format_of_the_log() {
     eventually("a line of text", WAIT_TIMEOUT, || daemon.log().stray_lines().iter().any(|line| line.contains(APPLIED)));
     fleet.configure("a", &config);
     daemon.wait_for_event(APPLIED, |_| true);
+}
+
+#[test]
+fn a_lowered_limit_counts_the_runs_that_exceed_it() {
+    let fleet = Fleet::new();
+    let database = Database::sqlite_in(fleet.folder());
+    let long = ["one", "two", "three", "four"];
+    let schedule = Schedule::new(&fleet, &database).job("next", NEVER, "ls *.end | wc -l >count", &[]);
+    let waits = "until test -e $CRONLATCH_JOB.end; do sleep 0.05; done";
+    let config = long.iter().fold(schedule, |schedule, job| schedule.job(job, NEVER, waits, &[])).on("a");
+    let daemon = launch(&fleet, "a", &config);
+    daemon.wait_for_event("daemon.started", |_| true);
+    for job in long {
+        fleet.trigger("a", job);
+        daemon.wait_for_event("run.started", |event| event["job"] == job);
+    }
+    reload(&fleet, &daemon, &config.replace("[daemon]", "[daemon]\nmax_running_jobs = 1"), APPLIED);
+    fleet.trigger("a", "next");
+    for job in long {
+        stays("the host is full", Duration::from_millis(700), || !fleet.folder().join("count").exists());
+        fs::write(fleet.folder().join(format!("{job}.end")), "").unwrap();
+        daemon.wait_for_event("run.succeeded", |event| event["job"] == job);
+    }
+    daemon.wait_for_event("run.succeeded", |event| event["job"] == "next");
+    assert_eq!(fs::read_to_string(fleet.folder().join("count")).unwrap(), "4\n");
 }

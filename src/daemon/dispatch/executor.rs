@@ -164,11 +164,10 @@ impl Execute for RunExecutor {
 impl RunExecutor {
     /// Resumes supervising a run that was detached for an upgrade, in a task of its own.
     pub(crate) fn resume(self: &Arc<Self>, run: DetachedRun) {
-        // If the new version has fewer slots than there are runs, the rest continue without one.
-        let (this, slot) = (self.clone(), self.slots.try_acquire());
+        let this = self.clone();
+        let assignment = run.assignment().clone();
+        let active = self.slots.track_inherited(&assignment.job);
         self.ctx.tasks.spawn(async move {
-            let assignment = run.assignment().clone();
-            let active = this.slots.track(&assignment.job, slot);
             this.supervise(&assignment, active, |host| this.runner.resume_in(Some(host), run)).await;
         });
     }

@@ -90,17 +90,26 @@ impl MonitorTask {
     /// Starts the first fork server, and spawns the task.
     #[expect(clippy::disallowed_methods, reason = "`ForkServerMonitor` keeps the handle and aborts the task on drop")]
     pub(super) fn start(mut self) -> io::Result<ForkServerMonitor> {
-        let server = self.start_server()?;
-        let (sender, current) = watch::channel(Some(server.socket.clone()));
+        let server = match self.start_server() {
+            // After a handover, an error would stop the inherited jobs, which may be what has used up the processes.
+            Err(_) if !self.shims.alive().is_empty() => None,
+            started => Some(started?),
+        };
+        let (sender, current) = watch::channel(server.as_ref().map(|server| server.socket.clone()));
         Ok(ForkServerMonitor { current, task: tokio::spawn(async move { self.run(server, sender).await }) })
     }
 
     /// Restarts the fork server whenever it dies. Running jobs are unaffected, because they have their own channels.
-    async fn run(&mut self, mut server: ForkServerProcess, current: watch::Sender<Option<ServerSocket>>) {
+    async fn run(&mut self, mut first: Option<ForkServerProcess>, current: watch::Sender<Option<ServerSocket>>) {
         let mut backoff = Backoff::new(FIRST_PAUSE, MAX_PAUSE);
         // The initial start counts as the first attempt.
         backoff.next_delay();
         loop {
+            let mut server = match first.take() {
+                Some(server) => server,
+                None => self.restart_server(&mut backoff).await,
+            };
+            current.send_replace(Some(server.socket.clone()));
             let started_at = tokio::time::Instant::now();
             let status = self.maintain_until_exit(&mut server).await;
             current.send_replace(None);
@@ -109,17 +118,19 @@ impl MonitorTask {
                 backoff.reset();
             }
             events::fork_server_died(&status);
-            server = loop {
-                tokio::time::sleep(backoff.next_delay()).await;
-                match self.start_server() {
-                    Ok(server) => break server,
-                    Err(error) => {
-                        events::fork_server_died(&format!("restart failed: {error}"));
-                        self.sweep_orphans();
-                    }
+        }
+    }
+
+    async fn restart_server(&mut self, backoff: &mut Backoff) -> ForkServerProcess {
+        loop {
+            tokio::time::sleep(backoff.next_delay()).await;
+            match self.start_server() {
+                Ok(server) => break server,
+                Err(error) => {
+                    events::fork_server_died(&format!("restart failed: {error}"));
+                    self.sweep_orphans();
                 }
-            };
-            current.send_replace(Some(server.socket.clone()));
+            }
         }
     }
 

@@ -4,8 +4,10 @@ use std::cell::{Cell, RefCell};
 use std::convert::Infallible;
 use std::path::Path;
 use std::sync::Arc;
+use std::time::Duration;
 
 use tokio::sync::{Notify, mpsc, watch};
+use tokio::time::timeout;
 
 use super::options::state_dir;
 use super::switch::{self, Switch};
@@ -15,6 +17,9 @@ use crate::daemon::{ConfigValidity, JobSet, SwitchRequest, SystemdNotifier};
 use crate::events;
 use crate::operator::load_record::LoadRecord;
 use crate::shim;
+
+/// A daemon takes new jobs at once, unless it is still connecting.
+const STARTUP_WAIT: Duration = Duration::from_secs(5);
 
 /// The result of the latest load. It outlives a daemon, so that reloads still apply after a handover in this process.
 pub(super) struct LoadedJobs {
@@ -158,8 +163,17 @@ impl Reloader<'_> {
     async fn request_switch(&self, mut jobs_in_use: watch::Receiver<Arc<JobSet>>) -> Infallible {
         let settings = self.jobs.switch.borrow().as_ref().map(|switch| switch.settings.clone());
         if let Some(settings) = settings {
-            jobs_in_use.changed().await.ok();
-            let cause = switch::request(&settings, &self.switches).await;
+            // The handover needs the database, so it cannot repair the settings with which the daemon reaches that.
+            let advice = if settings.database == self.settings.database {
+                ""
+            } else {
+                "; if the old `[database]` settings no longer work, restart the daemon"
+            };
+            if timeout(STARTUP_WAIT, jobs_in_use.changed()).await.is_err() {
+                events::settings_delayed(&format!("the daemon has not connected to the database yet{advice}"));
+                jobs_in_use.changed().await.ok();
+            }
+            let cause = switch::request(&settings, &self.switches, advice).await;
             self.jobs.switch.take();
             self.config_valid.set_problem(Some(self.jobs.record_unusable(&cause)));
         }

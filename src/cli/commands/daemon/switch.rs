@@ -1,8 +1,8 @@
 //! Applies changed settings without stopping a job.
 //!
 //! A daemon's settings are fixed, so it hands its work over to a new daemon, as in an upgrade. No program is executed, so a
-//! reload never activates a new version, and the files are not read again after they were checked. Whatever can fail is
-//! tried before the handover.
+//! reload never activates a new version, and the files are not read again after they were checked. The new settings are
+//! tried before the handover, which then needs only the threads that the old daemon has freed.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,7 +12,7 @@ use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 
 use super::http_server;
-use super::options::{check_log, describe_database, state_dir};
+use super::options::{check_log, state_dir};
 use super::stores::{Stores, check_database, open_stores};
 use crate::cli::database::{CALL_TIMEOUT, IfMissing, open_store};
 use crate::cli::{Failure, internal_error};
@@ -60,8 +60,9 @@ impl Switch {
     }
 }
 
-/// Asks the daemon to hand over, which ends it. Returns only if that has failed for good, with the reason. Cancel safe.
-pub(super) async fn request(settings: &Settings, daemon: &mpsc::Sender<SwitchRequest>) -> String {
+/// Asks the daemon to hand over, which ends it. Returns only if that has failed for good, with the reason.
+/// `advice` follows each of the daemon's refusals. Cancel safe.
+pub(super) async fn request(settings: &Settings, daemon: &mpsc::Sender<SwitchRequest>, advice: &str) -> String {
     let mut failures = 0;
     loop {
         if let Err(failure) = wait_for_database(settings).await {
@@ -74,6 +75,7 @@ pub(super) async fn request(settings: &Settings, daemon: &mpsc::Sender<SwitchReq
         }
         // There is no answer if a signal has interrupted the attempt.
         let Ok(obstacle) = refusal.await else { continue };
+        let obstacle = obstacle + advice;
         failures += 1;
         if failures == MAX_ATTEMPTS {
             return obstacle;
@@ -111,7 +113,7 @@ async fn try_database(settings: &Settings) -> Result<Result<(), StoreError>, Fai
 /// database under the host's name, and the state directory has their host locks and the record of their processes.
 pub(super) fn keep_identity(new: &mut Settings, current: &Settings) -> Vec<&'static str> {
     let mut sections = Vec::new();
-    if describe_database(new) != describe_database(current) {
+    if new.database.url.identity() != current.database.url.identity() {
         // The other keys, such as `password_file`, may be meant for the new database.
         new.database.clone_from(&current.database);
         sections.push("[database]");
