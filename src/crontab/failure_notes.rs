@@ -2,7 +2,7 @@
 
 use super::lints::truncate;
 use super::note::{Note, NoteKind};
-use crate::shell::hidden_failure::{Cause, find_all, is_printed};
+use crate::shell::hidden_failure::{Cause, filter_advice, find_all, is_printed};
 use crate::shell::script::Script;
 
 const ALERT_ON_OUTPUT: &str = "To be alerted whenever the job prints something, as with cron's mail, set \
@@ -28,7 +28,7 @@ pub(super) fn check(line: usize, script: &Script) -> Option<(Note, bool)> {
         }
     }
     if sentences.contains(&fix(Cause::Pipe)) {
-        sentences.extend(failing_filter(script));
+        sentences.extend(filter_advice(script));
     }
     let problem = problem(&truncate(program.name()), cause);
     Some((Note::new(line, NoteKind::Differs, problem, sentences.join(" ")), is_printed))
@@ -54,7 +54,10 @@ fn problem(name: &str, cause: Cause) -> String {
 fn fix(cause: Cause) -> &'static str {
     match cause {
         Cause::Fallback => "To record the failure, write the part after `||` as `{ ...; exit 1; }`.",
-        Cause::Pipe | Cause::Search => "To record a failure in the pipeline, run it with `bash -o pipefail -c '...'`.",
+        Cause::Pipe | Cause::Search => {
+            "To record a failure in the pipeline, let `bash -o pipefail` run it, as in \
+             `command = [\"/bin/bash\", \"-o\", \"pipefail\", \"-c\", \"...\"]` instead of `shell`."
+        }
         Cause::Sequence => "To record the failure, join the commands with `&&`.",
         Cause::Guard => {
             "If the condition tests whether this host should do the work, use `exit 99` where the work is skipped, and \
@@ -64,13 +67,4 @@ fn fix(cause: Cause) -> &'static str {
         Cause::Inverted => "To record a finding as a failure, write the line as `if ...; then exit 1; fi`.",
         Cause::Wait => "To record the failure, make each command a job of its own.",
     }
-}
-
-/// With `pipefail`, these filters would turn healthy runs into failures.
-fn failing_filter(script: &Script) -> impl Iterator<Item = &'static str> {
-    let has_search = script.programs().any(|program| program.name().ends_with("grep") && program.name() != "pgrep");
-    let has_head = script.programs().any(|program| program.name() == "head");
-    let search = has_search.then_some("Write the search as `{ ... || true; }`, because it fails if nothing matches.");
-    let head = has_head.then_some("Replace `head` with `sed -n 1,10p`, which does not close the pipe early.");
-    search.into_iter().chain(head)
 }

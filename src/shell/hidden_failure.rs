@@ -86,8 +86,22 @@ pub(crate) fn can_print(script: &Script) -> bool {
     let mut reads_pipe = false;
     visibility(script).into_iter().any(|(step, visible)| {
         let is_filter = std::mem::replace(&mut reads_pipe, step.operator == Operator::Pipe);
-        !step.is_setup() && !runs(step, SENDERS) && (visible.stdout || visible.stderr && !is_filter)
+        !step.is_setup()
+            && !(is_filter && runs(step, SENDERS))
+            && (visible.stdout || visible.stderr && !is_filter && !runs(step, "echo printf"))
     })
+}
+
+/// Returns advice for the filters that would turn healthy runs into failures once each exit code of a pipeline counts.
+pub(crate) fn filter_advice(script: &Script) -> impl Iterator<Item = &'static str> {
+    let pairs = script.with_nested().into_iter().flat_map(|script| script.steps.windows(2));
+    let filters: Vec<&Step> = pairs.filter(|pair| pair[0].operator == Operator::Pipe).map(|pair| &pair[1]).collect();
+    let search = filters
+        .iter()
+        .any(|step| is_search(step) && !checks_output(step))
+        .then_some("If the search may find nothing, write it as `{ ... || true; }`.");
+    let head = filters.iter().any(|step| runs(step, "head")).then_some("With `pipefail`, write the program before `head` as `{ ... || [ $? = 141 ]; }`, because `head` can end it early.");
+    search.into_iter().chain(head)
 }
 
 /// `shell` is the program that runs a nested `script`. Its options apply only to that.
@@ -96,11 +110,9 @@ fn collect<'a>(script: &'a Script, shell: Option<&Program>, found: &mut Vec<Find
     let arguments = shell.map(|shell| &shell.arguments[..]);
     let options: Vec<&String> =
         steps.iter().filter_map(|step| step.builtin("set")).chain(arguments).flatten().collect();
-    let is_errexit =
-        |word: &&String| *word == "errexit" || (word.starts_with('-') && !word.starts_with("--") && word.contains('e'));
     let checks_pipes =
         options.iter().any(|word| *word == "pipefail") || steps.iter().any(|step| step.reads_pipe_status);
-    let hidden = hidden_exit_codes(steps, options.iter().any(is_errexit));
+    let hidden = hidden_exit_codes(steps, arguments.and_then(sets_errexit).unwrap_or(false));
     found
         .extend(hidden.into_iter().filter(|(_, cause)| !checks_pipes || !matches!(cause, Cause::Pipe | Cause::Search)));
     found.extend(final_test(steps));
@@ -111,10 +123,17 @@ fn collect<'a>(script: &'a Script, shell: Option<&Program>, found: &mut Vec<Find
     }
 }
 
-fn hidden_exit_codes(steps: &[Step], stops_at_errors: bool) -> Vec<Finding<'_>> {
+/// Returns whether the options of `set` or of a shell turn `-e` on or off, if they do either.
+fn sets_errexit(options: &[String]) -> Option<bool> {
+    let is_short = |word: &&String| word.starts_with(['-', '+']) && !word.starts_with("--") && word.contains('e');
+    let long = options.windows(2).find(|pair| pair[1] == "errexit").map(|pair| &pair[0]);
+    options.iter().find(is_short).or(long).map(|word| word.starts_with('-'))
+}
+
+fn hidden_exit_codes(steps: &[Step], mut stops_at_errors: bool) -> Vec<Finding<'_>> {
     let last_failing_exit = steps.iter().rposition(can_exit_with_failure);
     let last_bare_wait = steps.iter().rposition(|step| step.builtin("wait").is_some_and(|ids| ids.is_empty()));
-    let ends_with_search = matches!(steps, [.., before, last] if before.operator == Operator::Pipe && is_search(last));
+    let ends_with_search = matches!(steps, [.., before, last] if before.operator == Operator::Pipe && is_search(last) && !checks_output(last));
     let mut found = Vec::new();
     // The latest program whose failure would still be the exit code.
     let mut pending = None;
@@ -127,10 +146,14 @@ fn hidden_exit_codes(steps: &[Step], stops_at_errors: bool) -> Vec<Finding<'_>> 
         pending = work.or(pending.filter(|_| !step.has_keyword("if elif while until")));
         let is_condition = step.operator == Operator::Or || next.has_keyword("then");
         let is_examined = is_condition || next.reads_status || next.reads_pipe_status;
-        let is_handled = is_examined && last_failing_exit > Some(at) || ends_in_failure(rest);
+        let is_tested_last = next.reads_status && steps.last().is_some_and(is_test);
+        let is_handled = is_examined && last_failing_exit > Some(at) || is_tested_last || ends_in_failure(rest);
+        stops_at_errors = step.builtin("set").and_then(sets_errexit).unwrap_or(stops_at_errors);
         let unchecked = before_and.take();
         let (program, cause) = match step.operator {
-            Operator::Pipe if checks_output(next) => continue,
+            Operator::Pipe if rest.iter().find(|step| step.operator != Operator::Pipe).is_some_and(checks_output) => {
+                continue;
+            }
             Operator::Pipe => (work, if ends_with_search { Cause::Search } else { Cause::Pipe }),
             Operator::Background => (pending.take().filter(|_| last_bare_wait > Some(at)), Cause::Wait),
             _ if is_guard(step, rest) => (pending.take().or(tested_program(step)), Cause::Guard),
@@ -159,7 +182,11 @@ fn ends_in_failure(rest: &[Step]) -> bool {
             || step.has_keyword("if")
             || !matches!(step.operator, Operator::Sequence | Operator::Pipe)
     });
-    last.is_some_and(can_exit_with_failure)
+    // `exit` and `exit $?` pass on the code of only the command before them.
+    let keeps_code = |step: &Step| step.reads_status || step.builtin("exit").is_some_and(<[_]>::is_empty);
+    last.is_some_and(|last| {
+        can_exit_with_failure(last) && (!keeps_code(last) || std::ptr::eq(last, &raw const rest[0]))
+    })
 }
 
 /// Judges the `step` before `||` or `then`. Unlike `work`, a mere test matters only if the `branch` just reports it.

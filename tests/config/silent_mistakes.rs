@@ -44,6 +44,7 @@ fn a_script_is_reported_exactly_if_it_loses_a_failure_by_accident() {
         "rm missing || true\nexpr \\\n  0 <<END\na | b\nc\nEND\n# done\n",
         "case a in a|b) expr 0;; *) expr 1;; esac",
         "dump() { expr 0; }\ndump",
+        "dump() { expr 0 | cat; }\ndump",
     ] {
         let output = Command::new("/bin/sh").args(["-c", script]).current_dir(&directory).output().unwrap();
         let found = shell_warnings(script);

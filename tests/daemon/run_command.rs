@@ -178,7 +178,8 @@ fn env_needs_no_database_and_masks_secrets() {
     ] {
         assert!(answer.stdout.lines().any(|actual| actual == line), "{line}: {answer:?}");
     }
-    assert!(!answer.stdout.contains("hunter") && answer.stderr.contains("3 values masked"), "{answer:?}");
+    assert!(!answer.stdout.contains("hunter") && answer.stderr.contains("2 values masked"), "{answer:?}");
+    assert!(answer.stderr.contains("not masked in the job's output: A;"), "{answer:?}");
     let revealed = cronlatch(&config, &["env", "job", "--reveal"]);
     assert!(revealed.stdout.contains("\nA=hunter2\n") || revealed.stdout.starts_with("A=hunter2\n"), "{revealed:?}");
     assert_eq!(revealed.stderr, "");
@@ -187,7 +188,10 @@ fn env_needs_no_database_and_masks_secrets() {
         let objects: Vec<serde_json::Value> = serde_json::from_str(&objects).unwrap();
         objects.into_iter().find(|object| object["name"] == name).unwrap()
     };
-    assert_eq!(variable("A"), serde_json::json!({"name": "A", "value": null, "masked": true, "source": "env_file"}));
+    assert_eq!(
+        variable("A"),
+        serde_json::json!({"name": "A", "value": null, "masked": true, "masked_in_output": false, "source": "env_file"})
+    );
     assert_eq!((&variable("MODE")["source"], &variable("LINES")["value"]), (&"env".into(), &"a\nb".into()));
     assert_eq!(variable("CRONLATCH_RUN_ID")["source"], "run");
 

@@ -121,7 +121,7 @@ fn trigger_pause_force_release_and_drain_print_the_documented_output() {
 #[test]
 fn parameters_rerun_run_and_env_print_the_documented_output() {
     let day = r#"parameters = { day = { pattern = '\d{4}-\d\d-\d\d|yesterday', default = "yesterday" } }"#;
-    let secrets = r#"env = { API_TOKEN = "a", PGPASSWORD = "b" }"#;
+    let secrets = r#"env = { API_TOKEN = "a-token", PGPASSWORD = "a-password" }"#;
     let shell = "echo report of $CRONLATCH_PARAM_DAY; test $CRONLATCH_PARAM_DAY != 2026-11-31";
     let cluster = Cluster::start(&TWO_HOSTS, |schedule| schedule.job("report", NEVER, shell, &[day, secrets]));
     cluster.assert_session(JOBS, "## Parameters");

@@ -54,7 +54,7 @@ fn alert_on_output_is_offered_exactly_if_the_failure_is_printed() {
 
 #[test]
 fn a_changed_line_fails_exactly_if_its_program_does() {
-    const PIPEFAIL: &str = "`bash -o pipefail -c '...'`";
+    const PIPEFAIL: &str = "`bash -o pipefail`";
     let cases: [(&str, &[&str], &str); 12] = [
         ("job || echo failed; date", &["`{ ...; exit 1; }`"], "job || { echo failed; exit 1; }; date"),
         ("job 2>&1 | logger", &[PIPEFAIL], "bash -o pipefail -c 'job 2>&1 | logger'"),
@@ -63,7 +63,11 @@ fn a_changed_line_fails_exactly_if_its_program_does() {
             &[PIPEFAIL, "`{ ... || true; }`"],
             "bash -o pipefail -c 'job 2>&1 | { grep -v x >>log || true; }'",
         ),
-        ("job 99999 | head", &[PIPEFAIL, "`sed -n 1,10p`"], "bash -o pipefail -c 'job 99999 | sed -n 1,10p'"),
+        (
+            "job 99999 | head",
+            &[PIPEFAIL, "`{ ... || [ $? = 141 ]; }`"],
+            "bash -o pipefail -c '{ job 99999 || [ $? = 141 ]; } | head'",
+        ),
         ("job; date", &["with `&&`"], "job && date"),
         ("job | logger; date", &[PIPEFAIL, "with `&&`"], "bash -o pipefail -c 'job | logger' && date"),
         ("if ! job; then echo no; fi", &["run `exit 1`"], "if ! job; then echo no; exit 1; fi"),
@@ -107,7 +111,11 @@ fn the_keys_in_a_note_are_valid_for_its_job() {
         let mail = toml.lines().filter_map(|line| Some(line.split_once("add: ")?.1));
         let own = toml.lines().filter(|line| !line.starts_with('#'));
         let advised = setting.captures_iter(&notes).map(|found| found.get(1).unwrap().as_str());
-        let job: BTreeMap<_, _> = own.chain(advised).chain(mail).filter_map(|line| line.split_once(" = ")).collect();
+        let mut job: BTreeMap<_, _> =
+            own.chain(advised).chain(mail).filter_map(|line| line.split_once(" = ")).collect();
+        if job.contains_key("command") {
+            job.remove("shell");
+        }
         let keys: String = job.iter().map(|(key, value)| format!("{key} = {value}\n")).collect();
         let checked = Folder::new().check(&format!("[jobs.a]\n{keys}"));
         assert_eq!(checked.code, 0, "{keys}{checked:?}");

@@ -235,8 +235,14 @@ fn pass_env_overrides_the_file_but_not_env() {
     }
     assert!(listed.stderr.contains("took A, CRONLATCH_CONFIG, EMPTY from the calling environment"), "{listed:?}");
     assert!(!printed(&listed).contains("hunter"), "{listed:?}");
-    assert_eq!(objects[0], json!({"name": "A", "value": null, "masked": true, "source": "pass_env"}));
-    assert_eq!(objects[1], json!({"name": "B", "value": "job", "masked": false, "source": "env"}));
+    assert_eq!(
+        objects[0],
+        json!({"name": "A", "value": null, "masked": true, "masked_in_output": false, "source": "pass_env"})
+    );
+    assert_eq!(
+        objects[1],
+        json!({"name": "B", "value": "job", "masked": false, "masked_in_output": false, "source": "env"})
+    );
 }
 
 #[test]

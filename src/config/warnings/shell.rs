@@ -4,7 +4,7 @@ use super::programs::Program;
 use crate::config::document::describe_lookalike;
 use crate::config::problem::Problem;
 use crate::config::raw_job::RawJob;
-use crate::shell::hidden_failure::{Cause, find_all, is_printed};
+use crate::shell::hidden_failure::{Cause, filter_advice, find_all, is_printed};
 use crate::shell::script::{Script, skip_prefix};
 use crate::shell::words::{SimpleCommand, split_with_substitutions};
 
@@ -22,11 +22,13 @@ const CHECK_PIPE: &str = "Pass the data through a file, as in `FIRST > FILE && S
 pub fn hidden_failure(keys: &RawJob) -> Option<Problem> {
     let command = keys.command.located()?;
     let script = Script::of_argv(command.value.argv());
-    if script.with_nested().iter().any(|script| script.is_unordered) {
-        return None;
-    }
-    let is_accident = |cause: Cause| matches!(cause, Cause::Pipe | Cause::Search | Cause::Sequence);
-    let (program, cause) = find_all(&script).into_iter().find(|(_, cause)| is_accident(*cause))?;
+    let is_ordered = !script.with_nested().iter().any(|script| script.is_unordered);
+    let (program, cause) = find_all(&script).into_iter().find(|(program, cause)| match cause {
+        Cause::Sequence => is_ordered,
+        // The patterns of a `case` look like a pipeline of programs without arguments.
+        Cause::Pipe | Cause::Search => is_ordered || !program.arguments.is_empty(),
+        _ => false,
+    })?;
     if keys.notices.alert_on_output.value_or(false) && is_printed(&script, (program, cause)) {
         return None;
     }
@@ -38,9 +40,11 @@ pub fn hidden_failure(keys: &RawJob) -> Option<Problem> {
         ),
         _ => ("the pipe discards", CHECK_PIPE),
     };
+    let remedy: Vec<_> =
+        [remedy].into_iter().chain(filter_advice(&script).filter(|_| cause != Cause::Sequence)).collect();
     let name = program.name().split_whitespace().next().unwrap_or_default().escape_debug().to_string();
     let message = format!("If `{name:.60}` fails, the run can still succeed, because {effect} its exit code.");
-    Some(command.location.clone().secret().problem(message, remedy))
+    Some(command.location.clone().secret().problem(message, remedy.join(" ")))
 }
 
 /// Returns a message and a remedy for the first mistake. `shell` is the name of the shell that runs `script`.

@@ -4,12 +4,15 @@
 const SECRET_PARTS: [&str; 7] = ["PASS", "SECRET", "TOKEN", "KEY", "CREDENTIAL", "AUTH", "DSN"];
 
 /// Words that contain such a part by chance. Their plurals count too.
-const ORDINARY_WORDS: &str = "AUTHELIA AUTHENTIK BYPASS COMPASS HOTKEY KEYBOARD KEYCLOAK KEYDB KEYMAP KEYSPACE KEYSTONE \
+const ORDINARY_WORDS: &str = "AUTHELIA AUTHENTIK COMPASS HOTKEY KEYBOARD KEYCLOAK KEYDB KEYMAP KEYSPACE KEYSTONE \
     KEYWORD MONKEY PASSBOLT PASSENGER PASSIVE PASSTHROUGH SECRETARY TOKENIZER TURKEY VALKEY";
 
-/// Last words that name a property of a secret, as in `TOKEN_TTL`.
-const PROPERTIES: &str = "ALGORITHM COUNT DAYS DISABLED ENABLED EXPIRATION EXPIRY HOURS LENGTH LIFETIME LIMIT METHOD MINUTES \
-    MODE NAME PREFIX SECONDS SIZE TIMEOUT TTL TYPE";
+/// Abbreviations that raise doubt about such a word, as in `KEYCLOAK_ADMIN_PW`.
+const ABBREVIATIONS: &str = "CRED CREDS JWT PAT PIN PSK PSW PSWD PW PWD SALT SK";
+
+/// Words that name a property of the secret before them, as in `TOKEN_TTL`.
+const PROPERTIES: &str = "ALGORITHM COUNT DAYS DISABLED ENABLED EXPIRATION EXPIRY HOURS LENGTH LIFETIME LIMIT MAX METHOD \
+    MIN MINUTES MODE NAME PREFIX SECONDS SIZE TIMEOUT TTL TYPE";
 
 /// Last words that name a setting of authentication, as in `AUTH_USER`. After another word, they can say whose secret it is,
 /// as in `DB_PASSWORD_USER`.
@@ -19,19 +22,30 @@ const AUTH_SETTINGS: &str = "AUDIENCE BACKEND DATABASE DOMAIN DRIVER EMAIL ISSUE
 pub(crate) fn has_secret_name(name: &str) -> bool {
     // `GIT_AUTHOR_NAME` is no secret.
     let name = name.to_uppercase().replace("AUTHORIZ", "AUTH").replace("AUTHORIS", "AUTH").replace("AUTHOR", "");
-    let words: Vec<&str> = name.split(|c: char| !c.is_alphabetic()).filter(|word| !word.is_empty()).collect();
+    if !name.contains("_PWD") && !SECRET_PARTS.iter().any(|part| name.contains(part)) {
+        return false;
+    }
+    let words: Vec<&str> =
+        name.split(|c: char| !c.is_alphanumeric()).map(|word| word.trim_end_matches(char::is_numeric)).collect();
+    let has_any = |list: &str| words.iter().any(|word| is_listed(list, word));
+    let is_count = has_any("MAX MIN NUM");
+    let is_doubtful = has_any(ABBREVIATIONS);
     let last = words.last().copied().unwrap_or_default();
     let is_harmless = |word: &str| match word {
         "AUTH" | "OAUTH" | "AUTHENTICATION" => is_listed(AUTH_SETTINGS, last),
-        "TOKENS" | "KEYS" => words.iter().any(|word| is_listed("MAX MIN NUM", word)),
-        _ => is_listed(ORDINARY_WORDS, word),
+        "TOKENS" | "KEYS" => is_count,
+        _ => (is_listed(ORDINARY_WORDS, word) || is_listed(ORDINARY_WORDS, word.trim_end_matches('S'))) && !is_doubtful,
     };
-    let is_secret = |word: &&str| SECRET_PARTS.iter().any(|part| word.contains(part)) && !is_harmless(word);
-    (name.contains("_PWD") || words.iter().any(is_secret)) && !is_listed(PROPERTIES, last)
+    let is_secret = |word: &&str| {
+        word.starts_with("PWD") || SECRET_PARTS.iter().any(|part| word.contains(part)) && !is_harmless(word)
+    };
+    let Some(at) = words.iter().rposition(is_secret) else { return false };
+    let rest = &words[at + 1..];
+    rest.is_empty() || !rest.iter().all(|word| is_listed(PROPERTIES, word))
 }
 
 fn is_listed(list: &str, word: &str) -> bool {
-    list.split(' ').any(|item| matches!(word.strip_prefix(item), Some("" | "S")))
+    list.split(' ').any(|item| item == word)
 }
 
 #[cfg(test)]
@@ -48,7 +62,8 @@ mod tests {
     #[test]
     fn names_in_doubt_are_secrets() {
         let names = "PGPASSWORD APIKEY apiKeyProd SSHPASS KEYCLOAK_ADMIN_PASSWORD KEYCLOAKPASSWORD API_TOKENS KEY2 \
-                     DB_PASSWORD_USER AUTH_USER_PW AUTH_TOKEN_USER REDIS_AUTH AUTH_URL SECRET_KEY_BASE MAX_PASSWORD";
+                     DB_PASSWORD_USER AUTH_USER_PW AUTH_TOKEN_USER REDIS_AUTH AUTH_URL SECRET_KEY_BASE MAX_PASSWORD \
+                     SECRET_KEY_LIVE_MODE API_TOKEN_NO_EXPIRY API_TOKEN_90_DAYS BASIC_AUTH_USERS KEYCLOAK_ADMIN_PW";
         assert_eq!(names.split(' ').find(|name| !has_secret_name(name)), None);
     }
 }
