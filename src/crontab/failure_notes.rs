@@ -18,7 +18,7 @@ pub(super) fn check(line: usize, script: &Script) -> Option<(Note, bool)> {
         sentences.push(ALERT_ON_OUTPUT);
         if matches!(cause, Cause::Search | Cause::Inverted) {
             sentences
-                .push("In that case also set `success_codes = [0, 1]`, because a run without output exits with 1.");
+                .push("Unless you change the line, also set `success_codes = [0, 1]`, because it exits with 1 without output.");
         }
     }
     // A failure can be hidden twice, as in `dump | gzip; tidy`. The last `grep` of a search needs no advice of its own.

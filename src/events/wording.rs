@@ -66,7 +66,7 @@ fn meaning(code: ReasonCode) -> Option<&'static str> {
         ReasonCode::LeaseTooShort => "too little of the lease remained to start the job",
         ReasonCode::TooMany => "the job's limit on catch-up runs was reached",
         ReasonCode::TooOld => "the job's catch-up window has passed",
-        ReasonCode::Upgrading => "the daemon is being upgraded",
+        ReasonCode::Upgrading => "the daemon is being upgraded or is changing its settings",
         ReasonCode::WaitTimedOut => "the wait for the lock timed out",
         _ => return None,
     })

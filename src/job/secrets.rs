@@ -70,7 +70,9 @@ pub(crate) fn secrets_in(masking: Option<&Masking>, name: &str, value: &str) -> 
 /// Returns the ways to write `text` in a URL, which the errors of HTTP clients quote.
 fn percent_encoded(text: &str) -> impl Iterator<Item = String> {
     let encoded = [IN_QUERY, IN_PATH, IN_COMPONENT, IN_URL].map(|set| utf8_percent_encode(text, set).to_string());
-    encoded.into_iter().flat_map(|text| [text.replace("%20", "+"), text])
+    let lower_case = utf8_percent_encode(text, IN_QUERY)
+        .map(|part| if part.starts_with('%') { part.to_lowercase() } else { part.to_owned() });
+    encoded.into_iter().chain([lower_case.collect::<String>()]).flat_map(|text| [text.replace("%20", "+"), text])
 }
 
 /// Whether a variable only says where to find a secret or a service, as `PGPASSFILE` and `AUTH_HOST` do.
@@ -272,9 +274,14 @@ mod tests {
     #[test]
     fn masks_a_secret_that_a_client_has_put_into_a_url() {
         let secrets = secrets(None, &[("API_PASSWORD", "a+b/c= d!")]);
-        for form in
-            ["a%2Bb%2Fc%3D+d%21", "a%2Bb%2Fc%3D%20d%21", "a%2Bb/c%3D%20d%21", "a%2Bb%2Fc%3D%20d!", "a+b/c=%20d!"]
-        {
+        for form in [
+            "a%2Bb%2Fc%3D+d%21",
+            "a%2bb%2fc%3d+d%21",
+            "a%2Bb%2Fc%3D%20d%21",
+            "a%2Bb/c%3D%20d%21",
+            "a%2Bb%2Fc%3D%20d!",
+            "a+b/c=%20d!",
+        ] {
             assert_eq!(masked(&secrets, &["401 for /?p=", form, "&a"]), "401 for /?p=********&a", "{form}");
         }
     }

@@ -112,6 +112,8 @@ fn unusable_settings_are_alerted_and_the_listener_and_jobs_continue() {
         wait_for_alerts(2 * index + 1);
         TcpStream::connect(&own).unwrap();
         if index == 0 {
+            daemon.signal(Signal::USR2);
+            daemon.wait_for_event("daemon.upgrade_refused", |event| event["reason"].as_str().unwrap().contains(cause));
             let mut status = command(&fleet.config_path("a"), &["status"]);
             let status =
                 CommandOutput::from(status.env("STATE_DIRECTORY", fleet.folder().join("state-a")).output().unwrap());

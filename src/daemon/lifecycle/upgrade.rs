@@ -22,6 +22,9 @@ const CHECK_GRACE: Duration = Duration::from_secs(5);
 const QUIESCE_TIMEOUT: Duration = Duration::from_secs(10);
 const DETACH_TIMEOUT: Duration = Duration::from_secs(3);
 
+/// No run starts during the wait for a safe point. A change of settings gives up sooner, because it is tried again.
+const SWITCH_TIMEOUT: Duration = Duration::from_millis(1_500);
+
 /// A monitoring service that hangs must not prevent the upgrade.
 const PING_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -34,7 +37,7 @@ pub(super) async fn prepare(parts: &Components) -> Result<PreparedUpgrade, Strin
     let path = successor.path().display();
     check(parts, &successor).await.map_err(|why| format!("{path} failed the handover check: {why}"))?;
 
-    quiesce(parts).await.map_err(|obstacle| format!("{obstacle}; try again"))?;
+    quiesce(parts, QUIESCE_TIMEOUT).await.map_err(|obstacle| format!("{obstacle}; try again"))?;
     if !successor.is_unchanged() {
         return Err(format!("{path} has changed since it was checked; try again"));
     }
@@ -43,14 +46,14 @@ pub(super) async fn prepare(parts: &Components) -> Result<PreparedUpgrade, Strin
 
 /// Like [`prepare`], for a handover to a daemon of the running program.
 pub(super) async fn prepare_switch(parts: &Components) -> Result<PreparedUpgrade, String> {
-    quiesce(parts).await?;
+    quiesce(parts, SWITCH_TIMEOUT).await?;
     take_state(parts, None, BootInstant::now())
 }
 
-async fn quiesce(parts: &Components) -> Result<(), String> {
+async fn quiesce(parts: &Components, timeout: Duration) -> Result<(), String> {
     let ctx = &parts.ctx;
     ctx.handover.set_phase(HandoverPhase::Quiet);
-    wait_until_idle(parts, QUIESCE_TIMEOUT, || ctx.handover.counts().calm).await?;
+    wait_until_idle(parts, timeout, || ctx.handover.counts().calm).await?;
     // Outages are not part of the handover state.
     parts.db.record_outages().await.map_err(|error| format!("cannot record a database outage: {error}"))?;
     ctx.handover.set_phase(HandoverPhase::Rest);

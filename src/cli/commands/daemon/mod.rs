@@ -99,6 +99,7 @@ async fn serve(
 ) -> Result<DaemonExit, Failure> {
     let job_set = jobs.job_set.borrow().clone();
     let previous = settings.clone();
+    let is_switch = switch.is_some();
     let (store, http_store) = match switch {
         Some(switch) => switch.apply(settings),
         None => stores::open_stores(settings, &job_set)?,
@@ -111,7 +112,7 @@ async fn serve(
         }
         bound => bound?,
     };
-    jobs.record_settings(settings, &previous);
+    jobs.record_settings(settings, &previous, is_switch);
     let executable = executable.copy().map_err(internal_error("cannot duplicate the executable's file descriptor"))?;
     let options = options::daemon_options(path, settings);
     let daemon = match handover {
@@ -137,11 +138,13 @@ async fn serve(
         jobs_in_use: daemon.schedule(),
         switches: switch_sender,
     };
+    // A new version would use the refused settings, and could not return to the listener that works.
+    let upgrade_obstacle = || jobs.refusal().filter(|_| settings.http.is_some());
     let mut exit = tokio::select! {
         // The daemon is polled first, because a signal that is read after it has handed over would be lost.
         biased;
         exit = daemon.run_with_switches(control, job_sets, switches) => exit.map_err(Failure::from),
-        result = handle_signals(signals, &reload_requested, control_sender) => result.map(|never| match never {}),
+        result = handle_signals(signals, &reload_requested, control_sender, upgrade_obstacle) => result.map(|never| match never {}),
         () = reloader.run(&reload_requested) => Ok(DaemonExit::Stopped),
     };
     jobs.problem.replace(config_valid.problem());
@@ -194,6 +197,7 @@ async fn handle_signals(
     signals: Signals,
     reload: &Notify,
     control: mpsc::Sender<ControlMessage>,
+    upgrade_obstacle: impl Fn() -> Option<String>,
 ) -> Result<Infallible, Failure> {
     loop {
         let signal = signals.next().await.map_err(internal_error("cannot receive signals"))?;
@@ -202,7 +206,12 @@ async fn handle_signals(
             Signal::SIGHUP => reload.notify_one(),
             // These never wait for space in the channel, which could also delay a SIGTERM.
             Signal::SIGUSR1 => control.try_send(ControlMessage::State).ok().unwrap_or_default(),
-            Signal::SIGUSR2 => control.try_send(ControlMessage::Upgrade).ok().unwrap_or_default(),
+            Signal::SIGUSR2 => match upgrade_obstacle() {
+                Some(cause) => events::daemon_upgrade_refused(&format!(
+                    "the last reload must be repeated successfully first: {cause}"
+                )),
+                None => control.try_send(ControlMessage::Upgrade).ok().unwrap_or_default(),
+            },
             Signal::SIGINT => control.send(ControlMessage::Stop("SIGINT")).await.ok().unwrap_or_default(),
             _ => control.send(ControlMessage::Stop("SIGTERM")).await.ok().unwrap_or_default(),
         }

@@ -48,22 +48,24 @@ impl LoadedJobs {
         }
     }
 
-    /// Records the settings of a new daemon, and logs how they differ from the `previous` ones.
-    pub(super) fn record_settings(&self, settings: &Settings, previous: &Settings) {
+    /// Records the settings of a new daemon, and logs how a switch has changed the `previous` ones.
+    pub(super) fn record_settings(&self, settings: &Settings, previous: &Settings, is_switch: bool) {
         self.record.send_modify(|record| record.set_settings(settings));
-        if settings != previous {
+        if is_switch && settings != previous {
             events::settings_applied(&switch::changed_sections(settings, previous).join(", "));
         }
+    }
+
+    /// Returns why the settings of the latest reload are not in use.
+    pub(super) fn refusal(&self) -> Option<String> {
+        self.record.borrow().refusal.clone()
     }
 
     /// Logs and records why valid settings cannot be used. Returns the problem for the alert.
     pub(super) fn record_unusable(&self, cause: &str) -> String {
         events::settings_refused(cause);
         self.record.send_modify(|record| record.refusal = Some(cause.to_owned()));
-        format!(
-            "the new settings cannot be used, and the jobs continue: {}. Fix that and reload",
-            cause.trim_end_matches('.')
-        )
+        format!("the new settings cannot be used, and the jobs continue: {}", cause.trim_end_matches('.'))
     }
 }
 

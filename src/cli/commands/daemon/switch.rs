@@ -22,9 +22,9 @@ use crate::events;
 use crate::store::StoreError;
 use crate::telemetry::LogSetup;
 
-/// An attempt that fails has delayed new runs for up to ten seconds, so the daemon does not try for ever. The pause between
-/// attempts doubles, and all of them take about four minutes.
-const MAX_ATTEMPTS: u32 = 7;
+/// An attempt that fails has delayed new runs, so the daemon does not try for ever. The pause between
+/// attempts doubles, and all of them take about seven minutes.
+const MAX_ATTEMPTS: u32 = 8;
 const FIRST_PAUSE: Duration = Duration::from_secs(3);
 
 /// New settings, with everything that had to be opened for them.
@@ -106,7 +106,9 @@ async fn try_database(settings: &Settings) -> Result<Result<(), StoreError>, Fai
     let copy = settings.clone();
     let opened = spawn_blocking(move || open_store(&copy, CALL_TIMEOUT, IfMissing::Fail)).await;
     let store = opened.map_err(internal_error("cannot open the database"))??;
-    Ok(check_database(&store, settings).await)
+    // No setting affects a migration on SQLite, where it would only wait behind the daemon's own writes.
+    let is_sqlite = settings.database.url.sqlite_path().is_some();
+    Ok(if is_sqlite { store.check_schema().await } else { check_database(&store, settings).await })
 }
 
 /// Undoes the changes that only a restart applies, and returns their sections. Active runs hold their locks in the
