@@ -33,8 +33,8 @@ fn alerts_have_the_cluster_the_description_and_the_signal() {
     let sample = hook.wait_for("test", "test/job");
     assert!(sample["cluster"] == "prod" && sample["description"].is_string(), "{sample}");
 
-    // Only a restart moves the daemon to another cluster.
-    for (text, event) in [("[jobs", "config_invalid"), (&config.replace("'prod'", "'other'"), "config_valid")] {
+    // The database belongs to the first cluster, so the alerts keep its name.
+    for (text, event) in [(&config.replace("'prod'", "'other'"), "config_invalid"), (&config, "config_valid")] {
         fleet.configure("a", text);
         fleet["a"].signal(Signal::HUP);
         assert_eq!(hook.wait_for(event, "config/a")["cluster"], "prod");
