@@ -86,9 +86,8 @@ pub(crate) fn can_print(script: &Script) -> bool {
     let mut reads_pipe = false;
     visibility(script).into_iter().any(|(step, visible)| {
         let is_filter = std::mem::replace(&mut reads_pipe, step.operator == Operator::Pipe);
-        !step.is_setup()
-            && !(is_filter && runs(step, SENDERS))
-            && (visible.stdout || visible.stderr && !is_filter && !runs(step, "echo printf"))
+        let is_silent = step.is_setup() || is_filter && runs(step, SENDERS);
+        !is_silent && (visible.stdout || visible.stderr && !is_filter && !runs(step, "echo printf"))
     })
 }
 
