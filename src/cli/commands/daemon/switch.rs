@@ -63,9 +63,17 @@ impl Switch {
 /// Asks the daemon to hand over, which ends it. Returns only if that has failed for good, with the reason.
 /// `advice` follows each of the daemon's refusals. Cancel safe.
 pub(super) async fn request(settings: &Settings, daemon: &mpsc::Sender<SwitchRequest>, advice: &str) -> String {
+    request_after(|| wait_for_database(settings), daemon, advice).await
+}
+
+/// Waits for `is_ready` before each attempt.
+async fn request_after<F>(is_ready: impl Fn() -> F, daemon: &mpsc::Sender<SwitchRequest>, advice: &str) -> String
+where
+    F: Future<Output = Result<(), Failure>>,
+{
     let mut failures = 0;
     loop {
-        if let Err(failure) = wait_for_database(settings).await {
+        if let Err(failure) = is_ready().await {
             return failure.to_string();
         }
         let (request, refusal) = oneshot::channel();
@@ -138,4 +146,30 @@ pub(super) fn changed_sections(new: &Settings, old: &Settings) -> Vec<&'static s
         ("[http]", new.http != old.http),
     ];
     changed.into_iter().filter(|(_, changed)| *changed).map(|(section, _)| section).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::time::Instant;
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_switch_is_given_up_after_eight_refusals_and_an_interrupted_attempt_does_not_count() {
+        let (daemon, mut requests) = mpsc::channel::<SwitchRequest>(1);
+        let started = Instant::now();
+        let refuse = async {
+            drop(requests.recv().await);
+            for attempt in 1..=8 {
+                requests.recv().await.unwrap().send(format!("obstacle {attempt}")).unwrap();
+            }
+            drop(requests);
+        };
+
+        let both = async { tokio::join!(request_after(|| async { Ok(()) }, &daemon, "; reload again"), refuse) };
+        let (reason, ()) = tokio::time::timeout(Duration::from_secs(3_600), both).await.unwrap();
+
+        assert_eq!(reason, "obstacle 8; reload again");
+        assert_eq!(started.elapsed(), Duration::from_secs(381));
+    }
 }
