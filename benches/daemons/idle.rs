@@ -12,7 +12,8 @@ use crate::{IS_SMOKE_TEST, server};
 const JOBS: usize = if IS_SMOKE_TEST { 100 } else { 10_000 };
 /// Long enough for all deferred startup work to finish, including the first check for late jobs.
 const WARM_UP: Duration = Duration::from_secs(if IS_SMOKE_TEST { 1 } else { 130 });
-const MEASUREMENT_TIME: Duration = Duration::from_secs(if IS_SMOKE_TEST { 1 } else { 90 });
+/// Several periods of the slowest poll, but over before the next round of pruning.
+const MEASUREMENT_TIME: Duration = Duration::from_secs(if IS_SMOKE_TEST { 1 } else { 360 });
 const HEARTBEAT: Duration = Duration::from_secs(30);
 
 pub fn measure() {
@@ -42,7 +43,7 @@ pub fn measure() {
     figure(&format!("idle, {JOBS} jobs: resident memory"), resident(pid), "MB", Bound::AtMost(40.0));
     server::explain(&database);
     let per_heartbeat = statements / MEASUREMENT_TIME.as_secs_f64() * HEARTBEAT.as_secs_f64();
-    // The heartbeat, the poll for requests, and at most one for the checks that send alerts.
+    // The heartbeat, the poll for requests, and at most one for the checks that send alerts and the cluster's log.
     figure(&format!("idle, {JOBS} jobs: statements a heartbeat"), per_heartbeat, "", Bound::AtMost(3.0));
 }
 

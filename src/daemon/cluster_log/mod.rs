@@ -77,12 +77,13 @@ impl ClusterLog {
         }
     }
 
-    /// Returns whether more is likely to follow. A failure is not an outage: other calls show that.
+    /// Returns whether the next pass should follow soon. A failure is not an outage: other calls show that.
     async fn pass(&self, lag: TimeDelta) -> bool {
         let mut progress = self.progress.lock().await;
         if !self.membership.is_leader() {
+            // Asking again costs no statement, and no wakeup tells a daemon that it has become the leader.
             *progress = None;
-            return false;
+            return true;
         }
         if !self.db.health.is_reachable() || self.db.restore.is_behind() {
             return true;
