@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::{JobName, Overlap, TypedJob};
+use super::{JobName, Overlap, Placement, TypedJob};
 
 const HOUR: Duration = Duration::from_secs(3_600);
 const DAY: Duration = Duration::from_secs(24 * 3_600);
@@ -70,6 +70,9 @@ pub(crate) struct StartRule {
     /// Whether the job has `decline_codes`, so that a process that is running may yet turn out to be no start.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub may_decline: bool,
+    /// `None` if any host may run the job. After an edit, it tells whose drains excused the earlier time.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub placement: Option<Box<Placement>>,
 }
 
 impl StartRule {
@@ -83,6 +86,7 @@ impl StartRule {
             hang_limit: job.hang_limit(),
             has_alerts: job.has_alerts(),
             may_decline: !job.keys().decline_codes.is_empty(),
+            placement: (!job.placement.admits_all()).then(|| Box::new(job.placement.clone())),
         }
     }
 

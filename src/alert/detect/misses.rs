@@ -88,8 +88,13 @@ impl<'a> Miss<'a> {
     }
 
     async fn is_in_expected_drain(&self, store: &SharedStore) -> Result<bool, StoreError> {
-        let hosts = Extensions::of(store).watches().drain_history(self.first).await?;
-        Ok(hosts.expected_drains(&self.subject).containing(self.first).is_some_and(|drain| drain.contains(&self.last)))
+        let records = Extensions::of(store).watches();
+        let hosts = records.drain_history(self.first).await?;
+        let drains = match records.watch_of(&self.subject).await? {
+            Some(watch) => hosts.drains_across_edits(&watch),
+            None => hosts.expected_drains(&self.subject),
+        };
+        Ok(drains.containing(self.first).is_some_and(|drain| drain.contains(&self.last)))
     }
 
     /// An outage can also begin while a trigger waits for a run slot.

@@ -186,7 +186,7 @@ impl Judge<'_> {
         let (Self { hosts, now, .. }, subject) = (self, &watch.subject);
         let bounds = watch.due.map_or(*now, |due| due.at)..*now + TimeDelta::seconds(1);
         Circumstances {
-            excused: self.excuses.of(subject).periods(&bounds).union(&hosts.expected_drains(subject)),
+            excused: self.excuses.of(subject).periods(&bounds).union(&hosts.drains_across_edits(watch)),
             lock_held: Periods::default(),
             without_host_since: hosts.without_host_since(subject, *now),
             is_left_to_host_down: self.has_host_alerts && hosts.is_on_absent_host(subject),

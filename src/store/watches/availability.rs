@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use chrono::{DateTime, Utc};
 
-use super::Subject;
+use super::{Subject, Watch};
 use crate::clock::{Period, Periods};
 use crate::fleet::{HostName, Label};
 use crate::job::RunOn;
@@ -81,9 +81,22 @@ impl Availability {
 
     /// Returns the time in which an expected drain left the job without a host.
     pub(crate) fn expected_drains(&self, subject: &Subject) -> Periods {
-        let expected = self.eligible(subject).fold(Periods::default(), |all, host| all.union(&host.expected));
-        let able = self.eligible(subject).filter(|host| host.has_loaded(subject));
-        able.fold(expected, |left, host| left.intersection(&host.unavailable))
+        drained_time(subject, self.eligible(subject).collect())
+    }
+
+    /// Like [`Self::expected_drains`], but moving a job off a drained host keeps the excuse for the time before the edit.
+    pub(crate) fn drains_across_edits(&self, watch: &Watch) -> Periods {
+        let subject = &watch.subject;
+        let (mut drains, mut from) = (self.expected_drains(subject), watch.settled_through);
+        for former in &watch.former_rules {
+            let placement = former.rule.placement.clone().unwrap_or_default();
+            let hosts = self.definitions(subject).map(|(host, _)| host);
+            let hosts = hosts.filter(|host| placement.admits(&host.name, &host.labels)).collect();
+            let in_force = Periods::from_iter(Some(from..former.until));
+            drains = drains.union(&drained_time(subject, hosts).intersection(&in_force));
+            from = former.until;
+        }
+        drains
     }
 
     /// Returns the last moment up to `now` at which this host was in an expected drain.
@@ -117,6 +130,13 @@ impl Availability {
             .filter(|(host, job)| !job.disabled && job.placement.admits(&host.name, &host.labels))
             .map(|(host, _)| host)
     }
+}
+
+/// Returns the time in which one of the hosts was in an expected drain, and none could run the job.
+fn drained_time(subject: &Subject, hosts: Vec<&Member>) -> Periods {
+    let expected = hosts.iter().fold(Periods::default(), |all, host| all.union(&host.expected));
+    let able = hosts.iter().filter(|host| host.has_loaded(subject));
+    able.fold(expected, |left, host| left.intersection(&host.unavailable))
 }
 
 struct Drain {

@@ -143,6 +143,8 @@ pub trait Watches: Send + Sync {
     /// Returns the watches whose check is due, or that have yet to notice a waiting retry or rerun.
     async fn watches_to_check(&self) -> Result<Vec<Watch>, StoreError>;
 
+    async fn watch_of(&self, subject: &Subject) -> Result<Option<Watch>, StoreError>;
+
     /// Returns the watches that were late at their last check: that of one subject, or all.
     async fn late_watches(&self, subject: Option<&Subject>) -> Result<Vec<Watch>, StoreError>;
 

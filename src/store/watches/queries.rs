@@ -72,9 +72,13 @@ impl<B: Backend> Watches for B {
         Ok(watches)
     }
 
+    async fn watch_of(&self, Subject { job, target }: &Subject) -> Result<Option<Watch>, StoreError> {
+        Ok(self.read(CHECK, sql::ONE).bind(job).bind(target).map(watch).await?.pop())
+    }
+
     async fn late_watches(&self, subject: Option<&Subject>) -> Result<Vec<Watch>, StoreError> {
         match subject {
-            Some(Subject { job, target }) => self.read(CHECK, sql::ONE_LATE).bind(job).bind(target).map(watch).await,
+            Some(subject) => Ok(Vec::from_iter(self.watch_of(subject).await?.filter(|it| it.late_since.is_some()))),
             None => self.read(CHECK, sql::ALL_LATE).map(watch).await,
         }
     }

@@ -120,9 +120,11 @@ RETURNING start_watches.job AS job, start_watches.target AS target"
 });
 
 /// The poll. A watch can have several rows, of which the first has its earliest retry or rerun. It reads the due end of
-/// one index, the open runs and the open requests.
+/// one index, the open runs, and the requests that are open or were just taken. A rerun that is declined or skipped can
+/// begin and end between two polls.
 pub(super) const TO_CHECK: Sql = Sql::Composed(|dialect| {
     let now = "(SELECT cronlatch_now_v1())";
+    let taken_since = dialect.plus("cronlatch_now_v1()", "-15 minutes");
     format!(
         "WITH repeats AS MATERIALIZED (
     SELECT r.job, r.target, coalesce(r.not_before, r.created_at) AS at, r.scheduled_at FROM runs r
@@ -130,6 +132,10 @@ pub(super) const TO_CHECK: Sql = Sql::Composed(|dialect| {
     UNION ALL
     SELECT job, coalesce(host, ''), coalesce(start_at, made_at), coalesce(start_at, made_at) FROM requests
     WHERE done_at IS NULL AND CASE WHEN rerun_at IS NULL THEN false ELSE true END
+    UNION ALL
+    SELECT job, coalesce(host, ''), coalesce(start_at, made_at), coalesce(start_at, made_at) FROM requests
+    WHERE done_at BETWEEN (SELECT {taken_since}) AND {now} AND CASE WHEN rerun_at IS NULL THEN false ELSE true END
+      AND outcome NOT IN ('cancelled', 'missed', 'restored')
 )
 SELECT * FROM (
     SELECT 1 AS source, {COLUMNS}, r.at AS repeat_at, r.scheduled_at AS repeat_for FROM repeats r CROSS JOIN start_watches w
@@ -147,9 +153,8 @@ pub(super) const ALL_LATE: Sql = Sql::Composed(|_| {
     format!("SELECT {COLUMNS} FROM start_watches w WHERE late_since IS NOT NULL ORDER BY job, target")
 });
 
-pub(super) const ONE_LATE: Sql = Sql::Composed(|_| {
-    format!("SELECT {COLUMNS} FROM start_watches w WHERE late_since IS NOT NULL AND job = $1 AND target = $2")
-});
+pub(super) const ONE: Sql =
+    Sql::Composed(|_| format!("SELECT {COLUMNS} FROM start_watches w WHERE job = $1 AND target = $2"));
 
 pub(super) const DEFINITIONS: Sql = Sql::Composed(|dialect| {
     let (jobs, locks) = (dialect.in_list("$1"), dialect.in_list("$2"));
