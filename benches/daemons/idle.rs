@@ -13,7 +13,7 @@ const JOBS: usize = if IS_SMOKE_TEST { 100 } else { 10_000 };
 /// Long enough for all deferred startup work to finish, including the first check for late jobs.
 const WARM_UP: Duration = Duration::from_secs(if IS_SMOKE_TEST { 1 } else { 130 });
 /// Several periods of the slowest poll, but over before the next round of pruning.
-const MEASUREMENT_TIME: Duration = Duration::from_secs(if IS_SMOKE_TEST { 1 } else { 360 });
+const MEASUREMENT_TIME: Duration = Duration::from_secs(if IS_SMOKE_TEST { 1 } else { 300 });
 const HEARTBEAT: Duration = Duration::from_secs(30);
 
 pub fn measure() {
