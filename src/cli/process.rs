@@ -1,8 +1,11 @@
-//! This process's user, executable and async runtimes.
+//! This process's user, executable, signals and async runtimes.
 
 use std::pin::Pin;
+use std::sync::Arc;
 use std::time::Duration;
 
+use signal_hook::consts::{SIGINT, SIGTERM};
+use signal_hook::flag::register_conditional_shutdown;
 use tokio::runtime::{Builder, Runtime};
 
 use super::{Failure, internal_error};
@@ -24,6 +27,18 @@ pub(super) fn requesting_user() -> String {
 pub(super) fn own_executable() -> Result<Executable, Failure> {
     check_kernel().map_err(|error| Failure::host(format!("cannot run jobs: {error}; {}", error.remedy())))?;
     Executable::own().map_err(internal_error("cannot open the cronlatch executable"))
+}
+
+/// The kernel discards the signals that a container's main process does not handle, so `docker stop` and Ctrl-C would not
+/// end a command that waits.
+pub(super) fn exit_on_signals_as_init() -> Result<(), Failure> {
+    if std::process::id() == 1 {
+        for signal in [SIGINT, SIGTERM] {
+            register_conditional_shutdown(signal, 128 + signal, Arc::new(true.into()))
+                .map_err(internal_error("cannot install signal handlers"))?;
+        }
+    }
+    Ok(())
 }
 
 pub(super) fn current_thread_runtime() -> std::io::Result<Runtime> {

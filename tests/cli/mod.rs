@@ -1,6 +1,7 @@
 //! Command-line tests that run the real binary. Tests that need a run history start one daemon on a SQLite file.
 
 mod check;
+mod container;
 mod escaping;
 mod local_zone;
 mod next;

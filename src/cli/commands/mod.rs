@@ -41,7 +41,7 @@ use std::process::ExitCode;
 use chrono_tz::Tz;
 use clap::{Parser, Subcommand};
 
-use crate::cli::{Failure, escape, timestamp};
+use crate::cli::{Failure, escape, process, timestamp};
 
 const EXAMPLES: &str = "\
 Examples:
@@ -151,12 +151,25 @@ enum Command {
     Man(man::Man),
 }
 
+impl Command {
+    /// Whether it has processes to stop or a terminal to restore before it exits.
+    fn handles_signals(&self) -> bool {
+        matches!(
+            self,
+            Self::Daemon | Self::Demo(_) | Self::Lock(_) | Self::Run(_) | Self::Selftest(_) | Self::Status(_)
+        )
+    }
+}
+
 impl Arguments {
     /// Runs the selected command. `is_json` is its `--json` flag, if it has one.
     pub(super) fn run(self, is_json: bool) -> Result<ExitCode, Failure> {
         // The first choice stands. Other commands choose the configured zone when they read the settings.
         if self.utc || is_json || matches!(self.command, Command::Daemon | Command::Demo(_)) {
             timestamp::set_display_zone(Tz::UTC);
+        }
+        if !self.command.handles_signals() {
+            process::exit_on_signals_as_init()?;
         }
         let path = crate::config::locate(self.config);
         escape::record_invocation(&path);
