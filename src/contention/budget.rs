@@ -2,6 +2,8 @@
 //!
 //! A report is computed from all its facts, so they cannot be streamed. Each new lock, hold and run is charged an
 //! estimate of what it occupies in the [`Tally`](super::Tally), in the report and in the output. Repeated facts are free.
+//!
+//! The budget is enough for about 750,000 runs. A larger report must name one lock, or read fewer files.
 
 use std::collections::HashSet;
 use std::hash::{BuildHasher, Hash};

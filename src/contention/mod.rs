@@ -9,7 +9,8 @@
 //! # Terms
 //! - A *hold* lasts from the grant of a lock to its end. Lock name and fencing token identify it, since tokens are
 //!   never reused. Retries of a run share one hold.
-//! - A trigger is *blocked* if its lock is held when it becomes due. It then waits or is skipped.
+//! - A trigger is *blocked* if its lock is held when it becomes due. It then waits or is skipped. A retry's delay is no
+//!   wait, and a run of a backfill or catch-up is not blocked by the run before it.
 //! - A lock *expires* if it is not renewed in time. It is *taken over* if it is granted again before recovery frees it.
 //! - A run is *lost* if its hold ends before it does.
 //!

@@ -1,4 +1,6 @@
 //! Parses a crontab line by line, tracking the variables and comments that apply to each entry.
+//!
+//! The options `-n`, `-q` and `-s`, which some crons accept before the command, are removed and reported.
 
 use std::collections::HashMap;
 

@@ -14,6 +14,7 @@ use crate::store::{Extensions, SharedStore, StoreError};
 use crate::trigger::outcome::Verdict;
 
 /// As many as the problems that `status` lists.
+/// `jobs JOB` and `why JOB` count the failures of any other job.
 const MAX_STREAKS: u32 = 20;
 
 /// The streaks of each job, one for each failing target.

@@ -119,6 +119,7 @@ fn unwrap_wrapper<'a>(name: &str, rest: &'a [String]) -> Option<Inner<'a>> {
     let name = if acts_as_su { "su" } else { name };
     let arguments = wrapper_syntax(name)?.parse(rest);
     Some(match (name, arguments.value("c command")) {
+        // The user's login shell is unknown, so bash syntax is reported even if that shell is bash.
         ("su", Some(line)) => Inner::Script { line, shell: arguments.value("s shell").or(Some("")) },
         ("tmux", _) => Inner::command_or_script(arguments.command),
         _ => Inner::Command(arguments.command),

@@ -7,6 +7,8 @@
 //! `on_stop` reads the file again while the daemon is already reading the run's output, so its output can overtake the
 //! shim's report. The daemon therefore creates the memfd of `on_stop` itself, sends it with the request, and looks into it
 //! before it masks each block of output.
+//!
+//! If `env_file` is a pipe, it must be written a second time for `on_stop`.
 
 use std::fmt;
 use std::fs::File;

@@ -3,6 +3,10 @@
 //! Such a database would issue tokens again, grant triggers again, and treat locks as free while their jobs still run.
 //! Daemons detect the loss from the fencing tokens ([`TokenCounter`]) and claim nothing until [`Restores::restore`] has
 //! repaired the database.
+//!
+//! Commands and HTTP clients keep no record of their grants. Daemons learn of those, and of the grants to offline runs,
+//! at their next heartbeat, so an earlier loss goes unnoticed. So does a loss after which 100,000 further locks are
+//! granted before a daemon checks, because the database remembers no more.
 
 use std::fmt;
 use std::time::Duration;

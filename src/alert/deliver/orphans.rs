@@ -1,4 +1,7 @@
 //! The notifications of *orphans*: jobs that no live daemon has, because they were removed or their hosts are stopped.
+//!
+//! An alert that is queued for the command of such a job, or for a webhook that no live host defines, waits up to a
+//! minute for the host to restart. It then goes to `[daemon] notify`.
 
 use std::collections::BTreeSet;
 

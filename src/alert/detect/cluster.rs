@@ -205,6 +205,7 @@ impl ClusterCheck<'_> {
 
     /// A forgotten host may have been cut off, and have sent a `database_down` of which the database knows nothing. A
     /// webhook with a template for recoveries keeps incidents, and ignores the end of one that is not open.
+    /// Other webhooks get no `database_up`.
     async fn resolve_outage(&self, host: &str, name: &str) -> Result<(), StoreError> {
         let settings = self.sender.settings();
         let alert = ClusterProblem::Database(host).dismissed(host);

@@ -1,4 +1,6 @@
 //! Decides what follows when a daemon sends no heartbeats: an alert or, on an ephemeral host, that it is forgotten.
+//!
+//! A name that returns after it was forgotten is a new host, which has missed nothing and so catches up on nothing.
 
 use std::time::Duration;
 

@@ -4,6 +4,9 @@
 //! holder passes its grant in `CRONLATCH_*` variables. An inner holder overwrites them and `sudo` removes them, so the
 //! environments of this process's ancestors are read too. A grant is missed if it is only in an environment that this
 //! user may not read, or outside this PID namespace. A cycle of waits between different runs is not detected.
+//!
+//! A command can get another slot of an enclosing holder's lock, unless it, that holder or an earlier waiter is
+//! exclusive.
 
 use std::collections::HashMap;
 use std::os::unix::ffi::OsStringExt;

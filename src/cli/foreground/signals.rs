@@ -3,6 +3,9 @@
 //! Signals from `kill(1)` are forwarded. Signals from the terminal are not, because the command is in the same process
 //! group and has already received them. Ctrl-Z suspends this process and therefore the lease renewals: there is no
 //! other way to return the terminal to the shell, and a suspended command must not hold a lock forever.
+//!
+//! A signal that a program sends to the whole process group looks like one for this process alone, so the command gets
+//! it twice.
 
 use std::convert::Infallible;
 use std::time::Duration;

@@ -11,6 +11,8 @@ use crate::trigger::RunState;
 const MAX_LISTED: usize = 200_000;
 
 /// The most runs that are played only to count them. This limits the time to some seconds.
+/// Jobs that cannot clash are not played: those that are in no chain, always find a free slot, and end well before they
+/// are due again.
 const MAX_COUNTED: usize = 5_000_000;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

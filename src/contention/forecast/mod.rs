@@ -5,6 +5,9 @@
 //! `shift` looks for start times that avoid the clashes.
 //!
 //! Every run is assumed to succeed unless it exceeds its `timeout`, and every host to stay up and have room.
+//!
+//! If jobs are due together and one order of them ends in a skip, the forecast shows that order. A run whose wait a
+//! planned pause ends is listed as not starting, but does not fail `--check`.
 
 mod expect;
 mod plan;

@@ -3,6 +3,8 @@
 //! Either job of a clash can move; for a downstream job, the job at the head of its chain does. The candidates are the
 //! nearest shifts, earlier and later, at which all of the job's runs fit between the holds of the other jobs. A replay then
 //! confirms that one removes the clash and blocks no further job. Each shift allows for those before it.
+//!
+//! Jobs that affect each other get suggestions only if they have at most 200,000 runs together.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};

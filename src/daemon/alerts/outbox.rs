@@ -28,6 +28,7 @@ const MIN_PAUSE: Duration = Duration::from_millis(20);
 const PRUNE_INTERVAL: Duration = Duration::from_secs(600);
 
 /// Has the database queue the outcomes of the jobs that have notifications.
+/// A crash can lose an alert between the reload that gives a job its first destination and this call.
 pub(crate) async fn subscribe(outbox: &dyn Outbox, jobs: &JobSet) -> Result<(), StoreError> {
     let needs_successes = |job: &TypedJob| {
         let (keys, webhooks) = (job.keys(), &jobs.settings.webhooks);

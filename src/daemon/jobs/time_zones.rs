@@ -6,6 +6,9 @@
 //! before such a read. Polling only makes a host learn of a revision in good time; safety does not depend on it.
 //!
 //! Not covered: daemons of release 238661b, which ignore the table, and runs that start without the database.
+//!
+//! `next`, `check` and `import` use only their own host's rules. An update of tzdata adds no names of zones, which are
+//! compiled in. Local times in `at`, active periods and blackouts move with the rules, and times with an offset do not.
 
 mod proposal;
 

@@ -3,6 +3,8 @@
 //! The run's own host does so if it has a daemon, because only it can reach a local container engine. Otherwise any
 //! eligible host does, under the lock, and the run's host repeats it when it returns. With `on_stop_local`, no other
 //! host does, and the lock stays blocked until then.
+//!
+//! A pause does not delay an `on_stop`. Only `locks clear` keeps it from running.
 
 use std::collections::HashMap;
 use std::sync::Arc;

@@ -12,6 +12,8 @@
 //! If the daemon is killed, the next one records the run from its file, as lost if the file has no result.
 //!
 //! Changes to the database during the outage are not seen. For example, a job that is paused meanwhile keeps running.
+//!
+//! A trigger can run twice if the cluster's time zone rules differ from this host's own during the outage.
 
 mod host_lock;
 mod record;

@@ -17,6 +17,7 @@ use crate::events::OutputDropped;
 use crate::shim::{DescriptorNumber, Descriptors};
 
 /// Long enough for a busy disk to recover.
+/// Output that has not been written by then is dropped, so that the job can continue.
 const STUCK_AFTER: Duration = if cfg!(test) { Duration::from_millis(300) } else { Duration::from_secs(10) };
 
 #[derive(Debug)]

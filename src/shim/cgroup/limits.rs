@@ -1,4 +1,7 @@
 //! Applies a run's [`GroupLimits`] to its cgroup. The files are described in the kernel's `cgroup-v2.rst`.
+//!
+//! Once any run has had a `cpu_quota`, the kernel shares the CPU between the runs' cgroups, so `nice` no longer ranks
+//! the runs of this daemon against each other.
 
 use std::path::Path;
 use std::{fs, io};

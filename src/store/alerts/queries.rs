@@ -180,6 +180,7 @@ LEFT JOIN notices series ON series.job = $1 AND series.target = $2 AND series.fa
 });
 
 /// The most attempts, and the most ranges, that [`RECENT`] returns.
+/// Repeated failures are counted only that far back.
 pub(super) const MAX_RECENT: usize = 1_000;
 
 /// The inner limit bounds the work for a job that is skipped repeatedly, and the outer ones for a job that keeps

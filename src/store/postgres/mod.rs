@@ -10,6 +10,8 @@
 //!
 //! The only session state is the optional `LISTEN` connection, on which correctness does not depend. All advisory locks
 //! (per job, per lock, per host, per schedule, for registration and for the first migration) are transaction-scoped.
+//!
+//! A server or proxy may close idle connections, but not sooner than after two seconds.
 
 mod activity;
 mod backend;

@@ -2,6 +2,9 @@
 //!
 //! Correctness does not depend on this: daemons and waiters also poll once a second. Sending a wake-up never changes the
 //! content of the file.
+//!
+//! A daemon uses up to two inotify instances, and a waiting command one. If `fs.inotify.max_user_instances` leaves
+//! none, they poll every 250 ms for a lock.
 
 use std::fs::OpenOptions;
 use std::io;

@@ -136,6 +136,7 @@ async fn measure_round_trips(
     timing: LeaseTiming,
 ) -> Result<RoundTrips, StoreError> {
     let host = &settings.daemon.host;
+    // This is an ordinary lock, so it briefly blocks a user's lock of the same name.
     let resource = Resource::new(format!("doctor@{host}")).expect("a host name is valid in a lock name");
     let mut durations = Vec::new();
     let mut offsets = Vec::new();
