@@ -45,6 +45,31 @@ fn an_upgrade_during_a_burst_loses_nothing() {
     });
 }
 
+#[test]
+#[ignore = "needs --long, PostgreSQL and Git"]
+fn a_host_can_return_to_the_previous_release() {
+    for_each_release(|release| {
+        if release.version == "0.4.0" {
+            go_back(release, &Fleet::new(), &Database::empty_postgres());
+            let fleet = Fleet::new();
+            go_back(release, &fleet, &Database::empty_sqlite_in(fleet.folder()));
+        }
+    });
+}
+
+fn go_back(release: &Release, fleet: &Fleet, database: &Database) {
+    let schedule = Schedule::new(fleet, database).job("tick", EVERY_SECOND, &short(fleet), &["hosts = [\"a\"]"]);
+    for build in [Build::current(), Build::released(release), Build::current()] {
+        let since = Utc::now();
+        let mut daemon = build.start(fleet, "a", &schedule.on("a"));
+        database.wait_for_run("tick", "succeeds", |run| run.scheduled_at > since && run.state == "succeeded");
+        assert_eq!(build.succeed(&fleet.config_path("a"), "hosts --json").objects().len(), 1);
+        daemon.signal(Signal::TERM);
+        assert!(daemon.wait_exit(WAIT_TIMEOUT).success());
+    }
+    fleet.ledger().read().assert_each_trigger_ran_once();
+}
+
 /// The jobs turn slow at the upgrade, so that the old daemon requeues the runs that still have no slot.
 fn upgrade_in_burst(release: &Release, fleet: &Fleet, database: &Database) {
     const JOBS: usize = 12;
