@@ -1,11 +1,14 @@
-//! The queries, actions and messages that the command line and the web interface share.
+//! The queries, actions and messages that the command line, the web interface and the alerts share.
 //!
 //! - Cluster state: [`ClusterStatus`] and [`HostRoster`] read it, and [`health`] finds its problems.
+//! - Jobs that have stopped: `lateness` and `overdue` find them, for both `status` and the alerts.
+//! - Locks: `contention` and `forecast` read what [`crate::contention`] analyzes.
 //! - This host: `drift` compares the configuration files with the daemon's `load_record`.
 //! - Runs: [`history`] finds and lists them, [`run_details`] describes one, and [`why`] explains a trigger.
 //! - Changes: `activity` lists who did what, and `definition_change` relates edits to runs and to this host's files.
 //! - JSON: the listings, `history::json` and `status::json` define the objects of both `--json` and the HTTP API.
-//! - Actions: [`manual_run`], `backfill`, [`cancel`], [`pause`] and [`held_locks`]. `job_lookup` reads the job to act on.
+//! - Actions: [`manual_run`], `backfill`, [`cancel`], [`pause`], `mute` and [`held_locks`]. `job_lookup` reads the job
+//!   to act on.
 //!
 //! This layer returns data and sentences and leaves their layout to the caller. It reaches the database only through
 //! the store traits and makes no scheduling decisions. Values that take several queries to read are not a consistent

@@ -1,4 +1,5 @@
-//! The SQL statements for PostgreSQL. `../../sqlite/sql/` has the same files, names and order.
+//! The SQL statements for PostgreSQL. Many only call one of `../functions/`, whose steps SQLite takes in Rust with the
+//! statements of `../../sqlite/sql/`. A statement that both databases share is beside its trait in `store`.
 
 /// Expands the composite result `$g` of an acquisition into columns.
 #[rustfmt::skip]
