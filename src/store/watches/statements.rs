@@ -120,22 +120,32 @@ RETURNING start_watches.job AS job, start_watches.target AS target"
 });
 
 /// The poll. A watch can have several rows, of which the first has its earliest retry or rerun. It reads the due end of
-/// one index, the open runs, and the requests that are open or were just taken. A rerun that is declined or skipped can
-/// begin and end between two polls.
+/// one index, the open runs, and the requests that are open or were just taken. A rerun, or the attempt after a
+/// manual run was declined, can begin and end between two polls.
 pub(super) const TO_CHECK: Sql = Sql::Composed(|dialect| {
     let now = "(SELECT cronlatch_now_v1())";
     let taken_since = dialect.plus("cronlatch_now_v1()", "-15 minutes");
+    let after_decline = join_runs(
+        dialect,
+        "WHERE n.job = t.job AND n.scheduled_at = t.at AND n.target = '' AND n.attempt > 1 AND n.started_at IS NULL
+        AND (SELECT d.started_at IS NOT NULL AND d.state = 'skipped' FROM runs d
+             WHERE d.job = n.job AND d.scheduled_at = n.scheduled_at AND d.target = n.target AND d.attempt = n.attempt - 1
+             LIMIT 1)",
+    );
     format!(
-        "WITH repeats AS MATERIALIZED (
+        "WITH taken AS MATERIALIZED (
+    SELECT job, coalesce(host, '') AS target, coalesce(start_at, made_at) AS at, rerun_at FROM requests
+    WHERE done_at BETWEEN (SELECT {taken_since}) AND {now} AND outcome NOT IN ('cancelled', 'missed', 'restored')
+), repeats AS MATERIALIZED (
     SELECT r.job, r.target, coalesce(r.not_before, r.created_at) AS at, r.scheduled_at FROM runs r
     WHERE r.state IN ('waiting', 'claimed', 'running') AND r.started_at IS NULL AND (r.attempt > 1 OR {} IS NOT NULL)
     UNION ALL
     SELECT job, coalesce(host, ''), coalesce(start_at, made_at), coalesce(start_at, made_at) FROM requests
     WHERE done_at IS NULL AND CASE WHEN rerun_at IS NULL THEN false ELSE true END
     UNION ALL
-    SELECT job, coalesce(host, ''), coalesce(start_at, made_at), coalesce(start_at, made_at) FROM requests
-    WHERE done_at BETWEEN (SELECT {taken_since}) AND {now} AND CASE WHEN rerun_at IS NULL THEN false ELSE true END
-      AND outcome NOT IN ('cancelled', 'missed', 'restored')
+    SELECT job, target, at, at FROM taken WHERE rerun_at IS NOT NULL
+    UNION ALL
+    SELECT r.job, r.target, r.created_at, r.scheduled_at FROM taken t {after_decline}
 )
 SELECT * FROM (
     SELECT 1 AS source, {COLUMNS}, r.at AS repeat_at, r.scheduled_at AS repeat_for FROM repeats r CROSS JOIN start_watches w
