@@ -5,7 +5,7 @@
 //! of the table therefore settles all triggers up to that long after the read, and no trigger is claimed or caught up
 //! before such a read. Polling only makes a host learn of a revision in good time; safety does not depend on it.
 //!
-//! Not covered: daemons of release 238661b, which ignore the table, and runs that start without the database.
+//! Not covered: daemons of release 0.1.0, which ignore the table, and runs that start without the database.
 //!
 //! `next`, `check` and `import` use only their own host's rules. An update of tzdata adds no names of zones, which are
 //! compiled in. Local times in `at`, active periods and blackouts move with the rules, and times with an offset do not.
@@ -66,7 +66,7 @@ impl ZoneRules {
     /// Reads the host's tzdata and the cluster's rules, and adds the revisions that this host can offer.
     ///
     /// Must precede the registration of jobs: a schedule that is registered in a zone without a history is taken to
-    /// have run under release 238661b.
+    /// have run under release 0.1.0.
     pub(super) async fn synchronize(&self) -> Result<Vec<HostTzdata>, StoreError> {
         let mut own = self.own.lock().await;
         // A panic was logged by the hook, and the rules read before stay in use.
@@ -80,7 +80,7 @@ impl ZoneRules {
         others.retain(|host| host.instance != self.ctx.instance);
         self.read(store, &mut *self.known.lock().await).await?;
         for zone in zones {
-            // The first round may only record the rules of release 238661b, or lose to another host.
+            // The first round may only record the rules of release 0.1.0, or lose to another host.
             for _ in 0..3 {
                 if !self.offer(store, zone, &others, own.entry(zone).or_default()).await? {
                     break;
