@@ -81,8 +81,8 @@ pub(crate) use spawner::PreparedStart;
 #[cfg(test)]
 pub(crate) use spawner::test_support;
 pub use spawner::{CallersStreams, Child, ChildEvent, ChildSnapshot, Output, SpawnError, Spawner, SpawnerSnapshot};
-pub(crate) use sys::register;
 pub use sys::{is_clock_synchronised, trim_heap};
+pub(crate) use sys::{limit_spare_heap, register};
 pub(crate) use variables::ChildVariables;
 pub(crate) use wire::STOP_REQUESTED;
 pub use wire::{Ended, Exit, Program, ShimStopCause, SpawnRequest, Survivors, VerbatimCommand};

@@ -89,6 +89,18 @@ pub fn trim_heap() {
     }
 }
 
+/// Keeps the heap of each thread from holding on to more than a megabyte at its end. Call it before starting a thread.
+///
+/// By default, glibc raises these thresholds to the size of the largest buffer that has been freed, such as that of a
+/// configuration file, and [`trim_heap`] does not shorten the heaps of other threads.
+pub(crate) fn limit_spare_heap() {
+    #[cfg(target_env = "gnu")]
+    for threshold in [libc::M_TRIM_THRESHOLD, libc::M_MMAP_THRESHOLD] {
+        // SAFETY: `mallopt(3)` takes no pointer, and only changes when memory is requested and returned.
+        unsafe { libc::mallopt(threshold, 1 << 20) };
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use std::os::fd::{AsRawFd, IntoRawFd};

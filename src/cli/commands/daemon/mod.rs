@@ -39,6 +39,7 @@ pub(super) fn run(path: &Path) -> Result<(), Failure> {
         Failure::bug(format!("cannot read the previous version's handover state, so its jobs will be stopped: {error}"))
     })?;
     Signals::block().map_err(internal_error("cannot block signals"))?;
+    shim::limit_spare_heap();
     // Opened early because a package upgrade can replace the file at any time.
     let executable = own_executable()?;
     let (watcher, loaded) = Watcher::new(path);
