@@ -5,13 +5,14 @@ use std::net::{TcpListener, TcpStream};
 use std::process::Command;
 use std::time::Duration;
 
+use chrono::Utc;
 use rustix::process::Signal;
 use serde_json::Value;
 
 use super::cluster_alerts::Hook;
 use super::jobs::{finish_first_runs, first_run_holds, wait_for_beat};
 use super::upgrade::{launch, upgrade};
-use crate::support::cli::command;
+use crate::support::cli::{command, run_cli};
 use crate::support::daemon::{Daemon, binary};
 use crate::support::database::Database;
 use crate::support::fleet::Fleet;
@@ -82,6 +83,26 @@ fn settings_apply_without_stopping_a_job_or_changing_the_version_on_sqlite() {
 #[ignore = "needs PostgreSQL"]
 fn settings_apply_without_stopping_a_job_or_changing_the_version_on_postgres() {
     check_settings_apply(&Fleet::new(), &Database::postgres());
+}
+
+#[test]
+fn a_host_that_gains_a_label_catches_up_what_a_drained_host_left() {
+    let fleet = Fleet::new();
+    let database = Database::sqlite_in(fleet.folder());
+    let keys = ["labels = ['gpu']", "catch_up = 'all'"];
+    let schedule = Schedule::new(&fleet, &database).job("render", EVERY_SECOND, "true", &keys);
+    let daemon = launch(&fleet, "a", &schedule.on("a"));
+    let _drained = launch(&fleet, "b", &schedule.on_labelled("b", &["gpu"]));
+    database.wait_for_run("render", "runs on b", |run| run.state == "succeeded");
+    assert_eq!(run_cli(&fleet.config_path("a"), &["hosts", "drain", "b"]).code, 0);
+    let left = Utc::now() + Duration::from_secs(2)..Utc::now() + Duration::from_secs(4);
+    let has_run =
+        || database.runs_of("render").iter().any(|run| left.contains(&run.scheduled_at) && run.state == "succeeded");
+    stays("no host runs the job, even after the first scans", Duration::from_secs(12), || !has_run());
+
+    reload(&fleet, &daemon, &schedule.on_labelled("a", &["gpu"]), APPLIED);
+
+    eventually("a time of the drain is caught up", WAIT_TIMEOUT, has_run);
 }
 
 #[test]

@@ -56,7 +56,7 @@ Run `cronlatch help COMMAND` for the options and examples of a command.";
 const DAEMON_HELP: &str = "\
 Signals:
   TERM, INT  Start no new runs, wait up to [daemon] drain for running jobs, then exit
-  HUP        Reload the jobs from the configuration files
+  HUP        Reload the jobs and settings from the configuration files
   USR1       Log the daemon's current state
   USR2       Switch to the binary on disk without stopping jobs
 

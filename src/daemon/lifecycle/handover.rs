@@ -71,17 +71,16 @@ struct DeferredTrigger {
 
 impl SchedulingState {
     /// Dispatches the deferred triggers and returns the time from which scheduling continues.
-    pub(super) fn resume(mut self, parts: &Components, runs: usize) -> DateTime<Utc> {
+    pub(super) fn resume(self, parts: &Components, runs: usize) -> DateTime<Utc> {
         let (jobs, mut due) = (parts.jobs.current(), Vec::new());
         parts.jobs.restore_history(self.definitions);
         for DeferredTrigger { job, digest, scheduled_at } in self.deferred {
-            match jobs.enabled(&job).filter(|_| jobs.digest_of(&job) == Some(&digest)) {
-                Some(job) => due.push(DueTrigger { job: job.clone(), scheduled_at }),
-                // The job was edited or removed during the upgrade.
-                None => self.needs_catch_up.push(job),
-            }
+            // The trigger of a job that was edited or removed during the upgrade is left to catch-up.
+            let unchanged = jobs.enabled(&job).filter(|_| jobs.digest_of(&job) == Some(&digest));
+            due.extend(unchanged.map(|job| DueTrigger { job: job.clone(), scheduled_at }));
         }
-        parts.ctx.wakeups.catch_up.request_all(&self.needs_catch_up);
+        // With new labels or files, this host may run jobs whose earlier times have waited for a host.
+        parts.ctx.wakeups.catch_up.request_all(jobs.enabled_names().chain(&self.needs_catch_up));
         parts.dispatcher.resume(due);
         if let Some(previous) = &self.previous_version {
             let duration = BootInstant::now().since(self.upgrade_started_at);
