@@ -121,7 +121,7 @@ RETURNING start_watches.job AS job, start_watches.target AS target"
 
 /// The poll. A watch can have several rows, of which the first has its earliest retry or rerun. It reads the due end of
 /// one index, the open runs, and the requests that are open or were just taken. A rerun, or the attempt after a
-/// manual run was declined, can begin and end between two polls.
+/// manual run was declined, can begin and end between two polls. The requests of a cancelled backfill would fill the batch.
 pub(super) const TO_CHECK: Sql = Sql::Composed(|dialect| {
     let now = "(SELECT cronlatch_now_v1())";
     let taken_since = dialect.plus("cronlatch_now_v1()", "-15 minutes");
@@ -134,7 +134,7 @@ pub(super) const TO_CHECK: Sql = Sql::Composed(|dialect| {
     );
     format!(
         "WITH taken AS MATERIALIZED (
-    SELECT job, coalesce(host, '') AS target, coalesce(start_at, made_at) AS at, rerun_at FROM requests
+    SELECT job, coalesce(host, '') AS target, coalesce(start_at, made_at) AS at, rerun_at, is_backfill FROM requests
     WHERE done_at BETWEEN (SELECT {taken_since}) AND {now} AND outcome NOT IN ('cancelled', 'missed', 'restored')
 ), repeats AS MATERIALIZED (
     SELECT r.job, r.target, coalesce(r.not_before, r.created_at) AS at, r.scheduled_at FROM runs r
@@ -143,7 +143,7 @@ pub(super) const TO_CHECK: Sql = Sql::Composed(|dialect| {
     SELECT job, coalesce(host, ''), coalesce(start_at, made_at), coalesce(start_at, made_at) FROM requests
     WHERE done_at IS NULL AND CASE WHEN rerun_at IS NULL THEN false ELSE true END
     UNION ALL
-    SELECT job, target, at, at FROM taken WHERE rerun_at IS NOT NULL
+    SELECT job, target, at, at FROM taken WHERE rerun_at IS NOT NULL AND NOT is_backfill
     UNION ALL
     SELECT r.job, r.target, r.created_at, r.scheduled_at FROM taken t {after_decline}
 )
