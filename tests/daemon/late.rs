@@ -127,7 +127,7 @@ fn status_stops_blaming_a_host_that_has_returned(mut fleet: Fleet, database: &Da
     };
     expect_cause(&fleet, "b has no running daemon");
     fleet.launch("b");
-    expect_cause(&fleet, "That run was missed");
+    expect_cause(&fleet, "That run was missed: it could not start within");
 }
 
 fn a_stopped_host_follows_a_deployment(mut fleet: Fleet, database: &Database) {

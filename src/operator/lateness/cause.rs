@@ -12,10 +12,10 @@ use crate::operator::history::failed_upstream;
 use crate::operator::redaction::Redact;
 use crate::operator::run_details::describe_holder;
 use crate::operator::timestamp;
-use crate::operator::why::describe_reason;
+use crate::operator::why::{describe_missed_reason, describe_reason};
 use crate::store::watches::{Availability, Watch};
 use crate::store::{Attempt, Extensions, HeldBy, SharedStore, StoreError};
-use crate::trigger::RunState;
+use crate::trigger::{MissedReason, RunState};
 
 const MAX_HOSTS: usize = 5;
 
@@ -53,7 +53,11 @@ pub(super) async fn explain(
         RunState::Failed => "failed to start".to_owned(),
         state => format!("was {state}"),
     };
-    let reason = row.reason.as_deref().map(|reason| format!(": {}", describe_reason(reason))).unwrap_or_default();
+    let in_words = |reason| match MissedReason::from_column(reason).filter(|_| row.state == RunState::Missed) {
+        Some(missed) => format!(": {}", describe_missed_reason(missed)),
+        None => format!(": {}", describe_reason(reason)),
+    };
+    let reason = row.reason.as_deref().map(in_words).unwrap_or_default();
     let blocker = holder.or_else(|| Some(format!("It was blocked by {}. ", name(held?)))).unwrap_or_default();
     Ok(format!("That run {state}{}. {blocker}{advice}", reason.trim_end_matches('.')))
 }
