@@ -297,8 +297,8 @@ pub static RULES: &[Rule] = &[
         violation: "unexpected_alert",
         removals: &[rust(
             "src/operator/lateness/mod.rs",
-            "hosts.expected_drains(subject)",
-            "if MUTATED { Periods::default() } else { hosts.expected_drains(subject) }",
+            "hosts.drains_across_edits(watch)",
+            "if MUTATED { Periods::default() } else { hosts.drains_across_edits(watch) }",
         )],
     },
     Rule {
