@@ -4,6 +4,8 @@
 bursts.py TARGET
 
 Each run starts a new scheduler and database. The schedulers run as root, and the jobs as root or as another user.
+
+The targets for the ratio, at 100 and 1,000 jobs, are 0.4 and 0.6 as another user, and 1.5 and 1.8 as root.
 """
 
 import itertools
