@@ -9,7 +9,7 @@ pub(crate) type Period = Range<DateTime<Utc>>;
 
 /// The periods are sorted and do not touch, so time that was added twice counts once.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Periods(Vec<Period>);
+pub struct Periods(Vec<Period>);
 
 impl FromIterator<Period> for Periods {
     fn from_iter<I: IntoIterator<Item = Period>>(periods: I) -> Self {
@@ -33,6 +33,13 @@ impl Periods {
 
     pub(crate) fn intersection(&self, other: &Self) -> Self {
         other.0.iter().flat_map(|bounds| self.clipped(bounds)).collect()
+    }
+
+    /// Returns the time from `start` on that is in none of the periods.
+    pub(crate) fn gaps_from(&self, start: DateTime<Utc>) -> Self {
+        let starts = [start].into_iter().chain(self.0.iter().map(|period| period.end.max(start)));
+        let ends = self.0.iter().map(|period| period.start).chain([DateTime::<Utc>::MAX_UTC]);
+        starts.zip(ends).map(|(start, end)| start..end).collect()
     }
 
     pub(crate) fn containing(&self, at: DateTime<Utc>) -> Option<&Period> {

@@ -111,11 +111,16 @@ pub(super) fn is_continued(run: &str) -> String {
 
 /// The scheduled time that a manual rerun repeats, or null for any other run.
 pub(super) fn repeats(dialect: Dialect, run: &str) -> String {
+    of_request(dialect, run, "rerun_at")
+}
+
+/// A column of the request for a manual run, or null for any other run.
+pub(super) fn of_request(dialect: Dialect, run: &str, column: &str) -> String {
     let request = match dialect {
         Dialect::Postgres => format!("cronlatch_request_of_v1({run}.origin)"),
         Dialect::Sqlite => format!("{run}.origin"),
     };
-    format!("(SELECT request.rerun_at FROM requests request WHERE request.id = {request})")
+    format!("(SELECT request.{column} FROM requests request WHERE request.id = {request})")
 }
 
 /// Whether the run is not a manual rerun. PostgreSQL expects a bare `IS NULL` to match almost nothing, and would sort a

@@ -3,6 +3,7 @@
 //! A *silence* is the time that a job has gone without a success. It begins with the last success, or when the job was
 //! first registered with the setting. Time during which the job is not meant to run does not count.
 
+use std::collections::HashSet;
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -11,7 +12,7 @@ use chrono::{DateTime, Utc};
 use super::backend::{Backend, List, Sql};
 use super::notices::is_available;
 use super::rows::{self, column, millis};
-use super::watches::{Availability, Subject, Watches};
+use super::watches::{DrainedTimes, Subject, Watches};
 use super::{NotificationLease, StoreError};
 use crate::job::JobName;
 use crate::trigger::Target;
@@ -140,21 +141,23 @@ pub(super) async fn read(backend: &impl Backend, job: Option<&JobName>) -> Resul
     let subject = |silence: &Silence| Subject::new(&silence.job, &silence.target);
     let since: Vec<_> = silences.iter().map(|(silence, _)| (subject(silence), silence.since)).collect();
     let excuses = backend.excuses(&since).await?;
-    let measure = |hosts: &Availability| {
+    let chain = |silence: &Silence| excuses.of(&subject(silence)).chain(&subject(silence));
+    let measure = |drains: &DrainedTimes| {
         Vec::from_iter(silences.iter().map(|(silence, now)| {
-            let (subject, bounds) = (subject(silence), silence.since..*now);
-            let excuses = excuses.of(&subject);
-            let excused = excuses.periods(&bounds).union(&excuses.drains_of_chain(&subject, hosts));
+            let bounds = silence.since..*now;
+            let mut excused = excuses.of(&subject(silence)).periods(&bounds);
+            for drained in chain(silence).iter().filter_map(|member| drains.get(member)) {
+                excused = excused.union(drained);
+            }
             Silence { quiet: excused.time_outside(&bounds), ..silence.clone() }
         }))
     };
     // The drains are read only if they can change a verdict.
-    let measured = measure(&Availability::default());
-    let is_unconfirmed = |silence: &&Silence| silence.is_overdue() && silence.told_for != Some(silence.since);
-    match measured.iter().filter(is_unconfirmed).map(|silence| silence.since).min() {
-        Some(since) => Ok(measure(&backend.drain_history(since).await?)),
-        None => Ok(measured),
-    }
+    let measured = measure(&DrainedTimes::new());
+    let unconfirmed = measured.iter().filter(|silence| silence.is_overdue() && silence.told_for != Some(silence.since));
+    let Some(since) = unconfirmed.clone().map(|silence| silence.since).min() else { return Ok(measured) };
+    let members: HashSet<Subject> = unconfirmed.flat_map(chain).collect();
+    Ok(measure(&backend.drained_times(&Vec::from_iter(members), since).await?))
 }
 
 const ANY_ALERT: Sql = Sql::Same("SELECT job FROM silences LIMIT 1");

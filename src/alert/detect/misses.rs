@@ -89,11 +89,8 @@ impl<'a> Miss<'a> {
 
     async fn is_in_expected_drain(&self, store: &SharedStore) -> Result<bool, StoreError> {
         let records = Extensions::of(store).watches();
-        let hosts = records.drain_history(self.first).await?;
-        let drains = match records.watch_of(&self.subject).await? {
-            Some(watch) => hosts.drains_across_edits(&watch),
-            None => hosts.expected_drains(&self.subject),
-        };
+        let mut times = records.drained_times(std::slice::from_ref(&self.subject), self.first).await?;
+        let drains = times.remove(&self.subject).unwrap_or_default();
         Ok(drains.containing(self.first).is_some_and(|drain| drain.contains(&self.last)))
     }
 

@@ -15,7 +15,7 @@ use crate::operator::timestamp;
 use crate::operator::why::{describe_missed_reason, describe_reason};
 use crate::store::watches::{Availability, Watch};
 use crate::store::{Attempt, Extensions, HeldBy, SharedStore, StoreError};
-use crate::trigger::{MissedReason, RunState};
+use crate::trigger::{MissedReason, RangeKind, RunState};
 
 const MAX_HOSTS: usize = 5;
 
@@ -42,7 +42,10 @@ pub(super) async fn explain(
         let blocked = BlockedJoins::read(store, std::slice::from_ref(watch), now).await?;
         return Ok(match blocked.trigger_of(watch).and_then(|line| Some((line, failed_upstream(line)?))) {
             Some((line, cause)) => chains::problem(line, cause).message().trim_end_matches('.').to_owned(),
-            None => format!("No host has claimed that run. {advice}"),
+            None => match missed_reason(store, watch).await? {
+                Some(reason) => format!("That run was missed: {}. {advice}", describe_missed_reason(reason)),
+                None => format!("No host has claimed that run. {advice}"),
+            },
         });
     };
     let holder = current_holder(store, &attempt.row.resource).await?;
@@ -89,6 +92,14 @@ async fn due_attempt(store: &SharedStore, watch: &Watch) -> Result<Option<Attemp
     let is_unstarted =
         |it: &Attempt| it.row.target == watch.subject.target && (it.row.started_at.is_none() || it.row.is_declined());
     Ok(attempts.into_iter().filter(is_unstarted).max_by_key(|it| it.row.attempt))
+}
+
+/// Catch-up records the times that it leaves out as ranges, which have no attempts.
+async fn missed_reason(store: &SharedStore, watch: &Watch) -> Result<Option<MissedReason>, StoreError> {
+    let (Some(due), Ok(job)) = (watch.due, JobName::new(&watch.subject.job)) else { return Ok(None) };
+    let mut ranges = store.ranges_at(&job, due.scheduled_at).await?.into_iter().map(|it| it.range);
+    let missed = ranges.find(|range| range.target == watch.subject.target && range.kind == RangeKind::Missed);
+    Ok(missed.and_then(|range| MissedReason::from_column(&range.reason)))
 }
 
 async fn current_holder(store: &SharedStore, lock: &str) -> Result<Option<String>, StoreError> {

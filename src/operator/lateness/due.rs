@@ -84,7 +84,7 @@ pub(super) async fn settle_started(
 pub(super) fn settle(watch: &mut Watch, through: DateTime<Utc>) {
     let through = through.max(watch.settled_through);
     watch.settled_through = through;
-    watch.former_rules.retain(|former| former.until > through);
+    watch.drop_settled_rules();
     if watch.due.is_some_and(|due| due.at <= through) {
         (watch.due, watch.counted_from, watch.late_since) = (None, None, None);
         watch.cause.clear();
@@ -97,6 +97,7 @@ fn settle_unwatched(watch: &mut Watch, now: DateTime<Utc>) {
     if latest > now + TimeDelta::minutes(1) {
         settle(watch, DateTime::<Utc>::MAX_UTC);
         watch.settled_through = now;
+        watch.former_rules.clear();
     }
     let unwatched = versions(watch, now).filter(|version| version.rule.late_after.is_none());
     if let Some(until) = unwatched.map(|version| version.until).max() {
@@ -112,7 +113,7 @@ struct Version<'a> {
 }
 
 fn versions(watch: &Watch, now: DateTime<Utc>) -> impl Iterator<Item = Version<'_>> {
-    let rules = watch.former_rules.iter().map(|former| (former.until, &former.rule)).chain([(now, &watch.rule)]);
+    let rules = watch.unsettled_rules().map(|former| (former.until, &former.rule)).chain([(now, &watch.rule)]);
     rules.scan(watch.settled_through, move |after, (until, rule)| {
         let version = Version { rule, after: *after, until: until.min(now) };
         *after = version.after.max(version.until);
@@ -125,7 +126,7 @@ fn upstream_of(watch: &Watch, rule: &StartRule) -> Vec<Subject> {
 }
 
 fn upstream_jobs(watch: &Watch) -> Vec<(Subject, DateTime<Utc>)> {
-    let rules = watch.former_rules.iter().map(|former| &former.rule).chain([&watch.rule]);
+    let rules = watch.unsettled_rules().map(|former| &former.rule).chain([&watch.rule]);
     let subjects = rules.filter(|_| watch.due.is_none()).flat_map(|rule| upstream_of(watch, rule));
     subjects.map(|subject| (subject, watch.settled_through)).collect()
 }
@@ -220,7 +221,7 @@ pub(super) fn check_interval(rule: &StartRule) -> Duration {
 
 fn next_check(watch: &Watch, now: DateTime<Utc>) -> DateTime<Utc> {
     let (rule, latest) = (&watch.rule, now + MAX_INTERVAL);
-    if !rule.after.is_empty() || !watch.former_rules.is_empty() {
+    if !rule.after.is_empty() || watch.unsettled_rules().next().is_some() {
         return now + check_interval(rule);
     }
     let future = Version { rule, after: watch.settled_through, until: latest };

@@ -158,7 +158,7 @@ impl Holds {
 /// time, because finished runs are filed under their job's present lock, which the same edit may have renamed.
 fn locks_of(watch: &Watch) -> impl Iterator<Item = (&str, Period)> {
     let always = DateTime::<Utc>::MIN_UTC..DateTime::<Utc>::MAX_UTC;
-    let former = watch.former_rules.iter().scan(always.start, |from, former| {
+    let former = watch.unsettled_rules().scan(always.start, |from, former| {
         Some((former.lock.as_str(), std::mem::replace(from, former.until)..former.until))
     });
     former.chain([(watch.lock.as_str(), always)])

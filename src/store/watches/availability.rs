@@ -8,10 +8,11 @@ use chrono::{DateTime, Utc};
 use super::{Subject, Watch};
 use crate::clock::{Period, Periods};
 use crate::fleet::{HostName, Label};
-use crate::job::RunOn;
 use crate::job::outline::{JobOutline, JobOutlines};
+use crate::job::{Placement, RunOn};
 use crate::store::StoreError;
 use crate::store::backend::{Backend, Sql};
+use crate::store::daemons::{DaemonRecord, DaemonRecords};
 use crate::store::fleet::labels;
 use crate::store::health::HealthRecords;
 use crate::store::members::drain_excuses_until;
@@ -23,6 +24,8 @@ const NO_END: DateTime<Utc> = DateTime::<Utc>::MAX_UTC;
 #[derive(Default)]
 pub struct Availability {
     hosts: Vec<Member>,
+    /// The time from which [`Member::daemons`] are complete. They are read only if there was a drain.
+    daemons_known_since: Option<DateTime<Utc>>,
 }
 
 struct Member {
@@ -37,6 +40,8 @@ struct Member {
     unavailable: Periods,
     /// The part of each drain that `--expect` covers.
     expected: Periods,
+    /// When each of its daemons ran, and the labels that it had last.
+    daemons: Vec<(Period, BTreeSet<Label>)>,
 }
 
 impl Member {
@@ -46,6 +51,10 @@ impl Member {
 }
 
 impl Availability {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.hosts.is_empty()
+    }
+
     /// Whether no host has triggers of the job for this target any more.
     pub(crate) fn is_removed(&self, subject: &Subject) -> bool {
         let is_copy = !subject.target.as_str().is_empty();
@@ -81,22 +90,41 @@ impl Availability {
 
     /// Returns the time in which an expected drain left the job without a host.
     pub(crate) fn expected_drains(&self, subject: &Subject) -> Periods {
-        drained_time(subject, self.eligible(subject).collect())
+        let enabled = self.definitions(subject).filter(|(_, job)| !job.disabled);
+        self.drained_time(subject, enabled.map(|(host, job)| (host, &job.placement)))
     }
 
     /// Like [`Self::expected_drains`], but moving a job off a drained host keeps the excuse for the time before the edit.
+    /// The watch learns of an edit after the hosts, so even its present rule may be a former one.
     pub(crate) fn drains_across_edits(&self, watch: &Watch) -> Periods {
         let subject = &watch.subject;
-        let (mut drains, mut from) = (self.expected_drains(subject), watch.settled_through);
-        for former in &watch.former_rules {
-            let placement = former.rule.placement.clone().unwrap_or_default();
-            let hosts = self.definitions(subject).map(|(host, _)| host);
-            let hosts = hosts.filter(|host| placement.admits(&host.name, &host.labels)).collect();
-            let in_force = Periods::from_iter(Some(from..former.until));
-            drains = drains.union(&drained_time(subject, hosts).intersection(&in_force));
-            from = former.until;
+        let (mut drains, mut from) = (self.expected_drains(subject), DateTime::<Utc>::MIN_UTC);
+        let former_rules = watch.former_rules.iter().map(|former| (former.until, &former.rule));
+        for (until, rule) in former_rules.chain([(NO_END, &watch.rule)]) {
+            let placement = rule.placement.clone().unwrap_or_default();
+            let hosts = self.definitions(subject).map(|(host, _)| (host, &*placement));
+            let in_force = Periods::from_iter(Some(from..until));
+            drains = drains.union(&self.drained_time(subject, hosts).intersection(&in_force));
+            from = until;
         }
         drains
+    }
+
+    /// Returns the time in which a host that its placement admits was in an expected drain, and none could run the job.
+    fn drained_time<'a>(&self, subject: &Subject, hosts: impl Iterator<Item = (&'a Member, &'a Placement)>) -> Periods {
+        let hosts = Vec::from_iter(hosts.filter(|(host, placement)| placement.admits(&host.name, &host.labels)));
+        let mut drained = hosts.iter().fold(Periods::default(), |all, (host, _)| all.union(&host.expected));
+        for (host, placement) in hosts.iter().filter(|(host, _)| host.has_loaded(subject)) {
+            drained = drained.intersection(&host.unavailable.union(&self.time_without_daemon(host, placement)));
+        }
+        drained
+    }
+
+    /// A host that joins or returns during another's drain could not have run the job before.
+    fn time_without_daemon(&self, host: &Member, placement: &Placement) -> Periods {
+        let admitted = host.daemons.iter().filter(|(_, labels)| placement.admits(&host.name, labels));
+        let running = Periods::from_iter(admitted.map(|(lifetime, _)| lifetime.clone()));
+        self.daemons_known_since.map(|since| running.gaps_from(since)).unwrap_or_default()
     }
 
     /// Returns the last moment up to `now` at which this host was in an expected drain.
@@ -132,13 +160,6 @@ impl Availability {
     }
 }
 
-/// Returns the time in which one of the hosts was in an expected drain, and none could run the job.
-fn drained_time(subject: &Subject, hosts: Vec<&Member>) -> Periods {
-    let expected = hosts.iter().fold(Periods::default(), |all, host| all.union(&host.expected));
-    let able = hosts.iter().filter(|host| host.has_loaded(subject));
-    able.fold(expected, |left, host| left.intersection(&host.unavailable))
-}
-
 struct Drain {
     host: HostName,
     period: Period,
@@ -157,23 +178,31 @@ pub(super) async fn read(
         return Ok(Availability::default());
     }
     let mut jobs: HashMap<_, _> = backend.host_jobs().await?.0.into_iter().map(|it| (it.host, it.jobs)).collect();
+    let records = if drains.is_empty() { DaemonRecords::default() } else { backend.daemon_records().await? };
     let mut hosts = Vec::new();
     for row in &backend.read(OPERATION, MEMBERS).rows().await? {
         let name: HostName = column(row, "name")?;
         let Some(jobs) = jobs.remove(&name) else { continue };
         let absence = column::<Option<DateTime<Utc>>>(row, "absent_since")?.map(|since| since..NO_END);
         let drains = drains.iter().filter(|drain| drain.host == name);
+        let daemons = records.daemons.iter().filter(|daemon| daemon.host == name);
         hosts.push(Member {
             labels: labels(row.text("labels")?),
             is_absent: absence.is_some(),
             has_left: column::<i32>(row, "source")? == 2,
             unavailable: drains.clone().map(|drain| drain.period.clone()).chain(absence).collect(),
             expected: drains.map(|drain| drain.period.start..drain.expected_until).collect(),
+            daemons: daemons.map(|daemon| (lifetime(daemon, records.now), daemon.labels.clone())).collect(),
             jobs,
             name,
         });
     }
-    Ok(Availability { hosts })
+    Ok(Availability { hosts, daemons_known_since: records.complete_since })
+}
+
+fn lifetime(daemon: &DaemonRecord, now: DateTime<Utc>) -> Period {
+    let is_live = daemon.removed_at.is_none() && now < daemon.seen_at + daemon.stale_after;
+    daemon.started_at..if is_live { NO_END } else { daemon.seen_at }
 }
 
 fn drain(row: &impl Row) -> Result<Drain, StoreError> {

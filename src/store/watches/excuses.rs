@@ -1,13 +1,13 @@
 //! The time in which a job was not meant to run, which makes it neither late nor overdue.
 //!
 //! That is the time in a pause, in a blackout or outside the active period, of the job or of any job upstream of it.
-//! [`Availability`] adds the drains.
+//! [`Availability`](super::Availability) adds the drains.
 
 use std::collections::{BTreeSet, HashMap};
 
 use chrono::{DateTime, Utc};
 
-use super::{Availability, Subject, subjects, subjects_table};
+use super::{Subject, subjects, subjects_table};
 use crate::clock::{Period, Periods};
 use crate::job::JobName;
 use crate::job::schedule::Schedule;
@@ -52,10 +52,9 @@ impl Excuses {
         self.own_pauses.iter().chain(&self.upstream_pauses).cloned().chain(idle).collect()
     }
 
-    /// Returns the time in which a drain kept the job, or a job upstream of it, from running.
-    pub(crate) fn drains_of_chain(&self, subject: &Subject, hosts: &Availability) -> Periods {
-        let drained = |job: &String| hosts.expected_drains(&Subject::new(job, &subject.target));
-        self.upstream.iter().fold(drained(&subject.job), |all, job| all.union(&drained(job)))
+    /// Returns the job and those upstream of it. A drain that holds up any of them excuses the job.
+    pub(crate) fn chain(&self, subject: &Subject) -> Vec<Subject> {
+        self.upstream.iter().chain([&subject.job]).map(|job| Subject::new(job, &subject.target)).collect()
     }
 
     fn add(&mut self, row: &impl Row) -> Result<(), StoreError> {

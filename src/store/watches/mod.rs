@@ -21,11 +21,15 @@ pub(crate) use self::excuses::ExcusesByJob;
 use super::backend::{Column, Dialect, List};
 use super::rows::{Row, column};
 use super::{Cancel, NotifiedState, StoreError};
+use crate::clock::Periods;
 use crate::job::lateness::StartRule;
 use crate::trigger::{RunId, Target};
 
 /// The most watches that one call registers or returns for a check.
 pub(crate) const BATCH: usize = 500;
+
+/// Enough for a move that takes several attempts.
+const KEPT_MOVES: usize = 4;
 
 /// A job, or one host's copy of it.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -81,7 +85,7 @@ pub struct Watch {
     pub subject: Subject,
     pub lock: String,
     pub(crate) rule: StartRule,
-    /// Oldest first.
+    /// Oldest first. See [`Self::drop_settled_rules`].
     pub(crate) former_rules: Vec<FormerRule>,
     /// Every due time up to this one was followed by a start, or is excused.
     pub settled_through: DateTime<Utc>,
@@ -97,6 +101,28 @@ pub struct Watch {
     pub revision: i64,
     /// The earliest retry or rerun that has not started, or else the time for which a join is blocked. It is not stored.
     pub repeat: Option<Due>,
+}
+
+impl Watch {
+    /// Returns the former rules under which a time may still turn out to be due.
+    pub(crate) fn unsettled_rules(&self) -> impl Iterator<Item = &FormerRule> {
+        self.former_rules.iter().filter(|former| former.until > self.settled_through)
+    }
+
+    /// Keeps the rules that the latest moves to other hosts have replaced. A drain of the former hosts still excuses a
+    /// missed time, and the time since the last success.
+    pub(crate) fn drop_settled_rules(&mut self) {
+        let (mut kept, mut moves, mut successor) = (Vec::new(), 0, &self.rule);
+        for former in self.former_rules.iter().rev() {
+            let is_move = former.rule.placement != successor.placement;
+            moves += usize::from(is_move);
+            if former.until > self.settled_through || is_move && moves <= KEPT_MOVES {
+                kept.insert(0, former.clone());
+            }
+            successor = &former.rule;
+        }
+        self.former_rules = kept;
+    }
 }
 
 /// A run whose process has started.
@@ -123,6 +149,7 @@ pub struct Progress {
 
 pub type StartedRuns = HashMap<Subject, Vec<StartedRun>>;
 pub type ProgressByTime = HashMap<(Subject, DateTime<Utc>), Progress>;
+pub type DrainedTimes = HashMap<Subject, Periods>;
 
 /// Every method is safe to repeat, and sends nothing for an empty list.
 #[async_trait]
@@ -142,8 +169,6 @@ pub trait Watches: Send + Sync {
 
     /// Returns the watches whose check is due, or that have yet to notice a waiting retry or rerun.
     async fn watches_to_check(&self) -> Result<Vec<Watch>, StoreError>;
-
-    async fn watch_of(&self, subject: &Subject) -> Result<Option<Watch>, StoreError>;
 
     /// Returns the watches that were late at their last check: that of one subject, or all.
     async fn late_watches(&self, subject: Option<&Subject>) -> Result<Vec<Watch>, StoreError>;
@@ -170,8 +195,12 @@ pub trait Watches: Send + Sync {
     /// Reads the hosts, with their drains since a time.
     async fn availability(&self, since: DateTime<Utc>) -> Result<Availability, StoreError>;
 
-    /// Like [`Self::availability`], but cheaper, for a caller that only needs [`Availability::expected_drains`].
+    /// Like [`Self::availability`], but cheaper, for a caller that only needs the drains.
     async fn drain_history(&self, since: DateTime<Utc>) -> Result<Availability, StoreError>;
+
+    /// Returns the time since `since` in which an expected drain left each subject without a host. It may leave out a
+    /// subject that has none.
+    async fn drained_times(&self, subjects: &[Subject], since: DateTime<Utc>) -> Result<DrainedTimes, StoreError>;
 
     /// Returns the subjects that no open alert covers, neither their own nor a failure or overdue alert upstream. A
     /// failure covers only the day after it.

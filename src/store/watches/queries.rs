@@ -8,8 +8,8 @@ use chrono::{DateTime, Utc};
 use uuid::Uuid;
 
 use super::{
-    Availability, Definition, Due, ExcusesByJob, FormerRule, Progress, ProgressByTime, StartedRun, StartedRuns,
-    Subject, Watch, Watches, availability, excuses, statements as sql, subjects,
+    Availability, Definition, DrainedTimes, Due, ExcusesByJob, FormerRule, Progress, ProgressByTime, StartedRun,
+    StartedRuns, Subject, Watch, Watches, availability, excuses, statements as sql, subjects,
 };
 use crate::store::backend::{Backend, Column, List};
 use crate::store::rows::{Row, column};
@@ -72,13 +72,9 @@ impl<B: Backend> Watches for B {
         Ok(watches)
     }
 
-    async fn watch_of(&self, Subject { job, target }: &Subject) -> Result<Option<Watch>, StoreError> {
-        Ok(self.read(CHECK, sql::ONE).bind(job).bind(target).map(watch).await?.pop())
-    }
-
     async fn late_watches(&self, subject: Option<&Subject>) -> Result<Vec<Watch>, StoreError> {
         match subject {
-            Some(subject) => Ok(Vec::from_iter(self.watch_of(subject).await?.filter(|it| it.late_since.is_some()))),
+            Some(Subject { job, target }) => self.read(CHECK, sql::ONE_LATE).bind(job).bind(target).map(watch).await,
             None => self.read(CHECK, sql::ALL_LATE).map(watch).await,
         }
     }
@@ -157,6 +153,21 @@ impl<B: Backend> Watches for B {
 
     async fn drain_history(&self, since: DateTime<Utc>) -> Result<Availability, StoreError> {
         availability::read(self, since, true).await
+    }
+
+    async fn drained_times(&self, subjects: &[Subject], since: DateTime<Utc>) -> Result<DrainedTimes, StoreError> {
+        let hosts = self.drain_history(since).await?;
+        if hosts.is_empty() {
+            return Ok(DrainedTimes::new());
+        }
+        let watches =
+            self.read(CHECK, sql::SELECTED).unprepared().bind(key_columns(subjects.iter())).map(watch).await?;
+        let mut times: DrainedTimes =
+            watches.iter().map(|it| (it.subject.clone(), hosts.drains_across_edits(it))).collect();
+        for subject in subjects {
+            times.entry(subject.clone()).or_insert_with(|| hosts.expected_drains(subject));
+        }
+        Ok(times)
     }
 
     async fn unreported(&self, subjects: &[Subject]) -> Result<Vec<(Subject, NotifiedState)>, StoreError> {

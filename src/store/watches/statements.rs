@@ -2,7 +2,7 @@
 
 use super::{BATCH, subjects_table};
 use crate::store::backend::{Dialect, Sql};
-use crate::store::outcomes::{latest_time, repeats};
+use crate::store::outcomes::{latest_time, of_request, repeats};
 
 const COLUMNS: &str = "w.job, w.target, w.lock_key, w.rule, w.former_rules, w.settled_through, w.due_at, w.due_for,
     w.counted_from, w.late_since, w.cause, w.check_at, w.revision";
@@ -125,27 +125,32 @@ RETURNING start_watches.job AS job, start_watches.target AS target"
 pub(super) const TO_CHECK: Sql = Sql::Composed(|dialect| {
     let now = "(SELECT cronlatch_now_v1())";
     let taken_since = dialect.plus("cronlatch_now_v1()", "-15 minutes");
-    let after_decline = join_runs(
+    let unstarted = join_runs(
         dialect,
-        "WHERE n.job = t.job AND n.scheduled_at = t.at AND n.target = '' AND n.attempt > 1 AND n.started_at IS NULL
-        AND (SELECT d.started_at IS NOT NULL AND d.state = 'skipped' FROM runs d
-             WHERE d.job = n.job AND d.scheduled_at = n.scheduled_at AND d.target = n.target AND d.attempt = n.attempt - 1
-             LIMIT 1)",
+        "WHERE n.job = t.job AND n.scheduled_at = t.at AND n.target = '' AND n.attempt > 1 AND n.started_at IS NULL",
     );
+    let follows_decline = "coalesce((SELECT d.started_at IS NOT NULL AND d.state = 'skipped' FROM runs d
+        WHERE d.job = r.job AND d.scheduled_at = r.scheduled_at AND d.target = r.target AND d.attempt = r.attempt - 1
+        LIMIT 1), false)";
+    let (rerun_at, chosen_host) = (repeats(dialect, "r"), of_request(dialect, "r", "host"));
+    // If the host of `trigger --host` declines, the request has its answer, and no other host owes a run.
+    let is_answered = format!("r.attempt = 2 AND {chosen_host} IS NOT NULL AND {follows_decline}");
     format!(
         "WITH taken AS MATERIALIZED (
     SELECT job, coalesce(host, '') AS target, coalesce(start_at, made_at) AS at, rerun_at, is_backfill FROM requests
     WHERE done_at BETWEEN (SELECT {taken_since}) AND {now} AND outcome NOT IN ('cancelled', 'missed', 'restored')
 ), repeats AS MATERIALIZED (
     SELECT r.job, r.target, coalesce(r.not_before, r.created_at) AS at, r.scheduled_at FROM runs r
-    WHERE r.state IN ('waiting', 'claimed', 'running') AND r.started_at IS NULL AND (r.attempt > 1 OR {} IS NOT NULL)
+    WHERE r.state IN ('waiting', 'claimed', 'running') AND r.started_at IS NULL
+      AND (r.attempt > 1 AND NOT ({is_answered}) OR {rerun_at} IS NOT NULL)
     UNION ALL
     SELECT job, coalesce(host, ''), coalesce(start_at, made_at), coalesce(start_at, made_at) FROM requests
     WHERE done_at IS NULL AND CASE WHEN rerun_at IS NULL THEN false ELSE true END
     UNION ALL
     SELECT job, target, at, at FROM taken WHERE rerun_at IS NOT NULL AND NOT is_backfill
     UNION ALL
-    SELECT r.job, r.target, r.created_at, r.scheduled_at FROM taken t {after_decline}
+    SELECT r.job, r.target, r.created_at, r.scheduled_at FROM taken t {unstarted}
+    WHERE {follows_decline} AND NOT ({is_answered})
 )
 SELECT * FROM (
     SELECT 1 AS source, {COLUMNS}, r.at AS repeat_at, r.scheduled_at AS repeat_for FROM repeats r CROSS JOIN start_watches w
@@ -154,8 +159,7 @@ SELECT * FROM (
 UNION ALL
 SELECT 2, due.*, NULL, NULL FROM (
     SELECT {COLUMNS} FROM start_watches w WHERE w.check_at <= {now} ORDER BY w.check_at LIMIT {BATCH}) due
-ORDER BY source, repeat_at, job, target",
-        repeats(dialect, "r")
+ORDER BY source, repeat_at, job, target"
     )
 });
 
@@ -163,8 +167,14 @@ pub(super) const ALL_LATE: Sql = Sql::Composed(|_| {
     format!("SELECT {COLUMNS} FROM start_watches w WHERE late_since IS NOT NULL ORDER BY job, target")
 });
 
-pub(super) const ONE: Sql =
-    Sql::Composed(|_| format!("SELECT {COLUMNS} FROM start_watches w WHERE job = $1 AND target = $2"));
+pub(super) const ONE_LATE: Sql = Sql::Composed(|_| {
+    format!("SELECT {COLUMNS} FROM start_watches w WHERE job = $1 AND target = $2 AND late_since IS NOT NULL")
+});
+
+pub(super) const SELECTED: Sql = Sql::Composed(|dialect| {
+    let table = dialect.table(1, &[JOB, TARGET]);
+    format!("SELECT {COLUMNS} FROM {table} CROSS JOIN start_watches w WHERE w.job = i.job AND w.target = i.target")
+});
 
 pub(super) const DEFINITIONS: Sql = Sql::Composed(|dialect| {
     let (jobs, locks) = (dialect.in_list("$1"), dialect.in_list("$2"));

@@ -128,6 +128,24 @@ impl Model<'_> {
         self.was(&process.host, State::Down, process.start, process.start + SECOND)
     }
 
+    /// Alert rule 1 makes a retry or rerun due. This attempt is neither: it only records that the one host that a request
+    /// named has declined. A `rerun` is due by its request.
+    pub fn follows_decline_of_chosen_host(&self, row: &Row) -> bool {
+        let names_host = self.trace.requests.iter().any(|it| it.id == row.origin && it.host.is_some());
+        row.attempt == 2 && names_host && self.attempts(row)[0].is_declined()
+    }
+
+    /// `docs/schedules.md`: whether any host may have got a waiting run, despite a preference. In its first poll, each
+    /// host asks for the held lock, so that the run keeps its place in the queue whichever host fails. The holder can end
+    /// just before that request arrives.
+    pub fn may_be_granted_while_queueing(&self, row: &Row) -> bool {
+        let Some(claimed) = row.claimed.filter(|claimed| *claimed < row.created + 3 * SECOND / 2) else { return false };
+        let just_before = (claimed - SECOND / 4).max(row.created + 1)..=claimed;
+        self.rows().any(|it| {
+            it.id != row.id && it.lock == row.lock && it.claimed.is_some() && just_before.contains(&it.ended())
+        })
+    }
+
     /// Rule 3: whether a pause may close an owed, late or downstream run that has waited since `from`.
     pub fn may_close_by_pause(&self, row: &Row, from: Time) -> bool {
         let from = self.upstream(row).map_or(from, |upstream| upstream.ended().min(from));

@@ -42,7 +42,7 @@ fn choice<'a>(model: &Model<'a>, row: &Row) -> Option<(&'a Job, Vec<&'a str>)> {
             && it.created < claimed
             && claimed <= it.waited_until()
     };
-    (model.is_calm(from, claimed) && !model.rows().any(is_rival))
+    (model.is_calm(from, claimed) && !model.rows().any(is_rival) && !model.may_be_granted_while_queueing(row))
         .then(|| (job, model.hosts().filter(is_available).collect()))
 }
 

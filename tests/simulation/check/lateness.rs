@@ -246,7 +246,7 @@ impl Subject<'_> {
             let delay = if row.kind == "retry" { delays.max().unwrap() } else { 0 };
             Due { earliest: row.created, latest: row.created + delay, cancelled: self.cancelled(|it| it.id == row.id) }
         };
-        self.rows().filter(|row| row.attempt > 1).map(due).collect()
+        self.rows().filter(|row| row.attempt > 1 && !self.model.follows_decline_of_chosen_host(row)).map(due).collect()
     }
 
     /// The rules make a `rerun` due, and leave that open for a `trigger`.

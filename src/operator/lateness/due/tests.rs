@@ -120,3 +120,16 @@ fn a_watch_starts_over_after_the_clock_has_stepped_back() {
     let (records, mut watch) = (Records::default(), Watch { settled_through: at(9_000), ..watch(rule("@hourly")) });
     assert_eq!([9_100, 10, 70].map(|now| records.check(&mut watch, now)), [Some(9_060), None, Some(60)]);
 }
+
+#[test]
+fn only_the_latest_moves_are_kept_and_they_make_nothing_due() {
+    let edit = |minute: i64| {
+        let placement = (minute % 4 < 2).then(Box::default);
+        former(at(minute), StartRule { placement, ..rule("* * * * *") })
+    };
+    let mut watch = Watch { former_rules: (1..=20).map(edit).collect(), ..watch(rule("@yearly")) };
+    settle(&mut watch, at(30));
+    assert_eq!(Records::default().check(&mut watch, 59), None);
+    assert_eq!(Vec::from_iter(watch.former_rules.iter().map(|it| it.until)), [15, 17, 19, 20].map(at));
+    assert_eq!(watch.check_at, at(59 + 24 * 60));
+}
