@@ -8,6 +8,8 @@ use chrono::{DateTime, Utc};
 pub(crate) type Period = Range<DateTime<Utc>>;
 
 /// The periods are sorted and do not touch, so time that was added twice counts once.
+///
+/// It is `pub` only because a store trait names it. Other crates cannot.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Periods(Vec<Period>);
 

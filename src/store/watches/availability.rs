@@ -90,8 +90,7 @@ impl Availability {
 
     /// Returns the time in which an expected drain left the job without a host.
     pub(crate) fn expected_drains(&self, subject: &Subject) -> Periods {
-        let enabled = self.definitions(subject).filter(|(_, job)| !job.disabled);
-        self.drained_time(subject, enabled.map(|(host, job)| (host, &job.placement)))
+        self.drained_time(subject, self.enabled(subject).map(|(host, job)| (host, &job.placement)))
     }
 
     /// Like [`Self::expected_drains`], but moving a job off a drained host keeps the excuse for the time before the edit.
@@ -102,7 +101,7 @@ impl Availability {
         let former_rules = watch.former_rules.iter().map(|former| (former.until, &former.rule));
         for (until, rule) in former_rules.chain([(NO_END, &watch.rule)]) {
             let placement = rule.placement.clone().unwrap_or_default();
-            let hosts = self.definitions(subject).map(|(host, _)| (host, &*placement));
+            let hosts = self.enabled(subject).map(|(host, _)| (host, &*placement));
             let in_force = Periods::from_iter(Some(from..until));
             drains = drains.union(&self.drained_time(subject, hosts).intersection(&in_force));
             from = until;
@@ -115,6 +114,9 @@ impl Availability {
         let hosts = Vec::from_iter(hosts.filter(|(host, placement)| placement.admits(&host.name, &host.labels)));
         let mut drained = hosts.iter().fold(Periods::default(), |all, (host, _)| all.union(&host.expected));
         for (host, placement) in hosts.iter().filter(|(host, _)| host.has_loaded(subject)) {
+            if drained == Periods::default() {
+                break;
+            }
             drained = drained.intersection(&host.unavailable.union(&self.time_without_daemon(host, placement)));
         }
         drained
@@ -153,10 +155,12 @@ impl Availability {
         hosts.filter_map(|host| Some((host, host.jobs.get(&subject.job)?)))
     }
 
+    fn enabled<'a>(&'a self, subject: &Subject) -> impl Iterator<Item = (&'a Member, &'a JobOutline)> {
+        self.definitions(subject).filter(|(_, job)| !job.disabled)
+    }
+
     fn eligible<'a>(&'a self, subject: &Subject) -> impl Iterator<Item = &'a Member> {
-        self.definitions(subject)
-            .filter(|(host, job)| !job.disabled && job.placement.admits(&host.name, &host.labels))
-            .map(|(host, _)| host)
+        self.enabled(subject).filter(|(host, job)| job.placement.admits(&host.name, &host.labels)).map(|(host, _)| host)
     }
 }
 

@@ -134,7 +134,8 @@ pub(super) const TO_CHECK: Sql = Sql::Composed(|dialect| {
         LIMIT 1), false)";
     let (rerun_at, chosen_host) = (repeats(dialect, "r"), of_request(dialect, "r", "host"));
     // If the host of `trigger --host` declines, the request has its answer, and no other host owes a run.
-    let is_answered = format!("r.attempt = 2 AND {chosen_host} IS NOT NULL AND {follows_decline}");
+    let is_answered =
+        format!("r.attempt = 2 AND {chosen_host} IS NOT NULL AND {rerun_at} IS NULL AND {follows_decline}");
     format!(
         "WITH taken AS MATERIALIZED (
     SELECT job, coalesce(host, '') AS target, coalesce(start_at, made_at) AS at, rerun_at, is_backfill FROM requests

@@ -128,10 +128,11 @@ impl Model<'_> {
         self.was(&process.host, State::Down, process.start, process.start + SECOND)
     }
 
-    /// Alert rule 1 makes a retry or rerun due. This attempt is neither: it only records that the one host that a request
-    /// named has declined. A `rerun` is due by its request.
+    /// Alert rule 1 makes a retry or rerun due. This attempt is neither: it only records that the host of
+    /// `trigger --host` has declined.
     pub fn follows_decline_of_chosen_host(&self, row: &Row) -> bool {
-        let names_host = self.trace.requests.iter().any(|it| it.id == row.origin && it.host.is_some());
+        let names_host =
+            self.trace.requests.iter().any(|it| it.id == row.origin && it.host.is_some() && it.repeats.is_none());
         row.attempt == 2 && names_host && self.attempts(row)[0].is_declined()
     }
 
