@@ -73,8 +73,11 @@ fn no_host(watch: &Watch, hosts: &Availability) -> String {
     if eligible.is_empty() {
         return format!("{NO_HOST}, because none matches its `hosts` and `labels`");
     }
-    let state = |is_absent| if is_absent { "has no running daemon" } else { "is drained" };
-    let states = eligible.iter().take(MAX_HOSTS).map(|(host, is_absent)| format!("{host} {}", state(*is_absent)));
+    let states = eligible.iter().take(MAX_HOSTS).map(|(host, is_absent)| match (is_absent, hosts.is_drained(host)) {
+        (true, true) => format!("{host} has no running daemon and also needs `cronlatch hosts undrain {host}`"),
+        (true, false) => format!("{host} has no running daemon"),
+        (false, _) => format!("{host} is drained"),
+    });
     let advice = if hosts.has_silent_host(&watch.subject) {
         next_step::CHECK_DAEMON.trim_end_matches('.')
     } else if eligible.iter().any(|(_, is_absent)| *is_absent) {

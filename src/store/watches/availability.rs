@@ -34,6 +34,8 @@ struct Member {
     jobs: Arc<JobOutlines>,
     /// Whether it has no live daemon now.
     is_absent: bool,
+    /// Whether it has a drain that only an operator ends.
+    is_drained: bool,
     /// Whether its last daemon stopped cleanly, or has been dead for a day.
     has_left: bool,
     /// Its drains and its present absence.
@@ -139,6 +141,10 @@ impl Availability {
         self.eligible(subject).map(|host| (&host.name, host.is_absent)).collect()
     }
 
+    pub(crate) fn is_drained(&self, host: &HostName) -> bool {
+        self.hosts.iter().any(|member| member.name == *host && member.is_drained)
+    }
+
     /// Whether a host that may run the job has stopped sending heartbeats, and so may only be cut off.
     pub(crate) fn has_silent_host(&self, subject: &Subject) -> bool {
         self.eligible(subject).any(|host| host.is_absent && !host.has_left)
@@ -193,6 +199,7 @@ pub(super) async fn read(
         hosts.push(Member {
             labels: labels(row.text("labels")?),
             is_absent: absence.is_some(),
+            is_drained: drains.clone().any(|drain| drain.period.end == NO_END),
             has_left: column::<i32>(row, "source")? == 2,
             unavailable: drains.clone().map(|drain| drain.period.clone()).chain(absence).collect(),
             expected: drains.map(|drain| drain.period.start..drain.expected_until).collect(),
