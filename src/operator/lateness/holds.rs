@@ -122,21 +122,23 @@ impl Holds {
         let locks: Vec<_> = watches.iter().flat_map(|watch| locks_of(watch)).map(|(lock, _)| lock).collect();
         let active = open_runs(store, None).await?.into_iter().filter_map(|run| Hold::of_active(run, now));
         let mut holds: Vec<_> = active.filter(|hold| locks.contains(&hold.lock.as_str())).collect();
-        let active_jobs: Vec<_> = holds.iter().map(|hold| hold.job.as_str()).collect();
-        let definitions = records.definitions(&active_jobs, &locks).await?;
+        let mut former_users = records.edited_watches().await?;
+        former_users.retain(|it| it.former_rules.iter().any(|former| locks.contains(&former.lock.as_str())));
+        let users =
+            holds.iter().map(|hold| hold.job.as_str()).chain(former_users.iter().map(|it| it.subject.job.as_str()));
+        let definitions = records.definitions(&Vec::from_iter(users), &locks).await?;
         let sharing: Vec<(Subject, _)> = definitions.iter().map(|it| (it.subject.clone(), since)).collect();
         let runs = records.started_runs(&sharing, RECENT_HOLDS).await?;
         for Definition { subject, lock, .. } in &definitions {
-            holds.extend(runs.get(subject).into_iter().flatten().map(|run| Hold {
-                job: subject.job.clone(),
-                lock: lock.clone(),
-                period: run.claimed_at.unwrap_or(run.started_at)..if run.has_timed_out {
-                    run.started_at
-                } else {
-                    run.finished_at.unwrap_or(now)
-                },
-                started_at: run.started_at,
-            }));
+            for run in runs.get(subject).into_iter().flatten() {
+                let end = if run.has_timed_out { run.started_at } else { run.finished_at.unwrap_or(now) };
+                holds.extend(BTreeSet::from([lock, &run.lock]).into_iter().map(|lock| Hold {
+                    job: subject.job.clone(),
+                    lock: lock.clone(),
+                    period: run.claimed_at.unwrap_or(run.started_at)..end,
+                    started_at: run.started_at,
+                }));
+            }
         }
         let jobs: Vec<_> = holds.iter().map(|hold| hold.job.as_str()).collect();
         let limits = HangLimits::read(store, &definitions, &jobs).await?;
@@ -155,7 +157,7 @@ impl Holds {
 }
 
 /// Returns the job's former locks, each with the period in which it had it, and its present lock. That one counts for all
-/// time, because finished runs are filed under their job's present lock, which the same edit may have renamed.
+/// time, because runs are also filed under their job's present lock, which the same edit may have renamed.
 fn locks_of(watch: &Watch) -> impl Iterator<Item = (&str, Period)> {
     let always = DateTime::<Utc>::MIN_UTC..DateTime::<Utc>::MAX_UTC;
     let former = watch.unsettled_rules().scan(always.start, |from, former| {

@@ -109,17 +109,17 @@ impl Watch {
         self.former_rules.iter().filter(|former| former.until > self.settled_through)
     }
 
-    /// Keeps the rules that the latest moves to other hosts have replaced. A drain of the former hosts still excuses a
-    /// missed time, and the time since the last success.
+    /// Keeps the rules that the latest moves to other hosts or locks have replaced. A drain of the former hosts still
+    /// excuses this job, and its runs under the former lock still excuse others.
     pub(crate) fn drop_settled_rules(&mut self) {
-        let (mut kept, mut moves, mut successor) = (Vec::new(), 0, &self.rule);
+        let (mut kept, mut moves, mut successor) = (Vec::new(), 0, (&self.rule.placement, &self.lock));
         for former in self.former_rules.iter().rev() {
-            let is_move = former.rule.placement != successor.placement;
+            let is_move = (&former.rule.placement, &former.lock) != successor;
             moves += usize::from(is_move);
             if former.until > self.settled_through || is_move && moves <= KEPT_MOVES {
                 kept.insert(0, former.clone());
             }
-            successor = &former.rule;
+            successor = (&former.rule.placement, &former.lock);
         }
         self.former_rules = kept;
     }
@@ -135,6 +135,8 @@ pub struct StartedRun {
     pub finished_at: Option<DateTime<Utc>>,
     pub has_succeeded: bool,
     pub has_timed_out: bool,
+    /// See [`lock_key`].
+    pub lock: String,
 }
 
 /// What the attempts and reruns for one scheduled time have done.
@@ -172,6 +174,9 @@ pub trait Watches: Send + Sync {
 
     /// Returns the watches that were late at their last check: that of one subject, or all.
     async fn late_watches(&self, subject: Option<&Subject>) -> Result<Vec<Watch>, StoreError>;
+
+    /// Returns the watches that have former rules.
+    async fn edited_watches(&self) -> Result<Vec<Watch>, StoreError>;
 
     /// Stores the results of a check, and returns the subjects whose watch had not changed since it was read.
     async fn save_watches(&self, watches: &[Watch]) -> Result<Vec<Subject>, StoreError>;

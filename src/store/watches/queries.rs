@@ -9,7 +9,7 @@ use uuid::Uuid;
 
 use super::{
     Availability, Definition, DrainedTimes, Due, ExcusesByJob, FormerRule, Progress, ProgressByTime, StartedRun,
-    StartedRuns, Subject, Watch, Watches, availability, excuses, statements as sql, subjects,
+    StartedRuns, Subject, Watch, Watches, availability, excuses, lock_key, statements as sql, subjects,
 };
 use crate::store::backend::{Backend, Column, List};
 use crate::store::rows::{Row, column};
@@ -77,6 +77,10 @@ impl<B: Backend> Watches for B {
             Some(Subject { job, target }) => self.read(CHECK, sql::ONE_LATE).bind(job).bind(target).map(watch).await,
             None => self.read(CHECK, sql::ALL_LATE).map(watch).await,
         }
+    }
+
+    async fn edited_watches(&self) -> Result<Vec<Watch>, StoreError> {
+        self.read(CHECK, sql::EDITED).map(watch).await
     }
 
     async fn save_watches(&self, watches: &[Watch]) -> Result<Vec<Subject>, StoreError> {
@@ -254,6 +258,7 @@ fn started_run(row: &impl Row) -> Result<StartedRun, StoreError> {
         started_at: column(row, "started_at")?,
         finished_at: column(row, "finished_at")?,
         has_succeeded: column(row, "has_succeeded")?,
+        lock: lock_key(row.text("resource")?),
         has_timed_out: column::<Option<&str>>(row, "reason")?
             .is_some_and(|reason| Reason::parse(reason).begins_with(ReasonCode::Timeout)),
     })

@@ -172,6 +172,9 @@ pub(super) const ONE_LATE: Sql = Sql::Composed(|_| {
     format!("SELECT {COLUMNS} FROM start_watches w WHERE job = $1 AND target = $2 AND late_since IS NOT NULL")
 });
 
+pub(super) const EDITED: Sql =
+    Sql::Composed(|_| format!("SELECT {COLUMNS} FROM start_watches w WHERE former_rules <> ''"));
+
 pub(super) const SELECTED: Sql = Sql::Composed(|dialect| {
     let table = dialect.table(1, &[JOB, TARGET]);
     format!("SELECT {COLUMNS} FROM {table} CROSS JOIN start_watches w WHERE w.job = i.job AND w.target = i.target")
@@ -219,7 +222,7 @@ pub(super) const STARTED_RUNS: Sql = Sql::Composed(|dialect| {
     };
     format!(
         "SELECT r.job, r.target, coalesce({}, r.scheduled_at) AS counts_for, r.claimed_at,
-       {} AS started_at, r.finished_at, r.state = 'succeeded' AS has_succeeded, r.reason
+       {} AS started_at, r.finished_at, r.state = 'succeeded' AS has_succeeded, r.reason, r.resource
 FROM {} CROSS JOIN {runs} WHERE r.finished_at IS NULL OR r.finished_at > i.at",
         repeats(dialect, "r"),
         start(dialect),

@@ -7,7 +7,6 @@
 use std::collections::BTreeSet;
 
 use super::Check;
-use super::definition::HOUR;
 use super::model::{GRACE, Model, lock_of};
 use crate::simulation::runtime::Time;
 use crate::simulation::scenario::{Job, SECOND};
@@ -242,12 +241,13 @@ fn alerts(model: &Model<'_>) {
         }
     }
     for run in BTreeSet::from_iter(alerts().filter_map(|alert| alert["id"].as_str())) {
-        let ids = alerts().filter(|alert| alert["id"] == run).map(|alert| alert["notification_id"].as_str());
-        let times = model.trace.alerts.iter().filter(|(_, it)| it["event"] == "on_stop_failed" && it["id"] == run);
-        // A fault can keep a delivery from being recorded, and the record of a delivery is pruned after a day.
-        let is_repeated = Vec::from_iter(times.map(|(time, _)| *time))
-            .windows(2)
-            .any(|pair| pair[1] - pair[0] < 24 * HOUR && model.is_calm(pair[0], pair[0] + GRACE));
+        // `repeats` checks the reminders.
+        let reports = model.trace.alerts.iter().filter(|(_, it)| {
+            it["event"] == "on_stop_failed" && it["id"] == run && !it["text"].as_str().unwrap().contains("Reminder:")
+        });
+        let ids = reports.clone().map(|(_, alert)| alert["notification_id"].as_str());
+        // A fault can keep a delivery from being recorded.
+        let is_repeated = reports.rev().skip(1).any(|(time, _)| model.is_calm(*time, time + GRACE));
         if BTreeSet::from_iter(ids).len() > 1 || is_repeated {
             model.report("repeated_on_stop_alert", format!("run {} was reported more than once", short(run)));
         }

@@ -29,6 +29,7 @@ impl Records {
         self.progress(job, scheduled).first_success.get_or_insert(at(finished));
         self.upstream.entry(Subject::new(job, &Target::fleet())).or_default().push(StartedRun {
             has_timed_out: false,
+            lock: String::new(),
             counts_for: at(scheduled),
             claimed_at: None,
             started_at: at(finished),
@@ -44,7 +45,7 @@ fn join() -> Watch {
 }
 
 fn former(until: DateTime<Utc>, rule: StartRule) -> FormerRule {
-    FormerRule { until, rule, lock: String::new() }
+    FormerRule { until, rule, lock: "job:job".to_owned() }
 }
 
 #[test]

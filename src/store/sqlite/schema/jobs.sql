@@ -258,7 +258,7 @@ CREATE TABLE start_watches (
     -- JSON: the schedule, the upstream jobs and the limits.
     rule            TEXT    NOT NULL,
     -- A line of JSON for each edit since settled_through: its time, and the rule and lock key that it replaced.
-    -- The latest edits that moved the job to other hosts are kept longer.
+    -- The latest edits that moved the job to other hosts or locks are kept longer.
     former_rules    TEXT    NOT NULL DEFAULT '',
     -- Every due time up to this one was followed by a start, or is excused.
     settled_through TEXT    NOT NULL CHECK (settled_through GLOB '????-??-??T??:??:??.???Z'),
