@@ -128,7 +128,8 @@ impl Subject<'_> {
                 late = late | bound.pick(beyond_limit.clone() & counted, beyond_limit);
             }
             if cancelled == NEVER {
-                answered = end;
+                // A run that may yet decline counts only later, but does not answer the times in between.
+                answered = end.min(self.next_start(earliest, Certain));
             }
         }
         late
@@ -170,7 +171,7 @@ impl Subject<'_> {
         let all = [
             self.scheduled(bound),
             self.downstream(bound),
-            self.further_attempts(),
+            self.further_attempts(bound),
             self.requested(bound),
             self.blocked(bound),
         ];
@@ -240,11 +241,14 @@ impl Subject<'_> {
     }
 
     /// Retries, and reruns after a crash. `progress` checks that each has a record.
-    fn further_attempts(&self) -> Vec<Due> {
+    fn further_attempts(&self, bound: Bound) -> Vec<Due> {
+        let unpaused = Spans::always() - self.model.during(self.job, &[State::Paused]);
         let due = |row: &Row| {
             let delays = self.model.definitions(self.job).map(|(_, _, job)| job.longest_retry_delay(row.attempt));
             let delay = if row.kind == "retry" { delays.max().unwrap() } else { 0 };
-            Due { earliest: row.created, latest: row.created + delay, cancelled: self.cancelled(|it| it.id == row.id) }
+            // A pause does not drop an attempt, so one that outlasts it is still due.
+            let earliest = bound.pick(row.created, unpaused.next(row.created).min(row.waited_until()).max(row.created));
+            Due { earliest, latest: earliest + delay, cancelled: self.cancelled(|it| it.id == row.id) }
         };
         self.rows().filter(|row| row.attempt > 1 && !self.model.follows_decline_of_chosen_host(row)).map(due).collect()
     }

@@ -104,7 +104,10 @@ impl Incident<'_> {
                 continue;
             };
             let is_allowed = previous.map(|it| model.decided_after(it)).is_some_and(|sent| {
-                alert.received - sent >= interval || self.excused().touches(sent - GRACE, alert.received)
+                // A pause that ends in the millisecond in which it began has no span.
+                let was_paused =
+                    self.kind == "job" && model.was(self.subject().job, State::Paused, sent - GRACE, alert.received);
+                alert.received - sent >= interval || was_paused || self.excused().touches(sent - GRACE, alert.received)
             });
             if !is_allowed {
                 model.report(rule, format!("{} at {}", self.name, clock(alert.received)));
@@ -116,8 +119,12 @@ impl Incident<'_> {
     fn is_same_series(&self, first: &Alert<'_>, second: &Alert<'_>) -> bool {
         let Subject { model, job, target } = self.subject();
         let failed = |id: &str| model.trace.rows.get(id).filter(|row| row.state == "failed");
-        let ends =
-            [first, second].map(|it| failed(it.text("id")).filter(|_| it.event == "failure").map(|row| row.ended()));
+        // The result of a run that was reported as lost can still arrive.
+        let ends = [first, second].map(|it| {
+            failed(it.text("id"))
+                .filter(|_| it.event == "failure" && it.text("state") == "failed")
+                .map(|row| row.ended())
+        });
         let [Some(from), Some(to)] = ends else { return false };
         model.outcomes(job, target).iter().all(|it| !(from..=to).contains(&it.ended) || failed(it.run).is_some())
     }

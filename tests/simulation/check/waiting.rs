@@ -41,6 +41,10 @@ fn owed_runs_are_ordered(model: &Model<'_>) {
 fn one_perishable_waits(model: &Model<'_>) {
     let waited_from = |row: &Row| match row.kind {
         "after" | "catch_up" => row.created,
+        // A drained host leaves a request open, and it becomes a run only afterwards.
+        "manual" if row.host.as_ref().is_some_and(|host| model.was(host, State::Drained, row.at, row.created)) => {
+            row.created
+        }
         _ => {
             let splay = model.files(row.at, row.created).map(|files| files.jobs[&row.job].splay()).max();
             row.created.clamp(row.at, row.at + splay.unwrap_or(0))
