@@ -265,7 +265,7 @@ RETURNING seq",
 );
 
 /// The notification that a run is taking too long stays until the run ends, so that it is not queued again. That
-/// of a failed `on_stop` stays while one is owed.
+/// of a failed `on_stop` stays while one is owed, if it was delivered.
 const PRUNE_CLOSED: Sql = Sql::Composed(|dialect| {
     let (clock, day_ago) = (dialect.clock(), dialect.plus("c.now", "-1 day"));
     format!(
@@ -273,7 +273,7 @@ const PRUNE_CLOSED: Sql = Sql::Composed(|dialect| {
     SELECT n.seq FROM notifications n CROSS JOIN {clock}
     WHERE n.ended_at < {day_ago}
       AND NOT (n.event = 'too_long' AND n.job IN (SELECT job FROM runs WHERE state IN ('waiting', 'claimed', 'running')))
-      AND NOT (n.event = 'on_stop_failed' AND n.job IN (SELECT job FROM cleanups))
+      AND NOT (n.event = 'on_stop_failed' AND n.error IS NULL AND n.job IN (SELECT job FROM cleanups))
     LIMIT 5000)"
     )
 });

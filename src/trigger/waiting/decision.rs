@@ -204,15 +204,16 @@ fn by_definition(run: &WaitFacts, definition: Definition<'_>) -> Option<Decision
     // A run scheduled since this host loaded the job comes from another definition, even if the database does not show
     // one: its host may not have registered it yet, or may look dead after an outage.
     let is_newer = run.trigger.scheduled_at > loaded_at + CLOCK_ERROR;
-    let has_own_copy = job.placement.run_on == RunOn::Every
+    let gets_own_copy = job.placement.run_on == RunOn::Every
         && run.trigger.target.as_str().is_empty()
-        && run.trigger.scheduled_at > loaded_at;
+        && run.trigger.scheduled_at > loaded_at
+        && job.schedule.has_trigger_at(run.trigger.scheduled_at);
     let cause = match run.kind {
         TriggerKind::Rerun if job.on_crash == OnCrash::Record => DropCause::Edited,
         // The other hosts have copies too, and the job must now run only once.
         TriggerKind::Schedule | TriggerKind::CatchUp if is_former_copy => DropCause::Edited,
         // It comes from a host that still has `run_on = "one"`. This one would run the time twice.
-        TriggerKind::Schedule | TriggerKind::CatchUp if has_own_copy => {
+        TriggerKind::Schedule | TriggerKind::CatchUp if gets_own_copy => {
             return Some(Decision::Hold(HoldCause::Definition, None));
         }
         TriggerKind::Schedule if is_newer && !run.is_owed && !job.schedule.has_trigger_at(run.trigger.scheduled_at) => {

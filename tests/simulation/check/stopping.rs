@@ -65,7 +65,9 @@ impl<'a> Model<'a> {
         };
         let done = match last {
             Some(_) => last.filter(is_done).map_or(NEVER, |stop| stop.process.end),
-            None if self.is_healthy(host, claimed, row.ended()) || row.state == "succeeded" => row.ended(),
+            None if self.is_healthy(host, claimed, row.ended()) => row.ended(),
+            // The run counts as lost until its host can record the success.
+            None if row.state == "succeeded" => self.connected(host).next(row.ended()),
             None => NEVER,
         };
         let cleared = self.trace.clears.iter().find(|(_, of)| *of == row.id).map_or(NEVER, |(time, _)| *time);
