@@ -123,6 +123,8 @@ impl HostChoice {
                 // Hosts of equal standing can race.
                 (false, _) => steps(better).min(MAX_DELAY),
                 (true, 0) => steps(place).min(MAX_BALANCE_DELAY),
+                // A single better host needs no time for balancing, which leaves time to put this one before the rest.
+                (true, _) if place == 1 => STEP,
                 (true, _) => MAX_DELAY,
             };
             burst.delays.insert(key.clone(), delay);
@@ -185,9 +187,10 @@ impl HostChoice {
             *loads.entry(order[0].2.host.name.to_string()).or_default() += 1;
             // A host that fails at once is always idle. It stays first for half of an even share at most, by which it
             // finds that it works again, and otherwise comes after all that are preferred as much.
-            let peers = order.iter().filter(|(other, ..)| Standing { load: own.load, ..*other } <= own).count();
-            if peers > 1 && self.slots.has_just_failed(&job.name) && (by_hash > 0 || fastrand::bool()) {
-                place = peers;
+            let standings = || order.iter().map(|(other, ..)| Standing { load: own.load, ..*other });
+            let has_equals = standings().filter(|other| *other == own).count() > 1;
+            if has_equals && self.slots.has_just_failed(&job.name) && (by_hash > 0 || fastrand::bool()) {
+                place = standings().filter(|other| *other <= own).count();
             }
         }
         let kinds = BTreeSet::from_iter(better.iter().map(|(other, ..)| Standing { load: 0, ..*other }));
