@@ -24,8 +24,8 @@ use crate::run::{
     Assignment, DetachedRun, GrantedTo, NO_FREE_SLOT, OfflineStart, RunHost, Runner, StopLevel, SupervisionOutcome,
     TypedAssignment,
 };
-use crate::store::{Claim, Grant};
-use crate::trigger::{ReasonCode, Trigger};
+use crate::store::{Claim, Grant, StoreError};
+use crate::trigger::{Origin, ReasonCode, Trigger, TriggerKind};
 
 /// How long the task of a finished offline run waits for it to be recorded. Recording continues in the background.
 const RECORD_TIMEOUT: Duration = Duration::from_secs(5);
@@ -98,6 +98,17 @@ impl Execute for RunExecutor {
             return self.ctx.wakeups.waiting_runs.notify_one();
         }
         self.log_granted(&assignment, &grant).await;
+        match self.would_repeat(&assignment, &granted_to).await {
+            Ok(false) => {}
+            Ok(true) => {
+                self.runner.miss(&assignment, &grant, ReasonCode::Edited).await;
+                return self.ctx.wakeups.waiting_runs.notify_one();
+            }
+            Err(error) => {
+                self.db.health.record_failure(&error);
+                return self.runner.decline(&assignment, &grant, ReasonCode::DatabaseUnverified.as_str()).await;
+            }
+        }
         let granted_to = match granted_to {
             GrantedTo::Claim => GrantedTo::Claim,
             GrantedTo::Waiter(None) => GrantedTo::Waiter(None),
@@ -170,6 +181,23 @@ impl RunExecutor {
         self.ctx.tasks.spawn(async move {
             this.supervise(&assignment, active, |host| this.runner.resume_in(Some(host), run)).await;
         });
+    }
+
+    /// Whether this host has already run the scheduled time. While `run_on` changes, a time can have both a shared
+    /// trigger and one of this host. The answer cannot change while the run has its lock, because a job excludes itself.
+    async fn would_repeat(
+        &self,
+        assignment: &Assignment,
+        granted_to: &GrantedTo<DateTime<Utc>>,
+    ) -> Result<bool, StoreError> {
+        let Assignment { trigger, job, kind, .. } = assignment;
+        // No run precedes a claim at the scheduled time, so most runs need no query.
+        let is_on_time =
+            matches!(granted_to, GrantedTo::Claim) && *kind == TriggerKind::Schedule && job.start_delay.is_zero();
+        if is_on_time || trigger.origin != Origin::schedule() {
+            return Ok(false);
+        }
+        self.db.extensions().waits().has_run_under_other_target(trigger, &self.ctx.host.name).await
     }
 
     async fn supervise<F: Future<Output = SupervisionOutcome>>(

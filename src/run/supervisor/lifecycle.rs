@@ -242,6 +242,14 @@ impl Runner {
         self.record_and_notify(assignment, grant.token, &result, BootInstant::now()).await;
     }
 
+    /// Ends a granted run as missed, without starting it.
+    pub(crate) async fn miss(&self, assignment: &TypedAssignment, grant: &Grant, reason: ReasonCode) {
+        let result = result_without_process(RunState::Missed, reason.as_str().to_owned(), self.clock.now());
+        events::run_missed(assignment.label(Some(grant.token)), reason.as_str());
+        self.record_result(assignment, grant.token, &result, BootInstant::now()).await;
+        self.notices.notify_result(&assignment.job, &assignment.trigger, &result);
+    }
+
     async fn record_and_notify(
         &self,
         assignment: &TypedAssignment,

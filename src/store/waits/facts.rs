@@ -58,6 +58,17 @@ pub(super) async fn in_progress(backend: &impl Backend, jobs: &[&str]) -> Result
         .await
 }
 
+pub(super) async fn has_run_under_other_target(
+    backend: &impl Backend,
+    trigger: &Trigger,
+    host: &HostName,
+) -> Result<bool, StoreError> {
+    let other_target = if trigger.target.as_str().is_empty() { host.as_str() } else { "" };
+    let query = backend.read("look for an earlier run of the same time", STARTED_ON).unprepared();
+    let rows = query.bind(&trigger.job).bind(trigger.scheduled_at).bind(other_target).bind(host).rows().await?;
+    Ok(!rows.is_empty())
+}
+
 /// Returns the hosts of the declined attempts that follow the trigger's last other one. Earlier declines do not count,
 /// because that attempt may have failed in a failover.
 async fn declined_by(backend: &impl Backend, trigger: &Trigger) -> Result<Vec<String>, StoreError> {
@@ -173,6 +184,13 @@ const IDS: Sql = Sql::Same("SELECT id, is_queued FROM runs WHERE state = 'waitin
 const DECLINES: Sql = Sql::Same(
     "SELECT CASE WHEN reason = 'declined' THEN host END AS declined_by FROM runs
 WHERE job = $1 AND scheduled_at = $2 AND target = $3 AND origin = $4 AND finished_at IS NOT NULL ORDER BY attempt DESC",
+);
+
+/// A run can be lost before its start is recorded.
+const STARTED_ON: Sql = Sql::Same(
+    "SELECT id FROM runs
+WHERE job = $1 AND scheduled_at = $2 AND target = $3 AND origin = 'schedule'
+  AND host || '' = $4 AND (started_at IS NOT NULL OR state || '' IN ('claimed', 'lost'))",
 );
 
 const IN_PROGRESS: Sql = Sql::Composed(|dialect| {

@@ -65,6 +65,10 @@ impl Waits for SharedStore {
         Ok(active)
     }
 
+    async fn has_run_under_other_target(&self, _: &Trigger, _: &HostName) -> Result<bool, StoreError> {
+        Ok(false)
+    }
+
     async fn restart_future(&self) -> Result<(), StoreError> {
         Ok(())
     }

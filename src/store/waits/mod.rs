@@ -105,6 +105,9 @@ pub trait Waits: Send + Sync {
     /// Returns the triggers of these jobs that are in progress, which a pause does not stop.
     async fn in_progress(&self, jobs: &[&str]) -> Result<Vec<InProgress>, StoreError>;
 
+    /// Whether the host has run the time of this trigger under the job's other `run_on`, or may have.
+    async fn has_run_under_other_target(&self, trigger: &Trigger, host: &HostName) -> Result<bool, StoreError>;
+
     /// Like [`Runs::recover`](super::Runs::recover), but leaves the waiting runs to the caller's decision.
     async fn recover_lost(&self, expected_now: Option<Expected>) -> Result<Recovered, StoreError>;
 }
@@ -142,6 +145,10 @@ impl<B: Backend> Waits for B {
 
     async fn in_progress(&self, jobs: &[&str]) -> Result<Vec<InProgress>, StoreError> {
         facts::in_progress(self, jobs).await
+    }
+
+    async fn has_run_under_other_target(&self, trigger: &Trigger, host: &HostName) -> Result<bool, StoreError> {
+        facts::has_run_under_other_target(self, trigger, host).await
     }
 
     async fn recover_lost(&self, expected_now: Option<Expected>) -> Result<Recovered, StoreError> {

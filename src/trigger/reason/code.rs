@@ -54,7 +54,7 @@ reason_codes! {
     CleanupUnrecorded = "cleanup_unrecorded",
     /// The database that granted the lock has lost commits.
     DatabaseBehind = "database_behind",
-    /// The check for lost commits failed. The run is taken again when the database answers.
+    /// A check after the grant, such as that for lost commits, failed. The run is taken again when the database answers.
     DatabaseUnverified = "database_unverified",
     /// The daemon is shutting down.
     Draining = "draining",

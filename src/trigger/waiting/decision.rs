@@ -212,8 +212,9 @@ fn by_definition(run: &WaitFacts, definition: Definition<'_>) -> Option<Decision
         TriggerKind::Rerun if job.on_crash == OnCrash::Record => DropCause::Edited,
         // The other hosts have copies too, and the job must now run only once.
         TriggerKind::Schedule | TriggerKind::CatchUp if is_former_copy => DropCause::Edited,
-        // It comes from a host that still has `run_on = "one"`. This one would run the time twice.
-        TriggerKind::Schedule | TriggerKind::CatchUp if gets_own_copy => {
+        // It comes from a host that still has `run_on = "one"`, and is left to that one. An owed run is not, because it
+        // would hold up the later ones for a week if that host has left.
+        TriggerKind::Schedule | TriggerKind::CatchUp if gets_own_copy && !run.is_owed => {
             return Some(Decision::Hold(HoldCause::Definition, None));
         }
         TriggerKind::Schedule if is_newer && !run.is_owed && !job.schedule.has_trigger_at(run.trigger.scheduled_at) => {

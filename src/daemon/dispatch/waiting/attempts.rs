@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use chrono::{DateTime, TimeDelta, Utc};
+use chrono::{DateTime, Utc};
 
 use super::{PollState, WaitingRuns, is_exclusive};
 use crate::clock::BootInstant;
@@ -15,7 +15,6 @@ use crate::run::{Assignment, GrantedTo, TypedAssignment};
 use crate::store::queues::Turn;
 use crate::store::{BlockedOutcome, Claim, Grant, StoreError, Taken, WaitingRun};
 use crate::trigger::waiting::{WaitFacts, later};
-use crate::trigger::{RunState, TriggerKind};
 
 pub(super) struct Attempt {
     pub waiting: WaitingRun,
@@ -44,9 +43,6 @@ impl WaitingRuns {
         if self.executor.awaits_adoption(&job.resource_on(&self.ctx.host.name)) {
             return None;
         }
-        if self.may_have_own_copy(waiting, &job).await {
-            return None;
-        }
         let slot = state.spare.take().or_else(|| self.slots.try_acquire());
         if slot.is_none() {
             let place = self.slots.enqueue();
@@ -71,19 +67,6 @@ impl WaitingRuns {
             first_sent,
             is_in_doubt: false,
         })
-    }
-
-    /// Whether a run from before a change to `run_on = "every"` is for a time that this host runs by itself. After a
-    /// restart or another edit, only the history shows that.
-    async fn may_have_own_copy(&self, waiting: &WaitFacts, job: &TypedJob) -> bool {
-        let (own, at) = (self.ctx.host.target(job), waiting.trigger.scheduled_at);
-        let is_scheduled = matches!(waiting.kind, TriggerKind::Schedule | TriggerKind::CatchUp);
-        if !is_scheduled || own == waiting.trigger.target {
-            return false;
-        }
-        let time = at..at + TimeDelta::milliseconds(1);
-        let Ok(attempts) = self.db.store.attempts(&job.name, &time).await else { return true };
-        attempts.iter().any(|it| it.row.target == own && !matches!(it.row.state, RunState::Skipped | RunState::Missed))
     }
 
     /// Tries to take a run. An unanswered attempt goes to `in_doubt`. The slot of a refused one goes to `spare`, so that
