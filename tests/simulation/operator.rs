@@ -504,6 +504,11 @@ fn prediction(run: &ExpectedRun) -> Prediction {
 }
 
 fn row(Attempt { row, created_at, held, .. }: Attempt) -> Row {
+    let created = created_at.timestamp_millis();
+    let generated = row.run.as_uuid().get_timestamp().filter(|_| held.is_some()).map(|time| {
+        let (seconds, nanos) = time.to_unix();
+        Duration::new(seconds, nanos).as_millis() as Time
+    });
     Row {
         id: row.run.to_string(),
         job: row.job,
@@ -516,7 +521,8 @@ fn row(Attempt { row, created_at, held, .. }: Attempt) -> Row {
         reason: row.reason.unwrap_or_default(),
         host: row.host,
         lock: row.resource,
-        created: created_at.timestamp_millis(),
+        created,
+        inserted: generated.map_or(created, |time| time.min(created)),
         claimed: row.claimed_at.map(|at| at.timestamp_millis()),
         finished: row.finished_at.map(|at| at.timestamp_millis()),
         blocked_by: row.blocked_by.map(|run| run.to_string()),

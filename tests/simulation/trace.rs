@@ -168,7 +168,10 @@ pub struct Row {
     pub reason: String,
     pub host: Option<String>,
     pub lock: String,
+    /// If the run was blocked after a delay or behind its own backlog, the history has the start of that wait instead.
     pub created: Time,
+    /// The time of its creation even in that case, as its ID shows it.
+    pub inserted: Time,
     pub claimed: Option<Time>,
     pub finished: Option<Time>,
     pub blocked_by: Option<String>,

@@ -76,17 +76,25 @@ fn is_blocked(model: &Model<'_>, row: &Row) -> bool {
         let is_recorded = it.host.as_ref().is_none_or(|host| model.is_healthy(host, it.ended(), it.ended() + SECOND));
         it.claimed.is_some_and(|at| at <= to) && from <= it.ended() + if is_recorded { 0 } else { 200 * SECOND }
     };
-    let waits = |it: &Row| it.created <= to && from <= it.waited_until() && may_have_host(model, it, to);
+    // A full host claims a trigger to apply `overlap`, and requeues it if it gets a slot. That leaves no record.
+    let was_requeued = |it: &Row| {
+        row.blocked_by.as_ref() == Some(&it.id)
+            && (from..=to).contains(&it.created)
+            && model.hosts().any(|host| !model.has_room(host, from, to))
+    };
+    let waits = |it: &Row| it.inserted <= to && from <= it.waited_until() && may_have_host(model, it, to);
     let is_exclusive = |it: &Row| model.ever(&it.job, it.created, to, Job::is_exclusive);
     let is_held = model.holders(&row.lock, from, to).next().is_some();
     // An exclusive waiter reserves the free slots until the holders have ended.
     let is_next = |it: &Row| it.waited_until() <= to + RESERVATION || is_held && is_exclusive(it);
-    let is_ahead = |it: &Row| waits(it) && (is_next(it) || !model.is_calm(to, to + GRACE));
+    let is_ahead = |it: &Row| it.created <= to && waits(it) && (is_next(it) || !model.is_calm(to, to + GRACE));
     let others = || model.rows().filter(|it| it.id != row.id);
     let is_own =
         |it: &&Row| it.job == row.job && (it.target == row.target || it.target.is_empty() != row.target.is_empty());
-    let rivals =
-        Vec::from_iter(others().filter(|it| lock_of(&it.lock) == lock_of(&row.lock) && (holds(it) || is_ahead(it))));
+    let rivals = Vec::from_iter(
+        others()
+            .filter(|it| lock_of(&it.lock) == lock_of(&row.lock) && (holds(it) || was_requeued(it) || is_ahead(it))),
+    );
     let name = lock_of(&row.lock).split('@').next().unwrap();
     let since = rivals.iter().map(|it| it.created).fold(from, Time::min);
     let slots = model.files(since, to).map(|files| files.slots.get(name).copied().unwrap_or(1)).min().unwrap();

@@ -36,11 +36,12 @@ impl Model<'_> {
     /// - Rules 1 and 2: an edit has ruled it out, or the history of its time is pruned. Both are alerted.
     /// - Rule 1, bounded queues: it follows an on-time trigger, and too many such runs are waiting. That is alerted.
     pub fn may_drop_owed_run(&self, row: &Row) -> bool {
-        let from = self.request(row).map_or(row.created, |request| request.made.min(row.created));
+        let from = self.request(row).map_or(row.inserted, |request| request.made.min(row.inserted));
         let (to, job) = (row.ended(), &row.job);
         row.state == "missed"
             && match row.reason.as_str() {
                 "paused" => row.kind != "retry" && self.may_close_by_pause(row, from),
+                "edited" if self.would_have_repeated(row) => true,
                 "edited" => self.ever(job, to, to, |job| match row.kind {
                     "rerun" => job.text("on_crash") != "rerun",
                     "schedule" | "catch_up" => !row.target.is_empty() && !job.runs_everywhere(),
@@ -62,6 +63,13 @@ impl Model<'_> {
             }
     }
 
+    /// Rule 1, a change of `run_on`: whether the host that got the run had already got its time under the other target.
+    fn would_have_repeated(&self, row: &Row) -> bool {
+        let is_same_time = |it: &&Row| (&it.job, it.at, &it.origin) == (&row.job, row.at, &row.origin);
+        let has_run = |it: &Row| self.execution(it).is_some() || it.state == "lost";
+        self.rows().filter(is_same_time).any(|it| it.target != row.target && it.host == row.host && has_run(it))
+    }
+
     /// Rule 1, the end of a wait: whether a run was declined, or follows a declined one and found no host. The trigger is
     /// then skipped or missed, even if it was owed. `declines` verifies that no host was left.
     pub fn has_run_out_of_hosts(&self, row: &Row) -> bool {
@@ -74,7 +82,7 @@ impl Model<'_> {
         let is_ahead = |it: &&Row| {
             (&it.job, &it.target) == (&row.job, &row.target)
                 && it.at < row.at
-                && it.created <= row.ended()
+                && it.inserted <= row.ended()
                 && row.ended() - SECOND <= it.waited_until()
         };
         let ahead = self.rows().filter(is_ahead).filter(|it| !self.is_of_backfill(it)).count() as i64;
@@ -282,9 +290,22 @@ impl Model<'_> {
 
     /// How many entries the activity log may have for one kind of change of a job. No rule demands exactly one for each
     /// edit: a host can load an edit after another has loaded the next one, and then truly changes the definition again.
+    /// So does a host with an older file while no daemon has a newer one, and once more when it catches up.
     pub fn allowed_change_entries(&self) -> usize {
         let edits = self.trace.versions.len() - 1;
-        if edits > 1 { edits * self.scenario.hosts.len() } else { edits }
+        let loads = || {
+            self.trace.periods.iter().filter_map(|it| match it.state {
+                State::Loaded(version) => Some((version, it)),
+                _ => None,
+            })
+        };
+        let is_left_alone = |(version, older): &(usize, &Period)| {
+            let newer = || loads().filter(|(other, _)| other > version).map(|(_, period)| period);
+            let has_newer = |time: Time| newer().any(|it| it.from <= time && time < it.to);
+            newer().any(|it| it.to < older.to && !has_newer(it.to.max(older.from)))
+        };
+        let rollbacks = loads().filter(is_left_alone).count();
+        2 * rollbacks + if edits > 1 { edits * self.scenario.hosts.len() } else { edits }
     }
 }
 

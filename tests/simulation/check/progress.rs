@@ -85,7 +85,9 @@ fn targets<'a>(model: &Model<'a>, name: &str, job: &Job, time: Time) -> Vec<&'a 
             let registered = it.from + 2 * SECOND;
             let has_fault =
                 [State::Cut, State::Degraded, State::Stopping].map(|state| model.was(host, state, it.from, registered));
+            let is_forgotten_since = job.runs_everywhere() && model.was(host, State::Forgotten, registered, time);
             registered < time.min(it.to)
+                && !is_forgotten_since
                 && has_fault == [false; 3]
                 && model.stable(name, registered + SECOND, time) == Some(job)
         })

@@ -110,7 +110,7 @@ fn backlog(model: &Model<'_>) {
         let Some(holder) = row.blocked_by.as_ref().and_then(|id| model.trace.rows.get(id)) else { continue };
         let Some(job) = model.stable(&row.job, holder.at, row.ended()) else { continue };
         let is_open = |it: &&Row| {
-            it.job == row.job && it.target == row.target && it.created <= row.created && row.created <= it.ended()
+            it.job == row.job && it.target == row.target && it.inserted <= row.created && row.created <= it.ended()
         };
         let has_room = (model.rows().filter(is_open).count() as i64) < job.number("catch_up_max_runs", 10);
         if holder.job == row.job
