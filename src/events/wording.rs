@@ -40,6 +40,7 @@ fn meaning(code: ReasonCode) -> Option<&'static str> {
         ReasonCode::CleanupUnrecorded => "the database could not record that the job has `on_stop`",
         ReasonCode::DaemonRestarted => "its daemon crashed or its host rebooted",
         ReasonCode::DatabaseBehind => "the database is missing recent commits",
+        ReasonCode::DatabaseUnverified => "the database did not answer a check before the start",
         ReasonCode::Drained => "the host was drained",
         ReasonCode::Draining => "the daemon is shutting down",
         ReasonCode::Edited => "the job's definition changed",

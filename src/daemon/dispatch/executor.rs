@@ -98,7 +98,7 @@ impl Execute for RunExecutor {
             return self.ctx.wakeups.waiting_runs.notify_one();
         }
         self.log_granted(&assignment, &grant).await;
-        match self.would_repeat(&assignment, &granted_to).await {
+        match self.would_repeat(&assignment, &grant, &granted_to).await {
             Ok(false) => {}
             Ok(true) => {
                 self.runner.miss(&assignment, &grant, ReasonCode::Edited).await;
@@ -188,13 +188,17 @@ impl RunExecutor {
     async fn would_repeat(
         &self,
         assignment: &Assignment,
+        grant: &Grant,
         granted_to: &GrantedTo<DateTime<Utc>>,
     ) -> Result<bool, StoreError> {
         let Assignment { trigger, job, kind, .. } = assignment;
-        // No run precedes a claim at the scheduled time, so most runs need no query.
-        let is_on_time =
+        // Most runs need no query. Nothing precedes a claim at the scheduled time. A host also has no trigger of its own if
+        // it had `run_on = "one"` at that time, however long its claim has taken.
+        let was_due_at_once =
             matches!(granted_to, GrantedTo::Claim) && *kind == TriggerKind::Schedule && job.start_delay.is_zero();
-        if is_on_time || trigger.origin != Origin::schedule() {
+        let is_first =
+            was_due_at_once && (trigger.target.as_str().is_empty() || grant.acquired_at <= trigger.scheduled_at);
+        if is_first || trigger.origin != Origin::schedule() {
             return Ok(false);
         }
         self.db.extensions().waits().has_run_under_other_target(trigger, &self.ctx.host.name).await

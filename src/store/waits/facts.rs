@@ -186,11 +186,11 @@ const DECLINES: Sql = Sql::Same(
 WHERE job = $1 AND scheduled_at = $2 AND target = $3 AND origin = $4 AND finished_at IS NOT NULL ORDER BY attempt DESC",
 );
 
-/// A run can be lost before its start is recorded.
+/// A declined run has not done the work. A run can be lost before its start is recorded.
 const STARTED_ON: Sql = Sql::Same(
     "SELECT id FROM runs
 WHERE job = $1 AND scheduled_at = $2 AND target = $3 AND origin = 'schedule'
-  AND host || '' = $4 AND (started_at IS NOT NULL OR state || '' IN ('claimed', 'lost'))",
+  AND host || '' = $4 AND state <> 'skipped' AND (started_at IS NOT NULL OR state || '' IN ('claimed', 'lost'))",
 );
 
 const IN_PROGRESS: Sql = Sql::Composed(|dialect| {

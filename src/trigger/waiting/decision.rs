@@ -204,19 +204,11 @@ fn by_definition(run: &WaitFacts, definition: Definition<'_>) -> Option<Decision
     // A run scheduled since this host loaded the job comes from another definition, even if the database does not show
     // one: its host may not have registered it yet, or may look dead after an outage.
     let is_newer = run.trigger.scheduled_at > loaded_at + CLOCK_ERROR;
-    let gets_own_copy = job.placement.run_on == RunOn::Every
-        && run.trigger.target.as_str().is_empty()
-        && run.trigger.scheduled_at > loaded_at
-        && job.schedule.has_trigger_at(run.trigger.scheduled_at);
     let cause = match run.kind {
         TriggerKind::Rerun if job.on_crash == OnCrash::Record => DropCause::Edited,
         // The other hosts have copies too, and the job must now run only once.
         TriggerKind::Schedule | TriggerKind::CatchUp if is_former_copy => DropCause::Edited,
-        // It comes from a host that still has `run_on = "one"`, and is left to that one. An owed run is not, because it
-        // would hold up the later ones for a week if that host has left.
-        TriggerKind::Schedule | TriggerKind::CatchUp if gets_own_copy && !run.is_owed => {
-            return Some(Decision::Hold(HoldCause::Definition, None));
-        }
+        _ if is_left_to_others(run, definition) => return Some(Decision::Hold(HoldCause::Definition, None)),
         TriggerKind::Schedule if is_newer && !run.is_owed && !job.schedule.has_trigger_at(run.trigger.scheduled_at) => {
             return Some(Decision::Hold(HoldCause::Definition, None));
         }
@@ -228,6 +220,19 @@ fn by_definition(run: &WaitFacts, definition: Definition<'_>) -> Option<Decision
         _ => return None,
     };
     Some(if is_agreed && !is_newer { Decision::Drop(cause) } else { Decision::Hold(HoldCause::Definition, None) })
+}
+
+/// Whether the run comes from a host that still has `run_on = "one"`, while this one has its own trigger for that time
+/// and could run only one of the two. That host may have left, so an owed run is not left to it for the whole week.
+fn is_left_to_others(run: &WaitFacts, Definition { job, loaded_at, .. }: Definition<'_>) -> bool {
+    let Trigger { scheduled_at, target, origin, .. } = &run.trigger;
+    let patience = run.lock_wait.unwrap_or_default().max(run.start_deadline);
+    job.placement.run_on == RunOn::Every
+        && target.as_str().is_empty()
+        && *origin == Origin::schedule()
+        && *scheduled_at > loaded_at
+        && job.schedule.has_trigger_at(*scheduled_at)
+        && (!run.is_owed || run.now < later(run.not_before.unwrap_or(run.created_at), patience))
 }
 
 /// A blackout holds all runs but those that an operator has requested. A downstream job has no blackouts.

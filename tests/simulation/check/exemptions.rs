@@ -66,7 +66,7 @@ impl Model<'_> {
     /// Rule 1, a change of `run_on`: whether the host that got the run had already got its time under the other target.
     fn would_have_repeated(&self, row: &Row) -> bool {
         let is_same_time = |it: &&Row| (&it.job, it.at, &it.origin) == (&row.job, row.at, &row.origin);
-        let has_run = |it: &Row| self.execution(it).is_some() || it.state == "lost";
+        let has_run = |it: &Row| self.execution(it).is_some() && !it.is_declined() || it.state == "lost";
         self.rows().filter(is_same_time).any(|it| it.target != row.target && it.host == row.host && has_run(it))
     }
 

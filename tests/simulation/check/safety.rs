@@ -38,7 +38,8 @@ fn duplicates(model: &Model<'_>) {
         let has_failed = !earlier.succeeded() || has_timed_out;
         let is_repeated = may_rerun && is_unrecorded || has_failed && (may_rerun || may_retry) || earlier.declined();
         let is_attempt = first.origin == second.origin && first.attempt < second.attempt && is_repeated;
-        if !(is_per_host && earlier.host != later.host || is_requested || is_attempt) {
+        let is_other_copy = earlier.host != later.host || first.target != second.target && earlier.declined();
+        if !(is_per_host && is_other_copy || is_requested || is_attempt) {
             model.report("duplicate", format!("{} repeats {}", later.name(), earlier.name()));
         }
     }

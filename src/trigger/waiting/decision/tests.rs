@@ -248,6 +248,16 @@ fn an_edit_that_rules_a_run_out_drops_it_once_all_hosts_agree() {
 }
 
 #[test]
+fn a_host_with_its_own_trigger_leaves_a_shared_retry_to_others_for_a_limited_time() {
+    let mut job = job("0 * * * * *");
+    job.placement.run_on = RunOn::Every;
+    let job = typed(job);
+    let definition = Some(Definition { loaded_at: at(-1), ..definition(&job) });
+    assert_eq!(decide(&owed(TriggerKind::Retry, 0), definition, None), Decision::Hold(HoldCause::Definition, None));
+    assert_eq!(decide(&owed(TriggerKind::Retry, 120), definition, None), Decision::Start);
+}
+
+#[test]
 fn on_time_triggers_of_a_backlog_owe_no_more_downstream_runs_than_it_has() {
     let job = typed(daily(CatchUp::Latest));
     let definition = Some(Definition { upstream_backlog: 3, ..definition(&job) });
