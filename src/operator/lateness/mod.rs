@@ -32,6 +32,9 @@ use crate::clock::Periods;
 use crate::store::watches::{Availability, ExcusesByJob, Subject, Watch};
 use crate::store::{Extensions, SharedStore, StoreError};
 
+/// A run's start is recorded after a second, so a job that has just reached its limit may have started in time.
+const START_RECORDED_WITHIN: TimeDelta = TimeDelta::seconds(2);
+
 /// A job that has started no run since it was due.
 #[derive(Clone, Debug)]
 pub(crate) struct LateJob {
@@ -158,6 +161,12 @@ impl Judge<'_> {
                 continue;
             }
             let verdict = verdict::judge(watch, circumstances, now);
+            if verdict == Verdict::BecomesLate
+                && verdict::judge(watch, circumstances, now - START_RECORDED_WITHIN) != verdict
+            {
+                watch.check_at = now + START_RECORDED_WITHIN;
+                continue;
+            }
             verdict::apply(watch, verdict, now);
             if verdict == Verdict::BecomesLate || cause::is_outdated(watch, &self.hosts, now) {
                 watch.cause = cause::explain(self.store, watch, &self.hosts, now).await?;
