@@ -128,7 +128,18 @@ impl Host {
                 machine.power.cancel();
             }
             self.went_down(&cluster);
+            self.unlock_run_files();
             sleep_until(now() + SECOND).await;
+        }
+    }
+
+    /// The exit of a process frees its file locks, but here a task can outlive its daemon. A copy has no lock.
+    fn unlock_run_files(&self) {
+        let entries = std::fs::read_dir(self.directory.join("unrecorded")).into_iter().flatten();
+        for path in Vec::from_iter(entries.map(|entry| entry.unwrap().path())) {
+            let content = std::fs::read(&path).unwrap();
+            std::fs::remove_file(&path).unwrap();
+            std::fs::write(&path, content).unwrap();
         }
     }
 

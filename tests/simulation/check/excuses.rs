@@ -32,6 +32,10 @@ impl Subject<'_> {
 
     fn switched_off(&self, bound: Bound) -> Spans {
         let by_definition = self.select(bound, |job| {
+            // No host registers the schedule of such a job, and it would not run outside its blackouts either.
+            if bound == Certain && job.is_wanted() && self.eligible_hosts(job).next().is_none() {
+                return Spans::default();
+            }
             let (first, last) = if job.is_wanted() { job.active_period() } else { (0, 0) };
             [(0, first), (last, NEVER)].into_iter().chain(job.blackout()).collect()
         });

@@ -30,7 +30,12 @@ fn may_be_held(model: &Model<'_>, row: &Row, window: &Period) -> bool {
 fn paused_runs(model: &Model<'_>) {
     for (execution, row) in pausable(model) {
         let due = if row.kind == "after" || row.attempt > 1 { row.created } else { row.at };
-        let waited_since = if row.kind == "catch_up" { row.created } else { due };
+        let waited_since = match row.kind {
+            "catch_up" => row.created,
+            // It does not wait before its share of the splay has passed.
+            "schedule" => row.created.clamp(due, due + execution.definition.splay()),
+            _ => due,
+        };
         let claimed = row.claimed.unwrap_or(execution.start);
         for pause in model.periods(&row.job, State::Closed).chain(model.periods(&row.job, State::Held)) {
             let is_held = pause.state == State::Held && may_be_held(model, row, pause);

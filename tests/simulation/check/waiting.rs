@@ -174,7 +174,7 @@ fn promptness(model: &Model<'_>) {
         let Some(job) = model.stable(&row.job, from - GRACE, row.waited_until()) else { continue };
         let to = from + job.splay() + GRACE;
         let is_open =
-            |it: &Row| it.job == row.job && it.id != row.id && it.created <= to && from - SECOND <= it.ended();
+            |it: &Row| it.job == row.job && it.id != row.id && it.inserted <= to && from - SECOND <= it.ended();
         if row.waited_until().min(model.now) > to
             && model.is_calm(from - 60 * SECOND, to)
             && model.holders(&row.lock, from - 4 * SECOND, to).next().is_none()
