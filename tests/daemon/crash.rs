@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use chrono::{TimeDelta, Utc};
+use chrono::{DateTime, TimeDelta, Utc};
 
 use crate::daemon::jobs::{first_run_ignores_term, run_of, short, wait_for_beat};
 use crate::support::daemon::Daemon;
@@ -55,7 +55,9 @@ fn take_over(mut fleet: Fleet, database: &Database) {
     let lost = database.wait_for_run("job", "is lost", |run| run.state == "lost");
     assert_eq!((&lost.id, lost.reason.as_deref()), (&held.run, Some("lease_expired")));
     assert!(lost.finished_at.unwrap() >= expires_at, "lost before its lock had expired: {lost:#?}");
-    let is_late = |run: &Run| run.blocked_by.as_ref() == Some(&held.run) && run.finished_at > Some(expires_at);
+    // The lock can expire between the moment at which a claim finds it held and the record of the skip.
+    let began_at = |run: &Run| run.row["created_at"].as_str().unwrap().parse::<DateTime<Utc>>().unwrap();
+    let is_late = |run: &Run| run.blocked_by.as_ref() == Some(&held.run) && began_at(run) > expires_at;
     let late: Vec<_> = database.runs_of("job").into_iter().filter(is_late).collect();
     assert!(late.is_empty(), "blocked by a lock that expired at {expires_at}: {late:#?}");
     let attempts = attempts_of(database, &lost);
