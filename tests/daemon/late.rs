@@ -91,6 +91,11 @@ fn the_jobs_of_a_stopped_host_stay_watched(mut fleet: Fleet, database: &Database
     let on_a = fleet.config_path("a");
     let hosts = |action| assert_eq!(run_cli(&on_a, &["hosts", action, "b"]).code, 0);
     hosts("drain");
+    // The stop would requeue a run that is only claimed, and a drain does not excuse a time that was due before it.
+    fleet["b"].wait_for_event("host.drained", |_| true);
+    eventually("b has no open run", WAIT_TIMEOUT, || {
+        database.query("SELECT job FROM runs WHERE host = 'b' AND finished_at IS NULL").is_empty()
+    });
     fleet["b"].signal(Signal::TERM);
     fleet["b"].wait_exit(WAIT_TIMEOUT);
     wait_for_checks(database, "pinned");
@@ -192,6 +197,8 @@ fn the_jobs_of_an_invalid_file_stay_watched(mut fleet: Fleet, database: &Databas
     fleet.start(&["a"], |host| hook.added_to(&schedule.on(host)));
     database.wait_for_run("report", "it succeeds", |run| run.state == "succeeded");
     fleet.drain(WAIT_TIMEOUT);
+    // A run that the stop has requeued would be missed, and its `failure` would take the place of `late`.
+    database.execute("DELETE FROM runs WHERE state = 'waiting'");
     fs::write(&file, "[jobs").unwrap();
     fleet.launch("a");
     let late = hook.wait_for("late", "job/report");
