@@ -268,6 +268,9 @@ impl<'a> Scenario<'a> {
         let page = browser.read("/").text;
         assert_eq!(browser.send("/sign-out", &[("form", &form.captures(&page).unwrap()[1])]).reply.status, 303);
         eventually("the sign-out is stored", WAIT_TIMEOUT, || !self.database.rows("sign_outs").is_empty());
+        eventually("the hosts' disagreement has a timer", WAIT_TIMEOUT, || {
+            self.database.rows("problem_timers").iter().any(|row| row["incident"] == "disagreement")
+        });
     }
 
     /// Observes the variables that a process has saved in `PROCESS.env`.
