@@ -77,6 +77,9 @@ pub trait PauseWindows: Send + Sync {
     /// Deletes the windows that have not started.
     async fn withdraw(&self, job: Option<&str>, by: &Attribution) -> Result<(), StoreError>;
 
+    /// Gives new jobs their copies of the shared windows that ended between their loading and their registration.
+    async fn join_ended(&self, jobs: &[&str]) -> Result<(), StoreError>;
+
     /// Applies the windows that have started or changed. Returns how many waiting runs that closed, for each job.
     async fn apply_due(&self) -> Result<BTreeMap<String, u64>, StoreError>;
 }
@@ -137,6 +140,13 @@ impl<B: Backend> PauseWindows for B {
         let entry = NewEntry::new(Action::Withdraw, Object::job_or_window(job), by.clone());
         let query = || self.write_and_notify("withdraw a planned pause", WITHDRAW).bind(job);
         around_registrations(self, || query().recorded_as(entry.clone())).await.map(drop)
+    }
+
+    async fn join_ended(&self, jobs: &[&str]) -> Result<(), StoreError> {
+        if !jobs.is_empty() {
+            self.write("apply past maintenance windows", JOIN_ENDED).bind(jobs).execute().await?;
+        }
+        Ok(())
     }
 
     async fn apply_due(&self) -> Result<BTreeMap<String, u64>, StoreError> {
@@ -215,6 +225,21 @@ WHERE true ORDER BY job
 ON CONFLICT (job, is_shared, starts_at) DO UPDATE
 SET ends_at = excluded.ends_at, made_by = excluded.made_by, reason = excluded.reason, is_applied = excluded.is_applied
 RETURNING job"));
+
+/// A job that has been paused since the window began is left out. Either its copy has been applied and pruned, or a later
+/// pause has, and pauses can only be applied in order.
+const JOIN_ENDED: Sql = Sql::Composed(|dialect| {
+    format!(
+        "INSERT INTO pause_windows (job, is_shared, starts_at, ends_at, made_by, reason, is_applied)
+SELECT DISTINCT p.job, true, w.starts_at, w.ends_at, w.made_by, w.reason, false FROM pause_windows w CROSS JOIN job_progress p
+WHERE w.job = '' AND w.ends_at <= cronlatch_now_v1() AND p.job {} AND {} AND p.caught_up_through < w.ends_at
+  AND NOT EXISTS (SELECT 1 FROM pauses k WHERE k.job = p.job AND (k.paused_until IS NULL OR k.paused_until > w.starts_at))
+ORDER BY p.job, w.starts_at
+ON CONFLICT DO NOTHING",
+        dialect.in_list("$1"),
+        watermark_is_active!("p")
+    )
+});
 
 const END_SHARED: Sql = Sql::Same(
     "UPDATE pause_windows SET ends_at = cronlatch_now_v1(), is_applied = (job = '')

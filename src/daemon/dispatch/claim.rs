@@ -30,6 +30,8 @@ const MAX_IN_FLIGHT: Duration = Duration::from_secs(15);
 /// How long a job that may run offline waits for an answer, for example behind a stalled SQLite writer.
 const OFFLINE_AFTER: Duration = Duration::from_secs(2);
 
+const REGISTRATION_POLL: Duration = Duration::from_millis(200);
+
 pub(crate) struct Claimer {
     pub ctx: Arc<Context>,
     pub db: Arc<Database>,
@@ -57,7 +59,7 @@ pub(super) struct PendingClaim {
 pub(super) enum ClaimOutcome {
     Answered(Claimed),
     /// The claim must be repeated after this long: the trigger is not due, according to the database or after a reload
-    /// that added splay, or its lock is passing to a waiter.
+    /// that added splay, its job is not registered yet, or its lock is passing to a waiter.
     TooEarly(Duration),
     /// The claim was not granted and is not retried. Catch-up handles a scheduled trigger; a manual one stays open.
     LeftToCatchUp,
@@ -72,6 +74,8 @@ enum NextStep {
     GiveUp,
     /// The decision needs the database, which has not answered.
     Wait,
+    /// A maintenance window applies to a new job only once that is registered.
+    AwaitRegistration,
 }
 
 impl Claimer {
@@ -138,6 +142,7 @@ impl Claimer {
                     None => {}
                 },
                 NextStep::GiveUp => return ClaimOutcome::LeftToCatchUp,
+                NextStep::AwaitRegistration => return ClaimOutcome::TooEarly(REGISTRATION_POLL),
                 NextStep::Wait => {}
             }
             self.back_off(pending).await;
@@ -173,6 +178,10 @@ impl Claimer {
 
     async fn next_step(&self, pending: &PendingClaim, due: &DueTrigger) -> NextStep {
         let is_wanted = !self.ctx.is_stopping() && !self.is_stale(pending, due);
+        let is_unsent = pending.claim.kind == TriggerKind::Schedule && pending.in_doubt_since.is_none();
+        if is_wanted && is_unsent && self.jobs.awaits_registration(&due.job.name) {
+            return NextStep::AwaitRegistration;
+        }
         let mut is_needed = if is_wanted { Some(true) } else { self.may_be_granted(pending).await };
         if is_needed == Some(true) && pending.claim.kind == TriggerKind::Schedule {
             is_needed = self.zones.confirm_trigger(&due.job, due.scheduled_at).await;

@@ -14,6 +14,7 @@ use crate::clock::{Backoff, BootInstant};
 use crate::daemon::alerts::subscribe;
 use crate::daemon::context::Context;
 use crate::daemon::database::Database;
+use crate::job::JobName;
 use crate::store::StoreError;
 use crate::{events, shim};
 
@@ -86,6 +87,8 @@ impl Registrar {
             self.db.store.register(*instance, &registrations, BootInstant::now().since(since)).await?;
         }
         drop(registrations);
+        let added = new.enabled_names().filter(|name| old.enabled(name).is_none());
+        extensions.pause_windows().join_ended(&Vec::from_iter(added.map(JobName::as_str))).await?;
         let known_for = BootInstant::now().since(since);
         extensions.policies().register_host_delays(&host.name, &new.definitions()).await?;
         extensions.chains().register_upstreams(&new.upstreams()).await?;
@@ -113,7 +116,10 @@ impl Registrar {
     pub(crate) async fn register_after_restore(&self) -> Result<(), StoreError> {
         let jobs = self.jobs.current();
         self.register(&jobs, Occasion::Restore, BootInstant::now()).await?;
-        self.jobs.set_registered(jobs.clone());
+        // A reload may have been applied and registered meanwhile.
+        if self.jobs.current().digest == jobs.digest {
+            self.jobs.set_registered(jobs.clone());
+        }
         self.ctx.wakeups.catch_up.request_all(jobs.enabled_names());
         Ok(())
     }

@@ -82,6 +82,11 @@ impl JobRegistry {
         self.registered.lock().digest.clone()
     }
 
+    /// Whether a reload has added or enabled the job, and the database does not know that yet.
+    pub(crate) fn awaits_registration(&self, job: &JobName) -> bool {
+        self.current().enabled(job).is_some() && self.registered.lock().enabled(job).is_none()
+    }
+
     pub(super) fn set_registered(&self, jobs: Arc<JobSet>) {
         *self.registered.lock() = jobs;
     }
