@@ -9,7 +9,7 @@ use crate::clock::{Period, Periods, human};
 use crate::job::JobName;
 use crate::job::lateness::HangLimit;
 use crate::operator::history::open_runs;
-use crate::store::watches::{Definition, Subject, Watch, lock_key};
+use crate::store::watches::{Definition, Watch, lock_key};
 use crate::store::{Extensions, RunRow, SharedStore, StoreError};
 use crate::trigger::RunState;
 
@@ -127,12 +127,15 @@ impl Holds {
         let users =
             holds.iter().map(|hold| hold.job.as_str()).chain(former_users.iter().map(|it| it.subject.job.as_str()));
         let definitions = records.definitions(&Vec::from_iter(users), &locks).await?;
-        let sharing: Vec<(Subject, _)> = definitions.iter().map(|it| (it.subject.clone(), since)).collect();
-        let runs = records.started_runs(&sharing, RECENT_HOLDS).await?;
-        for Definition { subject, lock, .. } in &definitions {
-            for run in runs.get(subject).into_iter().flatten() {
+        let present_locks: HashMap<_, _> = definitions.iter().map(|it| (&it.subject, &it.lock)).collect();
+        let mut sharing = records.former_holders(&locks, since).await?;
+        sharing.extend(definitions.iter().map(|it| it.subject.clone()));
+        let sharing = Vec::from_iter(sharing.into_iter().map(|subject| (subject, since)));
+        for (subject, runs) in records.started_runs(&sharing, RECENT_HOLDS).await? {
+            for run in runs {
                 let end = if run.has_timed_out { run.started_at } else { run.finished_at.unwrap_or(now) };
-                holds.extend(BTreeSet::from([lock, &run.lock]).into_iter().map(|lock| Hold {
+                let present_lock = present_locks.get(&subject).copied().unwrap_or(&run.lock);
+                holds.extend(BTreeSet::from([present_lock, &run.lock]).into_iter().map(|lock| Hold {
                     job: subject.job.clone(),
                     lock: lock.clone(),
                     period: run.claimed_at.unwrap_or(run.started_at)..end,

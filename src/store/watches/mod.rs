@@ -178,6 +178,10 @@ pub trait Watches: Send + Sync {
     /// Returns the watches that have former rules.
     async fn edited_watches(&self) -> Result<Vec<Watch>, StoreError>;
 
+    /// Returns the subjects that have lost their watch, as when a job is removed or changes `run_on`, and whose last run held
+    /// one of these [locks](lock_key) after `since`.
+    async fn former_holders(&self, locks: &[&str], since: DateTime<Utc>) -> Result<Vec<Subject>, StoreError>;
+
     /// Stores the results of a check, and returns the subjects whose watch had not changed since it was read.
     async fn save_watches(&self, watches: &[Watch]) -> Result<Vec<Subject>, StoreError>;
 

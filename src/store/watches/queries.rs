@@ -4,7 +4,7 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 use std::time::Duration;
 
 use async_trait::async_trait;
-use chrono::{DateTime, Utc};
+use chrono::{DateTime, TimeDelta, Utc};
 use uuid::Uuid;
 
 use super::{
@@ -81,6 +81,12 @@ impl<B: Backend> Watches for B {
 
     async fn edited_watches(&self) -> Result<Vec<Watch>, StoreError> {
         self.read(CHECK, sql::EDITED).map(watch).await
+    }
+
+    async fn former_holders(&self, locks: &[&str], since: DateTime<Utc>) -> Result<Vec<Subject>, StoreError> {
+        let query = self.read(CHECK, sql::FORMER_HOLDERS).unprepared().bind(since).bind(since - TimeDelta::days(1));
+        let holders = query.map(|row| Ok((Subject::read(row)?, lock_key(row.text("resource")?)))).await?;
+        Ok(holders.into_iter().filter(|(_, lock)| locks.contains(&lock.as_str())).map(|(subject, _)| subject).collect())
     }
 
     async fn save_watches(&self, watches: &[Watch]) -> Result<Vec<Subject>, StoreError> {

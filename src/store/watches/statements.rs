@@ -175,6 +175,22 @@ pub(super) const ONE_LATE: Sql = Sql::Composed(|_| {
 pub(super) const EDITED: Sql =
     Sql::Composed(|_| format!("SELECT {COLUMNS} FROM start_watches w WHERE former_rules <> ''"));
 
+/// The search for a subject's last run passes the job's newer runs with other targets. It therefore ends at `$2`, and leaves
+/// out forgotten hosts, of which an autoscaled fleet has thousands.
+pub(super) const FORMER_HOLDERS: Sql = Sql::Composed(|dialect| {
+    let last_run = join_runs(
+        dialect,
+        "WHERE n.job = p.job AND n.target = p.target AND n.scheduled_at > $2 AND n.started_at IS NOT NULL
+        ORDER BY n.scheduled_at DESC LIMIT 1",
+    );
+    format!(
+        "SELECT r.job, r.target, r.resource FROM (
+    SELECT job, target FROM job_progress WHERE target = '' OR target IN (SELECT host FROM host_jobs WHERE NOT forgotten)
+    EXCEPT SELECT job, target FROM start_watches
+) p {last_run} WHERE r.finished_at IS NULL OR r.finished_at > $1"
+    )
+});
+
 pub(super) const SELECTED: Sql = Sql::Composed(|dialect| {
     let table = dialect.table(1, &[JOB, TARGET]);
     format!("SELECT {COLUMNS} FROM {table} CROSS JOIN start_watches w WHERE w.job = i.job AND w.target = i.target")
