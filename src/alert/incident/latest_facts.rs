@@ -19,6 +19,8 @@ use crate::trigger::RunId;
 pub(super) enum Facts {
     New(AlertEvent, Value),
     AsStored,
+    /// The incident stays open until the job succeeds.
+    NoLongerLate,
     /// The problem has just ended, is excused, or has been added to `ignore_problems`.
     Ignored,
 }
@@ -41,6 +43,9 @@ pub(super) async fn latest_facts(
         }
         _ => of_idle_job(sender, &Subject::new(&row.job, &row.target)).await?,
     };
+    if alert.is_none() && row.event == AlertEvent::Late.as_str() {
+        return Ok(Facts::NoLongerLate);
+    }
     Ok(alert.map_or(Facts::AsStored, |alert| Facts::New(alert.event, alert.payload)))
 }
 

@@ -94,11 +94,7 @@ impl Review<'_> {
     pub(crate) async fn take(&self, step: Step, row: &IncidentRow, all: &[IncidentRow]) -> Result<(), StoreError> {
         match step {
             Step::Remind => self.remind(row).await,
-            Step::Release => {
-                let payload = self.outbox().incident_payload(row).await?;
-                let is_wanted = payload.is_some();
-                self.outbox().resend(row, &Message::stored(row, payload).for_row(row), is_wanted).await
-            }
+            Step::Release => self.release(row).await,
             Step::End(ending) => self.end(row, ending, all).await,
             Step::Recover => match self.selects(row, AlertEvent::Recovery) {
                 None if row.age < RETRY_PERIOD => Ok(()),
@@ -120,11 +116,28 @@ impl Review<'_> {
         self.outbox().settle(row, &Message::stored(row, payload).for_row(row), is_wanted).await.map(drop)
     }
 
+    /// A `late` opens no incident if the job has started meanwhile. The result of that run then closes or replaces it.
+    async fn release(&self, row: &IncidentRow) -> Result<(), StoreError> {
+        let payload = self.outbox().incident_payload(row).await?;
+        let is_wanted = payload.is_some();
+        let message = if row.event == AlertEvent::Late.as_str() {
+            match latest_facts(&self.sender, row, None).await? {
+                Facts::New(_, fields) => Message::new(fields),
+                _ if row.since_sent.is_some() => return self.remind(row).await,
+                _ => return Ok(()),
+            }
+        } else {
+            Message::stored(row, payload)
+        };
+        self.outbox().resend(row, &message.for_row(row), is_wanted).await
+    }
+
     /// If there is nothing to repeat, this only restarts the interval.
     async fn remind(&self, row: &IncidentRow) -> Result<(), StoreError> {
         let payload = self.outbox().incident_payload(row).await?;
         let reminder = match latest_facts(&self.sender, row, payload.as_deref()).await? {
             Facts::New(event, fields) if self.selects(row, event) == Some(true) => Message::reminder_with(fields, ""),
+            Facts::NoLongerLate => Message::reminder_of_past_lateness(row, payload.as_deref()),
             Facts::Ignored => None,
             Facts::New(..) | Facts::AsStored => Message::reminder(row, payload.as_deref()),
         };

@@ -109,7 +109,8 @@ impl View<'_> {
     fn repeat(&self, row: &IncidentRow) -> Option<Step> {
         let incident = Incident::of(row);
         if row.is_held {
-            return (!incident.is_excused).then_some(Step::Release);
+            let is_obsolete = row.event == AlertEvent::Late.as_str() && !row.is_lasting && row.since_sent.is_none();
+            return (!incident.is_excused && !is_obsolete).then_some(Step::Release);
         }
         let settings = self.jobs.settings();
         let reminders = reminders(&row.destination, &settings.webhooks);

@@ -19,7 +19,7 @@ pub(crate) struct Message {
 
 impl Message {
     /// Gives the fields a new ID.
-    fn new(fields: Value) -> Self {
+    pub(crate) fn new(fields: Value) -> Self {
         Self::with_id(Uuid::now_v7(), fields)
     }
 
@@ -48,6 +48,17 @@ impl Message {
             None => return None,
         };
         Self::reminder_with(fields, &age)
+    }
+
+    /// Repeats a `late` without its stored text, which says that no run has started.
+    pub(crate) fn reminder_of_past_lateness(row: &IncidentRow, payload: Option<&str>) -> Option<Self> {
+        let mut fields = Value::Object(serde_json::from_str(payload?).ok()?);
+        fields["text"] = json!(format!(
+            "Job {} was late, and has not succeeded since. Check 'cronlatch runs {}'.",
+            subject(&row.job, &row.target),
+            row.job
+        ));
+        Self::reminder_with(fields, "")
     }
 
     /// Repeats an alert with these fields, and appends `remark` to its text.

@@ -67,21 +67,26 @@ impl LateJob {
 
 /// Returns the jobs that were late at their last check and have not started since. Cancel safe.
 pub(crate) async fn late_jobs(store: &SharedStore, only: Option<&Subject>) -> Result<Vec<LateJob>, StoreError> {
+    Ok(still_late(store, only).await?.iter().filter_map(LateJob::of).collect())
+}
+
+async fn still_late(store: &SharedStore, only: Option<&Subject>) -> Result<Vec<Watch>, StoreError> {
     let records = Extensions::of(store).watches();
     let mut watches = records.late_watches(only).await?;
     watches.retain(|watch| watch.rule.late_after.is_some());
     due::settle_started(records, &mut watches, None).await?;
-    Ok(watches.iter().filter_map(LateJob::of).collect())
+    watches.retain(|watch| watch.late_since.is_some());
+    Ok(watches)
 }
 
-/// Returns the job if it was late at its last check, with the cause as it is now. Cancel safe.
+/// Returns the job if it is among the [`late_jobs`], with the cause as it is now. Cancel safe.
 pub(crate) async fn late_job_now(
     store: &SharedStore,
     subject: &Subject,
     now: DateTime<Utc>,
 ) -> Result<Option<LateJob>, StoreError> {
     let records = Extensions::of(store).watches();
-    let Some(mut watch) = records.late_watches(Some(subject)).await?.pop() else { return Ok(None) };
+    let Some(mut watch) = still_late(store, Some(subject)).await?.pop() else { return Ok(None) };
     watch.cause = cause::explain(store, &watch, &records.availability(now).await?, now).await?;
     Ok(LateJob::of(&watch))
 }
