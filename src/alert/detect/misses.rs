@@ -50,6 +50,8 @@ struct Miss<'a> {
     /// When the first and the last of its triggers were due.
     first: DateTime<Utc>,
     last: DateTime<Utc>,
+    /// When a downstream run began to wait for a host. `first` and `last` are then the end of that wait.
+    queued_at: Option<DateTime<Utc>>,
     reason: Option<MissedReason>,
 }
 
@@ -68,7 +70,10 @@ impl<'a> Miss<'a> {
             }
             _ => return None,
         };
-        Some(Self { job, subject: Subject::new(job.name.as_str(), target), first, last, reason })
+        let downstream = outcome.run.as_ref().filter(|run| run.kind == TriggerKind::After);
+        let deadline = downstream.and_then(|run| run.wait_until).filter(|deadline| *deadline <= outcome.ended_at);
+        let queued_at = deadline.map(|deadline| deadline - job.start_deadline);
+        Some(Self { job, subject: Subject::new(job.name.as_str(), target), first, last, queued_at, reason })
     }
 
     /// Whether the time only went unclaimed, and the job needs no more than its latest time to run.
@@ -89,9 +94,11 @@ impl<'a> Miss<'a> {
 
     async fn is_in_expected_drain(&self, store: &SharedStore) -> Result<bool, StoreError> {
         let records = Extensions::of(store).watches();
-        let mut times = records.drained_times(std::slice::from_ref(&self.subject), self.first).await?;
+        let since = self.queued_at.unwrap_or(self.first);
+        let mut times = records.drained_times(std::slice::from_ref(&self.subject), since).await?;
         let drains = times.remove(&self.subject).unwrap_or_default();
-        Ok(drains.containing(self.first).is_some_and(|drain| drain.contains(&self.last)))
+        let was_queued_in_drain = self.queued_at.is_some_and(|at| drains.containing(at).is_some());
+        Ok(was_queued_in_drain || drains.containing(self.first).is_some_and(|drain| drain.contains(&self.last)))
     }
 
     /// An outage can also begin while a trigger waits for a run slot.
