@@ -2,6 +2,7 @@
 
 use serde_json::Value;
 
+use crate::daemon::backfill::miss_four_days;
 use crate::daemon::commands::cronlatch;
 use crate::daemon::jobs::{finish_first_runs, first_run_holds, short, wait_for_beat};
 use crate::support::database::{Database, Run};
@@ -156,4 +157,25 @@ fn a_rerun_targets_the_original_host_and_does_not_move_the_watermark() {
     assert_eq!(progress(), before);
     assert_eq!(database.rows("trigger_ranges").len(), 0);
     fleet.drain(WAIT_TIMEOUT);
+}
+
+#[test]
+fn a_rerun_without_a_host_repeats_the_shared_trigger_of_a_time_that_hosts_had_too() {
+    let mut fleet = Fleet::new();
+    let database = Database::sqlite_in(fleet.folder());
+    let schedule = Schedule::new(&fleet, &database).job("report", "30 23 * * *", "true", &[r#"timezone = "UTC""#]);
+    fleet.start(&["a"], |host| schedule.on(host));
+    fleet.wait_until_up();
+    let rerun =
+        || cronlatch(&fleet.config_path("a"), &["rerun", "report", "--scheduled-at", "2026-01-03T23:30:00Z", "--wait"]);
+
+    miss_four_days(&database, "report", "a");
+    miss_four_days(&database, "report", "b");
+    let refused = rerun();
+    assert!(refused.stderr.contains("it was due on a, b; choose one"), "{refused:?}");
+
+    miss_four_days(&database, "report", "");
+    let repeated = rerun();
+    assert_eq!(repeated.code, 0, "{repeated:?}");
+    assert_eq!(newest(&database, "report").target, "");
 }

@@ -109,7 +109,7 @@ impl Alert {
         failures: u64,
     ) -> Option<Self> {
         let NotificationEvent::Missed { from, to, count, reason } = *event else { return None };
-        let next_step = next_step::make_up(job.as_str(), from..=to, target.as_str());
+        let next_step = next_step::make_up(job.as_str(), from..=to, target.as_str(), Some(reason.as_str()));
         let (from, to, reason) = (timestamp(from), timestamp(to), reason.as_str());
         let why = in_words(reason);
         let text = match count {

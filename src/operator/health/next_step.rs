@@ -8,7 +8,7 @@ use super::argument;
 use crate::operator::backfill::period_options;
 use crate::operator::why::{rerun_command, rerun_with};
 use crate::store::RunRow;
-use crate::trigger::{Reason, ReasonCode, RunState, TriggerKind};
+use crate::trigger::{MissedReason, Reason, ReasonCode, RunState, TriggerKind};
 
 /// For a host without heartbeats, which may only be cut off.
 pub(crate) const CHECK_DAEMON: &str =
@@ -23,7 +23,9 @@ pub(crate) fn repair(run: &RunRow) -> Option<String> {
         RunState::Missed if run.kind == TriggerKind::Manual || run.attempt > 1 => {
             format!("To run it now, use `cronlatch rerun {id}`.")
         }
-        RunState::Missed => make_up(&run.job, run.scheduled_at..=run.scheduled_at, run.target.as_str()),
+        RunState::Missed => {
+            make_up(&run.job, run.scheduled_at..=run.scheduled_at, run.target.as_str(), run.reason.as_deref())
+        }
         RunState::Waiting | RunState::Claimed | RunState::Running | RunState::Succeeded | RunState::Skipped => {
             return None;
         }
@@ -41,7 +43,15 @@ pub(crate) fn raise_ttl(run: &RunRow) -> Option<String> {
 }
 
 /// For scheduled times that were missed.
-pub(crate) fn make_up(job: &str, times: RangeInclusive<DateTime<Utc>>, target: &str) -> String {
+pub(crate) fn make_up(job: &str, times: RangeInclusive<DateTime<Utc>>, target: &str, reason: Option<&str>) -> String {
+    let rerun = rerun_times(job, times, target);
+    if reason.and_then(MissedReason::from_column) != Some(MissedReason::Edited) {
+        return rerun;
+    }
+    format!("{rerun} If `run_on` has changed, first check in `cronlatch runs {}` that it has not run.", argument(job))
+}
+
+fn rerun_times(job: &str, times: RangeInclusive<DateTime<Utc>>, target: &str) -> String {
     let (first, last) = times.into_inner();
     let latest = rerun_command(job, last, target);
     if first == last {
@@ -65,4 +75,16 @@ pub(crate) fn cancel_if_hung(run: &RunRow) -> String {
 /// For a job without a recent success.
 pub(crate) fn find_cause(job: &str) -> String {
     format!("Check `cronlatch runs {}`.", argument(job))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_time_that_an_edit_ruled_out_may_already_have_run() {
+        let advice = |reason| make_up("report", DateTime::UNIX_EPOCH..=DateTime::UNIX_EPOCH, "", Some(reason));
+        assert!(advice("edited").contains("first check in `cronlatch runs report`"));
+        assert!(!advice("too_old").contains("first check"));
+    }
 }

@@ -122,7 +122,11 @@ fn missed(line: &Line, last_run: Option<&RunRow>) -> Problem {
             MissedReason::from_column(&range.reason).map_or(&*range.reason, |it| describe_missed_reason(it)).to_owned()
         }
     };
-    let next = next_step::make_up(job, at..=at, target);
+    let reason = match &line.entry {
+        Entry::Run(run) => run.reason.as_deref(),
+        Entry::Range(range) => Some(range.reason.as_str()),
+    };
+    let next = next_step::make_up(job, at..=at, target, reason);
     let since =
         if last_run.is_some_and(|run| run.scheduled_at > line.counts_for()) { "" } else { " and has not run since" };
     let opening = format!("Job {name} missed its trigger at {}{since}: ", timestamp::display(at));

@@ -121,7 +121,8 @@ impl Repetition {
         let targets = Vec::from_iter(records.targets(name, at));
         let chosen = match (target, targets.as_slice()) {
             (Some(target), _) | (None, &[target]) => target,
-            (None, []) => "",
+            // After a change of `run_on`, a time can have the shared trigger, which sorts first, beside the hosts' own.
+            (None, [] | ["", ..]) => "",
             (None, hosts) => return refuse(&format!("it was due on {}; choose one with `--host`", hosts.join(", "))),
         };
         let without_run = || Self::new(store, job.clone(), chosen, RerunOf::without_run(at), ManualDetails::default());
