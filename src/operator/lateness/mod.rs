@@ -202,7 +202,7 @@ impl Judge<'_> {
         Circumstances {
             excused: self.excuses.of(subject).periods(&bounds).union(&hosts.drains_across_edits(watch)),
             lock_held: Periods::default(),
-            without_host_since: hosts.without_host_since(subject, *now),
+            without_host_since: hosts.without_host_across_edits(watch, *now),
             is_left_to_host_down: self.has_host_alerts && hosts.is_on_absent_host(subject),
         }
     }

@@ -79,9 +79,20 @@ impl Availability {
 
     /// Returns since when no host has been able to run the job, or `None` if one can at `now`.
     pub(crate) fn without_host_since(&self, subject: &Subject, now: DateTime<Utc>) -> Option<DateTime<Utc>> {
-        self.eligible(subject)
-            .filter(|host| host.has_loaded(subject))
-            .try_fold(DateTime::<Utc>::MIN_UTC, |since, host| Some(since.max(host.unavailable.containing(now)?.start)))
+        all_unavailable_since(self.eligible(subject).filter(|host| host.has_loaded(subject)), now)
+    }
+
+    /// Like [`Self::without_host_since`], but an edit of `hosts` or `labels` does not apply to the time before it.
+    pub(crate) fn without_host_across_edits(&self, watch: &Watch, now: DateTime<Utc>) -> Option<DateTime<Utc>> {
+        let subject = &watch.subject;
+        let mut since = self.without_host_since(subject, now)?;
+        for former in watch.former_rules.iter().filter(|former| former.rule.placement != watch.rule.placement) {
+            let placement = former.rule.placement.clone().unwrap_or_default();
+            let hosts = self.enabled(subject).map(|(host, _)| host);
+            let hosts = hosts.filter(|host| host.has_loaded(subject) && placement.admits(&host.name, &host.labels));
+            since = since.max(all_unavailable_since(hosts, former.until).unwrap_or(former.until));
+        }
+        Some(since)
     }
 
     /// Whether a host has loaded the job, and is neither absent nor drained at `now`.
@@ -168,6 +179,11 @@ impl Availability {
     fn eligible<'a>(&'a self, subject: &Subject) -> impl Iterator<Item = &'a Member> {
         self.enabled(subject).filter(|(host, job)| job.placement.admits(&host.name, &host.labels)).map(|(host, _)| host)
     }
+}
+
+/// Returns `None` if one of the hosts was available at this time.
+fn all_unavailable_since<'a>(mut hosts: impl Iterator<Item = &'a Member>, at: DateTime<Utc>) -> Option<DateTime<Utc>> {
+    hosts.try_fold(DateTime::<Utc>::MIN_UTC, |since, host| Some(since.max(host.unavailable.containing(at)?.start)))
 }
 
 struct Drain {
