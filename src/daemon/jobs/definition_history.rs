@@ -10,7 +10,6 @@ use chrono::{DateTime, Utc};
 use serde::{Deserialize, Serialize};
 
 use super::job_set::JobSet;
-use crate::job::schedule::Schedule;
 use crate::job::{Job, JobName};
 
 /// A pause or an outage can keep catch-up from reaching the time before several edits.
@@ -39,16 +38,16 @@ impl DefinitionHistory {
         self.previous.first().map_or(self.since, |previous| previous.since)
     }
 
-    /// Splits `(after, through]` into the periods whose definition is known, each with the schedule that applied.
+    /// Splits `(after, through]` into the periods whose definition is known, each with that definition.
     pub(crate) fn periods<'a>(
         &'a self,
-        current: &'a Schedule,
+        current: &'a Job,
         after: DateTime<Utc>,
         through: DateTime<Utc>,
-    ) -> impl Iterator<Item = (&'a Schedule, DateTime<Utc>, DateTime<Utc>)> + use<'a> {
+    ) -> impl Iterator<Item = (&'a Job, DateTime<Utc>, DateTime<Utc>)> + use<'a> {
         let ends = self.previous.iter().skip(1).map(|next| next.since).chain([self.since]);
         let previous = self.previous.iter().zip(ends);
-        let previous = previous.map(move |(old, end)| (&old.job.schedule, after.max(old.since), through.min(end)));
+        let previous = previous.map(move |(old, end)| (&*old.job, after.max(old.since), through.min(end)));
         previous.chain([(current, after.max(self.since), through)]).filter(|(_, after, through)| after < through)
     }
 }
