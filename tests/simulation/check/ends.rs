@@ -82,6 +82,18 @@ fn is_blocked(model: &Model<'_>, row: &Row) -> bool {
             && (from..=to).contains(&it.created)
             && model.hosts().any(|host| !model.has_room(host, from, to))
     };
+    // A retry keeps the lock during its delay. If its host fails meanwhile, the next claim overwrites that record.
+    let was_delayed = |it: &Row| {
+        if it.kind != "retry" || row.blocked_by.as_ref() != Some(&it.id) {
+            return false;
+        }
+        let previous = model.attempts(it).into_iter().find(|earlier| earlier.attempt + 1 == it.attempt);
+        previous.and_then(|earlier| model.execution(earlier)).is_some_and(|process| {
+            let fault = model.during(&process.host, &[State::Cut, State::Down]).next(it.inserted);
+            let ttl = process.definition.duration("ttl").unwrap_or(180 * SECOND);
+            fault <= it.created && (it.inserted..=fault + ttl).contains(&to)
+        })
+    };
     let waits = |it: &Row| it.inserted <= to && from <= it.waited_until() && may_have_host(model, it, to);
     let is_exclusive = |it: &Row| model.ever(&it.job, it.created, to, Job::is_exclusive);
     let is_held = model.holders(&row.lock, from, to).next().is_some();
@@ -91,10 +103,9 @@ fn is_blocked(model: &Model<'_>, row: &Row) -> bool {
     let others = || model.rows().filter(|it| it.id != row.id);
     let is_own =
         |it: &&Row| it.job == row.job && (it.target == row.target || it.target.is_empty() != row.target.is_empty());
-    let rivals = Vec::from_iter(
-        others()
-            .filter(|it| lock_of(&it.lock) == lock_of(&row.lock) && (holds(it) || was_requeued(it) || is_ahead(it))),
-    );
+    let rivals = Vec::from_iter(others().filter(|it| {
+        lock_of(&it.lock) == lock_of(&row.lock) && (holds(it) || was_requeued(it) || was_delayed(it) || is_ahead(it))
+    }));
     let name = lock_of(&row.lock).split('@').next().unwrap();
     let since = rivals.iter().map(|it| it.created).fold(from, Time::min);
     let slots = model.files(since, to).map(|files| files.slots.get(name).copied().unwrap_or(1)).min().unwrap();

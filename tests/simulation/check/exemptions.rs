@@ -136,6 +136,17 @@ impl Model<'_> {
         self.was(&process.host, State::Down, process.start, process.start + SECOND)
     }
 
+    /// Returns by when the cluster knows of a start. A host that is cut off between the claim and the start can report it
+    /// only once it is back, and until then nothing tells the run from one that never started. This only allows an alert.
+    pub fn start_is_known_by(&self, process: &Execution) -> Time {
+        let cut_off = self.during(&process.host, &[State::Cut]);
+        if cut_off.contains(process.start) {
+            (Spans::always() - cut_off.shifted(0, GRACE)).next(process.start)
+        } else {
+            process.start
+        }
+    }
+
     /// Alert rule 1 makes a retry or rerun due. This attempt is neither: it only records that the host of
     /// `trigger --host` has declined.
     pub fn follows_decline_of_chosen_host(&self, row: &Row) -> bool {

@@ -146,7 +146,7 @@ impl Subject<'_> {
         let mut later = self.model.trace.executions.iter().filter(is_own).filter(|it| it.start >= time);
         let is_declined = |it: &Execution| self.model.trace.rows.get(&it.run).is_some_and(Row::is_declined);
         match later.find(|it| !is_declined(it) && (bound == Certain || !self.model.may_be_unknown_start(it))) {
-            Some(it) if bound == Possible => it.counts_as_start_by(),
+            Some(it) if bound == Possible => it.counts_as_start_by().max(self.model.start_is_known_by(it)),
             start => start.map_or(NEVER, |it| it.start),
         }
     }
