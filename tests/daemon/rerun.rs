@@ -167,7 +167,7 @@ fn a_rerun_without_a_host_repeats_the_shared_trigger_of_a_time_that_hosts_had_to
     fleet.start(&["a"], |host| schedule.on(host));
     fleet.wait_until_up();
     let rerun =
-        || cronlatch(&fleet.config_path("a"), &["rerun", "report", "--scheduled-at", "2026-01-03T23:30:00Z", "--wait"]);
+        || cronlatch(&fleet.config_path("a"), &["rerun", "report", "--scheduled-at", "2026-01-05T23:30:00Z", "--wait"]);
 
     miss_four_days(&database, "report", "a");
     miss_four_days(&database, "report", "b");

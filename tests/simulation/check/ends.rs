@@ -87,7 +87,7 @@ fn is_blocked(model: &Model<'_>, row: &Row) -> bool {
         if it.kind != "retry" || row.blocked_by.as_ref() != Some(&it.id) {
             return false;
         }
-        let previous = model.attempts(it).into_iter().find(|earlier| earlier.attempt + 1 == it.attempt);
+        let previous = model.attempts(it).iter().find(|earlier| earlier.attempt + 1 == it.attempt);
         previous.and_then(|earlier| model.execution(earlier)).is_some_and(|process| {
             let fault = model.during(&process.host, &[State::Cut, State::Down]).next(it.inserted);
             let ttl = process.definition.duration("ttl").unwrap_or(180 * SECOND);
