@@ -53,8 +53,10 @@ impl ScheduleHistory {
 
     /// Returns each known former schedule with the times `(after, through]` to which it applied, oldest first.
     pub(crate) fn former(&self) -> impl Iterator<Item = (&Schedule, DateTime<Utc>, DateTime<Utc>)> {
-        let previous_ends = [DateTime::UNIX_EPOCH].into_iter().chain(self.former.iter().map(|period| period.until));
-        self.former.iter().zip(previous_ends).filter_map(|(period, previous_end)| {
+        // After an outage, a schedule can be registered later than the change of `run_on` that ended it.
+        let periods = self.former.iter().filter(|period| period.since < Some(period.until));
+        let previous_ends = [DateTime::UNIX_EPOCH].into_iter().chain(periods.clone().map(|period| period.until));
+        periods.zip(previous_ends).filter_map(|(period, previous_end)| {
             let after = period.since.map_or(previous_end, |since| since.max(previous_end));
             Some((period.schedule.as_ref()?, after, period.until))
         })

@@ -245,7 +245,8 @@ WHERE notices.failed_through IS NULL OR notices.failed_through <= $4 OR notices.
 
 /// A new job's watermark starts when it was loaded, whereas `edited_at` is when an edit was registered. `passed_at`
 /// lets only one host record the time. A run for any target shows that the job was loaded in time, so a host that joins
-/// later has missed nothing.
+/// later has missed nothing. If the edit also brought back a retired target, `edited_at` is already the time of loading,
+/// so a time that passed less than `known_for` before it is only found by the watermark.
 const RECORD_PASSED: Sql = Sql::Composed(|dialect| {
     let due = dialect.plus_millis("$3", "$4");
     let due_at_registration = dialect.plus_millis(&due, "$5");

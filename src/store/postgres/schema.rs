@@ -109,6 +109,7 @@ const MIGRATIONS: &[Migration] = &[
         sql: include_str!("../../../migrations/postgres/0039_ephemeral_hosts.sql"),
     },
     Migration { version: 40, min_reader: 2, sql: include_str!("../../../migrations/postgres/0040_report_facts.sql") },
+    Migration { version: 41, min_reader: 2, sql: include_str!("../../../migrations/postgres/0041_run_on_return.sql") },
 ];
 
 #[async_trait]

@@ -6,7 +6,8 @@ use crate::simulation::runtime::Time;
 use crate::simulation::scenario::{Job, SECOND};
 use crate::simulation::trace::{Row, State, clock, short};
 
-pub const CHECKS: &[Check] = &[due_times, times_while_absent, requests, open_runs, further_attempts, downstream];
+pub const CHECKS: &[Check] =
+    &[due_times, times_across_run_on, times_while_absent, requests, open_runs, further_attempts, downstream];
 
 /// Of a long time without daemons, only this much at each end is examined.
 const EDGE: Time = 600 * SECOND;
@@ -39,6 +40,25 @@ fn due_times(model: &Model<'_>) {
                 if !has_record(model, name, target, time) {
                     model.report("no_record", format!("{name}@{} {target} has no record", clock(time)));
                 }
+            }
+        }
+    }
+}
+
+/// Rule 8: a change of `run_on` only moves a time to other targets, even if no daemon could register it at first.
+fn times_across_run_on(model: &Model<'_>) {
+    let other_keys = |job: &Job| Vec::from_iter(job.0.clone().into_iter().filter(|(key, _)| key != "run_on"));
+    for (name, job) in &model.scenario.files.jobs {
+        let changes = model.ever(name, 0, model.now, |it| it.runs_everywhere() != job.runs_everywhere());
+        if !changes || !model.always(name, 0, model.now, |it| other_keys(it) == other_keys(job)) {
+            continue;
+        }
+        let times = spans(model).into_iter().flat_map(|(from, to)| job.times(from, to));
+        for time in times.skip_while(|time| targets(model, name, job, *time).is_empty()) {
+            let is_due =
+                model.hosts().any(|host| !model.has_no_copy(name, host, time)) && !model.is_recorded_later(name, time);
+            if is_due && !model.hosts().chain([""]).any(|target| has_record(model, name, target, time)) {
+                model.report("no_record", format!("{name}@{} has no record for any target", clock(time)));
             }
         }
     }

@@ -183,11 +183,9 @@ impl PlanBuilder<'_> {
         let kept_through = history.known_since().min(edited_at);
         let kept =
             stored.former().map(|(schedule, after, until)| (schedule, after.max(settled), until.min(kept_through)));
-        // Without a former schedule, this target was retired before the edit, so not every definition applied to it.
+        // This target was retired while the job had another `run_on` or left this host out.
         let (job, host) = (self.job, self.host);
-        let is_own = |loaded: &Job| {
-            progress.former.is_some() || loaded.placement.run_on == job.placement.run_on && host.accounts_for(loaded)
-        };
+        let is_own = |loaded: &Job| loaded.placement.run_on == job.placement.run_on && host.accounts_for(loaded);
         let loaded = history.periods(job.encoded(), settled, edited_at).filter(|(loaded, ..)| is_own(loaded));
         let loaded = loaded.map(|(loaded, after, through)| (&loaded.schedule, after, through));
         for (schedule, after, through) in kept.chain(loaded) {

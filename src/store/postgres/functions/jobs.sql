@@ -5,6 +5,11 @@
 -- digest retires a watermark that no longer applies, so that a job that returns counts as new. A job that was
 -- removed and returns within a week counts as edited instead, so the triggers in between are recorded as missed.
 --
+-- A target that an edit retired and another brings back counts from when the daemon loaded the job, which an outage can
+-- put long before this call. It does not catch up on times that have since run under the other `run_on`. It keeps its
+-- watermark while times from before the change of `run_on` are unrecorded. Only an early claim overrides that, because a
+-- duplicate is worse than a missing record.
+--
 -- Concurrent daemons share an advisory lock and write in name order. Retiring watermarks breaks that order, so the
 -- function then rolls back (CL002) and starts over with the exclusive lock. Nested loops are off because the planner
 -- expects one row for a new instance (16 s for 10,000 jobs); JIT is off because that inflates the estimated cost.
@@ -15,6 +20,7 @@ CREATE OR REPLACE FUNCTION cronlatch_register_v3(
 SET enable_nestloop = off SET jit = off AS $$
 DECLARE
     t timestamptz := cronlatch_now_v1();
+    loaded timestamptz := t - p_known_for_ms * interval '1 millisecond';
     alone boolean;
     gone text[];
 BEGIN
@@ -38,13 +44,17 @@ BEGIN
             INSERT INTO job_progress AS p (job, target, digest, caught_up_through, seen_at, schedule, schedule_of)
             SELECT i.job, i.target, i.digest,
                    greatest(
-                       CASE WHEN k.job IS NULL THEN t - p_known_for_ms * interval '1 millisecond'
-                            ELSE t - interval '10 seconds' - i.delay_ms * interval '1 millisecond' END,
+                       CASE WHEN k.job IS NULL THEN loaded
+                            WHEN k.digest = '' AND EXISTS (
+                                SELECT FROM former_schedules f
+                                WHERE f.job = k.job AND f.target = k.target AND f.applied_until > k.caught_up_through
+                                  AND f.applied_from IS NOT DISTINCT FROM k.edited_at)
+                            THEN k.caught_up_through
+                            ELSE least(loaded, t - interval '10 seconds' - i.delay_ms * interval '1 millisecond') END,
                        -- A trigger that was claimed early under another run_on must not run again.
                        (SELECT max(r.scheduled_at) FROM runs r
                         WHERE r.job = i.job AND r.origin = 'schedule' AND (r.target = '') <> (i.target = '')
-                          AND r.scheduled_at BETWEEN t - p_known_for_ms * interval '1 millisecond'
-                                                 AND t + (2000 - p_known_for_ms) * interval '1 millisecond')),
+                          AND r.scheduled_at BETWEEN loaded AND loaded + interval '2 seconds')),
                    t, i.schedule, i.digest
             FROM unnest(p_names, p_targets, p_digests, p_serves, p_start_delays_ms, p_schedules)
                  AS i (job, target, digest, serves, delay_ms, schedule)
@@ -64,7 +74,13 @@ BEGIN
                                        WHEN p.digest = excluded.digest THEN p.former_schedule ELSE p.schedule END,
                 former_since = CASE WHEN p.digest = excluded.digest OR p.former_schedule = p.schedule
                                     THEN p.former_since ELSE p.edited_at END,
-                edited_at = CASE WHEN p.digest = excluded.digest THEN p.edited_at ELSE t END,
+                edited_at = CASE WHEN p.digest = excluded.digest THEN p.edited_at
+                                 WHEN p.digest = '' AND p.removed_at IS NULL THEN greatest(
+                                     p.edited_at, loaded,
+                                     (SELECT max(r.scheduled_at) FROM runs r
+                                      WHERE r.job = p.job AND r.origin = 'schedule' AND (r.target = '') <> (p.target = '')
+                                        AND r.scheduled_at BETWEEN loaded AND t))
+                                 ELSE t END,
                 caught_up_through = CASE WHEN p.digest = excluded.digest
                                            OR p_schedules IS NOT NULL AND p.schedule IS NOT NULL
                                               AND (p.schedule_of = p.digest

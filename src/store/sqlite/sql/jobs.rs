@@ -31,15 +31,31 @@ macro_rules! returns {
     };
 }
 
+/// When the registering daemon loaded the job.
+macro_rules! loaded_at {
+    () => {
+        "strftime('%Y-%m-%dT%H:%M:%fZ', excluded.seen_at, (-$2 / 1000.0) || ' seconds')"
+    };
+}
+
 /// Creates or updates catch-up watermarks. An edited job does not apply its new schedule to the time before the edit.
 /// If its former schedule is known, that time is accounted for with it. Otherwise it is skipped, except for triggers
 /// whose claims may still be in flight. A trigger that was claimed early under another `run_on` does not run again.
+///
+/// A target that an edit retired and another brings back counts from when the daemon loaded the job, or from a later
+/// run under the other `run_on`. It keeps its watermark while times from before the change of `run_on` are unrecorded,
+/// unless there was such an early claim.
 #[rustfmt::skip]
 pub const REGISTER_PROGRESS: &str = concat!("
 INSERT INTO job_progress AS p (job, target, digest, caught_up_through, seen_at, schedule, schedule_of)
 SELECT i.job, i.target, i.digest,
        max(CASE WHEN k.job IS NULL THEN strftime('%Y-%m-%dT%H:%M:%fZ', c.now, '-' || ($2 / 1000.0) || ' seconds')
-                ELSE strftime('%Y-%m-%dT%H:%M:%fZ', c.now, '-' || (10 + i.start_delay_ms / 1000.0) || ' seconds') END,
+                WHEN ", watermark_is_retired!("k"), " AND EXISTS (
+                    SELECT 1 FROM former_schedules f
+                    WHERE f.job = k.job AND f.target = k.target AND f.applied_until > k.caught_up_through
+                      AND f.applied_from IS k.edited_at)
+                THEN k.caught_up_through
+                ELSE strftime('%Y-%m-%dT%H:%M:%fZ', c.now, (-max($2, 10000 + i.start_delay_ms) / 1000.0) || ' seconds') END,
            coalesce((SELECT max(r.scheduled_at) FROM runs r
                      WHERE r.job = i.job AND r.origin = 'schedule' AND (r.target = '') <> (i.target = '')
                        AND r.scheduled_at BETWEEN strftime('%Y-%m-%dT%H:%M:%fZ', c.now, (-$2 / 1000.0) || ' seconds')
@@ -61,7 +77,13 @@ SET digest = excluded.digest, seen_at = excluded.seen_at,
                           OR p.schedule_of = p.digest AND ", same_schedule!(), "
                         THEN p.former_since ELSE p.edited_at END,
     edited_at = CASE WHEN p.digest = excluded.digest OR p.schedule_of = p.digest AND ", same_schedule!(), "
-                     THEN p.edited_at ELSE excluded.seen_at END,
+                     THEN p.edited_at
+                     WHEN ", watermark_is_retired!("p"), " AND p.removed_at IS NULL
+                     THEN max(coalesce(p.edited_at, ''), ", loaded_at!(), ",
+                              coalesce((SELECT max(r.scheduled_at) FROM runs r
+                                        WHERE r.job = p.job AND r.origin = 'schedule' AND (r.target = '') <> (p.target = '')
+                                          AND r.scheduled_at BETWEEN ", loaded_at!(), " AND excluded.seen_at), ''))
+                     ELSE excluded.seen_at END,
     caught_up_through = CASE WHEN p.digest = excluded.digest
                                OR p.schedule IS NOT NULL AND (p.schedule_of = p.digest OR ", returns!(), ")
                              THEN p.caught_up_through
