@@ -15,6 +15,7 @@ on_both_databases!(
     a_plan_for_one_target_leaves_the_others_alone,
     one_of_ten_concurrent_plans_for_a_target_is_applied,
     concurrent_plans_for_different_targets_are_all_applied,
+    a_returning_target_counts_from_its_reload_or_a_later_run_under_the_other_run_on,
 );
 
 fn web(number: u32) -> Target {
@@ -116,4 +117,23 @@ async fn concurrent_plans_for_different_targets_are_all_applied(db: &TestDb) {
     });
     assert_eq!(run_concurrently(plans).await, [true; 5]);
     assert_eq!(db.count("job_progress", &format!("caught_up_through = '{}'", text(minute(3)))).await, 5);
+}
+
+async fn a_returning_target_counts_from_its_reload_or_a_later_run_under_the_other_run_on(db: &TestDb) {
+    let host = registered_for_itself(db, 1).await;
+    let change_back_after_five_minutes = async |reload: i64| {
+        db.freeze_clock(minute(reload + 5)).await;
+        let registration = JobRegistration { target: web(1), ..job_registration("backup", "digest") };
+        host.store.register(host.instance, &[registration], MINUTE * 5).await.unwrap();
+        let progress = progress_for(&host, web(1)).await;
+        (progress.caught_up_through, progress.edited_at)
+    };
+
+    host.register("backup", "shared").await;
+    assert_eq!(change_back_after_five_minutes(5).await, (minute(5), Some(minute(5))));
+
+    host.register("backup", "shared").await;
+    db.freeze_clock(minute(17)).await;
+    claimed_and_finished(&host, &host.claim("backup", minute(17))).await;
+    assert_eq!(change_back_after_five_minutes(15).await, (minute(15), Some(minute(17))));
 }
