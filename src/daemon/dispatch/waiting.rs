@@ -337,9 +337,9 @@ impl WaitingRuns {
                 && !self.choice.is_urgent(waiting.wait_until);
         }
         let delay = self.choice.delay(job, &waiting.trigger, waiting.attempt).await;
-        if !delay.is_zero() && state.seen_blocked.contains(&waiting.run) && self.awaits_cleanup(job).await {
+        if !delay.is_zero() && self.awaits_cleanup(job).await {
             state.yielding.remove(&waiting.run);
-            return !self.choice.is_urgent(waiting.wait_until);
+            return state.seen_blocked.contains(&waiting.run) && !self.choice.is_urgent(waiting.wait_until);
         }
         let (since, held_then) = state.yielding.entry(waiting.run).or_insert((now, held));
         // Only an attempt shows whether a lock with slots is full, so the others may have had no chance until this release.
