@@ -226,7 +226,7 @@ fn by_definition(run: &WaitFacts, definition: Definition<'_>) -> Option<Decision
 /// and could run only one of the two. That host may have left, so an owed run is not left to it for the whole week.
 fn is_left_to_others(run: &WaitFacts, Definition { job, loaded_at, .. }: Definition<'_>) -> bool {
     let Trigger { scheduled_at, target, origin, .. } = &run.trigger;
-    let patience = run.lock_wait.unwrap_or_default().max(run.start_deadline);
+    let patience = run.lock_wait.filter(|_| run.is_queued).unwrap_or_default().max(run.start_deadline);
     job.placement.run_on == RunOn::Every
         && target.as_str().is_empty()
         && *origin == Origin::schedule()
