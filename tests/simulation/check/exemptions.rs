@@ -299,9 +299,19 @@ impl Model<'_> {
             || self.was(subject.target, State::Forgotten, failed.start, failed.end + GRACE)
     }
 
+    /// Whether a run may excuse the jobs on a lock that its own job got only later. The database does not show whether an
+    /// edit joined that lock or renamed it, and a rename must not page. `late` is then delayed by the length of the run.
+    pub fn may_count_as_holder_of(&self, row: &Row, lock: &str) -> bool {
+        let has_lock = |job: &Job| job.text("lock") == lock;
+        !lock.is_empty()
+            && lock_of(&row.lock).split('@').next() != Some(lock)
+            && self.ever(&row.job, row.created, self.now, has_lock)
+    }
+
     /// How many entries the activity log may have for one kind of change of a job. No rule demands exactly one for each
     /// edit: a host can load an edit after another has loaded the next one, and then truly changes the definition again.
-    /// So does a host with an older file while no daemon has a newer one, and once more when it catches up.
+    /// So does a host with an older file while no daemon has a newer one, and once more when it catches up. After a
+    /// suspension, no other daemon counts as live until its next heartbeat.
     pub fn allowed_change_entries(&self) -> usize {
         let edits = self.trace.versions.len() - 1;
         let loads = || {
@@ -314,6 +324,7 @@ impl Model<'_> {
             let newer = || loads().filter(|(other, _)| other > version).map(|(_, period)| period);
             let has_newer = |time: Time| newer().any(|it| it.from <= time && time < it.to);
             newer().any(|it| it.to < older.to && !has_newer(it.to.max(older.from)))
+                || has_newer(older.from) && self.was(&older.of, State::Suspended, older.from - SECOND, older.from)
         };
         let rollbacks = loads().filter(is_left_alone).count();
         2 * rollbacks + if edits > 1 { edits * self.scenario.hosts.len() } else { edits }
