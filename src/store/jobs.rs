@@ -139,7 +139,8 @@ pub trait Jobs: Send + Sync {
     /// - An edited job whose former schedule is known keeps its watermark, and [`Self::progress`] returns that
     ///   schedule.
     /// - For any other edited job, the watermark advances to `start_delay` plus 10 seconds ago, which leaves time for
-    ///   claims in flight. It passes neither `known_for` ago nor unrecorded times from before a change of `run_on`.
+    ///   claims in flight. It passes neither `known_for` ago nor unrecorded times from before a change of `run_on`,
+    ///   unless a trigger was claimed early under the other `run_on`.
     async fn register(
         &self,
         instance: InstanceId,

@@ -16,7 +16,8 @@ pub(crate) struct FormerPeriod {
     pub until: DateTime<Utc>,
 }
 
-/// An edit counts from its registration, which is usually within a second of the reload.
+/// An edit counts from its registration, which is usually within a second of the reload. A change of `run_on`
+/// counts from the reload.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ScheduleHistory {
     current: Option<Schedule>,
@@ -32,6 +33,10 @@ impl ScheduleHistory {
 
     /// Adds a period unless one with the same end is known.
     pub(crate) fn add(&mut self, period: FormerPeriod) {
+        // After an outage, a schedule can be registered later than the change of `run_on` that ended it.
+        if period.since >= Some(period.until) {
+            return;
+        }
         if let Err(index) = self.former.binary_search_by_key(&period.until, |known| known.until) {
             self.former.insert(index, period);
         }
@@ -53,10 +58,8 @@ impl ScheduleHistory {
 
     /// Returns each known former schedule with the times `(after, through]` to which it applied, oldest first.
     pub(crate) fn former(&self) -> impl Iterator<Item = (&Schedule, DateTime<Utc>, DateTime<Utc>)> {
-        // After an outage, a schedule can be registered later than the change of `run_on` that ended it.
-        let periods = self.former.iter().filter(|period| period.since < Some(period.until));
-        let previous_ends = [DateTime::UNIX_EPOCH].into_iter().chain(periods.clone().map(|period| period.until));
-        periods.zip(previous_ends).filter_map(|(period, previous_end)| {
+        let previous_ends = [DateTime::UNIX_EPOCH].into_iter().chain(self.former.iter().map(|period| period.until));
+        self.former.iter().zip(previous_ends).filter_map(|(period, previous_end)| {
             let after = period.since.map_or(previous_end, |since| since.max(previous_end));
             Some((period.schedule.as_ref()?, after, period.until))
         })
