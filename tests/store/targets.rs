@@ -124,7 +124,7 @@ async fn a_returning_target_counts_from_its_reload_or_a_later_run_under_the_othe
     let change_back_after_five_minutes = async |reload: i64| {
         db.freeze_clock(minute(reload + 5)).await;
         let registration = JobRegistration { target: web(1), ..job_registration("backup", "digest") };
-        host.store.register(host.instance, &[registration], MINUTE * 5).await.unwrap();
+        host.store.register(host.instance, &[registration], Duration::from_secs(300)).await.unwrap();
         let progress = progress_for(&host, web(1)).await;
         (progress.caught_up_through, progress.edited_at)
     };
