@@ -1,6 +1,7 @@
 //! Finds the runs that are hung, and the time in which runs that were not hung held a lock.
 
 use std::collections::{BTreeSet, HashMap};
+use std::hash::Hash;
 use std::time::Duration;
 
 use chrono::{DateTime, Utc};
@@ -9,7 +10,7 @@ use crate::clock::{Period, Periods, human};
 use crate::job::JobName;
 use crate::job::lateness::HangLimit;
 use crate::operator::history::open_runs;
-use crate::store::watches::{Definition, Watch, lock_key};
+use crate::store::watches::{Definition, Subject, Watch, lock_key};
 use crate::store::{Extensions, RunRow, SharedStore, StoreError};
 use crate::trigger::RunState;
 
@@ -93,7 +94,7 @@ impl HangLimits {
 
 /// One run's use of a lock.
 struct Hold {
-    job: String,
+    subject: Subject,
     lock: String,
     period: Period,
     started_at: DateTime<Utc>,
@@ -104,13 +105,17 @@ impl Hold {
     fn of_active(run: RunRow, now: DateTime<Utc>) -> Option<Self> {
         let started_at = run.started_at.or(run.not_before).filter(|_| run.state != RunState::Waiting)?;
         let period = run.claimed_at?..if run.started_at.is_some() { now } else { started_at };
-        Some(Self { lock: lock_key(&run.resource), job: run.job, period, started_at })
+        Some(Self { subject: Subject::new(&run.job, &run.target), lock: lock_key(&run.resource), period, started_at })
     }
 }
 
 /// When each lock, or any slot of it, was held by a run that was not hung and did not time out.
 #[derive(Default)]
-pub(super) struct Holds(HashMap<String, Periods>);
+pub(super) struct Holds {
+    by_lock: HashMap<String, Periods>,
+    /// A job's own run excuses it even after an edit has given the job another lock.
+    by_holder: HashMap<Subject, Periods>,
+}
 
 impl Holds {
     /// Reads the holds of the watches' locks since they were due. Cancel safe.
@@ -124,47 +129,52 @@ impl Holds {
         let mut holds: Vec<_> = active.filter(|hold| locks.contains(&hold.lock.as_str())).collect();
         let mut former_users = records.edited_watches().await?;
         former_users.retain(|it| it.former_rules.iter().any(|former| locks.contains(&former.lock.as_str())));
-        let users =
-            holds.iter().map(|hold| hold.job.as_str()).chain(former_users.iter().map(|it| it.subject.job.as_str()));
-        let definitions = records.definitions(&Vec::from_iter(users), &locks).await?;
-        let present_locks: HashMap<_, _> = definitions.iter().map(|it| (&it.subject, &it.lock)).collect();
+        let users = holds.iter().map(|hold| &hold.subject).chain(former_users.iter().map(|it| &it.subject));
+        let definitions = records.definitions(&Vec::from_iter(users.map(|it| it.job.as_str())), &locks).await?;
         let mut sharing = records.former_holders(&locks, since).await?;
         sharing.extend(definitions.iter().map(|it| it.subject.clone()));
         let sharing = Vec::from_iter(sharing.into_iter().map(|subject| (subject, since)));
         for (subject, runs) in records.started_runs(&sharing, RECENT_HOLDS).await? {
             for run in runs {
                 let end = if run.has_timed_out { run.started_at } else { run.finished_at.unwrap_or(now) };
-                let present_lock = present_locks.get(&subject).copied().unwrap_or(&run.lock);
-                holds.extend(BTreeSet::from([present_lock, &run.lock]).into_iter().map(|lock| Hold {
-                    job: subject.job.clone(),
-                    lock: lock.clone(),
+                holds.push(Hold {
+                    subject: subject.clone(),
+                    lock: run.lock,
                     period: run.claimed_at.unwrap_or(run.started_at)..end,
                     started_at: run.started_at,
-                }));
+                });
             }
         }
-        let jobs: Vec<_> = holds.iter().map(|hold| hold.job.as_str()).collect();
+        let jobs: Vec<_> = holds.iter().map(|hold| hold.subject.job.as_str()).collect();
         let limits = HangLimits::read(store, &definitions, &jobs).await?;
-        let mut by_lock: HashMap<String, Vec<Period>> = HashMap::new();
-        for Hold { job, lock, period, started_at } in holds {
-            let hung_at = limits.of(&job).map_or(period.end, |limit| started_at + limit);
-            by_lock.entry(lock).or_default().push(period.start..period.end.min(hung_at));
+        for hold in &mut holds {
+            if let Some(limit) = limits.of(&hold.subject.job) {
+                hold.period.end = hold.period.end.min(hold.started_at + limit);
+            }
         }
-        Ok(Self(by_lock.into_iter().map(|(lock, periods)| (lock, Periods::from_iter(periods))).collect()))
+        Ok(Self { by_lock: periods_by(&holds, |hold| &hold.lock), by_holder: periods_by(&holds, |hold| &hold.subject) })
     }
 
     pub(super) fn of(&self, watch: &Watch) -> Periods {
-        let held = |(lock, period): (&str, Period)| Some(self.0.get(lock)?.intersection(&Periods::from_iter([period])));
-        locks_of(watch).filter_map(held).fold(Periods::default(), |all, held| all.union(&held))
+        let own = self.by_holder.get(&watch.subject).cloned().unwrap_or_default();
+        let held =
+            |(lock, period): (&str, Period)| Some(self.by_lock.get(lock)?.intersection(&Periods::from_iter([period])));
+        locks_of(watch).filter_map(held).fold(own, |all, held| all.union(&held))
     }
 }
 
-/// Returns the job's former locks, each with the period in which it had it, and its present lock. That one counts for all
-/// time, because runs are also filed under their job's present lock, which the same edit may have renamed.
+fn periods_by<K: Clone + Eq + Hash>(holds: &[Hold], key: impl Fn(&Hold) -> &K) -> HashMap<K, Periods> {
+    let mut groups: HashMap<&K, Vec<Period>> = HashMap::new();
+    for hold in holds {
+        groups.entry(key(hold)).or_default().push(hold.period.clone());
+    }
+    groups.into_iter().map(|(key, periods)| (key.clone(), Periods::from_iter(periods))).collect()
+}
+
+/// Returns the job's former locks and its present one, each with the period in which the job had it.
 fn locks_of(watch: &Watch) -> impl Iterator<Item = (&str, Period)> {
-    let always = DateTime::<Utc>::MIN_UTC..DateTime::<Utc>::MAX_UTC;
-    let former = watch.unsettled_rules().scan(always.start, |from, former| {
-        Some((former.lock.as_str(), std::mem::replace(from, former.until)..former.until))
-    });
-    former.chain([(watch.lock.as_str(), always)])
+    let former = watch.former_rules.iter().map(|former| (former.lock.as_str(), former.until));
+    former
+        .chain([(watch.lock.as_str(), DateTime::<Utc>::MAX_UTC)])
+        .scan(DateTime::<Utc>::MIN_UTC, |from, (lock, until)| Some((lock, std::mem::replace(from, until)..until)))
 }

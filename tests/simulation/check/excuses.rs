@@ -95,8 +95,7 @@ impl Subject<'_> {
                 false => job.text("lock").to_owned(),
             };
             let is_own = |row: &Row| row.job == self.job && (row.target == self.target || !job.has_host_lock());
-            let has_joined = |row: &Row| bound == Possible && self.model.may_count_as_holder_of(row, job.text("lock"));
-            let holders = self.model.rows().filter(|row| is_own(row) || lock_of(&row.lock) == lock || has_joined(row));
+            let holders = self.model.rows().filter(|row| is_own(row) || lock_of(&row.lock) == lock);
             holders.map(|row| self.held_by(row, bound)).collect()
         })
     }

@@ -299,15 +299,6 @@ impl Model<'_> {
             || self.was(subject.target, State::Forgotten, failed.start, failed.end + GRACE)
     }
 
-    /// Whether a run may excuse the jobs on a lock that its own job got only later. The database does not show whether an
-    /// edit joined that lock or renamed it, and a rename must not page. `late` is then delayed by the length of the run.
-    pub fn may_count_as_holder_of(&self, row: &Row, lock: &str) -> bool {
-        let has_lock = |job: &Job| job.text("lock") == lock;
-        !lock.is_empty()
-            && lock_of(&row.lock).split('@').next() != Some(lock)
-            && self.ever(&row.job, row.created, self.now, has_lock)
-    }
-
     /// How many entries the activity log may have for one kind of change of a job. No rule demands exactly one for each
     /// edit: a host can load an edit after another has loaded the next one, and then truly changes the definition again.
     /// So does a host with an older file while no daemon has a newer one, and once more when it catches up. After a
