@@ -109,11 +109,13 @@ impl Hold {
     }
 }
 
-/// When each lock, or any slot of it, was held by a run that was not hung and did not time out.
+/// The time in which runs that were not hung and did not time out held a lock, or any slot of it.
 #[derive(Default)]
 pub(super) struct Holds {
     by_lock: HashMap<String, Periods>,
-    /// A job's own run excuses it even after an edit has given the job another lock.
+    /// The holds of a lock that their job has since exchanged for another, by the old and the new lock.
+    by_move: HashMap<(String, String), Periods>,
+    /// A job's own run blocks it even after an edit of `lock` or `run_on`.
     by_holder: HashMap<Subject, Periods>,
 }
 
@@ -124,14 +126,21 @@ impl Holds {
             return Ok(Self::default());
         };
         let records = Extensions::of(store).watches();
-        let locks: Vec<_> = watches.iter().flat_map(|watch| locks_of(watch)).map(|(lock, _)| lock).collect();
-        let active = open_runs(store, None).await?.into_iter().filter_map(|run| Hold::of_active(run, now));
-        let mut holds: Vec<_> = active.filter(|hold| locks.contains(&hold.lock.as_str())).collect();
+        let recent_locks = |watch| locks_of(watch).filter(|(_, period)| period.end > since).map(|(lock, _)| lock);
+        let locks: Vec<_> = watches.iter().copied().flat_map(recent_locks).collect();
+        let watched_jobs: Vec<_> = watches.iter().map(|watch| watch.subject.job.as_str()).collect();
+        let mut holds: Vec<_> = open_runs(store, None)
+            .await?
+            .into_iter()
+            .filter_map(|run| Hold::of_active(run, now))
+            .filter(|hold| locks.contains(&hold.lock.as_str()) || watched_jobs.contains(&hold.subject.job.as_str()))
+            .collect();
         let mut former_users = records.edited_watches().await?;
         former_users.retain(|it| it.former_rules.iter().any(|former| locks.contains(&former.lock.as_str())));
         let users = holds.iter().map(|hold| &hold.subject).chain(former_users.iter().map(|it| &it.subject));
-        let definitions = records.definitions(&Vec::from_iter(users.map(|it| it.job.as_str())), &locks).await?;
-        let mut sharing = records.former_holders(&locks, since).await?;
+        let users = Vec::from_iter(users.map(|it| it.job.as_str()).chain(watched_jobs.iter().copied()));
+        let definitions = records.definitions(&users, &locks).await?;
+        let mut sharing = records.former_holders(&watched_jobs, &locks, since).await?;
         sharing.extend(definitions.iter().map(|it| it.subject.clone()));
         let sharing = Vec::from_iter(sharing.into_iter().map(|subject| (subject, since)));
         for (subject, runs) in records.started_runs(&sharing, RECENT_HOLDS).await? {
@@ -152,23 +161,47 @@ impl Holds {
                 hold.period.end = hold.period.end.min(hold.started_at + limit);
             }
         }
-        Ok(Self { by_lock: periods_by(&holds, |hold| &hold.lock), by_holder: periods_by(&holds, |hold| &hold.subject) })
+        Ok(Self::new(&holds, &definitions))
     }
 
+    fn new(holds: &[Hold], definitions: &[Definition]) -> Self {
+        let present_locks: HashMap<_, _> = definitions.iter().map(|it| (&it.subject, &it.lock)).collect();
+        let move_of = |hold: &Hold| {
+            let present = present_locks.get(&hold.subject).filter(|present| ***present != hold.lock)?;
+            Some((hold.lock.clone(), (*present).clone()))
+        };
+        Self {
+            by_lock: periods_by(holds, |hold| Some(hold.lock.clone())),
+            by_move: periods_by(holds, move_of),
+            by_holder: periods_by(holds, |hold| Some(hold.subject.clone())),
+        }
+    }
+
+    /// Returns the time in which a run could have blocked the job.
     pub(super) fn of(&self, watch: &Watch) -> Periods {
-        let own = self.by_holder.get(&watch.subject).cloned().unwrap_or_default();
-        let held =
-            |(lock, period): (&str, Period)| Some(self.by_lock.get(lock)?.intersection(&Periods::from_iter([period])));
-        locks_of(watch).filter_map(held).fold(own, |all, held| all.union(&held))
+        let own = self.by_holder.iter().filter(|(holder, _)| holder.excludes(&watch.subject));
+        let mut all = own.fold(Periods::default(), |all, (_, held)| all.union(held));
+        for (lock, period) in locks_of(watch) {
+            let period = Periods::from_iter([period]);
+            // The first host to load a rename edits the watches, and the other hosts use the old name until they reload.
+            // So if the job and a holder have made the same move, both names are one lock.
+            let renamed = locks_of(watch).filter_map(|(old, _)| self.by_move.get(&(old.to_owned(), lock.to_owned())));
+            for held in renamed.chain(self.by_lock.get(lock)) {
+                all = all.union(&held.intersection(&period));
+            }
+        }
+        all
     }
 }
 
-fn periods_by<K: Clone + Eq + Hash>(holds: &[Hold], key: impl Fn(&Hold) -> &K) -> HashMap<K, Periods> {
-    let mut groups: HashMap<&K, Vec<Period>> = HashMap::new();
+fn periods_by<K: Eq + Hash>(holds: &[Hold], key: impl Fn(&Hold) -> Option<K>) -> HashMap<K, Periods> {
+    let mut groups: HashMap<K, Vec<Period>> = HashMap::new();
     for hold in holds {
-        groups.entry(key(hold)).or_default().push(hold.period.clone());
+        if let Some(key) = key(hold) {
+            groups.entry(key).or_default().push(hold.period.clone());
+        }
     }
-    groups.into_iter().map(|(key, periods)| (key.clone(), Periods::from_iter(periods))).collect()
+    groups.into_iter().map(|(key, periods)| (key, Periods::from_iter(periods))).collect()
 }
 
 /// Returns the job's former locks and its present one, each with the period in which the job had it.

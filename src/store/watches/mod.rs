@@ -43,6 +43,13 @@ impl Subject {
         Self { job: job.to_owned(), target: target.clone() }
     }
 
+    /// Whether a claim keeps their runs from overlapping, whatever their locks are. A run for the fleet excludes each
+    /// host's copy, which matters after an edit of `run_on`.
+    pub(crate) fn excludes(&self, other: &Self) -> bool {
+        let is_for_fleet = |subject: &Self| subject.target.as_str().is_empty();
+        self.job == other.job && (self.target == other.target || is_for_fleet(self) || is_for_fleet(other))
+    }
+
     pub(super) fn read(row: &impl Row) -> Result<Self, StoreError> {
         Ok(Self { job: column(row, "job")?, target: column(row, "target")? })
     }
@@ -178,9 +185,14 @@ pub trait Watches: Send + Sync {
     /// Returns the watches that have former rules.
     async fn edited_watches(&self) -> Result<Vec<Watch>, StoreError>;
 
-    /// Returns the subjects that have lost their watch, as when a job is removed or changes `run_on`, and whose last run held
-    /// one of these [locks](lock_key) after `since`.
-    async fn former_holders(&self, locks: &[&str], since: DateTime<Utc>) -> Result<Vec<Subject>, StoreError>;
+    /// Returns the subjects that have lost their watch, as when a job is removed or changes `run_on`, and whose last run
+    /// was active after `since`. That run belongs to one of these jobs or held one of these [locks](lock_key).
+    async fn former_holders(
+        &self,
+        jobs: &[&str],
+        locks: &[&str],
+        since: DateTime<Utc>,
+    ) -> Result<Vec<Subject>, StoreError>;
 
     /// Stores the results of a check, and returns the subjects whose watch had not changed since it was read.
     async fn save_watches(&self, watches: &[Watch]) -> Result<Vec<Subject>, StoreError>;

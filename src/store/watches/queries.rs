@@ -83,10 +83,18 @@ impl<B: Backend> Watches for B {
         self.read(CHECK, sql::EDITED).map(watch).await
     }
 
-    async fn former_holders(&self, locks: &[&str], since: DateTime<Utc>) -> Result<Vec<Subject>, StoreError> {
+    async fn former_holders(
+        &self,
+        jobs: &[&str],
+        locks: &[&str],
+        since: DateTime<Utc>,
+    ) -> Result<Vec<Subject>, StoreError> {
         let query = self.read(CHECK, sql::FORMER_HOLDERS).unprepared().bind(since).bind(since - TimeDelta::days(1));
         let holders = query.map(|row| Ok((Subject::read(row)?, lock_key(row.text("resource")?)))).await?;
-        Ok(holders.into_iter().filter(|(_, lock)| locks.contains(&lock.as_str())).map(|(subject, _)| subject).collect())
+        let is_wanted = |(subject, lock): &(Subject, String)| {
+            jobs.contains(&subject.job.as_str()) || locks.contains(&lock.as_str())
+        };
+        Ok(holders.into_iter().filter(is_wanted).map(|(subject, _)| subject).collect())
     }
 
     async fn save_watches(&self, watches: &[Watch]) -> Result<Vec<Subject>, StoreError> {

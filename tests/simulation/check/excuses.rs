@@ -23,6 +23,16 @@ impl Model<'_> {
     }
 }
 
+impl Job {
+    /// Returns the name of the lock that a run for this target takes.
+    pub fn lock_for(&self, target: &str) -> String {
+        match self.has_host_lock() {
+            true => format!("{}@{target}", self.text("lock")),
+            false => self.text("lock").to_owned(),
+        }
+    }
+}
+
 impl Subject<'_> {
     /// When planned work covered the job.
     pub fn excused(&self, bound: Bound) -> Spans {
@@ -90,12 +100,12 @@ impl Subject<'_> {
     /// When a run that was not hung held the job's lock.
     pub fn lock_held(&self, bound: Bound) -> Spans {
         self.select(bound, |job| {
-            let lock = match job.has_host_lock() {
-                true => format!("{}@{}", job.text("lock"), self.target),
-                false => job.text("lock").to_owned(),
+            let lock = job.lock_for(self.target);
+            let is_own = |row: &Row| {
+                row.job == self.job && (row.target == self.target || row.target.is_empty() || !job.has_host_lock())
             };
-            let is_own = |row: &Row| row.job == self.job && (row.target == self.target || !job.has_host_lock());
-            let holders = self.model.rows().filter(|row| is_own(row) || lock_of(&row.lock) == lock);
+            let is_renamed = |row: &Row| bound == Possible && self.may_hold_under_other_name(row, &lock);
+            let holders = self.model.rows().filter(|row| is_own(row) || lock_of(&row.lock) == lock || is_renamed(row));
             holders.map(|row| self.held_by(row, bound)).collect()
         })
     }

@@ -331,6 +331,14 @@ impl Execution {
 }
 
 impl Subject<'_> {
+    /// Alert rule 1: whether a run may count as a holder of `lock`, because both its job and this one have exchanged the
+    /// run's lock for that one. A renamed lock is still the job's lock on the hosts that have not reloaded.
+    pub fn may_hold_under_other_name(&self, row: &Row, lock: &str) -> bool {
+        let model = self.model;
+        model.ever(&row.job, row.created, model.now, |job| job.lock_for(&row.target) == lock)
+            && model.ever(self.job, 0, model.now, |job| job.lock_for(self.target) == lock_of(&row.lock))
+    }
+
     /// Alert rule 4: when an expected drain covered the only host on which `same_host` lets unfinished work run.
     pub fn required_host_drained(&self) -> Spans {
         let (model, upstream) = (self.model, self.model.scenario.files.jobs[self.job].list("after"));
