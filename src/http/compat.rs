@@ -1,4 +1,4 @@
-//! Names from release 238661b, kept so that programs written against it still compile.
+//! Names from release 0.1.0, kept so that programs written against it still compile.
 #![allow(missing_docs, reason = "hidden aliases")]
 
 pub use super::HandoverSocket as LeftOpen;

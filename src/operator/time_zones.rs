@@ -18,7 +18,7 @@ const LOOKAHEAD: TimeDelta = TimeDelta::days(366);
 /// Messages name this many jobs. JSON and log fields have all of them.
 const MAX_NAMED: usize = 20;
 
-/// Jobs whose triggers differ on daemons of release 238661b.
+/// Jobs whose triggers differ on daemons of release 0.1.0.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Mismatch {
     pub zone: Tz,

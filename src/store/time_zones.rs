@@ -45,7 +45,7 @@ pub struct RulesStamp {
 pub struct HostTzdata {
     pub instance: InstanceId,
     pub name: HostName,
-    /// `None` for release 238661b, which ignores the shared rules.
+    /// `None` for release 0.1.0, which ignores the shared rules.
     pub version: Option<String>,
     pub stale_after: Duration,
 }
@@ -56,7 +56,7 @@ pub trait TimeZones: Send + Sync {
     /// [`Hosts::beat`](super::Hosts::beat), also reporting the daemon's tzdata version.
     async fn beat_with_tzdata(&self, beat: &HostHeartbeat, version: Option<&str>) -> Result<Fleet, StoreError>;
 
-    /// The live daemons, by name. Also includes a silent daemon of release 238661b until it is pruned or its host
+    /// The live daemons, by name. Also includes a silent daemon of release 0.1.0 until it is pruned or its host
     /// starts another, because it may only be waiting out a database outage.
     async fn host_tzdata(&self) -> Result<Vec<HostTzdata>, StoreError>;
 

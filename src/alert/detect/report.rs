@@ -1,6 +1,6 @@
 //! Turns outcomes, overdue jobs and late jobs into notifications, exactly one host at a time.
 //!
-//! What has been reported is stored for each job and target, and changed under a lease. Daemons of release 238661b use
+//! What has been reported is stored for each job and target, and changed under a lease. Daemons of release 0.1.0 use
 //! the same lease and state, so an outcome is reported once during a rolling upgrade too.
 
 use std::sync::Arc;

@@ -34,7 +34,7 @@ impl Schedule {
         fingerprint(self.canonical_form().iter().map(|(name, value)| (*name, value.as_str())))
     }
 
-    /// The [`fingerprint`](Self::fingerprint) of a stored schedule, including one that release 238661b wrote.
+    /// The [`fingerprint`](Self::fingerprint) of a stored schedule, including one that release 0.1.0 wrote.
     pub(crate) fn fingerprint_of_stored(stored: &str) -> Option<u64> {
         let pairs: Vec<(String, String)> = serde_json::from_str(stored).ok()?;
         let pairs = pairs.iter().map(|(name, value)| (name.as_str(), value.as_str()));

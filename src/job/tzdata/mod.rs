@@ -4,7 +4,7 @@
 //!
 //! - [`installed`]: the host's tzdata or the bundled copy, whichever is newer.
 //! - [`cluster_history`]: the [`History`] of the rules that the cluster has agreed on. Daemons schedule by it.
-//! - [`released`]: the rules compiled into release 238661b, which explain what its daemons have done.
+//! - [`released`]: the rules compiled into release 0.1.0, which explain what its daemons have done.
 //!
 //! The rules are cached for the whole process, because public functions receive nothing but a `Tz`. The cache changes
 //! only in [`refresh`] and [`set_cluster_histories`].

@@ -1,4 +1,4 @@
-//! The rules compiled into release 238661b. This is the only module that reads offsets from `chrono_tz`.
+//! The rules compiled into release 0.1.0. This is the only module that reads offsets from `chrono_tz`.
 //!
 //! They are out of date and are never chosen for their own sake. They describe when a daemon of that release runs a
 //! job, and they keep the digest of a job with local times equal on all hosts.

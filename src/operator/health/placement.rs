@@ -1,6 +1,6 @@
 //! Matches daemons with the jobs that they registered, and finds the jobs that no live host can run.
 //!
-//! A daemon of release 238661b registers no outlines. Its jobs are known if a newer daemon has the same schedule digest.
+//! A daemon of release 0.1.0 registers no outlines. Its jobs are known if a newer daemon has the same schedule digest.
 //! Otherwise it is assumed to run any job, so that an upgrade causes no false alarm.
 
 use std::collections::HashSet;

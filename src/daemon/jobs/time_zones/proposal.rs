@@ -12,7 +12,7 @@ pub(super) struct Facts<'a> {
     pub installed: &'a Rules,
     /// Rules that the cluster has or had, and that were installed here at the time.
     pub agreed: Option<&'a Rules>,
-    /// Whether a daemon of release 238661b is alive or may come back.
+    /// Whether a daemon of release 0.1.0 is alive or may come back.
     pub has_old_daemon: bool,
 }
 

@@ -140,7 +140,7 @@ fn the_digest_and_the_stored_form_do_not_depend_on_the_rules() {
     let times = LocalTimes { at: Some(at("01-05T09:00").naive_utc()), ..LocalTimes::default() };
     let once = Schedule::at(at("01-05T16:00"), ZONE).with_local_times(times);
     let moved = once.with_rules(&zone(fixed(60)));
-    assert_eq!(moved.canonical_form(), [("at", "2027-01-05T17:00:00Z".to_owned())], "as release 238661b computes it");
+    assert_eq!(moved.canonical_form(), [("at", "2027-01-05T17:00:00Z".to_owned())], "as release 0.1.0 computes it");
     assert_eq!(moved.to_stored(), once.to_stored());
     assert_eq!(Schedule::fingerprint_of_stored(&once.to_stored()), Some(once.fingerprint()));
     let stored = Schedule::from_stored(&once.to_stored(), &JobName::new("job").unwrap()).unwrap();
