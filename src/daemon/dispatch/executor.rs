@@ -25,7 +25,7 @@ use crate::run::{
     TypedAssignment,
 };
 use crate::store::{Claim, Grant, StoreError};
-use crate::trigger::{Origin, ReasonCode, Trigger, TriggerKind};
+use crate::trigger::{ReasonCode, Trigger, TriggerKind};
 
 /// How long the task of a finished offline run waits for it to be recorded. Recording continues in the background.
 const RECORD_TIMEOUT: Duration = Duration::from_secs(5);
@@ -183,8 +183,9 @@ impl RunExecutor {
         });
     }
 
-    /// Whether this host has already run the scheduled time. While `run_on` changes, a time can have both a shared
-    /// trigger and one of this host. The answer cannot change while the run has its lock, because a job excludes itself.
+    /// Whether this host has already run the scheduled time. While `run_on` changes, a time or a request can have both a
+    /// shared trigger and one of this host. The answer cannot change while the run has its lock, because a job excludes
+    /// itself.
     async fn would_repeat(
         &self,
         assignment: &Assignment,
@@ -198,7 +199,7 @@ impl RunExecutor {
             matches!(granted_to, GrantedTo::Claim) && *kind == TriggerKind::Schedule && job.start_delay.is_zero();
         let is_first =
             was_due_at_once && (trigger.target.as_str().is_empty() || grant.acquired_at <= trigger.scheduled_at);
-        if is_first || trigger.origin != Origin::schedule() {
+        if is_first {
             return Ok(false);
         }
         self.db.extensions().waits().has_run_under_other_target(trigger, &self.ctx.host.name).await

@@ -130,7 +130,7 @@ impl ManualTriggers {
             return None;
         }
         if request.host.is_none() && !self.choice.is_urgent(request.at + due.job.start_deadline / 2) {
-            let trigger = request.trigger(&due.job.name, self.ctx.host.target(&due.job));
+            let trigger = request.trigger(&due.job.name, request.target(Some(&due.job)));
             let delay = self.choice.delay(&due.job, &trigger, 1).await;
             if !delay.is_zero() {
                 tokio::time::sleep(delay).await;
@@ -155,7 +155,7 @@ impl ManualTriggers {
             admitted = self.admit(&due, &request, order.previous) => admitted,
         };
         let Some(admitted) = admitted else { return };
-        let trigger = request.trigger(&due.job.name, self.ctx.host.target(&due.job));
+        let trigger = request.trigger(&due.job.name, request.target(Some(&due.job)));
         let when_held = when_held(&due.job, Cause::of_request(&request.particulars));
         let claim = Claim { when_held, ..new_claim(&self.ctx, &due.job, trigger, TriggerKind::Manual) };
         let mut pending = self.claimer.begin(claim);

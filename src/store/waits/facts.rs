@@ -65,7 +65,8 @@ pub(super) async fn has_run_under_other_target(
 ) -> Result<bool, StoreError> {
     let other_target = if trigger.target.as_str().is_empty() { host.as_str() } else { "" };
     let query = backend.read("look for an earlier run of the same time", STARTED_ON).unprepared();
-    let rows = query.bind(&trigger.job).bind(trigger.scheduled_at).bind(other_target).bind(host).rows().await?;
+    let query = query.bind(&trigger.job).bind(trigger.scheduled_at).bind(other_target).bind(trigger.origin.as_str());
+    let rows = query.bind(host).rows().await?;
     Ok(!rows.is_empty())
 }
 
@@ -189,8 +190,8 @@ WHERE job = $1 AND scheduled_at = $2 AND target = $3 AND origin = $4 AND finishe
 /// A declined run has not done the work. A run can be lost before its start is recorded.
 const STARTED_ON: Sql = Sql::Same(
     "SELECT id FROM runs
-WHERE job = $1 AND scheduled_at = $2 AND target = $3 AND origin = 'schedule'
-  AND host || '' = $4 AND state <> 'skipped' AND (started_at IS NOT NULL OR state || '' IN ('claimed', 'lost'))",
+WHERE job = $1 AND scheduled_at = $2 AND target = $3 AND origin = $4
+  AND host || '' = $5 AND state <> 'skipped' AND (started_at IS NOT NULL OR state || '' IN ('claimed', 'lost'))",
 );
 
 const IN_PROGRESS: Sql = Sql::Composed(|dialect| {

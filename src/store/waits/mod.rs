@@ -105,7 +105,7 @@ pub trait Waits: Send + Sync {
     /// Returns the triggers of these jobs that are in progress, which a pause does not stop.
     async fn in_progress(&self, jobs: &[&str]) -> Result<Vec<InProgress>, StoreError>;
 
-    /// Whether the host has run the time of this trigger under the job's other `run_on`, or may have.
+    /// Whether the host has run this trigger under the job's other `run_on`, or may have.
     async fn has_run_under_other_target(&self, trigger: &Trigger, host: &HostName) -> Result<bool, StoreError>;
 
     /// Like [`Runs::recover`](super::Runs::recover), but leaves the waiting runs to the caller's decision.
