@@ -13,7 +13,7 @@ use crate::clock::BootInstant;
 use crate::daemon::context::Context;
 use crate::daemon::database::Database;
 use crate::daemon::dispatch::ClaimMutexes;
-use crate::daemon::jobs::{DefinitionHistory, JobRegistry, ZoneRules};
+use crate::daemon::jobs::{DefinitionHistory, JobRegistry, JobSet, ZoneRules};
 use crate::daemon::membership::{HeartbeatReply, Membership, Peer};
 use crate::daemon::scheduler::MAX_DISPATCH_DELAY;
 use crate::events;
@@ -135,7 +135,12 @@ impl CatchUp<'_> {
         let (mut retry, jobs): (Vec<_>, Vec<_>) =
             jobs.partition(|job| self.offline_runs.has_unrecorded_runs(&job.name));
         for batch in jobs.chunks(JOBS_PER_QUERY) {
-            retry.extend(self.db.health.on_error(self.scan_batch(batch, kind).await).unwrap_or_else(|| batch.to_vec()));
+            retry.extend(
+                self.db
+                    .health
+                    .on_error(self.scan_batch(&registered, batch, kind).await)
+                    .unwrap_or_else(|| batch.to_vec()),
+            );
         }
         if jobs.len() > JOBS_PER_QUERY {
             crate::shim::trim_heap();
@@ -145,6 +150,7 @@ impl CatchUp<'_> {
 
     async fn scan_batch<'j>(
         &self,
+        registered: &JobSet,
         jobs: &[&'j Arc<TypedJob>],
         kind: ScanKind,
     ) -> Result<Vec<&'j Arc<TypedJob>>, StoreError> {
@@ -168,7 +174,7 @@ impl CatchUp<'_> {
         let (mut retry, mut failure) = (Vec::new(), None);
         for records in with_plan.await.unwrap_or_default() {
             let Some(job) = job_of(&records) else { continue };
-            match self.catch_up(job, records, kind).await {
+            match self.catch_up(registered, job, records, kind).await {
                 Ok(true) => {}
                 Ok(false) => retry.push(job),
                 // One error may concern only its job; a second one points to the database.
@@ -223,9 +229,19 @@ impl CatchUp<'_> {
 
     /// Plans and applies one job's catch-up. Returns false if the job needs another scan, for example because one of its
     /// triggers was claimed meanwhile.
-    async fn catch_up(&self, job: &Arc<TypedJob>, records: Records, kind: ScanKind) -> Result<bool, StoreError> {
+    async fn catch_up(
+        &self,
+        registered: &JobSet,
+        job: &Arc<TypedJob>,
+        records: Records,
+        kind: ScanKind,
+    ) -> Result<bool, StoreError> {
         // Planned again, because the wait of a late run counts from now.
         let planner = self.planner(job, kind);
+        // The plan would apply the former definition to the times since a reload.
+        if self.jobs.current().digest_of(&job.name) != registered.digest_of(&job.name) {
+            return Ok(false);
+        }
         // A panic was logged by the hook, and the next scan tries again.
         let Ok(Some(plan)) = spawn_blocking(move || planner.plan(&records)).await else { return Ok(true) };
         if self.may_still_start(job, &plan) || !self.zones.has_final_triggers(job, plan.through).await {
