@@ -162,6 +162,9 @@ impl HostChoice {
         loads: &mut Counts,
     ) -> (usize, usize) {
         let (keys, all) = (job.keys(), Vec::from_iter(rivals.iter().map(|peer| peer.instance)));
+        // After a crash, this host's previous daemon looks live for a few heartbeats.
+        let is_predecessor = |peer: &Peer| peer.host.name == self.ctx.host.name && peer.instance != self.ctx.instance;
+        let rivals = rivals.iter().filter(|peer| !is_predecessor(peer));
         let standing = |peer: &Peer| {
             let count = |counts: &Counts| counts.get(peer.host.name.as_str()).copied().unwrap_or(0);
             let preference = keys.prefer_hosts.iter().take_while(|pattern| !pattern.matches(&peer.host.name)).count();
@@ -173,7 +176,7 @@ impl HostChoice {
             }
         };
         let mut order: Vec<_> =
-            rivals.iter().map(|peer| (standing(peer), rank(trigger, peer.instance, &all), *peer)).collect();
+            rivals.map(|peer| (standing(peer), rank(trigger, peer.instance, &all), *peer)).collect();
         order.sort_by_key(|(standing, by_hash, _)| (*standing, *by_hash));
         let Some(mut place) = order.iter().position(|(.., peer)| peer.instance == self.ctx.instance) else {
             return (order.len(), order.len());
