@@ -1,4 +1,5 @@
-//! Finds the missed times that send no `failure`, because the job is expected to resume by itself.
+//! Finds the missed times that send no `failure`, because the job is expected to resume by itself, or its host has
+//! left the cluster.
 //!
 //! They are still recorded, logged and shown by `status`. A job that does not resume becomes late or overdue.
 
@@ -28,7 +29,13 @@ pub(super) async fn excuse_miss(
     }
     let daemons = store.hosts().await?;
     // Beside an older daemon, no job becomes late.
-    if job.late_after().or(job.alert_if_no_success).is_none() || daemons.iter().any(HostRow::predates_alert_rules) {
+    if daemons.iter().any(HostRow::predates_alert_rules) {
+        return Ok(false);
+    }
+    if miss.is_of_forgotten_host(store, &daemons).await? {
+        return Ok(true);
+    }
+    if job.late_after().or(job.alert_if_no_success).is_none() {
         return Ok(false);
     }
     if miss.is_in_expected_drain(store).await? {
@@ -90,6 +97,15 @@ impl<'a> Miss<'a> {
         // `alert_if_no_success` counts from the time before the missed one.
         let tolerance = self.job.late_after().or(self.job.alert_if_no_success.map(|limit| limit / 2));
         next.zip(tolerance).is_some_and(|(next, tolerance)| next + self.job.start_delay < scheduled_at + tolerance)
+    }
+
+    /// A run of a host's own copy can still be waiting when the host leaves the cluster.
+    async fn is_of_forgotten_host(&self, store: &SharedStore, live: &[HostRow]) -> Result<bool, StoreError> {
+        let host = self.subject.target.as_str();
+        if host.is_empty() || live.iter().any(|daemon| daemon.name.as_str() == host) {
+            return Ok(false);
+        }
+        Ok(!Extensions::of(store).watches().availability(self.last).await?.has_host(host))
     }
 
     async fn is_in_expected_drain(&self, store: &SharedStore) -> Result<bool, StoreError> {

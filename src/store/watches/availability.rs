@@ -57,6 +57,11 @@ impl Availability {
         self.hosts.is_empty()
     }
 
+    /// Whether the host is part of the cluster, which a forgotten one is not.
+    pub(crate) fn has_host(&self, name: &str) -> bool {
+        self.hosts.iter().any(|host| host.name.as_str() == name)
+    }
+
     /// Whether no host has triggers of the job for this target any more.
     pub(crate) fn is_removed(&self, subject: &Subject) -> bool {
         let is_copy = !subject.target.as_str().is_empty();
