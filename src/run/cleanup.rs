@@ -22,7 +22,8 @@ impl RunIdentity<'_> {
         let Self { job, run, scheduled_at, attempt, host, particulars, .. } = *self;
         let target = if job.placement.run_on == RunOn::Every { Target::of_host(host) } else { Target::fleet() };
         let is_local = ExtraKeys::decode(job).is_ok_and(|keys| keys.on_stop_local);
-        let details = CleanupDetails { scheduled_at, attempt, particulars: particulars.clone(), is_local };
+        let details =
+            CleanupDetails { scheduled_at, attempt, particulars: particulars.clone(), is_local, repetition: 0 };
         Cleanup { run, job: job.name.clone(), target, host: host.clone(), resource: resource.clone(), token, details }
     }
 }

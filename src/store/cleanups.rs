@@ -43,6 +43,13 @@ pub struct CleanupDetails {
     /// Whether the job had `on_stop_local`, so that no other host can end the run's work.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_local: bool,
+    /// How often another host has done the cleanup and left it to the run's own host, which repeats it.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub repetition: u32,
+}
+
+fn is_zero(number: &u32) -> bool {
+    *number == 0
 }
 
 #[derive(Clone, Debug)]
@@ -94,7 +101,7 @@ pub trait Cleanups: Send + Sync {
     async fn clear(&self, cleanup: &Cleanup, by: &Attribution) -> Result<(), StoreError>;
 
     /// Records that another host has done a cleanup, so that it is left only to the run's own.
-    async fn leave_to_own_host(&self, run: RunId, token: FencingToken) -> Result<(), StoreError>;
+    async fn leave_to_own_host(&self, cleanup: &Cleanup) -> Result<(), StoreError>;
 
     /// Sets [`CleanupDetails::is_local`], for a job that got `on_stop_local` after the run had begun.
     async fn make_local(&self, cleanup: &Cleanup) -> Result<(), StoreError>;
@@ -145,8 +152,10 @@ impl<B: Backend> Cleanups for B {
         query.recorded_as(entry.on_host(Some(&cleanup.host))).execute().await
     }
 
-    async fn leave_to_own_host(&self, run: RunId, token: FencingToken) -> Result<(), StoreError> {
-        self.write("end a cleanup", LEAVE_TO_OWN_HOST).bind(run).bind(token.get()).execute().await
+    async fn leave_to_own_host(&self, cleanup: &Cleanup) -> Result<(), StoreError> {
+        let details = CleanupDetails { repetition: cleanup.details.repetition + 1, ..cleanup.details.clone() };
+        let query = self.write("end a cleanup", LEAVE_TO_OWN_HOST).bind(cleanup.run).bind(cleanup.token.get());
+        query.bind(serde_json::json!(details).to_string()).execute().await
     }
 
     async fn fail(&self, of: &Cleanup, reason: &str, error: &str, delay: Duration) -> Result<(), StoreError> {
@@ -232,8 +241,9 @@ WHERE cleanups.token < $7",
 
 const SETTLE: Sql = Sql::Same("DELETE FROM cleanups WHERE run = $1 AND token = $2 RETURNING run");
 
-const LEAVE_TO_OWN_HOST: Sql =
-    Sql::Same("UPDATE cleanups SET is_for_own_host = true, tries = 0, error = NULL WHERE run = $1 AND token = $2");
+const LEAVE_TO_OWN_HOST: Sql = Sql::Same(
+    "UPDATE cleanups SET is_for_own_host = true, tries = 0, error = NULL, details = $3 WHERE run = $1 AND token = $2",
+);
 
 const SET_DETAILS: Sql = Sql::Same("UPDATE cleanups SET details = $3 WHERE run = $1 AND token = $2");
 

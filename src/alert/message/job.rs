@@ -149,7 +149,8 @@ impl Alert {
         Some(alert.followed_by(next_step(run)))
     }
 
-    /// The ID depends only on the run, so its further failures are not sent again.
+    /// Further failures have the same ID, and are not sent again. The repetition on the run's own host has its own, because
+    /// it can block the job after the first incident has closed.
     pub(crate) fn on_stop_failed(owed: &OwedCleanup) -> Self {
         let Cleanup { run, job, target, host, resource, token, details } = &owed.cleanup;
         let payload = json!({
@@ -164,7 +165,11 @@ impl Alert {
             "token": token.get(),
             "reason": owed.error,
         });
-        let alert = Self::new(AlertEvent::OnStopFailed, target, &run.to_string(), describe_cleanup(owed), payload);
+        let subject = match details.repetition {
+            0 => run.to_string(),
+            repetition => format!("{run}/{repetition}"),
+        };
+        let alert = Self::new(AlertEvent::OnStopFailed, target, &subject, describe_cleanup(owed), payload);
         Self { host: alert.host.filter(|_| owed.has_daemon), ..alert }
     }
 

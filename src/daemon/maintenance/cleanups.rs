@@ -83,6 +83,8 @@ impl OwedCleanups {
                 self.db.extensions().cleanups().make_local(&owed.cleanup).await?;
                 owed.cleanup.details.is_local = true;
             }
+            // The repetition on the run's own host starts without an error, and its failure is news.
+            progress.is_alerted &= owed.error.is_some();
             if owed.error.is_some() && !progress.is_alerted {
                 progress.is_alerted = JobCheck { sender: self.alerts.sender() }.failed_cleanup(owed).await?;
             }
@@ -171,7 +173,7 @@ impl OwedCleanups {
             let (output, result) = run_owed_cleanup(&self.runner.spawner, job, owed, &host.name, from).await;
             match result {
                 Ok(()) if is_own => cleanups.settle(*run, *token).await?,
-                Ok(()) => cleanups.leave_to_own_host(*run, *token).await?,
+                Ok(()) => cleanups.leave_to_own_host(&owed.cleanup).await?,
                 Err(error) => cleanups.fail(&owed.cleanup, &owed.reason, &error, retry_delay_after(owed.tries)).await?,
             }
             cleanups.add_notes(*run, &RunNotes { cleanup_output: Some(output), host_choice: None }).await
