@@ -1,4 +1,4 @@
-//! Generates scenarios in which jobs fail or fall behind steadily for an hour, so that an unbounded queue shows.
+//! Generates scenarios in which jobs fail or fall behind steadily for an hour or more, so that an unbounded queue shows.
 
 use std::path::Path;
 
@@ -19,8 +19,11 @@ pub fn scenario(seed: u64, directory: &Path) -> Scenario {
     // A short outage leaves a backlog, and something to backfill.
     let mut steps = vec![Step { at: 5 * SECOND, action: Action::Skip { how: Some(Halt::Stop), lasts: 200 * SECOND } }];
     let backfill = Action::Backfill { job: "j".to_owned(), since: 300 * SECOND, is_cancelled: false, host: None };
-    steps.extend(random.bool().then_some(Step { at: 30 * SECOND, action: backfill }));
-    steps.push(Step { at: 40 * SECOND, action: Action::Wait { lasts: 3_620 * SECOND } });
+    let has_backfill = random.bool();
+    steps.extend(has_backfill.then_some(Step { at: 30 * SECOND, action: backfill }));
+    // A backfill holds up triggers until an hour after its last run. The queue can grow until then, and must stop there.
+    let hours = if has_backfill { 4 } else { 1 };
+    steps.push(Step { at: 40 * SECOND, action: Action::Wait { lasts: (hours * 3_600 + 20) * SECOND } });
     Scenario { seed, start: "2027-01-04T00:00:00Z".to_owned(), hosts, files, steps, alerts: None }
 }
 

@@ -26,7 +26,7 @@ use super::outcome::Outcome;
 use super::spans::Spans;
 use crate::simulation::runtime::Time;
 use crate::simulation::scenario::{Job, SECOND, parse_time};
-use crate::simulation::trace::{Execution, NEVER, Period, Row, State};
+use crate::simulation::trace::{Execution, NEVER, OnStop, Period, Row, State};
 
 impl Model<'_> {
     /// Whether an owed run may end without starting.
@@ -136,12 +136,13 @@ impl Model<'_> {
         self.was(&process.host, State::Down, process.start, process.start + SECOND)
     }
 
-    /// Returns by when the cluster knows of a start. A host that is cut off between the claim and the start can report it
-    /// only once it is back, and until then nothing tells the run from one that never started. This only allows an alert.
+    /// Returns by when the cluster knows of a start. A start is recorded after a second. A host that is cut off by then can
+    /// report it only once it is back, and until then nothing tells the run from one that never started. This only allows
+    /// an alert.
     pub fn start_is_known_by(&self, process: &Execution) -> Time {
         let cut_off = self.during(&process.host, &[State::Cut]);
-        if cut_off.contains(process.start) {
-            (Spans::always() - cut_off.shifted(0, GRACE)).next(process.start)
+        if cut_off.touches(process.start, process.start + SECOND) {
+            (Spans::always() - cut_off.shifted(0, GRACE)).next(process.start + SECOND)
         } else {
             process.start
         }
@@ -164,6 +165,12 @@ impl Model<'_> {
         self.rows().any(|it| {
             it.id != row.id && it.lock == row.lock && it.claimed.is_some() && just_before.contains(&it.ended())
         })
+    }
+
+    /// `docs/jobs.md`: whether another host may run this `on_stop` despite `on_lease_lost = "continue"`. The run's own host
+    /// has already tried it, so the run has been stopped and no longer continues.
+    pub fn has_tried_own_cleanup(&self, stop: &OnStop) -> bool {
+        self.stops(&stop.process.run).any(|it| it.host == it.process.host && it.process.end <= stop.process.start)
     }
 
     /// Rule 3: whether a pause may close an owed, late or downstream run that has waited since `from`.
@@ -322,6 +329,13 @@ impl Model<'_> {
     }
 }
 
+impl Row {
+    /// Rule 1: whether its wait had reached `wait_for` at this time, and only the record of that was still to come.
+    pub fn has_just_timed_out(&self, job: &Job, at: Time) -> bool {
+        self.reason == "wait_timed_out" && self.created + job.wait_for() <= at && self.ended() <= at + SECOND
+    }
+}
+
 impl Execution {
     /// Alert rule 1: the latest time from which this counts as a start. An attempt that may yet decline counts once it has
     /// lasted a minute, and the next check can take another. This only allows an alert.
@@ -331,6 +345,12 @@ impl Execution {
 }
 
 impl Subject<'_> {
+    /// Alert rule 3: when a new or forgotten host cannot learn that it has a copy of the job, because the job's file is
+    /// invalid. The host sends `config_invalid` instead.
+    pub fn unknown_to_new_host(&self) -> Spans {
+        self.when(Possible, |job| !self.target.is_empty() && job.has("_invalid"))
+    }
+
     /// Alert rule 1: whether a run may count as a holder of `lock`, because both its job and this one have exchanged the
     /// run's lock for that one. A renamed lock is still the job's lock on the hosts that have not reloaded.
     pub fn may_hold_under_other_name(&self, row: &Row, lock: &str) -> bool {

@@ -156,7 +156,7 @@ impl Subject<'_> {
         let model = self.model;
         let is_off = |job: &Job| !self.is_defined_by(job) || job.late_after() == NEVER;
         let membership = |host| {
-            let connected = model.connected(host).shifted(GRACE, 0);
+            let connected = (model.connected(host) - self.unknown_to_new_host()).shifted(GRACE, 0);
             let unknown = model.during(host, &[State::Forgotten]) | Spans::between(0, 1);
             Spans::always() - unknown.iter().map(|(from, to)| (from, bound.pick(to, connected.next(to)))).collect()
         };

@@ -165,7 +165,8 @@ fn foreign_hosts(model: &Model<'_>) {
         let run = model.trace.executions.iter().find(|it| it.run == process.run).map(|it| &it.definition);
         if !model.admits(&process.definition, &stop.host)
             || model.is_healthy(&process.host, process.start - GRACE, process.start)
-            || run.is_some_and(|job| job.has_host_lock() || job.may_outlive_lease() || job.has("on_stop_local"))
+            || run.is_some_and(|job| job.has_host_lock() || job.has("on_stop_local"))
+            || run.is_some_and(|job| job.may_outlive_lease()) && !model.has_tried_own_cleanup(stop)
         {
             model.report("on_stop_on_wrong_host", format!("{} was not that host's to run", stop.name()));
         }
@@ -232,7 +233,8 @@ fn known_failures<'a>(model: &Model<'a>) -> impl Iterator<Item = &'a OnStop> {
     })
 }
 
-/// A run whose `on_stop` failed is reported once, and no other is.
+/// A run whose `on_stop` failed is reported once, and no other is. After a success on another host, the repetition on the
+/// run's own host blocks the job anew, and alert rule 2 demands an incident for that.
 fn alerts(model: &Model<'_>) {
     let alerts = || model.trace.alerts.iter().map(|(_, alert)| alert).filter(|it| it["event"] == "on_stop_failed");
     let is_delivered = !model.was("", State::ReceiverDown, model.now - 400 * SECOND, model.now);
@@ -247,10 +249,14 @@ fn alerts(model: &Model<'_>) {
         let reports = model.trace.alerts.iter().filter(|(_, it)| {
             it["event"] == "on_stop_failed" && it["id"] == run && !it["text"].as_str().unwrap().contains("Reminder:")
         });
-        let ids = reports.clone().map(|(_, alert)| alert["notification_id"].as_str());
+        let ids = BTreeSet::from_iter(reports.clone().map(|(_, alert)| alert["notification_id"].as_str()));
         // A fault can keep a delivery from being recorded.
-        let is_repeated = reports.rev().skip(1).any(|(time, _)| model.is_calm(*time, time + GRACE));
-        if BTreeSet::from_iter(ids).len() > 1 || is_repeated {
+        let is_repeated = |id: &Option<&str>| {
+            let deliveries = reports.clone().filter(|(_, alert)| alert["notification_id"].as_str() == *id);
+            deliveries.rev().skip(1).any(|(time, _)| model.is_calm(*time, time + GRACE))
+        };
+        let repetitions = model.stops(run).filter(|it| it.succeeded() && it.is_foreign()).count();
+        if ids.len() > 1 + repetitions || ids.iter().any(is_repeated) {
             model.report("repeated_on_stop_alert", format!("run {} was reported more than once", short(run)));
         }
         if model.trace.rows.get(run).is_some_and(|row| !may_have_failed(model, row)) {
