@@ -43,7 +43,7 @@ pub struct CleanupDetails {
     /// Whether the job had `on_stop_local`, so that no other host can end the run's work.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_local: bool,
-    /// How often another host has done the cleanup and left it to the run's own host, which repeats it.
+    /// How often another host has done the cleanup after a failure, and left it to the run's own host to repeat.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub repetition: u32,
 }
@@ -101,7 +101,7 @@ pub trait Cleanups: Send + Sync {
     async fn clear(&self, cleanup: &Cleanup, by: &Attribution) -> Result<(), StoreError>;
 
     /// Records that another host has done a cleanup, so that it is left only to the run's own.
-    async fn leave_to_own_host(&self, cleanup: &Cleanup) -> Result<(), StoreError>;
+    async fn leave_to_own_host(&self, owed: &OwedCleanup) -> Result<(), StoreError>;
 
     /// Sets [`CleanupDetails::is_local`], for a job that got `on_stop_local` after the run had begun.
     async fn make_local(&self, cleanup: &Cleanup) -> Result<(), StoreError>;
@@ -152,8 +152,9 @@ impl<B: Backend> Cleanups for B {
         query.recorded_as(entry.on_host(Some(&cleanup.host))).execute().await
     }
 
-    async fn leave_to_own_host(&self, cleanup: &Cleanup) -> Result<(), StoreError> {
-        let details = CleanupDetails { repetition: cleanup.details.repetition + 1, ..cleanup.details.clone() };
+    async fn leave_to_own_host(&self, OwedCleanup { cleanup, error, .. }: &OwedCleanup) -> Result<(), StoreError> {
+        let repetition = cleanup.details.repetition + u32::from(error.is_some());
+        let details = CleanupDetails { repetition, ..cleanup.details.clone() };
         let query = self.write("end a cleanup", LEAVE_TO_OWN_HOST).bind(cleanup.run).bind(cleanup.token.get());
         query.bind(serde_json::json!(details).to_string()).execute().await
     }

@@ -165,15 +165,16 @@ impl OwedCleanups {
         let attempt = async {
             // Another host may have tried it before this one got the lock.
             let is_due = |it: &OwedCleanup| it.due_in.is_zero() && (is_own || !it.has_daemon);
-            if !cleanups.owed().await?.iter().any(|it| it.cleanup.run == *run && is_due(it)) {
+            let Some(current) = cleanups.owed().await?.into_iter().find(|it| it.cleanup.run == *run && is_due(it))
+            else {
                 return Ok(());
-            }
+            };
             let latest = grant.as_ref().map(|grant| grant.valid_until - (needed - LOCK_MARGIN / 2));
             let from = latest.unwrap_or(BootInstant::NEVER).min(BootInstant::now());
             let (output, result) = run_owed_cleanup(&self.runner.spawner, job, owed, &host.name, from).await;
             match result {
                 Ok(()) if is_own => cleanups.settle(*run, *token).await?,
-                Ok(()) => cleanups.leave_to_own_host(&owed.cleanup).await?,
+                Ok(()) => cleanups.leave_to_own_host(&current).await?,
                 Err(error) => cleanups.fail(&owed.cleanup, &owed.reason, &error, retry_delay_after(owed.tries)).await?,
             }
             cleanups.add_notes(*run, &RunNotes { cleanup_output: Some(output), host_choice: None }).await

@@ -181,11 +181,12 @@ impl Holds {
     pub(super) fn of(&self, watch: &Watch) -> Periods {
         let own = self.by_holder.iter().filter(|(holder, _)| holder.excludes(&watch.subject));
         let mut all = own.fold(Periods::default(), |all, (_, held)| all.union(held));
-        for (lock, period) in locks_of(watch) {
+        for (index, (lock, period)) in locks_of(watch).enumerate() {
             let period = Periods::from_iter([period]);
             // The first host to load a rename edits the watches, and the other hosts use the old name until they reload.
             // So if the job and a holder have made the same move, both names are one lock.
-            let renamed = locks_of(watch).filter_map(|(old, _)| self.by_move.get(&(old.to_owned(), lock.to_owned())));
+            let earlier_locks = locks_of(watch).take(index);
+            let renamed = earlier_locks.filter_map(|(old, _)| self.by_move.get(&(old.to_owned(), lock.to_owned())));
             for held in renamed.chain(self.by_lock.get(lock)) {
                 all = all.union(&held.intersection(&period));
             }

@@ -168,9 +168,10 @@ impl Model<'_> {
     }
 
     /// `docs/jobs.md`: whether another host may run this `on_stop` despite `on_lease_lost = "continue"`. The run's own host
-    /// has already tried it, so the run has been stopped and no longer continues.
+    /// has already failed at it, so the run has been stopped and no longer continues.
     pub fn has_tried_own_cleanup(&self, stop: &OnStop) -> bool {
-        self.stops(&stop.process.run).any(|it| it.host == it.process.host && it.process.end <= stop.process.start)
+        self.stops(&stop.process.run)
+            .any(|it| !it.is_foreign() && !it.succeeded() && it.process.end <= stop.process.start)
     }
 
     /// Rule 3: whether a pause may close an owed, late or downstream run that has waited since `from`.
@@ -356,7 +357,10 @@ impl Subject<'_> {
     pub fn may_hold_under_other_name(&self, row: &Row, lock: &str) -> bool {
         let model = self.model;
         model.ever(&row.job, row.created, model.now, |job| job.lock_for(&row.target) == lock)
-            && model.ever(self.job, 0, model.now, |job| job.lock_for(self.target) == lock_of(&row.lock))
+            && model.definitions(self.job).any(|(from, _, job)| {
+                job.lock_for(self.target) == lock_of(&row.lock)
+                    && model.ever(self.job, from, model.now, |later| later.lock_for(self.target) == lock)
+            })
     }
 
     /// Alert rule 4: when an expected drain covered the only host on which `same_host` lets unfinished work run.

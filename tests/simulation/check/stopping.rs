@@ -24,11 +24,11 @@ impl OnStop {
         format!("the on_stop on {} at {} for {}", self.host, clock(self.process.start), self.process.name())
     }
 
-    fn succeeded(&self) -> bool {
+    pub fn succeeded(&self) -> bool {
         self.process.exit_code == Some(0)
     }
 
-    fn is_foreign(&self) -> bool {
+    pub fn is_foreign(&self) -> bool {
         self.host != self.process.host
     }
 }
@@ -255,8 +255,10 @@ fn alerts(model: &Model<'_>) {
             let deliveries = reports.clone().filter(|(_, alert)| alert["notification_id"].as_str() == *id);
             deliveries.rev().skip(1).any(|(time, _)| model.is_calm(*time, time + GRACE))
         };
-        let repetitions = model.stops(run).filter(|it| it.succeeded() && it.is_foreign()).count();
-        if ids.len() > 1 + repetitions || ids.iter().any(is_repeated) {
+        let tries = Vec::from_iter(model.stops(run));
+        let rounds = tries.split(|it| it.succeeded() && it.is_foreign());
+        let failed_rounds = rounds.filter(|round| round.iter().any(|it| !it.succeeded())).count();
+        if ids.len() > failed_rounds.max(1) || ids.iter().any(is_repeated) {
             model.report("repeated_on_stop_alert", format!("run {} was reported more than once", short(run)));
         }
         if model.trace.rows.get(run).is_some_and(|row| !may_have_failed(model, row)) {
