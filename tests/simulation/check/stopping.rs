@@ -255,10 +255,11 @@ fn alerts(model: &Model<'_>) {
             let deliveries = reports.clone().filter(|(_, alert)| alert["notification_id"].as_str() == *id);
             deliveries.rev().skip(1).any(|(time, _)| model.is_calm(*time, time + GRACE))
         };
-        let tries = Vec::from_iter(model.stops(run));
-        let rounds = tries.split(|it| it.succeeded() && it.is_foreign());
-        let failed_rounds = rounds.filter(|round| round.iter().any(|it| !it.succeeded())).count();
-        if ids.len() > failed_rounds.max(1) || ids.iter().any(is_repeated) {
+        // A host that was cut off records its failure only when it returns, which can be after another's success.
+        let failures = model.stops(run).filter(|it| !it.succeeded()).count();
+        let since_failure = model.stops(run).skip_while(|it| it.succeeded());
+        let repetitions = since_failure.filter(|it| it.succeeded() && it.is_foreign()).count();
+        if ids.len() > failures.clamp(1, 1 + repetitions) || ids.iter().any(is_repeated) {
             model.report("repeated_on_stop_alert", format!("run {} was reported more than once", short(run)));
         }
         if model.trace.rows.get(run).is_some_and(|row| !may_have_failed(model, row)) {
