@@ -51,6 +51,7 @@ fn failures(model: &Model<'_>) {
             let subject = Subject { model, job, target };
             failures
                 .retain(|failure| !subject.is_missed_in_a_drain(failure) && !subject.is_missed_in_an_outage(failure));
+            failures.retain(|failure| !subject.is_replaced_before_report(failure));
             failures.dedup_by_key(|failure| failure.time);
             let Some(first) = failures.first() else { continue };
             let Some(definition) = model.stable(job, first.ended - GRACE, model.now) else { continue };

@@ -79,7 +79,8 @@ impl Subject<'_> {
                 - self.model.during(host, &[State::Drained])
                 - self.model.stopping(host, bound)
         };
-        self.select(bound, |job| match job.has("_invalid") {
+        // While a new job is rolled out, the hosts that may run it can be those that still lack it.
+        self.select(bound, |job| match job.has("_invalid") || bound == Possible && job.has("_absent") {
             true => Spans::always(),
             false => Spans::always() - self.eligible_hosts(job).map(available).collect(),
         })

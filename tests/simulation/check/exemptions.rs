@@ -104,6 +104,12 @@ impl Model<'_> {
         !self.always(job, self.now, self.now, |job| self.remaining_hosts().any(|host| may_take(job, host)))
     }
 
+    /// Rule 3: whether a blackout still holds a late run, crash rerun or retry when the scenario ends.
+    pub fn is_held_at_end(&self, row: &Row) -> bool {
+        ["catch_up", "rerun", "retry"].contains(&row.kind)
+            && self.ever(&row.job, self.now, self.now, |job| job.is_blacked_out(self.now))
+    }
+
     /// Rule 1: whether two perishable runs of a job may wait at once, because `same_host` ties them to different hosts, or
     /// the first was held.
     pub fn may_both_wait(&self, first: &Row, second: &Row) -> bool {
@@ -395,6 +401,19 @@ impl Subject<'_> {
             .get(run)
             .is_none_or(|row| row.state == "missed" && row.origin == "schedule" && row.attempt == 1)
             && model.ever(self.job, time, ended + GRACE, |job| job.resumes_after(time) && is_in_outage(job))
+    }
+
+    /// Alert rule 6: whether a later time may have run instead of a missed one before the miss could be reported.
+    pub fn is_replaced_before_report(&self, failure: &Outcome<'_>) -> bool {
+        let (model, Outcome { time, ended, run, .. }) = (self.model, *failure);
+        let is_replacement = |row: &Row| {
+            (row.job.as_str(), row.target.as_str(), row.state) == (self.job, self.target, "succeeded")
+                && row.at > time
+                && (ended..=ended + SECOND).contains(&row.ended())
+        };
+        model.trace.rows.get(run).is_none_or(|row| row.state == "missed" && row.origin == "schedule")
+            && model.ever(self.job, ended, ended, |job| matches!(job.text("catch_up"), "" | "latest"))
+            && model.rows().any(is_replacement)
     }
 
     /// Alert rule 6: the part of such an outage that precedes its last missed time, and in which no daemon could report

@@ -72,7 +72,10 @@ impl<'a> Model<'a> {
         };
         let cleared = self.trace.clears.iter().find(|(_, of)| *of == row.id).map_or(NEVER, |(time, _)| *time);
         let end = cleared.min(done).max(last.map_or(0, |stop| stop.process.end));
-        claimed <= to && from <= end && self.ever(&row.job, claimed, claimed, |job| job.has("on_stop"))
+        // A retry on the same host keeps the definition of the attempt before it.
+        let has_on_stop = self.execution(row).is_some_and(|it| it.definition.has("on_stop"))
+            || self.ever(&row.job, claimed, claimed, |job| job.has("on_stop"));
+        claimed <= to && from <= end && has_on_stop
     }
 }
 
@@ -122,7 +125,11 @@ fn under_the_lock(model: &Model<'_>) {
         for other in model.trace.executions.iter().filter(|it| it.start < process.end && process.start < it.end) {
             if other.run == process.run {
                 model.report("on_stop_during_its_run", format!("{} did not wait for the job", stop.name()));
-            } else if other.lock == process.lock && excludes(process, other) && (!is_owed || stop.is_foreign()) {
+            } else if other.lock == process.lock
+                && excludes(process, other)
+                && (!is_owed || stop.is_foreign())
+                && !(other.definition.may_outlive_lease() && !model.is_healthy(&other.host, other.start, process.start))
+            {
                 model.report("on_stop_without_lock", format!("{} ran during {}", stop.name(), other.name()));
             }
         }
