@@ -258,6 +258,11 @@ impl Model<'_> {
         job.may_run_offline() && !self.is_calm(from, to)
     }
 
+    /// `docs/guarantees.md`: whether a run may have been continuing without its lock at this time, as its job allows.
+    pub fn may_have_outlived_lease(&self, process: &Execution, at: Time) -> bool {
+        process.definition.may_outlive_lease() && !self.is_healthy(&process.host, process.start, at)
+    }
+
     /// See [`Self::may_have_run_offline`].
     pub fn may_be_offline_run(&self, row: &Row) -> bool {
         self.execution(row).is_some_and(|it| self.may_have_run_offline(&it.definition, row.at.min(it.start), it.start))
@@ -406,10 +411,11 @@ impl Subject<'_> {
     /// Alert rule 6: whether a later time may have run instead of a missed one before the miss could be reported.
     pub fn is_replaced_before_report(&self, failure: &Outcome<'_>) -> bool {
         let (model, Outcome { time, ended, run, .. }) = (self.model, *failure);
+        let reportable_at = model.hosts().map(|host| model.connected(host)).collect::<Spans>().next(ended + SECOND);
         let is_replacement = |row: &Row| {
             (row.job.as_str(), row.target.as_str(), row.state) == (self.job, self.target, "succeeded")
                 && row.at > time
-                && (ended..=ended + SECOND).contains(&row.ended())
+                && (ended..=reportable_at).contains(&row.ended())
         };
         model.trace.rows.get(run).is_none_or(|row| row.state == "missed" && row.origin == "schedule")
             && model.ever(self.job, ended, ended, |job| matches!(job.text("catch_up"), "" | "latest"))

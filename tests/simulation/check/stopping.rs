@@ -128,7 +128,7 @@ fn under_the_lock(model: &Model<'_>) {
             } else if other.lock == process.lock
                 && excludes(process, other)
                 && (!is_owed || stop.is_foreign())
-                && !(other.definition.may_outlive_lease() && !model.is_healthy(&other.host, other.start, process.start))
+                && !model.may_have_outlived_lease(other, process.start)
             {
                 model.report("on_stop_without_lock", format!("{} ran during {}", stop.name(), other.name()));
             }
