@@ -14,10 +14,11 @@ use crate::alert::incident::sink::OutboxSink;
 use crate::alert::message::Alert;
 use crate::events;
 use crate::job::TypedJob;
+use crate::lock::Resource;
 use crate::operator::lateness::{self, hung_runs};
 use crate::store::cleanups::OwedCleanup;
 use crate::store::watches::Subject;
-use crate::store::{RunFilter, SilenceAlert, StoreError};
+use crate::store::{RunFilter, RunRow, SilenceAlert, StoreError};
 use crate::trigger::{RunId, RunState};
 
 /// Every check is cancel safe.
@@ -82,6 +83,7 @@ impl JobCheck<'_> {
                 && let Some(expected) = job.keys().expect_duration
                 && let Some(alert) = Alert::unexpected_duration(run, expected, self.sender.clock.now())
                 && let Some(sink) = self.sink(job)
+                && self.holds_its_lock(run).await?
             {
                 reported.extend(sink.accept(&alert).await?.then_some(run.run));
                 self.sender.notifier.wake_outbox();
@@ -93,12 +95,19 @@ impl JobCheck<'_> {
             let name = &hung.run.job;
             if let Some(job) = self.sender.jobs.job(name).cloned().or_else(|| self.sender.stand_in(name))
                 && let Some(sink) = self.sink(&job)
+                && self.holds_its_lock(&hung.run).await?
             {
                 reported.extend(sink.accept(&Alert::hung(&hung)).await?.then_some(hung.run.run));
                 self.sender.notifier.wake_outbox();
             }
         }
         Ok(())
+    }
+
+    /// A run whose lease has expired stays `running` until it is recorded as lost, which an outage delays.
+    async fn holds_its_lock(&self, run: &RunRow) -> Result<bool, StoreError> {
+        let Ok(resource) = Resource::new(&run.resource) else { return Ok(true) };
+        Ok(self.sender.store.lock(&resource).await?.is_some_and(|lock| Some(lock.holder.token) == run.token))
     }
 
     /// Checks one batch of watches, and returns its size.
