@@ -101,7 +101,7 @@ pub trait Cleanups: Send + Sync {
     async fn clear(&self, cleanup: &Cleanup, by: &Attribution) -> Result<(), StoreError>;
 
     /// Records that another host has done a cleanup, so that it is left only to the run's own.
-    async fn leave_to_own_host(&self, owed: &OwedCleanup) -> Result<(), StoreError>;
+    async fn leave_to_own_host(&self, cleanup: &Cleanup) -> Result<(), StoreError>;
 
     /// Sets [`CleanupDetails::is_local`], for a job that got `on_stop_local` after the run had begun.
     async fn make_local(&self, cleanup: &Cleanup) -> Result<(), StoreError>;
@@ -152,9 +152,8 @@ impl<B: Backend> Cleanups for B {
         query.recorded_as(entry.on_host(Some(&cleanup.host))).execute().await
     }
 
-    async fn leave_to_own_host(&self, OwedCleanup { cleanup, error, .. }: &OwedCleanup) -> Result<(), StoreError> {
-        let repetition = cleanup.details.repetition + u32::from(error.is_some());
-        let details = CleanupDetails { repetition, ..cleanup.details.clone() };
+    async fn leave_to_own_host(&self, cleanup: &Cleanup) -> Result<(), StoreError> {
+        let details = CleanupDetails { repetition: cleanup.details.repetition + 1, ..cleanup.details.clone() };
         let query = self.write("end a cleanup", LEAVE_TO_OWN_HOST).bind(cleanup.run).bind(cleanup.token.get());
         query.bind(serde_json::json!(details).to_string()).execute().await
     }
@@ -242,8 +241,11 @@ WHERE cleanups.token < $7",
 
 const SETTLE: Sql = Sql::Same("DELETE FROM cleanups WHERE run = $1 AND token = $2 RETURNING run");
 
+/// The repetition counts only after a failure, which another host may have recorded while the command ran.
 const LEAVE_TO_OWN_HOST: Sql = Sql::Same(
-    "UPDATE cleanups SET is_for_own_host = true, tries = 0, error = NULL, details = $3 WHERE run = $1 AND token = $2",
+    "UPDATE cleanups
+SET is_for_own_host = true, tries = 0, error = NULL, details = CASE WHEN error IS NULL THEN details ELSE $3 END
+WHERE run = $1 AND token = $2",
 );
 
 const SET_DETAILS: Sql = Sql::Same("UPDATE cleanups SET details = $3 WHERE run = $1 AND token = $2");
@@ -298,3 +300,6 @@ WHERE id = $1"
 });
 
 const NOTES: Sql = Sql::Same("SELECT cleanup_output, host_choice FROM runs WHERE id = $1");
+
+#[cfg(test)]
+mod tests;

@@ -174,7 +174,7 @@ impl OwedCleanups {
             let (output, result) = run_owed_cleanup(&self.runner.spawner, job, owed, &host.name, from).await;
             match result {
                 Ok(()) if is_own => cleanups.settle(*run, *token).await?,
-                Ok(()) => cleanups.leave_to_own_host(&current).await?,
+                Ok(()) => cleanups.leave_to_own_host(&current.cleanup).await?,
                 Err(error) => cleanups.fail(&owed.cleanup, &owed.reason, &error, retry_delay_after(owed.tries)).await?,
             }
             cleanups.add_notes(*run, &RunNotes { cleanup_output: Some(output), host_choice: None }).await
