@@ -209,7 +209,7 @@ impl Cluster {
             }
             Action::Wait { lasts } => sleep_until(now() + lasts).await,
             Action::Upgrade { host } => {
-                self.named(Some(host)).iter().for_each(|host| host.upgrade());
+                self.named(Some(host)).iter().for_each(|host| host.upgrade(&self));
                 self.period(host, State::Upgrading, 15 * SECOND).await;
             }
             Action::Link { host, fault, lasts } => self.break_link(host.as_deref(), *fault, *lasts).await,

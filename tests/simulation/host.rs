@@ -88,10 +88,14 @@ impl Host {
         (settings, Arc::new(jobs))
     }
 
+    fn has_invalid_file(&self, cluster: &Cluster) -> bool {
+        let version = self.state.lock().version;
+        cluster.trace.lock().versions[version].1.has_invalid_file()
+    }
+
     /// Tells the daemon whether its files are valid, as `cronlatch daemon` does, and returns that.
     fn validate(&self, cluster: &Cluster, validity: &ConfigValidity, effect: &str) -> bool {
-        let version = self.state.lock().version;
-        let is_invalid = cluster.trace.lock().versions[version].1.has_invalid_file();
+        let is_invalid = self.has_invalid_file(cluster);
         validity.set_problem(is_invalid.then(|| effect.to_owned()));
         cluster.end_all(&self.name, |state| state == State::InvalidFile);
         if is_invalid {
@@ -243,7 +247,11 @@ impl Host {
         }
     }
 
-    pub fn upgrade(&self) {
+    /// A simulated daemon does not run `check-handover`, so this makes its check of the files.
+    pub fn upgrade(&self, cluster: &Cluster) {
+        if self.has_invalid_file(cluster) {
+            return;
+        }
         if let Some(process) = &self.state.lock().daemon {
             process.control.try_send(ControlMessage::Upgrade).ok();
         }
