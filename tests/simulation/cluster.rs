@@ -209,8 +209,11 @@ impl Cluster {
             }
             Action::Wait { lasts } => sleep_until(now() + lasts).await,
             Action::Upgrade { host } => {
-                self.named(Some(host)).iter().for_each(|host| host.upgrade(&self));
-                self.period(host, State::Upgrading, 15 * SECOND).await;
+                // A simulated daemon does not run `check-handover`, which refuses an invalid file.
+                if let Some(host) = self.named(Some(host)).iter().find(|host| !host.has_invalid_file(&self)) {
+                    host.upgrade();
+                    self.period(&host.name, State::Upgrading, 15 * SECOND).await;
+                }
             }
             Action::Link { host, fault, lasts } => self.break_link(host.as_deref(), *fault, *lasts).await,
             Action::ReceiverDown { lasts } => _ = self.period("", State::ReceiverDown, *lasts).await,

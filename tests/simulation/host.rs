@@ -88,7 +88,7 @@ impl Host {
         (settings, Arc::new(jobs))
     }
 
-    fn has_invalid_file(&self, cluster: &Cluster) -> bool {
+    pub fn has_invalid_file(&self, cluster: &Cluster) -> bool {
         let version = self.state.lock().version;
         cluster.trace.lock().versions[version].1.has_invalid_file()
     }
@@ -247,11 +247,7 @@ impl Host {
         }
     }
 
-    /// A simulated daemon does not run `check-handover`, so this makes its check of the files.
-    pub fn upgrade(&self, cluster: &Cluster) {
-        if self.has_invalid_file(cluster) {
-            return;
-        }
+    pub fn upgrade(&self) {
         if let Some(process) = &self.state.lock().daemon {
             process.control.try_send(ControlMessage::Upgrade).ok();
         }
