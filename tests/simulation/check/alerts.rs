@@ -12,7 +12,7 @@ use super::receiver::job_incident;
 use super::spans::Spans;
 use crate::simulation::runtime::Time;
 use crate::simulation::scenario::{SECOND, parse_time};
-use crate::simulation::trace::{State, clock};
+use crate::simulation::trace::{Row, State, clock};
 
 pub const CHECKS: &[Check] = &[failures, misses_in_outages, false_alerts, recoveries, false_overdue, missing_overdue];
 
@@ -71,7 +71,9 @@ fn failures(model: &Model<'_>) {
                         })
                     });
                     let row = alert["id"].as_str().and_then(|id| model.trace.rows.get(id));
-                    let is_merged = may_be_merged && *time >= last.ended && row.is_some_and(|row| row.ended() < began);
+                    // A lost run ends when it is recorded, which an outage can delay until after the later series.
+                    let is_earlier = |row: &Row| row.ended() < began || row.state == "lost" && row.at < first.time;
+                    let is_merged = may_be_merged && *time >= last.ended && row.is_some_and(is_earlier);
                     let is_overtaken = row.is_some_and(|row| model.may_be_recorded_after(last, row));
                     *event == "failure" && *time >= began && (is_of_series || is_merged || is_overtaken)
                 });
