@@ -33,6 +33,8 @@ pub(crate) struct DatabaseHealth(watch::Sender<State>);
 struct State {
     outage: Option<Outage>,
     last_success: Option<BootInstant>,
+    /// See [`State::has_been_silent`]. `None` until the first complete heartbeat.
+    longest_silence: Option<Duration>,
     /// Since when heartbeats have failed, and the last error. This also covers a database that is always busy.
     missed_heartbeats: Option<(BootInstant, String)>,
     /// How many heartbeats in a row were written, but had not completed.
@@ -91,9 +93,11 @@ impl DatabaseHealth {
         self.record_answer(true);
     }
 
-    /// Records that the calls that follow the heartbeat's write have succeeded too.
-    pub(crate) fn record_complete_heartbeat(&self) {
+    /// Records that the calls that follow the heartbeat's write have succeeded too. Without another heartbeat, the daemon
+    /// counts as dead after `stale_after`.
+    pub(crate) fn record_complete_heartbeat(&self, stale_after: Duration) {
         self.0.send_if_modified(|state| {
+            state.longest_silence = Some(stale_after.max(LASTING_OUTAGE));
             state.note_hidden_outage();
             let follows_missed_one = state.missed_heartbeats.take().is_some();
             state.failing_claims = state.failing_claims.take().and_then(|it| it.on_heartbeat(follows_missed_one));
@@ -124,12 +128,16 @@ impl DatabaseHealth {
             if state.outage.as_ref().is_some_and(continues) {
                 return false;
             }
+            let was_silent = state.has_been_silent(now);
             let last_success = state.last_success.replace(now);
             // An outage may have ended just before this daemon started.
             if last_success.is_none_or(|last| state.outage.is_some() && now.since(last) > HARMLESS_OUTAGE) {
                 state.results_due_at = Some(now + RESULT_GRACE);
             }
-            let Some(outage) = state.outage.take() else { return false };
+            let Some(outage) = state.outage.take() else {
+                state.unrecorded.extend(last_success.filter(|_| was_silent).map(|last| (last, now)));
+                return false;
+            };
             if state.unrecorded.len() < MAX_UNRECORDED_OUTAGES {
                 state.unrecorded.push((last_success.unwrap_or(outage.since), now));
             }
@@ -205,7 +213,7 @@ impl DatabaseHealth {
 
     pub(crate) fn has_unrecorded_outage(&self) -> bool {
         let state = self.0.borrow();
-        state.missed_heartbeats.is_some() || !state.unrecorded.is_empty()
+        state.missed_heartbeats.is_some() || !state.unrecorded.is_empty() || state.has_been_silent(BootInstant::now())
     }
 
     /// Whether a heartbeat has ever succeeded.
@@ -284,6 +292,12 @@ impl State {
         }
     }
 
+    /// Whether no call has succeeded for so long that the daemon has counted as dead. If none has failed either, the process
+    /// or the machine was suspended. It could not claim, so that time is recorded as an outage too.
+    fn has_been_silent(&self, now: BootInstant) -> bool {
+        self.last_success.zip(self.longest_silence).is_some_and(|(last, longest)| now.since(last) > longest)
+    }
+
     fn refuses_writes(&self) -> bool {
         self.outage.as_ref().is_some_and(|outage| outage.needs_write)
     }
@@ -353,7 +367,7 @@ mod tests {
                 health.observe_claim::<()>(Err(timed_out()));
                 advance(LOG_INTERVAL).await;
                 health.record_heartbeat();
-                health.record_complete_heartbeat();
+                health.record_complete_heartbeat(3 * LOG_INTERVAL);
             }
             assert_eq!(health.trouble().unwrap().0, 2 * LOG_INTERVAL);
             assert!(health.answers_only_heartbeats());
@@ -364,6 +378,23 @@ mod tests {
             }
             assert!(health.trouble().is_none() && !health.answers_only_heartbeats());
         }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_silence_is_an_outage_once_the_daemon_has_counted_as_dead() {
+        let stale_after = Duration::from_secs(90);
+        let health = DatabaseHealth::default();
+        health.record_heartbeat();
+        health.record_complete_heartbeat(stale_after);
+        advance(stale_after).await;
+        health.record_success();
+        assert!(!health.has_unrecorded_outage());
+
+        let suspended_at = BootInstant::now();
+        advance(2 * stale_after).await;
+        assert!(health.has_unrecorded_outage() && health.is_reachable());
+        health.record_success();
+        assert_eq!(health.oldest_outage(), Some((suspended_at, BootInstant::now())));
     }
 
     #[test]

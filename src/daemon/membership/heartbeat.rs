@@ -167,7 +167,7 @@ impl Heartbeat {
             self.jobs.set_pause_windows(db.extensions().pause_windows().windows().await?);
             self.jobs.set_pauses(db.store.paused_jobs().await?);
         }
-        db.health.record_complete_heartbeat();
+        db.health.record_complete_heartbeat(beat.stale_after);
         // That may have ended another outage.
         db.health.on_error(db.record_outages().await);
         membership.set_live(&fleet.live);

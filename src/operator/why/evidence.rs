@@ -134,7 +134,8 @@ impl Evidence {
 
 fn outage_finding(outage: &Outage) -> Finding {
     let (from, to) = (timestamp::display(outage.from), timestamp::display(outage.to));
-    let sentence = format!("Host {} could not reach the database between {from} and {to}.", outage.host);
+    let sentence =
+        format!("Host {} could not reach the database between {from} and {to}, or was suspended.", outage.host);
     Finding::new("outage", sentence)
         .with("host", outage.host.as_str())
         .with("from", timestamp::json(outage.from))
