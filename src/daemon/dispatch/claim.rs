@@ -74,7 +74,8 @@ enum NextStep {
     GiveUp,
     /// The decision needs the database, which has not answered.
     Wait,
-    /// A maintenance window applies to a new job only once that is registered.
+    /// A maintenance window applies to a new job only once that is registered. Until then, other hosts would also close
+    /// the incident of a job that has moved here.
     AwaitRegistration,
 }
 

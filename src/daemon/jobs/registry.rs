@@ -82,9 +82,11 @@ impl JobRegistry {
         self.registered.lock().digest.clone()
     }
 
-    /// Whether a reload has added or enabled the job, and the database does not know that yet.
-    pub(crate) fn awaits_registration(&self, job: &JobName) -> bool {
-        self.current().enabled(job).is_some() && self.registered.lock().enabled(job).is_none()
+    /// Whether a reload has given this host the job or changed its `run_on`, and the database does not know that yet.
+    pub(crate) fn awaits_registration(&self, name: &JobName) -> bool {
+        let run_on =
+            |jobs: &JobSet| jobs.enabled(name).filter(|job| self.ctx.host.may_run(job)).map(|job| job.placement.run_on);
+        run_on(&self.current()).is_some_and(|current| run_on(&self.registered.lock()) != Some(current))
     }
 
     pub(super) fn set_registered(&self, jobs: Arc<JobSet>) {
