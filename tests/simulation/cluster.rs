@@ -209,8 +209,8 @@ impl Cluster {
             }
             Action::Wait { lasts } => sleep_until(now() + lasts).await,
             Action::Upgrade { host } => {
-                // A simulated daemon does not run `check-handover`, which refuses an invalid file.
-                if let Some(host) = self.named(Some(host)).iter().find(|host| !host.has_invalid_file(&self)) {
+                // There is no `check-handover` here, so an invalid file is one that broke just after that check.
+                for host in self.named(Some(host)) {
                     host.upgrade();
                     self.period(&host.name, State::Upgrading, 15 * SECOND).await;
                 }

@@ -88,7 +88,7 @@ impl Host {
         (settings, Arc::new(jobs))
     }
 
-    pub fn has_invalid_file(&self, cluster: &Cluster) -> bool {
+    fn has_invalid_file(&self, cluster: &Cluster) -> bool {
         let version = self.state.lock().version;
         cluster.trace.lock().versions[version].1.has_invalid_file()
     }
