@@ -22,7 +22,8 @@ pub struct Standing {
     /// Whether the opposite outcome takes precedence: a later time has failed if this is a success, or this or a later
     /// time has succeeded if it is a failure.
     pub is_outdated: bool,
-    pub is_manual_rerun: bool,
+    /// For a manual rerun, the scheduled time that it repeats.
+    pub rerun_at: Option<DateTime<Utc>>,
     /// The state of the last failure that was reported, if that is known.
     pub told_state: Option<RunState>,
     /// For a failure, the series to [keep](AlertRecords::keep_series).

@@ -347,7 +347,7 @@ impl AlertRecords for SharedStore {
     async fn standing_of(&self, subject: &OutcomeSubject) -> Result<Option<Standing>, StoreError> {
         Ok(self.standing(subject).await?.map(|outcome| {
             let is_outdated = outcome.told.through >= Some(outcome.ended_at);
-            Standing { outcome, is_outdated, is_manual_rerun: false, told_state: None, series: None }
+            Standing { outcome, is_outdated, rerun_at: None, told_state: None, series: None }
         }))
     }
 

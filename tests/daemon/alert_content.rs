@@ -1,5 +1,6 @@
 //! What alerts say about a job and its cluster, and what `jobs JOB` says about its alerts.
 
+use chrono::Utc;
 use rustix::process::Signal;
 
 use super::cluster_alerts::Hook;
@@ -39,6 +40,27 @@ fn alerts_have_the_cluster_the_description_and_the_signal() {
         fleet["a"].signal(Signal::HUP);
         assert_eq!(hook.wait_for(event, "config/a")["cluster"], "prod");
     }
+}
+
+#[test]
+fn the_alert_of_a_rerun_names_the_time_that_it_repeats() {
+    let mut fleet = Fleet::new();
+    let hook = Hook::new();
+    let database = Database::sqlite_in(fleet.folder());
+    let script = format!("test -e {0} || ! touch {0}", fleet.folder().join("has_failed").display());
+    let schedule = Schedule::new(&fleet, &database).job("report", NEVER, &script, &["notify = ['hook']"]);
+    fleet.start(&["a"], |host| hook.added_to(&schedule.on(host)));
+    fleet["a"].wait_for_event("daemon.started", |_| true);
+    assert_eq!(run_cli(&fleet.config_path("a"), &["trigger", "report"]).code, 0);
+    let failure = hook.wait_for("failure", "job/report");
+    let original = database.runs_of("report").remove(0);
+    eventually("the next second begins", WAIT_TIMEOUT, || Utc::now().timestamp() > original.scheduled_at.timestamp());
+
+    assert_eq!(run_cli(&fleet.config_path("a"), &["rerun", &original.id]).code, 0);
+    let recovery = hook.wait_for("recovery", "job/report");
+    let expected = format!("(scheduled for {}, run ", original.scheduled_at.format("%FT%TZ"));
+    assert!(recovery["text"].as_str().unwrap().contains(&expected), "{expected} is missing in {recovery}");
+    assert_ne!(recovery["scheduled_at"], failure["scheduled_at"], "the field is the time of the request");
 }
 
 #[test]

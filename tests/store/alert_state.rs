@@ -47,7 +47,7 @@ async fn end(db: &TestDb, host: &Host, at: i64, repeats: Option<i64>, state: Run
     host.store.finish(&run, &RunResult { finished_at: minute(at), ..run_result(state) }, &[]).await.unwrap();
     let records = host.store.alerts().unwrap();
     let standing = records.standing_of(&OutcomeSubject::Trigger(claim.trigger)).await.unwrap().unwrap();
-    assert_eq!(standing.is_manual_rerun, repeats.is_some());
+    assert_eq!(standing.rerun_at, repeats.map(minute));
     if let Some(series) = standing.series {
         records.keep_series(&job("backup"), &Target::fleet(), series).await.unwrap();
     }

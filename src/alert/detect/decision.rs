@@ -39,7 +39,7 @@ pub(crate) fn decide(standing: &Standing, threshold: u32) -> Decision {
     // A recovery that could not be sent must not hide the next series.
     let is_reported = told.recovery_due && told.through >= last_success;
     // A problem with an older time is still news, unless a recovery has covered it or a repair has merely failed.
-    let is_failed_repair = standing.is_manual_rerun && state != RunState::Missed;
+    let is_failed_repair = standing.rerun_at.is_some() && state != RunState::Missed;
     let is_stale = standing.is_outdated && (told.through >= ended_at || is_failed_repair);
     let changes_kind = standing.told_state.is_some_and(|told| told != state) && ended_at >= told.through;
     if failures < u64::from(threshold) || is_stale {

@@ -85,7 +85,7 @@ impl Reporter {
         let decision = decide(&standing, job.notices.as_ref().map_or(1, |notices| notices.failures_before_notice));
         let is_excused = excuse_miss(&self.store, job, target, event, &standing).await?;
         let alert = |change: Option<&DefinitionChange>| match &history.run {
-            Some(run) => Some(Alert::outcome(run, history.failures).noting(change)),
+            Some(run) => Some(Alert::outcome(run, standing.rerun_at, history.failures).noting(change)),
             None => Alert::missed_range(&job.name, target, event, history.failures),
         };
         match decision {

@@ -60,12 +60,17 @@ impl Alert {
     }
 
     /// Builds the notification for a run that decides its trigger's outcome: a failure, or a recovery if it succeeded.
-    pub(crate) fn outcome(run: &RunRow, failures: u64) -> Self {
+    /// The text of a manual rerun has the time that it repeats, as in `cronlatch runs`.
+    pub(crate) fn outcome(run: &RunRow, rerun_at: Option<DateTime<Utc>>, failures: u64) -> Self {
+        let as_listed = RunRow { scheduled_at: rerun_at.unwrap_or(run.scheduled_at), ..run.clone() };
+        let build = |event, what, detail| {
+            Self::new(event, &run.target, &run.run.to_string(), run_sentence(&as_listed, what, detail), run_fields(run))
+        };
         let (reason, cause) = (run.reason.as_deref().map(in_words), describe_cause(run));
         let reason = reason.as_deref();
-        let failure = |what, detail| Self::of_run(AlertEvent::Failure, run, what, detail);
+        let failure = |what, detail| build(AlertEvent::Failure, what, detail);
         let mut alert = match run.state {
-            RunState::Succeeded => Self::of_run(AlertEvent::Recovery, run, "recovered", None),
+            RunState::Succeeded => build(AlertEvent::Recovery, "recovered", None),
             RunState::Lost => failure("was lost", reason),
             RunState::Missed => failure("was missed", reason),
             RunState::Cancelled => failure("was stopped by a shutdown", None),

@@ -39,7 +39,7 @@ impl<B: Backend> AlertRecords for B {
         Ok(Some(Standing {
             outcome: TriggerOutcome { failures: series.map_or(0, |it| it.failures), last_success, ..outcome.clone() },
             is_outdated,
-            is_manual_rerun: own.counts_for != own.scheduled_at,
+            rerun_at: Some(own.counts_for).filter(|at| *at != own.scheduled_at),
             told_state: *told_state,
             series: series.filter(|_| own.has_failed()),
         }))

@@ -15,7 +15,7 @@ fn told(through: usize, recovery_due: bool) -> NotifiedState {
 fn latest(state: RunState, told: NotifiedState) -> Standing {
     let (ended_at, last_success) = (minute(3), Some(minute(1)));
     let outcome = TriggerOutcome { run: None, state, ended_at, failures: 1, last_success, told, is_being_told: false };
-    Standing { outcome, is_outdated: false, is_manual_rerun: false, told_state: None, series: None }
+    Standing { outcome, is_outdated: false, rerun_at: None, told_state: None, series: None }
 }
 
 fn outdated(state: RunState, told: NotifiedState) -> Standing {
@@ -82,7 +82,7 @@ fn the_latest_time_decides_even_if_it_is_recorded_late() {
 fn a_problem_with_an_older_time_is_reported_if_it_is_news() {
     assert_eq!(decide(&outdated(Failed, told(2, false)), 1), Decision::Send(told(3, true)));
     assert_eq!(decide(&outdated(Failed, told(4, false)), 1), Decision::Nothing, "a recovery has covered it");
-    let rerun = |state| Standing { is_manual_rerun: true, ..outdated(state, told(2, false)) };
+    let rerun = |state| Standing { rerun_at: Some(minute(0)), ..outdated(state, told(2, false)) };
     assert_eq!(decide(&rerun(Failed), 1), Decision::Nothing);
     assert_eq!(decide(&rerun(Missed), 1), Decision::Send(told(3, true)), "an owed run has expired");
 }
