@@ -139,8 +139,9 @@ impl<'a> Definitions<'a> {
         Some(match eligible.as_slice() {
             [] => no_host(job, format!("It requires {}", outline.placement))
                 .advising("Start such a host with this job, change the job's `hosts` or `labels`, or disable it."),
-            _ => no_host(job, format!("Of its eligible hosts, {}", eligible.join(", ")))
-                .advising("Restart one, run `cronlatch hosts undrain HOST`, or make another host eligible."),
+            _ => no_host(job, format!("Of its eligible hosts, {}", eligible.join(", "))).advising(
+                "Bring one back, or make another host eligible. A drained host needs `cronlatch hosts undrain HOST`.",
+            ),
         })
     }
 }
