@@ -23,6 +23,7 @@ on_both_databases!(
     old_ranges_are_pruned,
     the_latest_outcome_and_success_are_kept_however_old,
     the_latest_missed_range_is_kept_until_the_job_runs_again,
+    a_lost_run_replaces_an_earlier_failure_only_after_a_day,
     an_open_run_keeps_its_request_and_its_earlier_attempts,
     a_pause_is_kept_until_catch_up_has_accounted_for_it,
     a_pruning_step_is_bounded_and_returns_a_cursor,
@@ -291,6 +292,20 @@ async fn the_latest_missed_range_is_kept_until_the_job_runs_again(db: &TestDb) {
     run_at(db, &host, day(400), RunState::Succeeded).await;
     host.store.prune(&keep(90)).await.unwrap();
     assert_eq!(db.count("trigger_ranges", "true").await, 0);
+}
+
+/// Its host may still report that it was declined or cancelled, and the failure is then the latest outcome again.
+async fn a_lost_run_replaces_an_earlier_failure_only_after_a_day(db: &TestDb) {
+    let host = Host::new(db, "web-1");
+    db.freeze_clock(day(400)).await;
+    register_long_ago(db, &host, "backup", "digest").await;
+    run_at(db, &host, day(0), RunState::Failed).await;
+    run_at(db, &host, day(400), RunState::Lost).await;
+    host.store.prune(&keep(90)).await.unwrap();
+    assert_eq!(remaining(&host, "backup").await, [0, 400]);
+    db.freeze_clock(day(401) + SECOND).await;
+    host.store.prune(&keep(90)).await.unwrap();
+    assert_eq!(remaining(&host, "backup").await, [400]);
 }
 
 async fn an_open_run_keeps_its_request_and_its_earlier_attempts(db: &TestDb) {

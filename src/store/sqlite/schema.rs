@@ -69,6 +69,7 @@ pub(super) const MIGRATIONS: &[Migration] = &[
     Migration { version: 39, min_reader: 2, sql: include_str!("../../../migrations/sqlite/0039_ephemeral_hosts.sql") },
     Migration { version: 40, min_reader: 2, sql: include_str!("../../../migrations/sqlite/0040_report_facts.sql") },
     Migration { version: 41, min_reader: 2, sql: include_str!("../../../migrations/sqlite/0041_run_on_return.sql") },
+    Migration { version: 42, min_reader: 2, sql: include_str!("../../../migrations/sqlite/0042_lost_runs.sql") },
 ];
 
 #[async_trait]

@@ -34,6 +34,7 @@ macro_rules! is_outdated {
           AND n.scheduled_at <= strftime('%Y-%m-%dT%H:%M:%fZ', c.now, '1 minute') AND n.finished_at >= ", $ended, "
           AND ", sqlite_rank!("n.state", "n.reason"), " BETWEEN ", $min_rank, " AND ", $max_rank, "
           AND (n.state <> 'cancelled' OR n.finished_at >= n.scheduled_at)
+          AND (n.state <> 'lost' OR n.finished_at < strftime('%Y-%m-%dT%H:%M:%fZ', c.now, '-24 hours'))
           AND NOT EXISTS (SELECT 1 FROM requests e WHERE e.id = n.origin AND e.rerun_at <= ", $at, ")
           AND NOT EXISTS (
               SELECT 1 FROM runs o

@@ -1,0 +1,1 @@
+-- Only a PostgreSQL function changes in this version.
