@@ -195,6 +195,24 @@ fn jobs_run_offline_behind_a_stalled_sqlite_writer() {
     assert_recorded(&fleet, &database);
 }
 
+/// The reload cannot be registered, which otherwise holds the job's triggers back.
+#[test]
+fn a_job_that_is_added_behind_a_stalled_sqlite_writer_runs_offline() {
+    let mut fleet = Fleet::new();
+    let database = Database::sqlite_in(fleet.folder());
+    let schedule = Schedule::new(&fleet, &database).job("other", EVERY_SECOND, "true", &[]);
+    fleet.start(&["a"], |host| schedule.on(host));
+    database.wait_for_run("other", "ends", |run| run.state == "succeeded");
+    let gate = database.hold_writers();
+    fleet.configure("a", &schedule.job("rotate", EVERY_SECOND, &short(&fleet), &OFFLINE).on("a"));
+    fleet["a"].signal(Signal::HUP);
+    eventually("an offline run starts", WAIT_TIMEOUT, || !offline_starts(&fleet).is_empty());
+    drop(gate);
+    wait_until_recorded(&fleet, &database);
+    fleet.drain(WAIT_TIMEOUT);
+    assert_recorded(&fleet, &database);
+}
+
 /// The test holds the host locks, as a run that has outlived its lease does.
 #[test]
 fn a_held_host_lock_skips_only_a_trigger_that_cannot_be_owed() {

@@ -181,7 +181,8 @@ impl Claimer {
         let is_wanted = !self.ctx.is_stopping() && !self.is_stale(pending, due);
         let is_unsent = pending.claim.kind == TriggerKind::Schedule && pending.in_doubt_since.is_none();
         if is_wanted && is_unsent && self.jobs.awaits_registration(&due.job.name) {
-            return NextStep::AwaitRegistration;
+            // A registration that stays unanswered ends in an offline run, as a claim does.
+            return if pending.may_run_offline { NextStep::Wait } else { NextStep::AwaitRegistration };
         }
         let mut is_needed = if is_wanted { Some(true) } else { self.may_be_granted(pending).await };
         if is_needed == Some(true) && pending.claim.kind == TriggerKind::Schedule {
