@@ -19,12 +19,8 @@ pub(super) async fn adopt(
     host: &HostName,
     jobs: &[JobRegistration],
 ) -> Result<bool, StoreError> {
-    let definitions = [
-        ("job", List::Texts(jobs.iter().map(|it| it.job.as_str()).collect())),
-        ("digest", List::Texts(jobs.iter().map(|it| it.digest.as_str()).collect())),
-    ];
     // This comes first. From then on, no other daemon retires a watermark because it was the last to have the job.
-    if !backend.write(OPERATION, RECORD_DEFINITIONS).bind(instance).bind(definitions).has_row().await? {
+    if !backend.write(OPERATION, RECORD_DEFINITIONS).bind(instance).bind(definitions(jobs)).has_row().await? {
         return Ok(false);
     }
     let rows = backend.read(OPERATION, REGISTERED).unprepared().bind(host).rows().await?;
@@ -38,6 +34,22 @@ pub(super) async fn adopt(
         }
     }
     Ok(unconfirmed.values().all(|(_, is_unconfirmed)| !is_unconfirmed))
+}
+
+/// See [`Policies::forget_other_jobs`](super::runs::policies::Policies::forget_other_jobs).
+pub(super) async fn forget_others(
+    backend: &impl Backend,
+    instance: InstanceId,
+    jobs: &[JobRegistration],
+) -> Result<(), StoreError> {
+    backend.write(OPERATION, FORGET_OTHERS).bind(instance).bind(definitions(jobs)).execute().await
+}
+
+fn definitions(jobs: &[JobRegistration]) -> [(&'static str, List<'_>); 2] {
+    [
+        ("job", List::Texts(jobs.iter().map(|it| it.job.as_str()).collect())),
+        ("digest", List::Texts(jobs.iter().map(|it| it.digest.as_str()).collect())),
+    ]
 }
 
 /// Whether a row of [`REGISTERED`] is what registering the job would leave.
@@ -66,6 +78,16 @@ SELECT 1 WHERE NOT EXISTS (SELECT 1 FROM job_definitions WHERE instance = $1);
 INSERT INTO job_definitions (job, instance, digest, seen_at)
 SELECT i.job, $1, i.digest, c.now FROM cronlatch_now_v1 c CROSS JOIN ", json_table!("$2", [job, digest]), "
 WHERE NOT EXISTS (SELECT 1 FROM job_definitions WHERE instance = $1)"),
+};
+
+/// The remaining jobs stay defined throughout, so that an upstream run which ends meanwhile still reaches them.
+#[rustfmt::skip]
+const FORGET_OTHERS: Sql = Sql::Separate {
+    postgres: "
+SELECT cronlatch_read_schedule_v1($1, $2, $3, cronlatch_now_v1()) FROM pg_advisory_xact_lock_shared(1668246384, 0)
+WHERE EXISTS (SELECT FROM schedules_read WHERE instance = $1)",
+    sqlite: concat!("
+DELETE FROM job_definitions WHERE instance = $1 AND job NOT IN (SELECT i.job FROM ", json_table!("$2", [job, digest]), ")"),
 };
 
 /// Each job with the watermarks of the fleet and of host `$1`. A registration refreshes `seen_at` after a day.

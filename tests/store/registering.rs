@@ -26,6 +26,7 @@ on_both_databases!(
     a_removed_job_gets_a_new_watermark_when_it_returns,
     a_removed_job_keeps_its_watermark_if_another_host_has_it,
     a_removed_job_keeps_its_watermark_if_a_starting_daemon_has_it,
+    a_forgotten_job_keeps_its_watermark_and_the_others_stay_defined,
     removing_a_job_leaves_another_hosts_watermark_alone,
     an_ineligible_host_gets_no_watermark,
     a_job_counts_as_edited_on_a_host_that_becomes_eligible_again,
@@ -256,6 +257,20 @@ async fn a_removed_job_keeps_its_watermark_if_a_starting_daemon_has_it(db: &Test
     db.freeze_clock(noon() + TTL).await;
     register(&starting, &[job_registration("backup", "one")]).await;
     assert_eq!(watermark(&starting).await, noon());
+}
+
+/// The successor of an upgrade does this if it finds a file invalid.
+async fn a_forgotten_job_keeps_its_watermark_and_the_others_stay_defined(db: &TestDb) {
+    let host = Host::new(db, "web-1");
+    let both = [job_registration("restore", "one"), job_registration("backup", "one")];
+    db.freeze_clock(noon()).await;
+    host.beat().await;
+    register(&host, &both).await;
+    host.store.policies().unwrap().forget_other_jobs(host.instance, &both[..1]).await.unwrap();
+    assert_eq!(db.count("job_definitions", "job = 'restore'").await, 1);
+    assert_eq!(db.count("job_definitions", "job = 'backup'").await, 0);
+    register(&host, &both[..1]).await;
+    assert_eq!(db.count("job_progress", "job = 'backup' AND digest = 'one'").await, 1);
 }
 
 async fn removing_a_job_leaves_another_hosts_watermark_alone(db: &TestDb) {

@@ -79,11 +79,11 @@ impl Registrar {
         self.record_missed_times(new, &returning).await?;
         // These come first, so that a definition is never in force without its policy.
         self.register_policies(new).await?;
+        let registrations = new.registrations(host, old);
         if matches!(occasion, Occasion::Start) && new.complete_digest().is_none() {
             // An upgrade keeps the instance, so the jobs of a file that broke after `check-handover` would look removed.
-            extensions.policies().forget_definitions(*instance).await?;
+            extensions.policies().forget_other_jobs(*instance, &registrations).await?;
         }
-        let registrations = new.registrations(host, old);
         let is_registered = matches!(occasion, Occasion::Start)
             && extensions.policies().adopt_registered(*instance, &host.name, &registrations).await?;
         if !is_registered {

@@ -34,8 +34,8 @@ pub trait Policies: Send + Sync {
         jobs: &[JobRegistration],
     ) -> Result<bool, StoreError>;
 
-    /// Forgets which jobs a daemon has, so that its next registration removes none. Idempotent.
-    async fn forget_definitions(&self, instance: InstanceId) -> Result<(), StoreError>;
+    /// Forgets that a daemon had any jobs but these, so that registering them removes none. Idempotent.
+    async fn forget_other_jobs(&self, instance: InstanceId, jobs: &[JobRegistration]) -> Result<(), StoreError>;
 
     /// Stores a host's own start delays, for the jobs with `splay_by_host`. The jobs must be registered. Idempotent.
     async fn register_host_delays(&self, host: &HostName, jobs: &[(&Job, &str)]) -> Result<(), StoreError>;
@@ -109,12 +109,8 @@ impl<B: Backend> Policies for B {
         registered::adopt(self, instance, host, jobs).await
     }
 
-    async fn forget_definitions(&self, instance: InstanceId) -> Result<(), StoreError> {
-        const SQL: Sql = Sql::Separate {
-            postgres: "DELETE FROM schedules_read WHERE instance = $1",
-            sqlite: "DELETE FROM job_definitions WHERE instance = $1",
-        };
-        self.write("register jobs", SQL).bind(instance).execute().await
+    async fn forget_other_jobs(&self, instance: InstanceId, jobs: &[JobRegistration]) -> Result<(), StoreError> {
+        registered::forget_others(self, instance, jobs).await
     }
 
     async fn register_host_delays(&self, host: &HostName, jobs: &[(&Job, &str)]) -> Result<(), StoreError> {
