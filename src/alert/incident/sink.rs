@@ -189,8 +189,8 @@ impl AlertSink for OutboxSink<'_> {
         for destination in destinations(self.job).iter().filter(|it| self.selects(it, alert.event) == Some(true)) {
             let failure = NewNotification { destination, payload: &self.payload_for(destination, &payload), ..failure };
             let Some(&IncidentRow { is_muted, .. }) = rows.first() else {
-                // An earlier release has sent the first alert, at an unknown time.
-                self.outbox.adopt(&name, &failure).await?;
+                // An earlier release has sent the first alert, unless a review has just closed the incident.
+                self.outbox.adopt_reported(&name, &failure).await?;
                 continue;
             };
             let is_due = match rows.iter().find(|row| row.destination == *destination) {
