@@ -45,7 +45,9 @@ fn each_missing_lock_breaks_an_invariant() {
         let last_line = |start: &str| output.lines().rfind(|line| line.starts_with(start));
         // Without the lock that is taken first, two transactions can deadlock before they break anything else.
         let deadlock = output.contains("deadlock detected").then_some("invariant no deadlock");
-        match last_line("invariant ").or(deadlock).zip(last_line("seed ")) {
+        // The database itself enforces this invariant, by refusing the statement.
+        let refusal = output.contains("runs_one_waits").then_some("invariant one run of a job waits");
+        match last_line("invariant ").or(deadlock).or(refusal).zip(last_line("seed ")) {
             Some((invariant, seed)) => println!("{name}: {seed}: {}", invariant.split(':').next().unwrap()),
             None => survivors.push(format!("{name}:\n{output}")),
         }
