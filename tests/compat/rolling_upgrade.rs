@@ -3,7 +3,7 @@
 use std::fs;
 use std::os::unix::fs::MetadataExt;
 
-use chrono::{TimeDelta, Utc};
+use chrono::Utc;
 use rustix::process::Signal;
 
 use super::build::Build;
@@ -107,10 +107,7 @@ fn upgrade(release: &Release, fleet: &Fleet, database: &Database) {
         .job("tick", EVERY_SECOND, &short(fleet), &[]);
     let old = released.start(fleet, "old", &schedule.on("old"));
     let running = wait_for_beat(fleet, "long");
-    let migration_start = Utc::now();
     let new = current.start(fleet, "new", &schedule.on("new"));
-    // The migration can delay a claim until the next trigger supersedes it. A claim is retried within two seconds.
-    let migration = migration_start - TimeDelta::seconds(1)..Utc::now() + TimeDelta::seconds(2);
     let both_hosts_work = || {
         let since = Utc::now();
         stays("the long job outlives its TTL", schedule.ttl(), || is_alive(running.pid));
@@ -140,7 +137,7 @@ fn upgrade(release: &Release, fleet: &Fleet, database: &Database) {
     let until = Utc::now();
     for job in ["long", "tick"] {
         let without_run = wait_until_accounted(database, job, until);
-        assert!(without_run.iter().all(|at| migration.contains(at)), "{job} missed {without_run:?}");
+        assert!(without_run.is_empty(), "{job} missed {without_run:?}");
     }
     for mut daemon in [old, new] {
         daemon.signal(Signal::TERM);
