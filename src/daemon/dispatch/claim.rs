@@ -131,9 +131,8 @@ impl Claimer {
                 }
             }
             // If an earlier attempt was granted, it is the same run, and is found when the offline run is recorded.
-            let is_unanswered = || BootInstant::now().since(pending.late_from.max(asking_since)) > OFFLINE_AFTER;
-            if pending.may_run_offline && (!self.db.health.is_reachable() || is_unanswered()) && !self.ctx.is_stopping()
-            {
+            let waiting_since = pending.late_from.max(asking_since);
+            if pending.may_run_offline && self.is_without_database(&due.job, waiting_since) && !self.ctx.is_stopping() {
                 return ClaimOutcome::RunOffline;
             }
             match self.next_step(pending, due).await {
@@ -148,6 +147,14 @@ impl Claimer {
             }
             self.back_off(pending).await;
         }
+    }
+
+    /// Whether the database is unreachable, or too stalled to answer the job's claim or registration.
+    fn is_without_database(&self, job: &TypedJob, waiting_since: BootInstant) -> bool {
+        let health = &self.db.health;
+        // A registration can be slow on a database that works, so its duration proves nothing.
+        let is_registration_stalled = || self.jobs.awaits_registration(&job.name) && health.trouble().is_some();
+        !health.is_reachable() || BootInstant::now().since(waiting_since) > OFFLINE_AFTER || is_registration_stalled()
     }
 
     /// Returns the trigger with its job's current definition; `None` if this host must no longer run it.
@@ -181,8 +188,7 @@ impl Claimer {
         let is_wanted = !self.ctx.is_stopping() && !self.is_stale(pending, due);
         let is_unsent = pending.claim.kind == TriggerKind::Schedule && pending.in_doubt_since.is_none();
         if is_wanted && is_unsent && self.jobs.awaits_registration(&due.job.name) {
-            // A registration that stays unanswered ends in an offline run, as a claim does.
-            return if pending.may_run_offline { NextStep::Wait } else { NextStep::AwaitRegistration };
+            return NextStep::AwaitRegistration;
         }
         let mut is_needed = if is_wanted { Some(true) } else { self.may_be_granted(pending).await };
         if is_needed == Some(true) && pending.claim.kind == TriggerKind::Schedule {

@@ -12,7 +12,7 @@ use tokio::time::sleep;
 
 use super::peers::Membership;
 use super::warnings::FleetWarnings;
-use crate::clock::{LoopWatchdog, Trust};
+use crate::clock::{BootInstant, LoopWatchdog, Trust};
 use crate::daemon::context::Context;
 use crate::daemon::database::Database;
 use crate::daemon::jobs::{JobRegistry, Registrar};
@@ -79,7 +79,7 @@ impl Heartbeat {
             watchdog.expect_within(delay);
             // `status` compares the digest in the database with the files, so a reload is announced at once.
             follows_reload = tokio::select! {
-                () = self.until_registered_digest_is_not(&digest) => true,
+                () = self.until_reload_is_registered(&digest, soon) => true,
                 () = sleep(delay) => false,
                 () = self.until_waiting_to_stop(), if !was_stopping => false,
                 // Only a heartbeat ends that state.
@@ -116,10 +116,13 @@ impl Heartbeat {
         self.db.extensions().members().expect_shutdown(&beat.name, beat.stale_after).await
     }
 
-    async fn until_registered_digest_is_not(&self, digest: &str) {
+    /// Waits for a reload that replaces `digest`, and then at most `limit` for its registration. If that takes longer, a
+    /// heartbeat shows whether the database is stalled, which decides whether the reload's jobs run offline.
+    async fn until_reload_is_registered(&self, digest: &str, limit: Duration) {
         // The sender lives as long as `self`.
         self.jobs.watch().wait_for(|jobs| jobs.digest != digest).await.ok();
-        while self.jobs.registered_digest() == digest {
+        let deadline = BootInstant::now() + limit;
+        while self.jobs.registered_digest() == digest && !deadline.has_passed() {
             sleep(REGISTRATION_POLL).await;
         }
     }

@@ -4,6 +4,7 @@ use super::*;
 use crate::daemon::test_support::{ms_of, timed_out};
 use crate::job::{Placement, RunOn, WhenUnreachable};
 use crate::run::{HandoverPhase, StopLevel};
+use crate::store::StoreError;
 
 /// Dispatches a trigger at 0 whose first claim times out, and returns just after that.
 async fn in_doubt() -> Fixture {
@@ -149,6 +150,23 @@ async fn an_offline_job_that_cannot_take_the_host_lock_falls_back_to_the_databas
     fixture.script().refuses_offline_runs = true;
     fixture.dispatch("job", 0);
     assert_eq!(fixture.finish().await, ["run job@0 at 0"]);
+}
+
+/// An offline run would neither see a pause nor the lock of a run that the job's former definition started.
+#[tokio::test(start_paused = true)]
+async fn a_slow_registration_starts_an_offline_run_only_if_heartbeats_fail_too() {
+    for former_jobs in [vec![], vec![job("job")]] {
+        let fixture = Fixture::new(former_jobs);
+        fixture.jobs.replace(&job_set([offline_job()]));
+        fixture.dispatch("job", 0);
+        fixture.until(20_000).await;
+        assert_eq!(fixture.script().executed, NOTHING);
+        let busy = StoreError::Busy { operation: "test", source: Box::new(sqlx::Error::PoolTimedOut) };
+        fixture.db.health.record_missed_heartbeat(&busy);
+        let executed = fixture.finish().await;
+        assert!(matches!(&executed[..], [run] if run.starts_with("offline job@0")), "{executed:?}");
+        assert!(fixture.claim_times().is_empty());
+    }
 }
 
 #[tokio::test(start_paused = true)]

@@ -127,7 +127,7 @@ pub(super) struct Script {
     pub lookups: usize,
     /// The locks that each query asked about.
     pub lock_lookups: Vec<Vec<String>>,
-    executed: Vec<String>,
+    pub executed: Vec<String>,
 }
 
 struct Fake {
