@@ -8,7 +8,7 @@ use std::time::Duration;
 use chrono::{DateTime, Utc};
 
 use super::StoreError;
-use super::backend::{Backend, Sql};
+use super::backend::{Backend, Dialect, Sql};
 use super::rows::{Row, column};
 use crate::job::JobName;
 use crate::job::schedule::{FormerPeriod, Schedule, ScheduleHistory};
@@ -81,6 +81,7 @@ fn parse(row: &impl Row, name: &'static str, job: &JobName) -> Result<Option<Sch
 /// changed. A schedule is deleted once the history of its time is.
 const KEEP: Sql = Sql::Composed(|dialect| {
     let (for_fleet, for_hosts, is_active) = (dialect.in_list("$1"), dialect.in_list("$2"), watermark_is_active!("p"));
+    let ended_at = retired_at(dialect);
     let prune = "DELETE FROM former_schedules AS f
 WHERE NOT EXISTS (
     SELECT 1 FROM job_progress p JOIN jobs j ON j.name = p.job
@@ -93,14 +94,26 @@ SELECT p.job, p.target, p.former_schedule, p.former_since, p.edited_at FROM job_
 WHERE p.edited_at IS NOT NULL AND (p.caught_up_through < p.edited_at OR coalesce(j.pruned_through < p.edited_at, true)
     OR EXISTS (SELECT 1 FROM trigger_ranges g WHERE g.job = p.job AND g.range_from <= p.edited_at))
 UNION ALL
-SELECT p.job, p.target, p.schedule, p.edited_at, {} FROM job_progress p
+SELECT p.job, p.target, p.schedule, p.edited_at, {ended_at} FROM job_progress p
 WHERE {is_active} AND (p.target = '' AND p.job {for_hosts} OR p.target <> '' AND p.job {for_fleet})
 ORDER BY 1, 2, 5
-ON CONFLICT DO NOTHING",
-        dialect.plus_millis("cronlatch_now_v1()", "(0 - $3)")
+ON CONFLICT DO NOTHING"
     );
     dialect.pick(format!("WITH pruned AS ({prune})\n{keep}"), format!("{prune};\n{keep}"))
 });
+
+/// When the schedule of the watermark `p` ended, which is when the daemon loaded the job.
+///
+/// Between two tries of a registration, a host with the old `run_on` can bring the watermark back. Its schedule then ends
+/// just after the known ones. The same end would store no row, and the watermark's next return would skip unrecorded times.
+fn retired_at(dialect: Dialect) -> String {
+    let loaded = dialect.plus_millis("cronlatch_now_v1()", "(0 - $3)");
+    let last_end = "(SELECT max(f.applied_until) FROM former_schedules f WHERE f.job = p.job AND f.target = p.target)";
+    let [after_edit, after_last_end] = ["p.edited_at", last_end].map(|time| dialect.plus_millis(time, "1"));
+    let (greatest, least) = (dialect.greatest(), dialect.least());
+    let end = format!("{greatest}({loaded}, coalesce({after_edit}, {loaded}), coalesce({after_last_end}, {loaded}))");
+    format!("{least}({end}, cronlatch_now_v1())")
+}
 
 fn select(condition: &str) -> String {
     format!(
