@@ -12,7 +12,7 @@ use super::{
     AttemptOutcome, CancelListener, LeasedTree, RunContext, Runner, StopCause, StopLevel, TreeEvent, inject_panic,
     sleep_until,
 };
-use crate::clock::BootInstant;
+use crate::clock::{Backoff, BootInstant};
 use crate::events::{self, RunLabel};
 use crate::run::output::{Pump, is_whole_tail};
 use crate::run::{HandoverPhase, TypedAssignment};
@@ -22,6 +22,8 @@ use crate::trigger::{ReasonCode, RunState};
 
 /// The start is recorded only if the job runs this long, which saves short runs a database write.
 const RECORD_START_AFTER: Duration = Duration::from_secs(1);
+
+const RECORD_START_BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(5));
 
 /// A started job and the reader of its output.
 #[derive(Debug)]
@@ -295,10 +297,16 @@ async fn next_handover_step(
     }
 }
 
-/// Marks the run as running in the database. A failure is harmless, because the result includes the start time.
+/// Marks the run as running in the database. It keeps trying, because the job is reported as late if its run stays
+/// claimed. The caller need not wait for it after the job has ended, because the result includes the start time.
 async fn record_start(runner: &Runner, key: &RunKey, started_at: DateTime<Utc>) {
     tokio::time::sleep(RECORD_START_AFTER).await;
-    if let Err(error) = runner.store.start(key, started_at).await {
+    let mut backoff = RECORD_START_BACKOFF;
+    while let Err(error) = runner.store.start(key, started_at).await {
         tracing::debug!(run = %key.run, "Cannot mark the run as running: {error}");
+        if !error.is_transient() {
+            return;
+        }
+        tokio::time::sleep(backoff.next_jittered()).await;
     }
 }
