@@ -139,7 +139,9 @@ impl Model<'_> {
     /// Alert rule 1: whether a start need not count, because its host crashed before it could record it. `late` may then
     /// follow, as for a run that never started. This only allows an alert.
     pub fn may_be_unknown_start(&self, process: &Execution) -> bool {
-        self.was(&process.host, State::Down, process.start, process.start + SECOND)
+        let crashed_by = |time| self.was(&process.host, State::Down, process.start, time);
+        let is_lost = self.trace.rows.get(&process.run).is_some_and(|row| row.state == "lost");
+        crashed_by(process.start + SECOND) || is_lost && crashed_by(self.start_is_known_by(process))
     }
 
     /// Returns by when the cluster knows of a start. A start is recorded after a second. A host that is cut off by then can

@@ -28,7 +28,12 @@ fn duplicates(model: &Model<'_>) {
             continue;
         };
         let job = &earlier.definition;
-        let is_per_host = job.runs_everywhere() || later.definition.runs_everywhere();
+        // Run rules 1 and 2: the further attempts of a host's own copy outlast a change of `run_on`.
+        let continue_own_copies = [(first, earlier), (second, later)]
+            .iter()
+            .all(|(row, process)| row.attempt > 1 && row.target == process.host)
+            && model.ever(&first.job, first.at, later.start, |job| job.runs_everywhere());
+        let is_per_host = continue_own_copies || job.runs_everywhere() || later.definition.runs_everywhere();
         let is_requested =
             first.origin != second.origin && [first, second].iter().any(|it| model.request(it).is_some());
         let may_rerun = model.ever(&first.job, first.at, later.start, |job| job.text("on_crash") == "rerun");
