@@ -194,4 +194,10 @@ impl StoreError {
     pub fn may_have_committed(&self) -> bool {
         matches!(self, Self::Unavailable { .. } | Self::TimedOut { .. })
     }
+
+    /// Returns a [`Self::Busy`] for the tests of other layers, which do not know the driver's errors.
+    #[cfg(test)]
+    pub(crate) fn busy() -> Self {
+        Self::Busy { operation: "test", source: Box::new(sqlx::Error::PoolTimedOut) }
+    }
 }

@@ -161,8 +161,7 @@ async fn a_slow_registration_starts_an_offline_run_only_if_heartbeats_fail_too()
         fixture.dispatch("job", 0);
         fixture.until(20_000).await;
         assert_eq!(fixture.script().executed, NOTHING);
-        let busy = StoreError::Busy { operation: "test", source: Box::new(sqlx::Error::PoolTimedOut) };
-        fixture.db.health.record_missed_heartbeat(&busy);
+        fixture.db.health.record_missed_heartbeat(&StoreError::busy());
         let executed = fixture.finish().await;
         assert!(matches!(&executed[..], [run] if run.starts_with("offline job@0")), "{executed:?}");
         assert!(fixture.claim_times().is_empty());
