@@ -213,7 +213,8 @@ fn check_restart_beside_a_stuck_process(unit: &str) {
     vm.must(&format!("systemctl kill --kill-whom=main --signal=KILL {unit}"));
     eventually("the unit has failed", 2 * WAIT_TIMEOUT, || vm.run(&format!("systemctl is-failed {unit}")).0 == 0);
 
-    vm.must(&format!("systemctl start {unit}"));
+    // If systemd cannot start the daemon, only its own account of the stop and the start says why.
+    vm.must(&format!("systemctl start {unit} || {{ journalctl -n 40 -u {unit}; false; }}"));
     assert!(vm.must("cat /proc/$(cat /tmp/pid)/cgroup").contains(&format!("/{unit}.service/shim-")));
     assert_out_of_memory(&vm.run_job("greedy"));
 }
