@@ -166,7 +166,10 @@ async fn a_slow_migration_does_not_time_out(db: &TestDb) {
         TestDb::Postgres(_) => {
             let seconds = if is_long() { 62 } else { 1 };
             format!(
-                "CREATE FUNCTION slow() RETURNS event_trigger LANGUAGE plpgsql AS $$ BEGIN PERFORM pg_sleep({seconds}); END $$; \
+                "CREATE SEQUENCE views; \
+                 CREATE FUNCTION slow() RETURNS event_trigger LANGUAGE plpgsql AS $$ BEGIN \
+                     IF nextval('views') = 1 THEN PERFORM pg_sleep({seconds}); END IF; \
+                 END $$; \
                  CREATE EVENT TRIGGER slow ON ddl_command_end WHEN TAG IN ('CREATE VIEW') EXECUTE FUNCTION slow()"
             )
         }
