@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use chrono::{DateTime, Utc};
 
+use super::due::check_interval;
 use crate::clock::Periods;
 use crate::store::watches::Watch;
 
@@ -46,7 +47,8 @@ pub(super) fn judge(watch: &Watch, circumstances: &Circumstances, now: DateTime<
     match time_left(watch, circumstances, now).unwrap_or(RECHECK) {
         // A host that returns does not end the problem. Only a start does.
         _ if watch.late_since.is_some() && !is_excused => Verdict::StaysLate,
-        left if is_excused => Verdict::Wait(left.max(RECHECK)),
+        // The excuse can end at any moment, and a short limit must not be overrun by a whole minute.
+        left if is_excused => Verdict::Wait(left.max(RECHECK.min(check_interval(&watch.rule) / 4))),
         Duration::ZERO => Verdict::BecomesLate,
         left => Verdict::Wait(left),
     }
@@ -70,7 +72,7 @@ fn time_left(watch: &Watch, circumstances: &Circumstances, now: DateTime<Utc>) -
 
 /// Records a verdict and plans the next check.
 pub(super) fn apply(watch: &mut Watch, verdict: Verdict, now: DateTime<Utc>) {
-    let longest = super::due::check_interval(&watch.rule);
+    let longest = check_interval(&watch.rule);
     let delay = match verdict {
         Verdict::Wait(left) => left,
         Verdict::LeftToHostDown => longest,
