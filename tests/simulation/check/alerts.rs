@@ -123,6 +123,13 @@ fn false_alerts(model: &Model<'_>) {
     }
 }
 
+/// Run rule 5: a lost run becomes the outcome of its trigger only once the rerun has ended, such as by a cancellation.
+fn last_attempt_ended(model: &Model<'_>, alert: &Value, received: Time) -> Time {
+    let is_reported = |row: &&Row| row.state == "lost" && alert["id"] == row.id;
+    let attempts = model.triggers.iter().filter(|attempts| attempts.iter().any(is_reported)).flatten();
+    attempts.map(|row| row.ended()).filter(|ended| *ended <= received).max().unwrap_or(0)
+}
+
 /// `recovery` follows the first success after an alert within seconds.
 fn recoveries(model: &Model<'_>) {
     for (job, target) in model.subjects() {
@@ -133,6 +140,7 @@ fn recoveries(model: &Model<'_>) {
                 Some(since) => parse_time(since) + 1,
                 None => alert["finished_at"].as_str().map_or(*received, parse_time),
             };
+            let since = since.max(last_attempt_ended(model, alert, *received));
             let Some(success) = outcomes.iter().find(|it| it.verdict == Verdict::Success && it.ended > since) else {
                 continue;
             };
