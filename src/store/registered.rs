@@ -1,4 +1,4 @@
-//! Lets a starting daemon find that the database already has its jobs, so that it need not register each one again.
+//! Lets a daemon find that the database already has its jobs, so that it need not register each one again.
 //!
 //! The answer comes from the rows that a registration would write. It therefore also holds after a restore, after pruning
 //! and beside daemons of other versions.
@@ -23,6 +23,15 @@ pub(super) async fn adopt(
     if !backend.write(OPERATION, RECORD_DEFINITIONS).bind(instance).bind(definitions(jobs)).has_row().await? {
         return Ok(false);
     }
+    are_registered(backend, host, jobs).await
+}
+
+/// See [`Policies::are_registered`](super::runs::policies::Policies::are_registered).
+pub(super) async fn are_registered(
+    backend: &impl Backend,
+    host: &HostName,
+    jobs: &[JobRegistration],
+) -> Result<bool, StoreError> {
     let rows = backend.read(OPERATION, REGISTERED).unprepared().bind(host).rows().await?;
     let mut unconfirmed = HashMap::<_, _>::from_iter(jobs.iter().map(|it| (it.job.as_str(), (it, true))));
     for row in &rows {

@@ -8,6 +8,7 @@ mod changes;
 mod definition_history;
 mod host_record;
 mod job_set;
+mod overwritten;
 mod registration;
 mod registry;
 mod time_zones;

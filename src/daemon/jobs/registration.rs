@@ -1,4 +1,4 @@
-//! Records this daemon's jobs in the database: at startup, after a reload and after a database restore.
+//! Records this daemon's jobs in the database: at startup, after a reload, and when the database has lost them.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -151,12 +151,21 @@ impl Registrar {
                 applied.send((new, old, BootInstant::now(), work)).ok();
             }
         };
+        // This shares the queue of the reloads, so that it cannot overwrite a later one.
+        let repeat = async {
+            loop {
+                self.until_overwritten().await;
+                let work = self.ctx.handover.begin_work().await;
+                let jobs = self.jobs.current();
+                applied.send((jobs.clone(), jobs, BootInstant::now(), work)).ok();
+            }
+        };
         let register = async {
             while let Some((new, old, applied_at, _work)) = unregistered.recv().await {
                 self.register_reload(new, &old, applied_at).await;
             }
         };
-        tokio::join!(apply, register);
+        tokio::join!(apply, repeat, register);
     }
 
     async fn register_reload(&self, new: Arc<JobSet>, old: &JobSet, applied_at: BootInstant) {

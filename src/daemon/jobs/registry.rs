@@ -12,6 +12,7 @@ use tokio::sync::watch;
 use super::definition_history::{DefinitionHistory, Definitions, DefinitionsSnapshot};
 use super::host_record::RecordUpkeep;
 use super::job_set::JobSet;
+use super::overwritten::OtherJobSets;
 use crate::daemon::context::Context;
 use crate::job::{Job, JobName, TypedJob};
 use crate::operator::pause::planned_for;
@@ -31,6 +32,7 @@ pub(crate) struct JobRegistry {
     pauses: Mutex<Vec<PausedJob>>,
     pause_windows: Mutex<Vec<PauseWindow>>,
     pub(crate) upkeep: RecordUpkeep,
+    pub(crate) others: OtherJobSets,
 }
 
 impl JobRegistry {
@@ -43,6 +45,7 @@ impl JobRegistry {
             pauses: Mutex::default(),
             pause_windows: Mutex::default(),
             upkeep: RecordUpkeep::default(),
+            others: OtherJobSets::default(),
         }
     }
 

@@ -157,6 +157,7 @@ impl Heartbeat {
         if let Some(own) = fleet.live.iter().find(|host| host.instance == ctx.instance) {
             self.jobs.upkeep.on_heartbeat(own);
         }
+        self.jobs.others.on_heartbeat(ctx.instance, &fleet.live);
         let longest_ttl = jobs.longest_ttl(ctx.options.heartbeat);
         if let Trust::Stepped(step_ms) = ctx.clock.sample(fleet.sample, longest_ttl) {
             events::clock_stepped(step_ms, longest_ttl);

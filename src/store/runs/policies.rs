@@ -34,6 +34,9 @@ pub trait Policies: Send + Sync {
         jobs: &[JobRegistration],
     ) -> Result<bool, StoreError>;
 
+    /// Returns whether the definitions and watermarks are as this host's registration of the jobs would leave them.
+    async fn are_registered(&self, host: &HostName, jobs: &[JobRegistration]) -> Result<bool, StoreError>;
+
     /// Forgets that a daemon had any jobs but these, so that registering them removes none. Idempotent.
     async fn forget_other_jobs(&self, instance: InstanceId, jobs: &[JobRegistration]) -> Result<(), StoreError>;
 
@@ -107,6 +110,10 @@ impl<B: Backend> Policies for B {
         jobs: &[JobRegistration],
     ) -> Result<bool, StoreError> {
         registered::adopt(self, instance, host, jobs).await
+    }
+
+    async fn are_registered(&self, host: &HostName, jobs: &[JobRegistration]) -> Result<bool, StoreError> {
+        registered::are_registered(self, host, jobs).await
     }
 
     async fn forget_other_jobs(&self, instance: InstanceId, jobs: &[JobRegistration]) -> Result<(), StoreError> {
