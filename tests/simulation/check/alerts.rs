@@ -123,11 +123,13 @@ fn false_alerts(model: &Model<'_>) {
     }
 }
 
-/// Run rule 5: a lost run becomes the outcome of its trigger only once the rerun has ended, such as by a cancellation.
+/// A lost run always alerts (alert rule 6), but only once its rerun has ended without repairing it (run rule 5). This reads
+/// "the first success after an alert" as leaving out the successes of other triggers before then.
 fn last_attempt_ended(model: &Model<'_>, alert: &Value, received: Time) -> Time {
     let is_reported = |row: &&Row| row.state == "lost" && alert["id"] == row.id;
     let attempts = model.triggers.iter().filter(|attempts| attempts.iter().any(is_reported)).flatten();
-    attempts.map(|row| row.ended()).filter(|ended| *ended <= received).max().unwrap_or(0)
+    let unsuccessful = attempts.filter(|row| row.state != "succeeded");
+    unsuccessful.map(|row| row.ended()).filter(|ended| *ended <= received).max().unwrap_or(0)
 }
 
 /// `recovery` follows the first success after an alert within seconds.
