@@ -12,8 +12,8 @@ use tokio::sync::Notify;
 
 use super::Registrar;
 use crate::clock::Backoff;
-use crate::fleet::{HostRow, InstanceId};
-use crate::store::StoreError;
+use crate::fleet::{HostRow, InstanceId, NO_JOBS_DIGEST};
+use crate::store::{JobRegistration, StoreError};
 
 /// The job sets of the other live daemons, as of the last heartbeat.
 #[derive(Debug, Default)]
@@ -24,7 +24,7 @@ pub(crate) struct OtherJobSets {
 
 impl OtherJobSets {
     pub(crate) fn on_heartbeat(&self, own: InstanceId, live: &[HostRow]) {
-        let others = live.iter().filter(|host| host.instance != own);
+        let others = live.iter().filter(|host| host.instance != own && host.schedule_digest != NO_JOBS_DIGEST);
         let present = BTreeSet::from_iter(others.map(|host| host.schedule_digest.clone()));
         let mut digests = self.digests.lock();
         let is_gone = |digest: &String| live.iter().all(|host| host.schedule_digest != *digest);
@@ -35,32 +35,42 @@ impl OtherJobSets {
     }
 }
 
+enum Registration {
+    Intact,
+    Overwritten,
+    /// Another host has newer definitions. It may be cut off or restarting, so its absence proves nothing.
+    Outdated,
+}
+
 impl Registrar {
     /// Waits until the jobs have to be registered again. It sends statements only after a job set has left the cluster.
     pub(super) async fn until_overwritten(&self) {
         loop {
             self.jobs.others.one_is_gone.notified().await;
-            let mut backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(30));
+            let mut backoff = Backoff::new(Duration::from_secs(5), Duration::from_secs(60));
             loop {
-                match self.db.health.on_error(self.is_overwritten().await) {
-                    Some(true) => return,
-                    Some(false) => break,
-                    None => tokio::time::sleep(backoff.next_jittered()).await,
+                self.db.health.until_reachable().await;
+                self.db.restore.until_behind_is(false).await;
+                match self.db.health.on_error(self.check_registration().await) {
+                    Some(Registration::Overwritten) if !self.ctx.is_stopping() => return,
+                    Some(Registration::Intact | Registration::Overwritten) => break,
+                    // If the newer hosts stay away, the log returns to this daemon's definitions.
+                    Some(Registration::Outdated) | None => tokio::time::sleep(backoff.next_jittered()).await,
                 }
             }
         }
     }
 
-    async fn is_overwritten(&self) -> Result<bool, StoreError> {
-        let jobs = self.jobs.current();
-        if jobs.is_empty() || self.ctx.is_stopping() {
-            return Ok(false);
+    /// The [activity log](super::changes) knows the latest edit, because it ignores a restart with outdated files.
+    async fn check_registration(&self) -> Result<Registration, StoreError> {
+        let (jobs, extensions, host) = (self.jobs.current(), self.db.extensions(), &self.ctx.host);
+        let registrations = jobs.registrations(host, &jobs);
+        if jobs.is_empty() || extensions.policies().are_registered(&host.name, &registrations).await? {
+            return Ok(Registration::Intact);
         }
-        // While a job has two definitions, this daemon may be the outdated one. One of them has yet to leave.
-        if self.db.store.disagreements().await?.iter().any(|job| job.versions.len() > 1) {
-            return Ok(false);
-        }
-        let registrations = jobs.registrations(&self.ctx.host, &jobs);
-        Ok(!self.db.extensions().policies().are_registered(&self.ctx.host.name, &registrations).await?)
+        let latest = extensions.activity().versions().await?;
+        let is_outdated =
+            |job: &JobRegistration| latest.get(job.job.as_str()).is_some_and(|it| it.digest() != job.digest);
+        Ok(if registrations.iter().any(is_outdated) { Registration::Outdated } else { Registration::Overwritten })
     }
 }

@@ -177,5 +177,9 @@ impl Registrar {
         self.jobs.set_registered(new.clone());
         // Catch-up accounts for triggers that were about to be claimed when their job was edited.
         self.ctx.wakeups.catch_up.request_all(new.edited_since(old));
+        if std::ptr::eq(&*new, old) {
+            // The registration was repeated, and may have brought back any job's watermark.
+            self.ctx.wakeups.catch_up.request_all(new.enabled_names());
+        }
     }
 }
