@@ -62,6 +62,17 @@ pub(super) async fn read(
     Ok(all)
 }
 
+/// See [`Policies::times_with_other_run_on`](super::runs::policies::Policies::times_with_other_run_on).
+pub(super) async fn times_with_other_run_on(
+    backend: &impl Backend,
+    schedules: &RegisteredSchedule,
+) -> Result<Vec<DateTime<Utc>>, StoreError> {
+    let Some(until) = schedules.history.former_until() else { return Ok(Vec::new()) };
+    let query = backend.read("read schedules", WITH_OTHER_RUN_ON).unprepared().bind(&schedules.job);
+    let query = query.bind(&schedules.target).bind(schedules.caught_up_through).bind(until);
+    query.map(|row| column(row, "scheduled_at")).await
+}
+
 fn registered(row: &impl Row, job: JobName, target: Target) -> Result<RegisteredSchedule, StoreError> {
     let edited_at = column(row, "edited_at")?;
     let mut history = ScheduleHistory::new(parse(row, "schedule", &job)?, edited_at);
@@ -130,3 +141,8 @@ const ALL: Sql = Sql::Composed(|dialect| select(&format!("p.job {}", dialect.in_
 const UNSETTLED: Sql = Sql::Composed(|dialect| {
     select(&format!("f.job {} AND f.applied_until > p.caught_up_through", dialect.in_list("$1")))
 });
+
+const WITH_OTHER_RUN_ON: Sql = Sql::Same(
+    "SELECT DISTINCT scheduled_at FROM runs
+WHERE job = $1 AND scheduled_at > $3 AND scheduled_at <= $4 AND origin = 'schedule' AND (target = '') <> ($2 = '')",
+);

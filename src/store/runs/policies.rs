@@ -56,6 +56,9 @@ pub trait Policies: Send + Sync {
     /// schedules to account for, or before a change of `run_on`.
     async fn unsettled_schedules(&self, jobs: &[&str]) -> Result<Vec<RegisteredSchedule>, StoreError>;
 
+    /// Returns those unsettled times of a target's former schedules that have a run under the other value of `run_on`.
+    async fn times_with_other_run_on(&self, schedules: &RegisteredSchedule) -> Result<Vec<DateTime<Utc>>, StoreError>;
+
     /// Returns the owed runs of a job that a pause has closed since the given time, oldest first, each with the scheduled
     /// time that it counts for.
     async fn closed_by_pause(
@@ -156,6 +159,10 @@ WHERE j.name = $1 AND p.same_host",
 
     async fn unsettled_schedules(&self, jobs: &[&str]) -> Result<Vec<RegisteredSchedule>, StoreError> {
         schedules::read(self, jobs, true).await
+    }
+
+    async fn times_with_other_run_on(&self, schedules: &RegisteredSchedule) -> Result<Vec<DateTime<Utc>>, StoreError> {
+        schedules::times_with_other_run_on(self, schedules).await
     }
 
     async fn closed_by_pause(

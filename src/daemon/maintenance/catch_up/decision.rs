@@ -2,6 +2,7 @@
 
 mod pauses;
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use chrono::{DateTime, SubsecRound, TimeDelta, Utc};
@@ -85,12 +86,14 @@ pub(super) struct Records {
     pub holding_pauses: Vec<DateTime<Utc>>,
     /// Set if triggers without a record may be older than [`JobProgress::former`], or the target is retired.
     pub schedules: Option<RegisteredSchedule>,
+    /// The times of the former schedules that a host with another `run_on` has claimed. They were not missed.
+    pub with_other_run_on: Vec<DateTime<Utc>>,
 }
 
 #[cfg(test)]
 impl From<JobProgress> for Records {
     fn from(progress: JobProgress) -> Self {
-        Self { progress, holding_pauses: Vec::new(), schedules: None }
+        Self { progress, holding_pauses: Vec::new(), schedules: None, with_other_run_on: Vec::new() }
     }
 }
 
@@ -211,7 +214,8 @@ impl PlanBuilder<'_> {
         kind: RangeKind,
         reason: MissedReason,
     ) {
-        let found = gaps(schedule, after, through, &self.progress.with_row, 1);
+        let claimed = BTreeSet::from_iter(self.progress.with_row.iter().chain(&self.records.with_other_run_on));
+        let found = gaps(schedule, after, through, &Vec::from_iter(claimed.into_iter().copied()), 1);
         self.ranges.extend(found.and_then(|gaps| range(&gaps, 0, kind, reason)));
     }
 

@@ -214,9 +214,15 @@ impl CatchUp<'_> {
             };
             let (holding_pauses, schedules) =
                 (holding.map(|(_, from)| *from).collect(), schedules.iter().find(is_own).cloned());
-            Records { progress, holding_pauses, schedules }
+            Records { progress, holding_pauses, schedules, with_other_run_on: Vec::new() }
         };
-        Ok(progress.into_iter().map(records).collect())
+        let mut all = Vec::from_iter(progress.into_iter().map(records));
+        for records in &mut all {
+            if let Some(schedules) = &records.schedules {
+                records.with_other_run_on = extensions.policies().times_with_other_run_on(schedules).await?;
+            }
+        }
+        Ok(all)
     }
 
     fn planner(&self, job: &Arc<TypedJob>, kind: ScanKind) -> Planner {
