@@ -1,4 +1,4 @@
-//! Records in the activity log how the cluster's jobs changed. None of it affects what runs.
+//! Records in the activity log how the cluster's jobs changed, and so [which definitions are the latest](super::overwritten).
 //!
 //! The first host that loads an edit records it. A host that merely restarts with an outdated file records nothing, unless
 //! no live daemon has the recorded definition, as after a rollback that only removes the new hosts. A job is removed when
@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use super::JobSet;
+use super::{JobRegistry, JobSet};
 use crate::events::JobChanges;
 use crate::fleet::HostName;
 use crate::job::key_hashes::{DefinitionVersion, KeyHashes};
@@ -44,7 +44,7 @@ pub(crate) struct ChangeRecorder<'a> {
 }
 
 impl<'a> ChangeRecorder<'a> {
-    pub(crate) async fn read(store: &'a SharedStore, host: &'a HostName) -> Result<Self, StoreError> {
+    pub(super) async fn read(store: &'a SharedStore, host: &'a HostName) -> Result<Self, StoreError> {
         Ok(Self { store, host, recorded: Extensions::of(store).activity().versions().await? })
     }
 
@@ -69,10 +69,20 @@ impl<'a> ChangeRecorder<'a> {
         self.record_differences(new, |_, has_same_digest| has_new_files || has_same_digest, ago).await
     }
 
-    /// Records what has changed because other hosts have left. This host has `jobs`.
-    pub(crate) async fn record_departures(&self, jobs: &JobSet) -> Result<(), StoreError> {
-        self.record_differences(jobs, |_, _| false, Duration::ZERO).await?;
-        self.record_removals(jobs).await
+    /// Records what has changed because other hosts have left.
+    pub(crate) async fn record_departures(
+        store: &'a SharedStore,
+        host: &'a HostName,
+        jobs: &JobRegistry,
+    ) -> Result<(), StoreError> {
+        let recorder = Self::read(store, host).await?;
+        let registered = jobs.registered();
+        // During a reload, the recorded versions may be newer than the registered ones.
+        if registered.digest != jobs.current().digest {
+            return Ok(());
+        }
+        recorder.record_differences(&registered, |_, _| false, Duration::ZERO).await?;
+        recorder.record_removals(&registered).await
     }
 
     /// `is_own_edit` gets each job that differs from its recorded version, and whether it has the same digest.

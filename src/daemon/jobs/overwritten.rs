@@ -10,8 +10,8 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-use super::Registrar;
-use crate::clock::Backoff;
+use super::{ChangeRecorder, Registrar};
+use crate::clock::{Backoff, BootInstant};
 use crate::fleet::{HostRow, InstanceId, NO_JOBS_DIGEST};
 use crate::store::{JobRegistration, StoreError};
 
@@ -38,7 +38,7 @@ impl OtherJobSets {
 enum Registration {
     Intact,
     Overwritten,
-    /// Another host has newer definitions. It may be cut off or restarting, so its absence proves nothing.
+    /// Another host has newer definitions. It may be cut off or restarting, so a short absence proves nothing.
     Outdated,
 }
 
@@ -48,13 +48,13 @@ impl Registrar {
         loop {
             self.jobs.others.one_is_gone.notified().await;
             let mut backoff = Backoff::new(Duration::from_secs(5), Duration::from_secs(60));
+            let noticed_at = BootInstant::now();
             loop {
                 self.db.health.until_reachable().await;
                 self.db.restore.until_behind_is(false).await;
-                match self.db.health.on_error(self.check_registration().await) {
+                match self.db.health.on_error(self.check_registration(noticed_at).await) {
                     Some(Registration::Overwritten) if !self.ctx.is_stopping() => return,
                     Some(Registration::Intact | Registration::Overwritten) => break,
-                    // If the newer hosts stay away, the log returns to this daemon's definitions.
                     Some(Registration::Outdated) | None => tokio::time::sleep(backoff.next_jittered()).await,
                 }
             }
@@ -62,11 +62,15 @@ impl Registrar {
     }
 
     /// The [activity log](super::changes) knows the latest edit, because it ignores a restart with outdated files.
-    async fn check_registration(&self) -> Result<Registration, StoreError> {
+    /// Once the hosts that made the edit have been away for `alert_after`, the log returns to this daemon's definitions.
+    async fn check_registration(&self, noticed_at: BootInstant) -> Result<Registration, StoreError> {
         let (jobs, extensions, host) = (self.jobs.current(), self.db.extensions(), &self.ctx.host);
         let registrations = jobs.registrations(host, &jobs);
         if jobs.is_empty() || extensions.policies().are_registered(&host.name, &registrations).await? {
             return Ok(Registration::Intact);
+        }
+        if BootInstant::now().since(noticed_at) >= jobs.settings.alerts.after {
+            ChangeRecorder::record_departures(&self.db.store, &host.name, &self.jobs).await?;
         }
         let latest = extensions.activity().versions().await?;
         let is_outdated =

@@ -67,10 +67,7 @@ async fn prune_round(ctx: &Context, db: &Database, jobs: &JobRegistry, membershi
 /// A job can also change without a reload, when the last host that has one of its definitions leaves.
 async fn end_round(ctx: &Context, db: &Database, jobs: &JobRegistry) -> Result<(), StoreError> {
     db.extensions().queues().prune_queues().await?;
-    let recorder = ChangeRecorder::read(&db.store, &ctx.host.name).await?;
-    let registered = jobs.registered();
-    // During a reload, the recorded versions may be newer than the registered ones.
-    if registered.digest == jobs.current().digest { recorder.record_departures(&registered).await } else { Ok(()) }
+    ChangeRecorder::record_departures(&db.store, &ctx.host.name, jobs).await
 }
 
 /// Prunes stored output in small steps. The leader does so at the same interval as for the history. Any daemon does so

@@ -323,7 +323,8 @@ impl Model<'_> {
     /// How many entries the activity log may have for one kind of change of a job. No rule demands exactly one for each
     /// edit: a host can load an edit after another has loaded the next one, and then truly changes the definition again.
     /// So does a host with an older file while no daemon has a newer one, and once more when it catches up. After a
-    /// suspension, no other daemon counts as live until its next heartbeat.
+    /// suspension, no other daemon counts as live until its next heartbeat. The older files of a new host cannot be told
+    /// from a rollback that replaces the hosts.
     pub fn allowed_change_entries(&self) -> usize {
         let edits = self.trace.versions.len() - 1;
         let loads = || {
@@ -335,8 +336,9 @@ impl Model<'_> {
         let is_left_alone = |(version, older): &(usize, &Period)| {
             let newer = || loads().filter(|(other, _)| other > version).map(|(_, period)| period);
             let has_newer = |time: Time| newer().any(|it| it.from <= time && time < it.to);
+            let was_just = |state| self.was(&older.of, state, older.from - SECOND, older.from);
             newer().any(|it| it.to < older.to && !has_newer(it.to.max(older.from)))
-                || has_newer(older.from) && self.was(&older.of, State::Suspended, older.from - SECOND, older.from)
+                || has_newer(older.from) && (was_just(State::Suspended) || was_just(State::Forgotten))
         };
         let rollbacks = loads().filter(is_left_alone).count();
         2 * rollbacks + if edits > 1 { edits * self.scenario.hosts.len() } else { edits }
