@@ -20,6 +20,9 @@ const RECENT_SUCCESSES: u32 = 50;
 /// Of each job that shares a lock, this many runs can excuse another job.
 const RECENT_HOLDS: u32 = 500;
 
+/// How long a run may hold its lock without a recorded start. Its host may have started it and lost the database.
+const UNRECORDED_START: Duration = Duration::from_secs(60);
+
 /// A run without a limit of its own that takes far longer than usual.
 #[derive(Clone, Debug)]
 pub(crate) struct HungRun {
@@ -101,10 +104,11 @@ struct Hold {
 }
 
 impl Hold {
-    /// A run that is claimed holds its lock with good reason only during its retry delay.
+    /// A run that is claimed holds its lock with good reason only during its retry delay, and for a moment after it.
     fn of_active(run: RunRow, now: DateTime<Utc>) -> Option<Self> {
-        let started_at = run.started_at.or(run.not_before).filter(|_| run.state != RunState::Waiting)?;
-        let period = run.claimed_at?..if run.started_at.is_some() { now } else { started_at };
+        let claimed_at = run.claimed_at.filter(|_| run.state != RunState::Waiting)?;
+        let started_at = run.started_at.unwrap_or(claimed_at.max(run.not_before.unwrap_or(claimed_at)));
+        let period = claimed_at..if run.started_at.is_some() { now } else { started_at + UNRECORDED_START };
         Some(Self { subject: Subject::new(&run.job, &run.target), lock: lock_key(&run.resource), period, started_at })
     }
 }
