@@ -173,8 +173,12 @@ pub(crate) fn problems(status: &ClusterStatus, inputs: &HealthInputs, now: DateT
     // An operator who paused or disabled a job does not expect it to run. A run that hangs still needs attention.
     let paused = paused_jobs(status);
     let is_suspended = |job: &str| paused.contains(job) || definitions.is_disabled(job);
-    let needs_attention =
-        |problem: &Problem| problem.kind == Kind::TooLong || !problem.job.as_deref().is_some_and(is_suspended);
+    let needs_attention = |problem: &Problem| match (problem.kind, problem.job.as_deref()) {
+        (Kind::TooLong, _) | (_, None) => true,
+        // As for the alert, the definitions of stopped hosts count too.
+        (Kind::Late, Some(job)) if inputs.is_enabled_somewhere(job) => !paused.contains(job),
+        (_, Some(job)) => !is_suspended(job),
+    };
     of_jobs.retain(needs_attention);
     let muted: HashSet<_> = inputs.mutes.iter().map(|mute| mute.job.as_str()).collect();
     for blocked in inputs.blocked.iter().filter(|blocked| !is_suspended(&blocked.job)) {

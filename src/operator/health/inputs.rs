@@ -82,6 +82,11 @@ impl HealthInputs {
         Ok((inputs.with_runs(store, runs).await?, status))
     }
 
+    /// Whether a host that is live, dead or stopped has the job enabled.
+    pub(super) fn is_enabled_somewhere(&self, job: &str) -> bool {
+        self.host_jobs.iter().any(|host| !host.is_forgotten && host.jobs.get(job).is_some_and(|job| !job.disabled))
+    }
+
     async fn read_runs(store: &SharedStore) -> Result<Vec<Attempt>, StoreError> {
         Extensions::of(store).health().latest_runs(STREAK).await
     }

@@ -22,12 +22,9 @@ pub(super) fn endless_window(inputs: &HealthInputs, min_age: TimeDelta, now: Dat
 
 /// Returns the pauses of enabled jobs that seem to be forgotten, oldest first.
 pub(super) fn endless_pauses(inputs: &HealthInputs, now: DateTime<Utc>) -> impl Iterator<Item = Problem> {
-    let is_enabled = |job: &&str| {
-        inputs.host_jobs.iter().any(|host| !host.is_forgotten && host.jobs.get(*job).is_some_and(|job| !job.disabled))
-    };
     let old = inputs.pause_windows.iter().filter(move |it| it.until.is_none() && now - it.from >= FORGOTTEN_PAUSE);
     old.filter_map(move |pause| {
-        let job = pause.job.as_deref().filter(is_enabled)?;
+        let job = pause.job.as_deref().filter(|job| inputs.is_enabled_somewhere(job))?;
         let name = argument(job);
         let opening = format!("Job {job} has been paused without an end ");
         let cause = format!("since {}", timestamp::display(pause.from));

@@ -12,9 +12,10 @@ use crate::job::{ExpectedDuration, JobName, Placement, RunOn};
 use crate::lock::FencingToken;
 use crate::operator::HostRoster;
 use crate::operator::history::Entry;
-use crate::operator::lateness::HungRun;
+use crate::operator::lateness::{HungRun, LateJob};
 use crate::store::members::AbsentHost;
 use crate::store::pause_windows::PauseWindow;
+use crate::store::watches::Subject;
 use crate::store::{Attempt, HeldBy, MissedRow, PausedJob, TokenCounter};
 use crate::trigger::{Origin, RangeKind, Target, TriggerKind};
 
@@ -189,6 +190,24 @@ fn a_stopped_host_is_a_problem_only_while_a_watched_job_needs_it() {
     assert_eq!(cluster.kinds(), []);
     cluster.inputs.absent[0].has_died = true;
     assert_eq!(cluster.kinds(), [Kind::DeadHost]);
+}
+
+#[test]
+fn a_disabled_job_is_shown_as_late_while_a_stopped_host_has_it_enabled() {
+    let mut cluster = Cluster::with(JobOutline { disabled: true, ..JobOutline::default() });
+    let subject = Subject::new("job", &Target::fleet());
+    cluster.inputs.late.push(LateJob { subject, due_at: ago(HOUR), cause: "No host can run it".to_owned() });
+    assert_eq!(cluster.kinds(), []);
+    cluster
+        .inputs
+        .host_jobs
+        .push(HostJobs { schedule_digest: "old".to_owned(), ..host_jobs("b", JobOutline::default()) });
+    assert_eq!(cluster.kinds(), [Kind::Late]);
+    cluster.inputs.host_jobs[1].is_forgotten = true;
+    assert_eq!(cluster.kinds(), []);
+    cluster.inputs.host_jobs[1].is_forgotten = false;
+    cluster.status.paused.push(PausedJob { job: "job".to_owned(), from: ago(0), until: None, by: None, reason: None });
+    assert_eq!(cluster.kinds(), []);
 }
 
 #[test]

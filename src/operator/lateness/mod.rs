@@ -40,7 +40,7 @@ const START_RECORDED_WITHIN: TimeDelta = TimeDelta::seconds(2);
 pub(crate) struct LateJob {
     pub subject: Subject,
     pub due_at: DateTime<Utc>,
-    cause: String,
+    pub(super) cause: String,
 }
 
 impl LateJob {
