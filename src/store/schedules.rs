@@ -142,7 +142,9 @@ const UNSETTLED: Sql = Sql::Composed(|dialect| {
     select(&format!("f.job {} AND f.applied_until > p.caught_up_through", dialect.in_list("$1")))
 });
 
+/// Any host's copy does the work of the fleet, but a host's own work is done only by a run on that host.
 const WITH_OTHER_RUN_ON: Sql = Sql::Same(
     "SELECT DISTINCT scheduled_at FROM runs
-WHERE job = $1 AND scheduled_at > $3 AND scheduled_at <= $4 AND origin = 'schedule' AND (target = '') <> ($2 = '')",
+WHERE job = $1 AND scheduled_at > $3 AND scheduled_at <= $4 AND origin = 'schedule'
+  AND CASE WHEN $2 = '' THEN target <> '' ELSE target = '' AND host = $2 END",
 );

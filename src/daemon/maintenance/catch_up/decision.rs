@@ -86,7 +86,7 @@ pub(super) struct Records {
     pub holding_pauses: Vec<DateTime<Utc>>,
     /// Set if triggers without a record may be older than [`JobProgress::former`], or the target is retired.
     pub schedules: Option<RegisteredSchedule>,
-    /// The times of the former schedules that a host with another `run_on` has claimed. They were not missed.
+    /// The times of the former schedules that have a run under another `run_on`, in any state. They need no second record.
     pub with_other_run_on: Vec<DateTime<Utc>>,
 }
 
