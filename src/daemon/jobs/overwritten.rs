@@ -11,8 +11,9 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use super::{ChangeRecorder, Registrar};
-use crate::clock::{Backoff, BootInstant};
+use crate::clock::Backoff;
 use crate::fleet::{HostRow, InstanceId, NO_JOBS_DIGEST};
+use crate::operator::HostRoster;
 use crate::store::{JobRegistration, StoreError};
 
 /// The job sets of the other live daemons, as of the last heartbeat.
@@ -48,11 +49,10 @@ impl Registrar {
         loop {
             self.jobs.others.one_is_gone.notified().await;
             let mut backoff = Backoff::new(Duration::from_secs(5), Duration::from_secs(60));
-            let noticed_at = BootInstant::now();
             loop {
                 self.db.health.until_reachable().await;
                 self.db.restore.until_behind_is(false).await;
-                match self.db.health.on_error(self.check_registration(noticed_at).await) {
+                match self.db.health.on_error(self.check_registration().await) {
                     Some(Registration::Overwritten) if !self.ctx.is_stopping() => return,
                     Some(Registration::Intact | Registration::Overwritten) => break,
                     Some(Registration::Outdated) | None => tokio::time::sleep(backoff.next_jittered()).await,
@@ -62,19 +62,29 @@ impl Registrar {
     }
 
     /// The [activity log](super::changes) knows the latest edit, because it ignores a restart with outdated files.
-    /// Once the hosts that made the edit have been away for `alert_after`, the log returns to this daemon's definitions.
-    async fn check_registration(&self, noticed_at: BootInstant) -> Result<Registration, StoreError> {
+    /// Once the hosts with that edit have left, the log returns to this daemon's definitions.
+    async fn check_registration(&self) -> Result<Registration, StoreError> {
         let (jobs, extensions, host) = (self.jobs.current(), self.db.extensions(), &self.ctx.host);
         let registrations = jobs.registrations(host, &jobs);
         if jobs.is_empty() || extensions.policies().are_registered(&host.name, &registrations).await? {
             return Ok(Registration::Intact);
         }
-        if BootInstant::now().since(noticed_at) >= jobs.settings.alerts.after {
+        if self.have_absent_hosts_left(jobs.settings.alerts.after).await? {
             ChangeRecorder::record_departures(&self.db.store, &host.name, &self.jobs).await?;
         }
         let latest = extensions.activity().versions().await?;
         let is_outdated =
             |job: &JobRegistration| latest.get(job.job.as_str()).is_some_and(|it| it.digest() != job.digest);
         Ok(if registrations.iter().any(is_outdated) { Registration::Outdated } else { Registration::Overwritten })
+    }
+
+    /// Whether every absent daemon has stopped or been forgotten, longer ago than a restart takes. Such a daemon registers
+    /// its jobs if it returns. One that seems dead may only be cut off, and would not.
+    async fn have_absent_hosts_left(&self, restart_time: Duration) -> Result<bool, StoreError> {
+        if !HostRoster::read(&self.db.store).await?.gone.is_empty() {
+            return Ok(false);
+        }
+        let records = self.db.extensions().health().daemon_records().await?;
+        Ok(records.daemons.iter().filter_map(|daemon| daemon.removed_at).all(|at| at + restart_time <= records.now))
     }
 }
