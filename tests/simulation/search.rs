@@ -17,7 +17,7 @@ use super::cluster::{open_options, play};
 use super::runtime::{Time, now};
 use super::scenario::{Scenario, parse_time};
 use super::trace::State;
-use super::{POSTGRES_VARIABLE, generate, host};
+use super::{POSTGRES_VARIABLE, aged, generate, host};
 use crate::store::test_support::{administer_postgres, control_postgres_clock};
 use crate::store::{self, Location};
 
@@ -27,6 +27,9 @@ const DIRECTORY_VARIABLE: &str = "CRONLATCH_SIMULATION_DIRECTORY";
 /// Lets a child keep the memory that it frees. SQLite's temporary tables otherwise make the heap shrink and grow again.
 const MALLOC_SETTINGS: &str =
     "glibc.malloc.trim_threshold=268435456:glibc.malloc.mmap_threshold=33554432:glibc.malloc.tcache_count=4096";
+
+/// A migration marks the start of the daemons' records with the real time. That must precede every scenario.
+const BACKDATE_MIGRATION: &str = "UPDATE former_daemons SET removed_at = '2027-01-01T00:00:00.000Z'";
 
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub struct Report {
@@ -72,10 +75,11 @@ impl Template {
             None => Location::Sqlite { path: template.directory.path().join("cronlatch.db") },
         };
         block_on(async {
-            let store = store::open(&open_options(location)).unwrap();
+            let store = store::open(&open_options(location.clone())).unwrap();
             store.migrate().await.unwrap();
             while !store.index_history().await.unwrap() {}
             drop(store);
+            aged::execute(&location, BACKDATE_MIGRATION).await;
             // SQLite closes its files on another thread.
             while template.directory.path().join("cronlatch.db-wal").exists() {
                 tokio::time::sleep(std::time::Duration::from_millis(5)).await;
