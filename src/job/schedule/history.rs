@@ -57,11 +57,15 @@ impl ScheduleHistory {
     }
 
     /// Returns each known former schedule with the times `(after, through]` to which it applied, oldest first.
+    ///
+    /// A period without a schedule shortens no other. If a host registers an edit only after another host has registered
+    /// a later change of `run_on`, the time before that edit is stored a second time, as unknown.
     pub(crate) fn former(&self) -> impl Iterator<Item = (&Schedule, DateTime<Utc>, DateTime<Utc>)> {
-        let previous_ends = [DateTime::UNIX_EPOCH].into_iter().chain(self.former.iter().map(|period| period.until));
-        self.former.iter().zip(previous_ends).filter_map(|(period, previous_end)| {
-            let after = period.since.map_or(previous_end, |since| since.max(previous_end));
-            Some((period.schedule.as_ref()?, after, period.until))
+        let known = self.former.iter().filter_map(|period| Some((period.schedule.as_ref()?, period)));
+        known.scan(DateTime::UNIX_EPOCH, |previous_end, (schedule, period)| {
+            let after = period.since.unwrap_or(*previous_end).max(*previous_end);
+            *previous_end = period.until;
+            Some((schedule, after, period.until))
         })
     }
 
@@ -128,6 +132,14 @@ mod tests {
         let due = Vec::from_iter((0..53).filter(|minute| history().was_due(at(*minute))));
         assert_eq!(due, [0, 10, 20, 28, 32, 36, 40, 51, 52]);
         assert_eq!(Vec::from_iter(history().former_times(at(10)..at(40))), [10, 20, 28, 32, 36].map(at));
+    }
+
+    #[test]
+    fn an_unknown_period_does_not_hide_a_known_one_that_covers_it() {
+        let mut history = history();
+        history.add(FormerPeriod { schedule: None, since: None, until: at(15) });
+        history.add(FormerPeriod { schedule: None, since: Some(at(25)), until: at(35) });
+        assert_eq!(Vec::from_iter(history.former_times(at(0)..at(50))), [0, 10, 20, 28, 32, 36, 40].map(at));
     }
 
     #[test]
