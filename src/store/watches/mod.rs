@@ -205,7 +205,8 @@ pub trait Watches: Send + Sync {
     /// Returns the definitions that have one of these job names or [lock keys](lock_key).
     async fn definitions(&self, jobs: &[&str], locks: &[&str]) -> Result<Vec<Definition>, StoreError>;
 
-    /// Of each subject's newest `limit` started runs, returns those that had not ended by the given time.
+    /// Of each subject's newest `limit` started runs, and as many that precede its oldest owed one, returns those that had
+    /// not ended by the given time.
     async fn started_runs(&self, since: &[(Subject, DateTime<Utc>)], limit: u32) -> Result<StartedRuns, StoreError>;
 
     /// Leaves out the times that have no run.

@@ -220,13 +220,25 @@ fn join_runs(dialect: Dialect, selection: &str) -> String {
     }
 }
 
-/// Reads the trigger index backwards, through at most 5,000 runs of a job that keeps being skipped. A run in the future
-/// was recorded under a wrong clock.
+/// A backlog starts oldest first, and newer times can pass it. So its latest starts are not those of the newest times,
+/// but the ones just before its oldest waiting run. A run in the future was recorded under a wrong clock.
 pub(super) const STARTED_RUNS: Sql = Sql::Composed(|dialect| {
+    let latest = latest_time(dialect);
+    // Without the sum, PostgreSQL might look for the minimum by walking through the job's history.
+    let time = dialect.pick("o.scheduled_at + interval '0'", "o.scheduled_at");
+    let oldest_owed = format!(
+        "(SELECT min({time}) FROM runs o {} WHERE o.job = i.job AND o.target = i.target AND o.owed = true
+          AND o.state IN ('waiting', 'claimed', 'running') AND o.state = 'waiting' AND {time} <= {latest})",
+        dialect.indexed_by("runs_open_by_job")
+    );
+    format!("{}\nUNION\n{}", started_up_to(dialect, &latest), started_up_to(dialect, &oldest_owed))
+});
+
+/// Reads the trigger index backwards from `time`, through at most 5,000 runs of a job that keeps being skipped.
+fn started_up_to(dialect: Dialect, time: &str) -> String {
     let newest = format!(
-        "FROM runs n WHERE n.job = i.job AND n.target = i.target AND n.scheduled_at <= {}
-        ORDER BY n.scheduled_at DESC LIMIT 5000) s WHERE s.started_at IS NOT NULL AND s.state <> 'skipped' LIMIT $1",
-        latest_time(dialect)
+        "FROM runs n WHERE n.job = i.job AND n.target = i.target AND n.scheduled_at <= {time}
+        ORDER BY n.scheduled_at DESC LIMIT 5000) s WHERE s.started_at IS NOT NULL AND s.state <> 'skipped' LIMIT $1"
     );
     let runs = match dialect {
         Dialect::Postgres => format!("LATERAL (SELECT s.* FROM (SELECT n.* {newest}) r"),
@@ -244,7 +256,7 @@ FROM {} CROSS JOIN {runs} WHERE r.finished_at IS NULL OR r.finished_at > i.at",
         start(dialect),
         subjects_table(dialect, 2)
     )
-});
+}
 
 /// The rows of a manual rerun have the time of its request.
 pub(super) const PROGRESS: Sql = Sql::Composed(|dialect| {
