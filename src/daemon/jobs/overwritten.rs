@@ -7,6 +7,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use chrono::{DateTime, Utc};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
@@ -16,23 +17,39 @@ use crate::fleet::{HostRow, InstanceId, NO_JOBS_DIGEST};
 use crate::operator::HostRoster;
 use crate::store::{JobRegistration, StoreError};
 
-/// The job sets of the other live daemons, as of the last heartbeat.
+/// Watches the job sets of the other live daemons.
 #[derive(Debug, Default)]
 pub(crate) struct OtherJobSets {
-    digests: Mutex<BTreeSet<String>>,
+    last_heartbeat: Mutex<Sighting>,
     one_is_gone: Notify,
+}
+
+/// The other live daemons at one heartbeat.
+#[derive(Debug, Default)]
+struct Sighting {
+    at: Option<DateTime<Utc>>,
+    instances: BTreeSet<InstanceId>,
+    digests: BTreeSet<String>,
 }
 
 impl OtherJobSets {
     pub(crate) fn on_heartbeat(&self, own: InstanceId, live: &[HostRow]) {
-        let others = live.iter().filter(|host| host.instance != own && host.schedule_digest != NO_JOBS_DIGEST);
-        let present = BTreeSet::from_iter(others.map(|host| host.schedule_digest.clone()));
-        let mut digests = self.digests.lock();
+        let others = || live.iter().filter(|host| host.instance != own && host.schedule_digest != NO_JOBS_DIGEST);
+        let own_row = live.iter().find(|host| host.instance == own);
+        let present = Sighting {
+            at: own_row.map(|host| host.seen_at),
+            instances: others().map(|host| host.instance).collect(),
+            digests: others().map(|host| host.schedule_digest.clone()).collect(),
+        };
+        let last = std::mem::replace(&mut *self.last_heartbeat.lock(), present);
         let is_gone = |digest: &String| live.iter().all(|host| host.schedule_digest != *digest);
-        if digests.iter().any(is_gone) {
+        // A daemon that was cut off registers each of its reloads in turn, and no heartbeat need show the earlier ones.
+        // While job sets still differ, one of them has yet to go.
+        let has_returned = |host: &HostRow| !last.instances.contains(&host.instance) && Some(host.started_at) < last.at;
+        let agrees = |host: &HostRow| own_row.is_some_and(|own| own.schedule_digest == host.schedule_digest);
+        if last.digests.iter().any(is_gone) || others().any(has_returned) && others().all(agrees) {
             self.one_is_gone.notify_one();
         }
-        *digests = present;
     }
 }
 
@@ -44,7 +61,7 @@ enum Registration {
 }
 
 impl Registrar {
-    /// Waits until the jobs have to be registered again. It sends statements only after a job set has left the cluster.
+    /// Waits until the jobs have to be registered again. It sends statements only after a job set may have left.
     pub(super) async fn until_overwritten(&self) {
         loop {
             self.jobs.others.one_is_gone.notified().await;
