@@ -44,7 +44,7 @@ impl OtherJobSets {
         let last = std::mem::replace(&mut *self.last_heartbeat.lock(), present);
         let is_gone = |digest: &String| live.iter().all(|host| host.schedule_digest != *digest);
         // A daemon that was cut off registers each of its reloads in turn, and no heartbeat need show the earlier ones.
-        // While job sets still differ, one of them has yet to go.
+        // While job sets still differ, one of them has yet to go. An edit and its revert within a short outage go unnoticed.
         let has_returned = |host: &HostRow| !last.instances.contains(&host.instance) && Some(host.started_at) < last.at;
         let agrees = |host: &HostRow| own_row.is_some_and(|own| own.schedule_digest == host.schedule_digest);
         if last.digests.iter().any(is_gone) || others().any(has_returned) && others().all(agrees) {

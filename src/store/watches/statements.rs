@@ -221,7 +221,8 @@ fn join_runs(dialect: Dialect, selection: &str) -> String {
 }
 
 /// A backlog starts oldest first, and newer times can pass it. So its latest starts are not those of the newest times,
-/// but the ones just before its oldest waiting run. A run in the future was recorded under a wrong clock.
+/// but the ones just before its oldest waiting run. They are not found while a still older run waits for one host. A run
+/// in the future was recorded under a wrong clock.
 pub(super) const STARTED_RUNS: Sql = Sql::Composed(|dialect| {
     let latest = latest_time(dialect);
     // Without the sum, PostgreSQL might look for the minimum by walking through the job's history.
