@@ -82,7 +82,8 @@ fn is_blocked(model: &Model<'_>, row: &Row) -> bool {
             && (from..=to).contains(&it.created)
             && model.hosts().any(|host| !model.has_room(host, from, to))
     };
-    // A retry keeps the lock during its delay. If its host fails meanwhile, the next claim overwrites that record.
+    // A retry keeps the lock during its delay, and then while it waits up to `start_deadline` for a run slot. If its host
+    // fails meanwhile or stays full, the next claim overwrites that record.
     let was_delayed = |it: &Row| {
         if it.kind != "retry" || row.blocked_by.as_ref() != Some(&it.id) {
             return false;
@@ -91,7 +92,12 @@ fn is_blocked(model: &Model<'_>, row: &Row) -> bool {
         previous.and_then(|earlier| model.execution(earlier)).is_some_and(|process| {
             let fault = model.during(&process.host, &[State::Cut, State::Down]).next(it.inserted);
             let ttl = process.definition.duration("ttl").unwrap_or(180 * SECOND);
-            fault <= it.created && (it.inserted..=fault + ttl).contains(&to)
+            let job = &process.definition;
+            let given_up = it.inserted + job.longest_retry_delay(it.attempt) + job.start_deadline();
+            let waited_for_slot = job.text("retry_on") != "other_host"
+                && (it.inserted..=given_up).contains(&to)
+                && !model.has_room(&process.host, to, to);
+            waited_for_slot || fault <= it.created && (it.inserted..=fault + ttl).contains(&to)
         })
     };
     let waits = |it: &Row| it.inserted <= to && from <= it.waited_until() && may_have_host(model, it, to);

@@ -215,7 +215,9 @@ fn no_starvation(model: &Model<'_>) {
         let has_room = hosts.iter().any(|host| model.has_room(host, row.created, to));
         let is_held = |at: Time| model.holders(&row.lock, at, at).any(|it| it.claimed < Some(at - 5 * SECOND));
         let is_later = |it: &&Row| {
-            it.kind != "retry" && it.created > from && it.claimed.is_some_and(|at| at < to && (has_room || is_held(at)))
+            it.kind != "retry"
+                && it.inserted > from
+                && it.claimed.is_some_and(|at| at < to && (has_room || is_held(at)))
         };
         let is_online = |it: &&Row| model.execution(it).is_some() && !model.may_be_offline_run(it);
         let is_in_time = |it: &&Row| it.claimed.is_some_and(|at| !row.has_just_timed_out(job, at));
