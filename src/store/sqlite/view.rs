@@ -21,6 +21,9 @@ use crate::store::StoreError;
 const CONFIRM_FOR: Duration = Duration::from_secs(2);
 const CONFIRM_INTERVAL: Duration = Duration::from_millis(20);
 
+/// The kernel lists locks a page at a time, so one reading can lack a lock if unrelated ones are released meanwhile.
+const READINGS: usize = 3;
+
 /// Rejects a file that is mounted without its directory. Its other users need not be visible, nor running at this time.
 pub(super) fn refuse_mounted_file(path: &Path) -> Result<(), StoreError> {
     // A missing file is created or reported by the first call.
@@ -74,7 +77,10 @@ pub(super) async fn refuse_other_views(path: &Path) -> Result<(), StoreError> {
 
 /// Every connection in WAL mode keeps a lock on both files (sqlite.org, "WAL-mode File Format").
 fn processes_with_another_view(file: &Path) -> BTreeSet<u32> {
-    let locks = file_locks::read();
-    let holders = |file: &Path| file_locks::holders(&locks, LockKind::Posix, file);
-    &holders(file) ^ &holders(&companion(file, "-shm"))
+    let with_one_lock = |_| {
+        let locks = file_locks::read();
+        let holders = |file: &Path| file_locks::holders(&locks, LockKind::Posix, file);
+        &holders(file) ^ &holders(&companion(file, "-shm"))
+    };
+    (0..READINGS).flat_map(with_one_lock).collect()
 }
