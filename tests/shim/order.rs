@@ -126,6 +126,9 @@ async fn term_ends_a_script_that_forks_all_the_time() {
     for _ in 0..if is_long() { 1_000 } else { 20 } {
         let mut child = stage.start("sh busy & sh busy; echo >> next").await;
         let mut output = child.take_output().unwrap();
+        // dash blocks signals before it starts a command, which can therefore begin after TERM and last until KILL.
+        // So both scripts must have started.
+        wait_for_output(&mut output.stderr).await;
         wait_for_output(&mut output.stderr).await;
         child.terminate(BootInstant::now() + 2 * WAIT_TIMEOUT);
         wait_for_end(&mut child).await;
