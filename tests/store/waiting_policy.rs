@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use chrono::{DateTime, Utc};
 use cronlatch::config::load_jobs;
+use cronlatch::job::JobName;
 use cronlatch::store::{
     CatchUpPlan, Claim, Claimed, LateRun, ManualRequest, PauseRequest, RunKey, RunResult, Taken, WhenHeld,
 };
@@ -34,6 +35,7 @@ on_both_databases!(
     a_pause_closes_runs_and_requests_but_not_retries,
     a_request_that_a_pause_closes_gets_a_run_id_of_that_time,
     a_success_reaches_the_downstream_jobs_that_the_cluster_defines,
+    a_job_keeps_its_policy_while_one_host_has_disabled_it,
     a_change_of_run_on_does_not_let_a_job_overlap,
 );
 
@@ -430,6 +432,21 @@ async fn a_success_reaches_the_downstream_jobs_that_the_cluster_defines(db: &Tes
     load(&other, &[UP]).await;
     other.store.finish(&run, &success(), &[downstream_job("down", &["up"])]).await.unwrap();
     assert_eq!(states(db, "down").await.len(), 2, "the job was removed during the run");
+}
+
+async fn a_job_keeps_its_policy_while_one_host_has_disabled_it(db: &TestDb) {
+    const ENABLED: (&str, &str) = ("down", "after = ['up']\nsame_host = true");
+    const DISABLED: (&str, &str) = ("down", "after = ['up']\nsame_host = true\nenabled = false");
+    let (one, other) = (host_with(db, &[UP, ENABLED]).await, Host::new(db, "web-2"));
+    load(&other, &[UP, DISABLED]).await;
+    let upstream = one.store.policies().unwrap().same_host_upstream(&JobName::new("down").unwrap()).await;
+    assert_eq!(upstream.unwrap(), ["up"]);
+
+    assert_eq!(succeed(&other, &other.run(&other.claim("up", ago(2))).await).await.len(), 1);
+    assert!(run_waiting(&one, "down").await.is_empty(), "the upstream run was on the other host");
+
+    load(&one, &[UP, DISABLED]).await;
+    assert!(succeed(&one, &one.run(&one.claim("up", ago(1))).await).await.is_empty());
 }
 
 async fn a_change_of_run_on_does_not_let_a_job_overlap(db: &TestDb) {

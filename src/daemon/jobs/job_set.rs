@@ -205,13 +205,14 @@ impl JobSet {
         jobs.map(|job| (&job.name, if job.enabled { job.after.as_slice() } else { &[] })).collect()
     }
 
+    /// Returns all jobs, including disabled ones, with the digests of their definitions.
+    pub(crate) fn all_definitions(&self) -> impl Iterator<Item = (&Job, &str)> {
+        self.jobs.values().map(|entry| (&**entry.job, entry.digest.as_str()))
+    }
+
     /// Returns the enabled jobs with the digests of their definitions.
     pub(crate) fn definitions(&self) -> Vec<(&Job, &str)> {
-        self.jobs
-            .values()
-            .filter(|entry| entry.job.enabled)
-            .map(|entry| (&**entry.job, entry.digest.as_str()))
-            .collect()
+        self.all_definitions().filter(|(job, _)| job.enabled).collect()
     }
 
     /// Returns each job's `alert_if_no_success`, if this host accounts for the job.

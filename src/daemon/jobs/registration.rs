@@ -41,7 +41,7 @@ impl Registrar {
     /// Registers the waiting policies. A job whose lock the database's encoding cannot represent never runs, so its policy
     /// is left out and does not keep the other jobs from being registered.
     async fn register_policies(&self, jobs: &JobSet) -> Result<(), StoreError> {
-        let (extensions, definitions) = (self.db.extensions(), jobs.definitions());
+        let (extensions, definitions) = (self.db.extensions(), Vec::from_iter(jobs.all_definitions()));
         match extensions.policies().register_policies(&definitions).await {
             Err(error) if error.is_untranslatable() => {}
             result => return result,

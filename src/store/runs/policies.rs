@@ -21,8 +21,10 @@ use crate::trigger::{RunId, RunState, WaitPolicy};
 /// Operations on waiting policies.
 #[async_trait]
 pub trait Policies: Send + Sync {
-    /// Stores the policies of enabled jobs, each with the digest of its definition. They apply once that digest is
+    /// Stores the policies of jobs, each with the digest of its definition. They apply once that digest is
     /// [registered](crate::store::Jobs::register). Idempotent.
+    ///
+    /// A disabled job is not downstream of any other. It has a policy because other hosts may still run it.
     async fn register_policies(&self, jobs: &[(&Job, &str)]) -> Result<(), StoreError>;
 
     /// Records which jobs a new daemon has, and returns whether [registering](crate::store::Jobs::register) them would
@@ -74,11 +76,12 @@ impl<B: Backend> Policies for B {
         let (mut entries, mut cluster_locks, mut same_hosts) = (Vec::new(), Vec::new(), Vec::new());
         for &(job, digest) in jobs {
             let (policy, keys) = (WaitPolicy::of(job), decode_keys(job)?);
-            entries.extend(job.after.iter().map(|upstream| (job, digest, upstream.as_str())));
+            let upstreams = if job.enabled { job.after.as_slice() } else { &[] };
+            entries.extend(upstreams.iter().map(|upstream| (job, digest, upstream.as_str())));
             let waits_by_default = policy.lock_wait().is_none() && policy.max_backlog == 0 && job.start_delay.is_zero();
             // A backfill takes the lock and the number of crash reruns from here.
             let is_default = waits_by_default && job.max_reruns() == 0 && job.resource == job.name.own_lock();
-            if job.after.is_empty() && (!is_default || keys.cluster_lock) {
+            if upstreams.is_empty() && (!is_default || keys.cluster_lock || keys.same_host) {
                 entries.push((job, digest, ""));
             }
             cluster_locks.resize(entries.len(), keys.cluster_lock);
@@ -137,8 +140,10 @@ impl<B: Backend> Policies for B {
     }
 
     async fn same_host_upstream(&self, job: &JobName) -> Result<Vec<String>, StoreError> {
+        // A disabled definition names no upstream job, so those of the job's other definitions count.
         const SQL: Sql = Sql::Same(
-            "SELECT p.upstream FROM jobs j JOIN job_policies p ON p.job = j.name AND p.digest = j.digest
+            "SELECT DISTINCT u.upstream FROM jobs j JOIN job_policies p ON p.job = j.name AND p.digest = j.digest
+JOIN job_policies u ON u.job = p.job AND u.upstream <> '' AND (u.digest = p.digest OR p.upstream = '')
 WHERE j.name = $1 AND p.same_host",
         );
         self.read("read a job's upstream jobs", SQL).bind(job).map(|row| column(row, "upstream")).await
