@@ -9,6 +9,7 @@ use super::backend::{Backend, List, Sql};
 use super::rows::{Row, column};
 use super::{JobRegistration, StoreError};
 use crate::fleet::{HostName, InstanceId};
+use crate::job::Job;
 
 const OPERATION: &str = "register jobs";
 
@@ -43,6 +44,19 @@ pub(super) async fn are_registered(
         }
     }
     Ok(unconfirmed.values().all(|(_, is_unconfirmed)| !is_unconfirmed))
+}
+
+/// See [`Policies::has_retired_copy`](super::runs::policies::Policies::has_retired_copy).
+pub(super) async fn has_retired_copy(
+    backend: &impl Backend,
+    host: &HostName,
+    jobs: &[(&Job, &str)],
+) -> Result<bool, StoreError> {
+    let columns = [
+        ("job", List::Texts(jobs.iter().map(|(job, _)| job.name.as_str()).collect())),
+        ("digest", List::Texts(jobs.iter().map(|(_, digest)| *digest).collect())),
+    ];
+    backend.read("check the registered jobs", RETIRED_COPY).unprepared().bind(host).bind(columns).has_row().await
 }
 
 /// See [`Policies::forget_other_jobs`](super::runs::policies::Policies::forget_other_jobs).
@@ -98,6 +112,16 @@ WHERE EXISTS (SELECT FROM schedules_read WHERE instance = $1)",
     sqlite: concat!("
 DELETE FROM job_definitions WHERE instance = $1 AND job NOT IN (SELECT i.job FROM ", json_table!("$2", [job, digest]), ")"),
 };
+
+/// `CROSS JOIN` makes SQLite look each job up by its key.
+const RETIRED_COPY: Sql = Sql::Composed(|dialect| {
+    let jobs = dialect.pick("unnest($2::text[], $3::text[]) AS i (job, digest)", json_table!("$2", [job, digest]));
+    format!(
+        "SELECT 1 FROM {jobs} CROSS JOIN job_progress p CROSS JOIN jobs j
+WHERE p.job = i.job AND p.target = $1 AND {} AND j.name = i.job AND j.digest = i.digest LIMIT 1",
+        watermark_is_retired!("p"),
+    )
+});
 
 /// Each job with the watermarks of the fleet and of host `$1`. A registration refreshes `seen_at` after a day.
 const REGISTERED: Sql = Sql::Composed(|dialect| {

@@ -7,47 +7,29 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use chrono::{DateTime, Utc};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use super::{ChangeRecorder, Registrar};
 use crate::clock::Backoff;
 use crate::fleet::{HostRow, InstanceId, NO_JOBS_DIGEST};
+use crate::job::{Job, RunOn};
 use crate::operator::HostRoster;
 use crate::store::{JobRegistration, StoreError};
 
 /// Watches the job sets of the other live daemons.
 #[derive(Debug, Default)]
 pub(crate) struct OtherJobSets {
-    last_heartbeat: Mutex<Sighting>,
+    at_last_heartbeat: Mutex<BTreeSet<String>>,
     one_is_gone: Notify,
-}
-
-/// The other live daemons at one heartbeat.
-#[derive(Debug, Default)]
-struct Sighting {
-    at: Option<DateTime<Utc>>,
-    instances: BTreeSet<InstanceId>,
-    digests: BTreeSet<String>,
 }
 
 impl OtherJobSets {
     pub(crate) fn on_heartbeat(&self, own: InstanceId, live: &[HostRow]) {
-        let others = || live.iter().filter(|host| host.instance != own && host.schedule_digest != NO_JOBS_DIGEST);
-        let own_row = live.iter().find(|host| host.instance == own);
-        let present = Sighting {
-            at: own_row.map(|host| host.seen_at),
-            instances: others().map(|host| host.instance).collect(),
-            digests: others().map(|host| host.schedule_digest.clone()).collect(),
-        };
-        let last = std::mem::replace(&mut *self.last_heartbeat.lock(), present);
-        let is_gone = |digest: &String| live.iter().all(|host| host.schedule_digest != *digest);
-        // A daemon that was cut off registers each of its reloads in turn, and no heartbeat need show the earlier ones.
-        // While job sets still differ, one of them has yet to go. An edit and its revert within a short outage go unnoticed.
-        let has_returned = |host: &HostRow| !last.instances.contains(&host.instance) && Some(host.started_at) < last.at;
-        let agrees = |host: &HostRow| own_row.is_some_and(|own| own.schedule_digest == host.schedule_digest);
-        if last.digests.iter().any(is_gone) || others().any(has_returned) && others().all(agrees) {
+        let others = live.iter().filter(|host| host.instance != own && host.schedule_digest != NO_JOBS_DIGEST);
+        let present = others.map(|host| host.schedule_digest.clone()).collect();
+        let last = std::mem::replace(&mut *self.at_last_heartbeat.lock(), present);
+        if last.iter().any(|digest| live.iter().all(|host| host.schedule_digest != *digest)) {
             self.one_is_gone.notify_one();
         }
     }
@@ -61,10 +43,14 @@ enum Registration {
 }
 
 impl Registrar {
-    /// Waits until the jobs have to be registered again. It sends statements only after a job set may have left.
+    /// Waits until the jobs have to be registered again.
     pub(super) async fn until_overwritten(&self) {
         loop {
-            self.jobs.others.one_is_gone.notified().await;
+            tokio::select! {
+                biased;
+                () = self.jobs.others.one_is_gone.notified() => {}
+                () = self.until_own_copy_is_retired() => {}
+            }
             let mut backoff = Backoff::new(Duration::from_secs(5), Duration::from_secs(60));
             loop {
                 self.db.health.until_reachable().await;
@@ -74,6 +60,26 @@ impl Registrar {
                     Some(Registration::Intact | Registration::Overwritten) => break,
                     Some(Registration::Outdated) | None => tokio::time::sleep(backoff.next_jittered()).await,
                 }
+            }
+        }
+    }
+
+    /// Another daemon can register `run_on = "one"` and then `"every"` too quickly for any heartbeat to show the first, as
+    /// it does with the reloads of an outage. The definition is then correct, but this host's watermark stays retired.
+    ///
+    /// It sends no statement unless this host has its own copy of a job. Cancel safe.
+    async fn until_own_copy_is_retired(&self) {
+        let (host, policies) = (&self.ctx.host, self.db.extensions().policies());
+        let is_own_copy = |(job, _): &(&Job, &str)| job.placement.run_on == RunOn::Every && host.may_run(job);
+        loop {
+            tokio::time::sleep(self.ctx.options.heartbeat).await;
+            self.db.health.until_reachable().await;
+            let jobs = self.jobs.registered();
+            let copies = Vec::from_iter(jobs.all_definitions().filter(is_own_copy));
+            if !copies.is_empty()
+                && self.db.health.on_error(policies.has_retired_copy(&host.name, &copies).await) == Some(true)
+            {
+                return;
             }
         }
     }

@@ -39,6 +39,9 @@ pub trait Policies: Send + Sync {
     /// Returns whether the definitions and watermarks are as this host's registration of the jobs would leave them.
     async fn are_registered(&self, host: &HostName, jobs: &[JobRegistration]) -> Result<bool, StoreError>;
 
+    /// Returns whether the host's own watermark of any of these jobs is retired although the given digest is registered.
+    async fn has_retired_copy(&self, host: &HostName, jobs: &[(&Job, &str)]) -> Result<bool, StoreError>;
+
     /// Forgets that a daemon had any jobs but these, so that registering them removes none. Idempotent.
     async fn forget_other_jobs(&self, instance: InstanceId, jobs: &[JobRegistration]) -> Result<(), StoreError>;
 
@@ -120,6 +123,10 @@ impl<B: Backend> Policies for B {
 
     async fn are_registered(&self, host: &HostName, jobs: &[JobRegistration]) -> Result<bool, StoreError> {
         registered::are_registered(self, host, jobs).await
+    }
+
+    async fn has_retired_copy(&self, host: &HostName, jobs: &[(&Job, &str)]) -> Result<bool, StoreError> {
+        registered::has_retired_copy(self, host, jobs).await
     }
 
     async fn forget_other_jobs(&self, instance: InstanceId, jobs: &[JobRegistration]) -> Result<(), StoreError> {
