@@ -437,7 +437,9 @@ async fn a_success_reaches_the_downstream_jobs_that_the_cluster_defines(db: &Tes
 async fn a_job_keeps_its_policy_while_one_host_has_disabled_it(db: &TestDb) {
     const ENABLED: (&str, &str) = ("down", "after = ['up']\nsame_host = true");
     const DISABLED: (&str, &str) = ("down", "after = ['up']\nsame_host = true\nenabled = false");
-    let (one, other) = (host_with(db, &[UP, ENABLED]).await, Host::new(db, "web-2"));
+    const FORMER: (&str, &str) = ("down", "after = ['former']\nsame_host = true");
+    let (one, other) = (host_with(db, &[("former", UP.1), FORMER]).await, Host::new(db, "web-2"));
+    load(&one, &[UP, ENABLED]).await;
     load(&other, &[UP, DISABLED]).await;
     let upstream = one.store.policies().unwrap().same_host_upstream(&JobName::new("down").unwrap()).await;
     assert_eq!(upstream.unwrap(), ["up"]);

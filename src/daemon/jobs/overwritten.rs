@@ -64,10 +64,12 @@ impl Registrar {
         }
     }
 
-    /// Another daemon can register `run_on = "one"` and then `"every"` too quickly for any heartbeat to show the first, as
-    /// it does with the reloads of an outage. The definition is then correct, but this host's watermark stays retired.
+    /// Waits until this host's watermark of a job is retired although its definition is the registered one. A host that has
+    /// its own copy of any job checks that once per heartbeat. Cancel safe.
     ///
-    /// It sends no statement unless this host has its own copy of a job. Cancel safe.
+    /// Another daemon can register `run_on = "one"` and then `"every"` too quickly for any heartbeat to show the first, as
+    /// it does with the reloads of an outage. Only a registration on this host restores the watermark, so it stays retired
+    /// while the host is down or has an outdated definition of any job. The times until then get no record unless they run.
     async fn until_own_copy_is_retired(&self) {
         let (host, policies) = (&self.ctx.host, self.db.extensions().policies());
         let is_own_copy = |(job, _): &(&Job, &str)| job.placement.run_on == RunOn::Every && host.may_run(job);

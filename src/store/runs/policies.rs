@@ -48,7 +48,8 @@ pub trait Policies: Send + Sync {
     /// Stores a host's own start delays, for the jobs with `splay_by_host`. The jobs must be registered. Idempotent.
     async fn register_host_delays(&self, host: &HostName, jobs: &[(&Job, &str)]) -> Result<(), StoreError>;
 
-    /// Returns the upstream jobs of a job if its registered definition has `same_host`.
+    /// Returns the upstream jobs of a job if its registered definition has `same_host`. If that definition is disabled,
+    /// they come from the definitions that other daemons have.
     async fn same_host_upstream(&self, job: &JobName) -> Result<Vec<String>, StoreError>;
 
     /// Keeps the schedules that a registration of these jobs would overwrite. They have been loaded for `known_for`.
@@ -147,11 +148,11 @@ impl<B: Backend> Policies for B {
     }
 
     async fn same_host_upstream(&self, job: &JobName) -> Result<Vec<String>, StoreError> {
-        // A disabled definition names no upstream job, so those of the job's other definitions count.
         const SQL: Sql = Sql::Same(
             "SELECT DISTINCT u.upstream FROM jobs j JOIN job_policies p ON p.job = j.name AND p.digest = j.digest
-JOIN job_policies u ON u.job = p.job AND u.upstream <> '' AND (u.digest = p.digest OR p.upstream = '')
-WHERE j.name = $1 AND p.same_host",
+JOIN job_policies u ON u.job = p.job AND u.upstream <> ''
+WHERE j.name = $1 AND p.same_host
+  AND (u.digest = p.digest OR p.upstream = '' AND u.digest IN (SELECT digest FROM job_definitions WHERE job = $1))",
         );
         self.read("read a job's upstream jobs", SQL).bind(job).map(|row| column(row, "upstream")).await
     }

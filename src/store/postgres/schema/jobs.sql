@@ -118,7 +118,7 @@ CREATE TABLE former_schedules (
 CREATE TABLE job_policies (
     job               text        NOT NULL,
     digest            text        NOT NULL,
-    -- An enabled downstream job has a row for each upstream job. Any other job has one row, where this is empty.
+    -- An enabled downstream job has a row for each upstream job. Any other has at most one, where this is empty.
     upstream          text        NOT NULL,
     resource          text        NOT NULL,
     start_deadline_ms bigint      NOT NULL,

@@ -135,7 +135,7 @@ CREATE TABLE former_schedules (
 CREATE TABLE job_policies (
     job               TEXT    NOT NULL,
     digest            TEXT    NOT NULL,
-    -- An enabled downstream job has a row for each upstream job. Any other job has one row, where this is empty.
+    -- An enabled downstream job has a row for each upstream job. Any other has at most one, where this is empty.
     upstream          TEXT    NOT NULL,
     resource          TEXT    NOT NULL,
     start_deadline_ms INTEGER NOT NULL,
