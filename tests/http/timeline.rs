@@ -8,7 +8,7 @@ use crate::support::client::{Endpoint, Reply};
 use crate::support::database::{Database, Run};
 use crate::support::fleet::Fleet;
 use crate::support::schedule::{EVERY_SECOND, Schedule};
-use crate::support::wait::{WAIT_TIMEOUT, eventually_some};
+use crate::support::wait::{WAIT_TIMEOUT, eventually, eventually_some};
 
 /// One lock's row in the chart.
 #[derive(Debug)]
@@ -70,8 +70,13 @@ fn check_contention_and_takeover(mut fleet: Fleet, database: &Database) {
     let blocked = |run: &Run| run.blocked_by.as_deref() == Some(&backup.id);
     database.wait_for_run("report", "is blocked", blocked);
     fleet["web-2"].kill9();
-    let began =
-        if database.url().starts_with("sqlite") { "acquired_at" } else { "acquired_at + interval '1 millisecond'" };
+    if database.is_postgres() {
+        // A claim that the server has yet to execute would take the expired lock for the next run of `backup`.
+        let sessions = "SELECT pid::text FROM pg_stat_activity \
+                        WHERE datname = current_database() AND application_name LIKE 'cronlatch web-2%'";
+        eventually("the killed daemon's sessions end", WAIT_TIMEOUT, || database.query(sessions).is_empty());
+    }
+    let began = if database.is_postgres() { "acquired_at + interval '1 millisecond'" } else { "acquired_at" };
     database.query(&format!(
         "UPDATE distributed_locks SET expires_at = {began} WHERE resource = 'shared' RETURNING resource"
     ));
