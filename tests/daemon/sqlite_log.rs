@@ -1,8 +1,10 @@
 //! The SQLite file without its write-ahead log: copied, mounted or linked by itself.
 
-use std::fs;
+use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::thread;
+use std::time::Duration;
 
 use crate::support::cli::run_cli;
 use crate::support::daemon::{Daemon, binary};
@@ -88,4 +90,37 @@ fn a_daemon_refuses_a_file_that_has_replaced_one_in_use() {
     fs::copy(&file, &copy).unwrap();
     fs::rename(&copy, &file).unwrap();
     assert_refuses(Daemon::start("b", &fleet.config_path("a")), "has a different view");
+}
+
+/// Runs `work` while unrelated locks come and go, which moves the others within the kernel's list.
+fn while_other_locks_change(work: impl FnOnce() + Send) {
+    let files = [(); 16].map(|()| tempfile::tempfile().unwrap());
+    thread::scope(|scope| {
+        let worker = scope.spawn(work);
+        for change in [File::lock, File::unlock].into_iter().cycle().take_while(|_| !worker.is_finished()) {
+            files.iter().try_for_each(change).unwrap();
+            thread::sleep(Duration::from_millis(7));
+        }
+    });
+}
+
+#[test]
+#[ignore = "needs strace"]
+fn only_a_hard_link_is_refused_while_the_kernel_lists_its_locks_slowly() {
+    let (fleet, file) = with_running_daemon();
+    fs::hard_link(&file, configure(&fleet, "b")).unwrap();
+    let list_runs = |host: &str| {
+        let mut strace = Command::new("strace");
+        strace.args(["--follow-forks", "--output=/dev/null", "--trace-path=/proc/locks", "--trace=read"]);
+        strace.arg("--inject=read:delay_exit=100ms").arg(binary());
+        let output = strace.args(["runs", "--config"]).arg(fleet.config_path(host)).output().unwrap();
+        (output.status.success(), String::from_utf8(output.stderr).unwrap())
+    };
+    while_other_locks_change(|| {
+        for _ in 0..4 {
+            assert_eq!(list_runs("a"), (true, String::new()));
+        }
+        let (is_accepted, message) = list_runs("b");
+        assert!(!is_accepted && message.contains("has a different view"), "{message}");
+    });
 }

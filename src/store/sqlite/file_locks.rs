@@ -1,9 +1,13 @@
 //! Finds the processes that have locked a file (`proc_locks(5)`). Those outside this PID namespace are not listed.
 
 use std::collections::BTreeSet;
-use std::fs;
+use std::fs::File;
+use std::io::Read;
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
+
+/// Without spare capacity, `read_to_string` starts with reads of 32 bytes, and locks can change between two reads.
+const CAPACITY: usize = 64 * 1024;
 
 #[derive(Clone, Copy)]
 pub(super) enum LockKind {
@@ -15,7 +19,8 @@ pub(super) enum LockKind {
 
 /// Returns the kernel's list of locks, which is empty if it cannot be read.
 pub(super) fn read() -> String {
-    fs::read_to_string("/proc/locks").unwrap_or_default()
+    let mut locks = String::with_capacity(CAPACITY);
+    File::open("/proc/locks").and_then(|mut list| list.read_to_string(&mut locks)).map(|_| locks).unwrap_or_default()
 }
 
 pub(super) fn holders(locks: &str, kind: LockKind, file: &Path) -> BTreeSet<u32> {

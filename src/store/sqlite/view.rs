@@ -22,6 +22,7 @@ const CONFIRM_FOR: Duration = Duration::from_secs(2);
 const CONFIRM_INTERVAL: Duration = Duration::from_millis(20);
 
 /// The kernel lists locks a page at a time, so one reading can lack a lock if unrelated ones are released meanwhile.
+/// A lock therefore counts if any of this many readings has it.
 const READINGS: usize = 3;
 
 /// Rejects a file that is mounted without its directory. Its other users need not be visible, nor running at this time.
@@ -59,10 +60,12 @@ fn is_mounted_on_itself(file: &Path) -> Option<bool> {
 /// database.
 pub(super) async fn refuse_other_views(path: &Path) -> Result<(), StoreError> {
     let Ok(file) = path.canonicalize() else { return Ok(()) };
-    let confirmed_at = Instant::now() + CONFIRM_FOR;
     let mut suspects = processes_with_another_view(&file);
+    // A round can take seconds on a busy machine, so count from the end of the first one to the start of the last.
+    let suspected_at = Instant::now();
+    let mut seen_again_at = suspected_at;
     while let Some(pid) = suspects.first() {
-        if Instant::now() >= confirmed_at {
+        if seen_again_at >= suspected_at + CONFIRM_FOR {
             return Err(StoreError::Unusable(format!(
                 "cannot use {}: process {pid} has a different view of it and its -wal and -shm files, so jobs could run \
                  twice; stop that process, and do not hard-link, replace or delete these files while they are in use",
@@ -70,6 +73,7 @@ pub(super) async fn refuse_other_views(path: &Path) -> Result<(), StoreError> {
             )));
         }
         sleep(CONFIRM_INTERVAL).await;
+        seen_again_at = Instant::now();
         suspects = &suspects & &processes_with_another_view(&file);
     }
     Ok(())
@@ -77,10 +81,7 @@ pub(super) async fn refuse_other_views(path: &Path) -> Result<(), StoreError> {
 
 /// Every connection in WAL mode keeps a lock on both files (sqlite.org, "WAL-mode File Format").
 fn processes_with_another_view(file: &Path) -> BTreeSet<u32> {
-    let with_one_lock = |_| {
-        let locks = file_locks::read();
-        let holders = |file: &Path| file_locks::holders(&locks, LockKind::Posix, file);
-        &holders(file) ^ &holders(&companion(file, "-shm"))
-    };
-    (0..READINGS).flat_map(with_one_lock).collect()
+    let locks: String = (0..READINGS).map(|_| file_locks::read()).collect();
+    let holders = |file: &Path| file_locks::holders(&locks, LockKind::Posix, file);
+    &holders(file) ^ &holders(&companion(file, "-shm"))
 }
