@@ -204,7 +204,10 @@ fn lock_and_owner_names_are_escaped() {
     let (lock, owner) =
         ("%3C%2Fa%3E%3Cscript%3Ealert(1)%3C%2Fscript%3E%22%27", "\"><img src=x onerror=alert(1)></title><b>");
     stage.take(lock, owner, 600);
-    let html = page(&stage.door, &format!("/timeline?since=1h&lock={lock}"));
+    // The chart ends at the daemon's estimate of the database time, which can be just before the grant.
+    let with_hold =
+        || Some(page(&stage.door, &format!("/timeline?since=1h&lock={lock}"))).filter(|html| !lanes(html).is_empty());
+    let html = eventually_some("the lock is shown as held", WAIT_TIMEOUT, with_hold);
     assert!(html.contains("&lt;/a&gt;&lt;script&gt;alert(1)&lt;/script&gt;&quot;'"), "{html}");
     assert!(html.contains("&quot;&gt;&lt;img src=x onerror=alert(1)&gt;&lt;/title&gt;&lt;b&gt;"), "{html}");
     for raw in ["<script>", "<img", "<b>", "</title><b"] {
