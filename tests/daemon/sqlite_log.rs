@@ -4,14 +4,13 @@ use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::thread;
-use std::time::Duration;
 
 use crate::support::cli::run_cli;
 use crate::support::daemon::{Daemon, binary};
 use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::schedule::{EVERY_SECOND, Schedule};
-use crate::support::wait::WAIT_TIMEOUT;
+use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 /// Configures a host whose database is in a directory of its own, and returns the path of the file.
 fn configure(fleet: &Fleet, host: &str) -> PathBuf {
@@ -97,10 +96,11 @@ fn while_other_locks_change(work: impl FnOnce() + Send) {
     let files = [(); 16].map(|()| tempfile::tempfile().unwrap());
     thread::scope(|scope| {
         let worker = scope.spawn(work);
-        for change in [File::lock, File::unlock].into_iter().cycle().take_while(|_| !worker.is_finished()) {
-            files.iter().try_for_each(change).unwrap();
-            thread::sleep(Duration::from_millis(7));
-        }
+        let mut changes = [File::lock, File::unlock].into_iter().cycle();
+        eventually("the work ends", 4 * WAIT_TIMEOUT, || {
+            files.iter().try_for_each(changes.next().unwrap()).unwrap();
+            worker.is_finished()
+        });
     });
 }
 
