@@ -22,6 +22,7 @@ on_both_databases!(
     an_expired_alert_lease_passes_to_the_next_host,
     a_recovery_notification_covers_the_end_of_the_silence,
     a_job_is_not_watched_while_no_host_has_it,
+    a_dead_daemons_job_is_watched_until_its_host_restarts_without_it,
     watching_a_job_again_restarts_its_silence,
     a_per_host_job_has_a_separate_silence_on_each_host,
     a_success_in_the_future_does_not_end_a_silence,
@@ -223,6 +224,20 @@ async fn a_job_is_not_watched_while_no_host_has_it(db: &TestDb) {
     host.register("backup", "digest").await;
     host.store.watch(&[watched(Target::fleet())]).await.unwrap();
     assert_eq!(silence(&host).await.since, minute(0), "a short absence does not restart the timer");
+}
+
+async fn a_dead_daemons_job_is_watched_until_its_host_restarts_without_it(db: &TestDb) {
+    host(db).await;
+    db.freeze_clock(minute(20)).await;
+    let other = Host::new(db, "web-2");
+    other.beat().await;
+    assert!(silence(&other).await.is_overdue(), "the host of the dead daemon has not restarted");
+    let successor = Host::new(db, "web-1");
+    successor.register("backup", "digest").await;
+    successor.beat().await;
+    assert!(silence(&other).await.is_overdue(), "the successor has the job");
+    successor.store.register(successor.instance, &[], Duration::ZERO).await.unwrap();
+    assert_eq!(other.store.silences().await.unwrap(), []);
 }
 
 async fn watching_a_job_again_restarts_its_silence(db: &TestDb) {

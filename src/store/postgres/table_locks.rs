@@ -10,7 +10,7 @@ const CHANGED_UNTIL: &[(&str, i64)] = &[
     ("requests", 34),
     ("runs", 34),
     ("cronlatch_queue_v1", 31),
-    ("cronlatch_silences_v1", 30),
+    ("cronlatch_silences_v1", 43),
     ("distributed_locks", 6),
     ("former_daemons", 40),
     ("holds", 20),

@@ -70,6 +70,7 @@ pub(super) const MIGRATIONS: &[Migration] = &[
     Migration { version: 40, min_reader: 2, sql: include_str!("../../../migrations/sqlite/0040_report_facts.sql") },
     Migration { version: 41, min_reader: 2, sql: include_str!("../../../migrations/sqlite/0041_run_on_return.sql") },
     Migration { version: 42, min_reader: 2, sql: include_str!("../../../migrations/sqlite/0042_lost_runs.sql") },
+    Migration { version: 43, min_reader: 2, sql: include_str!("../../../migrations/sqlite/0043_restarted_hosts.sql") },
 ];
 
 #[async_trait]

@@ -83,7 +83,8 @@ BEGIN
     FROM cronlatch_now_v1 c WHERE EXISTS (SELECT 1 FROM subscriptions WHERE job = NEW.job);
 END;
 
--- How long each watched job has gone without a success, not counting its pauses.
+-- How long each watched job has gone without a success, not counting its pauses. The jobs of a dead daemon count only
+-- until its host has restarted.
 CREATE VIEW cronlatch_silences_v1 AS
 WITH successes AS (
     SELECT s.*, j.paused AND (j.paused_until IS NULL OR j.paused_until > c.now) AS is_paused, c.now,
@@ -112,6 +113,8 @@ WHERE EXISTS (
     SELECT 1 FROM job_definitions d JOIN hosts h ON h.instance = d.instance
     WHERE d.job = s.job AND (s.target = '' OR h.name = s.target)
       AND h.name NOT IN (SELECT host FROM host_jobs WHERE schedule_digest LIKE 'amended-%')
+      AND NOT EXISTS (
+          SELECT 1 FROM hosts n WHERE n.name = h.name AND n.instance <> h.instance AND n.started_at >= h.seen_at)
 ) OR EXISTS (
     SELECT 1 FROM job_progress w JOIN host_jobs h ON w.target IN ('', h.host)
     WHERE w.job = s.job AND w.target = s.target AND w.digest <> '' AND NOT h.forgotten
