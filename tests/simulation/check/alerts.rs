@@ -11,10 +11,11 @@ use super::outcome::{Outcome, Verdict, latest};
 use super::receiver::job_incident;
 use super::spans::Spans;
 use crate::simulation::runtime::Time;
-use crate::simulation::scenario::{SECOND, parse_time};
+use crate::simulation::scenario::{Job, SECOND, parse_time};
 use crate::simulation::trace::{Row, State, clock};
 
-pub const CHECKS: &[Check] = &[failures, misses_in_outages, false_alerts, recoveries, false_overdue, missing_overdue];
+pub const CHECKS: &[Check] =
+    &[failures, misses_in_outages, false_alerts, recoveries, false_overdue, unwanted_overdue, missing_overdue];
 
 /// Returns the first delivery of each alert about the job's state.
 fn alerts<'a>(model: &Model<'a>, job: &str, target: &str) -> Vec<(Time, &'a str, &'a Value)> {
@@ -187,6 +188,22 @@ fn false_overdue(model: &Model<'_>) {
         if are_all_stable(model, since, *time) && counted < limit - SECOND {
             model.report("false_overdue", format!("{job} is overdue at {} after {} s", clock(*time), counted / SECOND));
         }
+    }
+}
+
+/// Alert rule 4: a job that is removed or disabled is not overdue, in an alert or in `status`.
+fn unwanted_overdue(model: &Model<'_>) {
+    let alerts = model.alerts().filter(|alert| alert.event == "overdue");
+    let mut reports = Vec::from_iter(alerts.map(|it| (it.text("job"), model.decided_after(&it), it.received)));
+    for inspection in &model.trace.inspections {
+        let overdue = inspection.problems.iter().filter(|(kind, _)| *kind == "overdue");
+        reports.extend(overdue.map(|(_, job)| (job.as_str(), inspection.time, inspection.time)));
+    }
+    // A host that has died for good keeps its jobs until it has missed three heartbeats and the others have noticed.
+    let settling = if model.hosts().any(|host| model.has_left(host)) { 5 * model.heartbeat() + GRACE } else { 0 };
+    let is_unwanted = |(job, from, to): &(&str, Time, Time)| !model.ever(job, from - settling, *to, Job::is_wanted);
+    if let Some((job, _, at)) = reports.into_iter().find(is_unwanted) {
+        model.report("unwanted_overdue", format!("{job} is overdue at {} although it is switched off", clock(at)));
     }
 }
 
