@@ -29,7 +29,8 @@ WHERE EXISTS (
     WHERE d.job = s.job AND (s.target = '' OR h.name = s.target)
       AND h.name NOT IN (SELECT host FROM host_jobs WHERE schedule_digest LIKE 'amended-%')
       AND NOT EXISTS (
-          SELECT 1 FROM hosts n WHERE n.name = h.name AND n.instance <> h.instance AND n.started_at >= h.seen_at)
+          SELECT 1 FROM hosts n
+          WHERE n.name = h.name AND n.instance <> h.instance AND n.started_at BETWEEN h.seen_at AND s.now)
 ) OR EXISTS (
     SELECT 1 FROM job_progress w JOIN host_jobs h ON w.target IN ('', h.host)
     WHERE w.job = s.job AND w.target = s.target AND w.digest <> '' AND NOT h.forgotten

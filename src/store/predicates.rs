@@ -63,12 +63,17 @@ macro_rules! job_is_active {
     };
 }
 
-/// Whether a later daemon has started on the host of this row of `hosts` since the row's last heartbeat.
+/// Whether a later daemon has started on the host of this row of `hosts` since the row's last heartbeat. A start after
+/// `$now` came from a wrong clock and does not count.
 #[rustfmt::skip]
 macro_rules! host_has_restarted {
     ($host:literal) => {
+        host_has_restarted!($host, "cronlatch_now_v1()")
+    };
+    ($host:literal, $now:literal) => {
         concat!("EXISTS (SELECT 1 FROM hosts n
-    WHERE n.name = ", $host, ".name AND n.instance <> ", $host, ".instance AND n.started_at >= ", $host, ".seen_at)")
+    WHERE n.name = ", $host, ".name AND n.instance <> ", $host, ".instance
+      AND n.started_at BETWEEN ", $host, ".seen_at AND ", $now, ")")
     };
 }
 

@@ -87,8 +87,8 @@ pub trait Silences: Send + Sync {
     /// job that no host has any more is removed together with its watermark. Idempotent.
     async fn watch(&self, watched: &[WatchedJob]) -> Result<(), StoreError>;
 
-    /// Returns the watched jobs that a known host has registered, ordered by name and target. A success in the
-    /// database's future came from a wrong clock and is ignored.
+    /// Returns the watched jobs that the latest daemon of a known host has registered, ordered by name and target. A
+    /// success in the database's future came from a wrong clock and is ignored.
     async fn silences(&self) -> Result<Vec<Silence>, StoreError>;
 
     /// Acquires the alert's notification lease for `ttl`. Returns `false` if another host holds it or has sent a

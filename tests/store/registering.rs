@@ -25,6 +25,7 @@ on_both_databases!(
     changing_a_jobs_target_resets_the_watermark,
     a_removed_job_gets_a_new_watermark_when_it_returns,
     a_removed_job_keeps_its_watermark_if_another_host_has_it,
+    a_crashed_daemon_keeps_a_watermark_only_until_its_host_restarts,
     a_removed_job_keeps_its_watermark_if_a_starting_daemon_has_it,
     a_forgotten_job_keeps_its_watermark_and_the_others_stay_defined,
     removing_a_job_leaves_another_hosts_watermark_alone,
@@ -243,6 +244,25 @@ async fn a_removed_job_keeps_its_watermark_if_another_host_has_it(db: &TestDb) {
     db.freeze_clock(noon() + TTL).await;
     register(&one, &[job_registration("backup", "one")]).await;
     assert_eq!(watermark(&one).await, noon());
+}
+
+async fn a_crashed_daemon_keeps_a_watermark_only_until_its_host_restarts(db: &TestDb) {
+    let jobs =
+        |host| [job_registration("backup", "one"), JobRegistration { job: job("own"), ..per_host_job(host, "one") }];
+    let active = async || db.sql("SELECT job, target FROM job_progress WHERE digest <> '' ORDER BY job, target").await;
+    let (crashed, other, successor) = (Host::new(db, "web-1"), Host::new(db, "web-2"), Host::new(db, "web-1"));
+    db.freeze_clock(noon()).await;
+    for host in [&crashed, &other] {
+        register(host, &jobs(host)).await;
+        host.beat().await;
+    }
+    db.freeze_clock(noon() + SECOND).await;
+    register(&other, &[]).await;
+    assert_eq!(active().await, ["backup|", "own|web-1"]);
+    register(&successor, &jobs(&successor)).await;
+    successor.beat().await;
+    register(&successor, &[]).await;
+    assert_eq!(active().await, [""; 0]);
 }
 
 /// A daemon registers its jobs just before its first heartbeat.

@@ -23,6 +23,7 @@ on_both_databases!(
     a_recovery_notification_covers_the_end_of_the_silence,
     a_job_is_not_watched_while_no_host_has_it,
     a_dead_daemons_job_is_watched_until_its_host_restarts_without_it,
+    a_daemon_from_the_future_does_not_replace_a_live_one,
     watching_a_job_again_restarts_its_silence,
     a_per_host_job_has_a_separate_silence_on_each_host,
     a_success_in_the_future_does_not_end_a_silence,
@@ -238,6 +239,16 @@ async fn a_dead_daemons_job_is_watched_until_its_host_restarts_without_it(db: &T
     assert!(silence(&other).await.is_overdue(), "the successor has the job");
     successor.store.register(successor.instance, &[], Duration::ZERO).await.unwrap();
     assert_eq!(other.store.silences().await.unwrap(), []);
+}
+
+async fn a_daemon_from_the_future_does_not_replace_a_live_one(db: &TestDb) {
+    db.freeze_clock(minute(600)).await;
+    let crashed = Host::new(db, "web-1");
+    crashed.register("restore", "digest").await;
+    crashed.beat().await;
+    let host = host(db).await;
+    assert_eq!(silent_seconds_at(db, &host, 5).await, 5 * 60);
+    assert_eq!(host.store.former_jobs().await.unwrap(), []);
 }
 
 async fn watching_a_job_again_restarts_its_silence(db: &TestDb) {

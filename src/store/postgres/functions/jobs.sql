@@ -102,7 +102,7 @@ BEGIN
                   AND ((p.target = '') <> (i.target = '') OR p.target = i.target AND NOT i.serves);
             END IF;
 
-            -- Retires the jobs that this daemon has removed and no other daemon has.
+            -- Retires the jobs that this daemon has removed and no other daemon has. A dead one counts until its host restarts.
             gone := cronlatch_read_schedule_v1(p_instance, p_names, p_digests, t);
             UPDATE job_progress p SET digest = '', removed_at = t
             WHERE p.job = ANY (gone) AND p.digest <> ''
@@ -111,7 +111,10 @@ BEGIN
                   -- Of a daemon that begins this comes first, and then its row in `hosts`.
                   SELECT FROM job_definitions d LEFT JOIN hosts h ON h.instance = d.instance
                   WHERE d.job = p.job AND d.instance <> p_instance
-                    AND (h.name = p.target OR p.target = '' AND (h.name IS NOT NULL OR d.seen_at > t - interval '1 minute')));
+                    AND (h.name = p.target OR p.target = '' AND (h.name IS NOT NULL OR d.seen_at > t - interval '1 minute'))
+                    AND NOT EXISTS (
+                        SELECT FROM hosts n
+                        WHERE n.name = h.name AND n.instance <> h.instance AND n.started_at BETWEEN h.seen_at AND t));
             RETURN;
         EXCEPTION WHEN SQLSTATE 'CL002' THEN
             -- Nothing of it is written then, nor locked.

@@ -112,7 +112,7 @@ WHERE instance = $2 AND job NOT IN (SELECT i.job FROM ", registrations!(), ")
 RETURNING job");
 
 /// Retires the watermark of a removed job that no other daemon defines. Recent definitions without a host count,
-/// because a starting daemon registers its jobs before its first heartbeat.
+/// because a starting daemon registers its jobs before its first heartbeat. A dead daemon counts until its host restarts.
 #[rustfmt::skip]
 pub const RETIRE_PROGRESS: &str = concat!("
 UPDATE job_progress SET digest = ", retired_digest!(), ", removed_at = (SELECT now FROM cronlatch_now_v1)
@@ -123,7 +123,8 @@ WHERE job = $1 AND ", watermark_is_active!("job_progress"), "
     WHERE d.job = job_progress.job
       AND (h.name = job_progress.target
            OR job_progress.target = '' AND (
-               h.name IS NOT NULL OR d.seen_at > strftime('%Y-%m-%dT%H:%M:%fZ', (SELECT now FROM cronlatch_now_v1), '-1 minute'))))");
+               h.name IS NOT NULL OR d.seen_at > strftime('%Y-%m-%dT%H:%M:%fZ', (SELECT now FROM cronlatch_now_v1), '-1 minute')))
+      AND NOT ", host_has_restarted!("h", "(SELECT now FROM cronlatch_now_v1)"), ")");
 
 /// Each live daemon's digest of the jobs that differ between daemons. Reads only `hosts` if all schedule digests match.
 /// Daemons with the schedule digest `$1` are left out.
@@ -240,7 +241,7 @@ WHERE ", job_is_active!("j.name"), " ORDER BY j.name");
 pub const FORMER_JOBS: &str = concat!("
 WITH had AS MATERIALIZED (
     SELECT DISTINCT d.job FROM job_definitions d JOIN hosts h ON h.instance = d.instance
-    WHERE NOT ", host_has_restarted!("h"), "
+    WHERE NOT ", host_has_restarted!("h", "(SELECT now FROM cronlatch_now_v1)"), "
 )
 SELECT j.name AS job FROM jobs j
 WHERE ", job_is_active!("j.name"), "
