@@ -25,8 +25,9 @@ const INSPECTIONS: Time = 40;
 /// How long owed work and records may take after the last fault. A full catch-up scan comes at least every 13 minutes.
 const SETTLE_LIMIT: Time = 25 * 60 * SECOND;
 
-/// How long one run of a backlog may take with all its retries, and another that gets the lock in between.
-const BACKLOG_STEP: Time = 10 * 60 * SECOND;
+/// How long one run of a backlog may take with all its retries. Before each of its four attempts, the two other jobs of
+/// an overload scenario can take the lock and keep it through their own retries, for about three minutes each.
+const BACKLOG_STEP: Time = 30 * 60 * SECOND;
 
 pub struct Cluster {
     pub scenario: Scenario,
