@@ -65,15 +65,16 @@ macro_rules! job_is_active {
 
 /// Whether a later daemon has started on the host of this row of `hosts` since the row's last heartbeat. A start after
 /// `$now` came from a wrong clock and does not count.
+///
+/// A crash loop leaves thousands of rows of one name. `max` reads the index, where PostgreSQL would scan for `EXISTS`.
 #[rustfmt::skip]
 macro_rules! host_has_restarted {
     ($host:literal) => {
         host_has_restarted!($host, "cronlatch_now_v1()")
     };
     ($host:literal, $now:literal) => {
-        concat!("EXISTS (SELECT 1 FROM hosts n
-    WHERE n.name = ", $host, ".name AND n.instance <> ", $host, ".instance
-      AND n.started_at BETWEEN ", $host, ".seen_at AND ", $now, ")")
+        concat!("coalesce(", $host, ".seen_at <= (SELECT max(n.started_at) FROM hosts n
+    WHERE n.name = ", $host, ".name AND n.instance <> ", $host, ".instance AND n.started_at <= ", $now, "), false)")
     };
 }
 

@@ -124,6 +124,7 @@ mod timeline;
 mod waiting_policy;
 mod waiting_retries;
 
+mod crash_loops;
 mod disagreeing;
 mod fleet;
 mod former_daemons;

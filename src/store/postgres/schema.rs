@@ -116,6 +116,7 @@ const MIGRATIONS: &[Migration] = &[
         min_reader: 2,
         sql: include_str!("../../../migrations/postgres/0043_restarted_hosts.sql"),
     },
+    Migration { version: 44, min_reader: 2, sql: include_str!("../../../migrations/postgres/0044_crash_loops.sql") },
 ];
 
 #[async_trait]

@@ -71,6 +71,7 @@ pub(super) const MIGRATIONS: &[Migration] = &[
     Migration { version: 41, min_reader: 2, sql: include_str!("../../../migrations/sqlite/0041_run_on_return.sql") },
     Migration { version: 42, min_reader: 2, sql: include_str!("../../../migrations/sqlite/0042_lost_runs.sql") },
     Migration { version: 43, min_reader: 2, sql: include_str!("../../../migrations/sqlite/0043_restarted_hosts.sql") },
+    Migration { version: 44, min_reader: 2, sql: include_str!("../../../migrations/sqlite/0044_crash_loops.sql") },
 ];
 
 #[async_trait]

@@ -20,6 +20,7 @@ WHERE h.ended_at IS NULL;
 -- For each monitored job of a daemon or stopped host: the time without success (quiet_ms), excluding pauses, and the state
 -- of its notifications. The `told` and `telling` columns refer to notifications that were sent or are being sent.
 -- The jobs of a dead daemon count only until its host has restarted.
+-- The daemons that count are found once, not for each job.
 CREATE OR REPLACE VIEW cronlatch_silences_v1 AS
 SELECT s.job, s.target, s.alert_after_ms, b.since, b.last_success, s.told_for,
        floor(extract(epoch FROM c.now - b.since - coalesce(p.paused, interval '0')) * 1000)::bigint AS quiet_ms,
@@ -47,9 +48,11 @@ WHERE EXISTS (
     SELECT FROM job_definitions d JOIN hosts h ON h.instance = d.instance
     WHERE d.job = s.job AND (s.target = '' OR h.name = s.target)
       AND h.name NOT IN (SELECT host FROM host_jobs WHERE schedule_digest LIKE 'amended-%')
-      AND NOT EXISTS (
-          SELECT FROM hosts n
-          WHERE n.name = h.name AND n.instance <> h.instance AND n.started_at BETWEEN h.seen_at AND c.now)
+      AND h.instance = ANY (ARRAY(
+          SELECT o.instance FROM hosts o
+          WHERE NOT coalesce(o.seen_at <= (
+              SELECT max(n.started_at) FROM hosts n
+              WHERE n.name = o.name AND n.instance <> o.instance AND n.started_at <= cronlatch_now_v1()), false)))
 ) OR EXISTS (
     SELECT 1 FROM job_progress w JOIN host_jobs h ON w.target IN ('', h.host)
     WHERE w.job = s.job AND w.target = s.target AND w.digest <> '' AND NOT h.forgotten

@@ -55,6 +55,7 @@ CREATE TABLE hosts (
     tzdata_version  text,
     tzdata_seen_at  timestamptz
 ) WITH (fillfactor = 50);
+CREATE INDEX hosts_by_name ON hosts (name, started_at);
 
 -- Copies a deleted row to former_daemons.
 CREATE TRIGGER hosts_keep_daemon AFTER DELETE ON hosts FOR EACH ROW EXECUTE FUNCTION cronlatch_keep_daemon_v1();

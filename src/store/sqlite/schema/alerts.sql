@@ -84,7 +84,7 @@ BEGIN
 END;
 
 -- How long each watched job has gone without a success, not counting its pauses. The jobs of a dead daemon count only
--- until its host has restarted.
+-- until its host has restarted. The daemons that count are found once, not for each job.
 CREATE VIEW cronlatch_silences_v1 AS
 WITH successes AS (
     SELECT s.*, j.paused AND (j.paused_until IS NULL OR j.paused_until > c.now) AS is_paused, c.now,
@@ -113,9 +113,11 @@ WHERE EXISTS (
     SELECT 1 FROM job_definitions d JOIN hosts h ON h.instance = d.instance
     WHERE d.job = s.job AND (s.target = '' OR h.name = s.target)
       AND h.name NOT IN (SELECT host FROM host_jobs WHERE schedule_digest LIKE 'amended-%')
-      AND NOT EXISTS (
-          SELECT 1 FROM hosts n
-          WHERE n.name = h.name AND n.instance <> h.instance AND n.started_at BETWEEN h.seen_at AND s.now)
+      AND h.instance IN (
+          SELECT o.instance FROM hosts o CROSS JOIN cronlatch_now_v1 c
+          WHERE NOT coalesce(o.seen_at <= (
+              SELECT max(n.started_at) FROM hosts n
+              WHERE n.name = o.name AND n.instance <> o.instance AND n.started_at <= c.now), false))
 ) OR EXISTS (
     SELECT 1 FROM job_progress w JOIN host_jobs h ON w.target IN ('', h.host)
     WHERE w.job = s.job AND w.target = s.target AND w.digest <> '' AND NOT h.forgotten

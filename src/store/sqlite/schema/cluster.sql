@@ -59,6 +59,7 @@ CREATE TABLE hosts (
     tzdata_version  TEXT,
     tzdata_seen_at  TEXT    CHECK (tzdata_seen_at GLOB '????-??-??T??:??:??.???Z')
 );
+CREATE INDEX hosts_by_name ON hosts (name, started_at);
 
 -- Copies a deleted row to former_daemons.
 CREATE TRIGGER hosts_keep_daemon AFTER DELETE ON hosts BEGIN
