@@ -10,6 +10,7 @@ use tokio_util::task::TaskTracker;
 use super::check::{self, Violation};
 use super::host::Host;
 use super::operator::Operator;
+use super::overload;
 use super::runtime::{self, Time, now, sleep_until};
 use super::scenario::{Action, Halt, SECOND, Scenario, Step, parse_time};
 use super::trace::{NEVER, Period, State, Trace};
@@ -25,9 +26,12 @@ const INSPECTIONS: Time = 40;
 /// How long owed work and records may take after the last fault. A full catch-up scan comes at least every 13 minutes.
 const SETTLE_LIMIT: Time = 25 * 60 * SECOND;
 
-/// How long one run of a backlog may take with all its retries. Before each of its four attempts, the two other jobs of
-/// an overload scenario can take the lock and keep it through their own retries, for about three minutes each.
-const BACKLOG_STEP: Time = 30 * 60 * SECOND;
+/// How long one run of a backlog may take with all its retries, and another that gets the lock in between.
+const BACKLOG_STEP: Time = 10 * 60 * SECOND;
+
+/// The same in an overload scenario. Before each of the run's four attempts, the two other jobs can take the lock and
+/// keep it through their own retries, for about three minutes each.
+const OVERLOAD_BACKLOG_STEP: Time = 30 * 60 * SECOND;
 
 pub struct Cluster {
     pub scenario: Scenario,
@@ -167,6 +171,8 @@ impl Cluster {
         self.take_steps(&operator).await;
         sleep_until(now() + 15 * SECOND).await;
         self.trace.lock().healed = now();
+        let is_overload = self.scenario.seed / 1_000_000 == overload::FAMILY;
+        let step = if is_overload { OVERLOAD_BACKLOG_STEP } else { BACKLOG_STEP };
         let (mut limit, mut fewest_open) = (now() + SETTLE_LIMIT, usize::MAX);
         loop {
             sleep_until(now() + 35 * SECOND).await;
@@ -175,7 +181,7 @@ impl Cluster {
             let open = check::progress(&self.scenario, &self.trace.lock(), now());
             // A backlog gets more time for as long as it shrinks.
             if open.len() < fewest_open && open.iter().all(|violation| violation.rule == "stuck") {
-                (limit, fewest_open) = (limit.max(now() + BACKLOG_STEP), open.len());
+                (limit, fewest_open) = (limit.max(now() + step), open.len());
             }
             if now() > limit || open.is_empty() {
                 return;

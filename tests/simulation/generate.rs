@@ -67,7 +67,7 @@ pub fn scenario(seed: u64, directory: &Path) -> Scenario {
         2 => alerting::planned_work(seed, SHORT_LIMIT, directory),
         3 => alerting::trouble(seed, DEFAULT_LIMIT, directory),
         4 => alerting::planned_work(seed, DEFAULT_LIMIT, directory),
-        5 => overload::scenario(seed, directory),
+        overload::FAMILY => overload::scenario(seed, directory),
         _ => with_themes(seed, directory),
     }
 }

@@ -9,6 +9,9 @@ use super::generate::{chosen, keys};
 use super::host;
 use super::scenario::{Action, Files, Halt, Job, Keys, SECOND, Scenario, Step};
 
+/// The millions of this family's seeds.
+pub const FAMILY: u64 = 5;
+
 /// `directory` is for trying whether a configuration is valid.
 pub fn scenario(seed: u64, directory: &Path) -> Scenario {
     let mut random = Rng::with_seed(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15));
