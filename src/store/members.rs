@@ -322,7 +322,7 @@ const MARK_DEAD: Sql = Sql::Composed(|dialect| {
     format!(
         "UPDATE host_jobs SET stopped_at = h.seen_at, has_died = true, labels = h.labels FROM hosts h
 WHERE h.name = host_jobs.host AND h.seen_at < {} AND (stopped_at IS NULL OR stopped_at < h.seen_at)
-  AND NOT EXISTS (SELECT 1 FROM hosts n WHERE n.name = h.name AND n.seen_at > h.seen_at)",
+  AND (h.name, h.seen_at) IN (SELECT name, max(seen_at) FROM hosts GROUP BY name)",
         dialect.plus("cronlatch_now_v1()", "-12 hours")
     )
 });

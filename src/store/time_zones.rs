@@ -111,7 +111,7 @@ const HOST_TZDATA: Sql = Sql::Composed(|dialect| {
         "SELECT instance, name, stale_after_ms, CASE WHEN tzdata_seen_at = seen_at THEN tzdata_version END AS tzdata_version
 FROM hosts h
 WHERE {is_live} OR tzdata_seen_at IS DISTINCT FROM seen_at
-                   AND NOT EXISTS (SELECT 1 FROM hosts n WHERE n.name = h.name AND n.seen_at > h.seen_at)
+                   AND (h.name, h.seen_at) IN (SELECT name, max(seen_at) FROM hosts GROUP BY name)
 ORDER BY {name}, instance"
     )
 });

@@ -112,9 +112,9 @@ BEGIN
                   SELECT FROM job_definitions d LEFT JOIN hosts h ON h.instance = d.instance
                   WHERE d.job = p.job AND d.instance <> p_instance
                     AND (h.name = p.target OR p.target = '' AND (h.name IS NOT NULL OR d.seen_at > t - interval '1 minute'))
-                    AND NOT EXISTS (
-                        SELECT FROM hosts n
-                        WHERE n.name = h.name AND n.instance <> h.instance AND n.started_at BETWEEN h.seen_at AND t));
+                    AND NOT coalesce(h.seen_at <= (
+                        SELECT max(n.started_at) FROM hosts n
+                        WHERE n.name = h.name AND n.instance <> h.instance AND n.started_at <= t), false));
             RETURN;
         EXCEPTION WHEN SQLSTATE 'CL002' THEN
             -- Nothing of it is written then, nor locked.

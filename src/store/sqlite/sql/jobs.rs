@@ -240,8 +240,8 @@ WHERE ", job_is_active!("j.name"), " ORDER BY j.name");
 #[rustfmt::skip]
 pub const FORMER_JOBS: &str = concat!("
 WITH had AS MATERIALIZED (
-    SELECT DISTINCT d.job FROM job_definitions d JOIN hosts h ON h.instance = d.instance
-    WHERE NOT ", host_has_restarted!("h", "(SELECT now FROM cronlatch_now_v1)"), "
+    SELECT DISTINCT job FROM job_definitions
+    WHERE instance IN (SELECT h.instance FROM hosts h WHERE NOT ", host_has_restarted!("h", "(SELECT now FROM cronlatch_now_v1)"), ")
 )
 SELECT j.name AS job FROM jobs j
 WHERE ", job_is_active!("j.name"), "
