@@ -1,7 +1,7 @@
 //! Table locks on PostgreSQL. A migration waits for them in short attempts, so that hosts of the previous version are
 //! not blocked for long. No session keeps waiting after its client has given up.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use cronlatch::store::{Location, Migrated, RunFilter, SCHEMA_VERSION, StoreError};
@@ -18,6 +18,8 @@ use crate::support::wait::{WAIT_TIMEOUT, eventually_async};
 on_postgres!(
     a_migration_waiting_for_a_long_reader_does_not_block_claims,
     a_migration_does_not_deadlock_with_sessions_that_lock_in_either_order,
+    a_claim_that_waited_for_the_migration_succeeds,
+    every_function_of_a_release_is_kept,
     the_migrator_knows_every_table_that_a_migration_changes,
     hosts_can_claim_while_the_history_is_indexed,
     an_invalid_index_is_rebuilt,
@@ -92,6 +94,51 @@ async fn a_migration_does_not_deadlock_with_sessions_that_lock_in_either_order(d
         drop(session);
         old.remove().await;
     }
+}
+
+/// The claim continues with the function body of release 0.2.0, which takes this path if the lock is held.
+async fn a_claim_that_waited_for_the_migration_succeeds(db: &TestDb) {
+    let old = db.of_version(1).await;
+    let migrations = Vec::from_iter(read_files("migrations/postgres", "sql").into_values());
+    old.sql(migrations[1..16].join(";")).await;
+    let claim = |at| {
+        format!(
+            "SELECT outcome FROM cronlatch_claim_v5(gen_random_uuid(), 'backup', '{}', '', 'schedule', 1, 'schedule', \
+             'web-1', gen_random_uuid(), gen_random_uuid()::text, 'owner', 'job:backup', 3600000, NULL, NULL, 'skip', \
+             0, 60000, 0, 1)",
+            text(at)
+        )
+    };
+    old.freeze_clock(noon() + 2 * SECOND).await;
+    assert_eq!(old.sql(claim(noon())).await, ["granted"]);
+
+    let mut migrator = old.as_postgres().connect().await;
+    migrator.execute(AssertSqlSafe(format!("BEGIN; {}", migrations[16..].join(";")))).await.unwrap();
+    let commit = async {
+        eventually_async("the claim waits for a table", WAIT_TIMEOUT, async || waiting(&old).await > 0).await;
+        migrator.execute("COMMIT").await.unwrap();
+    };
+    let (outcome, ()) = tokio::join!(old.sql(claim(noon() + SECOND)), commit);
+    assert_eq!(outcome, ["held"]);
+    drop(migrator);
+    old.remove().await;
+}
+
+/// Replacing the callers of a function is not enough, because a call in progress keeps the old body.
+async fn every_function_of_a_release_is_kept(db: &TestDb) {
+    const FIRST_RELEASED_SCHEMA: i64 = 4;
+    const FUNCTIONS: &str = "SELECT oid::regprocedure::text FROM pg_proc WHERE pronamespace = 'public'::regnamespace";
+    let old = db.of_version(1).await;
+    let mut earlier = BTreeSet::new();
+    for (migration, version) in read_files("migrations/postgres", "sql").into_values().zip(1..).skip(1) {
+        old.sql(migration).await;
+        if version >= FIRST_RELEASED_SCHEMA {
+            earlier.extend(old.sql(FUNCTIONS).await);
+        }
+    }
+    let current = BTreeSet::from_iter(old.sql(FUNCTIONS).await);
+    assert_eq!(Vec::from_iter(earlier.difference(&current)), [""; 0], "these functions were dropped");
+    old.remove().await;
 }
 
 async fn the_migrator_knows_every_table_that_a_migration_changes(db: &TestDb) {

@@ -117,6 +117,11 @@ const MIGRATIONS: &[Migration] = &[
         sql: include_str!("../../../migrations/postgres/0043_restarted_hosts.sql"),
     },
     Migration { version: 44, min_reader: 2, sql: include_str!("../../../migrations/postgres/0044_crash_loops.sql") },
+    Migration {
+        version: 45,
+        min_reader: 2,
+        sql: include_str!("../../../migrations/postgres/0045_calls_in_progress.sql"),
+    },
 ];
 
 #[async_trait]

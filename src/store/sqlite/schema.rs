@@ -72,6 +72,11 @@ pub(super) const MIGRATIONS: &[Migration] = &[
     Migration { version: 42, min_reader: 2, sql: include_str!("../../../migrations/sqlite/0042_lost_runs.sql") },
     Migration { version: 43, min_reader: 2, sql: include_str!("../../../migrations/sqlite/0043_restarted_hosts.sql") },
     Migration { version: 44, min_reader: 2, sql: include_str!("../../../migrations/sqlite/0044_crash_loops.sql") },
+    Migration {
+        version: 45,
+        min_reader: 2,
+        sql: include_str!("../../../migrations/sqlite/0045_calls_in_progress.sql"),
+    },
 ];
 
 #[async_trait]

@@ -1,6 +1,7 @@
 -- Functions that only older daemons call. This version must not call them. They stay so that hosts can be upgraded one
 -- at a time: the migrations' min_reader (see ../schema.rs), now 2, still admits those daemons. Drop a function only
--- when min_reader excludes all its callers. The definitions are in migrations/postgres.
+-- when min_reader excludes all its callers, including the earlier bodies of other functions: a call that waits for a
+-- migration continues with its old body. The definitions are in migrations/postgres.
 
 -- Superseded by migration 0003.
 --   cronlatch_claim_v2(uuid, text, timestamptz, text, text, integer, text, text, uuid, text, text, text, bigint,
@@ -37,6 +38,7 @@
 
 -- Superseded by migration 0017.
 --   cronlatch_give_back_v3(uuid, text, text, text, bigint, text)
+--   cronlatch_is_waiting_v1(text, text)
 
 -- Superseded by migration 0019.
 --   cronlatch_retry_v2(uuid, text, text, text, bigint, text, integer, integer, text, timestamptz, timestamptz, text,
