@@ -5,6 +5,7 @@
 
 use std::collections::HashSet;
 use std::sync::Arc;
+use std::time::Duration;
 
 use super::outcome::{queue_check, queue_end};
 use super::report::AlertSink;
@@ -19,7 +20,11 @@ use crate::operator::lateness::{self, hung_runs};
 use crate::store::cleanups::OwedCleanup;
 use crate::store::watches::Subject;
 use crate::store::{RunFilter, RunRow, SilenceAlert, StoreError};
+use crate::trigger::host::Peer;
 use crate::trigger::{RunId, RunState};
+
+/// A daemon first checks its overdue jobs within this time after its start.
+const FIRST_CHECK_WITHIN: Duration = Duration::from_secs(60);
 
 /// Every check is cancel safe.
 pub(crate) struct JobCheck<'a> {
@@ -32,10 +37,11 @@ impl JobCheck<'_> {
         for silence in self.sender.store.silences().await? {
             let Some(due) = silence.due().filter(|_| !silence.is_being_told) else { continue };
             // A live host reports its own copy of a job itself.
-            let is_unattended = peers.iter().all(|peer| peer.host.name.as_str() != silence.target.as_str());
-            if is_unattended && due == SilenceAlert::Alert && self.is_ephemeral(silence.target.as_str()).await? {
+            let is_host_gone = peers.iter().all(|peer| peer.host.name.as_str() != silence.target.as_str());
+            if is_host_gone && due == SilenceAlert::Alert && self.is_ephemeral(silence.target.as_str()).await? {
                 continue;
             }
+            let is_unattended = is_host_gone || self.is_in_crash_loop(silence.target.as_str());
             let may_be_in_invalid_file = !self.sender.jobs.is_complete()
                 && ["", self.sender.host.name.as_str()].contains(&silence.target.as_str());
             let is_watched_here = |job: &&Arc<TypedJob>| {
@@ -57,6 +63,15 @@ impl JobCheck<'_> {
             self.sender.notifier.wake_outbox();
         }
         Ok(())
+    }
+
+    /// Such a host is always listed as live, but none of its daemons may last until its first check. A killed daemon
+    /// stays in `peers` for a few heartbeats. One start is no loop, and leaves time for catch-up.
+    fn is_in_crash_loop(&self, host: &str) -> bool {
+        let now = self.sender.clock.now();
+        let has_just_started = |peer: &&Peer| (now - peer.started_at).to_std().unwrap_or_default() < FIRST_CHECK_WITHIN;
+        let daemons = self.sender.peers.iter().filter(|peer| peer.host.name.as_str() == host);
+        daemons.filter(has_just_started).count() > 1
     }
 
     /// The copies of a host that is about to be forgotten are not expected to run.
