@@ -6,12 +6,13 @@ use chrono::{DateTime, TimeDelta, Utc};
 use cronlatch::clock::BootInstant;
 use rustix::fs::{FlockOperation, flock};
 use rustix::process::Signal;
+use serde_json::Value;
 
 use crate::daemon::accounting::wait_until_accounted;
 use crate::daemon::jobs::{first_run_holds, run_of, short, wait_for_beat};
 use crate::daemon::upgrade::{launch, upgrade};
 use crate::support::cli::run_cli;
-use crate::support::database::{Database, Run};
+use crate::support::database::{Database, Run, parse_timestamp};
 use crate::support::fleet::Fleet;
 use crate::support::ledger::{Entry, Mark};
 use crate::support::postgres::Cluster;
@@ -113,8 +114,10 @@ fn an_active_offline_run_is_adopted_and_the_triggers_it_blocked_are_recorded() {
     let mut a = launch(&fleet, "a", &schedule.on("a"));
     database.wait_for_run("long", "ends", |run| run.state == "succeeded");
     proxy.set(Mode::Reset);
-    let skip_event = a.wait_for_event("run.skipped", |event| event["reason"] == "lock_held");
-    let holder = offline_starts(&fleet).remove(0);
+    let holder = eventually_some("a run starts offline", WAIT_TIMEOUT, || offline_starts(&fleet).into_iter().next());
+    // On a busy machine, a run from before the outage can block a trigger too.
+    let is_later = |event: &Value| parse_timestamp(&event["scheduled_at"]) > Some(scheduled_time(&holder));
+    let skip_event = a.wait_for_event("run.skipped", |event| event["reason"] == "lock_held" && is_later(event));
     // No lease from before the outage would have let it run this long.
     let beats = || fleet.ledger().read().of_run(&holder.run).last().unwrap().at - holder.at;
     eventually("the run outlives a lease", WAIT_TIMEOUT, || beats() > schedule.ttl());
