@@ -124,8 +124,11 @@ fn a_report_from_logs_has_the_long_hold_of_a_busy_client(mut fleet: Fleet, datab
     let release = |path| assert_eq!(api.ask("DELETE", path, Some(&json!({"owner": "shop"}))).status, 204);
     eventually("the client has the lock", WAIT_TIMEOUT, || acquire("/locks/db"));
     let acquired_at = Instant::now();
+    // The leader nearly always finds one of these short holds open.
     for _ in 0..30 {
         assert!(acquire("/locks/busy"));
+        let since = Instant::now();
+        eventually("the hold has lasted a moment", WAIT_TIMEOUT, || since.elapsed() > Duration::from_millis(100));
         release("/locks/busy");
     }
     wait_for(&fleet, "run.skipped", "holder_job", "HTTP client shop");

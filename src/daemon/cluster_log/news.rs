@@ -104,6 +104,8 @@ impl News {
     }
 
     fn add_holds(&mut self, mut holds: Vec<HoldRow>, jobs: &JobSet) {
+        // The next period finds a later hold by itself. If it were remembered, it would be logged however short it is.
+        holds.retain(|hold| hold.acquired_at <= self.through);
         for hold in holds.iter().filter(|hold| hold.ended_at.is_none_or(|at| at > self.through)) {
             self.next.tokens.push(hold.token.get());
             self.open_since = self.open_since.min(hold.acquired_at);
