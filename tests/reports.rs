@@ -324,7 +324,8 @@ fn why_lists_the_hosts_that_could_not_reach_the_database() {
     eventually("no host retries the claim any more", WAIT_TIMEOUT, || Utc::now() > at + TimeDelta::seconds(5));
     cluster.start_again();
     let recorded = || database.query("SELECT host FROM outages ORDER BY host") == ["a", "b"];
-    eventually("both hosts have recorded their outage", WAIT_TIMEOUT, recorded);
+    let what = std::fmt::from_fn(|f| write!(f, "each host has recorded one outage: {:#?}", database.rows("outages")));
+    eventually(what, WAIT_TIMEOUT, recorded);
     let is_recorded_as_missed =
         || database.missed_ranges("tick").iter().any(|range| range.from <= at && at <= range.to);
     eventually("the trigger is accounted for", WAIT_TIMEOUT, is_recorded_as_missed);
