@@ -7,7 +7,7 @@ use cronlatch::lock::LeaseTiming;
 
 use crate::daemon::accounting::wait_until_accounted;
 use crate::daemon::jobs::{finish_first_runs, first_run_holds, first_run_ignores_term, run_of, short, wait_for_beat};
-use crate::support::database::{Database, Run};
+use crate::support::database::{Database, Run, parse_timestamp};
 use crate::support::fleet::Fleet;
 use crate::support::ledger::{Entry, Mark};
 use crate::support::machine::{is_alive, uptime, uptime_of};
@@ -172,6 +172,40 @@ fn an_outage_just_after_startup_loses_no_trigger() {
     wait_until_accounted(&database, "tick", later.scheduled_at);
     let late = database.runs_of("tick").into_iter().filter(|run| run.trigger == "catch_up").count();
     assert_eq!(late, 0, "an older trigger must not run after a newer one");
+}
+
+#[test]
+#[ignore = "needs PostgreSQL"]
+fn an_outage_is_recorded_once_if_several_attempts_overlap() {
+    const WRITING: &str = "SELECT pid::text FROM pg_stat_activity WHERE datname = current_database() \
+                           AND pid <> pg_backend_pid() AND state = 'active' AND query LIKE '%INTO outages%'";
+    let mut fleet = Fleet::new();
+    let database = Database::postgres();
+    let proxy = Proxy::to_port(Cluster::shared().port());
+    let schedule =
+        Schedule::new(&fleet, &database).url(proxy.url(database.url())).job("tick", EVERY_SECOND, &short(&fleet), &[]);
+    fleet.start(&["a"], |host| schedule.on(host));
+    wait_for_start(&fleet, "tick");
+    // Each attempt waits for the third one, so that the daemon samples the clock between them.
+    database.execute(
+        "CREATE SEQUENCE attempts;
+         CREATE FUNCTION slow() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+             PERFORM nextval('attempts');
+             WHILE (SELECT last_value FROM attempts) < 3 LOOP PERFORM pg_sleep(0.01); END LOOP;
+             RETURN new;
+         END $$;
+         CREATE TRIGGER slow BEFORE INSERT ON outages FOR EACH ROW EXECUTE FUNCTION slow()",
+    );
+    proxy.set(Mode::Reset);
+    let lost = fleet["a"].wait_for_event("database.lost", |_| true);
+    proxy.set(Mode::Ok);
+    // An outage lasts at least half a second.
+    let during = parse_timestamp(&lost["timestamp"]).unwrap() + TimeDelta::milliseconds(250);
+
+    let records =
+        || database.query(&format!("SELECT host FROM outages WHERE '{during}' BETWEEN outage_from AND outage_to"));
+    eventually("the attempts have ended", WAIT_TIMEOUT, || !records().is_empty() && database.query(WRITING).is_empty());
+    assert_eq!(records(), ["a"], "{:#?}", database.rows("outages"));
 }
 
 #[test]

@@ -16,7 +16,7 @@ use chrono::{DateTime, Utc};
 use parking_lot::Mutex;
 
 use super::context::Context;
-use crate::clock::Period;
+use crate::clock::{BootInstant, Expected, Period};
 use crate::store::{Extensions, Outage, SharedStore, StoreError};
 pub(crate) use health::DatabaseHealth;
 use restore_guard::RestoreGuard;
@@ -31,6 +31,8 @@ pub(crate) struct Database {
     pub maintenance_windows: Mutex<Option<Vec<Period>>>,
     /// The database's time when it was last known to have nothing from the future.
     checked_at: Mutex<Option<DateTime<Utc>>>,
+    /// The end of the outage that was last sent to the database, and the estimate of its clock that dated it.
+    sent_outage: Mutex<Option<(BootInstant, Expected)>>,
     ctx: Arc<Context>,
 }
 
@@ -39,7 +41,15 @@ impl Database {
         let health = DatabaseHealth::default();
         let record = TokenRecord::new(ctx.options.state_dir.clone(), ctx.options.database.clone());
         let restore = RestoreGuard::new(store.clone(), health.clone(), ctx.clock.clone(), record);
-        Self { store, health, restore, maintenance_windows: Mutex::default(), checked_at: Mutex::default(), ctx }
+        Self {
+            store,
+            health,
+            restore,
+            maintenance_windows: Mutex::default(),
+            checked_at: Mutex::default(),
+            sent_outage: Mutex::default(),
+            ctx,
+        }
     }
 
     pub(crate) fn extensions(&self) -> Extensions<'_> {
@@ -65,12 +75,20 @@ impl Database {
 
     /// Records finished outages in the database, for `cronlatch why`. Those that fail are kept for the next call.
     pub(crate) async fn record_outages(&self) -> Result<(), StoreError> {
-        let Some(clock) = self.ctx.clock.expected() else { return Ok(()) };
+        let Some(latest) = self.ctx.clock.expected() else { return Ok(()) };
         while let Some((from, to)) = self.health.oldest_outage() {
+            let clock = self.clock_for_outage(to, latest);
             let (host, instance) = (self.ctx.host.name.clone(), self.ctx.instance);
             self.store.note_outage(&Outage { host, instance, from: clock.at(from), to: clock.at(to) }).await?;
             self.health.forget_outage(to);
         }
         Ok(())
+    }
+
+    /// The database recognizes a repeated outage by its end, so every attempt must date it with the same estimate.
+    fn clock_for_outage(&self, end: BootInstant, latest: Expected) -> Expected {
+        let mut sent = self.sent_outage.lock();
+        sent.take_if(|(sent_end, _)| *sent_end != end);
+        sent.get_or_insert((end, latest)).1
     }
 }
