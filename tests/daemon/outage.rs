@@ -7,7 +7,7 @@ use cronlatch::lock::LeaseTiming;
 
 use crate::daemon::accounting::wait_until_accounted;
 use crate::daemon::jobs::{finish_first_runs, first_run_holds, first_run_ignores_term, run_of, short, wait_for_beat};
-use crate::support::database::{Database, Run, parse_timestamp};
+use crate::support::database::{Database, Run};
 use crate::support::fleet::Fleet;
 use crate::support::ledger::{Entry, Mark};
 use crate::support::machine::{is_alive, uptime, uptime_of};
@@ -174,11 +174,11 @@ fn an_outage_just_after_startup_loses_no_trigger() {
     assert_eq!(late, 0, "an older trigger must not run after a newer one");
 }
 
+/// The database recognizes a repeated record by its end. With another end, a concurrent attempt or a retry after a lost
+/// answer would add a second one.
 #[test]
 #[ignore = "needs PostgreSQL"]
-fn an_outage_is_recorded_once_if_several_attempts_overlap() {
-    const WRITING: &str = "SELECT pid::text FROM pg_stat_activity WHERE datname = current_database() \
-                           AND pid <> pg_backend_pid() AND state = 'active' AND query LIKE '%INTO outages%'";
+fn every_attempt_to_record_an_outage_gives_it_the_same_end() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
     let proxy = Proxy::to_port(Cluster::shared().port());
@@ -186,26 +186,29 @@ fn an_outage_is_recorded_once_if_several_attempts_overlap() {
         Schedule::new(&fleet, &database).url(proxy.url(database.url())).job("tick", EVERY_SECOND, &short(&fleet), &[]);
     fleet.start(&["a"], |host| schedule.on(host));
     wait_for_start(&fleet, "tick");
-    // Each attempt waits for the third one, so that the daemon samples the clock between them.
+    // The attempts fail for two heartbeats, each of which samples the clock. Only a sequence survives their rollback.
     database.execute(
         "CREATE SEQUENCE attempts;
-         CREATE FUNCTION slow() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
-             PERFORM nextval('attempts');
-             WHILE (SELECT last_value FROM attempts) < 3 LOOP PERFORM pg_sleep(0.01); END LOOP;
+         CREATE SEQUENCE first_end;
+         CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+             IF nextval('attempts') = 1 THEN
+                 PERFORM setval('first_end', (extract(epoch FROM new.outage_to) * 1e6)::bigint);
+                 RAISE lock_not_available;
+             ELSIF now() < new.outage_to + interval '3 seconds' THEN
+                 RAISE lock_not_available;
+             END IF;
              RETURN new;
          END $$;
-         CREATE TRIGGER slow BEFORE INSERT ON outages FOR EACH ROW EXECUTE FUNCTION slow()",
+         CREATE TRIGGER refuse BEFORE INSERT ON outages FOR EACH ROW EXECUTE FUNCTION refuse()",
     );
     proxy.set(Mode::Reset);
-    let lost = fleet["a"].wait_for_event("database.lost", |_| true);
+    fleet["a"].wait_for_event("database.lost", |_| true);
     proxy.set(Mode::Ok);
-    // An outage lasts at least half a second.
-    let during = parse_timestamp(&lost["timestamp"]).unwrap() + TimeDelta::milliseconds(250);
 
-    let records =
-        || database.query(&format!("SELECT host FROM outages WHERE '{during}' BETWEEN outage_from AND outage_to"));
-    eventually("the attempts have ended", WAIT_TIMEOUT, || !records().is_empty() && database.query(WRITING).is_empty());
-    assert_eq!(records(), ["a"], "{:#?}", database.rows("outages"));
+    let ends = "SELECT (extract(epoch FROM outage_to) * 1e6)::bigint::text FROM outages ORDER BY outage_to";
+    let recorded_end =
+        eventually_some("the outage is recorded", WAIT_TIMEOUT, || database.query(ends).into_iter().next());
+    assert_eq!(database.query("SELECT last_value::text FROM first_end"), [recorded_end]);
 }
 
 #[test]
