@@ -341,6 +341,24 @@ fn why_lists_the_hosts_that_could_not_reach_the_database() {
     }
 }
 
+/// A recorded outage can end just after the host's first successful claim.
+#[test]
+fn why_does_not_call_a_run_offline_if_its_job_needs_the_database() {
+    let mut fleet = Fleet::new();
+    let database = Database::sqlite_in(fleet.folder());
+    let schedule = Schedule::new(&fleet, &database).job("rotate", EVERY_SECOND, "true", &["run_on = \"every\""]);
+    fleet.start(&["a"], |host| schedule.on(host));
+    let run = database.wait_for_run("rotate", "succeeds", |run| run.state == "succeeded" && run.trigger == "schedule");
+    database.execute(&format!(
+        "INSERT INTO outages (host, instance, outage_from, outage_to)
+         SELECT host, instance, scheduled_at, finished_at FROM runs WHERE id = '{}'",
+        run.id
+    ));
+
+    let result = why(&fleet.config_path("a"), "rotate", &run.scheduled_at.to_rfc3339());
+    assert!(result[0].1.starts_with("For host a: Ran on a (scheduled; "), "{result:?}");
+}
+
 #[test]
 fn why_names_the_upstream_run_that_kept_a_downstream_job_from_running() {
     let mut fleet = Fleet::new();

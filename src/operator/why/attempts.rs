@@ -81,7 +81,7 @@ fn describe_run(evidence: &Evidence, attempt: &Attempt, job: Option<&TypedJob>, 
     let row = &attempt.row;
     let host = row.host.as_deref().unwrap_or("an unknown host");
     let cause = match row.kind {
-        TriggerKind::Schedule if ran_offline(evidence, attempt) => {
+        TriggerKind::Schedule if ran_offline(evidence, attempt, job) => {
             "offline, while the database was unreachable".to_owned()
         }
         TriggerKind::Schedule => describe_rank(evidence, attempt, job).unwrap_or_else(|| "scheduled".to_owned()),
@@ -160,8 +160,12 @@ fn phrase_for(code: ReasonCode) -> Option<&'static str> {
     })
 }
 
-/// Returns whether the attempt started during an outage that its host later reported.
-fn ran_offline(evidence: &Evidence, attempt: &Attempt) -> bool {
+/// Returns whether the attempt started during an outage that its host later reported, and its job allows offline runs.
+/// No record marks such a run, so one that was claimed in the last half second of the outage counts too.
+fn ran_offline(evidence: &Evidence, attempt: &Attempt, job: Option<&TypedJob>) -> bool {
+    if job.is_some_and(|job| !job.may_run_offline()) {
+        return false;
+    }
     let (Some(host), Some(began)) = (attempt.row.host.as_deref(), attempt.row.started_at) else { return false };
     let is_per_host = !attempt.row.target.as_str().is_empty();
     is_per_host && evidence.outages.iter().any(|it| it.host.as_str() == host && it.from <= began && began <= it.to)
