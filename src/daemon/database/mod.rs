@@ -31,7 +31,8 @@ pub(crate) struct Database {
     pub maintenance_windows: Mutex<Option<Vec<Period>>>,
     /// The database's time when it was last known to have nothing from the future.
     checked_at: Mutex<Option<DateTime<Utc>>>,
-    /// The end of the outage that was last sent to the database, and the estimate of its clock that dated it.
+    /// The end of the outage that was last sent, and the clock estimate that converted its times. One entry is enough,
+    /// because all callers share a task and send the oldest outage.
     sent_outage: Mutex<Option<(BootInstant, Expected)>>,
     ctx: Arc<Context>,
 }
