@@ -199,7 +199,8 @@ fn every_attempt_to_record_an_outage_gives_it_the_same_end() {
              END IF;
              RETURN new;
          END $$;
-         CREATE TRIGGER refuse BEFORE INSERT ON outages FOR EACH ROW EXECUTE FUNCTION refuse()",
+         CREATE TRIGGER refuse BEFORE INSERT ON outages FOR EACH ROW EXECUTE FUNCTION refuse();
+         DELETE FROM outages",
     );
     proxy.set(Mode::Reset);
     fleet["a"].wait_for_event("database.lost", |_| true);

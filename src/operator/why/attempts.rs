@@ -160,8 +160,8 @@ fn phrase_for(code: ReasonCode) -> Option<&'static str> {
     })
 }
 
-/// Returns whether the attempt started during an outage that its host later reported, and its job allows offline runs.
-/// No record marks such a run, so one that was claimed in the last half second of the outage counts too.
+/// Returns whether the attempt started during an outage that its host later reported, and its job now allows offline
+/// runs. No record marks such a run, so one that was claimed in the last half second of the outage counts too.
 fn ran_offline(evidence: &Evidence, attempt: &Attempt, job: Option<&TypedJob>) -> bool {
     if job.is_some_and(|job| !job.may_run_offline()) {
         return false;
