@@ -63,6 +63,30 @@ macro_rules! job_is_active {
     };
 }
 
+/// Whether a run of `$job` for `$target` under `$lock` must not be active together with `o`, a row of `runs` or
+/// `cleanups` of the same job. This is for SQLite; PostgreSQL has `cronlatch_excludes_v1`.
+///
+/// Only the copies of two hosts can run together, and only if neither is a former copy. That is one which started after
+/// `run_on` had become `"one"`, and so has kept its target but has the shared lock.
+///
+/// A copy with `lock_scope = "cluster"` has a shared lock too, and a run does not record which kind it is. The latest
+/// daemon of its host that has the job decides. If there is none, it is enough that any recent definition has that
+/// setting. A reload of that host to or from `lock_scope = "cluster"` therefore also applies to a copy in progress.
+#[rustfmt::skip]
+macro_rules! excludes {
+    ($job:literal, $target:literal, $lock:literal) => {
+        concat!("(o.target IN (", $target, ", '') OR ", $target, " = '' OR EXISTS (
+    SELECT 1 FROM (SELECT ", $target, " AS target, ", $lock, " AS lock UNION ALL SELECT o.target, o.resource) AS copy
+    WHERE NOT instr(copy.lock || '#', '@' || copy.target || '#')
+      AND EXISTS (SELECT 1 FROM job_progress WHERE job = ", $job, " AND target = '')
+      AND NOT EXISTS (
+          SELECT 1 FROM job_policies p WHERE p.job = ", $job, " AND p.cluster_lock AND p.digest = coalesce((
+              SELECT d.digest FROM hosts h CROSS JOIN job_definitions d ON d.instance = h.instance AND d.job = p.job
+              WHERE h.name = copy.target AND h.started_at <= (SELECT now FROM cronlatch_now_v1)
+              ORDER BY h.started_at DESC, h.instance LIMIT 1), p.digest))))")
+    };
+}
+
 /// Whether a later daemon has started on the host of this row of `hosts` since the row's last heartbeat. A start after
 /// `$now` came from a wrong clock and does not count.
 ///

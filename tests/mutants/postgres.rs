@@ -46,7 +46,7 @@ fn claims_do_not_deduplicate_triggers() {
 #[test]
 #[ignore = "needs PostgreSQL and Python"]
 fn a_claim_ignores_a_run_under_another_lock() {
-    mutant(&[("AND o.resource <> p_resource", "AND false")])
+    mutant(&[("AND o.resource <> p_except", "AND false")])
         .assert_fails("claiming::an_active_run_under_another_lock_blocks_the_job");
 }
 
@@ -107,8 +107,11 @@ fn a_batch_does_not_deduplicate_triggers() {
 #[test]
 #[ignore = "needs PostgreSQL and Python"]
 fn a_batch_ignores_an_active_run_of_the_job() {
-    mutant(&[("AND state IN ('waiting', 'claimed', 'running') OFFSET 0)", "AND false)")])
-        .assert_fails("batch_equivalence::claims::a_batch_equals_single_claims");
+    mutant(&[(
+        "AND cronlatch_excludes_v1(job, p_targets[n],",
+        "AND false AND cronlatch_excludes_v1(job, p_targets[n],",
+    )])
+    .assert_fails("batch_equivalence::claims::a_batch_equals_single_claims");
 }
 
 #[test]

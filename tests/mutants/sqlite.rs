@@ -38,7 +38,7 @@ fn claims_do_not_deduplicate_triggers() {
 #[test]
 #[ignore = "needs Python"]
 fn a_claim_ignores_a_run_under_another_lock() {
-    mutant(&[("AND o.resource <> $3 AND l.released_at", "AND false AND l.released_at")])
+    mutant(&[("AND o.resource <> $4 AND l.released_at", "AND false AND l.released_at")])
         .assert_fails("claiming::an_active_run_under_another_lock_blocks_the_job");
 }
 
@@ -115,7 +115,7 @@ fn a_batch_does_not_deduplicate_triggers() {
 #[test]
 #[ignore = "needs Python"]
 fn a_batch_ignores_an_active_run_of_the_job() {
-    mutant(&[("AND (target IN (i.target, '') OR i.target = '')", "AND target = 'none'")])
+    mutant(&[("WHERE o.job = i.job AND o.state IN", "WHERE o.job = i.job AND false AND o.state IN")])
         .assert_fails("claiming::an_active_run_under_another_lock_blocks_the_job");
 }
 

@@ -127,6 +127,7 @@ mod waiting_retries;
 mod crash_loops;
 mod disagreeing;
 mod fleet;
+mod former_copies;
 mod former_daemons;
 mod registering;
 mod schema;

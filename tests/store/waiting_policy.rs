@@ -7,7 +7,8 @@ use chrono::{DateTime, Utc};
 use cronlatch::config::load_jobs;
 use cronlatch::job::JobName;
 use cronlatch::store::{
-    CatchUpPlan, Claim, Claimed, LateRun, ManualRequest, PauseRequest, RunKey, RunResult, Taken, WhenHeld,
+    CatchUpPlan, Claim, Claimed, JobRegistration, LateRun, ManualRequest, PauseRequest, RunKey, RunResult, Taken,
+    WhenHeld,
 };
 use cronlatch::trigger::{ManualDetails, Origin, RerunOf, RunId, Target, TriggerKind};
 use uuid::Uuid;
@@ -43,13 +44,18 @@ const MINUTE: Duration = Duration::from_secs(60);
 
 /// Registers jobs as a daemon does. Each is given by its name and its keys other than the command.
 async fn load(host: &Host, jobs: &[(&str, &str)]) {
+    load_for(host, jobs, Target::fleet()).await;
+}
+
+pub(super) async fn load_for(host: &Host, jobs: &[(&str, &str)], target: Target) {
     let text = jobs.iter().map(|(name, keys)| format!("[jobs.{name}]\ncommand = ['true']\nuser = 'root'\n{keys}\n"));
     let loaded = load_jobs(Path::new("jobs.toml"), text.collect::<Vec<_>>().concat());
     assert_eq!(loaded.jobs.len(), jobs.len(), "{:?}", loaded.problems);
     let digest = |name: &str| jobs.iter().find(|it| it.0 == name).unwrap().1;
     let definitions: Vec<_> = loaded.jobs.iter().map(|job| (&**job, digest(job.name.as_str()))).collect();
     host.store.policies().unwrap().register_policies(&definitions).await.unwrap();
-    let registrations: Vec<_> = jobs.iter().map(|(name, keys)| job_registration(name, keys)).collect();
+    let registration = |name, keys| JobRegistration { target: target.clone(), ..job_registration(name, keys) };
+    let registrations: Vec<_> = jobs.iter().map(|(name, keys)| registration(name, keys)).collect();
     host.store.register(host.instance, &registrations, 60 * MINUTE).await.unwrap();
     host.beat().await;
 }

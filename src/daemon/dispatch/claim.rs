@@ -75,7 +75,8 @@ enum NextStep {
     /// The decision needs the database, which has not answered.
     Wait,
     /// A maintenance window applies to a new job only once that is registered. Until then, other hosts would also close
-    /// the incident of a job that has moved here.
+    /// the incident of a job that has moved here. The registered `run_on` also decides whether the copies of two hosts
+    /// exclude each other.
     AwaitRegistration,
 }
 
@@ -186,8 +187,10 @@ impl Claimer {
 
     async fn next_step(&self, pending: &PendingClaim, due: &DueTrigger) -> NextStep {
         let is_wanted = !self.ctx.is_stopping() && !self.is_stale(pending, due);
-        let is_unsent = pending.claim.kind == TriggerKind::Schedule && pending.in_doubt_since.is_none();
-        if is_wanted && is_unsent && self.jobs.awaits_registration(&due.job.name) {
+        let is_own_copy = !pending.claim.trigger.target.as_str().is_empty();
+        let needs_registration = pending.claim.kind == TriggerKind::Schedule || is_own_copy;
+        let is_unsent = pending.in_doubt_since.is_none();
+        if is_wanted && is_unsent && needs_registration && self.jobs.awaits_registration(&due.job.name) {
             return NextStep::AwaitRegistration;
         }
         let mut is_needed = if is_wanted { Some(true) } else { self.may_be_granted(pending).await };

@@ -122,6 +122,7 @@ const MIGRATIONS: &[Migration] = &[
         min_reader: 2,
         sql: include_str!("../../../migrations/postgres/0045_calls_in_progress.sql"),
     },
+    Migration { version: 46, min_reader: 2, sql: include_str!("../../../migrations/postgres/0046_former_copies.sql") },
 ];
 
 #[async_trait]

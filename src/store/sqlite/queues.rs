@@ -173,7 +173,7 @@ impl Transaction {
     ) -> Result<Verdict, StoreError> {
         let query = |sql| sqlx::query(sql).bind(job.as_str()).bind(target.as_str());
         let except = if asker.slots > 1 { "" } else { asker.lock.as_str() };
-        let mut blocker = self.optional(query(sql::OTHER_RUN).bind(except)).await?;
+        let mut blocker = self.optional(query(sql::OTHER_RUN).bind(asker.lock.as_str()).bind(except)).await?;
         if let (None, Some(host)) = (&blocker, host) {
             blocker = self.optional(query(sql::WAITING_RETRY).bind(host)).await?;
         }

@@ -77,6 +77,7 @@ pub(super) const MIGRATIONS: &[Migration] = &[
         min_reader: 2,
         sql: include_str!("../../../migrations/sqlite/0045_calls_in_progress.sql"),
     },
+    Migration { version: 46, min_reader: 2, sql: include_str!("../../../migrations/sqlite/0046_former_copies.sql") },
 ];
 
 #[async_trait]

@@ -3,6 +3,11 @@
 use super::Removal::{Postgres, Sqlite};
 use super::{Rule, rust};
 
+/// Parts of the conditions under which an active run of a job blocks another.
+const OTHER_RUN_ON_SQLITE: &str =
+    "o.state IN ('waiting', 'claimed', 'running') AND o.state IN ('claimed', 'running')\n  AND o.resource <> $4";
+const OTHER_RUN_ON_POSTGRES: &str = "cronlatch_excludes_v1(p_job, p_target, p_lock, o.target, o.resource)";
+
 pub static RULES: &[Rule] = &[
     Rule {
         name: "a manual rerun is owed",
@@ -155,11 +160,23 @@ pub static RULES: &[Rule] = &[
         scenario: "run_on_changes_during_a_backfill",
         violation: "self_overlap",
         removals: &[
-            Sqlite(&[("(o.target IN ($2, '') OR $2 = '')\n  AND o.state", "o.target = $2\n  AND o.state")]),
-            Postgres(&[(
-                "(o.target IN (p_target, '') OR p_target = '') AND o.state IN ('claimed',",
-                "o.target = p_target AND o.state IN ('claimed',",
+            Sqlite(&[(
+                OTHER_RUN_ON_SQLITE,
+                "o.target = $2 AND o.state IN ('claimed', 'running') AND o.resource <> $4",
             )]),
+            Postgres(&[(OTHER_RUN_ON_POSTGRES, "o.target = p_target")]),
+        ],
+    },
+    Rule {
+        name: "a copy that outlasts `run_on = \"every\"` excludes the other copies",
+        scenario: "a_copy_is_rerun_under_the_shared_lock_while_another_is_retried",
+        violation: "self_overlap",
+        removals: &[
+            Sqlite(&[(
+                OTHER_RUN_ON_SQLITE,
+                "(o.target IN ($2, '') OR $2 = '') AND o.state IN ('claimed', 'running') AND o.resource <> $4",
+            )]),
+            Postgres(&[(OTHER_RUN_ON_POSTGRES, "(o.target IN (p_target, '') OR p_target = '')")]),
         ],
     },
     Rule {

@@ -43,6 +43,10 @@ impl WaitingRuns {
         if self.executor.awaits_adoption(&job.resource_on(&self.ctx.host.name)) {
             return None;
         }
+        // The database decides from the registered `run_on` whether the copies of two hosts exclude each other.
+        if !waiting.trigger.target.as_str().is_empty() && self.jobs.awaits_registration(&job.name) {
+            return None;
+        }
         let slot = state.spare.take().or_else(|| self.slots.try_acquire());
         if slot.is_none() {
             let place = self.slots.enqueue();

@@ -89,8 +89,8 @@ BEGIN
               AND NOT EXISTS (SELECT FROM restores WHERE held_until IS NULL OR held_until > t)
               AND NOT EXISTS (SELECT FROM runs WHERE job = p_jobs[n] AND scheduled_at = p_scheduled_at[n]
                               AND target = p_targets[n] AND origin = p_origins[n] AND attempt = p_attempts[n] OFFSET 0)
-              AND NOT EXISTS (SELECT FROM runs WHERE job = p_jobs[n] AND (target IN (p_targets[n], '') OR p_targets[n] = '')
-                              AND state IN ('waiting', 'claimed', 'running') OFFSET 0)
+              AND NOT EXISTS (SELECT FROM runs WHERE job = p_jobs[n] AND state IN ('waiting', 'claimed', 'running')
+                              AND cronlatch_excludes_v1(job, p_targets[n], p_resources[n], target, resource) OFFSET 0)
               AND NOT EXISTS (SELECT FROM pauses WHERE job = p_jobs[n] AND paused_until > p_scheduled_at[n] OFFSET 0)
               AND NOT EXISTS (SELECT FROM pause_windows WHERE job = p_jobs[n] AND NOT is_applied
                               AND starts_at <= t + interval '1 second' OFFSET 0)

@@ -284,12 +284,36 @@ BEGIN
     END IF;
 END $$;
 
--- Returns 'held' if the job has an active run under a different lock, because its `lock` setting changed or hosts
--- disagree about it. A run for the fleet and a run for one host exclude each other too, because `run_on` has changed.
--- This includes a run that is still stopping after a forced release, and one whose cleanup is owed. Otherwise all
--- fields are NULL.
-CREATE OR REPLACE FUNCTION cronlatch_other_run_v1(
-    p_job text, p_target text, p_resource text
+-- Whether a host's own copy of a job has the shared lock because of `run_on = "one"`. See `excludes!` in
+-- src/store/predicates.rs.
+CREATE OR REPLACE FUNCTION cronlatch_is_former_copy_v1(p_job text, p_target text, p_lock text) RETURNS boolean
+LANGUAGE plpgsql STABLE AS $$
+BEGIN
+    IF strpos(p_lock || '#', '@' || p_target || '#') > 0 THEN
+        RETURN false;
+    END IF;
+    RETURN EXISTS (SELECT FROM job_progress WHERE job = p_job AND target = '') AND NOT EXISTS (
+        SELECT FROM job_policies p WHERE p.job = p_job AND p.cluster_lock AND p.digest = coalesce((
+            SELECT d.digest FROM hosts h JOIN job_definitions d ON d.instance = h.instance AND d.job = p_job
+            WHERE h.name = p_target AND h.started_at <= cronlatch_now_v1()
+            ORDER BY h.started_at DESC, h.instance LIMIT 1), p.digest));
+END $$;
+
+-- Whether two runs of a job, each given by its target and its lock or slot, must not be active together.
+CREATE OR REPLACE FUNCTION cronlatch_excludes_v1(
+    p_job text, p_target text, p_lock text, p_other_target text, p_other_lock text
+) RETURNS boolean LANGUAGE plpgsql STABLE AS $$
+BEGIN
+    RETURN p_other_target IN (p_target, '') OR p_target = ''
+        OR cronlatch_is_former_copy_v1(p_job, p_target, p_lock)
+        OR cronlatch_is_former_copy_v1(p_job, p_other_target, p_other_lock);
+END $$;
+
+-- Returns 'held' if the job has an active run that excludes one for p_target under p_lock, and that does not hold
+-- p_except. It can have another lock because `lock` or `run_on` has changed, or hosts disagree about it. This includes a
+-- run that is still stopping after a forced release, and one whose cleanup is owed. Otherwise all fields are NULL.
+CREATE OR REPLACE FUNCTION cronlatch_other_run_v2(
+    p_job text, p_target text, p_lock text, p_except text
 ) RETURNS cronlatch_grant_v1 LANGUAGE plpgsql AS $$
 DECLARE
     a cronlatch_grant_v1;
@@ -297,8 +321,9 @@ BEGIN
     SELECT 'held', l.resource, l.owner, l.token, l.acquired_at, l.expires_at, cronlatch_now_v1(), o.id
     INTO a.outcome, a.resource, a.owner, a.token, a.acquired_at, a.expires_at, a.now, a.run
     FROM runs o JOIN distributed_locks l ON l.resource = o.resource
-    WHERE o.job = p_job AND (o.target IN (p_target, '') OR p_target = '') AND o.state IN ('claimed', 'running')
-      AND o.resource <> p_resource AND l.released_at IS NULL AND l.expires_at > cronlatch_now_v1()
+    WHERE o.job = p_job AND o.state IN ('claimed', 'running')
+      AND cronlatch_excludes_v1(p_job, p_target, p_lock, o.target, o.resource)
+      AND o.resource <> p_except AND l.released_at IS NULL AND l.expires_at > cronlatch_now_v1()
       AND (l.token = o.token OR EXISTS (
           SELECT FROM forced_releases f WHERE f.token = l.token AND f.from_token = o.token))
     LIMIT 1;
@@ -306,7 +331,8 @@ BEGIN
         SELECT 'held', c.resource, c.owner, c.token, c.created_at, t, t
         INTO a.outcome, a.resource, a.owner, a.token, a.acquired_at, a.expires_at, a.now
         FROM cronlatch_owed_cleanups_v1 c, cronlatch_now_v1() AS t
-        WHERE c.job = p_job AND (c.target IN (p_target, '') OR p_target = '') AND c.resource <> p_resource
+        WHERE c.job = p_job AND cronlatch_excludes_v1(p_job, p_target, p_lock, c.target, c.resource)
+          AND c.resource <> p_except
         LIMIT 1;
     END IF;
     RETURN a;

@@ -62,3 +62,6 @@
 
 -- Superseded by migration 0034.
 --   cronlatch_prune_age_v3(bigint, bigint)
+
+-- Superseded by migration 0046.
+--   cronlatch_other_run_v1(text, text, text)

@@ -16,8 +16,14 @@ $$;
 -- the lock against the retry that blocks it.
 CREATE OR REPLACE FUNCTION cronlatch_is_ready_v1(r runs) RETURNS boolean LANGUAGE plpgsql
 SET enable_seqscan = off SET jit = off AS $$
+DECLARE
+    wanted text := r.resource;
 BEGIN
-    RETURN (cronlatch_other_run_v1(r.job, r.target, '')).outcome IS NULL
+    -- The row of a host's own copy can name the lock from before a change of `run_on`.
+    IF r.target <> '' THEN
+        wanted := coalesce((SELECT lock FROM lock_waiters WHERE waiter = r.id ORDER BY seen_at DESC LIMIT 1), wanted);
+    END IF;
+    RETURN (cronlatch_other_run_v2(r.job, r.target, wanted, '')).outcome IS NULL
        AND (r.owed OR (cronlatch_waiting_retry_v1(r.job, r.target, NULL)).outcome IS NULL)
        AND (NOT EXISTS (SELECT FROM jobs j WHERE j.name = r.job AND j.paused
                         AND (j.paused_until IS NULL OR j.paused_until > cronlatch_now_v1()))
@@ -167,7 +173,8 @@ CREATE OR REPLACE FUNCTION cronlatch_run_turn_v2(
     p_host text
 ) RETURNS cronlatch_grant_v1 LANGUAGE plpgsql AS $$
 DECLARE
-    g cronlatch_grant_v1 := cronlatch_other_run_v1(p_job, p_target, CASE WHEN p_slots > 1 THEN '' ELSE p_lock END);
+    g cronlatch_grant_v1 := cronlatch_other_run_v2(
+        p_job, p_target, p_lock, CASE WHEN p_slots > 1 THEN '' ELSE p_lock END);
 BEGIN
     IF g.outcome IS NULL AND p_host IS NOT NULL THEN
         g := cronlatch_waiting_retry_v1(p_job, p_target, p_host);

@@ -148,13 +148,36 @@ SELECT w.lock, w.waiter, w.since, w.slots, w.host, w.made_by, w.command, w.pid, 
        AND w.seen_at < strftime('%Y-%m-%dT%H:%M:%fZ', c.now, '+1 seconds') AS is_present,
        r.job IS NULL OR NOT EXISTS (
            SELECT 1 FROM runs o JOIN distributed_locks l ON l.resource = o.resource
-           WHERE o.job = r.job AND (o.target IN (r.target, '') OR r.target = '')
+           WHERE o.job = r.job AND (
+                 o.target IN (r.target, '') OR r.target = ''
+                 OR EXISTS (
+                     SELECT 1 FROM (SELECT r.target AS target, w.lock AS lock UNION ALL SELECT o.target, o.resource) AS copy
+                     WHERE NOT instr(copy.lock || '#', '@' || copy.target || '#')
+                       AND EXISTS (SELECT 1 FROM job_progress WHERE job = r.job AND target = '')
+                       AND NOT EXISTS (
+                           SELECT 1 FROM job_policies p WHERE p.job = r.job AND p.cluster_lock AND p.digest = coalesce((
+                               SELECT d.digest FROM hosts h
+                               CROSS JOIN job_definitions d ON d.instance = h.instance AND d.job = p.job
+                               WHERE h.name = copy.target AND h.started_at <= c.now
+                               ORDER BY h.started_at DESC, h.instance LIMIT 1), p.digest))))
              AND o.state IN ('waiting', 'claimed', 'running') AND o.state IN ('claimed', 'running')
              AND l.released_at IS NULL AND l.expires_at > c.now
              AND (l.token = o.token OR EXISTS (
                  SELECT 1 FROM forced_releases f WHERE f.token = l.token AND f.from_token = o.token))) AND NOT EXISTS (
            SELECT 1 FROM cronlatch_owed_cleanups_v1 o
-           WHERE o.job = r.job AND (o.target IN (r.target, '') OR r.target = '')) AND (r.owed OR NOT EXISTS (
+           WHERE o.job = r.job AND (
+                 o.target IN (r.target, '') OR r.target = ''
+                 OR EXISTS (
+                     SELECT 1 FROM (SELECT r.target AS target, w.lock AS lock UNION ALL SELECT o.target, o.resource) AS copy
+                     WHERE NOT instr(copy.lock || '#', '@' || copy.target || '#')
+                       AND EXISTS (SELECT 1 FROM job_progress WHERE job = r.job AND target = '')
+                       AND NOT EXISTS (
+                           SELECT 1 FROM job_policies p WHERE p.job = r.job AND p.cluster_lock AND p.digest = coalesce((
+                               SELECT d.digest FROM hosts h
+                               CROSS JOIN job_definitions d ON d.instance = h.instance AND d.job = p.job
+                               WHERE h.name = copy.target AND h.started_at <= c.now
+                               ORDER BY h.started_at DESC, h.instance LIMIT 1), p.digest))))
+       ) AND (r.owed OR NOT EXISTS (
            SELECT 1 FROM runs o
            WHERE o.job = r.job AND o.target = r.target AND o.state IN ('waiting', 'claimed', 'running')
              AND o.state = 'waiting' AND o.owed = true AND o.trigger = 'retry' AND NOT o.is_held

@@ -93,8 +93,9 @@ pub const CLAIM_BATCH: &str = concat!(
   AND NOT EXISTS (SELECT 1 FROM host_drains WHERE host = i.host AND drained_to IS NULL)
   AND NOT EXISTS (SELECT 1 FROM runs WHERE job = i.job AND scheduled_at = i.scheduled_at
                   AND target = i.target AND origin = 'schedule' AND attempt = i.attempt)
-  AND NOT EXISTS (SELECT 1 FROM runs INDEXED BY runs_open_by_job WHERE job = i.job
-                  AND (target IN (i.target, '') OR i.target = '') AND state IN ('waiting', 'claimed', 'running'))
+  AND NOT EXISTS (SELECT 1 FROM runs o INDEXED BY runs_open_by_job
+                  WHERE o.job = i.job AND o.state IN ('waiting', 'claimed', 'running')
+                    AND ", excludes!("i.job", "i.target", "i.resource"), ")
   AND NOT EXISTS (SELECT 1 FROM pauses WHERE job = i.job AND paused_until > i.scheduled_at)
   AND NOT EXISTS (SELECT 1 FROM pause_windows WHERE job = i.job AND NOT is_applied
                   AND starts_at <= strftime('%Y-%m-%dT%H:%M:%fZ', c.now, '+1 second'))

@@ -66,22 +66,23 @@ SELECT l.resource, l.owner, l.token, l.acquired_at, l.expires_at, c.now
 FROM distributed_locks l CROSS JOIN cronlatch_now_v1 c
 WHERE l.resource = $1 AND l.owner = $2 AND l.token = $3";
 
-/// Finds an active run of this job under a different lock, because its `lock` setting changed or differs between hosts.
-/// A run for the fleet and a run for one host exclude each other too, because `run_on` has changed. Includes a
-/// force-released run that is still stopping.
-pub const OTHER_RUN: &str = "
+/// Finds an active run of this job that excludes one under the lock `$3`, and that does not hold `$4`. It can have another
+/// lock because `lock` or `run_on` has changed, or differs between hosts. Includes a force-released run that is still
+/// stopping, and one whose cleanup is owed.
+#[rustfmt::skip]
+pub const OTHER_RUN: &str = concat!("
 SELECT l.resource, l.owner, l.token, l.acquired_at, l.expires_at, c.now, o.id AS lock_run
 FROM cronlatch_now_v1 c CROSS JOIN runs o JOIN distributed_locks l ON l.resource = o.resource
-WHERE o.job = $1 AND (o.target IN ($2, '') OR $2 = '')
+WHERE o.job = $1 AND ", excludes!("$1", "$2", "$3"), "
   AND o.state IN ('waiting', 'claimed', 'running') AND o.state IN ('claimed', 'running')
-  AND o.resource <> $3 AND l.released_at IS NULL AND l.expires_at > c.now
+  AND o.resource <> $4 AND l.released_at IS NULL AND l.expires_at > c.now
   AND (l.token = o.token OR EXISTS (
       SELECT 1 FROM forced_releases f WHERE f.token = l.token AND f.from_token = o.token))
 UNION ALL
 SELECT o.resource, o.owner, o.token, o.created_at, c.now, c.now, NULL
 FROM cronlatch_owed_cleanups_v1 o CROSS JOIN cronlatch_now_v1 c
-WHERE o.job = $1 AND (o.target IN ($2, '') OR $2 = '') AND o.resource <> $3
-LIMIT 1";
+WHERE o.job = $1 AND ", excludes!("$1", "$2", "$3"), " AND o.resource <> $4
+LIMIT 1");
 
 /// Finds a force-released run of a job that is still stopping.
 pub const STOPPING_RUN: &str = "
