@@ -379,6 +379,8 @@ impl Operator {
             }
             None => matches!(pause::pause_all(&self.store, start, &request).await.unwrap(), Done(_)),
         };
+        // A job can have been resumed in the same millisecond, but before this window.
+        let earlier_resumes = self.resumes.lock().len();
         sleep_until(from + cut_after.unwrap_or(lasts).min(lasts)).await;
         match job {
             _ if now() < from => Extensions::of(&self.store).pause_windows().withdraw(job, &by()).await.unwrap(),
@@ -393,7 +395,8 @@ impl Operator {
         let state = if job.is_some() && start.is_none() { State::Closed } else { State::Held };
         let is_paused = |name: &&String| is_stored && from <= now() && job.is_none_or(|job| job == *name);
         for job in self.cluster.scenario.files.jobs.keys().filter(is_paused) {
-            let resumed = self.resumes.lock().iter().find(|(name, at)| name == job && *at >= from).map(|(_, at)| *at);
+            let ends_window = |(name, at): &&(String, Time)| name == job && *at >= from;
+            let resumed = self.resumes.lock()[earlier_resumes..].iter().find(ends_window).map(|(_, at)| *at);
             let to = resumed.unwrap_or(now()).min(from + lasts);
             let period = Period { of: job.clone(), state: State::Paused, from, to };
             let mut trace = self.cluster.trace.lock();

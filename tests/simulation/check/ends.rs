@@ -83,7 +83,7 @@ fn is_blocked(model: &Model<'_>, row: &Row) -> bool {
             && model.hosts().any(|host| !model.has_room(host, from, to))
     };
     // A retry keeps the lock during its delay, and then while it waits up to `start_deadline` for a run slot. If its host
-    // fails meanwhile or stays full, the next claim overwrites that record.
+    // fails or stops meanwhile or stays full, the next claim overwrites that record.
     let was_delayed = |it: &Row| {
         if it.kind != "retry" || row.blocked_by.as_ref() != Some(&it.id) {
             return false;
@@ -97,7 +97,11 @@ fn is_blocked(model: &Model<'_>, row: &Row) -> bool {
             let waited_for_slot = job.text("retry_on") != "other_host"
                 && (it.inserted..=given_up).contains(&to)
                 && !model.has_room(&process.host, to, to);
-            waited_for_slot || fault <= it.created && (it.inserted..=fault + ttl).contains(&to)
+            let stop = model.during(&process.host, &[State::Stopping]).next(it.inserted);
+            let was_given_back = job.text("retry_on") != "other_host"
+                && stop <= it.waited_until().min(given_up).min(fault)
+                && (it.inserted..=stop).contains(&to);
+            waited_for_slot || was_given_back || fault <= it.created && (it.inserted..=fault + ttl).contains(&to)
         })
     };
     let waits = |it: &Row| it.inserted <= to && from <= it.waited_until() && may_have_host(model, it, to);

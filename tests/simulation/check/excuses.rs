@@ -4,7 +4,7 @@ use super::lateness::Bound::{self, Certain, Possible};
 use super::lateness::Subject;
 use super::model::{GRACE, Model, lock_of};
 use super::spans::Spans;
-use crate::simulation::scenario::Job;
+use crate::simulation::scenario::{Job, SECOND};
 use crate::simulation::trace::{NEVER, Row, State};
 
 impl Model<'_> {
@@ -111,7 +111,8 @@ impl Subject<'_> {
         })
     }
 
-    /// A run holds its lock at least while its process runs, and at most from its claim to its recorded end.
+    /// A run holds its lock at least while its process runs, and at most from its claim to its recorded end. If its host
+    /// is cut off by then, the lock is released only when the host returns or the lease expires.
     fn held_by(&self, row: &Row, bound: Bound) -> Spans {
         let model = self.model;
         let claimed = Spans::between(row.claimed.unwrap_or(NEVER), row.ended());
@@ -123,7 +124,12 @@ impl Subject<'_> {
         match bound {
             Certain if row.reason.starts_with("timeout") => Spans::default(),
             Certain => claimed & not_hung & Spans::between(0, process.end),
-            Possible => claimed & not_hung,
+            Possible => {
+                let ttl = process.definition.duration("ttl").unwrap_or(180 * SECOND);
+                let cuts = model.periods(&process.host, State::Cut).filter(|cut| cut.from <= row.ended());
+                let unreleased = cuts.map(|cut| Spans::between(row.ended(), cut.to.min(cut.from + ttl))).collect();
+                (claimed | unreleased) & not_hung
+            }
         }
     }
 }

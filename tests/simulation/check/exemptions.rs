@@ -216,16 +216,18 @@ impl Model<'_> {
     }
 
     /// Rule 8: whether the record of a due time may still be to come. A blackout, with a pause that it overlaps, is
-    /// recorded once a time follows it, which `dst_fold` can delay by an hour and a daily schedule by a day. A time that
-    /// no host is eligible for can still catch up, and `late` alerts meanwhile.
+    /// recorded once a time follows it. That is not before its end, and `dst_fold` can delay it by an hour and a daily
+    /// schedule by a day. A time that no host is eligible for can still catch up, and `late` alerts meanwhile.
     pub fn is_recorded_later(&self, name: &str, time: Time) -> bool {
         self.ever(name, self.now, self.now, |job| {
             let is_followed = |from: Time| {
                 job.times(from, self.now.min(from + 600 * SECOND)).iter().any(|it| !job.is_blacked_out(*it))
             };
-            (job.has("dst_fold") || job.duration("every") == Some(DAY))
+            let is_slow = job.has("dst_fold") || job.duration("every") == Some(DAY);
+            is_slow
                 && job.blackout().is_some_and(|(from, _)| !is_followed(from))
                 && (job.is_blacked_out(time) || self.was(name, State::Paused, time, time + job.splay()))
+                || job.is_blacked_out(time) && job.is_blacked_out(self.now)
                 || !self.remaining_hosts().any(|host| self.admits(job, host))
         })
     }

@@ -90,7 +90,11 @@ fn times_while_absent(model: &Model<'_>) {
             for time in job.times(from, *added) {
                 let has_copy = |host: &&str| model.admits(job, host) && !model.has_no_copy(name, host, added + GRACE);
                 let targets = if job.runs_everywhere() { model.hosts().filter(has_copy).collect() } else { vec![""] };
-                if !targets.iter().all(|target| has_record(model, name, target, time)) {
+                // A trigger is claimed just before its time, which can be under an earlier `run_on`.
+                let is_time = |row: &&Row| row.job == name && row.at == time && row.origin == "schedule";
+                let mut claims = model.rows().filter(is_time).filter(|row| row.claimed.is_some_and(|at| at <= from));
+                let has_moved = claims.any(|row| row.target.is_empty() == job.runs_everywhere());
+                if !has_moved && !targets.iter().all(|target| has_record(model, name, target, time)) {
                     model.report("no_record_while_absent", format!("{name}@{} has no record", clock(time)));
                 }
             }
