@@ -197,6 +197,15 @@ impl RunRequest {
         let mut eligible = with_job.clone();
         eligible.retain(|known| known.own_triggers == runs_on_every_host && self.allows_host(&known.host));
         if eligible.is_empty() {
+            if let Some(chosen) = with_job.iter().find(|known| self.allows_host(&known.host)) {
+                let own = Vec::from_iter(with_job.iter().copied().filter(|known| known.own_triggers));
+                return Err(Refusal::invalid(format!(
+                    "it has `run_on = \"every\"` on {}, but host {:?} has no run of its own, because it has another \
+                     `run_on` or is not eligible; compare the job's `run_on`, `hosts` and `labels` on these hosts",
+                    host_list(&own),
+                    chosen.host.as_str()
+                )));
+            }
             let mut alternatives = host_list(&with_job);
             if self.particulars.rerun_of.is_some() && !runs_on_every_host {
                 alternatives += "; `--host` chooses one of them";

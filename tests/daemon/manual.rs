@@ -102,6 +102,21 @@ fn a_trigger_that_no_host_can_run_is_refused_with_the_reason() {
 }
 
 #[test]
+fn a_trigger_for_a_host_that_differs_in_run_on_is_refused_with_the_reason() {
+    let mut fleet = Fleet::new();
+    let database = Database::sqlite_in(fleet.folder());
+    let schedule = Schedule::new(&fleet, &database);
+    let with = |run_on: &str| schedule.clone().job("job", NEVER, "true", &[&format!("run_on = {run_on:?}")]);
+    fleet.start(&["b"], |host| with("one").on(host));
+    fleet.wait_until_up();
+    fleet.start(&["a"], |host| with("every").on(host));
+    fleet.wait_until_up();
+    let answer = cronlatch(&fleet.config_path("a"), &["trigger", "job", "--host", "b"]);
+    assert_eq!(answer.code, 64, "{answer:?}");
+    assert!(answer.stderr.contains("on a, but host \"b\" has no run of its own"), "{answer:?}");
+}
+
+#[test]
 #[ignore = "needs PostgreSQL"]
 fn one_of_two_concurrent_triggers_runs_and_the_other_names_the_lock_holder() {
     let mut fleet = Fleet::new();
