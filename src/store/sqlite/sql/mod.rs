@@ -129,8 +129,9 @@ mod tests {
 
     #[tokio::test]
     async fn batches_scan_no_table_that_grows() {
-        // The requests, results derived from them, the clock and the table of restores.
-        const SMALL: [&str; 7] = ["i", "f", "g", "c", "cronlatch_now_v1", "CONSTANT", "restores"];
+        // The requests, results derived from them, the clock, the table of restores and the two rows that
+        // `excludes!` compares.
+        const SMALL: [&str; 8] = ["i", "f", "g", "c", "cronlatch_now_v1", "CONSTANT", "restores", "copy"];
         let mut connection = migrated_database().await;
         for statement in [CLAIM_BATCH, FINISH_BATCH, HOLD_BATCH, RELEASE_HOLD_BATCH].iter().flat_map(|it| it.split(';'))
         {
