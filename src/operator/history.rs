@@ -8,6 +8,8 @@ pub(crate) mod latest;
 pub(crate) mod line;
 pub(crate) mod page;
 
+use std::collections::BTreeMap;
+
 use chrono::{DateTime, TimeDelta, Utc};
 use uuid::Uuid;
 
@@ -46,13 +48,14 @@ pub async fn newest_run(store: &SharedStore, job: &JobName) -> Result<Option<Run
 
 /// Lists the running, then claimed, then waiting runs of one job or all jobs, each group oldest first. Cancel safe.
 pub async fn open_runs(store: &SharedStore, job: Option<&JobName>) -> Result<Vec<RunRow>, StoreError> {
-    let mut open = Vec::new();
-    for state in [RunState::Running, RunState::Claimed, RunState::Waiting] {
+    // A run can be taken, started or requeued between two reads. In this order, its old state is read before its new one.
+    let mut by_id = BTreeMap::new();
+    for state in [RunState::Claimed, RunState::Waiting, RunState::Claimed, RunState::Running] {
         let filter = RunFilter { job: job.cloned(), state: Some(state), ..newest(MAX_OPEN_RUNS) };
-        let mut runs = store.history(&filter).await?;
-        runs.reverse();
-        open.append(&mut runs);
+        by_id.extend(store.history(&filter).await?.into_iter().map(|row| (row.run, row)));
     }
+    let mut open: Vec<_> = by_id.into_values().collect();
+    open.sort_by_key(|row| (row.state != RunState::Running, row.state != RunState::Claimed));
     Ok(open)
 }
 
@@ -81,7 +84,8 @@ impl From<Vec<RunRow>> for Found {
 /// precedence, since it may look like part of an ID. Cancel safe.
 pub async fn find_by_job_or_id(store: &SharedStore, text: &str) -> Result<Found, StoreError> {
     if let Ok(job) = JobName::new(text) {
-        for state in [RunState::Running, RunState::Claimed] {
+        // A claimed run can start between two reads.
+        for state in [RunState::Running, RunState::Claimed, RunState::Running] {
             let filter = RunFilter { job: Some(job.clone()), state: Some(state), ..newest(1) };
             if let Some(row) = store.history(&filter).await?.pop() {
                 return Ok(Found::One(Box::new(row)));

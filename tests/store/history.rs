@@ -1,7 +1,10 @@
 //! Run history: filters, ordering and pagination.
 
+use std::cell::Cell;
+
 use chrono::TimeDelta;
-use cronlatch::store::{Claim, RunFilter};
+use cronlatch::operator::history::open_runs;
+use cronlatch::store::{Claim, RunFilter, SharedStore};
 use cronlatch::trigger::{RunId, RunIdSuffix, RunState};
 
 use super::database::{TestDb, text};
@@ -16,6 +19,7 @@ on_both_databases!(
     new_runs_do_not_shift_the_next_page,
     a_run_is_found_by_its_id_suffix,
     an_id_suffix_matches_runs_of_any_age,
+    an_open_run_is_listed_once_while_its_state_changes,
 );
 
 /// Creates nine runs of three jobs, a minute apart, and returns them oldest first. The first three fail.
@@ -154,4 +158,36 @@ async fn an_id_suffix_matches_runs_of_any_age(db: &TestDb) {
         pick(&runs, &[6, 0]),
         "a suffix may include part of the timestamp"
     );
+}
+
+/// Lists the open runs again and again until `change` is done, and asserts that `run` is the only one each time.
+async fn listed_during<T>(reader: &SharedStore, run: RunId, change: impl Future<Output = T>) -> T {
+    let is_done = Cell::new(false);
+    let write = async {
+        let changed = change.await;
+        is_done.set(true);
+        changed
+    };
+    let read = async {
+        while !is_done.get() {
+            let open = open_runs(reader, None).await.unwrap();
+            assert_eq!(open.iter().map(|row| row.run).collect::<Vec<_>>(), [run]);
+        }
+    };
+    tokio::join!(read, write).1
+}
+
+async fn an_open_run_is_listed_once_while_its_state_changes(db: &TestDb) {
+    let stores = warm_stores(db, 2).await;
+    let (reader, host) = (&stores[0], Host::with_store(stores[1].clone(), "web-1"));
+    let now = db.now().await;
+    for round in 0..30 {
+        let name = format!("backup-{round}");
+        let first = host.run(&host.claim(&name, now)).await;
+        let run = first.run;
+        assert!(listed_during(reader, run, host.store.give_back(&first, "draining")).await.unwrap());
+        let second = listed_during(reader, run, host.take(run, first.resource.as_str())).await;
+        assert!(listed_during(reader, run, host.store.start(&second, now)).await.unwrap());
+        host.store.finish(&second, &success(), &[]).await.unwrap();
+    }
 }
