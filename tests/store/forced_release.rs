@@ -55,7 +55,9 @@ pub async fn force_release(host: &Host, name: &str) -> Evicted {
     }
 }
 
+/// Claims a new trigger. Triggers are identified by their millisecond, and a round of a test can take less than that.
 async fn running(host: &Host, db: &TestDb) -> RunKey {
+    tokio::time::sleep(MILLISECOND).await;
     let now = db.now().await;
     host.run(&Claim { reruns_left: 2, ..host.claim("backup", now) }).await
 }
