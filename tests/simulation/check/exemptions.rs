@@ -348,9 +348,13 @@ impl Model<'_> {
 }
 
 impl Row {
-    /// Rule 1: whether its wait had reached `wait_for` at this time, and only the record of that was still to come.
+    /// Rule 1: whether its wait had reached `wait_for` at this time, and only the decision about that was still to come.
+    /// The run is then skipped, or gets `start_deadline` once more if the lock has become free.
     pub fn has_just_timed_out(&self, job: &Job, at: Time) -> bool {
-        self.reason == "wait_timed_out" && self.created + job.wait_for() <= at && self.ended() <= at + SECOND
+        let limit = self.created + job.wait_for();
+        let is_undecided =
+            if self.reason == "wait_timed_out" { self.ended() <= at + SECOND } else { at <= limit + SECOND };
+        limit <= at && is_undecided
     }
 }
 
