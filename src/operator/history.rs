@@ -8,15 +8,13 @@ pub(crate) mod latest;
 pub(crate) mod line;
 pub(crate) mod page;
 
-use std::collections::BTreeMap;
-
 use chrono::{DateTime, TimeDelta, Utc};
 use uuid::Uuid;
 
 pub(crate) use self::blocked::{UPSTREAM_FAILED, blocked_triggers, failed_upstream, latest_blocked};
 use super::timestamp;
 use crate::job::JobName;
-use crate::store::{MissedRow, RunFilter, RunRow, SharedStore, StoreError};
+use crate::store::{Extensions, MissedRow, RunFilter, RunRow, SharedStore, StoreError};
 use crate::trigger::{RangeKind, RunId, RunIdSuffix, RunState};
 
 /// The maximum number of open runs listed for each state.
@@ -48,14 +46,8 @@ pub async fn newest_run(store: &SharedStore, job: &JobName) -> Result<Option<Run
 
 /// Lists the running, then claimed, then waiting runs of one job or all jobs, each group oldest first. Cancel safe.
 pub async fn open_runs(store: &SharedStore, job: Option<&JobName>) -> Result<Vec<RunRow>, StoreError> {
-    // A run can be taken, started or requeued between two reads. In this order, its old state is read before its new one.
-    let mut by_id = BTreeMap::new();
-    for state in [RunState::Claimed, RunState::Waiting, RunState::Claimed, RunState::Running] {
-        let filter = RunFilter { job: job.cloned(), state: Some(state), ..newest(MAX_OPEN_RUNS) };
-        by_id.extend(store.history(&filter).await?.into_iter().map(|row| (row.run, row)));
-    }
-    let mut open: Vec<_> = by_id.into_values().collect();
-    open.sort_by_key(|row| (row.state != RunState::Running, row.state != RunState::Claimed));
+    let mut open = Extensions::of(store).waits().open_runs(job, MAX_OPEN_RUNS).await?;
+    open.sort_by_key(|row| (row.state != RunState::Running, row.state != RunState::Claimed, row.run));
     Ok(open)
 }
 

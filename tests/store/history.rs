@@ -4,7 +4,7 @@ use std::cell::Cell;
 
 use chrono::TimeDelta;
 use cronlatch::operator::history::open_runs;
-use cronlatch::store::{Claim, RunFilter, SharedStore};
+use cronlatch::store::{Claim, Retried, RunFilter, RunKey, SharedStore};
 use cronlatch::trigger::{RunId, RunIdSuffix, RunState};
 
 use super::database::{TestDb, text};
@@ -20,6 +20,7 @@ on_both_databases!(
     a_run_is_found_by_its_id_suffix,
     an_id_suffix_matches_runs_of_any_age,
     an_open_run_is_listed_once_while_its_state_changes,
+    open_runs_are_listed_by_state_and_then_oldest_first,
 );
 
 /// Creates nine runs of three jobs, a minute apart, and returns them oldest first. The first three fail.
@@ -160,8 +161,8 @@ async fn an_id_suffix_matches_runs_of_any_age(db: &TestDb) {
     );
 }
 
-/// Lists the open runs again and again until `change` is done, and asserts that `run` is the only one each time.
-async fn listed_during<T>(reader: &SharedStore, run: RunId, change: impl Future<Output = T>) -> T {
+/// Lists the open runs again and again until `change` is done, and asserts that there is one each time.
+async fn listed_during<T>(reader: &SharedStore, change: impl Future<Output = T>) -> T {
     let is_done = Cell::new(false);
     let write = async {
         let changed = change.await;
@@ -171,7 +172,7 @@ async fn listed_during<T>(reader: &SharedStore, run: RunId, change: impl Future<
     let read = async {
         while !is_done.get() {
             let open = open_runs(reader, None).await.unwrap();
-            assert_eq!(open.iter().map(|row| row.run).collect::<Vec<_>>(), [run]);
+            assert_eq!(open.len(), 1, "{open:#?}");
         }
     };
     tokio::join!(read, write).1
@@ -180,14 +181,34 @@ async fn listed_during<T>(reader: &SharedStore, run: RunId, change: impl Future<
 async fn an_open_run_is_listed_once_while_its_state_changes(db: &TestDb) {
     let stores = warm_stores(db, 2).await;
     let (reader, host) = (&stores[0], Host::with_store(stores[1].clone(), "web-1"));
-    let now = db.now().await;
     for round in 0..30 {
-        let name = format!("backup-{round}");
-        let first = host.run(&host.claim(&name, now)).await;
-        let run = first.run;
-        assert!(listed_during(reader, run, host.store.give_back(&first, "draining")).await.unwrap());
-        let second = listed_during(reader, run, host.take(run, first.resource.as_str())).await;
-        assert!(listed_during(reader, run, host.store.start(&second, now)).await.unwrap());
-        host.store.finish(&second, &success(), &[]).await.unwrap();
+        let now = db.now().await;
+        let first = host.run(&Claim { reruns_left: 1, ..host.claim(&format!("backup-{round}"), now) }).await;
+        assert!(listed_during(reader, host.store.give_back(&first, "draining")).await.unwrap());
+        let taken = listed_during(reader, host.take(first.run, first.resource.as_str())).await;
+        assert!(listed_during(reader, host.store.start(&taken, now)).await.unwrap());
+        let retry = RunId::generate();
+        let retried = listed_during(reader, host.store.retry(&taken, &failure(), retry, PAUSE)).await.unwrap();
+        assert_eq!(retried, Retried::Claimed { attempt: 2 });
+        host.store.finish(&RunKey { run: retry, ..taken }, &success(), &[]).await.unwrap();
+    }
+}
+
+async fn open_runs_are_listed_by_state_and_then_oldest_first(db: &TestDb) {
+    let host = Host::new(db, "web-1");
+    let now = db.now().await;
+    let mut keys = Vec::new();
+    for number in 0..7 {
+        keys.push(host.run(&host.claim(&format!("job-{number}"), now)).await);
+    }
+    for (waiting, running) in [(0, 2), (3, 5)] {
+        assert!(host.store.give_back(&keys[waiting], "draining").await.unwrap());
+        assert!(host.store.start(&keys[running], now).await.unwrap());
+    }
+    host.store.finish(&keys[6], &success(), &[]).await.unwrap();
+    let runs: Vec<_> = keys.iter().map(|key| key.run).collect();
+    for (only, expected) in [(None, &[2, 5, 1, 4, 0, 3][..]), (Some(job("job-3")), &[3]), (Some(job("job-6")), &[])] {
+        let open = open_runs(&host.store, only.as_ref()).await.unwrap();
+        assert_eq!(open.iter().map(|row| row.run).collect::<Vec<_>>(), pick(&runs, expected));
     }
 }

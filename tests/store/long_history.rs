@@ -3,6 +3,7 @@
 use std::time::{Duration, Instant};
 
 use cronlatch::lock::Resource;
+use cronlatch::operator::history::open_runs;
 use sqlx::{Connection, Executor};
 
 use super::database::TestDb;
@@ -91,6 +92,11 @@ async fn slow_queries(db: &TestDb, host: &Host, held: &Resource) -> Vec<String> 
             shortest(async || drop(host.store.asked_for(host.instance, false).await.unwrap())).await,
         ),
         ("counting active runs", shortest(async || drop(host.store.under_way().await.unwrap())).await),
+        ("listing open runs", shortest(async || drop(open_runs(&host.store, None).await.unwrap())).await),
+        (
+            "listing a job's open runs",
+            shortest(async || drop(open_runs(&host.store, Some(&job("job-1"))).await.unwrap())).await,
+        ),
         ("listing locks", shortest(async || drop(host.store.locks().await.unwrap())).await),
         ("reading a lock", shortest(async || drop(host.store.lock(held).await.unwrap())).await),
     ];

@@ -123,6 +123,8 @@ impl Cancel {
 
     fn find_target(&self, db: &Database) -> Result<CancelTarget, Failure> {
         let input = self.run.as_str();
+        // Requests come first, so that one that a host claims meanwhile is found among the runs.
+        let pending = db.query_checked(async |store| store.open_starts().await)?;
         let runs = db.query_checked(async |store| find_job_runs(store, input).await)?;
         let all_finished = matches!(runs, JobRuns::AllFinished);
         let found = match runs {
@@ -131,7 +133,7 @@ impl Cancel {
             JobRuns::Unknown => db.query(async |store| find(store, input).await)?,
         };
         if matches!(found, Found::None)
-            && let Some(open) = find_request(db, input)?
+            && let Some(open) = find_request(pending, input)?
         {
             return Ok(CancelTarget::Request(Box::new(open)));
         }
@@ -236,8 +238,7 @@ fn describe_final_state(row: &RunRow) -> String {
 }
 
 /// Finds a pending request by its job's name or by part of its ID. Fails if several match.
-fn find_request(db: &Database, input: &str) -> Result<Option<OpenStart>, Failure> {
-    let mut pending = db.query(async |store| store.open_starts().await)?;
+fn find_request(mut pending: Vec<OpenStart>, input: &str) -> Result<Option<OpenStart>, Failure> {
     let is_job_name = pending.iter().any(|request| request.job == input);
     pending.retain(|request| if is_job_name { request.job == input } else { matches_id(input, request.request) });
     match pending.as_slice() {

@@ -32,6 +32,10 @@ pub async fn newest_of_each(db: &impl Backend, jobs: &[JobName], limit: u32) -> 
     db.read("list the latest runs", NEWEST_OF_EACH).bind(names).bind(limit).stream(rows::run_row).await
 }
 
+pub async fn open_runs(db: &impl Backend, job: Option<&JobName>, limit: u32) -> Result<Vec<RunRow>, StoreError> {
+    db.read("list open runs", OPEN_RUNS).unprepared().bind(job).bind(limit).map(rows::run_row).await
+}
+
 pub async fn history(db: &impl Backend, filter: &RunFilter) -> Result<Vec<RunRow>, StoreError> {
     let sql = match filter.index() {
         HistoryIndex::Newest => HISTORY,
@@ -158,6 +162,19 @@ pub const HISTORY_OPEN: Sql = Sql::Composed(|dialect| {
         "{open} ($1 IS NULL OR job = $1) AND ($3 IS NULL OR scheduled_at >= $3) AND {id} < {bound}
 ORDER BY {id} DESC LIMIT $5"
     )
+});
+
+/// The newest `$2` runs in each open state, of the optional job `$1`. The array keeps PostgreSQL from joining them with a
+/// scan of all runs.
+pub const OPEN_RUNS: Sql = Sql::Composed(|dialect| {
+    let ids = "SELECT id FROM (
+    SELECT id, row_number() OVER (PARTITION BY state ORDER BY id DESC) AS place FROM runs
+    WHERE state IN ('waiting', 'claimed', 'running') AND ($1 IS NULL OR job = $1)
+) AS placed WHERE place <= $2";
+    match dialect {
+        Dialect::Postgres => format!("{SELECT_RUNS} WHERE id = ANY (ARRAY({ids}))"),
+        Dialect::Sqlite => format!("{SELECT_RUNS} WHERE id IN ({ids})"),
+    }
 });
 
 /// Runs whose ID ends with `$6`. `$7` is that suffix reversed.

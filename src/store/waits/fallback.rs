@@ -42,6 +42,17 @@ impl Waits for SharedStore {
         Ok(Vec::new())
     }
 
+    /// Such a store lists one state at a time, so a run that changes its state meanwhile can be missing or repeated.
+    async fn open_runs(&self, job: Option<&JobName>, limit: u32) -> Result<Vec<RunRow>, StoreError> {
+        let mut open = Vec::new();
+        for state in [RunState::Running, RunState::Claimed, RunState::Waiting] {
+            let filter =
+                RunFilter { job: job.cloned(), state: Some(state), since: None, before: None, id_end: None, limit };
+            open.append(&mut self.history(&filter).await?);
+        }
+        Ok(open)
+    }
+
     async fn in_progress(&self, jobs: &[&str]) -> Result<Vec<InProgress>, StoreError> {
         let mut active = Vec::new();
         for (job, state) in jobs.iter().flat_map(|job| [(job, RunState::Claimed), (job, RunState::Running)]) {

@@ -13,7 +13,8 @@ use async_trait::async_trait;
 use chrono::{DateTime, Utc};
 
 use super::backend::Backend;
-use super::{Cancel, Holder, OverdueRun, Recovered, StoreError, WaitingRun};
+use super::history::queries as history;
+use super::{Cancel, Holder, OverdueRun, Recovered, RunRow, StoreError, WaitingRun};
 use crate::clock::Expected;
 use crate::fleet::HostName;
 use crate::job::JobName;
@@ -102,6 +103,10 @@ pub trait Waits: Send + Sync {
     /// Cancels all waiting runs of a job for an operator, and returns them.
     async fn cancel_waiting(&self, job: &JobName, cancel: &Cancel) -> Result<Vec<RunId>, StoreError>;
 
+    /// Returns the newest `limit` waiting, claimed and running runs each, of one job or all, in no order. They are read
+    /// at one moment, so a run that starts, is requeued or is retried meanwhile is there exactly once.
+    async fn open_runs(&self, job: Option<&JobName>, limit: u32) -> Result<Vec<RunRow>, StoreError>;
+
     /// Returns the triggers of these jobs that are in progress, which a pause does not stop.
     async fn in_progress(&self, jobs: &[&str]) -> Result<Vec<InProgress>, StoreError>;
 
@@ -141,6 +146,10 @@ impl<B: Backend> Waits for B {
 
     async fn cancel_waiting(&self, job: &JobName, cancel: &Cancel) -> Result<Vec<RunId>, StoreError> {
         writes::cancel_waiting(self, job, cancel).await
+    }
+
+    async fn open_runs(&self, job: Option<&JobName>, limit: u32) -> Result<Vec<RunRow>, StoreError> {
+        history::open_runs(self, job, limit).await
     }
 
     async fn in_progress(&self, jobs: &[&str]) -> Result<Vec<InProgress>, StoreError> {

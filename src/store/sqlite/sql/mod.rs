@@ -118,7 +118,7 @@ mod tests {
     #[tokio::test]
     async fn open_run_statements_do_not_scan_the_history() {
         let mut connection = migrated_database().await;
-        let shared = [history::HISTORY_OPEN, timeline::BRIEF, timeline::LOCKS, drains::ACTIVE_RUNS];
+        let shared = [history::HISTORY_OPEN, history::OPEN_RUNS, timeline::BRIEF, timeline::LOCKS, drains::ACTIVE_RUNS];
         let packed = [reports::LOCK_USES, timeline::USES].map(|sql| pack_lock_uses(&sql.text(Dialect::Sqlite)));
         let shared = shared.iter().map(|sql| sql.text(Dialect::Sqlite)).chain(packed);
         for statement in shared.chain(OPEN_RUN_STATEMENTS.map(String::from)) {
