@@ -82,12 +82,6 @@ fn is_blocked(model: &Model<'_>, row: &Row) -> bool {
             && (from..=to).contains(&it.created)
             && model.hosts().any(|host| !model.has_room(host, from, to))
     };
-    // A host that gets a grant after the deadline requeues the run. That leaves no record either.
-    let was_granted_too_late = |it: &Row| {
-        row.blocked_by.as_ref() == Some(&it.id)
-            && (it.created..=it.waited_until()).contains(&to)
-            && !model.is_calm(from, to)
-    };
     // A retry keeps the lock during its delay, and then while it waits up to `start_deadline` for a run slot. If its host
     // fails or stops meanwhile or stays full, the next claim overwrites that record.
     let was_delayed = |it: &Row| {
@@ -125,7 +119,9 @@ fn is_blocked(model: &Model<'_>, row: &Row) -> bool {
     let name = lock_of(&row.lock).split('@').next().unwrap();
     let since = rivals.iter().map(|it| it.created).fold(from, Time::min);
     let slots = model.files(since, to).map(|files| files.slots.get(name).copied().unwrap_or(1)).min().unwrap();
-    others().filter(is_own).any(|it| holds(it) || was_granted_too_late(it) || it.kind == "retry" && waits(it))
+    others()
+        .filter(is_own)
+        .any(|it| holds(it) || model.may_be_granted_too_late(it, to) || it.kind == "retry" && waits(it))
         || rivals.len() >= slots as usize
         || !rivals.is_empty() && (is_exclusive(row) || rivals.iter().any(|it| is_exclusive(it)))
         || model.may_wait_for_cleanup(row, from, to)

@@ -345,6 +345,19 @@ impl Model<'_> {
         let rollbacks = loads().filter(is_left_alone).count();
         2 * rollbacks + if edits > 1 { edits * self.scenario.hosts.len() } else { edits }
     }
+
+    /// Rule 1: whether a slow host may have held the lock for this run at this time, with a grant that reached it only
+    /// after the run's deadline. The host then requeues the run, which leaves no record of the claim.
+    pub fn may_be_granted_too_late(&self, row: &Row, at: Time) -> bool {
+        // A late run waits only until the next time of its job.
+        let is_next = |it: &Row| it.job == row.job && it.kind == "schedule" && (row.inserted..=at).contains(&it.at);
+        let is_overtaken = row.kind == "catch_up" && self.rows().any(is_next);
+        let is_too_late = |job: &Job| {
+            let is_slow = |host| self.may_take(job, row, host) && self.was(host, State::Degraded, at, at);
+            (is_overtaken || row.created + job.start_deadline() <= at) && self.hosts().any(is_slow)
+        };
+        at <= row.waited_until() && !self.is_owed(row) && self.ever(&row.job, at, at, is_too_late)
+    }
 }
 
 impl Row {
@@ -352,8 +365,7 @@ impl Row {
     /// The run is then skipped, or gets `start_deadline` once more if the lock has become free.
     pub fn has_just_timed_out(&self, job: &Job, at: Time) -> bool {
         let limit = self.created + job.wait_for();
-        let is_undecided =
-            if self.reason == "wait_timed_out" { self.ended() <= at + SECOND } else { at <= limit + SECOND };
+        let is_undecided = at <= limit + SECOND || self.reason == "wait_timed_out" && self.ended() <= at + SECOND;
         limit <= at && is_undecided
     }
 }
