@@ -346,6 +346,15 @@ impl Model<'_> {
         2 * rollbacks + if edits > 1 { edits * self.scenario.hosts.len() } else { edits }
     }
 
+    /// Rule 4: whether the host's own definition of a job rules the host out. It then gets no copy of the job, even while
+    /// the definitions on other hosts still admit it.
+    pub fn has_excluded_itself(&self, host: &str, job: &str, at: Time) -> bool {
+        self.trace.periods.iter().filter(|it| it.of == host && (it.from..=it.to).contains(&at)).any(|period| {
+            let State::Loaded(version) = period.state else { return false };
+            self.trace.versions[version].1.jobs.get(job).is_some_and(|own| !self.admits(own, host))
+        })
+    }
+
     /// Rule 1: whether a slow host may have held the lock for this run at this time, with a grant that reached it only
     /// after the run's deadline. The host then requeues the run, which leaves no record of the claim.
     pub fn may_be_granted_too_late(&self, row: &Row, at: Time) -> bool {

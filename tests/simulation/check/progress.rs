@@ -191,6 +191,7 @@ fn downstream(model: &Model<'_>) {
                 if upstreams.contains(&row.job.as_str())
                     && job.runs_everywhere() != row.target.is_empty()
                     && (row.target.is_empty() || model.admits(job, &row.target))
+                    && !model.has_excluded_itself(&row.target, name, ended)
                     && upstreams.iter().all(has_succeeded)
                     && !model.rows().any(|it| is_for_it(it, name))
                 {
