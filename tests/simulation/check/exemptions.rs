@@ -362,7 +362,8 @@ impl Model<'_> {
         let is_next = |it: &Row| it.job == row.job && it.kind == "schedule" && (row.inserted..=at).contains(&it.at);
         let is_overtaken = row.kind == "catch_up" && self.rows().any(is_next);
         let is_too_late = |job: &Job| {
-            let is_slow = |host| self.may_take(job, row, host) && self.was(host, State::Degraded, at, at);
+            let is = |host, state| self.was(host, state, at, at);
+            let is_slow = |host| self.may_take(job, row, host) && is(host, State::Degraded) && !is(host, State::Down);
             (is_overtaken || row.created + job.start_deadline() <= at) && self.hosts().any(is_slow)
         };
         at <= row.waited_until() && !self.is_owed(row) && self.ever(&row.job, at, at, is_too_late)
