@@ -70,7 +70,7 @@ async fn with_shims(spawner: &Arc<Spawner>, runs: usize) -> f64 {
     for _ in 0..CONCURRENCY {
         let (spawner, left) = (spawner.clone(), left.clone());
         workers.spawn(async move {
-            while left.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(1)).is_ok() {
+            while left.try_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(1)).is_ok() {
                 wait_for_exit(spawner.spawn(&request(PROGRAM), std::future::pending()).await.unwrap()).await;
             }
         });
@@ -86,7 +86,7 @@ fn plain(runs: usize) -> f64 {
     std::thread::scope(|scope| {
         for _ in 0..CONCURRENCY {
             scope.spawn(|| {
-                while left.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(1)).is_ok() {
+                while left.try_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(1)).is_ok() {
                     plain_command().output().unwrap();
                 }
             });

@@ -16,7 +16,7 @@ jobs:
     timeout-minutes: 90
     # The tests install Debian's packages, and create namespaces and control groups.
     container:
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       options: --privileged --init
     steps:
       - uses: actions/checkout@v5
@@ -27,7 +27,7 @@ jobs:
       # The browser tools need a later Node.js than Debian 12 has.
       - uses: actions/setup-node@v5
         with:
-          node-version: 20
+          node-version: 26
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: rustup component add clippy rustfmt
       # .ci/run keeps its tools and the built dependencies in ~/.cache. Cargo may rebuild a dependency whose sources
@@ -53,7 +53,7 @@ jobs:
           persist-credentials: false
       - name: Check that the tag matches the version
         run: grep -Fx "version = \"${GITHUB_REF_NAME#v}\"" Cargo.toml
-      - run: rustup toolchain install 1.95 --profile minimal && rustup default 1.95
+      - run: rustup toolchain install 1.100 --profile minimal && rustup default 1.100
       - run: .ci/package
       - name: Install the .deb and run the demo
         run: |

@@ -36,7 +36,7 @@ jobs:
     timeout-minutes: 350
     # The tests install Debian's packages, and create namespaces and control groups.
     container:
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       options: --privileged --init
       # The tests' container engines keep their layers here, which must not be on the container's overlay file system.
       volumes: [/var/tmp]
@@ -49,7 +49,7 @@ jobs:
       # The browser tools need a later Node.js than Debian 12 has.
       - uses: actions/setup-node@v5
         with:
-          node-version: 20
+          node-version: 26
       # It installs the oldest and the newest PostgreSQL.
       - uses: mamba-org/setup-micromamba@v3
         with:

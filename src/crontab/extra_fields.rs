@@ -60,10 +60,10 @@ fn rewrites(words: &[&str; 7]) -> Option<String> {
     let mut sentences = Vec::new();
     if c != "?" && e != "?" && TimeSpec::parse_supercronic(Some(a), [b, c, d, e, f], "*").is_ok() {
         // Quartz, which uses `?`, numbers the weekdays differently.
-        let weekday = Some(f).filter(|_| d == "?").and_then(quartz_weekdays).unwrap_or_else(|| f.to_owned());
+        let weekday = (d == "?").then_some(f).and_then(quartz_weekdays).unwrap_or_else(|| f.to_owned());
         sentences.push(format!("If the first is the second, add a year: `{a} {b} {c} {d} {e} {weekday} *`."));
     }
-    let weekday = Some(e).filter(|_| c == "?").and_then(quartz_weekdays).unwrap_or_else(|| e.to_owned());
+    let weekday = (c == "?").then_some(e).and_then(quartz_weekdays).unwrap_or_else(|| e.to_owned());
     if let Ok(spec) = TimeSpec::parse_supercronic(None, [a, b, c, d, &weekday], f)
         && d != "?"
         && f != "?"

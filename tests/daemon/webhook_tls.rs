@@ -21,6 +21,7 @@ use crate::support::schedule::{NEVER, Schedule};
 fn serve(folder: &Path, certificate: &str, key: &str) -> u16 {
     let chain = vec![CertificateDer::from_pem_file(folder.join(certificate)).unwrap()];
     let key = PrivateKeyDer::from_pem_file(folder.join(key)).unwrap();
+    #[expect(deprecated, reason = "the product uses ring too")]
     let builder = ServerConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()));
     let builder = builder.with_safe_default_protocol_versions().unwrap().with_no_client_auth();
     let config = Arc::new(builder.with_single_cert(chain, key).unwrap());

@@ -68,7 +68,7 @@ impl Tally {
     pub(super) fn add(&mut self, run: &ExpectedRun) {
         let job = self.jobs.entry(run.subject.name.clone()).or_default();
         if let Outcome::Runs { from, .. } = run.outcome {
-            job.add_starts(1, Some(from).filter(|_| run.cause != "running"));
+            job.add_starts(1, (run.cause != "running").then_some(from));
             job.waits += usize::from(run.is_clash());
         }
         job.skips += usize::from(run.is_skipped());

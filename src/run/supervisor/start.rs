@@ -49,6 +49,7 @@ impl Runner {
 
     /// Starts the file writer and waits until the run is due, using that time to get a shim ready. Returns the attempt's
     /// outcome if it is interrupted.
+    #[expect(clippy::result_large_err, reason = "it is returned once per attempt, and the caller returns it too")]
     async fn prepare(
         &self,
         assignment: &TypedAssignment,

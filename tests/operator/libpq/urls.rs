@@ -117,6 +117,8 @@ const PARAMETERS: &[Case] = &[
 /// Documented differences: cronlatch's outcome, then psql's.
 const DIFFERENCES: &[(Case, Outcome)] = &[
     (("app@127.0.0.1:$S,127.0.0.1:$P/postgres", "", Primary), Standby),
+    // The servers do not listen on that address.
+    (("app@127.0.0.1:$P/postgres?sslmode=disable", "PGHOSTADDR=127.0.0.2", Primary), Refused("")),
     (("127.0.0.1:$P/postgres?user=escaped&password=hunter2+%40%2F%25%C3%A4", "", Primary), Refused("")),
 ];
 

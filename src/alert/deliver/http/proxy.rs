@@ -23,10 +23,23 @@ pub(super) fn choose(url: &Url, variable: impl Fn(&str) -> Option<String>) -> Re
     if lookup("no_proxy").is_some_and(|(_, list)| list.split([',', ' ']).any(|entry| exempts(entry, url))) {
         return Ok(None);
     }
-    match Proxy::new(value.trim()) {
+    match tunnel_through(value.trim()) {
         Ok(proxy) if matches!(proxy.protocol(), ProxyProtocol::Http | ProxyProtocol::Https) => Ok(Some(proxy)),
         _ => Err(format!("{name} is not the URL of an HTTP or HTTPS proxy; correct it, or add the host to no_proxy")),
     }
+}
+
+/// Plain HTTP uses `CONNECT` too. Otherwise a proxy's own answer, such as a login page, could pass for a delivery.
+fn tunnel_through(url: &str) -> Result<Proxy, ureq::Error> {
+    let parts = Proxy::new(url)?;
+    let mut builder = Proxy::builder(parts.protocol()).host(parts.host()).port(parts.port()).force_tunnel(true);
+    if let Some(username) = parts.username() {
+        builder = builder.username(username);
+    }
+    if let Some(password) = parts.password() {
+        builder = builder.password(password);
+    }
+    builder.build()
 }
 
 /// Returns whether one entry of `no_proxy` covers the host of `url`.
@@ -78,6 +91,22 @@ mod tests {
         assert_eq!(chosen("http://h", &all[2..]).unwrap(), "direct");
         assert_eq!(chosen("https://h", &[all[2], ("https_proxy", "lower:1")]).unwrap(), "lower");
         assert_eq!(chosen("https://h", &[("https_proxy", "")]).unwrap(), "direct");
+    }
+
+    #[test]
+    fn a_tunnel_keeps_the_address_and_the_credentials() {
+        for (url, host, port, username, password) in [
+            ("proxy", "proxy", 80, None, None),
+            ("https://proxy", "proxy", 443, None, None),
+            ("http://me@[::1]:3128/", "[::1]", 3128, Some("me"), None),
+            ("http://:secret@proxy:1", "proxy", 1, Some(""), Some("secret")),
+            ("http://a%40b:c%3A%2541@proxy:1", "proxy", 1, Some("a@b"), Some("c:%41")),
+        ] {
+            let proxy = tunnel_through(url).unwrap();
+            assert!(proxy.force_tunnel(), "{url}");
+            assert_eq!((proxy.host(), proxy.port()), (host, port), "{url}");
+            assert_eq!((proxy.username(), proxy.password()), (username, password), "{url}");
+        }
     }
 
     #[test]

@@ -14,7 +14,7 @@ use ureq::unversioned::transport::{
     Buffers, ConnectionDetails, Connector, Either, LazyBuffers, NextTimeout, Transport, TransportAdapter,
 };
 
-use crate::certificates::{Roots, Verifier};
+use crate::certificates::{Roots, Verifier, crypto_provider};
 
 /// The next connection fills the inner cell, so the mutex is not held while files are read.
 static CONFIG: LazyLock<Mutex<Arc<OnceLock<Arc<ClientConfig>>>>> = LazyLock::new(Mutex::default);
@@ -27,7 +27,7 @@ pub(crate) fn forget_root_certificates() {
 fn load_config() -> Arc<ClientConfig> {
     let (certificates, mut store) = (rustls_native_certs::load_native_certs().certs, RootCertStore::empty());
     store.add_parsable_certificates(certificates.iter().cloned());
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = crypto_provider();
     let verifier = Verifier::new(Some(Roots { store, certificates }), true, provider.signature_verification_algorithms);
     let builder = ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
     let builder = builder.expect("ring supports the default versions").dangerous();

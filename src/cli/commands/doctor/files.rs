@@ -47,7 +47,7 @@ fn mode(path: &Path) -> Option<u32> {
 /// Checks that a configuration file with a password is not world-readable.
 fn check_password(path: &Path, settings: &Settings) -> Option<Finding> {
     let url_is_in_file = !config::is_overriding(config::URL_VARIABLE);
-    let urls = [Some(&settings.database.url).filter(|_| url_is_in_file), settings.database.direct_url.as_ref()];
+    let urls = [url_is_in_file.then_some(&settings.database.url), settings.database.direct_url.as_ref()];
     let has_password = urls.into_iter().flatten().any(DatabaseUrl::has_password);
     let mode = mode(path).filter(|mode| has_password && mode & OTHERS_READ != 0)?;
     let found = format!("File {} contains a password and is world-readable (mode {mode:04o}).", path.display());

@@ -74,7 +74,7 @@ fn has_weekday_name(token: &str) -> bool {
 
 /// Warns if the `?` in `day` suggests that `weekday` was written for Quartz, where it would mean other days.
 pub(crate) fn quartz_weekday_warning(day: &str, weekday: &str) -> Option<String> {
-    let quartz = Some(weekday).filter(|_| day == "?").and_then(quartz_weekdays)?;
+    let quartz = (day == "?").then_some(weekday).and_then(quartz_weekdays)?;
     let here = format_weekdays(weekday)?;
     (here != quartz).then(|| {
         format!(

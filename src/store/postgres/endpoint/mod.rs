@@ -117,7 +117,6 @@ impl Endpoint {
             })?
             .ssl_mode(PgSslMode::Disable)
             .disable_statement_logging();
-        // The driver is built without the ability to look up the operating system's user.
         if let Some(user) = settings.user.clone().or_else(|| Some(User::from_uid(geteuid()).ok()??.name)) {
             options = options.username(&user);
         }

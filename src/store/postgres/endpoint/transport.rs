@@ -63,7 +63,8 @@ async fn connect_plain<T: Session>(
 ) -> Result<T, sqlx::Error> {
     // The driver cannot set socket options or take an IPv6 zone. Otherwise it is cheaper to let it connect.
     if tcp == TcpSettings::default() && !matches!(address, SocketAddr::V6(address) if address.scope_id() != 0) {
-        return T::start(options.clone().host(&address.ip().to_string())).await;
+        // The driver reads PGHOSTADDR and PGHOST itself, so both must be replaced.
+        return T::start(options.clone().host(&address.ip().to_string()).hostaddr(address.ip())).await;
     }
     relay::open_through(open_socket(address, tcp).await?, options, T::start).await
 }

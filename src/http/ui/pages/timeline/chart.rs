@@ -330,7 +330,7 @@ fn segment(Side { model, lock, is_expected, .. }: Side<'_>, segment: &BlockedSeg
     lines.push(format_range(first.at, last.at, model.request.zone));
     lines.push(format!("by {}", last.by.describe()));
     let (x, width) = (percent(segment.extent.x), percent(segment.extent.width));
-    let run = Some(first.run.as_str()).filter(|_| segment.triggers.len() == 1 && !is_expected);
+    let run = (segment.triggers.len() == 1 && !is_expected).then_some(first.run.as_str());
     linked(
         run,
         "off",

@@ -26,7 +26,7 @@ use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 
-use crate::certificates::{Verifier, is_version_1, public_key};
+use crate::certificates::{Verifier, crypto_provider, is_version_1, public_key};
 use crate::config::libpq::{Address, Server, TlsMode, TlsSettings};
 
 /// The SSLRequest message: its length, then the code 1234.5679.
@@ -71,7 +71,7 @@ pub(super) fn error(message: String) -> sqlx::Error {
 }
 
 fn client_config(settings: &TlsSettings) -> Result<ClientConfig, String> {
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = crypto_provider();
     let checks_name = settings.mode == TlsMode::VerifyFull;
     let verifier = Verifier::new(files::roots(settings)?, checks_name, provider.signature_verification_algorithms);
     let versions = [settings.allows_tls13.then_some(&TLS13), settings.tls13_origin.is_none().then_some(&TLS12)];
