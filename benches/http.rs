@@ -7,6 +7,7 @@
 #[path = "compare/mod.rs"]
 mod compare;
 
+use std::assert_matches;
 use std::fs;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::os::unix::net::UnixStream;
@@ -216,7 +217,7 @@ async fn direct(store: &SharedStore) -> f64 {
             };
             let holding = CommandHolder { host, user: "bench".to_owned(), command: "bench".to_owned(), pid: None };
             while started.elapsed() < SAMPLE_TIME {
-                assert!(matches!(store.hold(&acquire, &holding).await.unwrap(), Acquired::Granted(_)));
+                assert_matches!(store.hold(&acquire, &holding).await.unwrap(), Acquired::Granted(_));
                 let released = store.let_go(&acquire.resource, &acquire.owner, None).await.unwrap();
                 assert_eq!(released, Released::Released);
                 cycles.fetch_add(1, Ordering::Relaxed);

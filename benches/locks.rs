@@ -9,6 +9,7 @@ mod compare;
 #[path = "../tests/support/mod.rs"]
 mod support;
 
+use std::assert_matches;
 use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
@@ -94,7 +95,7 @@ fn acquire(resource: &str, owner: &str) -> Acquire {
 
 /// Acquires and releases a lock.
 async fn cycle(store: &SharedStore, acquire: &Acquire) {
-    assert!(matches!(store.acquire(acquire).await.unwrap(), Acquired::Granted(_)));
+    assert_matches!(store.acquire(acquire).await.unwrap(), Acquired::Granted(_));
     let released = store.release(&acquire.resource, &acquire.owner, None).await.unwrap();
     assert_eq!(released, Released::Released);
 }
@@ -157,7 +158,7 @@ async fn refusals(store: &SharedStore, cluster: &Cluster, url: &str) {
         async move {
             let (started, mut done) = (Instant::now(), 0);
             while started.elapsed() < SAMPLE_TIME {
-                assert!(matches!(store.acquire(&acquire).await.unwrap(), Acquired::Held(_)));
+                assert_matches!(store.acquire(&acquire).await.unwrap(), Acquired::Held(_));
                 done += 1;
             }
             done

@@ -1,6 +1,8 @@
 //! The store behind a default PgBouncer in transaction mode. No host's statement may be affected by another host's
 //! session state.
 
+use std::assert_matches;
+
 use sqlx::{Connection, PgConnection};
 use std::sync::Arc;
 use std::time::Duration;
@@ -101,7 +103,7 @@ async fn run_host(store: SharedStore, number: usize, triggers: Arc<Vec<Trigger>>
             }
         };
         let Claimed::Granted(grant) = answer else {
-            assert!(matches!(answer, Claimed::AlreadyClaimed { .. }), "{answer:?}");
+            assert_matches!(answer, Claimed::AlreadyClaimed { .. });
             continue;
         };
         won += 1;

@@ -1,5 +1,6 @@
 //! Measures the queries that a daemon makes for each run and periodically.
 
+use std::assert_matches;
 use std::time::{Duration, Instant};
 
 use chrono::Utc;
@@ -54,7 +55,7 @@ pub fn measure(database: &Database) {
         host.finish(&host.granted(&claim));
         let second = Claim { run: RunId::generate(), ..claim };
         let (took, answer) = timed(|| runtime.block_on(store.claim(&second)).unwrap());
-        assert!(matches!(answer, Claimed::AlreadyClaimed { .. }), "{answer:?}");
+        assert_matches!(answer, Claimed::AlreadyClaimed { .. });
         took
     });
     report(database, "listing the waiting runs", || timed(|| runtime.block_on(store.waiting(&host.name)).unwrap()).0);

@@ -190,6 +190,8 @@ pub fn format(duration: Duration) -> String {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     const ANY: Bounds = Bounds::at_least(Duration::ZERO);
@@ -206,8 +208,8 @@ mod tests {
         assert_eq!(ANY.parse("5M"), Err(InvalidDuration::Months));
         assert_eq!(ANY.parse("PT5M"), Err(InvalidDuration::Iso));
         assert_eq!(ANY.parse("30"), Err(InvalidDuration::NoUnit));
-        assert!(matches!(ANY.parse("5 Min"), Err(InvalidDuration::Syntax(_))));
-        assert!(matches!(ANY.parse("-3s"), Err(InvalidDuration::Syntax(_))));
+        assert_matches!(ANY.parse("5 Min"), Err(InvalidDuration::Syntax(_)));
+        assert_matches!(ANY.parse("-3s"), Err(InvalidDuration::Syntax(_)));
     }
 
     #[test]

@@ -377,6 +377,8 @@ impl Fields<'_> {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     const STARTED: &str = r#"{"timestamp":"2026-12-02T02:15:00.120Z","level":"INFO","event":"run.started",
@@ -447,7 +449,7 @@ mod tests {
         assert_eq!((conflict.by.run.as_deref(), conflict.by.host.as_deref()), (Some("r1"), Some("web-1")));
         assert_eq!(conflict.by.left, Some(Duration::from_secs(170)));
         let skipped = r#"{"timestamp":"2026-12-02T02:20:00Z","event":"run.skipped","run":"r2","reason":"lock_held"}"#;
-        assert!(matches!(facts(skipped).as_slice(), [Fact::Closed { reason, .. }] if reason == "lock_held"));
+        assert_matches!(facts(skipped).as_slice(), [Fact::Closed { reason, .. }] if reason == "lock_held");
     }
 
     #[test]

@@ -209,6 +209,8 @@ fn cause(job: &GeneratedJob, host: Tz, old_runs: usize, new_runs: usize) -> Stri
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use proptest::prelude::*;
     use proptest::sample::select;
 
@@ -333,7 +335,7 @@ mod tests {
         let from = at("2027-03-27T12:00:00Z");
         assert_eq!(compare("*/20 0 * * * * *", BERLIN, BERLIN, from, 1).differences, []);
         let found = compare("10,20 30 2 * * * *", BERLIN, BERLIN, from, 2);
-        assert!(matches!(only_difference(&found), (Scheduler::Cronlatch, 1, cause) if cause.contains("dst_gap")));
+        assert_matches!(only_difference(&found), (Scheduler::Cronlatch, 1, cause) if cause.contains("dst_gap"));
     }
 
     fn field(min: u32, max: u32) -> impl Strategy<Value = String> {

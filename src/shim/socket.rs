@@ -99,6 +99,8 @@ pub(super) fn receive_blocking(socket: &OwnedFd) -> io::Result<Option<(Vec<u8>, 
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     #[test]
@@ -107,14 +109,14 @@ mod tests {
         send(&ours, b"one more order", &[]).unwrap();
         send(&theirs, b"it is over", &[]).unwrap();
         drop(theirs);
-        assert!(matches!(receive(&ours).unwrap(), Received::Message(message, _) if message == b"it is over"));
-        assert!(matches!(receive(&ours).unwrap(), Received::Closed));
+        assert_matches!(receive(&ours).unwrap(), Received::Message(message, _) if message == b"it is over");
+        assert_matches!(receive(&ours).unwrap(), Received::Closed);
     }
 
     #[test]
     fn messages_keep_their_boundaries_and_carry_descriptors() {
         let (ours, theirs) = pair().unwrap();
-        assert!(matches!(receive(&theirs).unwrap(), Received::Nothing));
+        assert_matches!(receive(&theirs).unwrap(), Received::Nothing);
         send(&ours, b"one", &[]).unwrap();
         send(&ours, b"two", &[ours.as_fd(), theirs.as_fd()]).unwrap();
         let Received::Message(bytes, descriptors) = receive(&theirs).unwrap() else { panic!("it was sent") };
@@ -122,7 +124,7 @@ mod tests {
         let Received::Message(bytes, descriptors) = receive(&theirs).unwrap() else { panic!("it was sent") };
         assert_eq!((bytes.as_slice(), descriptors.len()), (b"two".as_slice(), 2));
         drop((ours, descriptors));
-        assert!(matches!(receive(&theirs).unwrap(), Received::Closed));
+        assert_matches!(receive(&theirs).unwrap(), Received::Closed);
         assert_eq!(send(&theirs, b"late", &[]).unwrap_err().kind(), io::ErrorKind::BrokenPipe);
     }
 }

@@ -350,6 +350,8 @@ pub(super) fn read_spawn(memfd: OwnedFd) -> io::Result<SpawnMessage> {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     #[test]
@@ -391,7 +393,7 @@ mod tests {
             private_pipes: false,
         })
         .unwrap();
-        assert!(matches!(decode(&message).unwrap(), ToShim::Spawn(None)));
+        assert_matches!(decode(&message).unwrap(), ToShim::Spawn(None));
         let decoded = read_spawn(memfd.unwrap()).unwrap().request;
         assert_eq!(decoded.env, request.env);
         assert_eq!(decoded.deadline, request.deadline);

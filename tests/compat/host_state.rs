@@ -1,6 +1,7 @@
 //! What a release leaves on its host stays readable: the state directory, the handover state, the messages of running
 //! shims and the sample configuration.
 
+use std::assert_matches;
 use std::fs;
 use std::hash::Hasher;
 use std::os::unix::ffi::OsStrExt;
@@ -45,7 +46,7 @@ fn a_host_lock_still_remembers_its_last_trigger() {
         let (fleet, claim) = (Fleet::new(), offline_claim(release));
         let locks = HostLocks::new(Some(&restore_state_directory(release, &fleet)));
         let answer = runtime.block_on(locks.take(&claim.claimant.resource, &claim.trigger, false)).unwrap();
-        assert!(matches!(answer, HostLockOutcome::RanBefore), "{answer:?}");
+        assert_matches!(answer, HostLockOutcome::RanBefore);
     });
 }
 

@@ -2,6 +2,7 @@
 //!
 //! It needs a process of its own, because a daemon reaps all children of its process and installs the global logger.
 
+use std::assert_matches;
 use std::path::Path;
 use std::process::Command;
 use std::sync::Arc;
@@ -63,7 +64,7 @@ async fn runs_until_terminated() {
     };
     let (exit, _) = tokio::join!(daemon.run(messages, reloads), server.serve(app, stop_server));
     log.finish();
-    assert!(matches!(exit, Ok(DaemonExit::Stopped)));
+    assert_matches!(exit, Ok(DaemonExit::Stopped));
 }
 
 fn own_store(path: &Path) -> SharedStore {

@@ -1,5 +1,6 @@
 //! Shims, fork servers and daemons that die or are suspended.
 
+use std::assert_matches;
 use std::time::Duration;
 
 use cronlatch::clock::BootInstant;
@@ -148,7 +149,7 @@ async fn a_start_abandoned_while_the_fork_server_is_suspended_never_happens() {
     let server = nix::unistd::Pid::from_raw(parent_of(parent_of(probe.pid())));
     ptrace::seize(server, ptrace::Options::empty()).unwrap();
     ptrace::interrupt(server).unwrap();
-    assert!(matches!(waitpid(server, None).unwrap(), WaitStatus::PtraceEvent(..)));
+    assert_matches!(waitpid(server, None).unwrap(), WaitStatus::PtraceEvent(..));
     let request = stage.request("touch happened");
     let abandoned = stage.spawner.spawn(&request, async { tokio::time::sleep(Duration::from_millis(100)).await }).await;
     assert!(abandoned.is_err(), "{abandoned:?}");

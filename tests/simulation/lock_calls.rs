@@ -1,5 +1,6 @@
 //! Respecting the queue costs an HTTP client no statement while nobody waits for its lock.
 
+use std::assert_matches;
 use std::collections::BTreeMap;
 use std::fs;
 use std::time::Duration;
@@ -58,12 +59,12 @@ async fn measure(store: &SharedStore, location: &Location, respects_queue: bool)
         costs.insert(state.to_owned(), meter::take().values().map(|cost| cost.statements).sum());
         acquired
     };
-    assert!(matches!(acquire("new", "a").await, Acquired::Granted(_)));
-    assert!(matches!(acquire("own", "a").await, Acquired::Granted(_)));
-    assert!(matches!(acquire("held", "b").await, Acquired::Held(_)));
+    assert_matches!(acquire("new", "a").await, Acquired::Granted(_));
+    assert_matches!(acquire("own", "a").await, Acquired::Granted(_));
+    assert_matches!(acquire("held", "b").await, Acquired::Held(_));
     store.let_go(&resource, &Owner::new("a").unwrap(), None).await.unwrap();
-    assert!(matches!(acquire("released", "b").await, Acquired::Granted(_)));
+    assert_matches!(acquire("released", "b").await, Acquired::Granted(_));
     execute(location, "UPDATE distributed_locks SET expires_at = '2000-01-01T00:00:00.000Z'").await;
-    assert!(matches!(acquire("expired", "a").await, Acquired::Granted(grant) if grant.taken_from.is_some()));
+    assert_matches!(acquire("expired", "a").await, Acquired::Granted(grant) if grant.taken_from.is_some());
     costs
 }

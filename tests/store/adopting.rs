@@ -1,5 +1,7 @@
 //! Adopting offline runs, which a host started while the database was unreachable.
 
+use std::assert_matches;
+
 use cronlatch::store::{Claim, Claimed, Retried, Taken};
 use cronlatch::trigger::{RunId, RunState};
 
@@ -43,7 +45,7 @@ async fn adoption_ignores_pauses_and_the_watermark(db: &TestDb) {
     db.sql("UPDATE job_progress SET caught_up_through = '2031-05-01T12:00:00.000Z'").await;
     host.store.pause(&job("rotate"), &pause_request()).await.unwrap();
     let refused = host.claim("rotate", noon());
-    assert!(matches!(host.store.claim(&refused).await, Ok(Claimed::Paused)));
+    assert_matches!(host.store.claim(&refused).await, Ok(Claimed::Paused));
     host.store.adopt(&refused, noon()).await.unwrap().granted();
     assert_eq!(row(&host.store, refused.run).await.state, RunState::Running);
 }

@@ -23,6 +23,7 @@ mod left_out;
 mod results;
 mod stage;
 
+use std::assert_matches;
 use std::collections::BTreeSet;
 
 use cronlatch::store::{SharedStore, StoreError};
@@ -81,7 +82,7 @@ async fn compare<R: Request>(db: &TestDb, prepare: impl AsyncFn(&Host, &TestDb) 
     let twins = prepare(&Host { store: other.store(), ..host }, &other).await;
     poison(&other).await;
     let mut alone = send(&other, twins.iter().map(|case| &case.request)).await;
-    assert!(matches!(alone.pop(), Some(Err(StoreError::Refused { .. }))));
+    assert_matches!(alone.pop(), Some(Err(StoreError::Refused { .. })));
 
     let mut differences = different_effects(db, &other).await;
     for ((Case { name, expected, .. }, batched), alone) in cases.iter().zip(batched).zip(alone) {

@@ -1,5 +1,6 @@
 //! What `why` and `contention` blame for a wait, and when they let it begin.
 
+use std::assert_matches;
 use std::time::Duration;
 
 use chrono::TimeDelta;
@@ -36,7 +37,7 @@ async fn next_waiting(host: &Host) -> RunId {
 
 /// Lets a client block a waiting run of `up` for five seconds, and then starts the run.
 async fn start_after_five_seconds(db: &TestDb, host: &Host, run: RunId) {
-    assert!(matches!(host.store.take(run, &host.claimant("job:up")).await.unwrap(), Taken::Held(_)));
+    assert_matches!(host.store.take(run, &host.claimant("job:up")).await.unwrap(), Taken::Held(_));
     advance(db, 5).await;
     host.store.release(&resource("job:up"), &owner("client"), None).await.unwrap();
     host.take(run, "job:up").await;

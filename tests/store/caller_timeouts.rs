@@ -1,6 +1,7 @@
 //! A lock is not granted after its caller has timed out. Otherwise a process that has exited would hold it for the
 //! whole TTL.
 
+use std::assert_matches;
 use std::time::{Duration, Instant};
 
 use chrono::TimeDelta;
@@ -96,7 +97,7 @@ async fn a_timed_out_renewal_does_not_extend_the_lock(db: &TestDb) {
     let paused: Vec<_> =
         sessions(db).await.iter().map(|session| cluster().pause_backend(session.parse().unwrap())).collect();
     let answer = renew().await;
-    assert!(matches!(answer, Err(StoreError::TimedOut { .. })), "{answer:?}");
+    assert_matches!(answer, Err(StoreError::TimedOut { .. }));
     drop(store);
     paused.into_iter().for_each(|paused| paused.resume());
     eventually_async("the suspended sessions have ended", RENEWAL_TIMEOUT, async || sessions(db).await.is_empty())

@@ -1,5 +1,7 @@
 //! Cancelling a manual trigger: no host runs it afterwards, unless a host had already claimed it.
 
+use std::assert_matches;
+
 use cronlatch::store::{CancelledStart, Claimed, OpenStart};
 use cronlatch::trigger::{RunId, RunState, Target, TriggerKind};
 
@@ -34,7 +36,7 @@ async fn a_request_is_cancelled_once_and_never_claimed(db: &TestDb) {
     assert_eq!((seen.state, seen.kind, seen.scheduled_at), (RunState::Cancelled, TriggerKind::Manual, request.made_at));
     assert_eq!(seen.reason, Some(cancel().describe()));
     let late = host.store.claim(&claim(&host, &request)).await.unwrap();
-    assert!(matches!(late, Claimed::AlreadyClaimed { state: RunState::Cancelled, .. }), "{late:?}");
+    assert_matches!(late, Claimed::AlreadyClaimed { state: RunState::Cancelled, .. });
     let found = host.store.run_of_start(&job("backup"), request.made_at, request.request).await.unwrap();
     assert_eq!(found, Some(cancelled.run), "a waiting client finds the cancelled run");
 }

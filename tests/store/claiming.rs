@@ -1,5 +1,6 @@
 //! Claiming a single trigger in each possible state of its job and lock.
 
+use std::assert_matches;
 use std::time::Duration;
 
 use chrono::TimeDelta;
@@ -116,7 +117,7 @@ async fn a_repeated_claim_is_refused_after_a_takeover(db: &TestDb) {
     db.let_expire("job:backup").await;
     let theirs = acquire(&host.store, "job:backup", "b").await;
     let answer = host.store.claim(&claim).await.unwrap();
-    assert!(matches!(answer, Claimed::AlreadyClaimed { .. }), "{answer:?}");
+    assert_matches!(answer, Claimed::AlreadyClaimed { .. });
     assert_eq!(lock(&host.store, "job:backup").await.holder.token, theirs.token);
 }
 
@@ -231,7 +232,7 @@ async fn at_most_one_trigger_of_a_job_waits_for_its_lock(db: &TestDb) {
     let mut other = waits(host.claim("restore", at));
     other.claimant.resource = resource("job:backup");
     let answer = host.store.claim(&other).await.unwrap();
-    assert!(matches!(answer, Claimed::Held { became: BlockedOutcome::Waiting { .. }, .. }), "{answer:?}");
+    assert_matches!(answer, Claimed::Held { became: BlockedOutcome::Waiting { .. }, .. });
 }
 
 async fn at_most_one_trigger_of_a_job_waits_under_concurrent_claims(db: &TestDb) {
@@ -247,7 +248,7 @@ async fn at_most_one_trigger_of_a_job_waits_under_concurrent_claims(db: &TestDb)
             async move { host.store.claim(&claim).await.unwrap() }
         });
         for answer in run_concurrently(claims).await {
-            assert!(matches!(answer, Claimed::Held { .. }), "{answer:?}");
+            assert_matches!(answer, Claimed::Held { .. });
         }
         assert_eq!(db.count("runs", &format!("job = '{name}' AND state = 'waiting'")).await, 1, "round {round}");
     }
@@ -261,7 +262,7 @@ async fn an_owed_run_does_not_stop_another_trigger_from_waiting(db: &TestDb) {
     acquire(&host.store, "job:backup", "by hand").await;
     let waits = Claim { when_held: WhenHeld::Wait(TTL), ..host.claim("backup", at) };
     let answer = host.store.claim(&waits).await.unwrap();
-    assert!(matches!(answer, Claimed::Held { became: BlockedOutcome::Waiting { .. }, .. }), "{answer:?}");
+    assert_matches!(answer, Claimed::Held { became: BlockedOutcome::Waiting { .. }, .. });
 }
 
 async fn a_repeated_blocked_claim_returns_the_same_outcome(db: &TestDb) {
@@ -303,7 +304,7 @@ async fn an_early_claim_on_a_held_lock_writes_nothing(db: &TestDb) {
     }
     host.store.finish(&running, &success(), &[]).await.unwrap();
     for claim in [claim_with_lock("backup", "backup-1"), claim_with_lock("other", "backup-2")] {
-        assert!(matches!(host.store.claim(&claim).await.unwrap(), Claimed::Granted(_)));
+        assert_matches!(host.store.claim(&claim).await.unwrap(), Claimed::Granted(_));
     }
 }
 

@@ -1,5 +1,7 @@
 //! Forced release: the evicted holder gets time to stop and cannot affect a later holder.
 
+use std::assert_matches;
+
 use cronlatch::lock::Owner;
 use cronlatch::store::{
     Acquired, Cancel, CancelCause, Claim, Claimed, Evicted, Forced, ForcedRelease, ForcedReleaseMode, LockAtEnd, Loss,
@@ -89,10 +91,10 @@ async fn a_forced_release_keeps_the_expiry_and_refuses_every_owner(db: &TestDb) 
         assert_eq!(by.forced_by(), Some("anna@laptop"));
     }
     let released = host.store.release(&resource("report"), &owner("a"), None).await.unwrap();
-    assert!(matches!(released, Released::Forbidden(_)), "{released:?}");
+    assert_matches!(released, Released::Forbidden(_));
     for name in ["a", "b", held.holder.owner.as_str()] {
         let answer = host.store.acquire(&attempt("report", name)).await.unwrap();
-        assert!(matches!(answer, Acquired::Held(_)), "{answer:?}");
+        assert_matches!(answer, Acquired::Held(_));
     }
     assert_eq!(lock(&host.store, "report").await, held);
 }
@@ -207,7 +209,7 @@ async fn a_replacing_trigger_keeps_waiting_for_the_evicted_run(db: &TestDb) {
     let second = wait_to_replace(&host, now - SECOND).await;
     force_release(&host, "job:backup").await;
     let answer = host.store.take(second, &host.claimant("job:backup")).await.unwrap();
-    assert!(matches!(answer, Taken::Held { .. }), "{answer:?}");
+    assert_matches!(answer, Taken::Held { .. });
     assert_eq!(state_of(&host, second).await, state_with_reason(RunState::Waiting, "replacing"));
     let third = wait_to_replace(&host, now).await;
     stop(&host, &first).await;
@@ -246,7 +248,7 @@ async fn an_immediate_forced_release_frees_the_lock_at_once(db: &TestDb) {
     let run = running(&host, db).await;
     let now = ForcedRelease { when: ForcedReleaseMode::Now, ..force("job:backup") };
     let answer = host.store.force_release(&now).await.unwrap();
-    assert!(matches!(&answer, Forced::Forced(evicted) if evicted.free_at == evicted.now), "{answer:?}");
+    assert_matches!(&answer, Forced::Forced(evicted) if evicted.free_at == evicted.now);
     let next = acquire(&host.store, "job:backup", "b").await;
     assert!(next.token > run.token);
     let ended = host.store.finish(&run, &run_result(RunState::Cancelled), &[]).await.unwrap();
@@ -256,7 +258,7 @@ async fn an_immediate_forced_release_frees_the_lock_at_once(db: &TestDb) {
     acquire(&host.store, "report", "a").await;
     force_release(&host, "report").await;
     let now = ForcedRelease { when: ForcedReleaseMode::Now, ..force("report") };
-    assert!(matches!(host.store.force_release(&now).await.unwrap(), Forced::Before { .. }));
+    assert_matches!(host.store.force_release(&now).await.unwrap(), Forced::Before { .. });
     assert!(!is_held(&host.store, "report").await);
 }
 
@@ -363,7 +365,7 @@ async fn finishing_another_run_does_not_free_the_lock(db: &TestDb) {
         assert_eq!(host.store.finish(&wrong, &success(), &[]).await.unwrap().recorded, Recorded::No);
         assert!(!host.store.give_back(&wrong, "draining").await.unwrap());
         let answer = host.store.let_go(&key.resource, &owner("other"), Some(key.token)).await.unwrap();
-        assert!(matches!(answer, Released::Forbidden(_)), "{answer:?}");
+        assert_matches!(answer, Released::Forbidden(_));
         assert!(is_held(&host.store, "job:backup").await);
     }
 }

@@ -1,5 +1,6 @@
 //! Holds: the records of locks held by ad hoc commands, kept while the command runs and then as history.
 
+use std::assert_matches;
 use std::time::Duration;
 
 use chrono::{DateTime, Utc};
@@ -78,7 +79,7 @@ async fn a_refused_hold_is_not_recorded(db: &TestDb) {
     let store = db.store();
     acquire(&store, "shared", "b").await;
     let answer = store.hold(&attempt("shared", "a"), &command_holder()).await.unwrap();
-    assert!(matches!(&answer, Acquired::Held(holder) if holder.owner.as_str() == "b"), "{answer:?}");
+    assert_matches!(&answer, Acquired::Held(holder) if holder.owner.as_str() == "b");
     assert_eq!(db.count("holds", "1 = 1").await, 0);
 }
 
@@ -121,7 +122,7 @@ async fn a_release_without_a_grant_ends_no_hold(db: &TestDb) {
     assert_eq!(answer, Released::NotFound);
     hold(&store, "b").await;
     let answer = store.let_go(&resource("shared"), &owner("a"), None).await.unwrap();
-    assert!(matches!(answer, Released::Forbidden(_)), "{answer:?}");
+    assert_matches!(answer, Released::Forbidden(_));
     assert_eq!(store.holdings().await.unwrap().len(), 1);
 }
 
@@ -214,7 +215,7 @@ async fn releasing_after_a_takeover_is_forbidden_and_frees_nothing(db: &TestDb) 
     let first = hold(&store, "a").await;
     db.let_expire("shared").await;
     acquire(&store, "shared", "b").await;
-    assert!(matches!(let_go(&store, "a", first.token).await, Released::Forbidden(_)));
+    assert_matches!(let_go(&store, "a", first.token).await, Released::Forbidden(_));
     assert!(is_held(&store, "shared").await);
     assert_eq!(endings(db).await, ["expired"]);
 }

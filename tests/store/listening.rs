@@ -1,5 +1,6 @@
 //! Notifications (`LISTEN`), which let hosts react to requests without polling every second.
 
+use std::assert_matches;
 use std::time::{Duration, Instant};
 
 use cronlatch::store::{Cancel, DrainRequest, Listener, Location, Notified, SharedStore, Taken};
@@ -123,7 +124,7 @@ async fn calls_that_may_leave_a_run_waiting_wake_the_local_process(db: &TestDb) 
     let run = host.take(claim.run, "job:backup").await;
     stirred("a take").await;
     let second_take = host.store.take(claim.run, &host.claimant("job:backup")).await.unwrap();
-    assert!(matches!(second_take, Taken::Gone), "{second_take:?}");
+    assert_matches!(second_take, Taken::Gone);
     assert!(tokio::time::timeout(SHORT_WAIT, host.store.stirred()).await.is_err(), "a failed take causes no wake-up");
     host.store.finish(&run, &success(), &[]).await.unwrap();
     stirred("a finish").await;

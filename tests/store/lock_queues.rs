@@ -1,5 +1,7 @@
 //! Waiting runs get a lock in the order in which they began to wait.
 
+use std::assert_matches;
+
 use chrono::TimeDelta;
 use cronlatch::store::{Acquired, BlockedOutcome, Claim, Claimed, RunKey, Taken, WhenHeld};
 use cronlatch::trigger::RunId;
@@ -34,7 +36,7 @@ async fn queue<const N: usize>(db: &TestDb, host: &Host, jobs: [&str; N]) -> (Ru
     for ((job, run), ms) in jobs.into_iter().zip(runs).zip(1..) {
         db.freeze_clock(noon() + TimeDelta::milliseconds(ms)).await;
         let answer = host.store.claim(&Claim { run, ..shared(host, job, WhenHeld::Wait(TTL)) }).await.unwrap();
-        assert!(matches!(answer, Claimed::Held { became: BlockedOutcome::Waiting { .. }, .. }), "{answer:?}");
+        assert_matches!(answer, Claimed::Held { became: BlockedOutcome::Waiting { .. }, .. });
     }
     (holder, runs)
 }
@@ -79,7 +81,7 @@ async fn a_new_trigger_does_not_pass_a_waiter(db: &TestDb) {
     }
     let waits = shared(&host, "waits", WhenHeld::Wait(TTL));
     let answer = host.store.claim(&waits).await.unwrap();
-    assert!(matches!(answer, Claimed::Held { holder: None, became: BlockedOutcome::Waiting { .. } }), "{answer:?}");
+    assert_matches!(answer, Claimed::Held { holder: None, became: BlockedOutcome::Waiting { .. } });
     assert_eq!(try_take(&host, waits.run).await, Taken::NotNow);
 
     host.take(first, "db").await;
@@ -126,7 +128,7 @@ async fn a_plain_acquisition_ignores_the_queue(db: &TestDb) {
     let (holder, [waiter]) = queue(db, &host, ["a"]).await;
     finish(&host, &holder).await;
     acquire(&host.store, "db", "client").await;
-    assert!(matches!(try_take(&host, waiter).await, Taken::Held(_)));
+    assert_matches!(try_take(&host, waiter).await, Taken::Held(_));
 }
 
 async fn try_hold(host: &Host, owner: &str) -> Option<Acquired> {
@@ -137,7 +139,7 @@ async fn a_client_is_answered_at_once_unless_the_lock_is_free_and_has_a_waiter(d
     let host = Host::new(db, "web-1");
     let (holder, [waiter]) = queue(db, &host, ["a"]).await;
     let refusal = host.store.hold(&attempt("db", "client"), &command_holder()).await.unwrap();
-    assert!(matches!(&refusal, Acquired::Held(by) if by.run == Some(holder.run)), "{refusal:?}");
+    assert_matches!(&refusal, Acquired::Held(by) if by.run == Some(holder.run));
     assert_eq!(try_hold(&host, "client").await, Some(refusal));
     finish(&host, &holder).await;
     assert_eq!(try_hold(&host, "client").await, None);
@@ -147,7 +149,7 @@ async fn a_client_is_answered_at_once_unless_the_lock_is_free_and_has_a_waiter(d
     db.let_expire("db").await;
     assert_eq!(try_hold(&host, "client").await, None, "its own expired lock is free");
     host.take(waiter, "db").await;
-    assert!(matches!(try_hold(&host, "client").await, Some(Acquired::Held(by)) if by.run == Some(waiter)));
+    assert_matches!(try_hold(&host, "client").await, Some(Acquired::Held(by)) if by.run == Some(waiter));
 }
 
 async fn a_waiter_that_cannot_start_reserves_nothing_against_a_client(db: &TestDb) {
@@ -169,11 +171,11 @@ async fn a_replacing_run_waits_for_an_earlier_waiter(db: &TestDb) {
     let trigger = host.claim("holder", noon() + SECOND).trigger;
     let replaces = Claim { trigger, ..shared(&host, "holder", WhenHeld::Replace(TTL)) };
     let answer = host.store.claim(&replaces).await.unwrap();
-    assert!(matches!(answer, Claimed::Held { became: BlockedOutcome::Replacing { .. }, .. }), "{answer:?}");
+    assert_matches!(answer, Claimed::Held { became: BlockedOutcome::Replacing { .. }, .. });
     finish(&host, &holder).await;
     assert_eq!(try_take(&host, replaces.run).await, Taken::NotNow);
     let between = host.take(earlier, "db").await;
-    assert!(matches!(try_take(&host, replaces.run).await, Taken::Held(_)));
+    assert_matches!(try_take(&host, replaces.run).await, Taken::Held(_));
     assert_eq!(db.count("requests", &format!("run = '{earlier}'")).await, 0);
     finish(&host, &between).await;
     host.take(replaces.run, "db").await;

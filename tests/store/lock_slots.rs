@@ -1,5 +1,6 @@
 //! A lock with slots never has more holders than its limit.
 
+use std::assert_matches;
 use std::collections::BTreeSet;
 
 use cronlatch::clock::Expected;
@@ -60,7 +61,7 @@ async fn each_slot_is_an_ordinary_lock(db: &TestDb) {
         assert_eq!((holder.run, holder.token), (Some(key.run), key.token));
     }
     let (answer, _) = host.store.claim_slot(&shared(&host, "fourth"), 3).await.unwrap();
-    assert!(matches!(answer, Claimed::Held { holder: Some(_), became: BlockedOutcome::Skipped(_) }), "{answer:?}");
+    assert_matches!(answer, Claimed::Held { holder: Some(_), became: BlockedOutcome::Skipped(_) });
 
     finish(&host, &keys[1]).await;
     let next = try_run(&host, "fifth", 3).await.unwrap();
@@ -114,7 +115,7 @@ async fn a_job_does_not_overlap_with_itself_or_hold_up_the_queue(db: &TestDb) {
     let next = Claim { trigger, when_held: WhenHeld::Wait(TTL), ..shared(&host, "holder-0") };
     assert!(try_claim(&host, &next, 2).await.is_none());
     let (taken, ..) = host.store.take_slot(next.run, &next.claimant, 2).await.unwrap();
-    assert!(matches!(&taken, Taken::Held(holder) if holder.run == Some(running.run)), "{taken:?}");
+    assert_matches!(&taken, Taken::Held(holder) if holder.run == Some(running.run));
     assert!(try_run(&host, "other", 2).await.is_some());
     finish(&host, &running).await;
     assert!(host.store.take_slot(next.run, &next.claimant, 2).await.unwrap().0.is_granted());
@@ -215,7 +216,7 @@ async fn no_slot_is_granted_beside_one_that_a_clock_step_expired(db: &TestDb) {
         let mut claim = Claim { trigger: host.claim(job, noon() + SECOND).trigger, ..shared(&host, job) };
         claim.claimant.expected_now = Some(Expected::new(noon() + SECOND));
         let (answer, _) = host.store.claim_slot(&claim, slots).await.unwrap();
-        assert!(matches!(answer, Claimed::Held { holder: None, became: BlockedOutcome::Waiting { .. } }), "{answer:?}");
+        assert_matches!(answer, Claimed::Held { holder: None, became: BlockedOutcome::Waiting { .. } });
     }
 }
 

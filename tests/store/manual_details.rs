@@ -1,5 +1,7 @@
 //! The details of a manual trigger: the run that it repeats, its scheduled time and its parameters.
 
+use std::assert_matches;
+
 use chrono::TimeDelta;
 use cronlatch::store::{Claim, Claimed, ManualRequest, OpenStart, WhenHeld};
 use cronlatch::trigger::{ManualDetails, Origin, RerunOf, RunId, Target, TriggerKind};
@@ -87,7 +89,7 @@ async fn a_future_request_keeps_its_time_and_is_listed_before_it_is_due(db: &Tes
     assert_eq!((seen.len(), seen[0].at, seen[0].made_at), (1, at, noon()));
     let trigger = seen[0].trigger(&job("backup"), Target::fleet());
     let claim = Claim { trigger, kind: TriggerKind::Manual, ..host.claim("backup", at) };
-    assert!(matches!(host.store.claim(&claim).await.unwrap(), Claimed::TooEarly { .. }));
+    assert_matches!(host.store.claim(&claim).await.unwrap(), Claimed::TooEarly { .. });
     db.freeze_clock(at).await;
     host.run(&claim).await;
     assert_eq!(host.store.run_of_start(&job("backup"), at, request.request).await.unwrap(), Some(claim.run));

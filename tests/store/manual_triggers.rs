@@ -1,5 +1,6 @@
 //! Manual triggers: each request is stored once, claimed once and never lost.
 
+use std::assert_matches;
 use std::time::Duration;
 
 use chrono::{DateTime, Utc};
@@ -120,7 +121,7 @@ async fn simultaneous_requests_are_separate_triggers(db: &TestDb) {
     assert_eq!(one.at, other.at);
     host.run(&claim(&host, &one)).await;
     let held = host.store.claim(&claim(&host, &other)).await.unwrap();
-    assert!(matches!(held, Claimed::Held { .. }), "{held:?}");
+    assert_matches!(held, Claimed::Held { .. });
     assert_eq!(db.count("runs", "trigger = 'manual'").await, 2);
 }
 
@@ -131,7 +132,7 @@ async fn a_claimed_but_unanswered_request_is_not_run_again(db: &TestDb) {
     db.let_expire("job:backup").await;
     assert_eq!(other.store.recover(None).await.unwrap().lost.len(), 1);
     let answer = other.store.claim(&claim(&other, &open)).await.unwrap();
-    assert!(matches!(answer, Claimed::AlreadyClaimed { run: found, state: RunState::Lost, .. } if found == run.run));
+    assert_matches!(answer, Claimed::AlreadyClaimed { run: found, state: RunState::Lost, .. } if found == run.run);
 }
 
 async fn an_unclaimed_request_is_recorded_as_missed_once(db: &TestDb) {
@@ -145,7 +146,7 @@ async fn an_unclaimed_request_is_recorded_as_missed_once(db: &TestDb) {
     assert_eq!((seen.reason.as_deref(), &seen.origin), (Some("start_deadline"), &missed.trigger.origin));
     assert!(seen.finished_at.is_some());
     let late = host.store.claim(&claim(&host, &open)).await.unwrap();
-    assert!(matches!(late, Claimed::AlreadyClaimed { state: RunState::Missed, .. }), "{late:?}");
+    assert_matches!(late, Claimed::AlreadyClaimed { state: RunState::Missed, .. });
 }
 
 async fn a_concurrent_claim_and_miss_have_one_winner(db: &TestDb) {
@@ -193,12 +194,12 @@ async fn a_request_with_even_if_paused_keeps_waiting_during_a_pause(db: &TestDb)
     host.store.pause(&job("backup"), &pause_request()).await.unwrap();
     let open = submit_request(&host, &ManualRequest { even_if_paused: true, ..manual_request("backup") }).await;
     let waits = Claim { when_held: WhenHeld::Wait(TTL), ..claim(&host, &open) };
-    assert!(matches!(host.store.claim(&waits).await.unwrap(), Claimed::Held { .. }));
+    assert_matches!(host.store.claim(&waits).await.unwrap(), Claimed::Held { .. });
     let again = host.store.pause(&job("backup"), &pause_request()).await.unwrap();
-    assert!(matches!(again, Paused::Paused { closed: 0, .. }), "{again:?}");
+    assert_matches!(again, Paused::Paused { closed: 0, .. });
     host.store.finish(&holder, &success(), &[]).await.unwrap();
     let taken = host.store.take(waits.run, &host.claimant("job:backup")).await.unwrap();
-    assert!(matches!(taken, Taken::Granted(_)), "{taken:?}");
+    assert_matches!(taken, Taken::Granted(_));
 }
 
 async fn the_run_of_a_request_is_its_newest_attempt(db: &TestDb) {

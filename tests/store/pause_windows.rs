@@ -1,5 +1,7 @@
 //! Maintenance windows and planned pauses. The commands write them, no daemon runs, and the clock is frozen.
 
+use std::assert_matches;
+
 use chrono::{DateTime, TimeDelta, Utc};
 use cronlatch::store::{Claimed, Location, Pause, ProgressQuery, Taken};
 use cronlatch::trigger::{RunState, Target};
@@ -156,7 +158,7 @@ async fn a_planned_pause_blocks_claims_from_its_start(db: &TestDb) {
     let waiting = host.run(&host.claim("backup", minute(2) - SECOND)).await;
     host.requeue_as_owed(db, &waiting).await;
     let first = host.claim("report-a", minute(2));
-    assert!(matches!(store.claim(&first).await.unwrap(), Claimed::TooEarly { .. }));
+    assert_matches!(store.claim(&first).await.unwrap(), Claimed::TooEarly { .. });
     stage.go_to(2).await;
     assert_eq!(store.claim(&first).await.unwrap(), Claimed::Paused);
     assert_eq!(store.take(waiting.run, &host.claimant("job:backup")).await.unwrap(), Taken::NotNow);

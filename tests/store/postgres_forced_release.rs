@@ -1,6 +1,8 @@
 //! On PostgreSQL, a forced release waits for the run's row, because the transaction that locked it may be claiming the
 //! next attempt.
 
+use std::assert_matches;
+
 use cronlatch::lock::Owner;
 use cronlatch::store::{Forced, ForcedRelease, ForcedReleaseMode};
 use uuid::Uuid;
@@ -31,7 +33,7 @@ async fn assert_busy_while_row_is_locked(db: &TestDb, table: &str) {
     blocker.end().await;
     assert_eq!(lock(&host.store, "job:backup").await.holder.token, before);
     assert_eq!(db.count("forced_releases", "1 = 1").await + db.count("requests", "1 = 1").await, 0);
-    assert!(matches!(host.store.force_release(&release).await.unwrap(), Forced::Forced(_)));
+    assert_matches!(host.store.force_release(&release).await.unwrap(), Forced::Forced(_));
 }
 
 async fn a_forced_release_is_busy_while_the_run_row_is_locked(db: &TestDb) {

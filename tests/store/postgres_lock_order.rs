@@ -3,6 +3,7 @@
 //! `hosts_that_do_everything_at_once_never_deadlock` finds a violation only by chance. These tests stop a transaction at
 //! the point that matters.
 
+use std::assert_matches;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use chrono::{DateTime, TimeDelta, Utc};
@@ -39,7 +40,7 @@ async fn a_claim_does_not_wait_for_a_run_that_is_finishing(db: &TestDb) {
     let first = host.run(&host.claim("backup", now)).await;
     let finishing = uncommitted(db, "UPDATE runs SET state = 'succeeded', finished_at = now()").await;
     let answer = host.store.claim(&host.claim("backup", now)).await;
-    assert!(matches!(answer, Ok(Claimed::AlreadyClaimed { run, .. }) if run == first.run), "{answer:?}");
+    assert_matches!(answer, Ok(Claimed::AlreadyClaimed { run, .. }) if run == first.run);
     finishing.end().await;
 }
 
@@ -76,7 +77,7 @@ async fn a_trigger_is_not_granted_again_while_its_run_is_being_pruned(db: &TestD
     let claim = host.claim("backup", prunable_run(db, &host).await);
     let pruning = uncommitted(db, PRUNE).await;
     let answer = commit_during(db, pruning, host.store.claim(&claim)).await;
-    assert!(matches!(answer, Ok(Claimed::AlreadyClaimed { .. })), "{answer:?}");
+    assert_matches!(answer, Ok(Claimed::AlreadyClaimed { .. }));
     assert_eq!(db.count("runs", "true").await, 1);
 }
 
@@ -86,7 +87,7 @@ async fn a_claim_notices_pruning_that_commits_between_its_reads(db: &TestDb) {
     let claim = host.claim("backup", prunable_run(db, &host).await);
     let pruning = uncommitted(db, &format!("{PRUNE}; LOCK TABLE runs")).await;
     let answer = commit_during(db, pruning, host.store.claim(&claim)).await;
-    assert!(matches!(answer, Ok(Claimed::Forgotten)), "{answer:?}");
+    assert_matches!(answer, Ok(Claimed::Forgotten));
 }
 
 /// A finish reads `runs` before it queues anything, so the test calls the function that queues a downstream run.

@@ -1,5 +1,6 @@
 //! Row and job locks on PostgreSQL: every wait is bounded, unrelated work is not delayed, and there are no deadlocks.
 
+use std::assert_matches;
 use std::time::{Duration, Instant};
 
 use chrono::{DateTime, TimeDelta, Utc};
@@ -82,7 +83,7 @@ async fn a_locked_run_row_returns_busy_in_time_and_is_not_changed(db: &TestDb) {
     assert_busy("a finish", async || host.store.finish(&run, &success(), &[]).await).await;
     assert_busy("a requeue", async || host.store.give_back(&run, "drain").await).await;
     let answer = host.store.take(waiting.run, &host.claimant("job:waiting")).await.unwrap();
-    assert!(matches!(answer, Taken::Gone | Taken::NotNow), "{answer:?}");
+    assert_matches!(answer, Taken::Gone | Taken::NotNow);
     blocker.end().await;
     assert_eq!(db.sql("SELECT * FROM runs ORDER BY id").await, before);
     assert!(is_held(&host.store, "job:backup").await);
@@ -193,7 +194,7 @@ async fn hosts_that_do_everything_at_once_never_deadlock(db: &TestDb) {
             let seconds = i64::try_from((round * 7 + number) % 5).unwrap();
             let error =
                 run_mixed_operations(&host, name, round + number, began - TimeDelta::seconds(seconds)).await.err();
-            assert!(matches!(error, None | Some(StoreError::Busy { .. })), "{error:?}");
+            assert_matches!(error, None | Some(StoreError::Busy { .. }));
         }
     });
     run_concurrently(everything).await;
@@ -289,7 +290,7 @@ async fn a_renewal_of_a_locked_row_is_unknown_and_delays_no_other(db: &TestDb) {
         assert_eq!(lock(&store, name).await.renewed_at, renewed_at, "{name}");
     }
     blocker.end().await;
-    assert!(matches!(store.renew(&batch[1..2], RENEWAL_TIMEOUT).await.unwrap()[..], [Renewed::Renewed { .. }]));
+    assert_matches!(store.renew(&batch[1..2], RENEWAL_TIMEOUT).await.unwrap()[..], [Renewed::Renewed { .. }]);
 }
 
 /// Creates three expired runs that may be rerun, and one overdue run. Returns the expired runs in recovery order.
@@ -384,6 +385,6 @@ async fn a_stalled_renewal_does_not_undo_a_later_one(db: &TestDb) {
     db.sql("CREATE SEQUENCE readings; GRANT ALL ON readings TO PUBLIC").await;
     let seconds = "CASE nextval(''readings'') WHEN 1 THEN 1 ELSE 3 END";
     db.as_postgres().set_clock(&format!("timestamptz ''{}'' + {seconds} * interval ''1 s''", text(noon()))).await;
-    assert!(matches!(store.renew(&batch, RENEWAL_TIMEOUT).await.unwrap()[..], [Renewed::Unknown]));
+    assert_matches!(store.renew(&batch, RENEWAL_TIMEOUT).await.unwrap()[..], [Renewed::Unknown]);
     assert_eq!(lock(&store, "report").await.holder.expires_at, noon() + 2 * SECOND + TTL);
 }

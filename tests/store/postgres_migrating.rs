@@ -1,6 +1,7 @@
 //! Table locks on PostgreSQL. A migration waits for them in short attempts, so that hosts of the previous version are
 //! not blocked for long. No session keeps waiting after its client has given up.
 
+use std::assert_matches;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
@@ -225,7 +226,7 @@ async fn a_call_on_a_locked_table_returns_busy_before_the_client_times_out(db: &
         let host = Host::with_store(store, "web-1");
         let began = Instant::now();
         let answer = host.store.claim(&host.claim("backup", db.now().await)).await;
-        assert!(matches!(answer, Err(StoreError::Busy { .. })), "{answer:?}");
+        assert_matches!(answer, Err(StoreError::Busy { .. }));
         assert!(began.elapsed() < BOUND, "after {:?}", began.elapsed());
     }
     assert_eq!(waiting(db).await, 0, "no session is still waiting");

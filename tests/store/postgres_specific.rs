@@ -1,6 +1,7 @@
 //! Failures specific to PostgreSQL: isolation levels, time zones, terminated sessions and hung backends. Row locks are
 //! covered in `postgres_locking`.
 
+use std::assert_matches;
 use std::time::{Duration, Instant};
 
 use chrono::TimeDelta;
@@ -117,7 +118,7 @@ async fn everything_works_without_named_statements(db: &TestDb) {
         let run = host.run(&host.claim("backup", now - round * SECOND)).await;
         assert!(host.store.start(&run, now).await.unwrap());
         let renewal = [renewal("job:backup", run.owner.reveal(), run.token)];
-        assert!(matches!(host.store.renew(&renewal, RENEWAL_TIMEOUT).await.unwrap()[..], [Renewed::Renewed { .. }]));
+        assert_matches!(host.store.renew(&renewal, RENEWAL_TIMEOUT).await.unwrap()[..], [Renewed::Renewed { .. }]);
         assert_eq!(host.store.finish(&run, &success(), &[]).await.unwrap().recorded, Recorded::Yes);
         host.store.recover(Some(Expected::new(now))).await.unwrap();
     }
@@ -172,7 +173,7 @@ async fn a_host_reconnects_after_its_sessions_are_terminated(db: &TestDb) {
                 assert!(error.is_transient() && error.may_have_committed(), "{error}");
             }
         }
-        assert!(matches!(host.store.renew(&batch, RENEWAL_TIMEOUT).await.unwrap()[..], [Renewed::Renewed { .. }]));
+        assert_matches!(host.store.renew(&batch, RENEWAL_TIMEOUT).await.unwrap()[..], [Renewed::Renewed { .. }]);
         assert!(host.store.start(&run, now).await.unwrap());
     }
     assert_eq!(host.store.finish(&run, &success(), &[]).await.unwrap().recorded, Recorded::Yes);
@@ -200,7 +201,7 @@ async fn backend(db: &TestDb, application: &str) -> i32 {
 #[track_caller]
 fn assert_timed_out<T: std::fmt::Debug>(began: Instant, answer: Result<T, StoreError>) {
     let error = answer.expect_err("a stopped backend cannot answer");
-    assert!(matches!(error, StoreError::TimedOut { .. }), "{error:?}");
+    assert_matches!(error, StoreError::TimedOut { .. });
     assert!(error.is_transient() && error.may_have_committed());
     assert!(began.elapsed() < BOUND, "{:?}", began.elapsed());
 }
@@ -224,7 +225,7 @@ async fn a_hung_renewal_session_fails_only_one_call(db: &TestDb) {
     let paused = cluster().pause_backend(backend(db, "beating").await);
     let began = Instant::now();
     assert_timed_out(began, store.renew(&batch, TIMEOUT).await);
-    assert!(matches!(store.renew(&batch, RENEWAL_TIMEOUT).await.unwrap()[..], [Renewed::Renewed { .. }]));
+    assert_matches!(store.renew(&batch, RENEWAL_TIMEOUT).await.unwrap()[..], [Renewed::Renewed { .. }]);
     paused.resume();
 }
 

@@ -1,5 +1,6 @@
 //! Pruning: old history is deleted in steps, and a pruned trigger cannot run again.
 
+use std::assert_matches;
 use std::time::Duration;
 
 use chrono::{DateTime, TimeDelta, Utc};
@@ -99,7 +100,7 @@ async fn a_trigger_whose_run_was_pruned_cannot_be_claimed_again(db: &TestDb) {
         assert_eq!(answer, Claimed::Forgotten, "day {number}");
     }
     let answer = host.store.claim(&host.claim("backup", day(2))).await.unwrap();
-    assert!(matches!(answer, Claimed::AlreadyClaimed { .. }), "{answer:?}");
+    assert_matches!(answer, Claimed::AlreadyClaimed { .. });
     host.run(&host.claim("backup", day(3))).await;
 }
 

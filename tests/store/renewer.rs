@@ -1,5 +1,6 @@
 //! The lease renewer shares one connection among all leases. A renewal that hangs must not cost another lease.
 
+use std::assert_matches;
 use std::time::Duration;
 
 use cronlatch::job::OnLeaseLost;
@@ -48,7 +49,7 @@ async fn assert_renewed_in_time(lease: &Lease) {
     let first = state.borrow_and_update().deadline();
     let renewed = tokio::time::timeout(first.term_at.remaining(), state.changed()).await;
     assert!(renewed.is_ok(), "the job would have been stopped");
-    assert!(matches!(*state.borrow(), LeaseState::Held(next) if next.term_at > first.term_at));
+    assert_matches!(*state.borrow(), LeaseState::Held(next) if next.term_at > first.term_at);
 }
 
 async fn a_hanging_renewal_does_not_cost_a_shorter_lease_that_exists(db: &TestDb) {

@@ -1,6 +1,8 @@
 //! Jobs whose newest trigger replaces the active run: the run is asked to stop, the trigger waits for its lock, and
 //! older waiting triggers are superseded.
 
+use std::assert_matches;
+
 use chrono::{DateTime, Utc};
 use cronlatch::store::{BlockedOutcome, CancelCause, Claim, Claimed, OpenCancel, OverdueRun, RunKey, Taken, WhenHeld};
 use cronlatch::trigger::{Origin, RequestOutcome, RunId, RunState, SkipReason, Target, TriggerKind};
@@ -41,7 +43,7 @@ async fn blocked_outcome(host: &Host, claim: &Claim) -> BlockedOutcome {
 pub async fn wait_to_replace(host: &Host, at: DateTime<Utc>) -> RunId {
     let claim = replacing(host, at);
     let became = blocked_outcome(host, &claim).await;
-    assert!(matches!(became, BlockedOutcome::Replacing { .. }), "{became:?}");
+    assert_matches!(became, BlockedOutcome::Replacing { .. });
     claim.run
 }
 
@@ -90,7 +92,7 @@ async fn a_replaced_runs_lock_goes_to_the_waiting_trigger(db: &TestDb) {
     let claimant = other.claimant("job:backup");
     for _ in 0..2 {
         let answer = other.store.take(second, &claimant).await.unwrap();
-        assert!(matches!(answer, Taken::Held(_)), "{answer:?}");
+        assert_matches!(answer, Taken::Held(_));
     }
     let cancels = open_cancels(&one).await;
     assert_eq!(cancels.len(), 1, "only one cancellation is requested");
@@ -209,7 +211,7 @@ async fn a_run_that_acquires_the_lock_in_between_is_asked_to_stop(db: &TestDb) {
     // A delayed claim of an older trigger gets the lock in between.
     let second = other.run(&replacing(&other, now - SECOND)).await;
     let answer = one.store.take(waiting_run, &one.claimant("job:backup")).await.unwrap();
-    assert!(matches!(answer, Taken::Held(_)), "{answer:?}");
+    assert_matches!(answer, Taken::Held(_));
     assert_eq!(open_cancels(&other).await[0].run, second.run);
 }
 
@@ -235,7 +237,7 @@ async fn an_unrelated_holder_that_acquires_the_lock_in_between_is_waited_for(db:
     let grant = acquire(&host.store, "job:backup", "by hand").await;
     let claimant = host.claimant("job:backup");
     let answer = host.store.take(waiting_run, &claimant).await.unwrap();
-    assert!(matches!(&answer, Taken::Held(holder) if holder.token == grant.token), "{answer:?}");
+    assert_matches!(&answer, Taken::Held(holder) if holder.token == grant.token);
     assert_eq!(state_of(&host, waiting_run).await, state_with_reason(RunState::Waiting, "replacing"));
     host.store.release(&resource("job:backup"), &owner("by hand"), None).await.unwrap();
     host.take(waiting_run, "job:backup").await;

@@ -1,5 +1,7 @@
 //! The queries behind the reports: who held each lock, which triggers it blocked, and the outcome of a trigger.
 
+use std::assert_matches;
+
 use chrono::TimeDelta;
 use cronlatch::lock::Resource;
 use cronlatch::store::{
@@ -53,7 +55,7 @@ async fn a_blocked_trigger_records_the_holder_and_remaining_time_but_no_secret(d
     let holder = host.run(&shared(&host, "backup")).await;
     db.freeze_clock(noon() + 10 * SECOND).await;
     let claim = shared(&host, "report");
-    assert!(matches!(host.store.claim(&claim).await.unwrap(), Claimed::Held { .. }));
+    assert_matches!(host.store.claim(&claim).await.unwrap(), Claimed::Held { .. });
     let held = use_of(&host, claim.run).await.held.unwrap();
     assert_eq!(
         (held.run, held.job.as_deref(), held.host.as_deref()),

@@ -1,5 +1,6 @@
 //! A database restored from a backup: detecting it from the fencing tokens, and repairing it.
 
+use std::assert_matches;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -96,7 +97,7 @@ async fn open_runs_are_lost_unless_their_lock_is_live(db: &TestDb) {
     let held = host.run(&host.claim("report", noon())).await;
     let waits = Claim { when_held: WhenHeld::Wait(SECOND * 600), ..host.claim("report", noon() + SECOND) };
     db.freeze_clock(noon() + TTL / 2).await;
-    assert!(matches!(host.store.claim(&waits).await.unwrap(), Claimed::Held { .. }));
+    assert_matches!(host.store.claim(&waits).await.unwrap(), Claimed::Held { .. });
     let renewal = cronlatch::store::Renewal {
         resource: held.resource.clone(),
         owner: held.owner.clone(),

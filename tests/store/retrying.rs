@@ -1,5 +1,6 @@
 //! Retries under one lease: one call records the failed attempt and claims the next, without changing the lock.
 
+use std::assert_matches;
 use std::time::Duration;
 
 use cronlatch::lock::FencingToken;
@@ -43,7 +44,7 @@ async fn running(host: &Host, db: &TestDb, name: &str) -> RunKey {
 async fn try_again(host: &Host, key: &RunKey) -> RunKey {
     let next = next_attempt(key);
     let answer = host.store.retry(key, &failure(), next.run, Duration::ZERO).await.unwrap();
-    assert!(matches!(answer, Retried::Claimed { .. }), "{answer:?}");
+    assert_matches!(answer, Retried::Claimed { .. });
     next
 }
 

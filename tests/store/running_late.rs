@@ -1,5 +1,6 @@
 //! Late runs queued by catch-up: they start oldest first, and not before their time.
 
+use std::assert_matches;
 use std::time::Duration;
 
 use chrono::{DateTime, TimeDelta, Utc};
@@ -113,7 +114,7 @@ async fn late_runs_are_taken_oldest_first(db: &TestDb) {
         let run = host.take(ids[index], "job:backup").await;
         if let Some(next) = ids.get(index + 1) {
             // The next run now waits for the lock like any other run.
-            assert!(matches!(try_to_take(&host, *next).await, Taken::Held(_)));
+            assert_matches!(try_to_take(&host, *next).await, Taken::Held(_));
         }
         host.store.finish(&run, &run_result(RunState::Failed), &[]).await.unwrap();
     }

@@ -4,6 +4,7 @@
 mod catalog;
 mod current;
 
+use std::assert_matches;
 use std::collections::BTreeSet;
 
 use cronlatch::fleet::ClusterName;
@@ -118,7 +119,7 @@ async fn an_incompatible_newer_schema_is_refused_with_both_versions(db: &TestDb)
 async fn an_older_schema_is_refused_until_it_is_migrated(db: &TestDb) {
     set_versions(db, -1, -1).await;
     let error = schema_error(db).await;
-    assert!(matches!(error, SchemaError::Older { .. } | SchemaError::Missing), "{error:?}");
+    assert_matches!(error, SchemaError::Older { .. } | SchemaError::Missing);
     assert!(error.to_string().contains("cronlatch migrate"), "{error}");
 }
 
@@ -126,7 +127,7 @@ async fn a_migration_does_not_write_to_a_refused_schema(db: &TestDb) {
     let newer = SCHEMA_VERSION + 8;
     set_versions(db, newer, newer).await;
     let error = db.store().migrate().await;
-    assert!(matches!(error, Err(StoreError::Schema(SchemaError::Newer { .. }))), "{error:?}");
+    assert_matches!(error, Err(StoreError::Schema(SchemaError::Newer { .. })));
     assert_eq!(db.count("cronlatch_schema", &format!("version = {newer} AND min_reader = {newer}")).await, 1);
 }
 

@@ -1,5 +1,6 @@
 //! Silence alerts for jobs that have not succeeded for too long, and which host sends them.
 
+use std::assert_matches;
 use std::time::Duration;
 
 use chrono::{DateTime, Utc};
@@ -126,7 +127,7 @@ async fn paused_time_does_not_count(db: &TestDb) {
     db.freeze_clock(minute(30)).await;
     let seen = silence(&host).await;
     assert!(seen.is_paused && seen.quiet.as_secs() == 4 * 60 && seen.due().is_none(), "{seen:?}");
-    assert!(matches!(host.store.resume(&job("backup")).await.unwrap(), Resumed::Resumed { .. }));
+    assert_matches!(host.store.resume(&job("backup")).await.unwrap(), Resumed::Resumed { .. });
     assert_eq!(silent_seconds_at(db, &host, 35).await, 9 * 60);
     // A second pause with an end time, such as a nightly one.
     host.store

@@ -1,5 +1,6 @@
 //! Taking a waiting run.
 
+use std::assert_matches;
 use std::time::Duration;
 
 use chrono::TimeDelta;
@@ -31,7 +32,7 @@ async fn waiting_run(host: &Host, db: &TestDb) -> RunId {
     let first = host.run(&host.claim("backup", now - SECOND)).await;
     let waits = Claim { when_held: WhenHeld::Wait(TTL), ..host.claim("backup", now) };
     let answer = host.store.claim(&waits).await.unwrap();
-    assert!(matches!(answer, Claimed::Held { .. }), "{answer:?}");
+    assert_matches!(answer, Claimed::Held { .. });
     host.store.finish(&first, &success(), &[]).await.unwrap();
     waits.run
 }

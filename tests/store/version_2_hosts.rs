@@ -1,6 +1,8 @@
 //! Compatibility with hosts of schema version 2: they can still claim, finish and take runs, and current hosts
 //! understand the rows that they write.
 
+use std::assert_matches;
+
 use cronlatch::store::{Claimed, Recorded, RunKey};
 use cronlatch::trigger::{RunId, RunState};
 
@@ -54,7 +56,7 @@ async fn version_2_runs_are_compatible_with_current_hosts(db: &TestDb) {
     claim_as_version_2(db, run, &old, &key).await;
     key.token = row(&new.store, run).await.token.unwrap();
     let answer = new.store.claim(&new.claim("backup", noon())).await.unwrap();
-    assert!(matches!(answer, Claimed::AlreadyClaimed { .. }), "{answer:?}");
+    assert_matches!(answer, Claimed::AlreadyClaimed { .. });
     // No host sees the cancellation until the run's host is upgraded.
     new.store.request_cancel(run, &cancel()).await.unwrap();
     if let TestDb::Postgres(_) = db {

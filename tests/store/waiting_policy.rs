@@ -1,5 +1,6 @@
 //! The waiting policy: owed and perishable runs, requested hosts, pauses and the cluster's downstream jobs.
 
+use std::assert_matches;
 use std::path::Path;
 use std::time::Duration;
 
@@ -193,7 +194,7 @@ async fn a_downstream_run_waits_for_its_lock_as_its_job_says(db: &TestDb) {
     db.sql("UPDATE distributed_locks SET expires_at = '2032-01-01T00:00:00.000Z'").await;
     let runs = succeed(&host, &host.run(&host.claim("up", noon())).await).await;
     for run in &runs[..2] {
-        assert!(matches!(try_take(&host, *run, "db").await, Taken::Held(_)));
+        assert_matches!(try_take(&host, *run, "db").await, Taken::Held(_));
         assert_eq!(row(&host.store, *run).await.blocked_by, Some(holder.run));
     }
     assert_eq!(db.count("runs", "held_lock = 'db' AND held_by IS NOT NULL AND held_since IS NOT NULL").await, 2);
@@ -211,7 +212,7 @@ async fn a_replacing_downstream_run_displaces_older_ones(db: &TestDb) {
     let follow = async |age| succeed(&host, &host.run(&host.claim("up", ago(age))).await).await[0];
     let active = host.take(follow(3).await, "job:down").await;
     follow(2).await;
-    assert!(matches!(try_take(&host, follow(1).await, "job:down").await, Taken::Held(_)));
+    assert_matches!(try_take(&host, follow(1).await, "job:down").await, Taken::Held(_));
     assert_eq!(states(db, "down").await[1..], ["skipped|superseded", "waiting|after"]);
     assert_eq!(host.store.open_cancels(host.instance).await.unwrap()[0].run, active.run);
 }
@@ -224,7 +225,7 @@ async fn a_crash_rerun_waits_behind_a_held_lock_for_seven_days(db: &TestDb) {
         db.let_expire(name).await;
         let rerun = host.store.recover(None).await.unwrap().lost[0].rerun.unwrap();
         acquire(&host.store, name, "other").await;
-        assert!(matches!(try_take(&host, rerun, name).await, Taken::Held(_)));
+        assert_matches!(try_take(&host, rerun, name).await, Taken::Held(_));
         db.freeze_clock(now + wait - SECOND).await;
         assert_eq!(host.store.recover(None).await.unwrap().overdue, []);
         db.freeze_clock(now + wait).await;

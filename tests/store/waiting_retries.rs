@@ -1,5 +1,6 @@
 //! A retry that waits for a host blocks the new triggers of its job, as a retry on the same host does.
 
+use std::assert_matches;
 use std::time::Duration;
 
 use cronlatch::store::{Claim, Taken, WhenHeld};
@@ -43,7 +44,7 @@ async fn one_trigger_waits_until_the_retry_has_run(db: &TestDb) {
     }
     assert_eq!(states(db, "up").await[2..], ["waiting|lock_held", "skipped|already_waiting"]);
     let taken = host.store.take(claims[0].run, &host.claimant("job:up")).await.unwrap();
-    assert!(matches!(taken, Taken::Held(_)), "{taken:?}");
+    assert_matches!(taken, Taken::Held(_));
     succeed(&host, &host.take(retry, "job:up").await).await;
     host.take(claims[0].run, "job:up").await;
 }

@@ -141,6 +141,7 @@ fn parent_of(process: &str) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
     use std::time::Duration;
 
     use chrono::DateTime;
@@ -180,7 +181,7 @@ mod tests {
         assert_eq!(wait(&[second], EXCLUSIVE), SelfWait::Certain);
         assert_eq!(wait(&[second, first], 2), SelfWait::Certain);
         assert_eq!(wait(&[first, first], 2), SelfWait::No, "two ancestors with one grant");
-        assert!(matches!(wait(&[second, first], 3), SelfWait::Likely(states) if states.len() == 2));
+        assert_matches!(wait(&[second, first], 3), SelfWait::Likely(states) if states.len() == 2);
         assert_eq!(wait(&["LOCK=db FENCING_TOKEN=9"], 1), SelfWait::No, "an earlier grant");
         assert_eq!(wait(&["LOCK=mail FENCING_TOKEN=1"], 1), SelfWait::No, "another database");
     }

@@ -262,6 +262,8 @@ impl Token {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     #[test]
@@ -287,7 +289,7 @@ mod tests {
     #[test]
     fn the_released_types_omit_narrow_tokens() {
         let narrow = "metrics 0123456789abcde0\nlocks 0123456789abcde1\ntrigger 0123456789abcde2\n";
-        assert!(matches!(HttpTokens::among(&parse(narrow).unwrap()), Err(InvalidTokenFile::Empty)));
+        assert_matches!(HttpTokens::among(&parse(narrow).unwrap()), Err(InvalidTokenFile::Empty));
         let tokens = HttpTokens::among(&parse(&format!("{narrow}read 0123456789abcde3")).unwrap()).unwrap();
         assert_eq!(Vec::from_iter(tokens.iter().map(|token| token.secret.as_str())), ["0123456789abcde3"]);
     }

@@ -1,5 +1,7 @@
 //! The rules that need no server. `tests/operator/libpq` compares the rest with psql.
 
+use std::assert_matches;
+
 use super::*;
 
 fn resolve(rest: &str, environment: &[(&str, &str)]) -> Result<ConnectionSettings, Diagnostic> {
@@ -66,7 +68,7 @@ fn urls_keep_the_meaning_that_they_had_in_earlier_releases() {
     assert_eq!(settings.password.unwrap().value, "100%");
     assert_eq!(settings.servers[0].address(), Address::Tcp("h".to_owned()));
     assert_eq!(settings.driver_query, "options=-c+x%3D1&options[y]=2");
-    assert!(matches!(&settings.warnings[..], [only] if only.message.contains("`+` in `user`")));
+    assert_matches!(&settings.warnings[..], [only] if only.message.contains("`+` in `user`"));
 }
 
 #[test]
@@ -97,7 +99,7 @@ fn a_legacy_tls_parameter_never_weakens_verification() {
 fn a_missing_root_certificate_warns_only_where_it_disables_verification() {
     let warnings = |rest: &str| resolve(rest, &[]).unwrap().warnings;
     let missing = warnings("h?sslmode=require&sslrootcert=/missing/ca.crt");
-    assert!(matches!(&missing[..], [only] if only.message.contains("`sslrootcert` in `url` does not exist")));
+    assert_matches!(&missing[..], [only] if only.message.contains("`sslrootcert` in `url` does not exist"));
     let file = tempfile::NamedTempFile::new().unwrap();
     assert_eq!(warnings(&format!("h?sslmode=require&sslrootcert={}", file.path().display())), []);
     assert_eq!(warnings("h?sslmode=require&sslrootcert=-----BEGIN"), []);

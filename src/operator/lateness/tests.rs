@@ -1,5 +1,6 @@
 //! The pure parts of the decision. Times are in minutes since midnight.
 
+use std::assert_matches;
 use std::ops::Range;
 use std::time::Duration;
 
@@ -108,7 +109,7 @@ fn a_host_that_returns_has_time_to_run_its_own_copy() {
 fn a_late_job_stays_late_but_is_not_alerted_during_an_excuse() {
     let watch = Watch { late_since: Some(at(5)), ..due_at_midnight() };
     let circumstances = Circumstances { excused: period(10..20), ..Default::default() };
-    assert!(matches!(judge(&watch, &circumstances, at(15)), Verdict::Wait(_)));
+    assert_matches!(judge(&watch, &circumstances, at(15)), Verdict::Wait(_));
     assert_eq!(judge(&watch, &circumstances, at(20)), Verdict::StaysLate);
 }
 

@@ -153,6 +153,8 @@ fn remember_trigger(mut file: &File, path: PathBuf, line: &str, unsaved: &Unsave
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use chrono::{DateTime, TimeDelta};
 
     use super::*;
@@ -180,15 +182,15 @@ mod tests {
         let HostLockOutcome::Ours(guard) = take(1, false).await else { panic!("the lock is free") };
         let copy = guard.as_fd().try_clone_to_owned().expect("a descriptor");
         drop(guard);
-        assert!(matches!(take(2, false).await, HostLockOutcome::Held));
+        assert_matches!(take(2, false).await, HostLockOutcome::Held);
         drop(copy);
-        assert!(matches!(take(1, false).await, HostLockOutcome::RanBefore));
-        assert!(matches!(take(1, true).await, HostLockOutcome::Ours(_)));
+        assert_matches!(take(1, false).await, HostLockOutcome::RanBefore);
+        assert_matches!(take(1, true).await, HostLockOutcome::Ours(_));
         assert!(matches!(take(2, false).await, HostLockOutcome::Ours(_)), "a blocked trigger is not remembered");
         for seconds in 3..=110 {
-            assert!(matches!(take(seconds, false).await, HostLockOutcome::Ours(_)));
+            assert_matches!(take(seconds, false).await, HostLockOutcome::Ours(_));
         }
-        assert!(matches!(take(11, false).await, HostLockOutcome::RanBefore));
+        assert_matches!(take(11, false).await, HostLockOutcome::RanBefore);
         assert!(matches!(take(1, false).await, HostLockOutcome::Ours(_)), "old triggers are forgotten");
         assert!(HostLocks::new(None).take(&lock, &trigger(1), false).await.is_err());
     }

@@ -53,6 +53,7 @@ pub(super) async fn cancel_start(channel: &mut ShimChannel) -> Result<i32, Spawn
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
     use std::os::fd::{AsFd, OwnedFd};
 
     use rustix::process::{PidfdFlags, getpid, pidfd_open};
@@ -80,7 +81,7 @@ mod tests {
     async fn a_channel_that_closes_before_ready_never_had_a_shim() {
         let (mut channel, shim) = connect();
         drop(shim);
-        assert!(matches!(wait_until_ready(&mut channel).await, Ok(false)));
+        assert_matches!(wait_until_ready(&mut channel).await, Ok(false));
     }
 
     #[tokio::test]
@@ -88,11 +89,11 @@ mod tests {
         for is_cancelled in [false, true] {
             let (mut channel, shim) = connect();
             send_report(&shim, &READY);
-            assert!(matches!(wait_until_ready(&mut channel).await, Ok(true)));
+            assert_matches!(wait_until_ready(&mut channel).await, Ok(true));
             drop(shim);
             let outcome =
                 if is_cancelled { cancel_start(&mut channel).await } else { wait_for_start(&mut channel).await };
-            assert!(matches!(outcome, Err(SpawnError::Vanished)));
+            assert_matches!(outcome, Err(SpawnError::Vanished));
         }
     }
 
@@ -101,7 +102,7 @@ mod tests {
         // Truncated, like a message whose descriptor exceeds the open file limit.
         let (mut channel, shim) = connect();
         socket::send(&shim, &vec![b' '; MAX_MESSAGE_LEN + 1], &[]).unwrap();
-        assert!(matches!(wait_until_ready(&mut channel).await, Err(SpawnError::Exhausted(_))));
+        assert_matches!(wait_until_ready(&mut channel).await, Err(SpawnError::Exhausted(_)));
         assert!(matches!(socket::receive(&shim), Ok(Received::Nothing)), "the shim was asked for nothing");
     }
 
@@ -109,7 +110,7 @@ mod tests {
     async fn a_ready_shim_that_ignores_cancellation_has_an_unknown_outcome() {
         let (mut channel, shim) = connect();
         socket::send(&shim, &encode(&READY), &[]).unwrap();
-        assert!(matches!(cancel_start(&mut channel).await, Err(SpawnError::Vanished)));
+        assert_matches!(cancel_start(&mut channel).await, Err(SpawnError::Vanished));
         drop(shim);
     }
 
@@ -118,10 +119,10 @@ mod tests {
         let (mut channel, shim) = connect();
         send_report(&shim, &READY);
         send_report(&shim, &Report::Started { pid: 7 });
-        assert!(matches!(wait_for_start(&mut channel).await, Ok(7)));
+        assert_matches!(wait_for_start(&mut channel).await, Ok(7));
         assert!(!channel.is_idle());
         send_report(&shim, &Report::NotStarted(NotStarted::too_late()));
-        assert!(matches!(wait_for_start(&mut channel).await, Err(SpawnError::TooLate)));
+        assert_matches!(wait_for_start(&mut channel).await, Err(SpawnError::TooLate));
         assert!(channel.is_idle());
         assert!(channel.send_spawn(b"the next", &[]).unwrap());
         assert!(!channel.is_idle());

@@ -1,5 +1,6 @@
 //! What happens to a [`Job`] that a library user or a handover supplies, above all if it cannot be decoded.
 
+use std::assert_matches;
 use std::cell::Cell;
 use std::sync::Arc;
 
@@ -153,7 +154,7 @@ async fn a_spawn_request_has_linger_but_not_the_other_entries() {
 #[tokio::test]
 async fn functions_that_cannot_fail_log_an_undecodable_job() {
     let fixture = Fixture::new([]).await;
-    assert!(matches!(request_for(&fixture, &broken()).program, Program::Execute(argv) if argv.is_empty()));
+    assert_matches!(request_for(&fixture, &broken()).program, Program::Execute(argv) if argv.is_empty());
     assert_eq!(broken().resource_on(&fixture.parts.ctx.host.name), broken().resource);
     assert_ne!(Digest::of_job(&broken(), None), Digest::of_job(&job("broken"), None));
     assert_eq!(fixture.logged(&[ERROR]), 3);
