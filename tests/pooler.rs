@@ -171,7 +171,7 @@ async fn hosts_behind_a_transaction_pooler_win_each_trigger_once() {
 }
 
 /// A pooler assigns a session for one transaction, so a notification would reach whichever client has the session at
-/// that time, as an unexpected message.
+/// that time.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "needs PostgreSQL and PgBouncer"]
 async fn listen_is_not_used_through_a_pooler_even_if_it_is_not_configured() {
@@ -197,8 +197,6 @@ async fn listen_is_not_used_through_a_pooler_even_if_it_is_not_configured() {
     let listener = unaware_of(&pooler).listen().await;
     assert!(!matches!(listener, Ok(Some(_))), "{listener:?}");
     let aware = host_behind(&pooler.url(&direct, cluster), &direct);
-    // The next client to use that session may get one error.
-    aware.check_schema().await.ok();
     // The driver sends the dropped listener's UNLISTEN in the background.
     let mut client = PgConnection::connect(&pooler.url(&direct, cluster)).await.unwrap();
     eventually_async("the pooled session stops listening", WAIT_TIMEOUT, async || {
@@ -207,6 +205,6 @@ async fn listen_is_not_used_through_a_pooler_even_if_it_is_not_configured() {
     .await;
     for _ in 0..10 {
         aware.notify_of_waiting().await.unwrap();
-        aware.check_schema().await.expect("no client receives another client's notifications");
+        aware.check_schema().await.expect("the session still serves other clients");
     }
 }

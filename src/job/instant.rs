@@ -77,8 +77,9 @@ fn parse_form(text: &str) -> Option<Form> {
         return parse_duration(ahead).map(Form::Relative);
     }
     if let Ok(fields) = BrokenDownTime::parse("@%s%.f", text) {
-        let fraction = TimeDelta::nanoseconds(fields.subsec_nanosecond().unwrap_or(0).into());
-        return Some(Form::Unix(TimeDelta::seconds(fields.timestamp()?.as_second()) + fraction));
+        let timestamp = fields.timestamp()?;
+        let fraction = TimeDelta::nanoseconds(timestamp.subsec_nanosecond().into());
+        return Some(Form::Unix(TimeDelta::seconds(timestamp.as_second()) + fraction));
     }
     let moment = Moment::parse(text).ok().map(Form::Moment);
     moment.or_else(|| Written::parse(text).map(Form::Written)).or_else(|| parse_duration(text).map(Form::Duration))

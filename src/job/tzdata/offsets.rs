@@ -63,9 +63,7 @@ impl Offsets {
 
     fn expand(zone: &jiff::tz::TimeZone) -> Option<Self> {
         let all = zone.following(jiff::Timestamp::MIN).map(|it| (it.timestamp().as_second(), it.offset().seconds()));
-        // Without a recurring rule, the iterator may yield the last transition forever.
-        let mut previous = i64::MIN;
-        let transitions = all.take_while(|(at, _)| *at < END && std::mem::replace(&mut previous, *at) < *at);
+        let transitions = all.take_while(|(at, _)| *at < END);
         Self::new(zone.to_offset(jiff::Timestamp::MIN).seconds(), transitions)
     }
 

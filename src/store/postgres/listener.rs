@@ -167,7 +167,7 @@ pub(super) async fn notify_waiters(begin: Option<&str>, call: Call<PgConnection>
 }
 
 /// Opens a connection and runs `LISTEN`. Returns `None` if the session is older than the connection, which indicates a
-/// pooler: its other clients would receive unexpected notifications and treat their connections as broken.
+/// pooler. Its other clients would get the notifications, which break a connection of cronlatch 0.4.0 or earlier.
 async fn connect(
     endpoint: &Endpoint,
     within: Duration,

@@ -104,7 +104,7 @@ fn describe_response(
     format!("{note}{excerpt}")
 }
 
-/// Removes `USER:PASSWORD` from the URL and returns it decoded. ureq would send it still percent-encoded.
+/// Removes `USER:PASSWORD` from the URL and returns it decoded. The caller can then mask it in the response.
 fn take_credentials(url: &mut Url) -> Option<Vec<u8>> {
     let encoded = format!("{}:{}", url.username(), url.password().unwrap_or_default());
     url.set_password(None).and_then(|()| url.set_username("")).ok()?;
