@@ -156,6 +156,13 @@ impl Model<'_> {
         }
     }
 
+    /// Rule 1 orders the runs that wait. Requests become runs in the order in which they were made, so the earlier of two
+    /// can start before the other waits, although both records show the same millisecond.
+    pub fn started_before_queueing_of(&self, row: &Row, other: &Row) -> bool {
+        let requests = self.request(row).zip(self.request(other));
+        row.claimed == Some(other.created) && requests.is_some_and(|(own, others)| own.at < others.at)
+    }
+
     /// Alert rule 1 makes a retry or rerun due. This attempt is neither: it only records that the host of
     /// `trigger --host` has declined.
     pub fn follows_decline_of_chosen_host(&self, row: &Row) -> bool {

@@ -31,6 +31,7 @@ fn owed_runs_are_ordered(model: &Model<'_>) {
         model.rows().filter(|row| row.attempt == 1 && row.claimed.is_some() && model.is_owed(row)).filter(is_free);
     for (first, second) in pairs(&owed.collect::<Vec<_>>()) {
         let is_older = first.kind == second.kind && model.time(first) < model.time(second);
+        let is_older = is_older && !model.started_before_queueing_of(second, first);
         // A backlog is queued just after a fault, so only a fault during the wait is an excuse.
         if is_older && second.claimed < first.claimed && model.is_calm(first.created + GRACE, first.waited_until()) {
             model.report("owed_order", format!("{} started before {}", second.name(), first.name()));
