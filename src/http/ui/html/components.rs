@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use chrono::{DateTime, Utc};
 use chrono_tz::Tz;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use crate::contention::format_holder;
 use crate::http::ui::data::snapshot::{Snapshot, SnapshotState};
@@ -21,7 +21,7 @@ use crate::store::{PausedJob, RunRow};
 use crate::trigger::{RunId, RunState, SkipReason};
 
 /// Shows a time relative to `now`, with the absolute time as a tooltip. The script keeps it current.
-pub fn relative_time(at: DateTime<Utc>, zone: Tz, now: DateTime<Utc>) -> Markup {
+pub fn relative_time(at: DateTime<Utc>, zone: Tz, now: DateTime<Utc>) -> Html {
     let distance = coarse_duration((at - now).abs().to_std().unwrap_or_default());
     html! {
         time datetime=(json(at)) title=(zoned(at, zone)) data-far {
@@ -30,12 +30,12 @@ pub fn relative_time(at: DateTime<Utc>, zone: Tz, now: DateTime<Utc>) -> Markup 
     }
 }
 
-pub fn relative_and_absolute_time(at: DateTime<Utc>, zone: Tz, now: DateTime<Utc>) -> Markup {
+pub fn relative_and_absolute_time(at: DateTime<Utc>, zone: Tz, now: DateTime<Utc>) -> Html {
     html! { (relative_time(at, zone, now)) " " span.soft.below { (absolute_time(at, zone)) } }
 }
 
 /// Like [`relative_time`], for something that is expected. Until the page is updated, a time that has come is "now".
-pub fn countdown(at: DateTime<Utc>, zone: Tz, now: DateTime<Utc>) -> Markup {
+pub fn countdown(at: DateTime<Utc>, zone: Tz, now: DateTime<Utc>) -> Html {
     let left = (at - now).to_std().unwrap_or_default();
     html! {
         time datetime=(json(at)) title=(zoned(at, zone)) data-until {
@@ -45,7 +45,7 @@ pub fn countdown(at: DateTime<Utc>, zone: Tz, now: DateTime<Utc>) -> Markup {
 }
 
 /// Shows a time in a list, with its day only if that is not today. The tooltip has the rest.
-pub fn short_time(at: DateTime<Utc>, zone: Tz, now: DateTime<Utc>) -> Markup {
+pub fn short_time(at: DateTime<Utc>, zone: Tz, now: DateTime<Utc>) -> Html {
     let local = tzdata::local_time(at, zone);
     let today = tzdata::local_time(now, zone).date_naive();
     let format = match local.date_naive() {
@@ -56,7 +56,7 @@ pub fn short_time(at: DateTime<Utc>, zone: Tz, now: DateTime<Utc>) -> Markup {
     html! { time.absolute datetime=(json(at)) title=(zoned(at, zone)) { (local.format(format)) } }
 }
 
-pub fn absolute_time(at: DateTime<Utc>, zone: Tz) -> Markup {
+pub fn absolute_time(at: DateTime<Utc>, zone: Tz) -> Html {
     html! { time.absolute datetime=(json(at)) title=(zone.name()) { (zoned(at, zone)) } }
 }
 
@@ -66,7 +66,7 @@ pub fn zoned(at: DateTime<Utc>, zone: Tz) -> String {
 }
 
 /// Shows the time elapsed since `from`. The script keeps it current.
-pub fn elapsed_time(from: DateTime<Utc>, zone: Tz, now: DateTime<Utc>) -> Markup {
+pub fn elapsed_time(from: DateTime<Utc>, zone: Tz, now: DateTime<Utc>) -> Html {
     let elapsed = coarse_duration((now - from).to_std().unwrap_or_default());
     html! { time datetime=(json(from)) title={ "since " (zoned(from, zone)) } data-since { (elapsed) } }
 }
@@ -84,11 +84,11 @@ fn coarse_duration(duration: Duration) -> String {
     }
 }
 
-pub fn job_link(name: &str) -> Markup {
+pub fn job_link(name: &str) -> Html {
     html! { a.job href=(job_path(name)) { (name) } }
 }
 
-pub fn run_link(run: RunId) -> Markup {
+pub fn run_link(run: RunId) -> Html {
     html! { a href=(run_path(run)) { code { (run.short()) } } }
 }
 
@@ -98,18 +98,18 @@ pub fn shown_state(run: &RunRow, orphans: &Orphans) -> (&'static str, &'static s
 }
 
 /// The style sheet adds an icon that differs in shape as well as in color.
-pub fn state_badge(run: &RunRow, orphans: &Orphans) -> Markup {
+pub fn state_badge(run: &RunRow, orphans: &Orphans) -> Html {
     let (style, name) = shown_state(run, orphans);
     html! { span.state data-state=(style) { (name) } }
 }
 
 /// Explains the state of a run whose daemon is dead. Returns `None` for any other run.
-pub fn orphan_reason(run: &RunRow, orphans: &Orphans, zone: Tz) -> Option<Markup> {
+pub fn orphan_reason(run: &RunRow, orphans: &Orphans, zone: Tz) -> Option<Html> {
     Some(html! { (orphans.reason_with(run, |at| zoned(at, zone))?) })
 }
 
 /// Explains a run's state, and names the holder that blocked it.
-pub fn run_reason(row: &RunRow, blocker: Option<&HeldBy>, zone: Tz, now: DateTime<Utc>) -> Markup {
+pub fn run_reason(row: &RunRow, blocker: Option<&HeldBy>, zone: Tz, now: DateTime<Utc>) -> Html {
     html! {
         @if let Some((why, retry)) = behind_retry(row, blocker).zip(row.blocked_by) {
             a href=(run_path(retry)) { (why) }
@@ -138,11 +138,11 @@ pub fn queue_place(snapshot: &Snapshot, run: &RunRow) -> Option<String> {
     place.or_else(|| awaits_lock.then(|| format!("It is waiting for lock {}.", run.resource)))
 }
 
-pub fn state_link(run: &RunRow, orphans: &Orphans) -> Markup {
+pub fn state_link(run: &RunRow, orphans: &Orphans) -> Html {
     html! { a href=(run_path(run.run)) { (state_badge(run, orphans)) } }
 }
 
-pub fn pause_details(paused: &PausedJob, zone: Tz, now: DateTime<Utc>) -> Markup {
+pub fn pause_details(paused: &PausedJob, zone: Tz, now: DateTime<Utc>) -> Html {
     html! {
         (relative_time(paused.from.min(now), zone, now))
         @if let Some(by) = &paused.by { " by " (by) }
@@ -152,7 +152,7 @@ pub fn pause_details(paused: &PausedJob, zone: Tz, now: DateTime<Utc>) -> Markup
 }
 
 /// Reports a database outage and the age of the data shown.
-pub fn outage_banner(latest: &SnapshotState, zone: Tz, now: DateTime<Utc>) -> Markup {
+pub fn outage_banner(latest: &SnapshotState, zone: Tz, now: DateTime<Utc>) -> Html {
     html! {
         #away data-part {
             @if let Some(outage) = &latest.outage {
@@ -170,7 +170,7 @@ pub fn outage_banner(latest: &SnapshotState, zone: Tz, now: DateTime<Utc>) -> Ma
 }
 
 /// Shows the first few of `items` and folds the others away. The script keeps the fold open across updates by its `id`.
-pub fn folded_list(id: &str, items: &[Markup]) -> Markup {
+pub fn folded_list(id: &str, items: &[Html]) -> Html {
     const SHOWN: usize = 5;
     let (shown, folded) = items.split_at(items.len().min(SHOWN));
     html! {

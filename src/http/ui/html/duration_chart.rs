@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use chrono_tz::Tz;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::components::zoned;
 use crate::clock::{counted, human};
@@ -29,7 +29,7 @@ pub fn duration_of(run: &RunRow) -> Option<Duration> {
 }
 
 /// `runs` are ordered newest first. Those without a duration are left out, as are declined ones.
-pub fn duration_chart<'a>(runs: impl Iterator<Item = &'a RunRow>, zone: Tz) -> Markup {
+pub fn duration_chart<'a>(runs: impl Iterator<Item = &'a RunRow>, zone: Tz) -> Html {
     let runs = runs.filter(|run| !run.is_declined());
     let mut bars: Vec<_> = runs.filter_map(|run| Some((run, duration_of(run)?))).take(MAX_BARS).collect();
     bars.reverse();
@@ -72,7 +72,7 @@ fn summarize(sorted: &[Duration], unsuccessful: usize) -> String {
 }
 
 /// The links are left out of the tab order, because the run list has them too.
-fn bar(run: &RunRow, took: Duration, (left, width): (f64, f64), height: f64, zone: Tz) -> Markup {
+fn bar(run: &RunRow, took: Duration, (left, width): (f64, f64), height: f64, zone: Tz) -> Html {
     let percent = |value: f64| format!("{value:.2}%");
     let label = format!("{}: {} after {}", zoned(run.scheduled_at, zone), run.state, human(took));
     let top = BASELINE - height.round();

@@ -3,7 +3,7 @@
 //! Forms for irreversible actions are collapsed. Opening one explains the effect and asks for a reason.
 
 use chrono::{DateTime, Utc};
-use maud::{Markup, html};
+use maud::{Html, html};
 use uuid::Uuid;
 
 use super::linked_text::linked_text;
@@ -23,7 +23,7 @@ const MAX_REASON_CHARS: u32 = 500;
 type Action<'a> = (&'a str, (&'a str, &'a str));
 
 /// Renders a form that returns to the path `back` after the action.
-fn form(viewer: &Viewer, (action, (name, value)): Action<'_>, back: &str, content: Markup) -> Markup {
+fn form(viewer: &Viewer, (action, (name, value)): Action<'_>, back: &str, content: Html) -> Html {
     html! {
         @if viewer.can_write() {
             form .stack method="post" action=(link(&format!("/actions/{action}"))) {
@@ -42,8 +42,8 @@ fn collapsible_form(
     name: &str,
     action: Action<'_>,
     back: &str,
-    content: impl FnOnce(Option<&Fields>) -> Markup,
-) -> Markup {
+    content: impl FnOnce(Option<&Fields>) -> Html,
+) -> Html {
     let submitted = viewer.rejected_fields(action.0, action.1);
     html! {
         @if viewer.can_write() {
@@ -53,11 +53,11 @@ fn collapsible_form(
 }
 
 /// Makes the form request one run, however often it is submitted.
-fn once_input() -> Markup {
+fn once_input() -> Html {
     html! { input type="hidden" name="once" value=(Uuid::now_v7()); }
 }
 
-fn reason_input(is_required: bool, submitted: Option<&Fields>) -> Markup {
+fn reason_input(is_required: bool, submitted: Option<&Fields>) -> Html {
     let submitted = submitted.and_then(|submitted| submitted.get("reason"));
     html! {
         label {
@@ -68,7 +68,7 @@ fn reason_input(is_required: bool, submitted: Option<&Fields>) -> Markup {
 }
 
 /// The content of a form that needs no explanation.
-fn button_with_reason(label: &str) -> Markup {
+fn button_with_reason(label: &str) -> Html {
     html! {
         .inline {
             button { (label) }
@@ -78,7 +78,7 @@ fn button_with_reason(label: &str) -> Markup {
     }
 }
 
-pub fn trigger(viewer: &Viewer, name: &str, job: Option<&TypedJob>, is_paused: bool, back: &str) -> Markup {
+pub fn trigger(viewer: &Viewer, name: &str, job: Option<&TypedJob>, is_paused: bool, back: &str) -> Html {
     let parameters = job.map(|job| job.parameters.as_slice()).unwrap_or_default();
     let content = |submitted: Option<&Fields>| {
         html! {
@@ -101,7 +101,7 @@ pub fn trigger(viewer: &Viewer, name: &str, job: Option<&TypedJob>, is_paused: b
     collapsible_form(viewer, "Run now", ("trigger", ("job", name)), back, content)
 }
 
-fn parameter_input(parameter: &Parameter, submitted: Option<&Fields>) -> Markup {
+fn parameter_input(parameter: &Parameter, submitted: Option<&Fields>) -> Html {
     let (name, default) = (format!("param.{}", parameter.name), parameter.default.as_deref());
     let value = submitted.and_then(|submitted| submitted.get(&name)).or(default);
     html! {
@@ -118,7 +118,7 @@ fn parameter_input(parameter: &Parameter, submitted: Option<&Fields>) -> Markup 
     }
 }
 
-pub fn pause(viewer: &Viewer, job: &str, back: &str) -> Markup {
+pub fn pause(viewer: &Viewer, job: &str, back: &str) -> Html {
     let content = |submitted: Option<&Fields>| {
         html! {
             p.soft { "Runs in progress continue. Runs due during the pause are skipped." }
@@ -140,11 +140,11 @@ pub fn pause(viewer: &Viewer, job: &str, back: &str) -> Markup {
     collapsible_form(viewer, "Pause", ("pause", ("job", job)), back, content)
 }
 
-pub fn resume(viewer: &Viewer, job: &str, back: &str) -> Markup {
+pub fn resume(viewer: &Viewer, job: &str, back: &str) -> Html {
     form(viewer, ("resume", ("job", job)), back, button_with_reason("Resume"))
 }
 
-pub fn mute(viewer: &Viewer, job: &str, back: &str) -> Markup {
+pub fn mute(viewer: &Viewer, job: &str, back: &str) -> Html {
     let content = |submitted: Option<&Fields>| {
         html! {
             p.soft { "The job keeps running. A problem is alerted only if it remains when the mute ends." }
@@ -160,17 +160,17 @@ pub fn mute(viewer: &Viewer, job: &str, back: &str) -> Markup {
     collapsible_form(viewer, "Mute", ("mute", ("job", job)), back, content)
 }
 
-pub fn unmute(viewer: &Viewer, job: &str, back: &str) -> Markup {
+pub fn unmute(viewer: &Viewer, job: &str, back: &str) -> Html {
     form(viewer, ("unmute", ("job", job)), back, button_with_reason("Unmute"))
 }
 
 /// Ends the maintenance window, or withdraws the planned pauses of the same job or of all jobs.
-pub fn end_window(viewer: &Viewer, window: &PauseWindow, back: &str) -> Markup {
+pub fn end_window(viewer: &Viewer, window: &PauseWindow, back: &str) -> Html {
     let (action, label) = if window.has_started { ("end-window", "End window") } else { ("withdraw", "Withdraw") };
     form(viewer, (action, ("job", window.job.as_deref().unwrap_or_default())), back, button_with_reason(label))
 }
 
-pub fn cancel(viewer: &Viewer, run: &RunRow, back: &str) -> Markup {
+pub fn cancel(viewer: &Viewer, run: &RunRow, back: &str) -> Html {
     let content = |submitted: Option<&Fields>| {
         html! {
             p.soft { "The run receives SIGTERM, then SIGKILL if it does not exit. It is not retried." }
@@ -181,12 +181,12 @@ pub fn cancel(viewer: &Viewer, run: &RunRow, back: &str) -> Markup {
     collapsible_form(viewer, "Cancel", ("cancel", ("run", &run.run.to_string())), back, content)
 }
 
-pub fn rerun(viewer: &Viewer, run: RunId, back: &str) -> Markup {
+pub fn rerun(viewer: &Viewer, run: RunId, back: &str) -> Html {
     collapsible_form(viewer, "Rerun", ("rerun", ("run", &run.to_string())), back, rerun_inputs)
 }
 
 /// Reruns a missed trigger that has no run. `host` is empty unless the job runs on every host.
-pub fn rerun_time(viewer: &Viewer, (job, host): (&str, &str), at: DateTime<Utc>, back: &str) -> Markup {
+pub fn rerun_time(viewer: &Viewer, (job, host): (&str, &str), at: DateTime<Utc>, back: &str) -> Html {
     let content = |submitted: Option<&Fields>| {
         html! {
             input type="hidden" name="at" value=(timestamp::json(at));
@@ -197,7 +197,7 @@ pub fn rerun_time(viewer: &Viewer, (job, host): (&str, &str), at: DateTime<Utc>,
     collapsible_form(viewer, "Rerun", ("rerun", ("job", job)), back, content)
 }
 
-fn rerun_inputs(submitted: Option<&Fields>) -> Markup {
+fn rerun_inputs(submitted: Option<&Fields>) -> Html {
     html! {
         (once_input())
         p.soft {
@@ -209,11 +209,11 @@ fn rerun_inputs(submitted: Option<&Fields>) -> Markup {
     }
 }
 
-pub fn cancel_request(viewer: &Viewer, open: &OpenStart, back: &str) -> Markup {
+pub fn cancel_request(viewer: &Viewer, open: &OpenStart, back: &str) -> Html {
     form(viewer, ("take-back", ("request", &open.request.to_string())), back, button_with_reason("Cancel request"))
 }
 
-pub fn release(viewer: &Viewer, holder: &Holder, back: &str) -> Markup {
+pub fn release(viewer: &Viewer, holder: &Holder, back: &str) -> Html {
     let content = |submitted: Option<&Fields>| {
         html! {
             p.soft {

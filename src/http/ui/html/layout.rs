@@ -6,7 +6,7 @@ use axum::http::header::{
     X_FRAME_OPTIONS,
 };
 use axum::response::{IntoResponse, Response};
-use maud::{DOCTYPE, Markup, html};
+use maud::{DOCTYPE, Html, html};
 
 use super::prose::with_local_times;
 use crate::fleet::HostName;
@@ -76,7 +76,7 @@ impl<'a> Page<'a> {
         Self { severity, ..self }
     }
 
-    pub fn render(self, content: Markup) -> Response {
+    pub fn render(self, content: Html) -> Response {
         let host = &self.ui.host;
         let body = html! {
             a.skip href="#content" { "Skip to content" }
@@ -100,7 +100,7 @@ impl<'a> Page<'a> {
         (HEADERS, document(&site, self.title, &body, icon, None).into_string()).into_response()
     }
 
-    fn header(&self) -> Markup {
+    fn header(&self) -> Html {
         html! {
             header.top {
                 a.name href=(link("/")) { "cronlatch" }
@@ -123,7 +123,7 @@ pub fn standalone_page(
     host: &HostName,
     title: &str,
     status: StatusCode,
-    content: Markup,
+    content: Html,
     refresh_to: Option<&str>,
 ) -> Response {
     let body = html! {
@@ -145,7 +145,7 @@ pub fn severity_name(severity: Severity) -> &'static str {
     }
 }
 
-fn document(site: &str, title: &str, body: &Markup, icon: &Asset, refresh_to: Option<&str>) -> Markup {
+fn document(site: &str, title: &str, body: &Html, icon: &Asset, refresh_to: Option<&str>) -> Html {
     html! {
         (DOCTYPE)
         html lang="en" {
@@ -164,7 +164,7 @@ fn document(site: &str, title: &str, body: &Markup, icon: &Asset, refresh_to: Op
     }
 }
 
-fn sign_out_button(viewer: &Viewer) -> Markup {
+fn sign_out_button(viewer: &Viewer) -> Html {
     html! {
         @if let (true, Some(csrf_token)) = (viewer.is_signed_in, viewer.csrf_token) {
             form #sign-out method="post" action=(link("/sign-out")) {

@@ -2,12 +2,12 @@
 
 use std::sync::LazyLock;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use regex::Regex;
 use url::Url;
 
 /// Links only `http` and `https` URLs, and always shows the address as the text of its link.
-pub fn linked_text(text: &str) -> Markup {
+pub fn linked_text(text: &str) -> Html {
     // Invisible characters end a URL, because they could make it look like another.
     static URL: LazyLock<Regex> = LazyLock::new(|| {
         Regex::new(r#"\b(?i-u:https?)://[^\s<>"`\\\x00-\x1f\x7f\u{200b}-\u{200f}\u{202a}-\u{202e}\u{2060}-\u{2069}]+"#)

@@ -1,7 +1,7 @@
 //! Messages that pages share with the command line.
 
 use chrono_tz::Tz;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::forms;
 use super::prose::{prose, with_local_times};
@@ -11,7 +11,7 @@ use crate::operator::pause::describe_window;
 use crate::store::pause_windows::PauseWindow;
 
 /// Shows a maintenance window or a planned pause, with the form that ends it.
-pub fn pause_window(viewer: &Viewer, window: &PauseWindow, zone: Tz, back: &str) -> Markup {
+pub fn pause_window(viewer: &Viewer, window: &PauseWindow, zone: Tz, back: &str) -> Html {
     html! {
         li data-window {
             p { (with_local_times(describe_window(window).trim_end(), zone)) }
@@ -21,6 +21,6 @@ pub fn pause_window(viewer: &Viewer, window: &PauseWindow, zone: Tz, back: &str)
 }
 
 /// Points out the unit `M` in the times and durations that were entered.
-pub fn months_notes<'a>(entered: impl IntoIterator<Item = &'a str>) -> Markup {
+pub fn months_notes<'a>(entered: impl IntoIterator<Item = &'a str>) -> Html {
     html! { @for warning in entered.into_iter().filter_map(months_warning) { p.note { (prose(&warning, None, Tz::UTC)) } } }
 }

@@ -1,6 +1,6 @@
 //! Job output with its colours, as markup and as event data. Styles become a fixed set of classes.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde_json::{Value, json};
 
 use crate::run::{Style, StyledText};
@@ -12,7 +12,7 @@ pub fn preview(tail: &str) -> StyledText {
 }
 
 /// Returns the content of a `pre` element.
-pub fn output_markup(output: &StyledText) -> Markup {
+pub fn output_markup(output: &StyledText) -> Html {
     html! {
         // HTML parsers drop a line feed directly after the start tag.
         @if output.spans().next().is_some_and(|(text, style)| text.starts_with('\n') && style == Style::default()) { "\n" }

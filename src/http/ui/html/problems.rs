@@ -1,7 +1,7 @@
 //! A problem as the overview and a job's page show it, with actions in place of advice for the command line.
 
 use chrono_tz::Tz;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::components::{absolute_time, relative_time, run_link};
 use super::forms;
@@ -25,7 +25,7 @@ pub struct ProblemList<'a> {
 }
 
 impl ProblemList<'_> {
-    pub fn item(self, problem: &Problem) -> Markup {
+    pub fn item(self, problem: &Problem) -> Html {
         let path = problem.run.map(run_path).or_else(|| problem.job.as_deref().map(job_path));
         let output = problem.run.filter(|_| problem.kind != Kind::Missed);
         html! {
@@ -46,7 +46,7 @@ impl ProblemList<'_> {
     }
 
     /// The cause comes first, because a phone shows only two lines.
-    fn explanation(self, problem: &Problem) -> Markup {
+    fn explanation(self, problem: &Problem) -> Html {
         let text = |text: &str| prose(text, problem.run, self.zone);
         let has_cause = !problem.cause.is_empty();
         html! {
@@ -63,7 +63,7 @@ impl ProblemList<'_> {
         }
     }
 
-    fn occasion(self, occasion: &Occasion) -> Markup {
+    fn occasion(self, occasion: &Occasion) -> Html {
         let now = self.snapshot.at;
         html! {
             @match occasion {
@@ -78,7 +78,7 @@ impl ProblemList<'_> {
         }
     }
 
-    fn rerun_form(self, problem: &Problem) -> Option<Markup> {
+    fn rerun_form(self, problem: &Problem) -> Option<Html> {
         match problem.action.as_ref()? {
             Action::Rerun(run) => Some(forms::rerun(self.viewer, *run, self.back)),
             Action::RerunTime { job, target, at } => {

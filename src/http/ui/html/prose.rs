@@ -3,7 +3,7 @@
 use std::sync::LazyLock;
 
 use chrono_tz::Tz;
-use maud::{Markup, html};
+use maud::{Html, html};
 use regex::Regex;
 
 use super::components::zoned;
@@ -13,7 +13,7 @@ use crate::trigger::RunId;
 
 /// Renders text in backticks as code, links run IDs and shows times in `zone`. `run` is the run that the message is
 /// about, whose link can have the whole ID.
-pub fn prose(text: &str, run: Option<RunId>, zone: Tz) -> Markup {
+pub fn prose(text: &str, run: Option<RunId>, zone: Tz) -> Html {
     static PART: LazyLock<Regex> = LazyLock::new(|| {
         Regex::new(r"`([^`]+)`|\b[Rr]un ([0-9a-f]{8}(?:(?:-[0-9a-f]{4}){3}-[0-9a-f]{12})?)\b").expect("a valid pattern")
     });

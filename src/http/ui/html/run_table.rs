@@ -2,7 +2,7 @@
 
 use chrono::{DateTime, Utc};
 use chrono_tz::Tz;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::components::{job_link, orphan_reason, relative_time, run_reason, short_time, state_link};
 use super::prose::with_local_times;
@@ -25,7 +25,7 @@ pub fn run_table<'a>(
     job_column: JobColumn,
     zone: Tz,
     now: DateTime<Utc>,
-) -> Markup {
+) -> Html {
     html! {
         table.rows .history {
             thead {
@@ -59,7 +59,7 @@ fn run_row(
     job_column: JobColumn,
     zone: Tz,
     now: DateTime<Utc>,
-) -> Markup {
+) -> Html {
     html! {
         tr data-run=(row.run) {
             td.first { (state_link(row, orphans)) }
@@ -76,7 +76,7 @@ fn run_row(
 }
 
 /// A row for a range of triggers that did not produce runs.
-fn range_row(range: &MissedRow, remark: Option<String>, job_column: JobColumn, zone: Tz, now: DateTime<Utc>) -> Markup {
+fn range_row(range: &MissedRow, remark: Option<String>, job_column: JobColumn, zone: Tz, now: DateTime<Utc>) -> Html {
     html! {
         tr {
             td.first { span.state data-state=(range_state(range)) { (range_state(range)) } }

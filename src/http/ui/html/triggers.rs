@@ -2,7 +2,7 @@
 
 use chrono::{DateTime, Utc};
 use chrono_tz::Tz;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::components::{absolute_time, countdown, job_link, state_link};
 use crate::http::ui::data::jobs::JobSummary;
@@ -10,7 +10,7 @@ use crate::http::ui::data::recent::RecentRuns;
 use crate::operator::history::{Entry, describe_range, failed_upstream};
 
 /// Shows how the job's last trigger ended. `time` renders when that was.
-pub fn last_trigger(summary: &JobSummary<'_>, recent: &RecentRuns, time: impl Fn(DateTime<Utc>) -> Markup) -> Markup {
+pub fn last_trigger(summary: &JobSummary<'_>, recent: &RecentRuns, time: impl Fn(DateTime<Utc>) -> Html) -> Html {
     html! {
         @match (recent.last_trigger(summary.name), summary.open.first()) {
             (Some(Entry::Run(run)), _) => { (state_link(run, summary.orphans)) " " (time(run.finished_at.unwrap_or(run.scheduled_at))) },
@@ -30,7 +30,7 @@ pub fn last_trigger(summary: &JobSummary<'_>, recent: &RecentRuns, time: impl Fn
 }
 
 /// Counts down to the job's next scheduled time, or says why it has none.
-pub fn next_trigger(summary: &JobSummary<'_>, zone: Tz, now: DateTime<Utc>) -> Markup {
+pub fn next_trigger(summary: &JobSummary<'_>, zone: Tz, now: DateTime<Utc>) -> Html {
     html! {
         @match (summary.job, summary.paused) {
             (Some(job), _) if !job.enabled => span.soft { "disabled" },

@@ -8,7 +8,7 @@ use axum::http::{StatusCode, Uri};
 use axum::response::{IntoResponse, Response};
 use chrono::{DateTime, Utc};
 use chrono_tz::Tz;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use crate::http::ui::data::recent::load_activity;
 use crate::http::ui::fields::Fields;
@@ -73,7 +73,7 @@ fn parse_filter(fields: &Fields, zone: Tz, now: DateTime<Utc>) -> Result<Activit
     })
 }
 
-fn filter_form(fields: &Fields) -> Markup {
+fn filter_form(fields: &Fields) -> Html {
     html! {
         (months_notes(fields.get("since")))
         form.filter method="get" action=(link(PATH)) role="search" {
@@ -85,7 +85,7 @@ fn filter_form(fields: &Fields) -> Markup {
 }
 
 /// `entries` is `None` if the database did not answer.
-pub fn activity_table(entries: Option<&Vec<ActivityEntry>>, zone: Tz, now: DateTime<Utc>) -> Markup {
+pub fn activity_table(entries: Option<&Vec<ActivityEntry>>, zone: Tz, now: DateTime<Utc>) -> Html {
     let Some(entries) = entries else { return html! { p.soft { "Cannot load the activity." } } };
     if entries.is_empty() {
         return html! { p.soft { "No activity found." } };
@@ -98,7 +98,7 @@ pub fn activity_table(entries: Option<&Vec<ActivityEntry>>, zone: Tz, now: DateT
     }
 }
 
-fn entry_row(entry: &ActivityEntry, zone: Tz, now: DateTime<Utc>) -> Markup {
+fn entry_row(entry: &ActivityEntry, zone: Tz, now: DateTime<Utc>) -> Html {
     let url = match &entry.job {
         Some(_) if entry.object_type == "run" => Some(link(&format!("/runs/{}", entry.object))),
         job => job.as_deref().map(job_path),

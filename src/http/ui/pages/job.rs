@@ -10,7 +10,7 @@ use axum::http::Uri;
 use axum::response::Response;
 use chrono::{DateTime, Utc};
 use chrono_tz::Tz;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::activity::{self, activity_table};
 use super::job_definition::definition;
@@ -165,7 +165,7 @@ fn job_status(
     problems: Option<ProblemList<'_>>,
     zone: Tz,
     now: DateTime<Utc>,
-) -> Markup {
+) -> Html {
     let time = |at: DateTime<Utc>| relative_time(at.min(now), zone, now);
     let last = recent.last_trigger(summary.name).and_then(Entry::id);
     let planned = Vec::from_iter(planned_for(summary.windows, summary.name.as_str()));

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use crate::clock::{counted, human};
 use crate::daemon::JobSet;
@@ -15,7 +15,7 @@ use crate::operator::job_definition::{describe_lock, describe_overlap, describe_
 use crate::operator::job_monitoring::{describe_destinations, describe_ping, describe_thresholds};
 
 /// Shows the job as this host has it configured. Dependencies include those that only other hosts have.
-pub fn definition(viewer: &Viewer, summary: &JobSummary<'_>, plan: &JobSet, snapshot: Option<&Snapshot>) -> Markup {
+pub fn definition(viewer: &Viewer, summary: &JobSummary<'_>, plan: &JobSet, snapshot: Option<&Snapshot>) -> Html {
     let registered = snapshot.into_iter().flat_map(|snapshot| &snapshot.jobs.dependencies);
     let local = plan.jobs().flat_map(|job| job.after.iter().map(|after| (job.name.as_str(), after.as_str())));
     let (name, mut upstream, mut downstream) = (summary.name.as_str(), BTreeSet::new(), BTreeSet::new());
@@ -34,15 +34,15 @@ pub fn definition(viewer: &Viewer, summary: &JobSummary<'_>, plan: &JobSet, snap
     }
 }
 
-fn fact(name: &str, value: Markup) -> Markup {
+fn fact(name: &str, value: Html) -> Html {
     html! { div { dt { (name) } dd { (value) } } }
 }
 
-fn job_links(name: &str, jobs: &BTreeSet<&str>) -> Markup {
+fn job_links(name: &str, jobs: &BTreeSet<&str>) -> Html {
     html! { @if !jobs.is_empty() { (fact(name, html! { ul { @for job in jobs { li { (job_link(job)) } } } })) } }
 }
 
-fn schedule(job: &TypedJob) -> Markup {
+fn schedule(job: &TypedJob) -> Html {
     let expressions: Vec<_> = job.schedule.expressions().collect();
     html! {
         (fact("Schedule", html! { (job.describe_schedule()) @if !job.enabled { " (disabled)" } }))
@@ -54,7 +54,7 @@ fn schedule(job: &TypedJob) -> Markup {
     }
 }
 
-fn execution(viewer: &Viewer, job: &TypedJob) -> Markup {
+fn execution(viewer: &Viewer, job: &TypedJob) -> Html {
     html! {
         (fact("Lock", html! { (describe_lock(job)) }))
         (fact("Overlap", html! { (describe_overlap(job.overlap)) }))
@@ -68,7 +68,7 @@ fn execution(viewer: &Viewer, job: &TypedJob) -> Markup {
     }
 }
 
-fn monitoring(job: &TypedJob, plan: &JobSet) -> Markup {
+fn monitoring(job: &TypedJob, plan: &JobSet) -> Html {
     html! {
         (fact("Alerts", html! { (describe_destinations(job, &plan.settings.webhooks)) }))
         (fact("Thresholds", html! { (describe_thresholds(job)) }))

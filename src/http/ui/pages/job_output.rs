@@ -1,7 +1,7 @@
 //! The last lines of a job's latest output, for its page.
 
 use chrono::{DateTime, Utc};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::run::ShownOutput;
 use crate::http::ui::data::jobs::JobSummary;
@@ -27,7 +27,7 @@ pub async fn latest_output(
     summary: &JobSummary<'_>,
     ended: Option<&[RunRow]>,
     now: DateTime<Utc>,
-) -> Markup {
+) -> Html {
     let empty = html! { section #latest-output data-part {} };
     let Some(ended) = ended.filter(|_| viewer.sees_output) else { return empty };
     let started = summary.open.iter().copied().chain(ended).filter_map(|run| Some((run.started_at?, run.run)));

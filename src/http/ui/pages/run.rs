@@ -8,7 +8,7 @@ use axum::extract::{Path, State};
 use axum::response::Response;
 use chrono::{DateTime, Utc};
 use chrono_tz::Tz;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use crate::clock::human;
 use crate::http::problem::Problem;
@@ -105,7 +105,7 @@ fn action(
     RunDetails { row, attempts, .. }: &RunDetails,
     snapshot: Option<&Snapshot>,
     is_enabled: bool,
-) -> Markup {
+) -> Html {
     let path = run_path(row.run);
     let retry = attempts.iter().find(|attempt| matches!(&attempt.entry, Entry::Run(run) if !run.state.is_final()));
     let rerun = snapshot.and_then(|snapshot| snapshot.reruns.iter().find(|rerun| rerun.repeats(row.run)));
@@ -178,7 +178,7 @@ impl ShownOutput {
     }
 }
 
-fn output(row: &RunRow, shown: Option<&ShownOutput>) -> Markup {
+fn output(row: &RunRow, shown: Option<&ShownOutput>) -> Html {
     html! {
         section #output .part aria-labelledby="output-title" {
             .line {
@@ -203,7 +203,7 @@ fn output(row: &RunRow, shown: Option<&ShownOutput>) -> Markup {
     }
 }
 
-fn trigger_outcome(details: &RunDetails, zone: Tz) -> Markup {
+fn trigger_outcome(details: &RunDetails, zone: Tz) -> Html {
     html! {
         @if !details.findings.is_empty() {
             section #why .part aria-labelledby="why-title" {
@@ -218,7 +218,7 @@ fn trigger_outcome(details: &RunDetails, zone: Tz) -> Markup {
     }
 }
 
-fn attempts(details: &RunDetails, orphans: &Orphans, zone: Tz, now: DateTime<Utc>) -> Markup {
+fn attempts(details: &RunDetails, orphans: &Orphans, zone: Tz, now: DateTime<Utc>) -> Html {
     html! {
         @if details.attempts.len() > 1 {
             section #attempts .part aria-labelledby="attempts-title" {
@@ -235,7 +235,7 @@ fn detail_list(
     snapshot: Option<&Snapshot>,
     zone: Tz,
     now: DateTime<Utc>,
-) -> Markup {
+) -> Html {
     let at = |time: Option<DateTime<Utc>>| time.map(|time| relative_and_absolute_time(time, zone, now));
     let text = |text: Option<String>| text.map(|text| html! { (text) });
     let started_by = context.started_by.as_ref();
@@ -247,7 +247,7 @@ fn detail_list(
     let fields = [
         ("Job", Some(job_link(&row.job))),
         ("State", Some(state_badge(row, orphans))),
-        ("Reason", Some(why).filter(|why| !why.0.is_empty())),
+        ("Reason", Some(why).filter(|why| !why.clone().into_string().is_empty())),
         ("Definition", text(change.as_ref().map(|change| with_local_times(&change.describe(), zone)))),
         ("Queue", text(snapshot.and_then(|snapshot| queue_place(snapshot, row)))),
         ("Scheduled", at(Some(row.scheduled_at))),
@@ -280,7 +280,7 @@ fn detail_list(
     }
 }
 
-fn blocking_run(row: &RunRow, orphans: &Orphans) -> Markup {
+fn blocking_run(row: &RunRow, orphans: &Orphans) -> Html {
     html! {
         (run_link(row.run)) " of " (job_link(&row.job))
         @if let Some(host) = &row.host { " on " (host) }

@@ -8,7 +8,7 @@ use axum::http::{StatusCode, Uri};
 use axum::response::{IntoResponse, Response};
 use chrono::{DateTime, Utc};
 use chrono_tz::Tz;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use crate::http::ui::data::jobs::JobIndex;
 use crate::http::ui::data::recent::load_runs;
@@ -66,7 +66,7 @@ pub async fn runs_page(State(ui): State<Arc<UiState>>, Extension(viewer): Extens
     })
 }
 
-fn filter_form(fields: &Fields, query: &RunListQuery, snapshot: Option<&Snapshot>) -> Markup {
+fn filter_form(fields: &Fields, query: &RunListQuery, snapshot: Option<&Snapshot>) -> Html {
     let hosts = snapshot.into_iter().flat_map(|snapshot| &snapshot.jobs.host_jobs);
     html! {
         (months_notes([fields.get("since"), fields.get("until")].into_iter().flatten()))
@@ -83,7 +83,7 @@ fn filter_form(fields: &Fields, query: &RunListQuery, snapshot: Option<&Snapshot
     }
 }
 
-pub fn state_select(selected_state: Option<&str>) -> Markup {
+pub fn state_select(selected_state: Option<&str>) -> Html {
     let names = RunState::ALL.iter().map(|state| state.as_str());
     let names = names.chain([RangeKind::Paused, RangeKind::Blackout].map(RangeKind::as_str));
     html! {
@@ -106,7 +106,7 @@ pub fn run_list(
     job_column: JobColumn,
     zone: Tz,
     now: DateTime<Utc>,
-) -> Markup {
+) -> Html {
     let Some(found) = found else { return html! { p.soft { "Cannot load the run history." } } };
     let last = found.iter().rev().find_map(|line| line.entry.id()).filter(|_| found.len() >= RUNS_PER_PAGE as usize);
     html! {

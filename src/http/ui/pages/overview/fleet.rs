@@ -1,7 +1,7 @@
 //! The overview sections for hosts, held locks and paused jobs.
 
 use chrono::{DateTime, Utc};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::view::Overview;
 use crate::fleet::{HostName, HostRow, Label};
@@ -17,7 +17,7 @@ const MAX_LOCKS: usize = 50;
 const MAX_PAUSED_JOBS: usize = 20;
 
 /// Lists the live, dead, stopped and drained hosts.
-pub fn hosts_section(view: &Overview<'_>) -> Markup {
+pub fn hosts_section(view: &Overview<'_>) -> Html {
     let roster = &view.snapshot.situation.roll;
     let mut live: Vec<_> = roster.live.iter().collect();
     live.sort_by_key(|host| (&host.name, host.started_at));
@@ -38,7 +38,7 @@ pub fn hosts_section(view: &Overview<'_>) -> Markup {
     }
 }
 
-fn missing_host(view: &Overview<'_>, name: &HostName, state: &str, seen_at: Option<DateTime<Utc>>) -> Markup {
+fn missing_host(view: &Overview<'_>, name: &HostName, state: &str, seen_at: Option<DateTime<Utc>>) -> Html {
     let drain = view.snapshot.situation.drains.iter().find(|drain| drain.host == *name);
     let (style, what) =
         if state == "dead" { ("dead", "Stopped responding; last seen ") } else { ("drained", "Shut down ") };
@@ -51,7 +51,7 @@ fn missing_host(view: &Overview<'_>, name: &HostName, state: &str, seen_at: Opti
     }
 }
 
-fn live_host(view: &Overview<'_>, host: &HostRow) -> Markup {
+fn live_host(view: &Overview<'_>, host: &HostRow) -> Html {
     let drain = view.snapshot.situation.drains.iter().find(|drain| drain.host == host.name);
     let labels: Vec<_> = host.labels.iter().map(Label::as_str).collect();
     let is_in_sync = host.clock_offset_ms.is_some_and(|ms| ms.abs() < 1_000);
@@ -84,7 +84,7 @@ fn clock_offset(ms: Option<i64>) -> String {
 }
 
 /// The section is present but empty if no pause is in effect or planned, so that live updates can fill it.
-pub fn paused_section(view: &Overview<'_>) -> Markup {
+pub fn paused_section(view: &Overview<'_>) -> Html {
     let paused = &view.snapshot.situation.paused;
     let windows = view.snapshot.jobs.pause_windows.iter().filter(|it| it.job.is_none() || !it.has_started);
     let window = |window| pause_window(view.viewer, window, view.ui.timezone, &link("/"));
@@ -112,7 +112,7 @@ pub fn paused_section(view: &Overview<'_>) -> Markup {
     }
 }
 
-pub fn locks_section(view: &Overview<'_>) -> Markup {
+pub fn locks_section(view: &Overview<'_>) -> Html {
     let locks = &view.snapshot.locks;
     html! {
         section #locks .part data-part aria-labelledby="locks-title" {
@@ -126,7 +126,7 @@ pub fn locks_section(view: &Overview<'_>) -> Markup {
     }
 }
 
-fn lock_item(view: &Overview<'_>, held: &HeldLock) -> Markup {
+fn lock_item(view: &Overview<'_>, held: &HeldLock) -> Html {
     let holder = &held.row.holder;
     let what = held.describe();
     html! {

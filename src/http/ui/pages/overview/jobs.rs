@@ -2,7 +2,7 @@
 
 use chrono::{DateTime, Utc};
 use chrono_tz::Tz;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use crate::clock::counted;
 use crate::http::ui::data::jobs::{JOBS_PER_PAGE, JobFilter, JobIndex, JobStatus, JobSummary};
@@ -27,7 +27,7 @@ pub async fn jobs_section(
     filter: &JobFilter,
     latest: &SnapshotState,
     now: DateTime<Utc>,
-) -> Markup {
+) -> Html {
     let (page, total) = index.page(filter);
     let names: Vec<JobName> = page.iter().map(|summary| summary.name.clone()).collect();
     let recent = RecentRuns::load(ui, latest, &names).await;
@@ -59,7 +59,7 @@ pub async fn jobs_section(
     }
 }
 
-fn filter_form(filter: &JobFilter) -> Markup {
+fn filter_form(filter: &JobFilter) -> Html {
     html! {
         form.filter method="get" action={ (link("/")) "#jobs" } role="search" {
             label { "Job" input type="search" name="job" value=(filter.name); }
@@ -83,7 +83,7 @@ fn row(
     strip: Option<&Vec<&RunRow>>,
     zone: Tz,
     now: DateTime<Utc>,
-) -> Markup {
+) -> Html {
     let time = |at: DateTime<Utc>| relative_time(at.min(now), zone, now);
     let last = recent.last_trigger(summary.name);
     // A trigger that did not run must not hide the result before it.
@@ -128,7 +128,7 @@ fn row(
 
 /// Shows recent runs with the newest on the right. The links are left out of the tab order because there are many and
 /// the job page has them too.
-fn run_strip(runs: &[&RunRow], orphans: &Orphans, zone: Tz) -> Markup {
+fn run_strip(runs: &[&RunRow], orphans: &Orphans, zone: Tz) -> Html {
     html! {
         ol.strip {
             @for run in runs.iter().rev() {
@@ -146,7 +146,7 @@ fn describe(run: &RunRow, state: &str, zone: Tz) -> String {
     format!("{}, {state}{took}{why}", zoned(run.scheduled_at, zone))
 }
 
-fn pagination(filter: &JobFilter, total: usize) -> Markup {
+fn pagination(filter: &JobFilter, total: usize) -> Html {
     let page_url = |page: usize| {
         let page = page.to_string();
         let name = Some(filter.name.as_str()).filter(|name| !name.is_empty());

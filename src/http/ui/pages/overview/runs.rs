@@ -1,6 +1,6 @@
 //! The overview sections for running, waiting and blocked runs.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::view::Overview;
 use crate::http::ui::html::components::{
@@ -16,7 +16,7 @@ use crate::trigger::RunState;
 const MAX_RUNS: usize = 30;
 
 /// Lists active runs, with the last output lines of those on this host.
-pub fn running_section(view: &Overview<'_>) -> Markup {
+pub fn running_section(view: &Overview<'_>) -> Html {
     let open = &view.snapshot.situation.open;
     let running: Vec<_> = open.iter().filter(|run| run.state != RunState::Waiting).collect();
     html! {
@@ -30,7 +30,7 @@ pub fn running_section(view: &Overview<'_>) -> Markup {
 }
 
 /// The output element is present even if the run is elsewhere, because the event stream may come from that host.
-fn running_item(view: &Overview<'_>, run: &RunRow) -> Markup {
+fn running_item(view: &Overview<'_>, run: &RunRow) -> Html {
     let since = run.started_at.or(run.claimed_at).unwrap_or(run.scheduled_at);
     html! {
         li data-run=(run.run) {
@@ -53,14 +53,14 @@ fn running_item(view: &Overview<'_>, run: &RunRow) -> Markup {
     }
 }
 
-fn more_link(total: usize, state: RunState) -> Markup {
+fn more_link(total: usize, state: RunState) -> Html {
     html! {
         @if total > MAX_RUNS { p { a href=(with_query("/runs", &[("state", Some(state.as_str()))])) { "All " (total) " " (state) " runs" } } }
     }
 }
 
 /// Lists waiting runs, unclaimed manual triggers and recently blocked triggers.
-pub fn waiting_section(view: &Overview<'_>) -> Markup {
+pub fn waiting_section(view: &Overview<'_>) -> Html {
     let situation = &view.snapshot.situation;
     let waiting: Vec<_> = situation.open.iter().filter(|run| run.state == RunState::Waiting).collect();
     let blocked = count_by_job(&view.snapshot.blocked);
@@ -77,7 +77,7 @@ pub fn waiting_section(view: &Overview<'_>) -> Markup {
     }
 }
 
-fn waiting_item(view: &Overview<'_>, run: &RunRow) -> Markup {
+fn waiting_item(view: &Overview<'_>, run: &RunRow) -> Html {
     html! {
         li data-run=(run.run) {
             .line {
@@ -105,7 +105,7 @@ fn count_by_job(blocked: &[RunRow]) -> Vec<(usize, &RunRow)> {
     jobs
 }
 
-fn blocked_item(view: &Overview<'_>, count: usize, run: &RunRow) -> Markup {
+fn blocked_item(view: &Overview<'_>, count: usize, run: &RunRow) -> Html {
     html! {
         li data-run=(run.run) {
             .line {
@@ -127,7 +127,7 @@ fn blocked_item(view: &Overview<'_>, count: usize, run: &RunRow) -> Markup {
     }
 }
 
-fn request_item(view: &Overview<'_>, open: &OpenStart) -> Markup {
+fn request_item(view: &Overview<'_>, open: &OpenStart) -> Html {
     let by = StartedBy { by: open.by.clone(), reason: open.reason.clone(), particulars: open.particulars.clone() };
     let is_planned = open.at > view.now;
     html! {

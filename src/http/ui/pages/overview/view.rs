@@ -1,7 +1,7 @@
 //! The state that all sections of the overview share, and the summary and problem list derived from it.
 
 use chrono::{DateTime, Utc};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use crate::clock::counted;
 use crate::http::ui::data::snapshot::Snapshot;
@@ -36,7 +36,7 @@ impl Overview<'_> {
         health::with(self.snapshot.problems.clone(), local)
     }
 
-    pub fn summary(&self, jobs: usize) -> Markup {
+    pub fn summary(&self, jobs: usize) -> Html {
         let situation = &self.snapshot.situation;
         let in_state = |states: &[RunState]| situation.open.iter().filter(|run| states.contains(&run.state)).count();
         let orphans = self.snapshot.orphans.ids().count();
@@ -53,7 +53,7 @@ impl Overview<'_> {
     }
 }
 
-pub fn problems_section(view: &Overview<'_>, problems: &[Problem], shows_all: bool) -> Markup {
+pub fn problems_section(view: &Overview<'_>, problems: &[Problem], shows_all: bool) -> Html {
     let list = ProblemList {
         viewer: view.viewer,
         snapshot: view.snapshot,

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeSet;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::summary::{HoldSummary, count_failures, describe_blocked, format_range, percentage};
 use crate::clock::counted;
@@ -41,7 +41,7 @@ struct Side<'a> {
     is_expected: bool,
 }
 
-pub fn timeline_chart(model: &TimelineModel) -> Markup {
+pub fn timeline_chart(model: &TimelineModel) -> Html {
     let chart = model.request.chart();
     let has_blocked = |lane: &LaneModel<'_>| lane.parts().any(|lock| !lock.blocked.is_empty());
     let (mut shown, mut quiet): (Vec<_>, Vec<_>) = model.lanes().into_iter().partition(has_blocked);
@@ -76,7 +76,7 @@ fn percent(position: u32) -> String {
     format!("{}.{:02}%", position / 100, position % 100)
 }
 
-fn axis(model: &TimelineModel) -> Markup {
+fn axis(model: &TimelineModel) -> Html {
     let chart = model.request.chart();
     let ticks = chart.ticks(model.request.zone);
     html! {
@@ -100,7 +100,7 @@ fn axis(model: &TimelineModel) -> Markup {
     }
 }
 
-fn lane(model: &TimelineModel, lane: LaneModel<'_>) -> Markup {
+fn lane(model: &TimelineModel, lane: LaneModel<'_>) -> Html {
     let past = lane.past.map(|lock| Side { model, lock, span: model.request.span, is_expected: false });
     let future =
         lane.future.zip(model.request.future).map(|(lock, span)| Side { model, lock, span, is_expected: true });
@@ -144,14 +144,14 @@ impl<'a> Side<'a> {
         Extent { x, width: end - x }
     }
 
-    fn place(self, shapes: Markup) -> Markup {
+    fn place(self, shapes: Html) -> Html {
         let Extent { x, width } = self.extent();
         html! { svg.expected[self.is_expected] x=(percent(x)) width=(percent(width)) overflow="visible" { (shapes) } }
     }
 }
 
 /// Draws the holds of one slot. An exclusive hold is in the first slot, and is repeated in the others.
-fn bars(side: Side<'_>, number: u32) -> Markup {
+fn bars(side: Side<'_>, number: u32) -> Html {
     html! {
         @for slot in side.lock.slots.iter().filter(|slot| slot.number == number || slot.number == 1) {
             @for shape in &slot.layout.bars {
@@ -174,7 +174,7 @@ fn paint(style: HostStyle) -> (String, String) {
 
 /// A single hold has the full height. The height of a group shows how much of its time the lock was held. A bar
 /// whose holds have all failed is hatched, and keeps its color only as a strip.
-fn bar(side @ Side { model, lock, span, .. }: Side<'_>, slot: &SlotModel, bar: &Bar) -> Markup {
+fn bar(side @ Side { model, lock, span, .. }: Side<'_>, slot: &SlotModel, bar: &Bar) -> Html {
     let summary = HoldSummary::for_bar(bar, lock, slot, span);
     let (class, fill) = paint(model.palette.style(model.color_name(lock, &summary.holds).as_deref()));
     let mut tooltip = Vec::from_iter(side.is_expected.then(|| EXPECTED.to_owned()));
@@ -205,7 +205,7 @@ fn bar(side @ Side { model, lock, span, .. }: Side<'_>, slot: &SlotModel, bar: &
 
 /// Labels a bar with as much of the job and host as fits. The job comes first unless the lane is named after it or the
 /// bars are colored by host. Text that is wider than estimated is clipped by the bar.
-fn bar_label(side: Side<'_>, holds: &HoldGroup, extent: Extent) -> Markup {
+fn bar_label(side: Side<'_>, holds: &HoldGroup, extent: Extent) -> Html {
     let width = extent.width * side.extent().width / CHART_WIDTH;
     let fits = |text: &str, chars: u32| {
         text.chars().count() < usize::try_from(width * chars / CHART_WIDTH).unwrap_or_default()
@@ -228,7 +228,7 @@ fn bar_label(side: Side<'_>, holds: &HoldGroup, extent: Extent) -> Markup {
 }
 
 /// Wraps a shape with a tooltip, and with a link if it represents a single run.
-fn linked(run: Option<&str>, class: &str, title: &[String], shape: Markup) -> Markup {
+fn linked(run: Option<&str>, class: &str, title: &[String], shape: Html) -> Html {
     let title = html! { title { (title.join("\n")) } };
     html! {
         @match run {
@@ -238,7 +238,7 @@ fn linked(run: Option<&str>, class: &str, title: &[String], shape: Markup) -> Ma
     }
 }
 
-fn mark(model: &TimelineModel, lock: &LockModel, slot: &SlotModel, mark: &Mark) -> Markup {
+fn mark(model: &TimelineModel, lock: &LockModel, slot: &SlotModel, mark: &Mark) -> Html {
     let summary = HoldSummary::for_hold(mark.hold, lock, slot, model.request.span);
     let mut lines = summary.tooltip_lines(model.request.zone);
     if mark.count > 1 {
@@ -275,7 +275,7 @@ fn mark_name(kind: MarkKind) -> &'static str {
 }
 
 /// Draws a 14 by 14 icon around the origin. Icons differ in shape as well as in color.
-fn icon(kind: MarkKind) -> Markup {
+fn icon(kind: MarkKind) -> Html {
     html! {
         @match kind {
             MarkKind::Expired => g.sign.bad { circle r="7" {} path d="M0 -4V0.5L3 2.5" {} },
@@ -289,7 +289,7 @@ fn icon(kind: MarkKind) -> Markup {
 }
 
 /// Draws a row for each blocked job, with its past and its expected triggers.
-fn blocked_rows(past: Option<Side<'_>>, future: Option<Side<'_>>) -> Markup {
+fn blocked_rows(past: Option<Side<'_>>, future: Option<Side<'_>>) -> Html {
     let mut rows: Vec<Vec<(Side<'_>, &BlockedRow)>> = Vec::new();
     for side in past.into_iter().chain(future) {
         for row in &side.lock.blocked_rows {
@@ -322,7 +322,7 @@ fn blocked_rows(past: Option<Side<'_>>, future: Option<Side<'_>>) -> Markup {
     }
 }
 
-fn segment(Side { model, lock, is_expected, .. }: Side<'_>, segment: &BlockedSegment) -> Markup {
+fn segment(Side { model, lock, is_expected, .. }: Side<'_>, segment: &BlockedSegment) -> Html {
     let triggers = || segment.triggers.iter().map(|index| &lock.blocked[*index]);
     let (Some(first), Some(last)) = (triggers().next(), triggers().next_back()) else { return html! {} };
     let mut lines = Vec::from_iter(is_expected.then(|| EXPECTED.to_owned()));
@@ -345,7 +345,7 @@ fn segment(Side { model, lock, is_expected, .. }: Side<'_>, segment: &BlockedSeg
 }
 
 /// Defines the striped and hatched fills.
-fn patterns() -> Markup {
+fn patterns() -> Html {
     html! {
         svg.patterns aria-hidden="true" width="0" height="0" {
             defs {
@@ -368,7 +368,7 @@ fn patterns() -> Markup {
 }
 
 /// Lists only the jobs or hosts and the icons that appear in the chart.
-fn legend(model: &TimelineModel) -> Markup {
+fn legend(model: &TimelineModel) -> Html {
     let slots = || model.locks.iter().flat_map(|lock| &lock.slots);
     let names: BTreeSet<_> = model.color_names().collect();
     let (others, names): (Vec<_>, Vec<_>) =

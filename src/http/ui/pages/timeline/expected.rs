@@ -1,7 +1,7 @@
 //! The forecast as text: its clashes, and the runs in order of time.
 
 use chrono_tz::Tz;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use crate::clock::counted;
 use crate::contention::forecast::ExpectedRun;
@@ -13,7 +13,7 @@ use crate::operator::forecast::wording::{describe_clashes, describe_gaps, descri
 
 const MAX_CLASHES: usize = 10;
 
-pub fn expected_runs(model: &TimelineModel) -> Markup {
+pub fn expected_runs(model: &TimelineModel) -> Html {
     let zone = model.request.zone;
     html! {
         @match &model.forecast {
@@ -39,7 +39,7 @@ pub fn expected_runs(model: &TimelineModel) -> Markup {
     }
 }
 
-fn table(listed: &[ExpectedRun], zone: Tz) -> Markup {
+fn table(listed: &[ExpectedRun], zone: Tz) -> Html {
     html! {
         table.rows .holds {
             thead { tr { th scope="col" { "Due (" (zone.name()) ")" } th scope="col" { "Job" } th scope="col" { "Expected" } } }

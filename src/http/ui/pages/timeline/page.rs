@@ -9,7 +9,7 @@ use axum::http::{StatusCode, Uri};
 use axum::response::{IntoResponse, Response};
 use chrono::{DateTime, SecondsFormat, Utc};
 use chrono_tz::Tz;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::chart::timeline_chart;
 use super::expected::expected_runs;
@@ -93,7 +93,7 @@ async fn fit_to_history(
     params
 }
 
-fn content(model: &TimelineModel, plan: &JobSet) -> Markup {
+fn content(model: &TimelineModel, plan: &JobSet) -> Html {
     let expected =
         html! { @if model.forecast.is_some() { section #expected .part data-part { (expected_runs(model)) } } };
     let is_mostly_future = model.request.future.is_some_and(|future| future.length() > model.request.span.length());
@@ -131,7 +131,7 @@ fn empty_message(model: &TimelineModel, plan: &JobSet) -> String {
 }
 
 /// Renders the links for panning and zooming. When the chart has focus, the script follows them on key presses.
-fn navigation(model: &TimelineModel) -> Markup {
+fn navigation(model: &TimelineModel) -> Html {
     let (span, now, request) = (model.request.frame, model.now, &model.request);
     // Panning stops at the present once, where the chart becomes live.
     let horizon = if span.to < now { now } else { now + MAX_PERIOD };
@@ -166,7 +166,7 @@ fn navigation(model: &TimelineModel) -> Markup {
     }
 }
 
-fn truncation_notes(model: &TimelineModel) -> Markup {
+fn truncation_notes(model: &TimelineModel) -> Html {
     let rest = model.total_locks.saturating_sub(model.lanes().len());
     html! {
         @if let Some(cut_off) = model.cut_off {
@@ -196,7 +196,7 @@ fn in_zone(input: &str, zone: Tz) -> String {
     DateTime::parse_from_rfc3339(input).map_or_else(|_| input.to_owned(), convert)
 }
 
-fn filter_form(params: &TimelineParams, plan: &JobSet, zone: Tz) -> Markup {
+fn filter_form(params: &TimelineParams, plan: &JobSet, zone: Tz) -> Html {
     const MAX_SUGGESTIONS: usize = 200;
     let fields = [
         ("since", "From", &in_zone(&params.since, zone), "24h, yesterday 08:00", "periods"),

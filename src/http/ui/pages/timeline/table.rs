@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use chrono_tz::Tz;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::summary::{HoldSummary, count_failures, describe_blocked_by_others, format_range, percentage};
 use crate::clock::{counted, human};
@@ -25,7 +25,7 @@ const MAX_FAILURES_PER_GROUP: usize = 10;
 /// The columns after the first, which is the start time.
 const COLUMNS: [&str; 4] = ["Duration", "Host", "Holder", "Events"];
 
-pub fn holds_table(model: &TimelineModel) -> Markup {
+pub fn holds_table(model: &TimelineModel) -> Html {
     html! {
         table.rows .holds {
             thead {
@@ -39,7 +39,7 @@ pub fn holds_table(model: &TimelineModel) -> Markup {
     }
 }
 
-fn lock_rows(model: &TimelineModel, lock: &LockModel) -> Markup {
+fn lock_rows(model: &TimelineModel, lock: &LockModel) -> Html {
     let is_quiet = lock.blocked.is_empty() && lock.slots.iter().all(|slot| slot.layout.marks.is_empty());
     let limit = if model.request.lock.is_some() {
         usize::MAX
@@ -112,7 +112,7 @@ fn weight(SlotModel { track, .. }: &SlotModel, index: usize, width: u32) -> Weig
     (hold.held_off.len(), hold.is_notable() || track.failures.contains_key(&index), width)
 }
 
-fn hold_row(HoldSummary { holds, is_open, failures, events, .. }: &HoldSummary, zone: Tz) -> Markup {
+fn hold_row(HoldSummary { holds, is_open, failures, events, .. }: &HoldSummary, zone: Tz) -> Html {
     let when = if *is_open { "still held".to_owned() } else { format_range(holds.from, holds.to, zone) };
     let what = holds.what.as_deref().unwrap_or("several");
     html! {
