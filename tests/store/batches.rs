@@ -2,7 +2,7 @@
 
 use std::pin::pin;
 
-use cronlatch::store::{Acquire, BlockedOutcome, Claim, Claimed, Recorded, Released, SharedStore, WhenHeld};
+use cronlatch::store::{Acquire, BlockedOutcome, Claim, Claimed, Recorded, Released, Server, SharedStore, WhenHeld};
 use cronlatch::trigger::SkipReason;
 use futures_util::FutureExt;
 use futures_util::future::join_all;
@@ -10,7 +10,8 @@ use futures_util::future::join_all;
 use super::database::{TestDb, cluster};
 use super::fixtures::*;
 use super::holding::command_holder;
-use crate::support::proxy::Proxy;
+use crate::support::proxy::{Mode, Proxy};
+use crate::support::wait::{WAIT_TIMEOUT, eventually_async};
 
 on_both_databases!(
     each_batched_claim_gets_its_own_run_lock_and_response,
@@ -166,33 +167,45 @@ async fn a_cancelled_call_does_not_affect_the_rest_of_its_batch(db: &TestDb) {
     assert_eq!(db.count("runs", "job IN ('job-0', 'job-1')").await, 0);
 }
 
+/// Starts a read that keeps one of the store's connections busy until it is awaited.
+fn occupy_connection(store: &SharedStore, proxy: &Proxy) -> impl Future<Output: Sized> {
+    proxy.set(Mode::StallDown);
+    let mut read = store.locks();
+    assert!((&mut read).now_or_never().is_none());
+    proxy.set(Mode::Ok);
+    read.map(Result::unwrap)
+}
+
 #[tokio::test]
 #[ignore = "needs PostgreSQL"]
 async fn a_connection_is_kept_if_a_batch_answers_the_call_that_was_opening_it_on_postgres() {
-    let (db, proxy) = (TestDb::postgres().await, Proxy::to_port(cluster().port()));
-    // Connecting takes far longer than a batch on an open connection.
-    let store = db.store_behind(&proxy, "options=-c%20post_auth_delay%3D1");
-    let (command, expected_now) = (command_holder(), Some(Expected::new(db.now().await)));
-    let hold = async |lock: String| {
-        let request = Acquire { expected_now, ..attempt(&lock, "a") };
-        store.hold(&request, &command).await.unwrap().granted();
-        request
+    let db = TestDb::postgres().await;
+    let proxy = Proxy::to_port(cluster().port());
+    let store = db.store_behind(&proxy, "");
+    let command = command_holder();
+    let expected_now = Some(Expected::new(db.now().await));
+    let hold = async |lock| {
+        store.hold(&Acquire { expected_now, ..attempt(lock, "a") }, &command).await.unwrap().granted();
     };
-    let cycle = async |number| {
-        let request = hold(format!("lock-{number}")).await;
-        store.let_go(&request.resource, &request.owner, None).await.unwrap();
+    hold("warm-up").await;
+
+    // The second connection cannot finish opening while this proxy stalls.
+    let stalling = Proxy::to_port(cluster().port());
+    stalling.set(Mode::Stall);
+    proxy.redirect(Server::Tcp("127.0.0.1".to_owned(), stalling.address().port()));
+    let read = occupy_connection(&store, &proxy);
+    let leader = async {
+        eventually_async("a second connection", WAIT_TIMEOUT, async || stalling.connections() == 1).await;
+        read.await;
+        hold("leader").await;
     };
-    cycle(0).await;
-    join_all((0..16).map(async |number| {
-        // Half of the clients then acquire while the others release, which needs a second connection.
-        if number % 2 == 1 {
-            hold(format!("kept-{number}")).await;
-        }
-        for _ in 0..5 {
-            cycle(number).await;
-        }
-    }))
-    .await;
-    assert_eq!(proxy.connections(), 2);
+    tokio::join!(hold("follower"), leader);
+
+    // No third connection can be opened, so the last call succeeds only on the second.
+    proxy.redirect(Server::Unix("/nonexistent".into()));
+    let read = occupy_connection(&store, &proxy);
+    stalling.set(Mode::Ok);
+    hold("last").await;
+    read.await;
     db.remove().await;
 }
