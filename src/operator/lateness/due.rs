@@ -18,6 +18,9 @@ use crate::store::watches::{Due, ExcusesByJob, Progress, ProgressByTime, Started
 const NEWEST_STARTS: u32 = 3;
 const NEWEST_UPSTREAM_RUNS: u32 = 50;
 
+/// This many runs are searched for attempts that follow a decline. A trigger can have one attempt for each host.
+const NEWEST_ATTEMPTS: u32 = 100;
+
 const MAX_INTERVAL: Duration = Duration::from_secs(24 * 3_600);
 
 /// How long after its end a success may be recorded, as after an outage, and still make a downstream job due.
@@ -36,6 +39,7 @@ pub(super) async fn update(
 ) -> Result<ExcusesByJob, StoreError> {
     watches.iter_mut().for_each(|watch| settle_unwatched(watch, now));
     settle_started(records, watches, Some(now)).await?;
+    note_attempts_after_declines(records, watches).await?;
     let upstream: Vec<_> = watches.iter().flat_map(upstream_jobs).collect();
     let upstream = records.started_runs(&upstream, NEWEST_UPSTREAM_RUNS).await?;
     let pending = watches.iter().filter(|watch| !candidates(watch, &upstream, &Periods::default(), now).is_empty());
@@ -79,6 +83,23 @@ pub(super) async fn settle_started(
         }
     }
     Ok(())
+}
+
+/// The attempt that follows a decline is due like a retry. It can end within moments, so the poll of open runs misses it.
+async fn note_attempts_after_declines(records: &dyn Watches, watches: &mut [Watch]) -> Result<(), StoreError> {
+    let mut watches = Vec::from_iter(watches.iter_mut().filter(|watch| watch.due.is_none() && is_handed_on(watch)));
+    let since = Vec::from_iter(watches.iter().map(|watch| (watch.subject.clone(), watch.settled_through)));
+    let attempts = records.attempts_after_declines(&since, NEWEST_ATTEMPTS).await?;
+    for watch in &mut watches {
+        let own = attempts.iter().filter(|(subject, _)| *subject == watch.subject).map(|(_, due)| *due);
+        watch.repeat = own.chain(watch.repeat).filter(|due| due.at > watch.settled_through).min();
+    }
+    Ok(())
+}
+
+/// Whether a declined trigger goes to another host, which a host's own copy cannot.
+fn is_handed_on(watch: &Watch) -> bool {
+    watch.rule.may_decline && watch.subject.target.as_str().is_empty()
 }
 
 pub(super) fn settle(watch: &mut Watch, through: DateTime<Utc>) {
@@ -221,7 +242,7 @@ pub(super) fn check_interval(rule: &StartRule) -> Duration {
 
 fn next_check(watch: &Watch, now: DateTime<Utc>) -> DateTime<Utc> {
     let (rule, latest) = (&watch.rule, now + MAX_INTERVAL);
-    if !rule.after.is_empty() || watch.unsettled_rules().next().is_some() {
+    if !rule.after.is_empty() || is_handed_on(watch) || watch.unsettled_rules().next().is_some() {
         return now + check_interval(rule);
     }
     let future = Version { rule, after: watch.settled_through, until: latest };

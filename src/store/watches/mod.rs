@@ -209,6 +209,13 @@ pub trait Watches: Send + Sync {
     /// not ended by the given time.
     async fn started_runs(&self, since: &[(Subject, DateTime<Utc>)], limit: u32) -> Result<StartedRuns, StoreError>;
 
+    /// Among each subject's newest `limit` runs, finds the attempts that followed a decline after the given time.
+    async fn attempts_after_declines(
+        &self,
+        since: &[(Subject, DateTime<Utc>)],
+        limit: u32,
+    ) -> Result<Vec<(Subject, Due)>, StoreError>;
+
     /// Leaves out the times that have no run.
     async fn progress_of(&self, times: &[(Subject, DateTime<Utc>)]) -> Result<ProgressByTime, StoreError>;
 

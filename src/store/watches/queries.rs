@@ -153,6 +153,18 @@ impl<B: Backend> Watches for B {
         Ok(runs)
     }
 
+    async fn attempts_after_declines(
+        &self,
+        since: &[(Subject, DateTime<Utc>)],
+        limit: u32,
+    ) -> Result<Vec<(Subject, Due)>, StoreError> {
+        if since.is_empty() {
+            return Ok(Vec::new());
+        }
+        let query = self.read(CHECK, sql::AFTER_DECLINES).unprepared().bind(limit).bind(subjects(since));
+        query.map(attempt_after_decline).await
+    }
+
     async fn progress_of(&self, times: &[(Subject, DateTime<Utc>)]) -> Result<ProgressByTime, StoreError> {
         if times.is_empty() {
             return Ok(ProgressByTime::new());
@@ -263,6 +275,10 @@ fn watch(row: &impl Row) -> Result<Watch, StoreError> {
 fn due(row: &impl Row, at: &'static str, scheduled_at: &'static str) -> Result<Option<Due>, StoreError> {
     let times = column::<Option<_>>(row, at)?.zip(column(row, scheduled_at)?);
     Ok(times.map(|(at, scheduled_at)| Due { at, scheduled_at }))
+}
+
+fn attempt_after_decline(row: &impl Row) -> Result<(Subject, Due), StoreError> {
+    Ok((Subject::read(row)?, Due { at: column(row, "created_at")?, scheduled_at: column(row, "scheduled_at")? }))
 }
 
 fn started_run(row: &impl Row) -> Result<StartedRun, StoreError> {

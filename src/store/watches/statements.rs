@@ -120,22 +120,13 @@ RETURNING start_watches.job AS job, start_watches.target AS target"
 });
 
 /// The poll. A watch can have several rows, of which the first has its earliest retry or rerun. It reads the due end of
-/// one index, the open runs, and the requests that are open or were just taken. A rerun, or the attempt after a
-/// manual run was declined, can begin and end between two polls. The requests of a cancelled backfill would fill the batch.
+/// one index, the open runs, and the requests that are open or were just taken, because a rerun can begin and end between
+/// two polls. The requests of a cancelled backfill would fill the batch.
 pub(super) const TO_CHECK: Sql = Sql::Composed(|dialect| {
     let now = "(SELECT cronlatch_now_v1())";
     let taken_since = dialect.plus("cronlatch_now_v1()", "-15 minutes");
-    let unstarted = join_runs(
-        dialect,
-        "WHERE n.job = t.job AND n.scheduled_at = t.at AND n.target = '' AND n.attempt > 1 AND n.started_at IS NULL",
-    );
-    let follows_decline = "coalesce((SELECT d.started_at IS NOT NULL AND d.state = 'skipped' FROM runs d
-        WHERE d.job = r.job AND d.scheduled_at = r.scheduled_at AND d.target = r.target AND d.attempt = r.attempt - 1
-        LIMIT 1), false)";
-    let (rerun_at, chosen_host) = (repeats(dialect, "r"), of_request(dialect, "r", "host"));
-    // If the host of `trigger --host` declines, the request has its answer, and no other host owes a run.
-    let is_answered =
-        format!("r.attempt = 2 AND {chosen_host} IS NOT NULL AND {rerun_at} IS NULL AND {follows_decline}");
+    let rerun_at = repeats(dialect, "r");
+    let is_answered = is_answered(dialect);
     format!(
         "WITH taken AS MATERIALIZED (
     SELECT job, coalesce(host, '') AS target, coalesce(start_at, made_at) AS at, rerun_at, is_backfill FROM requests
@@ -149,9 +140,6 @@ pub(super) const TO_CHECK: Sql = Sql::Composed(|dialect| {
     WHERE done_at IS NULL AND CASE WHEN rerun_at IS NULL THEN false ELSE true END
     UNION ALL
     SELECT job, target, at, at FROM taken WHERE rerun_at IS NOT NULL AND NOT is_backfill
-    UNION ALL
-    SELECT r.job, r.target, r.created_at, r.scheduled_at FROM taken t {unstarted}
-    WHERE {follows_decline} AND NOT ({is_answered})
 )
 SELECT * FROM (
     SELECT 1 AS source, {COLUMNS}, r.at AS repeat_at, r.scheduled_at AS repeat_for FROM repeats r CROSS JOIN start_watches w
@@ -161,6 +149,33 @@ UNION ALL
 SELECT 2, due.*, NULL, NULL FROM (
     SELECT {COLUMNS} FROM start_watches w WHERE w.check_at <= {now} ORDER BY w.check_at LIMIT {BATCH}) due
 ORDER BY source, repeat_at, job, target"
+    )
+});
+
+/// Whether the attempt before the run `r` was declined.
+const FOLLOWS_DECLINE: &str = "coalesce((SELECT d.started_at IS NOT NULL AND d.state = 'skipped' FROM runs d
+    WHERE d.job = r.job AND d.scheduled_at = r.scheduled_at AND d.target = r.target AND d.attempt = r.attempt - 1
+    LIMIT 1), false)";
+
+/// Whether the run `r` follows a decline by the host of `trigger --host`. The request then has its answer, and no other
+/// host owes a run.
+fn is_answered(dialect: Dialect) -> String {
+    let chosen_host = of_request(dialect, "r", "host");
+    let rerun_at = repeats(dialect, "r");
+    format!("r.attempt = 2 AND {chosen_host} IS NOT NULL AND {rerun_at} IS NULL AND {FOLLOWS_DECLINE}")
+}
+
+pub(super) const AFTER_DECLINES: Sql = Sql::Composed(|dialect| {
+    let newest = format!(
+        "WHERE n.job = i.job AND n.target = i.target AND n.scheduled_at <= {} ORDER BY n.scheduled_at DESC LIMIT $1",
+        latest_time(dialect)
+    );
+    format!(
+        "SELECT r.job, r.target, r.created_at, r.scheduled_at FROM {} {}
+WHERE r.attempt > 1 AND r.created_at > i.at AND {FOLLOWS_DECLINE} AND NOT ({})",
+        subjects_table(dialect, 2),
+        join_runs(dialect, &newest),
+        is_answered(dialect)
     )
 });
 
