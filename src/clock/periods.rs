@@ -29,6 +29,10 @@ impl FromIterator<Period> for Periods {
 }
 
 impl Periods {
+    pub(crate) fn iter(&self) -> impl Iterator<Item = Period> {
+        self.0.iter().cloned()
+    }
+
     pub(crate) fn union(&self, other: &Self) -> Self {
         self.0.iter().chain(&other.0).cloned().collect()
     }

@@ -24,6 +24,8 @@ const NO_END: DateTime<Utc> = DateTime::<Utc>::MAX_UTC;
 #[derive(Default)]
 pub struct Availability {
     hosts: Vec<Member>,
+    /// The forgotten hosts that had a drain. They only excuse the time before they were forgotten.
+    forgotten: Vec<Member>,
     /// The time from which [`Member::daemons`] are complete. They are read only if there was a drain.
     daemons_known_since: Option<DateTime<Utc>>,
 }
@@ -54,7 +56,7 @@ impl Member {
 
 impl Availability {
     pub(crate) fn is_empty(&self) -> bool {
-        self.hosts.is_empty()
+        self.hosts.is_empty() && self.forgotten.is_empty()
     }
 
     /// Whether the host is part of the cluster, which a forgotten one is not.
@@ -108,7 +110,7 @@ impl Availability {
 
     /// Returns the time in which an expected drain left the job without a host.
     pub(crate) fn expected_drains(&self, subject: &Subject) -> Periods {
-        self.drained_time(subject, self.enabled(subject).map(|(host, job)| (host, &job.placement)))
+        self.drained_time(subject, self.ever_enabled(subject).map(|(host, job)| (host, &job.placement)))
     }
 
     /// Like [`Self::expected_drains`], but moving a job off a drained host keeps the excuse for the time before the edit.
@@ -119,7 +121,7 @@ impl Availability {
         let former_rules = watch.former_rules.iter().map(|former| (former.until, &former.rule));
         for (until, rule) in former_rules.chain([(NO_END, &watch.rule)]) {
             let placement = rule.placement.clone().unwrap_or_default();
-            let hosts = self.enabled(subject).map(|(host, _)| (host, &*placement));
+            let hosts = self.ever_enabled(subject).map(|(host, _)| (host, &*placement));
             let in_force = Periods::from_iter(Some(from..until));
             drains = drains.union(&self.drained_time(subject, hosts).intersection(&in_force));
             from = until;
@@ -130,7 +132,7 @@ impl Availability {
     /// Returns the time in which a host that its placement admits was in an expected drain, and none could run the job.
     fn drained_time<'a>(&self, subject: &Subject, hosts: impl Iterator<Item = (&'a Member, &'a Placement)>) -> Periods {
         let hosts = Vec::from_iter(hosts.filter(|(host, placement)| placement.admits(&host.name, &host.labels)));
-        let mut drained = hosts.iter().fold(Periods::default(), |all, (host, _)| all.union(&host.expected));
+        let mut drained = Periods::from_iter(hosts.iter().flat_map(|(host, _)| host.expected.iter()));
         for (host, placement) in hosts.iter().filter(|(host, _)| host.has_loaded(subject)) {
             if drained == Periods::default() {
                 break;
@@ -172,9 +174,12 @@ impl Availability {
     }
 
     fn definitions<'a>(&'a self, subject: &Subject) -> impl Iterator<Item = (&'a Member, &'a JobOutline)> {
-        let target = subject.target.as_str();
-        let hosts = self.hosts.iter().filter(move |host| target.is_empty() || host.name.as_str() == target);
-        hosts.filter_map(|host| Some((host, host.jobs.get(&subject.job)?)))
+        definitions_on(&self.hosts, subject)
+    }
+
+    /// Like [`Self::enabled`], but includes the forgotten hosts.
+    fn ever_enabled<'a>(&'a self, subject: &Subject) -> impl Iterator<Item = (&'a Member, &'a JobOutline)> {
+        self.enabled(subject).chain(definitions_on(&self.forgotten, subject).filter(|(_, job)| !job.disabled))
     }
 
     fn enabled<'a>(&'a self, subject: &Subject) -> impl Iterator<Item = (&'a Member, &'a JobOutline)> {
@@ -184,6 +189,12 @@ impl Availability {
     fn eligible<'a>(&'a self, subject: &Subject) -> impl Iterator<Item = &'a Member> {
         self.enabled(subject).filter(|(host, job)| job.placement.admits(&host.name, &host.labels)).map(|(host, _)| host)
     }
+}
+
+fn definitions_on<'a>(hosts: &'a [Member], subject: &Subject) -> impl Iterator<Item = (&'a Member, &'a JobOutline)> {
+    let target = subject.target.as_str();
+    let hosts = hosts.iter().filter(move |host| target.is_empty() || host.name.as_str() == target);
+    hosts.filter_map(|host| Some((host, host.jobs.get(&subject.job)?)))
 }
 
 /// Returns `None` if one of the hosts was available at this time.
@@ -210,18 +221,20 @@ pub(super) async fn read(
     }
     let mut jobs: HashMap<_, _> = backend.host_jobs().await?.0.into_iter().map(|it| (it.host, it.jobs)).collect();
     let records = if drains.is_empty() { DaemonRecords::default() } else { backend.daemon_records().await? };
-    let mut hosts = Vec::new();
-    for row in &backend.read(OPERATION, MEMBERS).rows().await? {
+    let mut availability = Availability { daemons_known_since: records.complete_since, ..Availability::default() };
+    for row in &backend.read(OPERATION, MEMBERS).bind(since).rows().await? {
         let name: HostName = column(row, "name")?;
         let Some(jobs) = jobs.remove(&name) else { continue };
         let absence = column::<Option<DateTime<Utc>>>(row, "absent_since")?.map(|since| since..NO_END);
         let drains = drains.iter().filter(|drain| drain.host == name);
         let daemons = records.daemons.iter().filter(|daemon| daemon.host == name);
-        hosts.push(Member {
+        let source: i32 = column(row, "source")?;
+        let list = if source == 3 { &mut availability.forgotten } else { &mut availability.hosts };
+        list.push(Member {
             labels: labels(row.text("labels")?),
             is_absent: absence.is_some(),
             is_drained: drains.clone().any(|drain| drain.period.end == NO_END),
-            has_left: column::<i32>(row, "source")? == 2,
+            has_left: source > 1,
             unavailable: drains.clone().map(|drain| drain.period.clone()).chain(absence).collect(),
             expected: drains.map(|drain| drain.period.start..drain.expected_until).collect(),
             daemons: daemons.map(|daemon| (lifetime(daemon, records.now), daemon.labels.clone())).collect(),
@@ -229,7 +242,7 @@ pub(super) async fn read(
             name,
         });
     }
-    Ok(Availability { hosts, daemons_known_since: records.complete_since })
+    Ok(availability)
 }
 
 fn lifetime(daemon: &DaemonRecord, now: DateTime<Utc>) -> Period {
@@ -253,14 +266,18 @@ FROM host_drains WHERE drained_to IS NULL OR drained_to > $1",
     )
 });
 
-/// The first row of each name counts. A starting daemon registers its jobs just before its first heartbeat, and must not
-/// seem to have left the cluster in between.
+/// The sources are the daemons, the hosts without one, and the forgotten hosts with a drain since `$1`. The first row of
+/// each name counts. A starting daemon registers its jobs just before its first heartbeat, and must not seem to have left
+/// the cluster in between.
 const MEMBERS: Sql = Sql::Composed(|dialect| {
     format!(
         "SELECT name, labels, CASE WHEN NOT {} THEN seen_at END AS absent_since, 1 AS source, seen_at FROM hosts h
 UNION ALL
 SELECT host, labels, coalesce(stopped_at, seen_at), 2, seen_at FROM host_jobs
 WHERE NOT forgotten AND (stopped_at IS NOT NULL OR seen_at > {})
+UNION ALL
+SELECT host, labels, seen_at, 3, seen_at FROM host_jobs
+WHERE forgotten AND host IN (SELECT host FROM host_drains WHERE drained_to > $1)
 ORDER BY name, source, seen_at DESC",
         host_is_live!(dialect, "h"),
         dialect.plus("cronlatch_now_v1()", "-1 minute")
