@@ -30,10 +30,12 @@ pub struct RegisteredSchedule {
 pub(super) async fn keep(
     backend: &impl Backend,
     (for_fleet, for_hosts): (Vec<&str>, Vec<&str>),
+    newly_per_host: &[&str],
     known_for: Duration,
 ) -> Result<(), StoreError> {
     const OPERATION: &str = "keep the former schedules of jobs";
-    backend.write(OPERATION, KEEP).unprepared().bind(for_fleet).bind(for_hosts).bind(known_for).execute().await
+    let query = backend.write(OPERATION, KEEP).unprepared().bind(for_fleet).bind(for_hosts).bind(known_for);
+    query.bind(newly_per_host).execute().await
 }
 
 /// Reads the schedules of these jobs. With `only_unsettled`, it leaves out the targets for which catch-up has passed
@@ -90,9 +92,18 @@ fn parse(row: &impl Row, name: &'static str, job: &JobName) -> Result<Option<Sch
 
 /// The second part ends the schedule of a watermark that the registration is about to retire, because `run_on` has
 /// changed. A schedule is deleted once the history of its time is.
+///
+/// The first host to load `run_on = "every"` retires the shared watermark, even if it gets no copy of the job. Until some
+/// host has one, each further reload (`$4`) extends the shared schedule, or no target would have the times in between.
 const KEEP: Sql = Sql::Composed(|dialect| {
     let (for_fleet, for_hosts, is_active) = (dialect.in_list("$1"), dialect.in_list("$2"), watermark_is_active!("p"));
     let ended_at = retired_at(dialect);
+    let is_extended = format!(
+        "p.target = '' AND p.job {} AND p.removed_at IS NULL
+  AND NOT EXISTS (SELECT 1 FROM job_progress k WHERE k.job = p.job AND k.target <> '' AND {})",
+        dialect.in_list("$4"),
+        watermark_is_active!("k")
+    );
     let prune = "DELETE FROM former_schedules AS f
 WHERE NOT EXISTS (
     SELECT 1 FROM job_progress p JOIN jobs j ON j.name = p.job
@@ -107,6 +118,7 @@ WHERE p.edited_at IS NOT NULL AND (p.caught_up_through < p.edited_at OR coalesce
 UNION ALL
 SELECT p.job, p.target, p.schedule, p.edited_at, {ended_at} FROM job_progress p
 WHERE {is_active} AND (p.target = '' AND p.job {for_hosts} OR p.target <> '' AND p.job {for_fleet})
+   OR {is_extended}
 ORDER BY 1, 2, 5
 ON CONFLICT DO NOTHING"
     );

@@ -8,7 +8,7 @@ use crate::alert::LoadedJobs;
 use crate::config::{Loaded, ReloadableSettings};
 use crate::events;
 use crate::job::key_hashes::DefinitionVersion;
-use crate::job::{Job, JobName, TypedJob, UndecodableJob};
+use crate::job::{Job, JobName, RunOn, TypedJob, UndecodableJob};
 use crate::store::{DownstreamJob, JobRegistration, WatchedJob};
 use crate::trigger::host::Host;
 use crate::trigger::{RunId, WaitPolicy};
@@ -197,6 +197,14 @@ impl JobSet {
             schedule: job.enabled.then(|| job.schedule.to_stored()),
         };
         self.jobs.values().map(registration).collect()
+    }
+
+    /// Returns the names of the enabled jobs whose `run_on` has changed from `"one"` to `"every"`.
+    pub(crate) fn newly_per_host(&self, old: &Self) -> Vec<&str> {
+        let run_on = |jobs: &Self, name| jobs.enabled(name).map(|job| job.placement.run_on);
+        let has_changed =
+            |name: &_| run_on(old, *name) == Some(RunOn::One) && run_on(self, *name) == Some(RunOn::Every);
+        self.enabled_names().filter(has_changed).map(JobName::as_str).collect()
     }
 
     /// Returns each job with its upstream jobs. A disabled job has none.

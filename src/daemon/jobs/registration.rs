@@ -87,7 +87,8 @@ impl Registrar {
         let is_registered = matches!(occasion, Occasion::Start)
             && extensions.policies().adopt_registered(*instance, &host.name, &registrations).await?;
         if !is_registered {
-            extensions.policies().keep_schedules(&new.definitions(), BootInstant::now().since(since)).await?;
+            let known_for = BootInstant::now().since(since);
+            extensions.policies().keep_schedules(&new.definitions(), &new.newly_per_host(old), known_for).await?;
             self.db.store.register(*instance, &registrations, BootInstant::now().since(since)).await?;
         }
         drop(registrations);

@@ -53,7 +53,13 @@ pub trait Policies: Send + Sync {
     async fn same_host_upstream(&self, job: &JobName) -> Result<Vec<String>, StoreError>;
 
     /// Keeps the schedules that a registration of these jobs would overwrite. They have been loaded for `known_for`.
-    async fn keep_schedules(&self, jobs: &[(&Job, &str)], known_for: Duration) -> Result<(), StoreError>;
+    /// `newly_per_host` names those that had `run_on = "one"` on this host until then.
+    async fn keep_schedules(
+        &self,
+        jobs: &[(&Job, &str)],
+        newly_per_host: &[&str],
+        known_for: Duration,
+    ) -> Result<(), StoreError>;
 
     /// Returns the schedules of these jobs for each target.
     async fn schedules(&self, jobs: &[&str]) -> Result<Vec<RegisteredSchedule>, StoreError>;
@@ -157,13 +163,18 @@ WHERE j.name = $1 AND p.same_host
         self.read("read a job's upstream jobs", SQL).bind(job).map(|row| column(row, "upstream")).await
     }
 
-    async fn keep_schedules(&self, jobs: &[(&Job, &str)], known_for: Duration) -> Result<(), StoreError> {
+    async fn keep_schedules(
+        &self,
+        jobs: &[(&Job, &str)],
+        newly_per_host: &[&str],
+        known_for: Duration,
+    ) -> Result<(), StoreError> {
         let names = |run_on| {
             Vec::from_iter(
                 jobs.iter().filter(|(job, _)| job.placement.run_on == run_on).map(|(job, _)| job.name.as_str()),
             )
         };
-        schedules::keep(self, (names(RunOn::One), names(RunOn::Every)), known_for).await
+        schedules::keep(self, (names(RunOn::One), names(RunOn::Every)), newly_per_host, known_for).await
     }
 
     async fn schedules(&self, jobs: &[&str]) -> Result<Vec<RegisteredSchedule>, StoreError> {
