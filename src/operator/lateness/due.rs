@@ -97,9 +97,10 @@ async fn note_attempts_after_declines(records: &dyn Watches, watches: &mut [Watc
     Ok(())
 }
 
-/// Whether a declined trigger goes to another host, which a host's own copy cannot.
+/// Whether a trigger may have been declined and passed to another host, which a host's own copy cannot be.
 fn is_handed_on(watch: &Watch) -> bool {
-    watch.rule.may_decline && watch.subject.target.as_str().is_empty()
+    let may_decline = watch.rule.may_decline || watch.unsettled_rules().any(|former| former.rule.may_decline);
+    may_decline && watch.subject.target.as_str().is_empty()
 }
 
 pub(super) fn settle(watch: &mut Watch, through: DateTime<Utc>) {
