@@ -24,7 +24,8 @@ const NO_END: DateTime<Utc> = DateTime::<Utc>::MAX_UTC;
 #[derive(Default)]
 pub struct Availability {
     hosts: Vec<Member>,
-    /// The forgotten hosts that had a drain. They only excuse the time before they were forgotten.
+    /// The hosts that have since been forgotten. They count only for the time that drains excuse, and are read only if there
+    /// was a drain.
     forgotten: Vec<Member>,
     /// The time from which [`Member::daemons`] are complete. They are read only if there was a drain.
     daemons_known_since: Option<DateTime<Utc>>,
@@ -221,20 +222,18 @@ pub(super) async fn read(
     }
     let mut jobs: HashMap<_, _> = backend.host_jobs().await?.0.into_iter().map(|it| (it.host, it.jobs)).collect();
     let records = if drains.is_empty() { DaemonRecords::default() } else { backend.daemon_records().await? };
-    let mut availability = Availability { daemons_known_since: records.complete_since, ..Availability::default() };
-    for row in &backend.read(OPERATION, MEMBERS).bind(since).rows().await? {
+    let mut hosts = Vec::new();
+    for row in &backend.read(OPERATION, MEMBERS).rows().await? {
         let name: HostName = column(row, "name")?;
         let Some(jobs) = jobs.remove(&name) else { continue };
         let absence = column::<Option<DateTime<Utc>>>(row, "absent_since")?.map(|since| since..NO_END);
         let drains = drains.iter().filter(|drain| drain.host == name);
         let daemons = records.daemons.iter().filter(|daemon| daemon.host == name);
-        let source: i32 = column(row, "source")?;
-        let list = if source == 3 { &mut availability.forgotten } else { &mut availability.hosts };
-        list.push(Member {
+        hosts.push(Member {
             labels: labels(row.text("labels")?),
             is_absent: absence.is_some(),
             is_drained: drains.clone().any(|drain| drain.period.end == NO_END),
-            has_left: source > 1,
+            has_left: column::<i32>(row, "source")? == 2,
             unavailable: drains.clone().map(|drain| drain.period.clone()).chain(absence).collect(),
             expected: drains.map(|drain| drain.period.start..drain.expected_until).collect(),
             daemons: daemons.map(|daemon| (lifetime(daemon, records.now), daemon.labels.clone())).collect(),
@@ -242,7 +241,44 @@ pub(super) async fn read(
             name,
         });
     }
-    Ok(availability)
+    let forgotten = forgotten_hosts(jobs, &records, &drains, since);
+    Ok(Availability { hosts, forgotten, daemons_known_since: records.complete_since })
+}
+
+/// Returns those of the hosts in `jobs` that have had a daemon or a drain since `since`.
+fn forgotten_hosts(
+    jobs: HashMap<HostName, Arc<JobOutlines>>,
+    records: &DaemonRecords,
+    drains: &[Drain],
+    since: DateTime<Utc>,
+) -> Vec<Member> {
+    let mut daemons_by_host: HashMap<&HostName, Vec<&DaemonRecord>> = HashMap::new();
+    for daemon in &records.daemons {
+        daemons_by_host.entry(&daemon.host).or_default().push(daemon);
+    }
+    let mut forgotten = Vec::new();
+    for (name, jobs) in jobs {
+        let daemons = daemons_by_host.remove(&name).unwrap_or_default();
+        let Some(last) = daemons.iter().max_by_key(|daemon| daemon.seen_at) else { continue };
+        let drains = Vec::from_iter(drains.iter().filter(|drain| drain.host == name));
+        if last.seen_at < since && drains.is_empty() {
+            continue;
+        }
+        let running = Periods::from_iter(daemons.iter().map(|daemon| lifetime(daemon, records.now)));
+        let drained = Periods::from_iter(drains.iter().map(|drain| drain.period.clone()));
+        forgotten.push(Member {
+            name,
+            labels: last.labels.clone(),
+            jobs,
+            is_absent: true,
+            is_drained: false,
+            has_left: true,
+            unavailable: running.gaps_from(DateTime::<Utc>::MIN_UTC).union(&drained),
+            expected: drains.iter().map(|drain| drain.period.start..drain.expected_until).collect(),
+            daemons: daemons.iter().map(|daemon| (lifetime(daemon, records.now), daemon.labels.clone())).collect(),
+        });
+    }
+    forgotten
 }
 
 fn lifetime(daemon: &DaemonRecord, now: DateTime<Utc>) -> Period {
@@ -266,18 +302,14 @@ FROM host_drains WHERE drained_to IS NULL OR drained_to > $1",
     )
 });
 
-/// The sources are the daemons, the hosts without one, and the forgotten hosts with a drain since `$1`. The first row of
-/// each name counts. A starting daemon registers its jobs just before its first heartbeat, and must not seem to have left
-/// the cluster in between.
+/// The first row of each name counts. A starting daemon registers its jobs just before its first heartbeat, and must not
+/// seem to have left the cluster in between.
 const MEMBERS: Sql = Sql::Composed(|dialect| {
     format!(
         "SELECT name, labels, CASE WHEN NOT {} THEN seen_at END AS absent_since, 1 AS source, seen_at FROM hosts h
 UNION ALL
 SELECT host, labels, coalesce(stopped_at, seen_at), 2, seen_at FROM host_jobs
 WHERE NOT forgotten AND (stopped_at IS NOT NULL OR seen_at > {})
-UNION ALL
-SELECT host, labels, seen_at, 3, seen_at FROM host_jobs
-WHERE forgotten AND host IN (SELECT host FROM host_drains WHERE drained_to > $1)
 ORDER BY name, source, seen_at DESC",
         host_is_live!(dialect, "h"),
         dialect.plus("cronlatch_now_v1()", "-1 minute")
