@@ -95,6 +95,7 @@ fn parse(row: &impl Row, name: &'static str, job: &JobName) -> Result<Option<Sch
 ///
 /// The first host to load `run_on = "every"` retires the shared watermark, even if it gets no copy of the job. Until some
 /// host has one, each further reload (`$4`) extends the shared schedule, or no target would have the times in between.
+/// A host that restarts with the new definition does not know its former one, and leaves those times unrecorded.
 const KEEP: Sql = Sql::Composed(|dialect| {
     let (for_fleet, for_hosts, is_active) = (dialect.in_list("$1"), dialect.in_list("$2"), watermark_is_active!("p"));
     let ended_at = retired_at(dialect);

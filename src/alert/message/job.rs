@@ -186,6 +186,8 @@ impl Alert {
         alert.followed_by(next_step::cancel_if_hung(&hung.run))
     }
 
+    /// If a late job is removed and added again while an unreachable host still has it, its incident closes but its due
+    /// time stays. The next `late` then repeats the ID of the first.
     pub(crate) fn late(late: &LateJob, last_success: Option<DateTime<Utc>>) -> Self {
         let (since, last_success) = (timestamp(late.due_at), last_success.map(timestamp));
         let payload = json!({
