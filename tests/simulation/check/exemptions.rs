@@ -19,7 +19,7 @@
 use serde_json::Value;
 
 use super::definition::{DAY, WEEK, parse_duration};
-use super::lateness::Bound::Possible;
+use super::lateness::Bound::{Certain, Possible};
 use super::lateness::Subject;
 use super::model::{GRACE, Model, lock_of};
 use super::outcome::Outcome;
@@ -89,6 +89,12 @@ impl Model<'_> {
         let is_exceeded = |job: &Job| job.text("catch_up") == "all" && job.number("catch_up_max_runs", 10) <= ahead;
         let chain = Subject { model: self, job: &row.job, target: &row.target }.chain();
         chain.iter().any(|it| self.ever(it.job, row.created, row.ended(), is_exceeded))
+    }
+
+    /// Rule 1 both forbids skipping a run downstream of a late run and bounds queues. `docs/internals/run-rules.md` puts
+    /// the first before the second, so such runs can pile up until their deadline of seven days.
+    pub fn is_bounded_only_by_its_deadline(&self, row: &Row) -> bool {
+        row.kind == "after" && self.root(row).kind == "catch_up" && self.is_owed(row)
     }
 
     /// Rule 1: whether a run may have become owed in a way that its record does not show. It follows a manual rerun, or
@@ -180,6 +186,31 @@ impl Model<'_> {
         self.rows().any(|it| {
             it.id != row.id && it.lock == row.lock && it.claimed.is_some() && just_before.contains(&it.ended())
         })
+    }
+
+    /// `docs/schedules.md`: whether any host may have got a run because another waiting run took the lock just before it.
+    /// The other hosts wait anew only if a poll shows a change, and that turn can fall between two polls.
+    pub fn may_be_granted_behind_waiter(&self, row: &Row) -> bool {
+        let claimed = row.waited_until();
+        let just_before = row.created.max(claimed - 3 * SECOND / 2)..=claimed;
+        self.rows().any(|it| {
+            it.id != row.id
+                && lock_of(&it.lock) == lock_of(&row.lock)
+                && it.created <= row.created
+                && it.claimed.is_some_and(|at| just_before.contains(&at))
+        })
+    }
+
+    /// Rule 3: whether a run may have had no place in its lock's queue at this time, because a window or a planned pause
+    /// held it. It gets its place back in the first poll after that.
+    pub fn may_be_held_out_of_queue(&self, row: &Row, at: Time) -> bool {
+        self.was(&row.job, State::Held, at - 2 * SECOND, at)
+    }
+
+    /// Alert rule 5: whether a success does not end the problem of an `on_stop_failed` alert about this run. An offline run
+    /// starts although the `on_stop` is still owed.
+    pub fn succeeded_before_cleanup(&self, success: &Row, run: &str) -> bool {
+        self.may_be_offline_run(success) && success.ended() < self.cleaned_at(run, |_| true)
     }
 
     /// `docs/jobs.md`: whether another host may run this `on_stop` despite `on_lease_lost = "continue"`. The run's own host
@@ -400,6 +431,17 @@ impl Subject<'_> {
     /// invalid. The host sends `config_invalid` instead.
     pub fn unknown_to_new_host(&self) -> Spans {
         self.when(Possible, |job| !self.target.is_empty() && job.has("_invalid"))
+    }
+
+    /// Alert rule 3: the absences of a copy's host that certainly do not count toward a due time's limit. `host_down`
+    /// replaces `late` only if the host is away when the copy could be late. A shorter absence is no excuse of alert rule 4.
+    /// This only allows an alert.
+    pub fn lasting_absences(&self, waiting: &Spans) -> Spans {
+        let limit = |job: &Job| job.late_after().min(job.start_deadline() + job.splay());
+        let first_check =
+            waiting.next(0) + self.model.definitions(self.job).map(|(_, _, job)| limit(job)).min().unwrap();
+        let is_over_in_time = |(_, to): &(Time, Time)| *to < first_check;
+        self.left_to_host_down(Certain).iter().filter(|absence| !is_over_in_time(absence)).collect()
     }
 
     /// Alert rule 1: whether a run may count as a holder of `lock`, because both its job and this one have exchanged the

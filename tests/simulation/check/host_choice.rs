@@ -42,7 +42,8 @@ fn choice<'a>(model: &Model<'a>, row: &Row) -> Option<(&'a Job, Vec<&'a str>)> {
             && it.created < claimed
             && claimed <= it.waited_until()
     };
-    (model.is_calm(from, claimed) && !model.rows().any(is_rival) && !model.may_be_granted_while_queueing(row))
+    let is_race = model.may_be_granted_while_queueing(row) || model.may_be_granted_behind_waiter(row);
+    (model.is_calm(from, claimed) && !model.rows().any(is_rival) && !is_race)
         .then(|| (job, model.hosts().filter(is_available).collect()))
 }
 

@@ -46,8 +46,10 @@ fn run_incidents(model: &Model<'_>) {
         }
         let over = rows().find(|row| row.id == alert.text("id")).map_or(0, Row::ended).max(alert.received);
         let is_muted = |row: &Row| model.was(&row.job, State::Muted, row.waited_until(), row.ended() + GRACE);
-        let success =
-            rows().filter(|row| row.waited_until() > over && is_clean(row) && !is_muted(row)).map(Row::ended).min();
+        let leaves_open =
+            |row: &Row| alert.event == "on_stop_failed" && model.succeeded_before_cleanup(row, alert.text("id"));
+        let successes = rows().filter(|row| row.waited_until() > over && is_clean(row) && !is_muted(row));
+        let success = successes.filter(|row| !leaves_open(row)).map(Row::ended).min();
         let next = problems().map(|it| it.received).find(|time| *time > alert.received);
         require_closed(model, alert.incident, Spans::between(success.unwrap_or(NEVER), next.unwrap_or(NEVER)));
     }

@@ -100,9 +100,11 @@ impl Subject<'_> {
     /// Returns when the job was late, leaving out excused time.
     pub fn late(&self, bound: Bound) -> Spans {
         let unwatched = self.unwatched(bound.opposite());
-        let excused = self.excused(bound.opposite()) | self.left_to_host_down(bound.opposite());
-        let excused =
-            if bound == Certain { excused | self.required_host_drained() | self.before_resuming() } else { excused };
+        let mut excused = self.excused(bound.opposite());
+        if bound == Certain {
+            excused =
+                excused | self.left_to_host_down(Possible) | self.required_host_drained() | self.before_resuming();
+        }
         let (held, without_host) = (self.lock_held(bound.opposite()), self.without_host(bound));
         let paused = self.model.during(self.job, &[State::Paused]);
         let endings = if bound == Certain { unwatched.clone() | self.recoveries() } else { Spans::default() };
@@ -116,7 +118,8 @@ impl Subject<'_> {
             let end = self.next_start(earliest, bound).min(endings.next(earliest));
             let waiting = Spans::between(bound.pick(latest, earliest - SECOND), end.min(cancelled));
             let held = held.clone() & waiting.clone();
-            let counted = waiting - excused.clone() - (Spans::between(0, held.reaches(DAY)) & held);
+            let absent = if bound == Possible { self.lasting_absences(&waiting) } else { Spans::default() };
+            let counted = waiting - excused.clone() - absent - (Spans::between(0, held.reaches(DAY)) & held);
             let limit = |of: fn(&Job) -> Time| {
                 let limits = || self.model.files(earliest, end).map(|files| of(&files.jobs[self.job]));
                 bound.pick(limits().max(), limits().min()).unwrap()

@@ -14,6 +14,7 @@ pub const CHECKS: &[Check] = &[steady_state, retries_block, backfills_keep_overl
 const FLUCTUATION: usize = 2;
 
 /// If nothing has changed for an hour, no job has many more runs waiting in its last quarter than in its first half.
+/// The load changes once more when a backfill's delays have been worked off, which can add the third quarter to that half.
 fn steady_state(model: &Model<'_>) {
     let steps = model.scenario.steps.iter().filter(|step| !matches!(step.action, Action::Wait { .. }));
     let changes = model.trace.periods.iter().flat_map(|it| [it.from, it.to]).filter(|at| *at < model.trace.healed);
@@ -23,18 +24,27 @@ fn steady_state(model: &Model<'_>) {
     if length < HOUR {
         return;
     }
+    let last_quarter = from + length * 3 / 4;
+    let settled = (end_of_backfill_delays(model) + HOUR / 2).clamp(from + length / 2, last_quarter);
     for (job, target) in model.subjects() {
-        let rows = Vec::from_iter(model.rows().filter(|row| row.job == job && row.target == target));
+        let rows = model.rows().filter(|row| row.job == job && row.target == target);
+        let rows = Vec::from_iter(rows.filter(|row| !model.is_bounded_only_by_its_deadline(row)));
         let waiting_at = |time| rows.iter().filter(|row| row.created <= time && time < row.waited_until()).count();
         let peak = |from: Time, to: Time| {
             let arrivals = rows.iter().map(|row| row.created).filter(|time| (from..to).contains(time));
             arrivals.chain([from]).map(waiting_at).max().unwrap_or(0)
         };
-        let (early, late) = (peak(from, from + length / 2), peak(from + length * 3 / 4, from + length));
+        let (early, late) = (peak(from, settled), peak(last_quarter, from + length));
         if late > early + FLUCTUATION {
             model.report("queue_grows", format!("{job} {target} had {early} waiting runs, and later {late}"));
         }
     }
+}
+
+/// Returns when the last run ended that a backfill can have held up, which it does until an hour after its own last run.
+fn end_of_backfill_delays(model: &Model<'_>) -> Time {
+    let Some(end) = model.rows().filter(|row| model.is_of_backfill(row)).map(Row::ended).max() else { return 0 };
+    model.rows().filter(|row| row.at <= end + HOUR).map(Row::ended).max().unwrap()
 }
 
 /// A perishable run does not start while a retry of its job waits.

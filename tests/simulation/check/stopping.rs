@@ -44,7 +44,7 @@ impl<'a> Model<'a> {
     }
 
     /// Returns when the operator cleared the run's cleanup, or one of these `on_stop` commands first succeeded.
-    fn cleaned_at(&self, run: &str, counts: impl Fn(&OnStop) -> bool) -> Time {
+    pub fn cleaned_at(&self, run: &str, counts: impl Fn(&OnStop) -> bool) -> Time {
         let clears = self.trace.clears.iter().filter(|(_, of)| of == run).map(|(time, _)| *time);
         let successes = self.stops(run).filter(|stop| stop.succeeded() && counts(stop)).map(|stop| stop.process.end);
         clears.chain(successes).min().unwrap_or(NEVER)
