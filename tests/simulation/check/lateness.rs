@@ -141,7 +141,9 @@ impl Subject<'_> {
     /// A success ends the lateness of its job, even if the run began before the due time.
     fn recoveries(&self) -> Spans {
         let (late, successes) = (self.late(Possible), self.rows().filter(|row| row.state == "succeeded"));
-        successes.map(Row::ended).filter(|time| late.contains(*time)).map(|time| (time, time + 1)).collect()
+        // A run that may decline can count as a start only at its end, so the lateness lasts until just then.
+        let ends = successes.map(Row::ended).filter(|time| late.touches(*time - 1, *time));
+        ends.map(|time| (time, time + 1)).collect()
     }
 
     fn next_start(&self, time: Time, bound: Bound) -> Time {
