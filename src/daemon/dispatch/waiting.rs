@@ -81,7 +81,16 @@ struct PollState {
     /// Those of them that have a waiting retry, which blocks their perishable runs.
     retrying: BTreeSet<JobName>,
     /// How many slots of their locks were held, and when. Read only if the poll needs it.
-    held: Option<(BootInstant, HashMap<JobName, usize>)>,
+    held: Option<(BootInstant, HashMap<Resource, usize>)>,
+}
+
+impl PollState {
+    /// Adds this host's own grant to the reading, for the runs behind it.
+    fn count_as_held(&mut self, lock: &Resource) {
+        if let Some((_, held)) = &mut self.held {
+            *held.entry(lock.clone()).or_default() += 1;
+        }
+    }
 }
 
 /// What one poll has learned about the locks so far.
@@ -255,7 +264,10 @@ impl WaitingRuns {
                 continue;
             };
             match self.consider(run, job, &lock, &mut round, state).await {
-                Ok(true) => survey.granted(&lock),
+                Ok(true) => {
+                    survey.granted(&lock);
+                    state.count_as_held(&lock);
+                }
                 Ok(false) => {}
                 // One error may concern only its run; a second one points to the database.
                 Err(error) if result.is_err() => return Err(error),
@@ -362,14 +374,15 @@ impl WaitingRuns {
 
     /// Asks for all listed jobs at once, because the poll considers their runs one after another.
     async fn held_slots(&self, job: &TypedJob, state: &mut PollState) -> usize {
+        let host = &self.ctx.host.name;
         if state.held.as_ref().is_none_or(|(read_at, _)| (*read_at + HELD_LIFETIME).has_passed()) {
             let jobs = self.jobs.current();
             let listed = Vec::from_iter(state.listed.iter().filter_map(|name| jobs.enabled(name)));
             let answers = join_all(listed.iter().map(|job| self.admission.held_slots(job))).await;
-            let held = listed.iter().zip(answers).map(|(job, count)| (job.name.clone(), count));
+            let held = listed.iter().zip(answers).map(|(job, count)| (job.resource_on(host), count));
             state.held = Some((BootInstant::now(), held.collect()));
         }
-        state.held.as_ref().and_then(|(_, held)| held.get(&job.name).copied()).unwrap_or(0)
+        state.held.as_ref().and_then(|(_, held)| held.get(&job.resource_on(host)).copied()).unwrap_or(0)
     }
 
     fn is_winding_down(&self) -> bool {

@@ -188,13 +188,13 @@ impl Model<'_> {
         })
     }
 
-    /// `docs/schedules.md`: whether any host may have got a run because another waiting run took the lock just before it.
-    /// The other hosts wait anew only if a poll shows a change, and that turn can fall between two polls.
+    /// `docs/schedules.md`: whether any host may have got a run because another waiting run took the lock on another host
+    /// just before it. A host waits anew only if a poll shows a change, and that turn can fall between two polls.
     pub fn may_be_granted_behind_waiter(&self, row: &Row) -> bool {
         let claimed = row.waited_until();
         let just_before = row.created.max(claimed - 3 * SECOND / 2)..=claimed;
         self.rows().any(|it| {
-            it.id != row.id
+            it.host != row.host
                 && lock_of(&it.lock) == lock_of(&row.lock)
                 && it.created <= row.created
                 && it.claimed.is_some_and(|at| just_before.contains(&at))
