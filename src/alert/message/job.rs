@@ -186,8 +186,6 @@ impl Alert {
         alert.followed_by(next_step::cancel_if_hung(&hung.run))
     }
 
-    /// If a late job is removed and added again while an unreachable host still has it, its incident closes but its due
-    /// time stays. The next `late` then repeats the ID of the first.
     pub(crate) fn late(late: &LateJob, last_success: Option<DateTime<Utc>>) -> Self {
         let (since, last_success) = (timestamp(late.due_at), last_success.map(timestamp));
         let payload = json!({
@@ -198,8 +196,11 @@ impl Alert {
             "last_success_at": last_success,
             "silent_since": since,
         });
-        let subject = json!([since, last_success]).to_string();
-        Self::new(AlertEvent::Late, &late.subject.target, &subject, late.sentence(), payload)
+        let subject = match late.closed_at {
+            None => json!([since, last_success]),
+            Some(closed_at) => json!([since, last_success, timestamp(closed_at)]),
+        };
+        Self::new(AlertEvent::Late, &late.subject.target, &subject.to_string(), late.sentence(), payload)
     }
 
     pub(crate) fn silence(silence: &Silence, due: SilenceAlert) -> Self {

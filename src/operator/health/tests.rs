@@ -196,7 +196,8 @@ fn a_stopped_host_is_a_problem_only_while_a_watched_job_needs_it() {
 fn a_disabled_job_is_shown_as_late_while_a_stopped_host_has_it_enabled() {
     let mut cluster = Cluster::with(JobOutline { disabled: true, ..JobOutline::default() });
     let subject = Subject::new("job", &Target::fleet());
-    cluster.inputs.late.push(LateJob { subject, due_at: ago(HOUR), cause: "No host can run it".to_owned() });
+    let cause = "No host can run it".to_owned();
+    cluster.inputs.late.push(LateJob { subject, due_at: ago(HOUR), closed_at: None, cause });
     assert_eq!(cluster.kinds(), []);
     cluster
         .inputs

@@ -40,13 +40,16 @@ const START_RECORDED_WITHIN: TimeDelta = TimeDelta::seconds(2);
 pub(crate) struct LateJob {
     pub subject: Subject,
     pub due_at: DateTime<Utc>,
+    /// When an earlier incident about this due time was closed, for example because the job was briefly removed.
+    pub closed_at: Option<DateTime<Utc>>,
     pub(super) cause: String,
 }
 
 impl LateJob {
     fn of(watch: &Watch) -> Option<Self> {
-        let due = watch.late_since.and(watch.due)?;
-        Some(Self { subject: watch.subject.clone(), due_at: due.at, cause: watch.cause.clone() })
+        let (late_since, due) = watch.late_since.zip(watch.due)?;
+        let closed_at = watch.counted_from.filter(|at| *at > late_since);
+        Some(Self { subject: watch.subject.clone(), due_at: due.at, closed_at, cause: watch.cause.clone() })
     }
 
     /// States the problem and its cause, without a final period.

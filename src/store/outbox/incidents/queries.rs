@@ -79,7 +79,7 @@ impl<B: Backend> Incidents for B {
     }
 
     async fn reset_reported(&self, job: &str, target: &Target) -> Result<(), StoreError> {
-        for sql in [RESET_FAILURES, RESET_OVERDUE] {
+        for sql in [RESET_FAILURES, RESET_OVERDUE, RESET_LATE] {
             self.write("reset a job's alerts", sql).bind(job).bind(target).execute().await?;
         }
         Ok(())
@@ -261,6 +261,12 @@ const RESET_FAILURES: Sql = Sql::Same(
 const RESET_OVERDUE: Sql = Sql::Same(
     "UPDATE silences SET told_for = NULL, watched_since = cronlatch_now_v1()
 WHERE job = $1 AND target = $2 AND told_for IS NOT NULL",
+);
+
+/// The job stays late. The time gives a second alert for the same due time another ID.
+const RESET_LATE: Sql = Sql::Same(
+    "UPDATE start_watches SET counted_from = cronlatch_now_v1(), revision = revision + 1
+WHERE job = $1 AND target = $2 AND late_since IS NOT NULL",
 );
 
 const LOADED_AMONG: Sql = Sql::Composed(|dialect| {
