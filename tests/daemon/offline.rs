@@ -178,6 +178,39 @@ fn a_restarted_daemon_continues_offline_and_records_its_predecessors_runs() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
+fn a_daemon_that_has_never_reached_the_database_applies_a_reload() {
+    let mut fleet = Fleet::new();
+    let database = Database::postgres();
+    let proxy = Proxy::to_port(Cluster::shared().port());
+    proxy.set(Mode::Reset);
+    let with_job = |name: &str| {
+        let schedule = Schedule::new(&fleet, &database).url(proxy.url(database.url()));
+        schedule.job(name, EVERY_SECOND, &short(&fleet), &OFFLINE).on("a")
+    };
+    let (before, after) = (with_job("removed"), with_job("added"));
+    fleet.configure("a", &before);
+    fleet.launch("a");
+    eventually("an offline run starts", WAIT_TIMEOUT, || !offline_starts(&fleet).is_empty());
+
+    fleet.configure("a", &after);
+    fleet["a"].signal(Signal::HUP);
+
+    let times_of =
+        |job: &str| Vec::from_iter(offline_starts(&fleet).iter().filter(|it| it.job == job).map(scheduled_time));
+    eventually("the added job runs offline", WAIT_TIMEOUT, || times_of("added").len() >= 3);
+    assert!(times_of("removed").iter().max() <= times_of("added").iter().min());
+    assert!(fleet["a"].log().events("daemon.started").is_empty());
+    proxy.set(Mode::Ok);
+    fleet["a"].wait_for_event("daemon.started", |_| true);
+    let last = scheduled_time(offline_starts(&fleet).last().unwrap());
+    database.wait_for_run("added", "runs normally", |run| run.scheduled_at > last && run.is_final());
+    wait_until_recorded(&fleet, &database);
+    fleet.drain(WAIT_TIMEOUT);
+    assert_recorded(&fleet, &database);
+}
+
+#[test]
 fn jobs_run_offline_behind_a_stalled_sqlite_writer() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());

@@ -129,24 +129,36 @@ impl Registrar {
         Ok(())
     }
 
+    /// Applies or refuses a reload before the first registration, as if the daemon had started with these jobs.
+    pub(crate) fn reload_before_start(&self, mut new: Arc<JobSet>) {
+        if !is_refused(&new) {
+            self.make_current(&mut new);
+            self.jobs.set_registered(new);
+        }
+    }
+
+    /// Returns the previous jobs.
+    fn make_current(&self, new: &mut Arc<JobSet>) -> Arc<JobSet> {
+        JobSet::follow_cluster_rules(new);
+        events::set_metric_jobs(new.names());
+        let old = self.jobs.replace(new);
+        events::jobs_reloaded(new.len(), &new.digest, &describe_reload(&old, new));
+        old
+    }
+
     /// Applies or refuses reloads and calls `on_done` after each. A reload takes effect at once, even if the database is
     /// unreachable and earlier ones are still waiting to be registered.
     pub(crate) async fn apply_reloads(&self, reloads: &mut mpsc::Receiver<Arc<JobSet>>, on_done: impl Fn()) {
         let (applied, mut unregistered) = mpsc::unbounded_channel();
         let apply = async {
             while let Some(mut new) = reloads.recv().await {
-                let problems = new.report_undecodable();
-                if problems > 0 {
-                    events::daemon_reload_refused(problems);
+                if is_refused(&new) {
                     on_done();
                     continue;
                 }
                 // An upgrade waits for this guard, so it cannot start before the reload is registered.
                 let work = self.ctx.handover.begin_work().await;
-                JobSet::follow_cluster_rules(&mut new);
-                events::set_metric_jobs(new.names());
-                let old = self.jobs.replace(&new);
-                events::jobs_reloaded(new.len(), &new.digest, &describe_reload(&old, &new));
+                let old = self.make_current(&mut new);
                 on_done();
                 // The receiver lives as long as this future.
                 applied.send((new, old, BootInstant::now(), work)).ok();
@@ -183,4 +195,13 @@ impl Registrar {
             self.ctx.wakeups.catch_up.request_all(new.enabled_names());
         }
     }
+}
+
+/// Logs why the jobs of a reload cannot be used, if they cannot.
+fn is_refused(jobs: &JobSet) -> bool {
+    let problems = jobs.report_undecodable();
+    if problems > 0 {
+        events::daemon_reload_refused(problems);
+    }
+    problems > 0
 }

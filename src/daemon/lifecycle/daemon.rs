@@ -145,7 +145,7 @@ impl Daemon {
         self,
         mut control: mpsc::Receiver<ControlMessage>,
         mut reloads: mpsc::Receiver<Arc<JobSet>>,
-        switches: mpsc::Receiver<tasks::SwitchRequest>,
+        mut switches: mpsc::Receiver<tasks::SwitchRequest>,
     ) -> Result<DaemonExit, DaemonError> {
         let Self { parts, mut renewer, inherited } = self;
         // Tasks of their own, which also run while inherited and offline runs do and the daemon is not connected.
@@ -155,7 +155,9 @@ impl Daemon {
         background.spawn(report_own_health(parts.status.clone(), started));
         let mut shutdown = Shutdown::new(&parts.ctx, &parts.slots, &parts.status, &mut control);
         let connected = tokio::select! {
-            connected = startup::connect(&parts) => connected.map(Some).map_err(DaemonError::from),
+            connected = startup::connect(&parts, &mut reloads, &mut switches) => {
+                connected.map(Some).map_err(DaemonError::from)
+            }
             error = essential_task_exited(&parts, &mut renewer) => Err(error),
             () = shutdown.until_requested() => Ok(None),
         };

@@ -1,16 +1,20 @@
 //! Connects to the database, migrates it, registers the jobs and sends the first heartbeat.
 
 use std::convert::Infallible;
+use std::future::pending;
+use std::sync::Arc;
 use std::time::Duration;
 
 use chrono::{DateTime, Utc};
+use tokio::sync::mpsc;
 use tokio::time::{sleep, timeout};
 
 use super::components::Components;
 use super::handover::SchedulingState;
 use super::shutdown::{EXTENSION, EXTENSION_INTERVAL};
+use super::tasks::SwitchRequest;
 use crate::clock::{Backoff, BootInstant};
-use crate::daemon::jobs::Occasion;
+use crate::daemon::jobs::{JobSet, Occasion};
 use crate::daemon::membership::HeartbeatReply;
 use crate::daemon::monitoring::SystemdNotifier;
 use crate::events;
@@ -32,7 +36,11 @@ pub(super) struct Start {
 }
 
 /// Retries until the daemon is connected or meets a permanent error. Meanwhile it runs the jobs that may run offline.
-pub(super) async fn connect(parts: &Components) -> Result<Connected, StoreError> {
+pub(super) async fn connect(
+    parts: &Components,
+    reloads: &mut mpsc::Receiver<Arc<JobSet>>,
+    switches: &mut mpsc::Receiver<SwitchRequest>,
+) -> Result<Connected, StoreError> {
     let run_offline = async {
         timeout(OFFLINE_AFTER, parts.db.health.until_unreachable()).await.ok();
         parts.scheduler.run_offline(|due| parts.dispatcher.dispatch_offline(due)).await
@@ -43,14 +51,18 @@ pub(super) async fn connect(parts: &Components) -> Result<Connected, StoreError>
         parts.send_alerts().await
     };
     tokio::select! {
-        connected = connect_with_retries(parts) => connected,
+        connected = connect_with_retries(parts, reloads, switches) => connected,
         never = alert_during_halt => match never {},
         never = run_offline => match never {},
         never = parts.db.health.log_reminders() => match never {},
     }
 }
 
-async fn connect_with_retries(parts: &Components) -> Result<Connected, StoreError> {
+async fn connect_with_retries(
+    parts: &Components,
+    reloads: &mut mpsc::Receiver<Arc<JobSet>>,
+    switches: &mut mpsc::Receiver<SwitchRequest>,
+) -> Result<Connected, StoreError> {
     let (status, systemd) = (&parts.status, &parts.status.systemd);
     parts.runner.alone.load_run_files().await;
     let mut backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(5));
@@ -72,7 +84,32 @@ async fn connect_with_retries(parts: &Components) -> Result<Connected, StoreErro
         }
         // An outage must neither block `systemctl start` and the boot nor use up systemd's start limit.
         systemd.ready();
-        sleep(backoff.next_jittered()).await;
+        // Once a registration has begun, a reload waits for the start, so that its new jobs miss no earlier times.
+        tokio::select! {
+            biased;
+            never = serve_reloads(parts, reloads, switches), if registered_at.is_none() => match never {},
+            () = sleep(backoff.next_jittered()) => {}
+        }
+    }
+}
+
+/// New jobs apply at once, which matters to those that run offline. New settings need the database. Cancel safe.
+async fn serve_reloads(
+    parts: &Components,
+    reloads: &mut mpsc::Receiver<Arc<JobSet>>,
+    switches: &mut mpsc::Receiver<SwitchRequest>,
+) -> Infallible {
+    loop {
+        tokio::select! {
+            Some(jobs) = reloads.recv() => {
+                parts.registrar.reload_before_start(jobs);
+                parts.status.systemd.ready();
+            }
+            Some(request) = switches.recv() => {
+                request.send("the daemon has not connected to the database yet".to_owned()).unwrap_or_default();
+            }
+            else => pending().await,
+        }
     }
 }
 

@@ -110,13 +110,18 @@ impl Scheduler {
 
     /// Schedules only the jobs that may run offline, while a starting daemon cannot reach the database. Cancel safe.
     pub(crate) async fn run_offline(&self, dispatch: impl Fn(DueTrigger)) -> Infallible {
-        let mut jobs = self.jobs.borrow().runnable_on(&self.ctx.host);
-        jobs.retain(|job| job.may_run_offline());
-        let mut ticker = Ticker::new(jobs, self.ctx.clock.now());
+        let Context { host, clock, .. } = &*self.ctx;
+        let offline =
+            |jobs: &JobSet| Vec::from_iter(jobs.runnable_on(host).into_iter().filter(|job| job.may_run_offline()));
+        let mut jobs = self.jobs.clone();
+        let mut ticker = Ticker::new(offline(&jobs.borrow_and_update()), clock.now());
         loop {
-            ticker.advance(self.ctx.clock.now()).due.into_iter().for_each(&dispatch);
+            ticker.advance(clock.now()).due.into_iter().for_each(&dispatch);
             *self.dispatched_through.lock() = ticker.dispatched_through();
-            tokio::time::sleep(self.sleep_until(ticker.next_due())).await;
+            tokio::select! {
+                () = tokio::time::sleep(self.sleep_until(ticker.next_due())) => {}
+                Ok(()) = jobs.changed() => ticker.reload(offline(&jobs.borrow_and_update()), clock.now()),
+            }
         }
     }
 

@@ -18,7 +18,7 @@ use crate::events;
 use crate::operator::load_record::LoadRecord;
 use crate::shim;
 
-/// A daemon takes new jobs at once, unless it is still connecting.
+/// A daemon takes new jobs at once, unless it is in the middle of its start, as during a migration.
 const STARTUP_WAIT: Duration = Duration::from_secs(5);
 
 /// The result of the latest load. It outlives a daemon, so that reloads still apply after a handover in this process.
