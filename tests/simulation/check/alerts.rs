@@ -79,7 +79,9 @@ fn failures(model: &Model<'_>) {
                     *event == "failure" && *time >= began && (is_of_series || is_merged || is_overtaken)
                 });
             let end = if series[series.len() - 1].verdict == Verdict::Success { since } else { model.now };
-            if is_delivered && !is_reported && !model.is_withheld(subject, first.ended..last.ended, end) {
+            let is_withheld = model.is_withheld(subject, first.ended..last.ended, end)
+                || model.is_replaced_in_mute(subject, last.ended, "overdue");
+            if is_delivered && !is_reported && !is_withheld {
                 model.report("no_failure_alert", format!("no alert for {job}@{} {target}", clock(last.time)));
             }
         }
@@ -218,14 +220,17 @@ fn missing_overdue(model: &Model<'_>) {
             let Some(definition) = model.stable(job, since, until) else { continue };
             let Some(limit) = definition.duration("alert_if_no_success") else { continue };
             let counted = counted_time(subject, Possible, since, until);
-            let overdue = Spans::between(counted.reaches(limit), until) & counted & model.watched();
+            let overdue_at = counted.reaches(limit);
+            let overdue = Spans::between(overdue_at, until) & counted & model.watched();
             let dead = subject.left_to_host_down(Possible) - model.during(target, &[State::Stopped]);
             let reportable = overdue - dead - model.during(job, &[State::Muted]);
             let Some((from, _)) = reportable.first_longer_than(model.time_to_notice()) else { continue };
             let is_reported = |(time, event, _): &(Time, &str, _)| {
                 *event == "overdue" && (since..=from + model.time_to_notice()).contains(time)
             };
-            if subject.is_defined_by(definition) && !alerts(model, job, target).iter().any(is_reported) {
+            let is_replaced = model.is_replaced_in_mute(subject, overdue_at, "failure");
+            if subject.is_defined_by(definition) && !alerts(model, job, target).iter().any(is_reported) && !is_replaced
+            {
                 model.report(
                     "no_overdue_alert",
                     format!("{job} {target} had no success from {} to {}", clock(since), clock(from)),

@@ -42,7 +42,9 @@ fn records(model: &Model<'_>) {
 
 fn no_second_offer(model: &Model<'_>) {
     for (row, declined_by) in handed_on(model) {
-        if model.execution(row).is_some_and(|it| declined_by.contains(&it.host.as_str())) {
+        if model.execution(row).is_some_and(|it| declined_by.contains(&it.host.as_str()))
+            && !model.may_be_unaware_of_decline(row)
+        {
             model.report("offered_again", format!("{} ran on a host that had declined", row.name()));
         }
     }
@@ -76,6 +78,7 @@ fn promptness(model: &Model<'_>) {
             && model.holders(&row.lock, from + SECOND, to).next().is_none()
             && !model.rows().any(is_open)
             && !model.may_wait_for_cleanup(row, from, to)
+            && !model.is_held_by_blackout(row, to)
         {
             model.report("slow_hand_on", format!("{} waited although nothing was in its way", row.name()));
         }

@@ -90,7 +90,9 @@ fn is_blocked(model: &Model<'_>, row: &Row) -> bool {
         }
         let previous = model.attempts(it).iter().find(|earlier| earlier.attempt + 1 == it.attempt);
         previous.and_then(|earlier| model.execution(earlier)).is_some_and(|process| {
-            let fault = model.during(&process.host, &[State::Cut, State::Down]).next(it.inserted);
+            let faults =
+                model.during(&process.host, &[State::Cut, State::Down]) | model.during("", &[State::Suspended]);
+            let fault = faults.next(it.inserted);
             let ttl = process.definition.duration("ttl").unwrap_or(180 * SECOND);
             let job = &process.definition;
             let given_up = it.inserted + job.longest_retry_delay(it.attempt) + job.start_deadline();

@@ -23,6 +23,7 @@ use super::lateness::Bound::{Certain, Possible};
 use super::lateness::Subject;
 use super::model::{GRACE, Model, lock_of};
 use super::outcome::Outcome;
+use super::receiver::job_incident;
 use super::spans::Spans;
 use crate::simulation::runtime::Time;
 use crate::simulation::scenario::{Job, SECOND, parse_time};
@@ -110,10 +111,19 @@ impl Model<'_> {
         !self.always(job, self.now, self.now, |job| self.remaining_hosts().any(|host| may_take(job, host)))
     }
 
-    /// Rule 3: whether a blackout still holds a late run, crash rerun or retry when the scenario ends.
-    pub fn is_held_at_end(&self, row: &Row) -> bool {
-        ["catch_up", "rerun", "retry"].contains(&row.kind)
-            && self.ever(&row.job, self.now, self.now, |job| job.is_blacked_out(self.now))
+    /// Rule 3: whether this is a late run, crash rerun or retry that a blackout holds at this time.
+    pub fn is_held_by_blackout(&self, row: &Row, at: Time) -> bool {
+        ["catch_up", "rerun", "retry"].contains(&row.kind) && self.ever(&row.job, at, at, |job| job.is_blacked_out(at))
+    }
+
+    /// Whether this attempt was created while its host's earlier decline could not be recorded, because the host had been
+    /// cut off ever since. The earlier attempt then counts as lost, and any host may be asked. No shared rule covers declines.
+    pub fn may_be_unaware_of_decline(&self, row: &Row) -> bool {
+        let Some(host) = &row.host else { return false };
+        let earlier = self.attempts(row).iter().filter(|it| it.attempt < row.attempt && it.host == row.host);
+        let last_end = earlier.filter_map(|it| self.execution(it)).map(|process| process.end).max();
+        let covers = |cut: &Period, end| cut.from <= end && row.created <= cut.to + GRACE;
+        last_end.is_some_and(|end| self.periods(host, State::Cut).any(|cut| covers(cut, end) && end < cut.to))
     }
 
     /// Rule 1: whether two perishable runs of a job may wait at once, because `same_host` ties them to different hosts, or
@@ -205,6 +215,12 @@ impl Model<'_> {
     /// held it. It gets its place back in the first poll after that.
     pub fn may_be_held_out_of_queue(&self, row: &Row, at: Time) -> bool {
         self.was(&row.job, State::Held, at - 2 * SECOND, at)
+    }
+
+    /// Alert rule 4: whether an attempt ended because every host had declined its trigger. If that happens in a pause, the
+    /// problem remains when the pause ends, and may then be reported.
+    pub fn was_left_without_host(&self, row: &Row) -> bool {
+        row.is_declined() && self.execution(row).is_none()
     }
 
     /// Alert rule 5: whether a success does not end the problem of an `on_stop_failed` alert about this run. An offline run
@@ -351,6 +367,18 @@ impl Model<'_> {
         let host = later.host.as_deref().unwrap_or_default();
         let covers_both = |cut: &Period| cut.from <= earlier.ended && later.ended() <= cut.to;
         earlier.time < later.at && self.periods(host, State::Cut).any(covers_both)
+    }
+
+    /// Alert rule 5: whether a problem arose in a mute, and the incident's first alert after that has the `other` event. A
+    /// failure and `overdue` share one incident, which is sent once when the mute ends.
+    pub fn is_replaced_in_mute(&self, subject: Subject<'_>, arose: Time, other: &str) -> bool {
+        let incident = job_incident(subject.job, subject.target);
+        self.periods(subject.job, State::Muted).filter(|mute| (mute.from - GRACE..=mute.to).contains(&arose)).any(
+            |mute| {
+                let first = self.alerts().find(|alert| alert.incident == incident && alert.received >= mute.to);
+                first.is_some_and(|alert| alert.event == other)
+            },
+        )
     }
 
     /// Alert rule 4: whether a series of failures needs no alert, because it ended during a mute or its host was forgotten.

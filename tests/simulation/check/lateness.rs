@@ -252,7 +252,8 @@ impl Subject<'_> {
             let delays = self.model.definitions(self.job).map(|(_, _, job)| job.longest_retry_delay(row.attempt));
             let delay = if row.kind == "retry" { delays.max().unwrap() } else { 0 };
             // A pause does not drop an attempt, so one that outlasts it is still due.
-            let earliest = bound.pick(row.created, unpaused.next(row.created).min(row.waited_until()).max(row.created));
+            let until = if self.model.was_left_without_host(row) { NEVER } else { row.waited_until() };
+            let earliest = bound.pick(row.created, unpaused.next(row.created).min(until).max(row.created));
             Due { earliest, latest: earliest + delay, cancelled: self.cancelled(|it| it.id == row.id) }
         };
         self.rows().filter(|row| row.attempt > 1 && !self.model.follows_decline_of_chosen_host(row)).map(due).collect()

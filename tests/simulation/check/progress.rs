@@ -135,8 +135,8 @@ fn requests(model: &Model<'_>) {
 
 fn open_runs(model: &Model<'_>) {
     for row in model.rows().filter(|row| row.finished.is_none() && row.created <= model.trace.healed) {
-        let may_wait =
-            model.has_no_host(&row.job, |job, host| model.may_take(job, row, host)) || model.is_held_at_end(row);
+        let may_wait = model.has_no_host(&row.job, |job, host| model.may_take(job, row, host))
+            || model.is_held_by_blackout(row, model.now);
         if row.state != "waiting" || !may_wait {
             model.report("stuck", format!("{} has not ended", row.name()));
         }
