@@ -126,6 +126,7 @@ macro_rules! on_both {
 
 on_both!(
     a_mute_holds_back_only_new_problems,
+    overdue_has_the_present_duration_after_a_mute,
     reminders_do_not_pile_up_or_follow_the_recovery,
     an_incident_closes_when_its_job_is_gone,
     a_further_failure_is_sent_after_twelve_hours_unless_repeats_are_off,
@@ -166,6 +167,21 @@ fn a_mute_holds_back_only_new_problems(mut stage: Stage) {
     stage.expect("team", "job/after", &["failure", "recovery"]);
     eventually("both commands have run", WAIT_TIMEOUT, || notifications(&stage.fleet).len() == 2);
     assert_eq!(stage.receiver.requests().len(), 5);
+}
+
+fn overdue_has_the_present_duration_after_a_mute(mut stage: Stage) {
+    stage.start("a", &[("job", &[TEAM])]);
+    stage.cli(&["mute", "job", "--for", "1h"]);
+    stage.stop("a");
+    stage.start("a", &[("job", &[TEAM, "alert_if_no_success = '1s'"])]);
+    let held = eventually_some("the alert is held", WAIT_TIMEOUT, || {
+        stage.database.query("SELECT payload FROM incidents WHERE event = 'overdue'").pop()
+    });
+    stays("nothing is sent", TWO_REVIEWS, || stage.alerts("team", "job/job").is_empty());
+    stage.cli(&["unmute", "job"]);
+    let (held, sent) = (serde_json::from_str::<Value>(&held).unwrap(), stage.expect("team", "job/job", &["overdue"]));
+    assert_eq!(sent["silent_since"], held["silent_since"]);
+    assert_ne!(sent["reason"], held["reason"]);
 }
 
 fn reminders_do_not_pile_up_or_follow_the_recovery(mut stage: Stage) {

@@ -120,14 +120,17 @@ impl Review<'_> {
     async fn release(&self, row: &IncidentRow) -> Result<(), StoreError> {
         let payload = self.outbox().incident_payload(row).await?;
         let is_wanted = payload.is_some();
-        let message = if row.event == AlertEvent::Late.as_str() {
-            match latest_facts(&self.sender, row, None).await? {
+        let message = match AlertEvent::parse(&row.event) {
+            Some(AlertEvent::Late) => match latest_facts(&self.sender, row, None).await? {
                 Facts::New(_, fields) => Message::new(fields),
                 _ if row.since_sent.is_some() => return self.remind(row).await,
                 _ => return Ok(()),
-            }
-        } else {
-            Message::stored(row, payload)
+            },
+            Some(AlertEvent::Overdue) => match latest_facts(&self.sender, row, None).await? {
+                Facts::New(AlertEvent::Overdue, fields) => Message::new(fields),
+                _ => Message::stored(row, payload),
+            },
+            _ => Message::stored(row, payload),
         };
         self.outbox().resend(row, &message.for_row(row), is_wanted).await
     }
