@@ -17,7 +17,7 @@ use crate::support::fleet::Fleet;
 use crate::support::ledger::{Entry, Mark};
 use crate::support::postgres::Cluster;
 use crate::support::proxy::{Mode, Proxy};
-use crate::support::schedule::{EVERY_SECOND, Schedule};
+use crate::support::schedule::{EVERY_SECOND, NEVER, Schedule};
 use crate::support::wait::{WAIT_TIMEOUT, eventually, eventually_some};
 
 const OFFLINE: [&str; 2] = ["run_on = \"every\"", "when_unreachable = \"run\""];
@@ -183,15 +183,17 @@ fn a_daemon_that_has_never_reached_the_database_applies_a_reload() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
     let proxy = Proxy::to_port(Cluster::shared().port());
-    proxy.set(Mode::Reset);
-    let with_job = |name: &str| {
+    let config = |offline_job: &str, edited: &str| {
         let schedule = Schedule::new(&fleet, &database).url(proxy.url(database.url()));
-        schedule.job(name, EVERY_SECOND, &short(&fleet), &OFFLINE).on("a")
+        schedule.job(offline_job, EVERY_SECOND, &short(&fleet), &OFFLINE).job("edited", edited, "true", &[]).on("a")
     };
-    let (before, after) = (with_job("removed"), with_job("added"));
-    fleet.configure("a", &before);
+    let (before, after) = (config("removed", EVERY_SECOND), config("added", NEVER));
+    fleet.start(&["a"], |_| before.clone());
+    database.wait_for_run("edited", "ends", |run| run.state == "succeeded");
+    fleet.drain(WAIT_TIMEOUT);
+    proxy.set(Mode::Reset);
     fleet.launch("a");
-    eventually("an offline run starts", WAIT_TIMEOUT, || !offline_starts(&fleet).is_empty());
+    eventually("offline runs start", WAIT_TIMEOUT, || offline_starts(&fleet).len() >= 2);
 
     fleet.configure("a", &after);
     fleet["a"].signal(Signal::HUP);
@@ -205,6 +207,11 @@ fn a_daemon_that_has_never_reached_the_database_applies_a_reload() {
     fleet["a"].wait_for_event("daemon.started", |_| true);
     let last = scheduled_time(offline_starts(&fleet).last().unwrap());
     database.wait_for_run("added", "runs normally", |run| run.scheduled_at > last && run.is_final());
+    let missed_until = eventually_some("the times before the edit are recorded", WAIT_TIMEOUT, || {
+        let ranges = database.missed_ranges("edited");
+        ranges.iter().filter(|range| range.reason == "edited").map(|range| range.to).max()
+    });
+    assert!(missed_until <= times_of("added")[1], "the edit applies from the reload on: {missed_until}");
     wait_until_recorded(&fleet, &database);
     fleet.drain(WAIT_TIMEOUT);
     assert_recorded(&fleet, &database);

@@ -168,19 +168,17 @@ fn in_an_outage_the_jobs_apply_at_once_and_the_settings_afterwards() {
 }
 
 #[test]
-#[ignore = "needs PostgreSQL"]
 fn settings_that_change_before_the_first_connection_apply_after_it() {
     let fleet = Fleet::new();
-    let database = Database::postgres();
-    let proxy = Proxy::to_port(Cluster::shared().port());
-    proxy.set(Mode::Reset);
-    let schedule = Schedule::new(&fleet, &database).url(proxy.url(database.url()));
-    let schedule = schedule.job("render", EVERY_SECOND, "true", &["labels = ['gpu']"]);
+    let mount_point = fleet.folder().join("unmounted");
+    let database = Database::empty_sqlite_in(&mount_point);
+    let schedule = Schedule::new(&fleet, &database).job("render", EVERY_SECOND, "true", &["labels = ['gpu']"]);
     fleet.configure("a", &schedule.on("a"));
     let daemon = Daemon::start_with("a", &fleet.config_path("a"), &[]);
     daemon.wait_for_event("database.not_reached", |_| true);
     reload(&fleet, &daemon, &schedule.on_labelled("a", &["gpu"]), "daemon.settings_delayed");
-    proxy.set(Mode::Ok);
+    fs::create_dir(mount_point).unwrap();
+    daemon.wait_for_event(APPLIED, |_| true);
     database.wait_for_run("render", "runs with the new label", |run| run.state == "succeeded");
 }
 

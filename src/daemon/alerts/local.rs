@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::sync::oneshot;
+use tokio::sync::watch;
 use tokio::time::sleep;
 
 use crate::alert::LocalAlerts;
@@ -11,9 +11,9 @@ use crate::daemon::monitoring::{StatusReporter, send_health_pings};
 
 const INTERVAL: Duration = Duration::from_millis(500);
 
-/// Sends this host's own alerts and its health pings, until dropped. `started` completes when the daemon begins to
+/// Sends this host's own alerts and its health pings, until dropped. `started` is set when the daemon begins to
 /// schedule. Cancel safe.
-pub(crate) async fn report_own_health(status: Arc<StatusReporter>, started: oneshot::Receiver<()>) {
+pub(crate) async fn report_own_health(status: Arc<StatusReporter>, started: watch::Receiver<bool>) {
     let alerts = LocalAlerts::load(&status.ctx.host.name, status.ctx.options.state_dir.as_deref()).await;
     tokio::join!(send_alerts(&status, &alerts), send_health_pings(&status, &alerts, started));
 }

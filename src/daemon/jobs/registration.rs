@@ -129,12 +129,15 @@ impl Registrar {
         Ok(())
     }
 
-    /// Applies or refuses a reload before the first registration, as if the daemon had started with these jobs.
-    pub(crate) fn reload_before_start(&self, mut new: Arc<JobSet>) {
-        if !is_refused(&new) {
-            self.make_current(&mut new);
-            self.jobs.set_registered(new);
+    /// Applies a reload while the start waits for the database, as if the daemon had started with these jobs. Returns
+    /// false if it is refused.
+    pub(crate) fn reload_before_start(&self, mut new: Arc<JobSet>) -> bool {
+        if is_refused(&new) {
+            return false;
         }
+        self.make_current(&mut new);
+        self.jobs.set_registered(new);
+        true
     }
 
     /// Returns the previous jobs.

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use std::{fmt, io};
 
-use tokio::sync::{mpsc, oneshot, watch};
+use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout_at};
 
@@ -49,6 +49,7 @@ pub struct Daemon {
     renewer: LeaseRenewer,
     /// The previous version's scheduling state and number of runs, until the database has answered.
     inherited: Option<(SchedulingState, usize)>,
+    has_started: watch::Sender<bool>,
 }
 
 impl fmt::Debug for Daemon {
@@ -72,7 +73,7 @@ impl Daemon {
         let ctx = Context::new(options, instance, DatabaseClock::new());
         let renewer = LeaseRenewer::start(store.clone());
         let parts = Components::new(ctx, store, jobs, spawner, renewer.handle(), BlockedRuns::default());
-        Ok(Self { parts, renewer, inherited: None })
+        Ok(Self { parts, renewer, inherited: None, has_started: watch::Sender::new(false) })
     }
 
     /// Like [`Self::new`], after an in-place upgrade. Inherited runs are supervised at once, even if the database is
@@ -95,7 +96,7 @@ impl Daemon {
         let inherited = Some((state.scheduling, state.runs.len()));
         parts.runner.outputs.recordings.restore(state.recordings);
         adopt_runs(&parts, state.runs, descriptors);
-        Ok(Self { parts, renewer, inherited })
+        Ok(Self { parts, renewer, inherited, has_started: watch::Sender::new(false) })
     }
 
     /// Returns the systemd notifier, for announcing a reload.
@@ -123,6 +124,11 @@ impl Daemon {
         self.parts.jobs.watch()
     }
 
+    /// Returns a flag that is set when the daemon has connected to the database and begins to schedule.
+    pub(crate) fn has_started(&self) -> watch::Receiver<bool> {
+        self.has_started.subscribe()
+    }
+
     /// Returns the flag that the caller updates whenever it reads the configuration files. It starts as valid.
     pub fn config_validity(&self) -> ConfigValidity {
         self.parts.status.config_validity.clone()
@@ -145,26 +151,23 @@ impl Daemon {
         self,
         mut control: mpsc::Receiver<ControlMessage>,
         mut reloads: mpsc::Receiver<Arc<JobSet>>,
-        mut switches: mpsc::Receiver<tasks::SwitchRequest>,
+        switches: mpsc::Receiver<tasks::SwitchRequest>,
     ) -> Result<DaemonExit, DaemonError> {
-        let Self { parts, mut renewer, inherited } = self;
+        let Self { parts, mut renewer, inherited, has_started } = self;
         // Tasks of their own, which also run while inherited and offline runs do and the daemon is not connected.
         let mut background = JoinSet::new();
         background.spawn(store_output(parts.runner.clone(), parts.jobs.watch()));
-        let (announce_start, started) = oneshot::channel();
-        background.spawn(report_own_health(parts.status.clone(), started));
+        background.spawn(report_own_health(parts.status.clone(), has_started.subscribe()));
         let mut shutdown = Shutdown::new(&parts.ctx, &parts.slots, &parts.status, &mut control);
         let connected = tokio::select! {
-            connected = startup::connect(&parts, &mut reloads, &mut switches) => {
-                connected.map(Some).map_err(DaemonError::from)
-            }
+            connected = startup::connect(&parts, &mut reloads) => connected.map(Some).map_err(DaemonError::from),
             error = essential_task_exited(&parts, &mut renewer) => Err(error),
             () = shutdown.until_requested() => Ok(None),
         };
         let (exit_by, result) = match connected {
             Ok(Some(connected)) => {
                 let start = startup::begin_scheduling(&parts, connected, inherited);
-                announce_start.send(()).ok();
+                has_started.send_replace(true);
                 tokio::select! {
                     exit = tasks::run(&parts, start, &mut shutdown, &mut reloads, switches) => match exit {
                         tasks::Exit::Drained { exit_by } => (exit_by, Ok(DaemonExit::Stopped)),

@@ -1,18 +1,16 @@
 //! Connects to the database, migrates it, registers the jobs and sends the first heartbeat.
 
 use std::convert::Infallible;
-use std::future::pending;
 use std::sync::Arc;
 use std::time::Duration;
 
 use chrono::{DateTime, Utc};
 use tokio::sync::mpsc;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, sleep_until, timeout, timeout_at};
 
 use super::components::Components;
 use super::handover::SchedulingState;
 use super::shutdown::{EXTENSION, EXTENSION_INTERVAL};
-use super::tasks::SwitchRequest;
 use crate::clock::{Backoff, BootInstant};
 use crate::daemon::jobs::{JobSet, Occasion};
 use crate::daemon::membership::HeartbeatReply;
@@ -25,7 +23,7 @@ const OFFLINE_AFTER: Duration = Duration::from_secs(10);
 
 pub(super) struct Connected {
     heartbeat: HeartbeatReply,
-    /// The triggers of new jobs count as missed from this time on.
+    /// The jobs are in force from this time on: new ones can miss triggers, and edited ones follow their new schedule.
     registered_at: BootInstant,
 }
 
@@ -39,7 +37,6 @@ pub(super) struct Start {
 pub(super) async fn connect(
     parts: &Components,
     reloads: &mut mpsc::Receiver<Arc<JobSet>>,
-    switches: &mut mpsc::Receiver<SwitchRequest>,
 ) -> Result<Connected, StoreError> {
     let run_offline = async {
         timeout(OFFLINE_AFTER, parts.db.health.until_unreachable()).await.ok();
@@ -51,7 +48,7 @@ pub(super) async fn connect(
         parts.send_alerts().await
     };
     tokio::select! {
-        connected = connect_with_retries(parts, reloads, switches) => connected,
+        connected = connect_with_retries(parts, reloads) => connected,
         never = alert_during_halt => match never {},
         never = run_offline => match never {},
         never = parts.db.health.log_reminders() => match never {},
@@ -61,7 +58,6 @@ pub(super) async fn connect(
 async fn connect_with_retries(
     parts: &Components,
     reloads: &mut mpsc::Receiver<Arc<JobSet>>,
-    switches: &mut mpsc::Receiver<SwitchRequest>,
 ) -> Result<Connected, StoreError> {
     let (status, systemd) = (&parts.status, &parts.status.systemd);
     parts.runner.alone.load_run_files().await;
@@ -84,37 +80,20 @@ async fn connect_with_retries(
         }
         // An outage must neither block `systemctl start` and the boot nor use up systemd's start limit.
         systemd.ready();
-        // Once a registration has begun, a reload waits for the start, so that its new jobs miss no earlier times.
-        tokio::select! {
-            biased;
-            never = serve_reloads(parts, reloads, switches), if registered_at.is_none() => match never {},
-            () = sleep(backoff.next_jittered()) => {}
-        }
-    }
-}
-
-/// New jobs apply at once, which matters to those that run offline. New settings need the database. Cancel safe.
-async fn serve_reloads(
-    parts: &Components,
-    reloads: &mut mpsc::Receiver<Arc<JobSet>>,
-    switches: &mut mpsc::Receiver<SwitchRequest>,
-) -> Infallible {
-    loop {
-        tokio::select! {
-            Some(jobs) = reloads.recv() => {
-                parts.registrar.reload_before_start(jobs);
-                parts.status.systemd.ready();
+        let retry_at = Instant::now() + backoff.next_jittered();
+        // New jobs apply at once, which matters to those that run offline.
+        while let Ok(Some(jobs)) = timeout_at(retry_at, reloads.recv()).await {
+            if parts.registrar.reload_before_start(jobs) {
+                registered_at = Some(BootInstant::now());
             }
-            Some(request) = switches.recv() => {
-                request.send("the daemon has not connected to the database yet".to_owned()).unwrap_or_default();
-            }
-            else => pending().await,
+            systemd.ready();
         }
+        sleep_until(retry_at).await;
     }
 }
 
 /// Returns `None` if the database is missing commits. Jobs are not registered then, because that moves their watermarks.
-/// `registered_at` keeps the time at which the first attempt got that far.
+/// `registered_at` keeps the time at which the first attempt got that far, or that of the latest reload.
 async fn try_connect(
     parts: &Components,
     registered_at: &mut Option<BootInstant>,

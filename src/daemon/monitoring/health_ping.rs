@@ -7,7 +7,7 @@ use std::mem::discriminant;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use tokio::sync::oneshot;
+use tokio::sync::watch;
 use tokio::time::{MissedTickBehavior, interval, sleep};
 
 use super::status::StatusReporter;
@@ -35,7 +35,7 @@ struct Streak {
 pub(crate) async fn send_health_pings(
     status: &StatusReporter,
     alerts: &LocalAlerts,
-    mut started: oneshot::Receiver<()>,
+    mut started: watch::Receiver<bool>,
 ) {
     let Some(HealthPing { url, every }) = &status.ctx.options.life_sign else { return };
     let failing = Mutex::<FailingWebhooks>::default();
@@ -48,7 +48,7 @@ pub(crate) async fn send_health_pings(
         loop {
             tokio::select! {
                 biased;
-                _ = &mut started, if !has_started => {
+                _ = started.changed(), if !has_started => {
                     has_started = true;
                     ticks.reset();
                 }

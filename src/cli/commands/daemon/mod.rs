@@ -137,6 +137,7 @@ async fn serve(
         config_valid: &config_valid,
         job_sets: job_set_sender,
         jobs_in_use: daemon.schedule(),
+        has_started: daemon.has_started(),
         switches: switch_sender,
     };
     // A new version would use the refused settings, and could not return to the listener that works.

@@ -18,7 +18,7 @@ use crate::events;
 use crate::operator::load_record::LoadRecord;
 use crate::shim;
 
-/// A daemon takes new jobs at once, unless it is in the middle of its start, as during a migration.
+/// New settings wait this long for the daemon's start before the delay is logged.
 const STARTUP_WAIT: Duration = Duration::from_secs(5);
 
 /// The result of the latest load. It outlives a daemon, so that reloads still apply after a handover in this process.
@@ -78,6 +78,7 @@ pub(super) struct Reloader<'a> {
     pub(super) config_valid: &'a ConfigValidity,
     pub(super) job_sets: mpsc::Sender<Arc<JobSet>>,
     pub(super) jobs_in_use: watch::Receiver<Arc<JobSet>>,
+    pub(super) has_started: watch::Receiver<bool>,
     pub(super) switches: mpsc::Sender<SwitchRequest>,
 }
 
@@ -171,10 +172,12 @@ impl Reloader<'_> {
             } else {
                 "; if the old `[database]` settings no longer work, restart the daemon"
             };
-            if timeout(STARTUP_WAIT, jobs_in_use.changed()).await.is_err() {
+            let mut has_started = self.has_started.clone();
+            if timeout(STARTUP_WAIT, has_started.wait_for(|it| *it)).await.is_err() {
                 events::settings_delayed(&format!("the daemon has not connected to the database yet{advice}"));
-                jobs_in_use.changed().await.ok();
+                has_started.wait_for(|it| *it).await.ok();
             }
+            jobs_in_use.changed().await.ok();
             let cause = switch::request(&settings, &self.switches, advice).await;
             self.jobs.switch.take();
             self.config_valid.set_problem(Some(self.jobs.record_unusable(&cause)));
