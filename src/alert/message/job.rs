@@ -196,9 +196,9 @@ impl Alert {
             "last_success_at": last_success,
             "silent_since": since,
         });
-        let subject = match late.closed_at {
+        let subject = match late.recounted_at {
             None => json!([since, last_success]),
-            Some(closed_at) => json!([since, last_success, timestamp(closed_at)]),
+            Some(recounted_at) => json!([since, last_success, timestamp(recounted_at)]),
         };
         Self::new(AlertEvent::Late, &late.subject.target, &subject.to_string(), late.sentence(), payload)
     }

@@ -197,7 +197,7 @@ fn a_disabled_job_is_shown_as_late_while_a_stopped_host_has_it_enabled() {
     let mut cluster = Cluster::with(JobOutline { disabled: true, ..JobOutline::default() });
     let subject = Subject::new("job", &Target::fleet());
     let cause = "No host can run it".to_owned();
-    cluster.inputs.late.push(LateJob { subject, due_at: ago(HOUR), closed_at: None, cause });
+    cluster.inputs.late.push(LateJob { subject, due_at: ago(HOUR), recounted_at: None, cause });
     assert_eq!(cluster.kinds(), []);
     cluster
         .inputs

@@ -40,16 +40,16 @@ const START_RECORDED_WITHIN: TimeDelta = TimeDelta::seconds(2);
 pub(crate) struct LateJob {
     pub subject: Subject,
     pub due_at: DateTime<Utc>,
-    /// When an earlier incident about this due time was closed, for example because the job was briefly removed.
-    pub closed_at: Option<DateTime<Utc>>,
+    /// When the count last restarted while the job was late, as when a brief removal has closed its incident.
+    pub recounted_at: Option<DateTime<Utc>>,
     pub(super) cause: String,
 }
 
 impl LateJob {
     fn of(watch: &Watch) -> Option<Self> {
         let (late_since, due) = watch.late_since.zip(watch.due)?;
-        let closed_at = watch.counted_from.filter(|at| *at > late_since);
-        Some(Self { subject: watch.subject.clone(), due_at: due.at, closed_at, cause: watch.cause.clone() })
+        let recounted_at = watch.counted_from.filter(|at| *at > late_since);
+        Some(Self { subject: watch.subject.clone(), due_at: due.at, recounted_at, cause: watch.cause.clone() })
     }
 
     /// States the problem and its cause, without a final period.

@@ -44,11 +44,13 @@ pub(super) fn judge(watch: &Watch, circumstances: &Circumstances, now: DateTime<
         return Verdict::LeftToHostDown;
     }
     let is_excused = circumstances.excused.containing(now).is_some();
+    // The excuse can end at any moment, and a short limit must not be overrun by a whole minute.
+    let while_excused = RECHECK.min(check_interval(&watch.rule) / 4);
     match time_left(watch, circumstances, now).unwrap_or(RECHECK) {
         // A host that returns does not end the problem. Only a start does.
         _ if watch.late_since.is_some() && !is_excused => Verdict::StaysLate,
-        // The excuse can end at any moment, and a short limit must not be overrun by a whole minute.
-        left if is_excused => Verdict::Wait(left.max(RECHECK.min(check_interval(&watch.rule) / 4))),
+        _ if watch.late_since.is_some() => Verdict::Wait(while_excused),
+        left if is_excused => Verdict::Wait(left.max(while_excused)),
         Duration::ZERO => Verdict::BecomesLate,
         left => Verdict::Wait(left),
     }

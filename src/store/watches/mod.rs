@@ -98,8 +98,8 @@ pub struct Watch {
     pub settled_through: DateTime<Utc>,
     /// The earliest due time that is not settled. It is stored because pruning can delete its evidence.
     pub due: Option<Due>,
-    /// Earlier time does not count, because the target's host was absent or no daemon could claim. If it is after
-    /// `late_since`, it is when an incident was closed although the job had not started.
+    /// Earlier time does not count, because the target's host was absent or no daemon could claim. It is also set when
+    /// an incident is closed although the job is still late.
     pub counted_from: Option<DateTime<Utc>>,
     pub late_since: Option<DateTime<Utc>>,
     /// A sentence that explains why the job is late.

@@ -79,7 +79,8 @@ impl<B: Backend> Incidents for B {
     }
 
     async fn reset_reported(&self, job: &str, target: &Target) -> Result<(), StoreError> {
-        for sql in [RESET_FAILURES, RESET_OVERDUE, RESET_LATE] {
+        // The watch comes first, because the call is not repeated once the problem no longer counts as reported.
+        for sql in [RESET_LATE, RESET_FAILURES, RESET_OVERDUE] {
             self.write("reset a job's alerts", sql).bind(job).bind(target).execute().await?;
         }
         Ok(())
