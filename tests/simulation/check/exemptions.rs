@@ -116,14 +116,18 @@ impl Model<'_> {
         ["catch_up", "rerun", "retry"].contains(&row.kind) && self.ever(&row.job, at, at, |job| job.is_blacked_out(at))
     }
 
-    /// Whether this attempt was created while its host's earlier decline could not be recorded, because the host had been
-    /// cut off ever since. The earlier attempt then counts as lost, and any host may be asked. No shared rule covers declines.
+    /// Whether the host of this attempt was cut off from its earlier decline until the trigger was rerun. The earlier attempt
+    /// then counted as lost, so any host could be asked. No shared rule covers declines.
     pub fn may_be_unaware_of_decline(&self, row: &Row) -> bool {
         let Some(host) = &row.host else { return false };
-        let earlier = self.attempts(row).iter().filter(|it| it.attempt < row.attempt && it.host == row.host);
-        let last_end = earlier.filter_map(|it| self.execution(it)).map(|process| process.end).max();
-        let covers = |cut: &Period, end| cut.from <= end && row.created <= cut.to + GRACE;
-        last_end.is_some_and(|end| self.periods(host, State::Cut).any(|cut| covers(cut, end) && end < cut.to))
+        let earlier = || self.attempts(row).iter().filter(|it| it.attempt < row.attempt);
+        let Some(decline) = earlier().rfind(|it| it.host == row.host).and_then(|it| self.execution(it)) else {
+            return false;
+        };
+        let mut reruns = earlier().filter(|it| it.kind == "rerun" && decline.end < it.created);
+        reruns.any(|rerun| {
+            self.periods(host, State::Cut).any(|cut| cut.from <= decline.end && rerun.created <= cut.to + GRACE)
+        })
     }
 
     /// Rule 1: whether two perishable runs of a job may wait at once, because `same_host` ties them to different hosts, or
@@ -217,10 +221,11 @@ impl Model<'_> {
         self.was(&row.job, State::Held, at - 2 * SECOND, at)
     }
 
-    /// Alert rule 4: whether an attempt ended because every host had declined its trigger. If that happens in a pause, the
-    /// problem remains when the pause ends, and may then be reported.
+    /// Alert rule 4: whether the trigger's last process declined it, and this attempt never started. If that happens in a
+    /// pause, the problem remains when the pause ends, and may then be reported.
     pub fn was_left_without_host(&self, row: &Row) -> bool {
-        row.is_declined() && self.execution(row).is_none()
+        let last = self.attempts(row).iter().rev().find_map(|it| self.execution(it));
+        self.execution(row).is_none() && last.is_some_and(|process| process.declined())
     }
 
     /// Alert rule 5: whether a success does not end the problem of an `on_stop_failed` alert about this run. An offline run
@@ -369,14 +374,16 @@ impl Model<'_> {
         earlier.time < later.at && self.periods(host, State::Cut).any(covers_both)
     }
 
-    /// Alert rule 5: whether a problem arose in a mute, and the incident's first alert after that has the `other` event. A
+    /// Alert rule 5: whether a problem arose in a mute, and the alert at its end has the `other` event. A
     /// failure and `overdue` share one incident, which is sent once when the mute ends.
     pub fn is_replaced_in_mute(&self, subject: Subject<'_>, arose: Time, other: &str) -> bool {
         let incident = job_incident(subject.job, subject.target);
         self.periods(subject.job, State::Muted).filter(|mute| (mute.from - GRACE..=mute.to).contains(&arose)).any(
             |mute| {
                 let first = self.alerts().find(|alert| alert.incident == incident && alert.received >= mute.to);
-                first.is_some_and(|alert| alert.event == other)
+                first.is_some_and(|alert| {
+                    alert.event == other && self.decided_after(&alert) <= mute.to + self.time_to_notice()
+                })
             },
         )
     }
