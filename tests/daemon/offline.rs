@@ -200,7 +200,8 @@ fn a_daemon_that_has_never_reached_the_database_applies_a_reload() {
 
     let times_of =
         |job: &str| Vec::from_iter(offline_starts(&fleet).iter().filter(|it| it.job == job).map(scheduled_time));
-    eventually("the added job runs offline", WAIT_TIMEOUT, || times_of("added").len() >= 3);
+    // The first scan for missed times leaves out the last five seconds, and must still reach beyond the reload.
+    eventually("the added job runs offline", WAIT_TIMEOUT, || times_of("added").len() >= 10);
     assert!(times_of("removed").iter().max() <= times_of("added").iter().min());
     assert!(fleet["a"].log().events("daemon.started").is_empty());
     proxy.set(Mode::Ok);

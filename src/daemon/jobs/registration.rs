@@ -130,14 +130,14 @@ impl Registrar {
     }
 
     /// Applies a reload while the start waits for the database, as if the daemon had started with these jobs. Returns
-    /// false if it is refused.
+    /// whether it has changed them.
     pub(crate) fn reload_before_start(&self, mut new: Arc<JobSet>) -> bool {
         if is_refused(&new) {
             return false;
         }
-        self.make_current(&mut new);
-        self.jobs.set_registered(new);
-        true
+        let old = self.make_current(&mut new);
+        self.jobs.set_registered(new.clone());
+        new.digest != old.digest
     }
 
     /// Returns the previous jobs.

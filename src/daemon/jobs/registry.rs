@@ -108,8 +108,9 @@ impl JobRegistry {
         self.definitions.lock().snapshot(&self.current())
     }
 
-    pub(crate) fn restore_history(&self, snapshot: DefinitionsSnapshot) {
-        *self.definitions.lock() = Definitions::from_snapshot(snapshot, &self.current(), self.ctx.clock.now());
+    /// The jobs that differ from the snapshot take effect at `edited_at`.
+    pub(crate) fn restore_history(&self, snapshot: DefinitionsSnapshot, edited_at: DateTime<Utc>) {
+        *self.definitions.lock() = Definitions::from_snapshot(snapshot, &self.current(), edited_at);
     }
 
     pub(crate) fn set_pauses(&self, pauses: Vec<PausedJob>) {

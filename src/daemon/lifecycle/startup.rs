@@ -23,8 +23,10 @@ const OFFLINE_AFTER: Duration = Duration::from_secs(10);
 
 pub(super) struct Connected {
     heartbeat: HeartbeatReply,
-    /// The jobs are in force from this time on: new ones can miss triggers, and edited ones follow their new schedule.
+    /// The triggers of new jobs count as missed from this time on.
     registered_at: BootInstant,
+    /// When a reload last changed the jobs during the wait for the database.
+    reloaded_at: Option<BootInstant>,
 }
 
 /// What the long-running tasks start from.
@@ -62,14 +64,14 @@ async fn connect_with_retries(
     let (status, systemd) = (&parts.status, &parts.status.systemd);
     parts.runner.alone.load_run_files().await;
     let mut backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(5));
-    let mut registered_at = None;
+    let (mut registered_at, mut reloaded_at) = (None, None);
     loop {
         systemd.feed_watchdog();
         match try_connect(parts, &mut registered_at).await {
             Ok(Some(connected)) => {
                 status.report_running();
                 systemd.ready();
-                return Ok(connected);
+                return Ok(Connected { reloaded_at, ..connected });
             }
             Ok(None) => status.report_behind(),
             Err(error) if error.is_transient() => {
@@ -84,7 +86,8 @@ async fn connect_with_retries(
         // New jobs apply at once, which matters to those that run offline.
         while let Ok(Some(jobs)) = timeout_at(retry_at, reloads.recv()).await {
             if parts.registrar.reload_before_start(jobs) {
-                registered_at = Some(BootInstant::now());
+                reloaded_at = Some(BootInstant::now());
+                registered_at = reloaded_at;
             }
             systemd.ready();
         }
@@ -115,7 +118,7 @@ async fn try_connect(
     }
     parts.request_poller().apply_drains(db.store.drains().await?);
     let heartbeat = parts.heartbeat.beat().await?;
-    Ok((!db.restore.is_behind()).then_some(Connected { heartbeat, registered_at }))
+    Ok((!db.restore.is_behind()).then_some(Connected { heartbeat, registered_at, reloaded_at: None }))
 }
 
 /// Keeps systemd from interrupting a migration, which would have to start again. The migration has its own timeout.
@@ -134,11 +137,12 @@ pub(super) fn begin_scheduling(
     connected: Connected,
     inherited: Option<(SchedulingState, usize)>,
 ) -> Start {
-    let Connected { heartbeat, registered_at } = connected;
+    let Connected { heartbeat, registered_at, reloaded_at } = connected;
+    let reloaded_at = reloaded_at.map(|at| parts.ctx.clock.now() - BootInstant::now().since(at));
     if let Some((state, runs)) = inherited {
         // The previous version's triggers may still be unclaimed, just as another daemon's.
         return Start {
-            schedule_from: state.resume(parts, runs),
+            schedule_from: state.resume(parts, runs, reloaded_at),
             heartbeat: HeartbeatReply { is_only_daemon: false, ..heartbeat },
         };
     }
@@ -146,7 +150,7 @@ pub(super) fn begin_scheduling(
     events::daemon_started(env!("CARGO_PKG_VERSION"), jobs.len(), &parts.ctx.options.database, &jobs.digest);
     let (due, schedule_from) = parts.scheduler.due_during_startup(registered_at);
     parts.dispatcher.dispatch(due);
-    parts.jobs.start_history(schedule_from);
+    parts.jobs.start_history(reloaded_at.unwrap_or(schedule_from));
     parts.ctx.wakeups.catch_up.request_for_startup(jobs.enabled_names());
     Start { schedule_from, heartbeat }
 }
