@@ -212,6 +212,7 @@ impl WaitingRuns {
     /// Returns the job if this host may try to take the run. Requests any decision that has to be stored.
     fn startable(&self, jobs: &JobSet, run: &WaitFacts, is_full_list: bool) -> Option<Arc<TypedJob>> {
         let (decision, requests) = (decide(run, self.jobs.definition(jobs, run), None), &self.ctx.wakeups.decisions);
+        let is_downstream = || jobs.enabled(&run.trigger.job).is_some_and(|job| !job.after.is_empty());
         match decision {
             // Until its wait has ended, it keeps the job's next trigger from waiting.
             Decision::Hold(HoldCause::Deadline, _) => requests.request_expired(),
@@ -220,8 +221,8 @@ impl WaitingRuns {
             _ if run.declined_by.iter().any(|host| host == self.ctx.host.name.as_str()) => {
                 requests.request(&run.trigger.job);
             }
-            // Only all runs of the job show whether too many are waiting behind this one.
-            _ if is_full_list && run.is_owed && run.kind == TriggerKind::After => requests.request(&run.trigger.job),
+            // Only all runs of the job show whether too many are waiting behind this one, which may be a retry.
+            _ if is_full_list && run.is_owed && is_downstream() => requests.request(&run.trigger.job),
             _ => {}
         }
         let host = &self.ctx.host;

@@ -8,7 +8,7 @@ use crate::simulation::runtime::Time;
 use crate::simulation::scenario::{Action, SECOND, parse_time};
 use crate::simulation::trace::{Row, clock};
 
-pub const CHECKS: &[Check] = &[steady_state, retries_block, backfills_keep_overlap];
+pub const CHECKS: &[Check] = &[steady_state, excess_is_dropped, retries_block, backfills_keep_overlap];
 
 /// By how many runs the length of a bounded queue may exceed its earlier peak by chance.
 const FLUCTUATION: usize = 2;
@@ -37,6 +37,16 @@ fn steady_state(model: &Model<'_>) {
         let (early, late) = (peak(from, settled), peak(last_quarter, from + length));
         if late > early + FLUCTUATION {
             model.report("queue_grows", format!("{job} {target} had {early} waiting runs, and later {late}"));
+        }
+    }
+}
+
+/// A downstream run for which its job's queue has no room is dropped within a few minutes, and does not wait for its turn.
+fn excess_is_dropped(model: &Model<'_>) {
+    for row in model.rows().filter(|row| row.kind == "after" && row.reason == "too_many") {
+        let (from, to) = (row.inserted, row.inserted + 180 * SECOND);
+        if to < row.ended() && model.is_calm(from, to) && model.files(from, row.ended()).count() == 1 {
+            model.report("excess_kept", format!("{} waited until {}", row.name(), clock(row.ended())));
         }
     }
 }
