@@ -16,6 +16,7 @@ use crate::daemon::jobs::{JobSet, Occasion};
 use crate::daemon::membership::HeartbeatReply;
 use crate::daemon::monitoring::SystemdNotifier;
 use crate::events;
+use crate::job::JobName;
 use crate::store::StoreError;
 
 /// Jobs that may run offline start after this long, even if no call has failed yet.
@@ -67,11 +68,11 @@ async fn connect_with_retries(
     let (mut registered_at, mut reloaded_at) = (None, None);
     loop {
         systemd.feed_watchdog();
-        match try_connect(parts, &mut registered_at).await {
+        match try_connect(parts, &mut registered_at, reloaded_at).await {
             Ok(Some(connected)) => {
                 status.report_running();
                 systemd.ready();
-                return Ok(Connected { reloaded_at, ..connected });
+                return Ok(connected);
             }
             Ok(None) => status.report_behind(),
             Err(error) if error.is_transient() => {
@@ -100,6 +101,7 @@ async fn connect_with_retries(
 async fn try_connect(
     parts: &Components,
     registered_at: &mut Option<BootInstant>,
+    reloaded_at: Option<BootInstant>,
 ) -> Result<Option<Connected>, StoreError> {
     let Components { ctx, db, registrar, .. } = parts;
     if ctx.options.migrate {
@@ -114,11 +116,17 @@ async fn try_connect(
     db.restore.check_counter(&db.store.counter().await?, token_floor, registrar.register_after_restore()).await?;
     let registered_at = *registered_at.get_or_insert_with(BootInstant::now);
     if !db.restore.is_behind() {
-        registrar.register(&parts.jobs.current(), Occasion::Start, registered_at).await?;
+        let jobs = parts.jobs.current();
+        registrar.register(&jobs, Occasion::Start, registered_at).await?;
+        if reloaded_at.is_some() {
+            // The reload may have added a job during a maintenance window that has ended since.
+            let names = Vec::from_iter(jobs.enabled_names().map(JobName::as_str));
+            db.extensions().pause_windows().join_ended(&names).await?;
+        }
     }
     parts.request_poller().apply_drains(db.store.drains().await?);
     let heartbeat = parts.heartbeat.beat().await?;
-    Ok((!db.restore.is_behind()).then_some(Connected { heartbeat, registered_at, reloaded_at: None }))
+    Ok((!db.restore.is_behind()).then_some(Connected { heartbeat, registered_at, reloaded_at }))
 }
 
 /// Keeps systemd from interrupting a migration, which would have to start again. The migration has its own timeout.
