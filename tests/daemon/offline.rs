@@ -179,15 +179,17 @@ fn a_restarted_daemon_continues_offline_and_records_its_predecessors_runs() {
 
 #[test]
 #[ignore = "needs PostgreSQL"]
-fn a_daemon_that_has_never_reached_the_database_applies_a_reload() {
+fn a_daemon_that_has_never_reached_the_database_applies_each_reload_at_its_own_time() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
     let proxy = Proxy::to_port(Cluster::shared().port());
     let config = |offline_job: &str, edited: &str| {
         let schedule = Schedule::new(&fleet, &database).url(proxy.url(database.url()));
-        schedule.job(offline_job, EVERY_SECOND, &short(&fleet), &OFFLINE).job("edited", edited, "true", &[]).on("a")
+        schedule.job(offline_job, EVERY_SECOND, &short(&fleet), &OFFLINE).job("edited", edited, "true", &[])
     };
-    let (before, after) = (config("removed", EVERY_SECOND), config("added", NEVER));
+    let before = config("removed", EVERY_SECOND).on("a");
+    let first = config("added", NEVER).on("a");
+    let second = config("added", NEVER).job("unrelated", NEVER, "true", &[]).on("a");
     fleet.start(&["a"], |_| before.clone());
     database.wait_for_run("edited", "ends", |run| run.state == "succeeded");
     fleet.drain(WAIT_TIMEOUT);
@@ -195,13 +197,18 @@ fn a_daemon_that_has_never_reached_the_database_applies_a_reload() {
     fleet.launch("a");
     eventually("offline runs start", WAIT_TIMEOUT, || offline_starts(&fleet).len() >= 2);
 
-    fleet.configure("a", &after);
+    fleet.configure("a", &first);
+    fleet["a"].signal(Signal::HUP);
+    let count_added = |fleet: &Fleet| offline_starts(fleet).iter().filter(|it| it.job == "added").count();
+    eventually("the first reload applies", WAIT_TIMEOUT, || count_added(&fleet) >= 5);
+    fleet.configure("a", &second);
     fleet["a"].signal(Signal::HUP);
 
     let times_of =
         |job: &str| Vec::from_iter(offline_starts(&fleet).iter().filter(|it| it.job == job).map(scheduled_time));
     // The first scan for missed times leaves out the last five seconds, and must still reach beyond the reload.
-    eventually("the added job runs offline", WAIT_TIMEOUT, || times_of("added").len() >= 10);
+    eventually("the added job runs offline", WAIT_TIMEOUT, || count_added(&fleet) >= 10);
+    assert_eq!(fleet["a"].log().events("daemon.reloaded").len(), 2);
     assert!(times_of("removed").iter().max() <= times_of("added").iter().min());
     assert!(fleet["a"].log().events("daemon.started").is_empty());
     proxy.set(Mode::Ok);
@@ -212,7 +219,7 @@ fn a_daemon_that_has_never_reached_the_database_applies_a_reload() {
         let ranges = database.missed_ranges("edited");
         ranges.iter().filter(|range| range.reason == "edited").map(|range| range.to).max()
     });
-    assert!(missed_until <= times_of("added")[1], "the edit applies from the reload on: {missed_until}");
+    assert!(missed_until <= times_of("added")[1], "the edit applies from its own reload on: {missed_until}");
     wait_until_recorded(&fleet, &database);
     fleet.drain(WAIT_TIMEOUT);
     assert_recorded(&fleet, &database);

@@ -1,7 +1,8 @@
 //! When each job's definition took effect on this host.
 //!
 //! Catch-up evaluates the time before an edit with the definition that applied then. This history is kept in memory,
-//! and is more exact than the database's, in which an edit counts from its registration. Nothing is recorded for a period whose definition is unknown, because a false record is worse than none.
+//! and is more exact than the database's, in which an edit counts from its registration. Nothing is recorded for a
+//! period whose definition is unknown, because a false record is worse than none.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -14,6 +15,9 @@ use crate::job::{Job, JobName};
 
 /// A pause or an outage can keep catch-up from reaching the time before several edits.
 const MAX_PREVIOUS: usize = 32;
+
+/// The jobs of a reload, and when they took effect.
+pub(crate) type DatedJobs = (Arc<JobSet>, DateTime<Utc>);
 
 /// The history of one job. Times are by the database clock.
 #[derive(Clone, Debug)]
@@ -82,6 +86,14 @@ impl Definitions {
             Some((name.clone(), DefinitionHistory::since(since)))
         };
         Self { started_at, edited: jobs.names().filter_map(history).collect() }
+    }
+
+    /// Adds the edits from each of the `reloads` to the next.
+    pub(super) fn followed_by(mut self, reloads: &[DatedJobs]) -> Self {
+        for [(old, _), (new, at)] in reloads.array_windows() {
+            self.record_reload(old, new, *at);
+        }
+        self
     }
 
     pub(super) fn snapshot(&self, jobs: &JobSet) -> DefinitionsSnapshot {

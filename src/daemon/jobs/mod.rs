@@ -16,7 +16,7 @@ mod time_zones;
 pub(crate) use changes::ChangeRecorder;
 #[cfg(test)]
 pub(crate) use definition_history::PreviousDefinition;
-pub(crate) use definition_history::{DefinitionHistory, DefinitionsSnapshot};
+pub(crate) use definition_history::{DatedJobs, DefinitionHistory, DefinitionsSnapshot};
 pub use job_set::JobSet;
 pub(crate) use registration::{Occasion, Registrar};
 pub use registry::ConfigValidity;

@@ -9,7 +9,7 @@ use chrono::{DateTime, Utc};
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
-use super::definition_history::{DefinitionHistory, Definitions, DefinitionsSnapshot};
+use super::definition_history::{DatedJobs, DefinitionHistory, Definitions, DefinitionsSnapshot};
 use super::host_record::RecordUpkeep;
 use super::job_set::JobSet;
 use super::overwritten::OtherJobSets;
@@ -100,17 +100,20 @@ impl JobRegistry {
         self.definitions.lock().history(job)
     }
 
-    pub(crate) fn start_history(&self, at: DateTime<Utc>) {
-        *self.definitions.lock() = Definitions::new(at);
+    /// The history begins at the first of the `reloads` that came before the start, or else at `started_at`.
+    pub(crate) fn start_history(&self, started_at: DateTime<Utc>, reloads: &[DatedJobs]) {
+        let begins_at = reloads.first().map_or(started_at, |(_, at)| *at);
+        *self.definitions.lock() = Definitions::new(begins_at).followed_by(reloads);
     }
 
     pub(crate) fn history_snapshot(&self) -> DefinitionsSnapshot {
         self.definitions.lock().snapshot(&self.current())
     }
 
-    /// The jobs that differ from the snapshot take effect at `edited_at`.
-    pub(crate) fn restore_history(&self, snapshot: DefinitionsSnapshot, edited_at: DateTime<Utc>) {
-        *self.definitions.lock() = Definitions::from_snapshot(snapshot, &self.current(), edited_at);
+    /// The jobs that differ from the snapshot take effect at the first of the `reloads` before the start, or else now.
+    pub(crate) fn restore_history(&self, snapshot: DefinitionsSnapshot, reloads: &[DatedJobs]) {
+        let (jobs, edited_at) = reloads.first().cloned().unwrap_or_else(|| (self.current(), self.ctx.clock.now()));
+        *self.definitions.lock() = Definitions::from_snapshot(snapshot, &jobs, edited_at).followed_by(reloads);
     }
 
     pub(crate) fn set_pauses(&self, pauses: Vec<PausedJob>) {

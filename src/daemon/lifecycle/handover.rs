@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use super::components::Components;
 use crate::clock::{BootInstant, ClockSnapshot};
 use crate::daemon::dispatch::BlockedRunsSnapshot;
-use crate::daemon::jobs::DefinitionsSnapshot;
+use crate::daemon::jobs::{DatedJobs, DefinitionsSnapshot};
 use crate::daemon::scheduler::DueTrigger;
 use crate::events;
 use crate::fleet::{HostName, InstanceId};
@@ -72,9 +72,9 @@ struct DeferredTrigger {
 impl SchedulingState {
     /// Dispatches the deferred triggers and returns the time from which scheduling continues. The times before a reload
     /// during the start are left to catch-up, because other definitions applied to them.
-    pub(super) fn resume(self, parts: &Components, runs: usize, reloaded_at: Option<DateTime<Utc>>) -> DateTime<Utc> {
+    pub(super) fn resume(self, parts: &Components, runs: usize, reloads: &[DatedJobs]) -> DateTime<Utc> {
         let (jobs, mut due) = (parts.jobs.current(), Vec::new());
-        parts.jobs.restore_history(self.definitions, reloaded_at.unwrap_or_else(|| parts.ctx.clock.now()));
+        parts.jobs.restore_history(self.definitions, reloads);
         for DeferredTrigger { job, digest, scheduled_at } in self.deferred {
             // The trigger of a job that was edited or removed during the upgrade is left to catch-up.
             let unchanged = jobs.enabled(&job).filter(|_| jobs.digest_of(&job) == Some(&digest));
@@ -87,7 +87,7 @@ impl SchedulingState {
             let duration = BootInstant::now().since(self.upgrade_started_at);
             events::daemon_upgraded(previous, env!("CARGO_PKG_VERSION"), runs, duration);
         }
-        reloaded_at.map_or(self.dispatched_through, |at| at.max(self.dispatched_through))
+        reloads.last().map_or(self.dispatched_through, |(_, at)| self.dispatched_through.max(*at))
     }
 }
 

@@ -11,8 +11,8 @@ use tokio::time::{Instant, sleep, sleep_until, timeout, timeout_at};
 use super::components::Components;
 use super::handover::SchedulingState;
 use super::shutdown::{EXTENSION, EXTENSION_INTERVAL};
-use crate::clock::{Backoff, BootInstant};
-use crate::daemon::jobs::{JobSet, Occasion};
+use crate::clock::{Backoff, BootInstant, DatabaseClock};
+use crate::daemon::jobs::{DatedJobs, JobSet, Occasion};
 use crate::daemon::membership::HeartbeatReply;
 use crate::daemon::monitoring::SystemdNotifier;
 use crate::events;
@@ -26,8 +26,22 @@ pub(super) struct Connected {
     heartbeat: HeartbeatReply,
     /// The triggers of new jobs count as missed from this time on.
     registered_at: BootInstant,
-    /// When a reload last changed the jobs during the wait for the database.
-    reloaded_at: Option<BootInstant>,
+    early_reloads: Vec<EarlyReload>,
+}
+
+/// A reload that changed the jobs during the wait for the database, whose clock was not known yet.
+#[derive(Clone)]
+struct EarlyReload {
+    jobs: Arc<JobSet>,
+    at: BootInstant,
+}
+
+impl EarlyReload {
+    /// Call it after connecting, when the cluster's time zone rules are known too.
+    fn dated(mut self, clock: &DatabaseClock) -> DatedJobs {
+        JobSet::follow_cluster_rules(&mut self.jobs);
+        (self.jobs, clock.now() - BootInstant::now().since(self.at))
+    }
 }
 
 /// What the long-running tasks start from.
@@ -65,10 +79,10 @@ async fn connect_with_retries(
     let (status, systemd) = (&parts.status, &parts.status.systemd);
     parts.runner.alone.load_run_files().await;
     let mut backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(5));
-    let (mut registered_at, mut reloaded_at) = (None, None);
+    let (mut registered_at, mut early_reloads) = (None, Vec::new());
     loop {
         systemd.feed_watchdog();
-        match try_connect(parts, &mut registered_at, reloaded_at).await {
+        match try_connect(parts, &mut registered_at, &early_reloads).await {
             Ok(Some(connected)) => {
                 status.report_running();
                 systemd.ready();
@@ -87,8 +101,9 @@ async fn connect_with_retries(
         // New jobs apply at once, which matters to those that run offline.
         while let Ok(Some(jobs)) = timeout_at(retry_at, reloads.recv()).await {
             if parts.registrar.reload_before_start(jobs) {
-                reloaded_at = Some(BootInstant::now());
-                registered_at = reloaded_at;
+                let at = BootInstant::now();
+                early_reloads.push(EarlyReload { jobs: parts.jobs.current(), at });
+                registered_at = Some(at);
             }
             systemd.ready();
         }
@@ -101,7 +116,7 @@ async fn connect_with_retries(
 async fn try_connect(
     parts: &Components,
     registered_at: &mut Option<BootInstant>,
-    reloaded_at: Option<BootInstant>,
+    early_reloads: &[EarlyReload],
 ) -> Result<Option<Connected>, StoreError> {
     let Components { ctx, db, registrar, .. } = parts;
     if ctx.options.migrate {
@@ -118,7 +133,7 @@ async fn try_connect(
     if !db.restore.is_behind() {
         let jobs = parts.jobs.current();
         registrar.register(&jobs, Occasion::Start, registered_at).await?;
-        if reloaded_at.is_some() {
+        if !early_reloads.is_empty() {
             // The reload may have added a job during a maintenance window that has ended since.
             let names = Vec::from_iter(jobs.enabled_names().map(JobName::as_str));
             db.extensions().pause_windows().join_ended(&names).await?;
@@ -126,7 +141,11 @@ async fn try_connect(
     }
     parts.request_poller().apply_drains(db.store.drains().await?);
     let heartbeat = parts.heartbeat.beat().await?;
-    Ok((!db.restore.is_behind()).then_some(Connected { heartbeat, registered_at, reloaded_at }))
+    Ok((!db.restore.is_behind()).then_some(Connected {
+        heartbeat,
+        registered_at,
+        early_reloads: early_reloads.to_vec(),
+    }))
 }
 
 /// Keeps systemd from interrupting a migration, which would have to start again. The migration has its own timeout.
@@ -145,12 +164,12 @@ pub(super) fn begin_scheduling(
     connected: Connected,
     inherited: Option<(SchedulingState, usize)>,
 ) -> Start {
-    let Connected { heartbeat, registered_at, reloaded_at } = connected;
-    let reloaded_at = reloaded_at.map(|at| parts.ctx.clock.now() - BootInstant::now().since(at));
+    let Connected { heartbeat, registered_at, early_reloads } = connected;
+    let reloads = Vec::from_iter(early_reloads.into_iter().map(|reload| reload.dated(&parts.ctx.clock)));
     if let Some((state, runs)) = inherited {
         // The previous version's triggers may still be unclaimed, just as another daemon's.
         return Start {
-            schedule_from: state.resume(parts, runs, reloaded_at),
+            schedule_from: state.resume(parts, runs, &reloads),
             heartbeat: HeartbeatReply { is_only_daemon: false, ..heartbeat },
         };
     }
@@ -158,7 +177,7 @@ pub(super) fn begin_scheduling(
     events::daemon_started(env!("CARGO_PKG_VERSION"), jobs.len(), &parts.ctx.options.database, &jobs.digest);
     let (due, schedule_from) = parts.scheduler.due_during_startup(registered_at);
     parts.dispatcher.dispatch(due);
-    parts.jobs.start_history(reloaded_at.unwrap_or(schedule_from));
+    parts.jobs.start_history(schedule_from, &reloads);
     parts.ctx.wakeups.catch_up.request_for_startup(jobs.enabled_names());
     Start { schedule_from, heartbeat }
 }
