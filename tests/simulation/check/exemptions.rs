@@ -215,10 +215,10 @@ impl Model<'_> {
         })
     }
 
-    /// Rule 3: whether a run may have had no place in its lock's queue at this time, because a window or a planned pause
-    /// held it. It gets its place back in the first poll after that.
-    pub fn may_be_held_out_of_queue(&self, row: &Row, at: Time) -> bool {
-        self.was(&row.job, State::Held, at - 2 * SECOND, at)
+    /// Rule 3: whether `other` may be ahead of a run in their lock's queue because a window or a planned pause held the run
+    /// while `other` waited. A held run leaves the queue, and joins its end in the first poll after the hold.
+    pub fn may_be_held_out_of_queue(&self, row: &Row, other: &Row) -> bool {
+        self.was(&row.job, State::Held, other.inserted - 2 * SECOND, other.waited_until())
     }
 
     /// Alert rule 4: whether the trigger's last process declined it, and this attempt never started. If that happens in a

@@ -221,10 +221,8 @@ fn no_starvation(model: &Model<'_>) {
                 && it.claimed.is_some_and(|at| at < to && (has_room || is_held(at)))
         };
         let is_online = |it: &&Row| model.execution(it).is_some() && !model.may_be_offline_run(it);
-        let is_queued = |at: Time| {
-            (model.is_owed(row) || !row.has_just_timed_out(job, at)) && !model.may_be_held_out_of_queue(row, at)
-        };
-        let is_in_time = |it: &&Row| it.claimed.is_some_and(is_queued);
+        let is_queued = |at: Time| model.is_owed(row) || !row.has_just_timed_out(job, at);
+        let is_in_time = |it: &&Row| it.claimed.is_some_and(is_queued) && !model.may_be_held_out_of_queue(row, it);
         for other in model.holders(&row.lock, from, to).filter(is_later).filter(is_online).filter(is_in_time) {
             model.report("starved", format!("{} passed {}", other.name(), row.name()));
         }
