@@ -218,7 +218,7 @@ impl Model<'_> {
     /// Rule 3: whether `other` may be ahead of a run in their lock's queue because a window or a planned pause held the run
     /// while `other` waited. A held run leaves the queue, and joins its end in the first poll after the hold.
     pub fn may_be_held_out_of_queue(&self, row: &Row, other: &Row) -> bool {
-        self.was(&row.job, State::Held, other.inserted - 2 * SECOND, other.waited_until())
+        !self.overrides_pause(row) && self.was(&row.job, State::Held, other.inserted - 2 * SECOND, other.waited_until())
     }
 
     /// Alert rule 4: whether the trigger's last process declined it, and this attempt never started. If that happens in a
@@ -309,9 +309,8 @@ impl Model<'_> {
 
     /// Rule 3: whether a run that was requested with `--even-if-paused` may have been in progress during this time.
     pub fn may_start_in_pause(&self, job: &str, during: std::ops::Range<Time>) -> bool {
-        let overrides_pause = |row: &Row| self.request(row).is_some_and(|request| request.even_if_paused);
         self.rows().any(|row| {
-            row.job == job && overrides_pause(row) && row.created <= during.end && during.start <= row.ended()
+            row.job == job && self.overrides_pause(row) && row.created <= during.end && during.start <= row.ended()
         })
     }
 

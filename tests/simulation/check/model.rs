@@ -152,6 +152,11 @@ impl<'a> Model<'a> {
         self.trace.requests.iter().find(|request| request.id == row.origin)
     }
 
+    /// Whether the run was requested with `--even-if-paused`.
+    pub fn overrides_pause(&self, row: &Row) -> bool {
+        self.request(row).is_some_and(|request| request.even_if_paused)
+    }
+
     /// Returns the run whose success queued a downstream run.
     pub fn upstream(&self, row: &Row) -> Option<&'a Row> {
         self.trace.rows.get(&row.origin)

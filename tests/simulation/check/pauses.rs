@@ -13,7 +13,7 @@ fn pausable<'a>(model: &Model<'a>) -> impl Iterator<Item = (&'a Execution, &'a R
     let started = model.rows().filter_map(|row| Some((model.execution(row)?, row)));
     started.filter(|(_, row)| {
         let is_offline = model.may_be_offline_run(row);
-        row.kind != "retry" && !is_offline && !model.request(row).is_some_and(|request| request.even_if_paused)
+        row.kind != "retry" && !is_offline && !model.overrides_pause(row)
     })
 }
 
