@@ -218,7 +218,26 @@ impl Model<'_> {
     /// Rule 3: whether `other` may be ahead of a run in their lock's queue because a window or a planned pause held the run
     /// while `other` waited. A held run leaves the queue, and joins its end in the first poll after the hold.
     pub fn may_be_held_out_of_queue(&self, row: &Row, other: &Row) -> bool {
-        !self.overrides_pause(row) && self.was(&row.job, State::Held, other.inserted - 2 * SECOND, other.waited_until())
+        let from = self.earliest_queue_entry(other) - 2 * SECOND;
+        !self.overrides_pause(row) && self.was(&row.job, State::Held, from, other.waited_until())
+    }
+
+    /// An owed run joins its lock's queue only when the older owed runs of its job have started. A run that is bound to
+    /// one host is not in the way of the other hosts.
+    fn earliest_queue_entry(&self, row: &Row) -> Time {
+        let is_in_backlog = |it: &Row| {
+            it.attempt == 1 && self.is_owed(it) && self.request(it).is_none_or(|request| request.host.is_none())
+        };
+        let is_ahead = |it: &&Row| {
+            (&it.job, &it.target, it.kind) == (&row.job, &row.target, row.kind)
+                && it.at < row.at
+                && it.inserted <= row.inserted
+                && it.kind != "after"
+                && is_in_backlog(it)
+                && is_in_backlog(row)
+        };
+        let claims = self.rows().filter(is_ahead).filter_map(|it| it.claimed);
+        claims.filter(|at| *at < row.waited_until()).fold(row.inserted, Time::max)
     }
 
     /// Alert rule 4: whether the trigger's last process declined it, and this attempt never started. If that happens in a
