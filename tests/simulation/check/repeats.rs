@@ -78,8 +78,11 @@ impl Incident<'_> {
 
     /// When a repeat could have been sent.
     fn repeatable(&self) -> Spans {
+        let absent = || self.model.during(self.alerts[0].text("host"), &[State::Down, State::Stopping]);
         let without_sender = match self.kind {
-            "config" | "database" => self.model.during(self.alerts[0].text("host"), &[State::Down, State::Stopping]),
+            "config" => absent(),
+            // A new daemon takes the database to be down only when its own calls have failed for `alert_after`.
+            "database" => absent().shifted(0, alert_after(self.model).max().unwrap()),
             _ => Spans::default(),
         };
         (self.model.open(self.name) & self.model.watched()) - self.excused() - without_sender
