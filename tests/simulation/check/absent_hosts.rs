@@ -13,8 +13,11 @@ pub const CHECKS: &[Check] = &[missing_host_down, false_host_down, ephemeral_hos
 
 /// Any daemon may send the alert, and each uses its own `alert_after`.
 pub fn alert_after(model: &Model<'_>) -> impl Iterator<Item = Time> {
-    let of_host = |daemon: &Keys| daemon.get("alert_after").and_then(parse_duration).unwrap_or(120 * SECOND);
-    model.scenario.hosts.values().map(of_host)
+    model.scenario.hosts.values().map(alert_after_of)
+}
+
+pub fn alert_after_of(daemon: &Keys) -> Time {
+    daemon.get("alert_after").and_then(parse_duration).unwrap_or(120 * SECOND)
 }
 
 /// When the host had its own copy of an every-host job. All simulated jobs have alerts.

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::Check;
-use super::absent_hosts::{alert_after, excused};
+use super::absent_hosts::{alert_after, alert_after_of, excused};
 use super::alerts::{decisive, is_prompt};
 use super::definition::{DAY, HOUR, parse_duration};
 use super::lateness::Bound::{Certain, Possible};
@@ -78,11 +78,12 @@ impl Incident<'_> {
 
     /// When a repeat could have been sent.
     fn repeatable(&self) -> Spans {
-        let absent = || self.model.during(self.alerts[0].text("host"), &[State::Down, State::Stopping]);
+        let host = || self.alerts[0].text("host");
+        let absent = || self.model.during(host(), &[State::Down, State::Stopping]);
         let without_sender = match self.kind {
             "config" => absent(),
             // A new daemon takes the database to be down only when its own calls have failed for `alert_after`.
-            "database" => absent().shifted(0, alert_after(self.model).max().unwrap()),
+            "database" => absent().shifted(0, alert_after_of(&self.model.scenario.hosts[host()])),
             _ => Spans::default(),
         };
         (self.model.open(self.name) & self.model.watched()) - self.excused() - without_sender
