@@ -120,7 +120,10 @@ impl Subject<'_> {
             return if bound == Possible { claimed } else { Spans::default() };
         };
         let holder = Subject { model, job: &row.job, target: &row.target };
-        let not_hung = holder.select(bound, |job| Spans::between(0, model.hung_at(process, job)));
+        let without_keys = Job::default();
+        // Rule 1: a job that was removed has no `expect_duration`, so the default limit applies.
+        let hung_at = |job: &Job| model.hung_at(process, if job.has("_absent") { &without_keys } else { job });
+        let not_hung = holder.select(bound, |job| Spans::between(0, hung_at(job)));
         match bound {
             Certain if row.reason.starts_with("timeout") => Spans::default(),
             Certain => claimed & not_hung & Spans::between(0, process.end),

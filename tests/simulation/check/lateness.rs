@@ -53,11 +53,9 @@ impl Model<'_> {
         self.jobs().flat_map(of_job).filter(|it| self.ever(it.job, 0, NEVER, |job| it.is_defined_by(job))).collect()
     }
 
-    /// Returns when a process counts as hung if it is still running. A job that was removed has no `expect_duration`.
+    /// Returns when a process counts as hung if it is still running.
     pub fn hung_at(&self, process: &Execution, job: &Job) -> Time {
-        if job.has("_absent") {
-            return self.hung_at(process, &Job::default());
-        } else if let Some(max) = job.longest_expected() {
+        if let Some(max) = job.longest_expected() {
             return process.start + max;
         } else if !job.reports_hung_runs() {
             return NEVER;

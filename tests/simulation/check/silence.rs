@@ -94,7 +94,9 @@ fn false_too_long(model: &Model<'_>) {
         // The database counts a run as active until its end is recorded.
         let is_recorded = model.is_healthy(&process.host, row.ended(), row.ended() + GRACE);
         let end = if is_recorded { row.ended().min(alert.received) } else { alert.received };
-        let is_hung = model.ever(&row.job, process.start, end, |job| model.hung_at(process, job) <= end + SECOND);
+        let is_hung = model.ever(&row.job, process.start, end, |job| {
+            job.reports_hung_runs() && model.hung_at(process, job) <= end + SECOND
+        });
         if !is_hung {
             model.report("false_too_long", format!("{} was not hung at {}", process.name(), clock(alert.received)));
         }
