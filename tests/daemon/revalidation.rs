@@ -43,6 +43,12 @@ fn before_and_after(base: &Schedule, once: &str) -> (Schedule, Schedule) {
     (before, after)
 }
 
+fn wait_for_dropped_triggers(fleet: &Fleet) {
+    for job in ["deleted", "disabled", "moved", "rescheduled"] {
+        fleet["a"].wait_for_event("trigger.dropped", |event| event["job"] == job);
+    }
+}
+
 /// Waits for the runs that remain after the reload and for a later one, then returns what ran.
 fn what_ran(fleet: &mut Fleet, database: &Database) -> Vec<String> {
     let edited = database.wait_for_run("edited", "succeeds", |run| run.state == "succeeded");
@@ -50,9 +56,7 @@ fn what_ran(fleet: &mut Fleet, database: &Database) -> Vec<String> {
     database.wait_for_run("unchanged", "succeeds", |run| run.state == "succeeded");
     fleet.trigger("a", "last");
     database.wait_for_run("last", "succeeds", |run| run.state == "succeeded");
-    for job in ["deleted", "disabled", "moved", "rescheduled"] {
-        fleet["a"].wait_for_event("trigger.dropped", |event| event["job"] == job);
-    }
+    wait_for_dropped_triggers(fleet);
     fleet.drain(WAIT_TIMEOUT);
     let mut ran: Vec<_> = fs::read_to_string(fleet.folder().join("ran")).unwrap().lines().map(String::from).collect();
     ran.sort();
@@ -102,10 +106,35 @@ fn a_trigger_that_waits_for_the_database_follows_a_reload() {
     // The first reload cannot be registered in the database. That must not delay the second.
     reload(&fleet, &before.job("interim", NEVER, "true", &[]).on("a"));
     reload(&fleet, &after.job("added", NEVER, "true", &[]).on("a"));
+    // A claim that began before the reload would be granted if the database came back now. The next test covers that.
+    wait_for_dropped_triggers(&fleet);
     proxy.set(Mode::Ok);
     let is_registered = || database.rows("job_progress").iter().any(|row| row["job"] == "added");
     eventually("the last reload is registered", WAIT_TIMEOUT, is_registered);
     assert_eq!(what_ran(&mut fleet, &database), ["new-command", "unchanged"]);
+}
+
+#[test]
+fn a_claim_that_is_granted_after_a_reload_does_not_start_the_old_job() {
+    let mut fleet = Fleet::new();
+    let database = Database::sqlite_in(fleet.folder());
+    // No heartbeat fails while the writers are held.
+    let base = Schedule::new(&fleet, &database).timing(3_600_000, 600_000, 500).job("idle", NEVER, "true", &[]);
+    fleet.start(&["a"], |host| base.on(host));
+    fleet.wait_until_up();
+    let (once, at) = once_in(Duration::from_secs(3));
+    let before = base.clone().job("deleted", &once, "echo deleted >> ran", &[]);
+    reload(&fleet, &before.job("edited", &once, "echo old-command >> ran", &[]).on("a"));
+    let is_registered = || database.rows("job_progress").iter().any(|row| row["job"] == "edited");
+    eventually("the jobs are registered", WAIT_TIMEOUT, is_registered);
+    eventually("the daemon is idle", WAIT_TIMEOUT, || Utc::now() > at - TimeDelta::seconds(5));
+    let writers = database.hold_writers();
+    eventually("the claims wait", WAIT_TIMEOUT, || Utc::now() > at + TimeDelta::seconds(1));
+    reload(&fleet, &base.job("edited", &once, "echo new-command >> ran", &[]).on("a"));
+    drop(writers);
+    database.wait_for_run("edited", "succeeds", |run| run.state == "succeeded");
+    fleet.drain(WAIT_TIMEOUT);
+    assert_eq!(fs::read_to_string(fleet.folder().join("ran")).unwrap(), "new-command\n");
 }
 
 #[test]
