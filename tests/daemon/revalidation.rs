@@ -127,7 +127,7 @@ fn a_claim_that_is_granted_after_a_reload_does_not_start_the_old_job() {
     reload(&fleet, &before.job("edited", &once, "echo old-command >> ran", &[]).on("a"));
     let is_registered = || database.rows("job_progress").iter().any(|row| row["job"] == "edited");
     eventually("the jobs are registered", WAIT_TIMEOUT, is_registered);
-    eventually("the daemon is idle", WAIT_TIMEOUT, || Utc::now() > at - TimeDelta::seconds(5));
+    eventually("the triggers are nearly due", WAIT_TIMEOUT, || Utc::now() > at - TimeDelta::seconds(5));
     let writers = database.hold_writers();
     eventually("the claims wait", WAIT_TIMEOUT, || Utc::now() > at + TimeDelta::seconds(1));
     reload(&fleet, &base.job("edited", &once, "echo new-command >> ran", &[]).on("a"));
