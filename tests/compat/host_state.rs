@@ -139,9 +139,19 @@ fn the_load_record_still_shows_which_settings_changed() {
     });
 }
 
+/// The handover state and the messages of shims are not stored data, and were last recorded for release 0.4.0.
+#[track_caller]
+fn for_each_release_with_handover(since: &str, check: impl Fn(&Release) + Sync) {
+    for_each_release_since(since, |release| {
+        if !release.is_at_least("0.5.0") {
+            check(release);
+        }
+    });
+}
+
 #[test]
 fn handover_state_is_accepted_and_survives_a_round_trip() {
-    for_each_release(|release| {
+    for_each_release_with_handover("0.1.0", |release| {
         let released = release.json_lines("handover.json")[0]["told"].take();
         let stores_output = release.is_at_least("0.2.0");
         for list in ["runs", "put_by", "held_off"].into_iter().chain(stores_output.then_some("recordings")) {
@@ -206,7 +216,7 @@ fn shim_messages_survive_a_round_trip() {
 
 #[test]
 fn recorded_shim_messages_survive_a_round_trip() {
-    for_each_release_since("0.2.0", |release| {
+    for_each_release_with_handover("0.2.0", |release| {
         let text = release.read("shim.jsonl");
         let mut kinds =
             vec!["Started", "NotStarted", "Deadline", "Terminate", "LeftBehind", "ExitedBeforeStop", "Ended"];

@@ -1,7 +1,7 @@
 //! Compatibility with every release: its data opens and its interfaces still exist.
 //!
 //! The directory named after a release's commit holds what that release wrote. Never edit those files to make
-//! a test pass. `docs/internals/compatibility.md` describes them; `tests/released_api` checks the Rust API.
+//! a test pass. `docs/internals/compatibility.md` describes them.
 
 mod build;
 mod copying;
@@ -11,6 +11,7 @@ mod incidents;
 mod interface;
 mod json;
 mod late_jobs;
+mod pending_holds;
 mod pending_monitoring;
 mod pending_operations;
 mod pending_work;

@@ -6,12 +6,12 @@ use std::path::Path;
 use std::process::Command;
 
 use chrono::{SecondsFormat, Utc};
-use regex::Regex;
 use serde_json::json;
 
 use super::build::Build;
 use super::fixture::{RECORDED_HARDWARE, Restored, copy_directory, hardware_field};
 use super::interface::{commands, events, files_below, migrations, names};
+use super::pending_holds::assert_are_kept;
 use super::pending_monitoring::assert_is_continued;
 use super::pending_operations::assert_are_taken_up;
 use super::pending_work::assert_is_taken_up;
@@ -24,11 +24,10 @@ use crate::support::fleet::Fleet;
 use crate::support::output::CommandOutput;
 use crate::support::postgres::Cluster;
 use crate::support::proxy::{Mode, Proxy};
-use crate::support::schedule::{NEVER, Schedule};
 use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 #[test]
-#[ignore = "needs --long, PostgreSQL, libfaketime, Git and strace"]
+#[ignore = "needs --long, PostgreSQL, libfaketime and Git"]
 fn newly_recorded_fixtures_open_whole() {
     let latest = Release::all().pop().unwrap();
     let output = Path::new(env!("CARGO_TARGET_TMPDIR")).join(latest.commit);
@@ -45,7 +44,6 @@ fn newly_recorded_fixtures_open_whole() {
     write_lines(&output.join("events.txt"), events(&build));
     write_lines(&output.join("migrations.txt"), migrations(&build));
     write_lines(&output.join("names.txt"), names());
-    record_shim_messages(&build, &output);
     record_sqlite(&build, &release);
     record_postgres(&build, &release);
     for backend in ["sqlite", "postgres"] {
@@ -53,42 +51,8 @@ fn newly_recorded_fixtures_open_whole() {
         assert_is_taken_up(&release, backend);
         assert_are_taken_up(&release, backend);
         assert_is_continued(&release, backend);
+        assert_are_kept(&release, backend);
     }
-}
-
-/// Traces a daemon and its shims, and saves one message of each kind. Requests to start a job are left out: they hold
-/// the daemon's environment, and a shim that was adopted in an upgrade never receives one.
-fn record_shim_messages(build: &Build, output: &Path) {
-    let fleet = Fleet::new();
-    let (database, trace) = (Database::empty_sqlite_in(fleet.folder()), fleet.folder().join("trace"));
-    let env_file = fleet.folder().join("job.env");
-    fs::write(&env_file, "REGION=eu\n").unwrap();
-    let schedule = Schedule::new(&fleet, &database)
-        .timing(60_000, 2_000, 500)
-        .job("fails", NEVER, "exit 3", &[&format!("env_file = {env_file:?}")])
-        .job("leaves-a-process", NEVER, "sleep 600 &", &["linger = '0s'"])
-        .job("lingers", NEVER, "sleep 600 &", &["linger = '1h'", "timeout = '5s'"])
-        .job("times-out", NEVER, "exec sleep 600", &["timeout = '5s'"])
-        .job("fails-to-clean", NEVER, "exec sleep 600", &["timeout = '1s'", "on_stop = 'exit 1'"])
-        .table("cannot-start", NEVER, &["command = ['/nonexistent']"]);
-    fleet.configure("a", &schedule.on("a"));
-    let mut strace = Command::new("strace");
-    strace.args(["--follow-forks", "--trace=sendmsg", "--string-limit=8192", "--output"]).arg(&trace);
-    strace.arg(&build.binary).args(["daemon", "--config"]).arg(fleet.config_path("a")).current_dir(fleet.folder());
-    let daemon = Daemon::from_command("a", &strace);
-    daemon.wait_for_event("daemon.started", |_| true);
-    for job in ["fails", "leaves-a-process", "lingers", "times-out", "cannot-start", "fails-to-clean"] {
-        build.run(&fleet.config_path("a"), &format!("trigger {job}"));
-        database.wait_for_run(job, "ends", |run| run.is_final());
-    }
-    let message = Regex::new(r#"iov_base="(\{\\"version.*?\})", iov_len"#).unwrap();
-    let (number, trace) = (Regex::new("[0-9]+").unwrap(), fs::read_to_string(trace).unwrap());
-    let escape = Regex::new(r"\\(.)").unwrap();
-    let messages = message.captures_iter(&trace).map(|found| escape.replace_all(&found[1], "$1").into_owned());
-    // A bare `cause` goes from a job's process to its own shim, which is always the same version.
-    let kinds = messages.filter(|text| !text.contains(r#""Spawn""#) && !text.contains(r#""message":{"cause""#));
-    let kinds: BTreeMap<_, _> = kinds.map(|text| (number.replace_all(&text, "").into_owned(), text)).collect();
-    write_lines(&output.join("shim.jsonl"), kinds.values());
 }
 
 fn record_sqlite(build: &Build, release: &Release) {
@@ -126,7 +90,6 @@ fn record_postgres(build: &Build, release: &Release) {
     finish_daemon_record(&state);
     copy_directory(&state, &output.join("state"));
     fs::copy(fleet.config_path(MAIN_HOST), output.join("loaded.toml")).unwrap();
-    fs::copy(fleet.folder().join("handover.json"), output.join("handover.json")).unwrap();
     // A line with a type implies the line without one.
     let typed: BTreeSet<_> = scenario.observed.iter().filter_map(|line| Some(line.rsplit_once(": ")?.0)).collect();
     write_lines(&output.join("observed.txt"), scenario.observed.iter().filter(|line| !typed.contains(line.as_str())));

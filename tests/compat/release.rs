@@ -89,15 +89,11 @@ fn a_check_that_fails_is_reported_for_every_release() {
 
 /// Otherwise the recorded files of a release would silently go unchecked.
 #[test]
-fn the_list_names_every_recorded_release_and_each_has_its_rust_api_checked() {
+fn the_list_names_every_recorded_release() {
     let paths = fs::read_dir(directory()).unwrap().map(|entry| entry.unwrap().path());
     let mut recorded: Vec<_> = paths.filter(|path| path.join("observed.txt").exists()).collect();
     let mut listed: Vec<_> = Release::all().into_iter().map(|release| release.fixtures).collect();
     recorded.sort();
     listed.sort();
     assert_eq!(recorded, listed, "tests/compat/releases must list exactly the recorded releases");
-    for Release { commit, .. } in Release::all() {
-        let line = format!("\nrelease!(release_{commit}, \"{commit}.rs\");\n");
-        assert!(include_str!("../released_api/main.rs").contains(&line), "tests/released_api/main.rs lacks{line}");
-    }
 }

@@ -4,6 +4,7 @@
 //! logs and serves in the same situations. Steps are only ever added, because earlier releases observed them.
 
 mod api;
+mod holds;
 mod monitoring;
 mod operations;
 mod pending;
@@ -38,6 +39,9 @@ pub const CRASHED_HOST: &str = "web-1";
 
 /// The host that stops cleanly while work waits for it.
 pub const STOPPED_HOST: &str = "web-4";
+
+/// The host that has other jobs, and is drained at the end.
+pub const EPHEMERAL_HOST: &str = "web-3";
 
 /// Stands in for the next version: it accepts the upgrade, saves the handover state and exits.
 const SAVE_HANDOVER: &str = r#"
@@ -115,7 +119,9 @@ impl<'a> Scenario<'a> {
         scenario.leave_a_doubtful_success();
         scenario.leave_a_run_requeued();
         scenario.leave_runs_declined();
+        scenario.leave_a_retry_held();
         scenario.read_the_activity();
+        scenario.read_the_cluster_log();
         scenario.sign_out_on_a_host_with_other_jobs();
         scenario.command("hosts drain web-3 --reason maintenance");
         scenario
@@ -262,8 +268,9 @@ impl<'a> Scenario<'a> {
         fs::write(&file, format!("write {token}\n")).unwrap();
         fs::set_permissions(&file, fs::Permissions::from_mode(0o600)).unwrap();
         let http = "[http]\ntoken_file = 'DIRECTORY/tokens'\npublic_url = 'http://localhost/'";
-        self.start("web-3", &CONFIG.replace("exit 3", "exit 4").replace("[http]", http));
-        let mut browser = Browser::signed_in(&socket_of(self.fleet, "web-3"), token);
+        let config = CONFIG.replace("exit 3", "exit 4").replace("[http]", http);
+        self.start(EPHEMERAL_HOST, &config.replace("[daemon]", "[daemon]\nephemeral = true"));
+        let mut browser = Browser::signed_in(&socket_of(self.fleet, EPHEMERAL_HOST), token);
         let form = regex::Regex::new(r#"(?s)id="sign-out".*?name="form" value="([^"]*)""#).unwrap();
         let page = browser.read("/").text;
         assert_eq!(browser.send("/sign-out", &[("form", &form.captures(&page).unwrap()[1])]).reply.status, 303);
