@@ -13,6 +13,7 @@ Version: %{cronlatch_version}
 Release: 1
 Summary: %{cronlatch_summary}
 License: MIT OR Apache-2.0
+Requires: bash
 Requires(post): coreutils, sed, (systemd or /usr/sbin/useradd)
 Recommends: ca-certificates
 

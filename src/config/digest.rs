@@ -49,6 +49,10 @@ impl Digest {
         builder.add("enabled", job.enabled);
         job.schedule.canonical_form().iter().for_each(|(name, value)| builder.add(name, value));
         job.command.argv().iter().for_each(|argument| builder.add("argument", argument));
+        // A `shell` script is hashed as these arguments too, but does not run like them.
+        if matches!(&job.command, Command::Argv(argv) if argv.len() == 3 && argv[..2] == ["/bin/sh", "-c"]) {
+            builder.add("shell", "none");
+        }
         builder.add("lock", &job.resource);
         builder.add("ttl_ms", job.timing.ttl().as_millis());
         builder.add("heartbeat_ms", job.timing.heartbeat().as_millis());

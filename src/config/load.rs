@@ -8,6 +8,7 @@ use std::sync::Arc;
 use chrono::{DateTime, Utc};
 
 use super::accounts::Accounts;
+use super::bash::require_bash;
 use super::cross_job::JobIndex;
 use super::digest::Digest;
 use super::document::{Budget, JOB, JOB_FILE, Keys, MAIN_FILE, Section, Source, SyntaxErrors, TableEntry, parse};
@@ -250,6 +251,9 @@ impl Loader {
         match validate_job(job, &keys, inherited, self.now) {
             Ok((validated, digest)) => {
                 let file = self.files.len() - 1;
+                if matches!(self.purpose, Purpose::Run | Purpose::Check) && self.may_run_here(&validated) {
+                    self.problems.extend(require_bash(&keys).filter(|_| validated.enabled));
+                }
                 if self.purpose.is_check() {
                     self.check_job(&validated, job, &keys);
                     self.summaries.push((file, ScheduleSummary::new(&validated, &job.location, &keys.schedule)));
@@ -261,9 +265,12 @@ impl Loader {
     }
 
     /// This host's files and users say nothing about a job that only other hosts may run.
+    fn may_run_here(&self, job: &TypedJob) -> bool {
+        self.daemon.as_ref().is_none_or(|daemon| job.placement.admits(&daemon.host, &daemon.labels))
+    }
+
     fn check_job(&mut self, job: &TypedJob, table: &JobTable, keys: &RawJob) {
-        let is_eligible = self.daemon.as_ref().is_none_or(|daemon| job.placement.admits(&daemon.host, &daemon.labels));
-        let examines_host = self.purpose == Purpose::Check && is_eligible;
+        let examines_host = self.purpose == Purpose::Check && self.may_run_here(job);
         let accounts = examines_host.then_some(&mut self.accounts);
         self.warnings.extend(self.checker.check(job, table, keys, accounts, self.now));
         if examines_host {

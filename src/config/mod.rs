@@ -24,6 +24,7 @@
 //! checks that this process may start jobs as their users. A job that loads can still fail to start on a host.
 
 mod accounts;
+mod bash;
 mod cluster_alerts;
 mod compat;
 mod cross_job;

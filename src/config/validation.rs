@@ -6,6 +6,7 @@ use std::time::Duration;
 use chrono::{DateTime, Utc};
 use chrono_tz::Tz;
 
+use super::bash;
 use super::digest::Digest;
 use super::document::Field;
 use super::job_keys::catch_up;
@@ -200,6 +201,7 @@ impl Validator<'_> {
         let (own, keys) = (&self.job.keys, self.keys);
         self.problems.extend(own.outcome.validate(&keys.outcome));
         self.problems.extend(own.on_stop.validate(&keys.on_stop));
+        self.problems.extend(bash::validate_open_files(keys));
         // An invalid `after` has its own problem.
         let is_downstream = !keys.schedule.upstream().is_empty() || keys.schedule.trigger.is_invalid();
         let retries_elsewhere = &own.outcome.retries_elsewhere;

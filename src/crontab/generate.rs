@@ -128,7 +128,8 @@ fn job_table(
         toml += &format!("{}\n", background::SETTING);
     }
     if let Some(intended) = &entry.intended_command {
-        toml += &comment(&format!("If the percent signs are part of the command, use: shell = {}", string(intended)));
+        let setting = command_setting(variable("SHELL"), intended);
+        toml += &comment(&format!("If the percent signs are part of the command, use: {}", setting.trim_end()));
     }
     toml += &optional("stdin", entry.parts.input.as_deref());
     toml += &optional("user", entry.user.as_deref());
@@ -159,9 +160,32 @@ fn alert_suggestions(name: &str, entry: &Entry, mail_to: Option<&str>, prints_fa
 /// Returns the `shell` or `command` setting that is equivalent to cron's `$SHELL -c COMMAND`.
 fn command_setting(shell: Option<&str>, command: &str) -> String {
     match shell {
-        None | Some("" | DEFAULT_SHELL) => format!("shell = {}\n", string(command)),
+        None | Some("" | DEFAULT_SHELL) if is_same_in_bash(command) => format!("shell = {}\n", string(command)),
+        None | Some("") => format!("command = {}\n", array(&[DEFAULT_SHELL, "-c", command])),
         Some(shell) => format!("command = {}\n", array(&[shell, "-c", command])),
     }
+}
+
+/// Whether the `shell` key certainly executes the same as `/bin/sh`, and with the same result. It does for programs with
+/// literal arguments and redirections, joined by `&&`.
+fn is_same_in_bash(command: &str) -> bool {
+    /// The builtins and reserved words of bash that are programs, missing or different in dash.
+    const BUILTINS: &str = ". alias bind builtin caller command compgen complete compopt coproc declare dirs disown \
+                            echo enable eval exec export function help history kill let logout mapfile popd printf \
+                            pushd read readarray select set shopt source suspend time trap type typeset ulimit";
+    command.split("&&").all(|part| {
+        let part = part.replace(">&1", ">").replace(">&2", ">");
+        let is_literal = part.chars().all(|c| c.is_alphanumeric() || " \t_-./:=,+@%'\"<>".contains(c));
+        // Only bash reads `10>` as a descriptor.
+        let has_high_descriptor =
+            part.as_bytes().windows(3).any(|it| matches!(it, [b'0'..=b'9', b'0'..=b'9', b'<' | b'>']));
+        let is_program =
+            |word: &str| !word.contains(['=', '<', '>', '"', '\'']) && !BUILTINS.split(' ').any(|it| it == word);
+        is_literal
+            && !has_high_descriptor
+            && !part.contains("<<")
+            && part.split_whitespace().next().is_some_and(is_program)
+    })
 }
 
 fn environment<'a>(entry: &Entry, variables: &'a Variables, spec: &TimeSpec) -> Vec<(&'a str, &'a str)> {
@@ -179,9 +203,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn uses_shell_for_sh_and_command_for_other_shells() {
+    fn uses_shell_only_where_bash_does_the_same() {
         for shell in [None, Some(""), Some("/bin/sh")] {
-            assert_eq!(command_setting(shell, "a | b > \"c\""), "shell = 'a | b > \"c\"'\n");
+            assert_eq!(command_setting(shell, "cd /a && b 'c' >>d 2>&1"), "shell = \"cd /a && b 'c' >>d 2>&1\"\n");
+            assert_eq!(command_setting(shell, "a | b"), "command = [\"/bin/sh\", \"-c\", \"a | b\"]\n");
+        }
+        let doubtful =
+            ["a; b", "a &> b", "a &", "a {1,2}", "a $RANDOM", "echo -e a", "a && source b", "time a", "a 10>b"];
+        for line in doubtful.into_iter().chain(["a <<<b", "A+=1 a", "a *", "a $'b'", "[ a == b ] && c"]) {
+            assert!(!is_same_in_bash(line), "{line}");
         }
         let bash = command_setting(Some("/bin/bash"), "shopt -s nullglob");
         assert_eq!(bash, "command = [\"/bin/bash\", \"-c\", \"shopt -s nullglob\"]\n");

@@ -38,6 +38,7 @@ fn meaning(code: ReasonCode) -> Option<&'static str> {
         ReasonCode::AlreadyWaiting => "an earlier trigger of the job is already waiting",
         ReasonCode::Blackout => "a blackout period keeps the job from starting",
         ReasonCode::CleanupUnrecorded => "the database could not record that the job has `on_stop`",
+        ReasonCode::CommandFailed => "a command in its script failed",
         ReasonCode::DaemonRestarted => "its daemon crashed or its host rebooted",
         ReasonCode::DatabaseBehind => "the database is missing recent commits",
         ReasonCode::DatabaseUnverified => "the database did not answer a check before the start",

@@ -101,6 +101,14 @@ impl Job {
         TypedJob::decode_or_log(self).map_or_else(|| self.resource.clone(), |job| job.resource_on(host))
     }
 
+    /// Returns the job's program followed by its arguments.
+    pub(crate) fn argv(&self) -> Vec<String> {
+        match &self.command {
+            Command::Argv(argv) => argv.clone(),
+            Command::Shell(script) => vec![Command::BASH.to_owned(), "-c".to_owned(), script.clone()],
+        }
+    }
+
     pub(crate) fn has_on_stop(&self) -> bool {
         !self.timing.stop_timeout().is_zero()
     }
@@ -136,7 +144,7 @@ impl Job {
 pub enum Command {
     /// A program and its arguments, without a shell. Never empty.
     Argv(Vec<String>),
-    /// A line for `/bin/sh -c`.
+    /// A script. A job's own runs under bash, and any other under `/bin/sh`.
     Shell(String),
 }
 
@@ -144,7 +152,10 @@ impl Command {
     /// The programs that run a shell command line given after `-c`.
     pub(crate) const SHELLS: [&str; 10] = ["sh", "bash", "dash", "ash", "ksh", "mksh", "zsh", "csh", "tcsh", "fish"];
 
-    /// Returns the program followed by its arguments.
+    /// The shell of a job's `shell` key.
+    pub(crate) const BASH: &str = "/bin/bash";
+
+    /// Returns the program followed by its arguments, for `on_stop` or an alert. A job has [`Job::argv`].
     pub fn argv(&self) -> Vec<String> {
         match self {
             Self::Argv(argv) => argv.clone(),

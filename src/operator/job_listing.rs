@@ -144,7 +144,7 @@ impl ListedJob {
             slots: job.map(TypedJob::lock_slots),
             timeout_ms: job.and_then(|job| job.timeout).map(millis),
             retries: job.map(|job| job.retries.most),
-            command: job.map(|job| job.command.argv()),
+            command: job.map(|job| job.argv()),
             parameters: job.map(|job| job.parameters.iter().map(ParameterJson::from).collect()),
         }
     }

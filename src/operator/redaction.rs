@@ -10,7 +10,7 @@ use super::run_details::RunContext;
 use crate::store::queues::{Waiter, Waiting};
 use crate::store::{Attempt, CommandHolder, HeldBy, RunRow, Timeline};
 use crate::trigger::reason::Summary;
-use crate::trigger::{Reason, RunState};
+use crate::trigger::{Reason, ReasonCode, RunState};
 
 /// Replaces the program of a command that holds or awaits a lock.
 const HIDDEN_COMMAND: &str = "(hidden)";
@@ -143,6 +143,7 @@ fn hide_error_message(reason: &mut String) {
     if !parsed.has_only_codes() {
         *reason = match parsed.summary {
             Summary::Panicked(_) => Summary::Panicked(None).to_string(),
+            Summary::Code(code @ (ReasonCode::BackgroundKilled | ReasonCode::CommandFailed)) => code.to_string(),
             _ => NOT_STARTED.to_owned(),
         };
     }

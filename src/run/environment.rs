@@ -74,7 +74,7 @@ pub fn spawn_request(identity: &RunIdentity<'_>) -> SpawnRequest {
 /// `job` is the job of `identity`.
 pub(crate) fn spawn_request_typed(job: &TypedJob, identity: &RunIdentity<'_>) -> SpawnRequest {
     let env = environment(job, identity).into_iter().chain(RunOptions::entry(job)).collect();
-    request(job, job.command.argv(), env)
+    request(job, job.argv(), env)
 }
 
 fn request(job: &Job, argv: Vec<String>, env: Vec<(String, String)>) -> SpawnRequest {

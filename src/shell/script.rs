@@ -27,8 +27,6 @@ pub(crate) struct Script {
     pub shell: String,
     pub steps: Vec<Step>,
     pub has_bash_redirection: bool,
-    /// Whether it has a function or `case`, so that its steps do not show what runs in which order.
-    pub is_unordered: bool,
 }
 
 /// A simple command of a [`Script`].
@@ -61,13 +59,6 @@ impl Script {
     /// Parses a line that `shell` runs. `variable` looks up the environment.
     pub(crate) fn parse<'a>(line: &str, shell: &'a str, variable: &'a dyn Fn(&str) -> Option<&'a str>) -> Self {
         Reader { shell, variable, expansions: 0 }.script(line, shell, MAX_DEPTH)
-    }
-
-    /// Returns a script whose only step runs a program with its arguments.
-    pub(crate) fn of_argv(words: Vec<String>) -> Self {
-        let mut reader = Reader { shell: "sh", variable: &|_| None, expansions: 0 };
-        let step = reader.step(SimpleCommand { words, ..SimpleCommand::default() }, "", MAX_DEPTH);
-        Self { steps: vec![step], ..Self::default() }
     }
 
     /// Returns the program that does the work: the first under a lock, or else the first that is not a setup command.
@@ -132,9 +123,7 @@ impl Reader<'_> {
         let line = words::split(line);
         let steps: Vec<_> = line.commands.into_iter().map(|command| self.step(command, shell, depth)).collect();
         let shell = program::base_name(shell).to_owned();
-        let is_unordered =
-            line.has_function || steps.iter().any(|step| step.builtin("case").or(step.builtin("function")).is_some());
-        Script { shell, steps, has_bash_redirection: line.bash_redirection.is_some(), is_unordered }
+        Script { shell, steps, has_bash_redirection: line.bash_redirection.is_some() }
     }
 
     fn step(&mut self, command: SimpleCommand, shell: &str, depth: u32) -> Step {

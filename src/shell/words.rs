@@ -12,8 +12,6 @@ pub(crate) struct ShellLine {
     pub bash_redirection: Option<&'static str>,
     /// The command lines inside `$(...)` and backquotes.
     pub substitutions: Vec<String>,
-    /// Whether the line defines a function, whose name and body are read as if they ran at once.
-    pub has_function: bool,
 }
 
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -122,7 +120,6 @@ impl<'a> Lexer<'a> {
     }
 
     fn read_operator(&mut self, text: &str, operator: Operator) {
-        self.line.has_function |= self.rest.starts_with("()");
         self.skip(text.len());
         if text == "|&" {
             self.command.streams.redirect("2", ">&", "1");

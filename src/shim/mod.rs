@@ -47,6 +47,7 @@ mod executable;
 mod options;
 mod passwd;
 mod record;
+mod script;
 mod socket;
 mod sys;
 mod tree;
@@ -76,6 +77,7 @@ pub use launch::{Variable, VariableSource, environment_of};
 pub(crate) use options::{OnStopFailure, Remarks, RunOptions, StopReason};
 pub use passwd::{User, current_user};
 pub(crate) use record::{DaemonRecord, Predecessor, Proof};
+pub use script::ScriptFailure;
 pub use signals::Signals;
 pub(crate) use spawner::PreparedStart;
 #[cfg(test)]

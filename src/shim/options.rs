@@ -7,10 +7,10 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Program, SpawnRequest};
+use super::{Program, ScriptFailure, SpawnRequest};
 use crate::clock::BootInstant;
 use crate::job::secrets::Masking;
-use crate::job::{GroupLimits, Limits, ProcessSetup, Stdin, TypedJob};
+use crate::job::{Command, GroupLimits, Limits, ProcessSetup, Stdin, SuccessCodes, TypedJob};
 
 pub(super) const OPTIONS_ENTRY: &str = "CRONLATCH_SHIM_OPTIONS";
 
@@ -22,6 +22,9 @@ pub(crate) struct RunOptions {
     /// For the output of `on_stop`, which the shim records if the daemon is gone.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub mask: Option<Masking>,
+    /// The job's `success_codes`, if its program is a `shell` script whose failures are to be found.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub script: Option<SuccessCodes>,
 }
 
 /// Why `on_stop` runs. The serialized name is the value of `CRONLATCH_STOP_REASON`.
@@ -47,6 +50,7 @@ pub(crate) enum StopReason {
 pub(crate) struct Remarks {
     pub is_out_of_memory: bool,
     pub on_stop_failure: Option<OnStopFailure>,
+    pub script_failure: Option<ScriptFailure>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -67,7 +71,8 @@ impl RunOptions {
         let keys = job.keys();
         let on_stop = keys.on_stop.as_ref().map(|command| (command.argv(), job.timing.stop_timeout()));
         let mask = on_stop.as_ref().and(keys.mask.clone());
-        let options = Self { on_stop, limits: keys.group_limits, mask };
+        let script = matches!(job.command, Command::Shell(_)).then(|| job.success_codes.clone());
+        let options = Self { on_stop, limits: keys.group_limits, mask, script };
         (options != Self::default()).then(|| (OPTIONS_ENTRY.to_owned(), serde_json::json!(options).to_string()))
     }
 }

@@ -235,6 +235,7 @@ pub(in crate::cli) fn describe_event(resource: &Resource, command: &str, event: 
         CommandEvent::LeftBehind(survivors) => {
             format!("terminating the processes that {command} left running: {}", list(survivors))
         }
+        CommandEvent::ScriptFailed(failure) => format!("a command in the script failed: {failure}"),
         CommandEvent::Unkillable(survivors) => {
             format!("holding lock {resource} until the processes that survived SIGKILL exit: {}", list(survivors))
         }

@@ -32,7 +32,7 @@ pub fn read_shell(value: &Value<'_>) -> Result<Command, InvalidValue> {
 
 fn read_command_key(value: &Value<'_>) -> Result<Command, InvalidValue> {
     if value.is_string() {
-        let remedy = "Use `command = [\"PROGRAM\", \"ARGUMENT\"]`, or `shell = \"...\"` for a /bin/sh command line.";
+        let remedy = "Use `command = [\"PROGRAM\", \"ARGUMENT\"]`, or `shell = \"...\"` for a shell script.";
         return Err(value.reject("Expected a list of strings, found a string.", remedy));
     }
     read_argv(value)

@@ -24,7 +24,7 @@ pub fn warning(command: &Command, location: &Location) -> Option<Problem> {
         return Some(warning);
     }
     let (message, remedy) = match command {
-        Command::Shell(line) => shell::mistake(line, "sh")?,
+        Command::Shell(line) => shell::mistake(line, if is_notification { "sh" } else { "bash" })?,
         Command::Argv(argv) => {
             let shell_key = if is_notification { key } else { "shell" };
             let use_shell = format!("To have a shell interpret it, write the command as `{shell_key} = \"...\"`.");

@@ -59,7 +59,6 @@ impl JobChecker {
         let examines_host = accounts.is_some();
         let mut warnings = if examines_host { paths::warnings(keys) } else { Vec::new() };
         warnings.extend(self.check_commands(job, keys, examines_host));
-        warnings.extend(shell::hidden_failure(keys));
         warnings.extend(missing_user_warning(table, keys));
         warnings.extend(accounts.as_mut().map(|accounts| accounts.warnings(keys)).unwrap_or_default());
         warnings.extend(schedule::warnings(job, &table.location, keys, now));

@@ -1,11 +1,8 @@
-//! Finds shell commands that hide a failure, were copied from a crontab or a formatted document, or were written for bash.
+//! Finds shell commands that were copied from a crontab or a formatted document, or that need bash but do not get it.
 
 use super::programs::Program;
 use crate::config::document::describe_lookalike;
-use crate::config::problem::Problem;
-use crate::config::raw_job::RawJob;
-use crate::shell::hidden_failure::{Cause, filter_advice, find_all, is_printed};
-use crate::shell::script::{Script, skip_prefix};
+use crate::shell::script::skip_prefix;
 use crate::shell::words::{SimpleCommand, split_with_substitutions};
 
 /// Commands of bash that are common in jobs and that dash lacks, each with its replacement.
@@ -13,39 +10,6 @@ const BASH_COMMANDS: [(&str, &str); 3] = [("source", "`.`"), ("[[", "`[`"), ("pu
 
 const DASH: &str = "dash, which is /bin/sh on Debian and Ubuntu,";
 const USE_BASH: &str = "or run the command with `[\"/bin/bash\", \"-c\", \"...\"]`";
-
-/// Debian 12's dash has no `pipefail`.
-const CHECK_PIPE: &str = "Pass the data through a file, as in `FIRST > FILE && SECOND < FILE`, or run the command with \
-                          `command = [\"/bin/bash\", \"-eo\", \"pipefail\", \"-c\", \"...\"]`.";
-
-/// Warns if a pipe or a further command replaces an exit code. Other ways to ignore one, such as `|| true`, are deliberate.
-pub fn hidden_failure(keys: &RawJob) -> Option<Problem> {
-    let command = keys.command.located()?;
-    let script = Script::of_argv(command.value.argv());
-    let is_ordered = !script.with_nested().iter().any(|script| script.is_unordered);
-    let (program, cause) = find_all(&script).into_iter().find(|(program, cause)| match cause {
-        Cause::Sequence => is_ordered,
-        // The patterns of a `case` look like a pipeline of programs without arguments.
-        Cause::Pipe | Cause::Search => is_ordered || !program.arguments.is_empty(),
-        _ => false,
-    })?;
-    if keys.notices.alert_on_output.value_or(false) && is_printed(&script, (program, cause)) {
-        return None;
-    }
-    let (effect, remedy) = match cause {
-        Cause::Sequence => (
-            "the next command replaces",
-            "Join the commands with `&&`, or start with `set -e` and give each command a line of its own. Add `|| true` to \
-             one that may fail.",
-        ),
-        _ => ("the pipe discards", CHECK_PIPE),
-    };
-    let remedy: Vec<_> =
-        [remedy].into_iter().chain(filter_advice(&script).filter(|_| cause != Cause::Sequence)).collect();
-    let name = program.name().split_whitespace().next().unwrap_or_default().escape_debug().to_string();
-    let message = format!("If `{name:.60}` fails, the run can still succeed, because {effect} its exit code.");
-    Some(command.location.clone().secret().problem(message, remedy.join(" ")))
-}
 
 /// Returns a message and a remedy for the first mistake. `shell` is the name of the shell that runs `script`.
 ///
@@ -83,7 +47,7 @@ fn bash_command(command: &SimpleCommand) -> Option<(String, String)> {
     let (word, arguments) = skip_prefix(&command.words).split_first()?;
     if word == "set" && arguments.iter().any(|option| option == "pipefail") {
         let message = "`pipefail` needs bash. The /bin/sh of Debian 12 rejects it, and runs nothing.";
-        return Some((message.to_owned(), CHECK_PIPE.to_owned()));
+        return Some((message.to_owned(), format!("Pass the data through a file, {USE_BASH}.")));
     }
     let (name, replacement) = BASH_COMMANDS.into_iter().find(|(name, _)| *name == word)?;
     Some((

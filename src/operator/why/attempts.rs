@@ -147,6 +147,7 @@ fn phrase_for(code: ReasonCode) -> Option<&'static str> {
              still has to run; if it does, rerun it"
         }
         ReasonCode::BackgroundKilled => "its background processes were killed before they had finished",
+        ReasonCode::CommandFailed => "a command in its script failed",
         ReasonCode::Declined => "the job declined to run on that host",
         ReasonCode::AllDeclined => "the job declined to run on every host that could take the run",
         ReasonCode::Disabled => "the job was disabled or removed while the run waited",

@@ -123,6 +123,9 @@ impl LockedCommand<'_> {
                 let mut tree = LeasedTree::new(child, watch, self.timing, self.on_lease_lost);
                 let outcome = self.monitor(&lease, &mut tree, pid, signals, &mut on_event).await;
                 failure = tree.remarks().on_stop_failure.clone();
+                if let Some(failure) = tree.remarks().script_failure {
+                    on_event(CommandEvent::ScriptFailed(failure));
+                }
                 outcome
             }
             Err(SpawnError::Vanished) => CommandOutcome::Vanished,

@@ -6,7 +6,7 @@ mod unlocked;
 
 use std::time::Duration;
 
-use crate::shim::{Exit, SpawnError, Survivors};
+use crate::shim::{Exit, ScriptFailure, SpawnError, Survivors};
 pub use helper_process::wait_for_success;
 pub(super) use helper_process::wait_with_output;
 pub use locked::{CommandProgram, CommandSpec, LockRelease, LockedCommand};
@@ -23,6 +23,8 @@ pub enum CommandEvent {
     LeftBehind(Survivors),
     /// These processes survived SIGKILL. The lock is kept until they exit.
     Unkillable(Survivors),
+    /// The job's script has ended, and this command in it had failed.
+    ScriptFailed(ScriptFailure),
 }
 
 /// How a command ended.

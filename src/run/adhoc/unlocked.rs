@@ -33,7 +33,12 @@ pub async fn run_unlocked(
             biased;
             event = child.next() => match event {
                 ChildEvent::Ended(_) if is_timed_out && !child.exited_before_stop() => return CommandOutcome::TimedOut,
-                ChildEvent::Ended(ended) => return CommandOutcome::Ended(ended.exit),
+                ChildEvent::Ended(ended) => {
+                    if let Some(failure) = child.remarks.script_failure {
+                        on_event(CommandEvent::ScriptFailed(failure));
+                    }
+                    return CommandOutcome::Ended(ended.exit);
+                }
                 ChildEvent::Vanished => return CommandOutcome::Vanished,
                 ChildEvent::LeftBehind(survivors) => on_event(CommandEvent::LeftBehind(survivors)),
                 ChildEvent::Unkillable(survivors) => on_event(CommandEvent::Unkillable(survivors)),

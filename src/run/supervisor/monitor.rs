@@ -7,7 +7,7 @@ use chrono::{DateTime, Utc};
 use futures_util::FutureExt;
 use tokio::sync::watch;
 
-use super::result::{classify_background_kill, classify_exit};
+use super::result::{classify_background_kill, classify_exit, script_failure_reason};
 use super::{
     AttemptOutcome, CancelListener, LeasedTree, RunContext, Runner, StopCause, StopLevel, TreeEvent, inject_panic,
     sleep_until,
@@ -224,6 +224,7 @@ impl Monitor<'_> {
         let (state, reason) = self.classify(ended);
         let is_out_of_memory = state == RunState::Failed && self.tree.remarks().is_out_of_memory;
         let reason = reason.or_else(|| is_out_of_memory.then(|| ReasonCode::OutOfMemory.to_string()));
+        let reason = reason.or_else(|| self.tree.remarks().script_failure.map(script_failure_reason));
         let (exit_code, signal) = match ended.exit {
             Exit::Code(code) => (Some(code), None),
             Exit::Signal(signal) => (None, Some(signal)),
@@ -236,6 +237,9 @@ impl Monitor<'_> {
         let by_shim = (ended.by_itself == Some(ShimStopCause::Deadline)).then_some(StopCause::LeaseNotRenewed);
         let (stop, job) = (self.stop_cause.as_ref().or(by_shim.as_ref()), &self.assignment.job);
         let stop_of_main = stop.filter(|_| !self.tree.exited_before_stop());
+        if stop_of_main.is_none() && self.tree.remarks().script_failure.is_some() {
+            return (RunState::Failed, None);
+        }
         let outcome = classify_exit(ended.exit, stop_of_main, &job.success_codes, &job.keys().decline_codes);
         match (outcome, self.tree.left_behind()) {
             ((RunState::Succeeded, _), Some(killed)) => {

@@ -8,7 +8,7 @@ use chrono::{DateTime, Utc};
 
 use crate::events::{self, AfterLoss, RunEnded, RunLabel};
 use crate::job::{OnBackgroundKill, SuccessCodes};
-use crate::shim::{Exit, StopReason, Survivors};
+use crate::shim::{Exit, ScriptFailure, StopReason, Survivors};
 use crate::store::{CancelCause, Loss, RunResult};
 use crate::trigger::reason::{Attribution, Reason, Summary};
 use crate::trigger::{ReasonCode, RunState};
@@ -90,6 +90,10 @@ pub(super) fn classify_exit(
         }
         (None, Exit::Code(_) | Exit::Signal(_)) => (RunState::Failed, None),
     }
+}
+
+pub(super) fn script_failure_reason(failure: ScriptFailure) -> String {
+    Reason { summary: Summary::Code(ReasonCode::CommandFailed), detail: Some(&failure.to_string()) }.to_string()
 }
 
 /// Returns the state and reason of a run whose main process succeeded before `killed` were stopped. Without a `stop`, they

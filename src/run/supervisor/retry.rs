@@ -12,7 +12,7 @@ use crate::lock::FencingToken;
 use crate::run::TypedAssignment;
 use crate::store::{Retried, RunResult, StoreError};
 use crate::trigger::waiting::{holding_blackout, later};
-use crate::trigger::{ReasonCode, RunId, RunState, TriggerKind};
+use crate::trigger::{Reason, ReasonCode, RunId, RunState, TriggerKind};
 
 pub(super) enum RetryDecision {
     /// The failure is recorded and the next attempt is claimed. It starts after the delay.
@@ -60,7 +60,11 @@ impl Runner {
         }
         let keys = current.job.keys();
         // After a stop, the exit code is only the job's reaction to the signal.
-        let code = result.exit_code.filter(|_| result.reason.is_none()).and_then(|code| u8::try_from(code).ok());
+        let is_own_code = |reason: &str| Reason::parse(reason).code() == Some(ReasonCode::CommandFailed);
+        let code = result
+            .exit_code
+            .filter(|_| result.reason.as_deref().is_none_or(is_own_code))
+            .and_then(|code| u8::try_from(code).ok());
         if code.is_some_and(|code| keys.no_retry_codes.contains(&code)) {
             return RetryDecision::Finish;
         }

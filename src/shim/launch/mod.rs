@@ -28,6 +28,7 @@ use rustix::io::Errno;
 use rustix::process::Pid;
 
 use super::passwd::current_user;
+use super::script::ScriptWatch;
 use super::sys::signals;
 use super::wire::setup::{EXECUTING, GO, NOT_EXECUTED, READY, VARIABLES};
 use super::wire::{self, Cause, NotStarted, Program, SpawnMessage, SpawnRequest, encode};
@@ -88,8 +89,9 @@ pub(super) fn main(
     setup_socket: OwnedFd,
     channel: Option<&OwnedFd>,
     memfd: Option<&File>,
+    script: Option<&ScriptWatch>,
 ) -> i32 {
-    match launch(spawn, streams, &setup_socket, channel, memfd) {
+    match launch(spawn, streams, &setup_socket, channel, memfd, script) {
         Ok((path, keep)) => {
             // The writer ignores TERM and runs until the end of its input, so that no output is lost. It ignores PIPE
             // so that a dead daemon causes only a write error. This cannot fail for valid signals.
@@ -116,9 +118,10 @@ fn launch<'a>(
     setup_socket: &OwnedFd,
     channel: Option<&OwnedFd>,
     memfd: Option<&File>,
+    script: Option<&ScriptWatch>,
 ) -> Result<(&'a Path, &'a OutputRetention), NotStarted> {
     let request = &spawn.request;
-    let (argv, env) = prepare(spawn, streams, memfd).map_err(|error| classify(request, &error))?;
+    let (argv, env) = prepare(spawn, streams, memfd, script).map_err(|error| classify(request, &error))?;
     if memfd.is_some() && socket::send(setup_socket, VARIABLES, &[]).is_err() {
         return Err(NotStarted::too_late());
     }
@@ -132,7 +135,7 @@ fn launch<'a>(
     }
     match &request.program {
         Program::Execute(_) | Program::AsCalled(_) => {
-            let error = program::execute(&argv, &env);
+            let error = program::execute(&argv, &env, script.map(ScriptWatch::descriptor));
             let failure = classify(request, &error);
             let is_missing = error.source.kind() == io::ErrorKind::NotFound;
             Err(if is_missing { NotStarted { cause: Cause::NoProgram, ..failure } } else { failure })
@@ -158,6 +161,7 @@ fn prepare(
     spawn: &SpawnMessage,
     streams: &Streams,
     memfd: Option<&File>,
+    script: Option<&ScriptWatch>,
 ) -> Result<(Vec<CString>, Vec<CString>), SetupError> {
     let SpawnMessage { request, daemon_user, .. } = spawn;
     let setup = &request.setup;
@@ -178,7 +182,7 @@ fn prepare(
     limits::set_memory(&setup.limits)?;
     rustix::process::umask(rustix::fs::Mode::from_raw_mode(setup.umask.0.into()));
     enter_directory(request.directory.as_deref(), &account.home)?;
-    let (argv, env) = match &request.program {
+    let (mut argv, mut env) = match &request.program {
         Program::Execute(argv) => {
             let file = environment::read_env_file(request)?;
             memfd
@@ -190,6 +194,9 @@ fn prepare(
         Program::AsCalled(command) => (environment::c_strings(&command.argv)?, environment::c_strings(&command.env)?),
         Program::WriteFiles(..) => (Vec::new(), Vec::new()),
     };
+    if let Some(script) = script {
+        script.install(&mut argv, &mut env).context("prepare the script")?;
+    }
     redirect_streams(streams, &setup.stdin)?;
     if let Program::AsCalled(command) = &request.program {
         signals::ignore(&command.ignored).context("restore the caller's ignored signals")?;

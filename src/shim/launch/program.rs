@@ -1,11 +1,13 @@
 //! Finds and executes a program as `execvp(3)` does, but with the job's own `PATH`.
 
 use std::ffi::{CString, OsStr};
+use std::os::fd::BorrowedFd;
 use std::os::unix::ffi::{OsStrExt, OsStringExt};
 use std::path::{Path, PathBuf};
 
 use nix::errno::Errno;
 use nix::unistd::execve;
+use rustix::io::{FdFlags, fcntl_setfd};
 
 use super::{SetupError, setup_error};
 use crate::env_file::exec_limits::Excess;
@@ -16,13 +18,16 @@ const SHELL: &std::ffi::CStr = c"/bin/sh";
 
 const DEFAULT_PATH: &str = "/bin:/usr/bin";
 
-/// Executes `argv`. Returns only on failure.
-pub(super) fn execute(argv: &[CString], env: &[CString]) -> SetupError {
+/// Executes `argv`, which gets the standard streams and `inherited`. Returns only on failure.
+pub(super) fn execute(argv: &[CString], env: &[CString], inherited: Option<BorrowedFd<'_>>) -> SetupError {
     let Some(name) = argv.first() else {
         return setup_error("execute the command".to_owned(), "no program is specified");
     };
     // The job must not inherit descriptors that the daemon was started with.
     sys::close_descriptors_on_exec();
+    if let Some(Err(error)) = inherited.map(|descriptor| fcntl_setfd(descriptor, FdFlags::empty())) {
+        return SetupError { action: "pass on a descriptor".to_owned(), source: error.into() };
+    }
     let shown = Path::new(OsStr::from_bytes(name.as_bytes()));
     let is_path = name.as_bytes().contains(&b'/');
     let error = if is_path { try_execute(name, argv, env) } else { search(argv, env) };

@@ -20,6 +20,7 @@ use super::cgroup::{DelegatedCgroup, RunCgroup};
 use super::fork_server::Session;
 use super::launch::{self, Streams};
 use super::options::{Remarks, StopReason};
+use super::script::ScriptWatch;
 use super::sys::{self, signals};
 use super::wire::{self, Ended, Exit, NotStarted, Report, SpawnMessage, ToShim, decode, encode};
 use super::{record, socket, variables};
@@ -110,17 +111,25 @@ impl Shim<'_> {
         let options = spawn.request.options();
         let for_on_stop = options.on_stop.as_ref().map(|_| streams.stderr_only()).transpose();
         let for_on_stop = for_on_stop.map_err(|error| NotStarted::exhausted("keep the output for `on_stop`", &error));
-        let (outcome, for_on_stop) = match for_on_stop {
-            Ok(for_on_stop) => (self.supervise(&spawn, streams, options.limits, false)?, for_on_stop),
-            Err(failure) => (Err(failure), None),
+        let script = options.script.map(ScriptWatch::new).transpose();
+        let script = script.map_err(|error| NotStarted::exhausted("watch the script for failures", &error));
+        let (for_on_stop, script) = match (for_on_stop, script) {
+            (Ok(for_on_stop), Ok(script)) => (for_on_stop, script),
+            (Err(failure), _) | (_, Err(failure)) => {
+                self.report(&Report::NotStarted(failure));
+                return Ok(());
+            }
         };
-        let (mut ended, lifetime) = match outcome {
+        let (mut ended, lifetime) = match self.supervise(&spawn, streams, script.as_ref(), options.limits, false)? {
             Ok(outcome) => outcome,
             Err(failure) => {
                 self.report(&Report::NotStarted(failure));
                 return Ok(());
             }
         };
+        // A stop makes commands fail.
+        let has_ended_by_itself = lifetime.exited_before_stop() || !lifetime.is_stopping();
+        let script_failure = script.filter(|_| has_ended_by_itself).and_then(|script| script.apply(&mut ended.exit));
         let (peak_kib, is_out_of_memory) = self.cgroup.as_ref().map(RunCgroup::memory_use).unwrap_or_default();
         ended.memory_peak_kib = peak_kib.unwrap_or(ended.memory_peak_kib);
         let reason = (lifetime.stop_reason()).or(is_out_of_memory.then_some(StopReason::OutOfMemory)).or(matches!(
@@ -138,8 +147,9 @@ impl Shim<'_> {
         if lifetime.exited_before_stop() || has_on_stop && !lifetime.is_stopping() {
             self.report(&Report::ExitedBeforeStop);
         }
-        if is_out_of_memory || on_stop_failure.is_some() {
-            self.report(&Report::Remarks(Remarks { is_out_of_memory, on_stop_failure }));
+        let remarks = Remarks { is_out_of_memory, on_stop_failure, script_failure };
+        if remarks != Remarks::default() {
+            self.report(&Report::Remarks(remarks));
         }
         if !self.try_report(&Report::Ended(ended)) {
             record::run_stopped(&spawn.request, &self.variables.known, is_cleaned_up, &read_ends);
@@ -152,10 +162,11 @@ impl Shim<'_> {
         &mut self,
         spawn: &SpawnMessage,
         streams: Streams,
+        script: Option<&ScriptWatch>,
         limits: GroupLimits,
         is_fixed: bool,
     ) -> io::Result<Result<(Ended, Lifetime), NotStarted>> {
-        let process = match self.prepare_cgroup(limits).and_then(|()| self.start(spawn, &streams)) {
+        let process = match self.prepare_cgroup(limits).and_then(|()| self.start(spawn, &streams, script)) {
             Ok(process) => process,
             Err(failure) => return Ok(Err(failure)),
         };
@@ -182,7 +193,12 @@ impl Shim<'_> {
     }
 
     /// Forks the main process.
-    fn start(&mut self, spawn: &SpawnMessage, streams: &Streams) -> Result<MainProcess, NotStarted> {
+    fn start(
+        &mut self,
+        spawn: &SpawnMessage,
+        streams: &Streams,
+        script: Option<&ScriptWatch>,
+    ) -> Result<MainProcess, NotStarted> {
         if spawn.request.deadline.has_passed() {
             return Err(NotStarted::too_late());
         }
@@ -193,7 +209,9 @@ impl Shim<'_> {
             // The shim's other descriptors are closed when the child executes its program.
             let cgroup = self.cgroup.as_ref().map(AsFd::as_fd);
             let pid = sys::fork(cgroup, || match self.cgroup.as_ref().map_or(Ok(()), RunCgroup::enter_if_limited) {
-                Ok(()) => launch::main(spawn, streams, theirs, self.channel.as_ref(), self.variables.memfd.as_ref()),
+                Ok(()) => {
+                    launch::main(spawn, streams, theirs, self.channel.as_ref(), self.variables.memfd.as_ref(), script)
+                }
                 Err(error) => launch::give_up(&theirs, &NotStarted::unlimited(&error)),
             })?;
             Ok(MainProcess { pid, setup_socket })

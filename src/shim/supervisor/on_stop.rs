@@ -35,7 +35,7 @@ impl Shim<'_> {
         // The account may have changed while the job ran.
         let spawn = SpawnMessage { request, account: None, ..job.clone() };
         announce(&streams.stderr, &format!("running on_stop ({reason})"));
-        let error = match self.supervise(&spawn, streams.stderr_only()?, GroupLimits::default(), true)? {
+        let error = match self.supervise(&spawn, streams.stderr_only()?, None, GroupLimits::default(), true)? {
             Ok((ended, _)) => ended.failure(timeout),
             Err(failure) => Some(failure.message),
         };

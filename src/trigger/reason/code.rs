@@ -105,6 +105,8 @@ reason_codes! {
     /// Its main process succeeded, and other processes, which the detail names, were killed. Depending on
     /// `on_background_kill`, the run has still succeeded.
     BackgroundKilled = "background_killed",
+    /// A command of its `shell` script failed, which the script's exit code did not show. The detail gives the line.
+    CommandFailed = "command_failed",
     OutOfMemory = "out_of_memory",
     Timeout = "timeout",
 
