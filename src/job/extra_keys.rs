@@ -108,8 +108,10 @@ pub(crate) struct ExpectedDuration {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum OnBackgroundKill {
-    /// The run succeeds, and `status` warns.
+    /// Like `Fail` if one of them was still in the job's session, and otherwise like `Warn`.
     #[default]
+    BySession,
+    /// The run succeeds, and `status` warns.
     Warn,
     Ignore,
     Fail,

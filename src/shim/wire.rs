@@ -242,6 +242,9 @@ pub struct Survivors {
     pub count: usize,
     /// The names of the first few.
     pub names: Vec<String>,
+    /// Whether one of them is still in the job's session. A program that means to outlive its caller leaves that.
+    #[serde(default)]
+    pub is_in_session: bool,
 }
 
 /// Why nothing was executed.

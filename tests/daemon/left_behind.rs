@@ -19,7 +19,10 @@ const SHORT: &str = "linger = '200ms'";
 fn a_kill_is_recorded_and_has_the_effect_that_the_job_chooses(mut fleet: Fleet, database: &Database) {
     let work = "test -e quick || { sleep 600 & }";
     let schedule = Schedule::new(&fleet, database)
-        .job("warns", NEVER, work, &[SHORT])
+        .job("exports", NEVER, "nohup sleep 600 &", &[SHORT])
+        .job("times-out", NEVER, "sleep 600 &", &["linger = '1h'", "timeout = '3s'"])
+        .job("starts-agent", NEVER, "setsid -w sh -c 'sleep 600 &'", &[SHORT])
+        .job("warns", NEVER, work, &[SHORT, "on_background_kill = 'warn'"])
         .job("ignores", NEVER, work, &[SHORT, "on_background_kill = 'ignore'"])
         .job("fails", NEVER, work, &[SHORT, "on_background_kill = 'fail'"])
         .job("finishes", NEVER, "sleep 0.1 &", &["linger = '1m'", "on_background_kill = 'fail'"])
@@ -27,6 +30,9 @@ fn a_kill_is_recorded_and_has_the_effect_that_the_job_chooses(mut fleet: Fleet, 
     fleet.start(&["a"], |host| schedule.on(host));
     let cli = |arguments: &[&str]| run_cli(&fleet.config_path("a"), arguments);
     for (job, state, is_recorded) in [
+        ("exports", "failed", true),
+        ("times-out", "failed", false),
+        ("starts-agent", "succeeded", true),
         ("warns", "succeeded", true),
         ("ignores", "succeeded", true),
         ("fails", "failed", true),
@@ -41,6 +47,7 @@ fn a_kill_is_recorded_and_has_the_effect_that_the_job_chooses(mut fleet: Fleet, 
     assert!(cli(&["runs", "show", "warns"]).stdout.contains("background_killed; "));
     let status = cli(&["status", "--check"]).stdout;
     assert!(status.contains("background work of warns was killed") && status.contains("fails failed"), "{status}");
+    assert!(status.contains("background work of starts-agent was killed"), "{status}");
     assert!(!status.contains("ignores"), "{status}");
 
     fs::write(fleet.folder().join("quick"), "").unwrap();

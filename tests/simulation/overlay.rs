@@ -139,9 +139,14 @@ impl Overlay<'_> {
     }
 
     fn unreliable_success(&mut self, job: &str) {
-        let (standbys, policy) = (self.pick([40, 70, 100]), self.pick(["warn", "ignore", "fail"]));
+        let (standbys, policy) = (self.pick([40, 70, 100]), self.pick(["warn", "ignore", "fail", "", "daemon"]));
         self.add_keys(job, 70, json!({ "decline_codes": [DECLINE_CODE], "_declines": standbys }));
-        self.add_keys(job, 30, json!({ "on_background_kill": policy, "_leaves_process": 50 }));
+        let keys = match policy {
+            "" => json!({ "_leaves_process": 50, "_fails_midway": true }),
+            "daemon" => json!({ "_leaves_process": 50, "_leaves_session": true, "_fails_midway": true }),
+            policy => json!({ "on_background_kill": policy, "_leaves_process": 50 }),
+        };
+        self.add_keys(job, 30, keys);
     }
 
     fn host_choice(&mut self, job: &str) {

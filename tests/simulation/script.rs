@@ -13,6 +13,7 @@ use super::cluster::Cluster;
 use super::runtime::{Time, now};
 use super::scenario::{SECOND, parse_time};
 use super::trace::{Execution, NEVER, OnStop, State, Trace};
+use crate::shim::Survivors;
 use crate::shim::test_support::{Caller, OnExit, Script};
 use crate::shim::{Exit, SpawnRequest};
 
@@ -26,7 +27,8 @@ pub fn script(cluster: &Arc<Cluster>, host: &str, request: &SpawnRequest, caller
             duration: millis(50),
             exit_code: 0,
             ignores_term: false,
-            leaves_process: false,
+            leftovers: None,
+            fails_midway: false,
             on_exit: Box::new(|_, _| ()),
         };
     };
@@ -69,10 +71,13 @@ fn job(cluster: &Arc<Cluster>, execution: Execution) -> Script {
         true => (millis(random.choice([20, 1_500]).unwrap()), DECLINE_CODE),
         false => (duration, exit_code),
     };
+    let is_in_session = !job.has("_leaves_session");
+    let leftovers = leaves_process.then(|| Survivors { count: 1, names: vec!["worker".to_owned()], is_in_session });
+    let fails_midway = job.has("_fails_midway") && !job.is_success(exit_code) && exit_code != DECLINE_CODE;
     let index = trace.executions.len();
     trace.executions.push(Execution { leaves_process, ..execution });
     let on_exit = record_end(cluster, move |it| &mut it.executions[index]);
-    Script { duration, exit_code, ignores_term, leaves_process, on_exit }
+    Script { duration, exit_code, ignores_term, leftovers, fails_midway, on_exit }
 }
 
 /// Each host is a standby with the chance `_declines`, and that changes every minute.
@@ -93,7 +98,14 @@ fn on_stop(cluster: &Arc<Cluster>, stop: OnStop) -> Script {
     let index = trace.stops.len();
     trace.stops.push(stop);
     let on_exit = record_end(cluster, move |trace| &mut trace.stops[index].process);
-    Script { duration: millis(takes), exit_code: i32::from(fails), ignores_term: true, leaves_process: false, on_exit }
+    Script {
+        duration: millis(takes),
+        exit_code: i32::from(fails),
+        ignores_term: true,
+        leftovers: None,
+        fails_midway: false,
+        on_exit,
+    }
 }
 
 fn random(cluster: &Cluster, process: &Execution, more: impl Hash) -> Rng {

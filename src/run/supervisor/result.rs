@@ -106,11 +106,15 @@ pub(super) fn classify_background_kill(
     let more = if killed.count > killed.names.len() { " and others" } else { "" };
     let names = format!("process names: {}{more}", killed.names.join(", "));
     let reason = Reason { summary: Summary::Code(ReasonCode::BackgroundKilled), detail: Some(&names) }.to_string();
-    match (policy, stop) {
-        (OnBackgroundKill::Warn | OnBackgroundKill::Ignore, _) => (RunState::Succeeded, Some(reason)),
-        // The background processes are the job's work, so a stop has its usual outcome.
-        (OnBackgroundKill::Fail, Some(cause)) => (cause.state(), Some(cause.reason())),
-        (OnBackgroundKill::Fail, None) => (RunState::Failed, Some(reason)),
+    let was_work = match policy {
+        OnBackgroundKill::BySession => killed.is_in_session,
+        OnBackgroundKill::Warn | OnBackgroundKill::Ignore => false,
+        OnBackgroundKill::Fail => true,
+    };
+    match stop {
+        _ if !was_work => (RunState::Succeeded, Some(reason)),
+        Some(cause) => (cause.state(), Some(cause.reason())),
+        None => (RunState::Failed, Some(reason)),
     }
 }
 
@@ -162,11 +166,12 @@ mod tests {
 
     #[test]
     fn a_stop_during_linger_has_its_usual_outcome_only_if_background_work_counts() {
-        let killed = Survivors { count: 3, names: vec!["php".to_owned(), "sleep".to_owned()] };
+        let killed = Survivors { count: 3, names: vec!["php".to_owned(), "sleep".to_owned()], is_in_session: true };
         let reason = || Some("background_killed; process names: php, sleep and others".to_owned());
         let outcome = |stop, policy| classify_background_kill(&killed, stop, policy);
         assert_eq!(outcome(Some(&StopCause::Shutdown), OnBackgroundKill::Warn), (RunState::Succeeded, reason()));
         assert_eq!(outcome(None, OnBackgroundKill::Fail), (RunState::Failed, reason()));
+        assert_eq!(outcome(None, OnBackgroundKill::BySession), (RunState::Failed, reason()));
         let drained = (RunState::Cancelled, Some("drained".to_owned()));
         assert_eq!(outcome(Some(&StopCause::Shutdown), OnBackgroundKill::Fail), drained);
     }

@@ -126,7 +126,7 @@ impl Reaper {
             return;
         }
         let kill_loop = self.kill_loop.get_or_insert_with(|| {
-            let survivors = tree::survivors(&spared);
+            let survivors = tree::survivors(&spared, None);
             events::orphans_killed(&survivors.names, survivors.count);
             KillLoop::new()
         });

@@ -18,7 +18,8 @@ use super::{Child, ChildEvent, ChildSnapshot, SpawnError, Spawner};
 use crate::clock::BootInstant;
 use crate::shim::wire::Control;
 use crate::shim::{
-    Descriptors, Ended, Exit, OnStopFailure, Remarks, ShimStopCause, SpawnRequest, StopReason, Survivors, current_user,
+    Descriptors, Ended, Exit, OnStopFailure, Remarks, ScriptFailure, ShimStopCause, SpawnRequest, StopReason,
+    Survivors, current_user,
 };
 
 /// The time that a process takes to exit after TERM.
@@ -31,8 +32,10 @@ pub(crate) struct Script {
     pub duration: Duration,
     pub exit_code: i32,
     pub ignores_term: bool,
-    /// Whether a background process is killed when it ends by itself. That takes no time.
-    pub leaves_process: bool,
+    /// The background processes that are killed when it ends by itself. That takes no time.
+    pub leftovers: Option<Survivors>,
+    /// Whether the exit code is a failure, and that of a command in the middle of a `shell` script.
+    pub fails_midway: bool,
     pub on_exit: OnExit,
 }
 
@@ -75,7 +78,7 @@ pub(crate) struct Machine {
 pub(super) struct Process {
     controls: mpsc::UnboundedSender<Control>,
     end: watch::Receiver<Option<(ChildEvent, Remarks)>>,
-    leaves_process: bool,
+    leftovers: Option<Survivors>,
     daemon: CancellationToken,
 }
 
@@ -132,20 +135,27 @@ impl Machine {
         }
         let ((controls, received), (report, end)) = (mpsc::unbounded_channel(), watch::channel(None));
         let (script, request, this) = ((self.author)(request, Caller::Daemon), request.clone(), self.clone());
-        let leaves_process = script.leaves_process;
+        let leftovers = script.leftovers.clone();
         self.tasks.lock().spawn(async move {
             let ended = this.shim(script, &request, received).await;
             let vanished = (ChildEvent::Vanished, Remarks::default());
             report.send_replace(Some(ended.map_or(vanished, |(ended, remarks)| (ChildEvent::Ended(ended), remarks))));
         });
-        self.processes.lock().push(Process { controls, end, leaves_process, daemon: self.daemon.clone() });
+        self.processes.lock().push(Process { controls, end, leftovers, daemon: self.daemon.clone() });
         let pid = self.processes.lock().len();
         Ok(self.child(pid.try_into().unwrap()))
     }
 
     /// Runs a process and, if it was stopped, its `on_stop`. Returns `None` after a power loss.
     async fn shim(&self, script: Script, request: &SpawnRequest, controls: Controls) -> Option<(Ended, Remarks)> {
+        let fails_midway = script.fails_midway;
         let Outcome { ended, reason, deadline, .. } = self.execute(script, request, controls, &self.daemon).await?;
+        let script_failure = match ended.exit {
+            Exit::Code(code) if fails_midway && reason.is_none() => {
+                Some(ScriptFailure { line: 1, code: code.try_into().unwrap() })
+            }
+            _ => None,
+        };
         let (reason, mut on_stop_failure) = (reason.map(StopReason::name), None);
         if let Some(reason) = reason
             && let Some(on_stop) = request.on_stop(&reason, None, deadline.min(BootInstant::now()))
@@ -160,7 +170,7 @@ impl Machine {
             let is_cleaned_up = request.options().on_stop.is_some() && on_stop_failure.is_none();
             self.stopped.lock().push((run.to_owned(), is_cleaned_up));
         }
-        Some((ended, Remarks { on_stop_failure, ..Remarks::default() }))
+        Some((ended, Remarks { on_stop_failure, script_failure, ..Remarks::default() }))
     }
 
     async fn execute(
@@ -190,7 +200,7 @@ impl Process {
 
     pub(super) fn left_behind(&self, end: &ChildEvent) -> Option<Survivors> {
         let has_exited = matches!(end, ChildEvent::Ended(Ended { exit: Exit::Code(_), .. }));
-        (self.leaves_process && has_exited).then(|| Survivors { count: 1, names: vec!["worker".to_owned()] })
+        self.leftovers.clone().filter(|_| has_exited)
     }
 
     pub(super) async fn end(&mut self) -> (ChildEvent, Remarks) {

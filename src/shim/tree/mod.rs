@@ -20,7 +20,7 @@ use rustix::process::{Pid, PidfdFlags, Signal, WaitOptions, kill_process, pidfd_
 use super::sys;
 use super::wire::{Exit, Survivors};
 pub(super) use kill_loop::KillLoop;
-use procfs::{Children, Stat, exists, has_child_lists, listed_children, own_pid, read_stat};
+use procfs::{Children, Stat, exists, has_child_lists, listed_children, own_pid, read_stat, session_of};
 pub(super) use suspended::{Signalled, Suspended};
 
 const MAX_NAMED_SURVIVORS: usize = 5;
@@ -108,23 +108,26 @@ pub(super) fn has_no_children_except(spared: &HashSet<Pid>) -> bool {
     has_child_lists() && listed_children(own_pid()).is_some_and(|children| children.into_iter().all(is_spared))
 }
 
-/// Returns the live descendants, except the children in `spared` and their descendants.
-pub(super) fn survivors(spared: &HashSet<Pid>) -> Survivors {
-    summarize(spared, |stat| !stat.is_zombie)
+/// Returns the live descendants, except the children in `spared` and their descendants. `session` is that of the job.
+pub(super) fn survivors(spared: &HashSet<Pid>, session: Option<Pid>) -> Survivors {
+    summarize(spared, session, |stat| !stat.is_zombie)
 }
 
 /// All descendants, including zombies: one that a debugger holds, or whose other threads hang, cannot be reaped.
 pub(super) fn unreaped() -> Survivors {
-    summarize(&HashSet::new(), |_| true)
+    summarize(&HashSet::new(), None, |_| true)
 }
 
-fn summarize(spared: &HashSet<Pid>, includes: impl Fn(&Stat) -> bool) -> Survivors {
+fn summarize(spared: &HashSet<Pid>, session: Option<Pid>, includes: impl Fn(&Stat) -> bool) -> Survivors {
     let name = |pid: i32| match read_stat(pid) {
         Some(stat) => includes(&stat).then_some(stat.name),
         None => exists(pid).then(|| HIDDEN_NAME.to_owned()),
     };
-    let names: Vec<_> = descendants(spared).into_iter().filter_map(name).collect();
-    Survivors { count: names.len(), names: names.into_iter().take(MAX_NAMED_SURVIVORS).collect() }
+    let found: Vec<_> = descendants(spared).into_iter().filter_map(|pid| Some((pid, name(pid)?))).collect();
+    let is_in_session =
+        session.is_some_and(|session| found.iter().any(|(pid, _)| session_of(*pid) == Some(session.as_raw_pid())));
+    let names = found.iter().take(MAX_NAMED_SURVIVORS).map(|(_, name)| name.clone()).collect();
+    Survivors { count: found.len(), names, is_in_session }
 }
 
 /// Sends CONT to every descendant that is stopped.

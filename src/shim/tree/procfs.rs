@@ -8,7 +8,7 @@ use std::cell::OnceCell;
 use std::collections::HashMap;
 use std::fs;
 
-use nix::unistd::{Pid, getpgid, getpid};
+use nix::unistd::{Pid, getpgid, getpid, getsid};
 
 /// The fields of `/proc/PID/stat` that the shim uses (`proc_pid_stat(5)`).
 #[derive(Debug)]
@@ -51,6 +51,11 @@ pub(super) fn own_pid() -> i32 {
 /// Whether a process exists, even as a zombie or hidden.
 pub(super) fn exists(pid: i32) -> bool {
     getpgid(Some(Pid::from_raw(pid))).is_ok()
+}
+
+/// Works for a hidden process too.
+pub(super) fn session_of(pid: i32) -> Option<i32> {
+    getsid(Some(Pid::from_raw(pid))).ok().map(Pid::as_raw)
 }
 
 /// Whether the kernel was built with `CONFIG_PROC_CHILDREN`.

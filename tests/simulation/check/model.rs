@@ -77,8 +77,12 @@ impl Execution {
     }
 
     pub fn succeeded(&self) -> bool {
-        self.exit_code.is_some_and(|code| self.definition.is_success(code))
-            && !(self.leaves_process && self.definition.text("on_background_kill") == "fail")
+        // Run rule 9.
+        let kill_counts = match self.definition.text("on_background_kill") {
+            "" => !self.definition.has("_leaves_session"),
+            policy => policy == "fail",
+        };
+        self.exit_code.is_some_and(|code| self.definition.is_success(code)) && !(self.leaves_process && kill_counts)
     }
 
     pub fn declined(&self) -> bool {

@@ -194,7 +194,8 @@ impl<'a, 'd> RunLoop<'a, 'd> {
     }
 
     fn report_left_behind(&self) {
-        let survivors = tree::survivors(&HashSet::new());
+        // The main process of a job leads its session.
+        let survivors = tree::survivors(&HashSet::new(), Some(self.main_pid));
         if survivors.count > 0 {
             self.shim.report(&Report::LeftBehind(survivors));
         }
