@@ -191,10 +191,15 @@ impl DigestBuilder {
             OutputTo::Log => {}
             OutputTo::Discard => self.add("output", "discard"),
             OutputTo::File(file) => {
-                let OutputRetention { size, files, age } = file.keep;
+                let OutputRetention { size, files, age, rotates_in_run } = file.keep;
                 self.add("output_file", &file.pattern);
                 self.add("output_keep_size", size);
                 self.add("output_keep_files", files);
+                // Any other limits imply it.
+                let OutputRetention { size: default_size, files: default_files, .. } = OutputRetention::default();
+                if rotates_in_run && size == default_size && files == default_files {
+                    self.add("output_rotates_in_run", true);
+                }
                 self.add_some("output_keep_age_ms", age.map(|age| age.as_millis()));
             }
         }

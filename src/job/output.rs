@@ -43,11 +43,14 @@ pub struct OutputRetention {
     pub files: u32,
     /// The age at which rotated files are removed, if any.
     pub age: Option<Duration>,
+    /// Whether a run rotates the file after it has written to it, which can delete the run's own output.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub rotates_in_run: bool,
 }
 
 impl Default for OutputRetention {
     fn default() -> Self {
-        Self { size: 10 * 1024 * 1024, files: 5, age: None }
+        Self { size: 10 * 1024 * 1024, files: 5, age: None, rotates_in_run: false }
     }
 }
 

@@ -25,7 +25,12 @@ impl Default for OutputStorage {
 impl OutputStorage {
     /// Returns whether the output of `job` is stored.
     pub(crate) fn applies_to(&self, job: &TypedJob) -> bool {
-        self.store && job.keys().store_output.unwrap_or(job.output == OutputTo::Log)
+        self.stores(job, job.output == OutputTo::Log)
+    }
+
+    /// Like [`Self::applies_to`], for one run. Output that its file does not take is logged too.
+    pub(crate) fn stores(&self, job: &TypedJob, is_logged: bool) -> bool {
+        self.store && job.keys().store_output.unwrap_or(is_logged)
     }
 
     /// Returns a text that changes with any setting.

@@ -23,12 +23,12 @@ fn output_goes_to_the_log_or_to_files_or_is_discarded() {
     let to = |keep| OutputTo::File(Box::new(OutputFile { pattern: pattern.to_owned(), keep }));
     let keys = format!("output = \"{pattern}\"\n");
     assert_eq!(output(&keys), to(OutputRetention::default()));
-    let keep = OutputRetention { size: 1 << 20, files: 5, age: Some(secs(30 * 86_400)) };
+    let keep = OutputRetention { size: 1 << 20, files: 5, age: Some(secs(30 * 86_400)), rotates_in_run: true };
     assert_eq!(output(&format!("{keys}output_keep = {{ size = \"1M\", age = \"30d\" }}")), to(keep));
     let defaults = "[defaults]\noutput_keep = { size = \"2M\", files = 0 }\n";
     assert_eq!(
         output(&format!("{keys}output_keep = {{ files = 3 }}\n{defaults}")),
-        to(OutputRetention { size: 2 << 20, files: 3, age: None })
+        to(OutputRetention { size: 2 << 20, files: 3, age: None, rotates_in_run: true })
     );
     assert_eq!(output(defaults), OutputTo::Log, "a default `output_keep` applies only to file output");
 }

@@ -5,11 +5,12 @@ use std::fs;
 use chrono::{DateTime, TimeDelta, Utc};
 use serde_json::Value;
 
+use crate::support::cli::run_cli;
 use crate::support::daemon::Daemon;
 use crate::support::daemon::{binary, in_own_session};
 use crate::support::database::{Database, Run};
 use crate::support::fleet::Fleet;
-use crate::support::schedule::{EVERY_SECOND, Schedule};
+use crate::support::schedule::{EVERY_SECOND, NEVER, Schedule};
 use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 /// Bytes written by the flooding job: many times the allowed memory growth.
@@ -207,13 +208,43 @@ fn lost_output_is_logged_while_the_job_is_still_running() {
     let schedule = Schedule::new(&fleet, &database).job("job", EVERY_SECOND, line, &[&output]);
     fleet.start(&["a"], |host| schedule.on(host));
     let logged = fleet["a"].wait_for_event("run.output_unwritten", |_| true);
-    assert!(logged["reason"].as_str().unwrap().contains("it is being discarded: Not a directory"), "{logged}");
+    assert!(logged["reason"].as_str().unwrap().contains("it goes to the log: Not a directory"), "{logged}");
     let is_over = |run: &Run| logged["run"] == run.id.as_str() && run.is_final();
     assert!(!database.runs_of("job").iter().any(is_over), "the error is logged before the run ends");
     fs::write(fleet.folder().join("go"), "").unwrap();
     let ended = database.wait_for_run("job", "ends", is_over);
     let sum =
         fleet["a"].wait_for_event("run.output_unwritten", |event| *event != logged && event["run"] == logged["run"]);
-    assert!(sum["reason"].as_str().unwrap().contains("7 bytes of output were lost"), "{sum}");
+    assert!(sum["reason"].as_str().unwrap().contains("the file lacks 7 bytes"), "{sum}");
     assert_eq!((ended.state.as_str(), &ended.row["output_tail"]), ("succeeded", &"a word\n".into()));
+}
+
+#[test]
+fn output_without_its_file_is_logged_and_stored_with_its_secrets_masked() {
+    let mut fleet = Fleet::new();
+    let database = Database::sqlite_in(fleet.folder());
+    fs::write(fleet.folder().join("in-the-way"), "").unwrap();
+    let output = format!("output = \"{}/in-the-way/job.log\"", fleet.folder().display());
+    let keys = [output.as_str(), "env = { API_TOKEN = 'not-for-the-log' }"];
+    let schedule = Schedule::new(&fleet, &database).job("job", NEVER, "echo first $API_TOKEN; seq 5000", &keys);
+    fleet.start(&["a"], |host| schedule.on(host));
+    fleet.trigger("a", "job");
+    fleet["a"].wait_for_event("run.output", |event| event["line"] == "first ********");
+    fleet["a"].wait_for_event("run.output", |event| event["line"] == "5000");
+    let expected: String = (1..=5000).map(|number| format!("{number}\n")).collect();
+    eventually("the whole output is stored", WAIT_TIMEOUT, || {
+        run_cli(&fleet.config_path("a"), &["logs", "job"]).stdout == format!("first ********\n{expected}")
+    });
+}
+
+#[test]
+fn a_run_keeps_all_of_its_own_file_by_default() {
+    let mut fleet = Fleet::new();
+    let database = Database::sqlite_in(fleet.folder());
+    let output = format!("output = \"{}/{{job}}-{{run}}.log\"", fleet.folder().display());
+    let schedule = Schedule::new(&fleet, &database).job("job", NEVER, "yes $(seq -s. 300) | head -c 12M", &[&output]);
+    fleet.start(&["a"], |host| schedule.on(host));
+    fleet.trigger("a", "job");
+    let path = fleet.folder().join(format!("job-{}.log", database.wait_for_run("job", "ends", Run::is_final).id));
+    eventually("one file has everything", WAIT_TIMEOUT, || fs::metadata(&path).is_ok_and(|it| it.len() == 12 << 20));
 }

@@ -128,7 +128,7 @@ async fn a_job_whose_channel_closes_gets_term_then_kill() {
 async fn output_sent_before_the_daemon_dies_reaches_the_file() {
     let stage = Fixture::new();
     let path = stage.file("job.log");
-    let keep = OutputRetention { size: 1 << 20, files: 1, age: None };
+    let keep = OutputRetention { size: 1 << 20, files: 1, age: None, rotates_in_run: true };
     let program = Program::WriteFiles(path.clone(), keep);
     let mut child =
         stage.spawn(&SpawnRequest { program, kill_grace: WAIT_TIMEOUT, ..stage.request("") }).await.unwrap();

@@ -70,6 +70,7 @@ impl RawOutputKeep {
             size: self.size.value_or(defaults.size),
             files: self.files.value_or(defaults.files),
             age: self.age.value().or(defaults.age),
+            rotates_in_run: !self.size.is_absent() || !self.files.is_absent(),
         }
     }
 }

@@ -138,9 +138,11 @@ impl Runner {
         if run.reader.as_ref().is_some_and(|reader| !reader.has_secrets()) {
             masker.recover_variables(&assignment.job, child.pid());
         }
-        let pump =
-            run.reader.map(|reader| Pump::restore(reader, source(), Some(&self.outputs), masker, from)).transpose()?;
-        let writer = run.writer.map(|writer| FileWriter::restore(&self.spawner, writer, source(), from)).transpose()?;
+        let pump = run.reader.map(|reader| Pump::restore(reader, source(), &self.outputs, masker, from)).transpose()?;
+        let writer = run
+            .writer
+            .map(|writer| FileWriter::restore(&self.spawner, writer, source(), &self.outputs, from))
+            .transpose()?;
         Ok(DetachedRun {
             assignment,
             token,

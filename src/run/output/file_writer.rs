@@ -7,7 +7,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use tokio::net::unix::pipe;
 
-use super::{Masker, OutputSource, Pump, ReaderSnapshot};
+use super::{LiveOutputs, Masker, OutputSource, Pump, ReaderSnapshot};
 use crate::clock::BootInstant;
 use crate::events;
 use crate::fleet::HostName;
@@ -24,7 +24,7 @@ const FLUSH_TIMEOUT: Duration = Duration::from_secs(10);
 pub(in crate::run) struct FileWriter {
     source: OutputSource,
     child: Child,
-    /// Logs the writer's own error messages as they occur.
+    /// Logs the writer's own error messages as they occur, and the output that it could not write.
     errors: Option<Pump>,
 }
 
@@ -44,7 +44,7 @@ pub(in crate::run) struct WriterSnapshot {
 }
 
 impl FileWriter {
-    /// Starts a writer if the job's output goes to a file. A failure is logged, and the output is then lost.
+    /// Starts a writer if the job's output goes to a file. A failure is logged.
     pub(in crate::run) async fn start(
         spawner: &Spawner,
         host: &HostName,
@@ -69,20 +69,30 @@ impl FileWriter {
         let mut child =
             spawned.inspect_err(|error| events::run_output_unwritten(source.label(), &error.to_string())).ok()?;
         let stdin = child.take_input()?;
-        let errors = child.take_output().map(|output| Pump::writer_errors(output, source.clone()));
-        Some((FileOutput { path, stdin }, Self { source, child, errors }))
+        Some((FileOutput { path, stdin }, Self { source, child, errors: None }))
+    }
+
+    /// Starts reading what the writer returns, once `job` has started. It is stored unless the job's own `pump` stores
+    /// everything.
+    pub(in crate::run) fn watch(&mut self, job: &Child, pump: &Pump, outputs: &LiveOutputs) {
+        let assignment = &self.source.assignment;
+        let masker = Masker::new(Some(&assignment.job), job);
+        let recorder = if pump.recorder().is_some() { None } else { outputs.recordings.start(assignment, true) };
+        self.errors =
+            self.child.take_output().map(|output| Pump::of_writer(output, self.source.clone(), masker, recorder));
     }
 
     pub(in crate::run) fn restore(
         spawner: &Spawner,
         snapshot: WriterSnapshot,
         source: OutputSource,
+        outputs: &LiveOutputs,
         from: &mut Descriptors,
     ) -> io::Result<Self> {
         let child = spawner.adopt(&snapshot.child, from)?;
         let errors = snapshot
             .errors
-            .map(|reader| Pump::restore(reader, source.clone(), None, Masker::default(), from))
+            .map(|reader| Pump::restore(reader, source.clone(), outputs, Masker::default(), from))
             .transpose()?;
         Ok(Self { source, child, errors })
     }
@@ -113,10 +123,14 @@ impl FileWriter {
 pub(in crate::run) async fn finish_writing(writer: &mut Option<FileWriter>) {
     let Some(FileWriter { source, child, errors }) = writer else { return };
     let exited = async { while !matches!(child.next().await, ChildEvent::Ended(_) | ChildEvent::Vanished) {} };
+    let recorder = errors.as_ref().and_then(Pump::recorder);
     if tokio::time::timeout(FLUSH_TIMEOUT, exited).await.is_err() {
         events::run_output_unwritten(source.label(), "timed out waiting for the last writes");
     } else if let Some(errors) = errors.take() {
         errors.finish().await;
+    }
+    if let Some(recorder) = recorder {
+        recorder.end(false);
     }
     *writer = None;
 }

@@ -10,6 +10,7 @@ use super::reader::{Reader, ReaderControl, StoppedReader};
 use super::sink::Sink;
 use super::tail::SharedTail;
 use super::{FileOutput, LiveOutputs, Masker, OutputSource, ReaderSnapshot, Recorder};
+use crate::job::OutputTo;
 use crate::shim::{Descriptors, Output};
 
 /// A handle to a [`Reader`] that runs in its own task, so that heavy output cannot delay the run's deadlines. Dropping
@@ -34,7 +35,9 @@ impl Pump {
         masker: Masker,
         outputs: &LiveOutputs,
     ) -> Self {
-        let recorder = outputs.recordings.start(&source.assignment);
+        let job = &source.assignment.job;
+        let lacks_file = file.is_none() && matches!(job.output, OutputTo::File(_));
+        let recorder = outputs.recordings.start(&source.assignment, lacks_file || job.output == OutputTo::Log);
         let mut reader = Reader::new(output.stdout, Some(output.stderr), Sink::for_job(source, file), masker);
         reader.recorder = recorder;
         Self::spawn(reader)
@@ -45,16 +48,18 @@ impl Pump {
         Self::spawn(Reader::new(stream, None, Sink::Discard, masker))
     }
 
-    /// Starts logging the error messages of a file writer.
-    pub(super) fn writer_errors(output: Output, source: OutputSource) -> Self {
-        Self::spawn(Reader::new(output.stdout, Some(output.stderr), Sink::WriterErrors(source), Masker::default()))
+    /// Starts logging the error messages of a file writer, and the output that it could not write.
+    pub(super) fn of_writer(output: Output, source: OutputSource, masker: Masker, recorder: Option<Recorder>) -> Self {
+        let mut reader = Reader::new(output.stdout, Some(output.stderr), Sink::for_writer(source), masker);
+        reader.recorder = recorder;
+        Self::spawn(reader)
     }
 
-    /// Continues reading where the previous daemon version paused. `outputs` is given for the output of a job.
+    /// Continues reading where the previous daemon version paused.
     pub(in crate::run) fn restore(
         snapshot: ReaderSnapshot,
         source: OutputSource,
-        outputs: Option<&LiveOutputs>,
+        outputs: &LiveOutputs,
         masker: Masker,
         from: &mut Descriptors,
     ) -> io::Result<Self> {

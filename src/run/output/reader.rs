@@ -61,6 +61,9 @@ pub(in crate::run) struct ReaderSnapshot {
     /// Missing if the previous version masked nothing.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     secrets: Option<Secrets>,
+    /// Whether this reader makes the run's recording. If that is missing, it is the job's own reader that does.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    is_recording: Option<bool>,
 }
 
 impl ReaderSnapshot {
@@ -81,18 +84,20 @@ impl Reader {
         }
     }
 
-    /// With `outputs`, the run's recording is continued too.
+    /// The run's recording is continued too, if this reader has made it.
     pub(super) fn restore(
         snapshot: ReaderSnapshot,
         source: OutputSource,
-        outputs: Option<&LiveOutputs>,
+        outputs: &LiveOutputs,
         mut masker: Masker,
         from: &mut Descriptors,
     ) -> io::Result<Self> {
         masker.restore(snapshot.secrets.unwrap_or_default());
+        let is_writer = matches!(snapshot.sink, SinkSnapshot::Writer);
+        let is_recording = snapshot.is_recording.unwrap_or(!is_writer);
         Ok(Self {
             masker,
-            recorder: outputs.and_then(|outputs| outputs.recordings.resume(&source.assignment, &snapshot.tail)),
+            recorder: is_recording.then(|| outputs.recordings.resume(&source.assignment, &snapshot.tail)).flatten(),
             stdout: Stream::restore(STDOUT, snapshot.stdout, from)?,
             stderr: Stream::restore(STDERR, snapshot.stderr, from)?,
             sink: Sink::restore(snapshot.sink, source, from)?,
@@ -104,7 +109,8 @@ impl Reader {
         let (stdout, stderr) = (self.stdout.into_snapshot(to)?, self.stderr.into_snapshot(to)?);
         let sink = self.sink.into_snapshot(to)?;
         let secrets = Some(self.masker.secrets().clone());
-        Ok(ReaderSnapshot { stdout, stderr, sink, secrets, tail: std::mem::take(&mut self.tail.lock()) })
+        let is_recording = Some(self.recorder.is_some());
+        Ok(ReaderSnapshot { stdout, stderr, sink, secrets, is_recording, tail: std::mem::take(&mut self.tail.lock()) })
     }
 
     /// Reads until both streams end, a pause is requested, or [`DRAIN_TIMEOUT`] has passed since the process exited.
@@ -190,7 +196,9 @@ impl Reader {
     /// Passes on the next block of a stream. The tail and the recorder have it as soon as the future is polled.
     async fn forward(&mut self, name: &'static str) {
         let Self { stdout, stderr, sink, masker, tail, recorder } = self;
-        let (recorder, sink_is_unmasked) = (recorder.as_ref(), matches!(sink, Sink::File(_)));
+        let is_writer_error = name == STDERR && matches!(sink, Sink::Writer(..));
+        let recorder = recorder.as_ref().filter(|_| !is_writer_error);
+        let sink_is_unmasked = matches!(sink, Sink::File(_));
         let stream = if name == STDERR { stderr } else { stdout };
         let block = stream.take_block(&Destinations { secrets: masker.secrets(), tail, recorder, sink_is_unmasked });
         sink.write(name, block).await;

@@ -8,7 +8,7 @@ use super::escape::escape_line;
 use super::file_sink::{FileSink, FileSinkSnapshot};
 use super::lines::Block;
 use super::log_sink::LogSink;
-use super::{FileOutput, OutputSource};
+use super::{FileOutput, OutputSource, STDOUT};
 use crate::events;
 use crate::job::OutputTo;
 use crate::shim::Descriptors;
@@ -18,8 +18,8 @@ pub(super) enum Sink {
     Log(LogSink),
     File(FileSink),
     Discard,
-    /// Logs each line as an error message of the run's file writer.
-    WriterErrors(OutputSource),
+    /// Takes the streams of the run's file writer: the output that it could not write, and its own error messages.
+    Writer(OutputSource, LogSink),
 }
 
 /// The handover state of a [`Sink`]. It is taken between two blocks, after dropped output has been reported.
@@ -29,22 +29,24 @@ pub(super) enum SinkSnapshot {
     File(FileSinkSnapshot),
     Discard,
     #[serde(rename = "Complaints")]
-    WriterErrors,
+    Writer,
 }
 
 impl Sink {
-    /// Returns the sink that the job configures. If its file writer is missing, the output is dropped instead of
-    /// logged, because it may not be meant for the readers of the log.
+    /// Returns the sink that the job configures. If its file writer is missing, the output is logged.
     pub(super) fn for_job(source: OutputSource, file: Option<FileOutput>) -> Self {
         match (&source.assignment.job.output, file) {
-            (OutputTo::Log, None) => Self::Log(LogSink::new(source)),
+            (OutputTo::Log | OutputTo::File(_), None) => Self::Log(LogSink::new(source)),
             (OutputTo::Discard, None) => Self::Discard,
             (_, Some(file)) => {
                 events::run_output_to_file(source.label(), &file.path);
                 Self::File(FileSink::new(source, Some(file.stdin)))
             }
-            (OutputTo::File(_), None) => Self::File(FileSink::new(source, None)),
         }
+    }
+
+    pub(super) fn for_writer(source: OutputSource) -> Self {
+        Self::Writer(source.clone(), LogSink::new(source))
     }
 
     pub(super) fn restore(snapshot: SinkSnapshot, source: OutputSource, from: &mut Descriptors) -> io::Result<Self> {
@@ -52,7 +54,7 @@ impl Sink {
             SinkSnapshot::Log => Self::Log(LogSink::new(source)),
             SinkSnapshot::File(file) => Self::File(FileSink::restore(file, source, from)?),
             SinkSnapshot::Discard => Self::Discard,
-            SinkSnapshot::WriterErrors => Self::WriterErrors(source),
+            SinkSnapshot::Writer => Self::for_writer(source),
         })
     }
 
@@ -61,7 +63,7 @@ impl Sink {
             Self::Log(_) => SinkSnapshot::Log,
             Self::File(file) => SinkSnapshot::File(file.into_snapshot(to)?),
             Self::Discard => SinkSnapshot::Discard,
-            Self::WriterErrors(_) => SinkSnapshot::WriterErrors,
+            Self::Writer(..) => SinkSnapshot::Writer,
         })
     }
 
@@ -72,7 +74,8 @@ impl Sink {
             Self::Log(log) => log.write(stream, block).await,
             Self::File(file) => file.write(stream, block).await,
             Self::Discard => {}
-            Self::WriterErrors(source) => {
+            Self::Writer(_, log) if stream == STDOUT => log.write(stream, block).await,
+            Self::Writer(source, _) => {
                 block.lines().for_each(|line| events::run_output_unwritten(source.label(), &escape_line(line.bytes)))
             }
         }
@@ -81,17 +84,17 @@ impl Sink {
     /// Waits until it is time to call [`Self::report_dropped`]. Cancel safe.
     pub(super) async fn report_due(&self) {
         match self {
-            Self::Log(log) => log.dropped.report_due().await,
+            Self::Log(log) | Self::Writer(_, log) => log.dropped.report_due().await,
             Self::File(file) => file.dropped.report_due().await,
-            Self::Discard | Self::WriterErrors(_) => std::future::pending().await,
+            Self::Discard => std::future::pending().await,
         }
     }
 
     pub(super) fn report_dropped(&mut self) {
         match self {
-            Self::Log(log) => log.report_dropped(),
+            Self::Log(log) | Self::Writer(_, log) => log.report_dropped(),
             Self::File(file) => file.report_dropped(),
-            Self::Discard | Self::WriterErrors(_) => {}
+            Self::Discard => {}
         }
     }
 }

@@ -197,6 +197,9 @@ impl Runner {
         let source = OutputSource::new(assignment, context.token);
         let masker = Masker::new(Some(&assignment.job), &child);
         let pump = child.take_output().map(|output| Pump::start(output, source, file, masker, &self.outputs));
+        if let Some((writer, pump)) = context.writer.as_mut().zip(pump.as_ref()) {
+            writer.watch(&child, pump, &self.outputs);
+        }
         let process = JobProcess { child, pump, started_at, started: BootInstant::now(), start_recorded: false };
         self.monitor_and_keep_lock(assignment, context, cancel, process).await
     }

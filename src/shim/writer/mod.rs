@@ -2,11 +2,12 @@
 //!
 //! It runs as the job's user, so a hung file system or a maliciously prepared directory cannot affect the daemon. It is
 //! synchronous and single-threaded, and guarantees the following:
-//! - It reads its input to the end even if writing fails, so a full disk never blocks the job. Lost bytes are counted
-//!   and reported on standard error, and writing resumes when space is available.
+//! - It reads its input to the end even if writing fails, so a full disk never blocks the job. What the file lacks goes
+//!   to standard output, errors are reported on standard error, and writing resumes when space is available.
 //! - Lines of up to 64 KiB stay whole, even if two runs write to the same file.
-//! - A file is rotated before it would exceed its size limit, even during a run: `FILE` becomes `FILE.1`, and `FILE.1`
-//!   becomes `FILE.2`. Rotation happens between lines, unless a line is longer than the limit.
+//! - A file that has reached its size limit is rotated before the run's first write: `FILE` becomes `FILE.1`, and `FILE.1`
+//!   becomes `FILE.2`. With `rotates_in_run`, that happens whenever the file would exceed the limit, and between lines
+//!   unless a line is longer than the limit.
 //!
 //! It does not remove files with other names, such as yesterday's if the pattern contains `{date}`. It does not write
 //! through a symbolic link, or to anything but a regular file.
@@ -43,6 +44,7 @@ struct Writer<'a, W> {
     written: Written,
     first_error: Option<String>,
     has_reported_rotation_error: bool,
+    stdout: W,
     stderr: W,
 }
 
@@ -57,17 +59,20 @@ pub(super) fn write_files(
     keep: &OutputRetention,
     run: Option<&str>,
 ) -> io::Result<Written> {
-    Writer { run, ..Writer::new(path, keep, io::stderr()) }.drain(input)
+    let mut stdout = io::stdout();
+    let mut stderr = io::stderr();
+    Writer { run, ..Writer::<&mut dyn Write>::new(path, keep, &mut stdout, &mut stderr) }.drain(input)
 }
 
 impl<'a, W: Write> Writer<'a, W> {
-    fn new(path: &'a Path, keep: &'a OutputRetention, stderr: W) -> Self {
+    fn new(path: &'a Path, keep: &'a OutputRetention, stdout: W, stderr: W) -> Self {
         Self {
             file: OutputFile::new(path, keep),
             run: None,
             written: Written::default(),
             first_error: None,
             has_reported_rotation_error: false,
+            stdout,
             stderr,
         }
     }
@@ -96,7 +101,7 @@ impl<'a, W: Write> Writer<'a, W> {
         if let Some(first_error) = self.first_error.take() {
             // An empty span tells readers that the bytes before it are missing.
             self.attribute(0);
-            self.report(&format!("{} bytes of output were lost: {first_error}", self.written.lost));
+            self.report(&format!("the file lacks {} bytes of output: {first_error}", self.written.lost));
         }
         Ok(self.written)
     }
@@ -110,11 +115,11 @@ impl<'a, W: Write> Writer<'a, W> {
                     bytes = &bytes[size..];
                 }
                 Err(error) => {
-                    self.written.lost += bytes.len() as u64;
                     if self.first_error.is_none() {
-                        self.report(&format!("cannot write the output, so it is being discarded: {error}"));
+                        self.report(&format!("cannot write the output, so it goes to the log: {error}"));
                         self.first_error = Some(error.to_string());
                     }
+                    self.pass_back(bytes);
                     break;
                 }
             }
@@ -124,6 +129,15 @@ impl<'a, W: Write> Writer<'a, W> {
         {
             self.report(&format!("cannot rotate the file, so it will exceed its size limit: {error}"));
         }
+    }
+
+    /// Returns bytes that the file lacks to the daemon. If that is gone, there is nowhere else to put them.
+    fn pass_back(&mut self, bytes: &[u8]) {
+        if self.written.lost == 0 && self.written.bytes > 0 {
+            writeln!(self.stdout, "cronlatch: the earlier output is in {}", self.file.path.display()).ok();
+        }
+        self.written.lost += bytes.len() as u64;
+        self.stdout.write_all(bytes).and_then(|()| self.stdout.flush()).ok();
     }
 
     /// Attributes the last `size` bytes that were appended to the run.

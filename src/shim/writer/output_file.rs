@@ -23,6 +23,7 @@ pub(super) struct OutputFile<'a> {
     pub(super) path: &'a Path,
     keep: &'a OutputRetention,
     pub(super) file: Option<File>,
+    has_written: bool,
     is_mid_line: bool,
     /// Whether the file ends with an incomplete line that the next write does not continue.
     needs_newline: bool,
@@ -40,6 +41,7 @@ impl<'a> OutputFile<'a> {
             path,
             keep,
             file: None,
+            has_written: false,
             is_mid_line: false,
             needs_newline: false,
             is_pruned: false,
@@ -54,7 +56,10 @@ impl<'a> OutputFile<'a> {
     pub(super) fn append(&mut self, bytes: &[u8]) -> io::Result<usize> {
         let appended = self.try_append(bytes);
         match &appended {
-            Ok(size) => self.is_mid_line = bytes[..*size].last().is_some_and(|byte| *byte != b'\n'),
+            Ok(size) => {
+                self.has_written = true;
+                self.is_mid_line = bytes[..*size].last().is_some_and(|byte| *byte != b'\n');
+            }
             Err(error) => {
                 // The rest of this line is lost.
                 self.needs_newline |= std::mem::take(&mut self.is_mid_line);
@@ -77,7 +82,15 @@ impl<'a> OutputFile<'a> {
                 continue;
             }
             let may_rotate = attempt < MAX_REOPENS && !is_in_future(self.retry_rotation_at);
-            let size = if may_rotate { writable_len(bytes, metadata.len(), self.keep.size) } else { bytes.len() };
+            let size = if !may_rotate {
+                bytes.len()
+            } else if self.keep.rotates_in_run {
+                writable_len(bytes, metadata.len(), self.keep.size)
+            } else if !self.has_written && metadata.len() >= self.keep.size {
+                0
+            } else {
+                bytes.len()
+            };
             if size == 0 {
                 drop(locked);
                 self.rotate(file);
@@ -206,7 +219,7 @@ mod tests {
     fn a_concurrent_rotation_is_not_repeated() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("job.log");
-        let keep = OutputRetention { size: 10, files: 3, age: None };
+        let keep = OutputRetention { size: 10, files: 3, age: None, rotates_in_run: true };
         let mut first = OutputFile::new(&path, &keep);
         first.append(b"123456789\n").unwrap();
         let mut second = OutputFile::new(&path, &keep);

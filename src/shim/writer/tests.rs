@@ -10,16 +10,18 @@ use std::time::{Duration, Instant, SystemTime};
 use super::rotation::numbered;
 use super::*;
 
-const KEEP: OutputRetention = OutputRetention { size: 1_000, files: 3, age: None };
+const KEEP: OutputRetention = OutputRetention { size: 1_000, files: 3, age: None, rotates_in_run: true };
 
 fn keep(size: u64, files: u32) -> OutputRetention {
-    OutputRetention { size, files, age: None }
+    OutputRetention { size, files, age: None, rotates_in_run: true }
 }
 
 /// Writes the input. Also returns what the writer reported on standard error.
 fn write(input: impl Read, path: &Path, keep: &OutputRetention) -> (Written, String) {
     let mut stderr = Vec::new();
-    let written = Writer::new(path, keep, &mut stderr).drain(input).unwrap();
+    let mut stdout = Vec::new();
+    let written = Writer::new(path, keep, &mut stdout, &mut stderr).drain(input).unwrap();
+    assert!(stdout.len() as u64 >= written.lost && stdout.is_empty() == (written.lost == 0));
     (written, String::from_utf8(stderr).unwrap())
 }
 
@@ -164,6 +166,20 @@ fn an_externally_rotated_file_is_reopened() {
 }
 
 #[test]
+fn by_default_a_file_is_rotated_only_between_runs() {
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("job.log");
+    let keep = OutputRetention { rotates_in_run: false, ..KEEP };
+    let first = lines(0, 100_000);
+    write(first.as_bytes(), &path, &keep);
+    assert_eq!(fs::read_to_string(&path).unwrap(), first);
+    write("second\n".as_bytes(), &path, &keep);
+    write("third\n".as_bytes(), &path, &keep);
+    assert_eq!(fs::read_to_string(numbered(&path, 1)).unwrap(), first);
+    assert_eq!(fs::read_to_string(&path).unwrap(), "second\nthird\n");
+}
+
+#[test]
 fn only_regular_files_are_written_but_the_input_is_always_drained() {
     let directory = tempfile::tempdir().unwrap();
     let at = |name: &str| directory.path().join(name);
@@ -176,7 +192,7 @@ fn only_regular_files_are_written_but_the_input_is_always_drained() {
         let (written, stderr) = write(input.as_bytes(), &at(name), &KEEP);
         assert_eq!(written, Written { bytes: 0, lost: input.len() as u64 }, "{name}");
         assert_eq!(stderr.lines().count(), 2, "{stderr}");
-        assert!(stderr.contains(&format!("{} bytes of output were lost", input.len())), "{stderr}");
+        assert!(stderr.contains(&format!("the file lacks {} bytes of output", input.len())), "{stderr}");
         assert_eq!(stderr.contains("the path is a symbolic link, which is not followed"), name == "link", "{stderr}");
     }
     assert_eq!(fs::read_to_string(at("precious")).unwrap(), "as it was");
@@ -230,5 +246,5 @@ fn a_full_disk_is_reported_and_writing_resumes_when_space_is_freed() {
     assert!(text.starts_with("line 0\nlin\n") && text.ends_with("\nthere is room\n"), "{text}");
     let stderr: Vec<_> = stderr.lines().filter(|line| line.contains("job.log")).collect();
     assert_eq!(stderr.len(), 2, "{stderr:?}");
-    assert!(stderr[1].contains("bytes of output were lost: File too large"), "{stderr:?}");
+    assert!(stderr[1].contains("bytes of output: File too large"), "{stderr:?}");
 }

@@ -228,7 +228,8 @@ async fn no_output_is_lost_across_a_pause_and_a_handover() {
     let snapshot: ReaderSnapshot = serde_json::from_str(&snapshot).unwrap();
     stdout.write_all(b"ur\n").unwrap();
     drop(stdout);
-    let next = Pump::restore(snapshot, source(to_file()), None, Masker::default(), &mut descriptors).unwrap();
+    let next = Pump::restore(snapshot, source(to_file()), &LiveOutputs::default(), Masker::default(), &mut descriptors)
+        .unwrap();
     assert_eq!(next.finish().await.as_deref(), Some("one\ntwo\nthree\nfour\n"));
     assert_eq!(lines.recv().await.unwrap(), "four");
 }
@@ -248,6 +249,7 @@ async fn output_from_before_a_secret_was_known_is_masked_in_the_tail() {
     let variables = crate::shim::ChildVariables::default();
     variables.add([("PASSWORD".to_owned(), "hunter2!".to_owned())]);
     let masker = Masker::with_variables(None, variables);
-    let next = Pump::restore(snapshot, source(OutputTo::Discard), None, masker, &mut descriptors).unwrap();
+    let next =
+        Pump::restore(snapshot, source(OutputTo::Discard), &LiveOutputs::default(), masker, &mut descriptors).unwrap();
     assert_eq!(next.finish().await.as_deref(), Some("before ********\nsplit ********\n"));
 }

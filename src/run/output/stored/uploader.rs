@@ -102,9 +102,9 @@ impl Recordings {
         *self.settings.lock() = Some(settings);
     }
 
-    /// Starts the recording of a run, unless its output is not stored.
-    pub(in crate::run) fn start(self: &Arc<Self>, assignment: &TypedAssignment) -> Option<Recorder> {
-        let settings = (*self.settings.lock()).filter(|settings| settings.applies_to(&assignment.job))?;
+    /// Starts the recording of a run, unless its output is not stored. `is_logged` says whether it goes to the log.
+    pub(in crate::run) fn start(self: &Arc<Self>, assignment: &TypedAssignment, is_logged: bool) -> Option<Recorder> {
+        let settings = (*self.settings.lock()).filter(|settings| settings.stores(&assignment.job, is_logged))?;
         Some(self.insert(assignment.run, Recording::new(assignment.job.name.clone(), settings.max_per_run, false)))
     }
 
