@@ -41,7 +41,8 @@ impl AlertTasks {
                 Ok(()) = reloads.changed(), if shortest.is_none() => {}
             }
             let _work = ctx.handover.begin_work().await;
-            if ctx.clock.is_untrusted() {
+            // A run that seems to be active, or a job without a success, may only lack its result.
+            if ctx.clock.is_untrusted() || db.health.delays_results_since().is_some() {
                 continue;
             }
             let check = JobCheck { sender: self.sender() };

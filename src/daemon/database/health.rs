@@ -48,6 +48,8 @@ struct State {
     unrecorded: Vec<(BootInstant, BootInstant)>,
     /// See [`DatabaseHealth::results_due_at`].
     results_due_at: Option<BootInstant>,
+    /// When the last outage began, and until when its results may arrive. See [`DatabaseHealth::delays_results_since`].
+    result_delay: Option<(BootInstant, BootInstant)>,
     loss_logged_at: Option<BootInstant>,
     unlogged_losses: u32,
 }
@@ -138,6 +140,10 @@ impl DatabaseHealth {
                 state.unrecorded.extend(last_success.filter(|_| was_silent).map(|last| (last, now)));
                 return false;
             };
+            // A write backs off for no longer than it has been failing.
+            let grace = last_success.map_or(RESULT_GRACE, |last| RESULT_GRACE.min(2 * now.since(last)));
+            let until = state.result_delay.map_or(now + grace, |(_, until)| until.max(now + grace));
+            state.result_delay = Some((outage.since, until));
             if state.unrecorded.len() < MAX_UNRECORDED_OUTAGES {
                 state.unrecorded.push((last_success.unwrap_or(outage.since), now));
             }
@@ -240,6 +246,14 @@ impl DatabaseHealth {
     pub(crate) fn results_due_at(&self) -> Option<BootInstant> {
         let state = self.0.borrow();
         state.results_due_at.filter(|_| state.outage.is_none())
+    }
+
+    /// Returns the start of an outage that continues, or has ended so recently that hosts may still hold results from it.
+    /// Unlike [`Self::results_due_at`], this covers short outages, and assumes none before the daemon started.
+    pub(crate) fn delays_results_since(&self) -> Option<BootInstant> {
+        let state = self.0.borrow();
+        let recent = state.result_delay.filter(|(_, until)| !until.has_passed()).map(|(since, _)| since);
+        state.outage.as_ref().map(|outage| outage.since).or(recent)
     }
 
     /// Cancel safe.

@@ -11,6 +11,7 @@ use parking_lot::Mutex;
 
 use super::blocked::BlockedRuns;
 use super::claim_mutex::ClaimMutexes;
+use super::pending_results::{PendingResults, RECHECK};
 use crate::clock::{Backoff, BootInstant};
 use crate::daemon::context::Context;
 use crate::daemon::database::Database;
@@ -40,6 +41,7 @@ pub(crate) struct Claimer {
     pub zones: Arc<ZoneRules>,
     pub mutexes: Arc<ClaimMutexes>,
     pub blocked: Arc<BlockedRuns>,
+    pub results: Arc<PendingResults>,
     /// When dispatch last resumed after an upgrade.
     pub resumed_at: Arc<Mutex<Option<BootInstant>>>,
 }
@@ -59,7 +61,7 @@ pub(super) struct PendingClaim {
 pub(super) enum ClaimOutcome {
     Answered(Claimed),
     /// The claim must be repeated after this long: the trigger is not due, according to the database or after a reload
-    /// that added splay, its job is not registered yet, or its lock is passing to a waiter.
+    /// that added splay, its job is not registered yet, its lock is passing to a waiter, or a result is on its way.
     TooEarly(Duration),
     /// The claim was not granted and is not retried. Catch-up handles a scheduled trigger; a manual one stays open.
     LeftToCatchUp,
@@ -78,6 +80,8 @@ enum NextStep {
     /// the incident of a job that has moved here. The registered `run_on` also decides whether the copies of two hosts
     /// exclude each other.
     AwaitRegistration,
+    /// See [`PendingResults`].
+    AwaitResult,
 }
 
 impl Claimer {
@@ -144,7 +148,9 @@ impl Claimer {
                 },
                 NextStep::GiveUp => return ClaimOutcome::LeftToCatchUp,
                 NextStep::AwaitRegistration => return ClaimOutcome::TooEarly(REGISTRATION_POLL),
-                NextStep::Wait => {}
+                // The trigger needs no run slot meanwhile.
+                NextStep::AwaitResult if pending.in_doubt_since.is_none() => return ClaimOutcome::TooEarly(RECHECK),
+                NextStep::AwaitResult | NextStep::Wait => {}
             }
             self.back_off(pending).await;
         }
@@ -198,7 +204,14 @@ impl Claimer {
             is_needed = self.zones.confirm_trigger(&due.job, due.scheduled_at).await;
         }
         match is_needed {
-            Some(true) => NextStep::Send,
+            // Such a job must not wait for the database.
+            Some(true) if pending.may_run_offline => NextStep::Send,
+            Some(true) if self.results.is_own_in_way(&due.job).await => NextStep::AwaitResult,
+            Some(true) => match self.results.may_be_in_way(&due.job, pending.claim.run).await {
+                Some(false) => NextStep::Send,
+                Some(true) => NextStep::AwaitResult,
+                None => NextStep::Wait,
+            },
             Some(false) => NextStep::GiveUp,
             None => NextStep::Wait,
         }

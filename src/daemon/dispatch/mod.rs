@@ -17,6 +17,7 @@ mod host_choice;
 mod hosted_run;
 mod inheritance;
 mod manual;
+mod pending_results;
 mod queue_heads;
 mod standby;
 mod waiting;
@@ -29,6 +30,7 @@ pub(crate) use dispatcher::Dispatcher;
 pub(crate) use executor::RunExecutor;
 pub(crate) use host_choice::HostChoice;
 pub(crate) use manual::ManualTriggers;
+pub(crate) use pending_results::PendingResults;
 pub(crate) use waiting::WaitingRuns;
 
 #[cfg(test)]

@@ -18,6 +18,7 @@ use super::admission::Admission;
 use super::blocked::BlockedRuns;
 use super::executor::Execute;
 use super::host_choice::HostChoice;
+use super::pending_results::PendingResults;
 use super::queue_heads::{QueueHeads, Survey};
 use crate::clock::BootInstant;
 use crate::daemon::context::Context;
@@ -53,6 +54,7 @@ pub(crate) struct WaitingRuns {
     pub blocked: Arc<BlockedRuns>,
     pub executor: Arc<dyn Execute>,
     pub choice: Arc<HostChoice>,
+    pub results: Arc<PendingResults>,
     /// Receives the number of waiting runs at each poll.
     pub waiting_runs: Arc<AtomicUsize>,
 }
@@ -137,7 +139,9 @@ impl WaitingRuns {
             let began = BootInstant::now();
             let has_failed = self.db.health.observe(self.poll(&mut state).await).is_none();
             let (has_places, took) = (!state.places.is_empty(), BootInstant::now().since(began));
-            let expects_change = has_failed || !state.in_doubt.is_empty() || has_places || !self.blocked.is_empty();
+            let awaits_results = self.db.health.delays_results_since().is_some();
+            let expects_change =
+                has_failed || awaits_results || !state.in_doubt.is_empty() || has_places || !self.blocked.is_empty();
             state.spare = None;
             tokio::select! {
                 Some(slot) = async { Some(state.queued.as_mut()?.await) } => {
@@ -294,11 +298,17 @@ impl WaitingRuns {
             return Ok(false);
         }
         let is_ready = entry.is_some_and(|entry| entry.is_ready);
+        let place = Place { run: run.run, lock: lock.clone(), slots: job.lock_limit() };
+        if self.results.may_be_in_way(&job, run.run).await != Some(false) {
+            if entry.is_some() {
+                round.keep(place, is_ready);
+            }
+            return Ok(false);
+        }
         let Some(attempt) = self.prepare(run, job.clone(), state).await else {
             state.yielding.remove(&run.run);
             return Ok(false);
         };
-        let place = Place { run: run.run, lock: lock.clone(), slots: job.lock_limit() };
         let is_seen = state.seen_blocked.contains(&run.run);
         let yields = run.required_host.is_none() && self.yields(run, &job, state).await;
         // An attempt of a replacing run also requests the cancellation of the holder.

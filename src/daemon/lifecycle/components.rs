@@ -10,7 +10,8 @@ use crate::daemon::cluster_log::ClusterLog;
 use crate::daemon::context::Context;
 use crate::daemon::database::Database;
 use crate::daemon::dispatch::{
-    Admission, BlockedRuns, ClaimMutexes, Claimer, Dispatcher, HostChoice, ManualTriggers, RunExecutor, WaitingRuns,
+    Admission, BlockedRuns, ClaimMutexes, Claimer, Dispatcher, HostChoice, ManualTriggers, PendingResults, RunExecutor,
+    WaitingRuns,
 };
 use crate::daemon::jobs::{ConfigValidity, JobRegistry, JobSet, Registrar, ZoneRules};
 use crate::daemon::maintenance::OwedCleanups;
@@ -93,7 +94,8 @@ impl Components {
             Admission::new(ctx.clone(), db.health.clone(), db.clone(), slots.clone(), runner.exhaustion.clone());
         let admission = Arc::new(admission);
         let resumed_at = Arc::<parking_lot::Mutex<_>>::default();
-        let claimer = Arc::new(wire!(Claimer { ctx, db, runs, jobs, zones, mutexes, blocked, resumed_at }));
+        let results = Arc::new(PendingResults::new(ctx.clone(), db.clone(), runs.clone(), slots.clone()));
+        let claimer = Arc::new(wire!(Claimer { ctx, db, runs, jobs, zones, mutexes, blocked, results, resumed_at }));
         let choice = Arc::new(HostChoice::new(ctx.clone(), db.clone(), membership.clone(), slots.clone()));
         let executor = Arc::new(wire!(RunExecutor { ctx, db, jobs, slots, runner, choice, waiting_runs }));
         let alerts = Arc::new(wire!(AlertTasks { ctx, db, jobs, membership, notifier }));
@@ -109,8 +111,19 @@ impl Components {
             notifier,
             choice
         }));
-        let waiting =
-            wire!(WaitingRuns { ctx, db, jobs, membership, slots, admission, blocked, executor, waiting_runs, choice });
+        let waiting = wire!(WaitingRuns {
+            ctx,
+            db,
+            jobs,
+            membership,
+            slots,
+            admission,
+            blocked,
+            executor,
+            waiting_runs,
+            choice,
+            results
+        });
         let dispatcher = Dispatcher::new(
             ctx.clone(),
             db.clone(),

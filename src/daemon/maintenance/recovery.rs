@@ -85,7 +85,9 @@ impl Recovery<'_> {
         let (decisions, requested) = (WaitDecisions { ctx, db, jobs, membership }, ctx.wakeups.decisions.take());
         let requested = Vec::from_iter(requested.iter().map(JobName::as_str));
         let of_jobs = (!requested.is_empty()).then_some(Scope::Jobs(&requested));
-        for scope in of_jobs.into_iter().chain([Scope::Expired]) {
+        // A wait must not time out behind a run that has ended. The next poll repeats the request.
+        let expired = db.health.delays_results_since().is_none().then_some(Scope::Expired);
+        for scope in of_jobs.into_iter().chain(expired) {
             let Some(Applied { dropped, revised }) = db.health.observe(decisions.decide(scope).await) else { return };
             if revised > 0 || !dropped.is_empty() {
                 ctx.wakeups.waiting_runs.notify_one();

@@ -7,7 +7,7 @@ use crate::simulation::runtime::Time;
 use crate::simulation::scenario::{Job, SECOND};
 use crate::simulation::trace::{Execution, Range, State, clock};
 
-pub const CHECKS: &[Check] = &[results, known_results, ranges, excuses];
+pub const CHECKS: &[Check] = &[results, known_results, skips_after_outages, ranges, excuses];
 
 /// Whether the daemon lived and kept trying until it could reach the database again.
 fn could_record(model: &Model<'_>, execution: &Execution) -> bool {
@@ -73,6 +73,28 @@ fn known_results(model: &Model<'_>) {
             model.trace.alerts.iter().any(|(_, alert)| alert["id"] == row.id && alert["state"] == "lost");
         if (was_rerun || was_reported) && !execution.definition.may_outlive_lease() {
             model.report("false_loss", format!("{} succeeded, but was declared lost", execution.name()));
+        }
+    }
+}
+
+/// Rule 5: a run that has ended in an outage of the whole database makes no later trigger skip.
+fn skips_after_outages(model: &Model<'_>) {
+    for row in model.rows().filter(|row| row.kind == "schedule" && row.state == "skipped" && row.reason == "lock_held")
+    {
+        let Some(job) = model.stable(&row.job, row.at - HOUR, row.created) else { continue };
+        let own = || model.trace.executions.iter().filter(|it| it.job == row.job && it.start < row.created);
+        let Some(last) = own().max_by_key(|it| it.end).filter(|it| it.succeeded() && it.end < row.at) else { continue };
+        let faults = [State::Cut, State::Degraded, State::Down, State::Stopping, State::Suspended];
+        let is_near = |from: Time, to: Time| from <= row.created && last.start - 60 * SECOND <= to;
+        let near = model.trace.periods.iter().filter(|it| faults.contains(&it.state) && is_near(it.from, it.to));
+        let is_one_outage =
+            matches!(near.collect::<Vec<_>>()[..], [only] if only.state == State::Cut && only.of.is_empty());
+        let others = || model.rows().filter(|it| it.job == row.job && it.id != row.id && it.id != last.run);
+        // Anything else that can hold the lock, or reserve it, may have been in the way.
+        let is_alone = !job.has("lock") && !job.has("run_on") && others().all(|it| it.kind == "schedule");
+        let was_preceded = others().any(|it| last.time < it.at && it.at < row.at && it.state != "skipped");
+        if is_one_outage && is_alone && !was_preceded {
+            model.report("false_skip", format!("{} was skipped behind {}, which had ended", row.name(), last.name()));
         }
     }
 }

@@ -15,7 +15,7 @@ use crate::daemon::dispatch::HostChoice;
 use crate::daemon::dispatch::admission::Admitted;
 use crate::daemon::dispatch::executor::Execute;
 use crate::daemon::dispatch::held_locks::LockLookup;
-use crate::daemon::dispatch::{Admission, Claimer, Dispatcher};
+use crate::daemon::dispatch::{Admission, Claimer, Dispatcher, PendingResults};
 use crate::daemon::jobs::{JobRegistry, ZoneRules};
 use crate::daemon::membership::Membership;
 use crate::daemon::scheduler::DueTrigger;
@@ -60,6 +60,7 @@ impl Fixture {
             zones: Arc::new(ZoneRules::new(ctx.clone(), db.clone(), jobs.clone())),
             mutexes: Arc::default(),
             blocked: Arc::default(),
+            results: Arc::new(PendingResults::new(ctx.clone(), db.clone(), fake.clone(), slots.clone())),
             resumed_at: Arc::default(),
         };
         let admission =
@@ -219,7 +220,7 @@ impl Runs for Fake {
     async fn missed(&self, _: &RunFilter) -> Result<Vec<MissedRow>, StoreError> { unreachable!() }
     async fn rows_of(&self, _: &[RunId]) -> Result<Vec<RunRow>, StoreError> { unreachable!() }
     async fn newest_of_each(&self, _: &[JobName], _: u32) -> Result<Vec<RunRow>, StoreError> { unreachable!() }
-    async fn history(&self, _: &RunFilter) -> Result<Vec<RunRow>, StoreError> { unreachable!() }
+    async fn history(&self, _: &RunFilter) -> Result<Vec<RunRow>, StoreError> { self.connect().map(|_| Vec::new()) }
 }
 
 #[async_trait]
