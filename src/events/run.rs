@@ -352,11 +352,11 @@ fn blocked_by(holder: &HolderName) -> String {
     holder.job.as_ref().map(|_| format!(" It was blocked by {holder}{}.", holder.citation())).unwrap_or_default()
 }
 
-/// An offline run was recorded after the database became reachable.
+/// An offline run or a saved result was recorded after the database became reachable.
 pub fn run_recorded(label: RunLabel<'_>, state: &str) {
     run_event!(
         info, "run.recorded", label, { state, },
-        "Recorded the offline run of job {} in the database with state {state}.", scheduled(label.trigger)
+        "Recorded the run of job {} from the state directory with state {state}.", scheduled(label.trigger)
     );
 }
 
@@ -404,11 +404,12 @@ pub(crate) fn offline_file_failed(problem: &str, error: &str) {
     event!(warn, "offline.file_failed", { reason = error, }, "{problem} Cause: {}", with_period(error));
 }
 
-/// The result could not be written, so recovery will record the run as lost.
+/// The result could not be written. Recovery records the run as lost, unless the next daemon writes the saved result first.
 pub fn run_unrecorded(label: RunLabel<'_>, error: &str) {
     run_event!(
         error, "run.unrecorded", label, { reason = error, },
-        "Cannot record the result of job {}. The run will count as lost when its lease expires. Cause: {}",
+        "Cannot record the result of job {}. The run will count as lost when its lease expires, unless a daemon on this \
+         host has recorded the result from the state directory by then. Cause: {}",
         scheduled(label.trigger), with_period(error)
     );
 }

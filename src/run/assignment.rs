@@ -48,6 +48,11 @@ pub struct Assignment {
 
 impl Assignment {
     /// Returns the key with which this host proves to the database that it owns the run.
+    /// Returns the downstream jobs, each with a new run ID. IDs sort by time, so call this when the run has ended.
+    pub(super) fn new_downstream_runs(&self) -> Vec<DownstreamJob> {
+        self.followers.iter().map(|job| DownstreamJob { run: RunId::generate(), ..job.clone() }).collect()
+    }
+
     pub(super) fn key(&self, token: FencingToken) -> RunKey {
         RunKey { run: self.run, owner: self.owner.clone(), resource: self.resource.clone(), token }
     }

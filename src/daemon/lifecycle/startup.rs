@@ -13,10 +13,12 @@ use super::handover::SchedulingState;
 use super::shutdown::{EXTENSION, EXTENSION_INTERVAL};
 use crate::clock::{Backoff, BootInstant, DatabaseClock};
 use crate::daemon::jobs::{DatedJobs, JobSet, Occasion};
+use crate::daemon::maintenance::OfflineRecorder;
 use crate::daemon::membership::HeartbeatReply;
 use crate::daemon::monitoring::SystemdNotifier;
 use crate::events;
 use crate::job::JobName;
+use crate::run::RESULT_GRACE;
 use crate::store::StoreError;
 
 /// Jobs that may run offline start after this long, even if no call has failed yet.
@@ -141,6 +143,10 @@ async fn try_connect(
     }
     parts.request_poller().apply_drains(db.store.drains().await?);
     let heartbeat = parts.heartbeat.beat().await?;
+    if parts.runner.alone.has_saved_results() && db.restore.may_claim() {
+        // The first claims and catch-up must find them recorded.
+        OfflineRecorder { db, jobs: &parts.jobs, runner: &parts.runner }.flush(Instant::now() + RESULT_GRACE).await;
+    }
     Ok((!db.restore.is_behind()).then_some(Connected {
         heartbeat,
         registered_at,

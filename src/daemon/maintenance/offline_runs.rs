@@ -37,10 +37,10 @@ impl OfflineRecorder<'_> {
         }
     }
 
-    /// Makes one last attempt at shutdown.
+    /// Makes one attempt, at startup or shutdown.
     pub(crate) async fn flush(&self, deadline: Instant) {
         if let Ok(Err(error)) = timeout_at(deadline, self.record()).await {
-            tracing::debug!("Cannot record offline runs; the daemon will record them after its next start: {error}");
+            tracing::debug!("Cannot record offline runs; they will be recorded later: {error}");
         }
     }
 

@@ -9,7 +9,8 @@
 //!     |                                 |
 //!     +------------- ended -------------+--> result recorded, run file removed
 //! ```
-//! If the daemon is killed, the next one records the run from its file, as lost if the file has no result.
+//! If the daemon is killed, the next one records the run from its file, as lost if the file has no result. Any
+//! other run gets a file too, if its result cannot be written at once (`saved_result.rs`).
 //!
 //! Changes to the database during the outage are not seen. For example, a job that is paused meanwhile keeps running.
 //!
@@ -18,6 +19,7 @@
 mod host_lock;
 mod record;
 mod run_file;
+mod saved_result;
 mod supervise;
 
 use std::collections::BTreeMap;
@@ -39,6 +41,7 @@ use crate::store::{Claim, RunResult, WhenHeld};
 use crate::trigger::{RunId, SkipReason, Trigger};
 pub use host_lock::{HostLockGuard, HostLockOutcome, HostLocks};
 use run_file::{RunFile, StartRecord};
+pub(super) use saved_result::UnrecordedResult;
 pub use supervise::OfflineStart;
 
 /// The offline runs of this host whose results are not in the database yet.
@@ -79,7 +82,7 @@ impl Entry {
 enum Adoption {
     Pending,
     Renewing(Lease),
-    /// Adopted, but the lock is not renewed because the run has ended.
+    /// Adopted or granted, but the lock is not renewed because the run has ended.
     Finishing(FencingToken),
 }
 
@@ -125,6 +128,11 @@ impl OfflineRuns {
     /// Returns whether `trigger` has an offline run whose result is not recorded yet.
     pub fn has_run(&self, trigger: &Trigger) -> bool {
         self.entries.lock().values().any(|entry| entry.start.claim.trigger == *trigger)
+    }
+
+    /// Returns whether an earlier daemon has left the result of a run that the database regards as active.
+    pub(crate) fn has_saved_results(&self) -> bool {
+        self.entries.lock().values().any(|entry| entry.start.granted.is_some())
     }
 
     /// Returns a receiver that is notified whenever there may be something to record.
@@ -178,7 +186,8 @@ impl OfflineRuns {
         result: Option<RunResult>,
     ) {
         let (run, file) = (start.claim.run, Arc::new(file));
-        let entry = Entry { start, assignment, file, skipped: Vec::new(), result, adoption: Adoption::Pending };
+        let adoption = start.granted.as_ref().map_or(Adoption::Pending, |granted| Adoption::Finishing(granted.token));
+        let entry = Entry { start, assignment, file, skipped: Vec::new(), result, adoption };
         self.entries.lock().insert(run, entry);
         self.changed.send_replace(());
     }

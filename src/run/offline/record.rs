@@ -9,7 +9,7 @@ use crate::job::{Job, JobName, TypedJob, UndecodableJob};
 use crate::lock::FencingToken;
 use crate::run::supervisor::result_without_process;
 use crate::run::{HostLockOutcome, RunIdentity, Runner, cleanup};
-use crate::store::{Claim, Claimant, Recorded, RunKey, RunResult, StoreError, Taken};
+use crate::store::{Claim, Claimant, Extensions, Recorded, Retried, RunKey, RunResult, StoreError, Taken};
 use crate::trigger::{Reason, ReasonCode, RunId, RunState};
 
 /// The next step in recording an offline run.
@@ -134,9 +134,22 @@ impl Runner {
                 RunIdentity { job, run: *run, scheduled_at, attempt, host: &self.host, lock: None, particulars };
             cleanup::expect(&self.store, job, &identity.cleanup(&key.resource, token)).await?;
         }
+        if start.granted.is_some() && !needs_cleanup(result) {
+            Extensions::of(&self.store).cleanups().settle(*run, token).await?;
+        }
         let result = &RunResult { reason: reason.map(str::to_owned), ..result.clone() };
-        let finished = self.store.finish(&key, result, &start.followers).await?;
         let label = label(&start.claim, Some(token));
+        if result.state == RunState::Waiting {
+            return self.store.give_back(&key, reason.unwrap_or_default()).await.map(drop);
+        }
+        if let Some(next) = start.granted.as_ref().and_then(|granted| granted.next.as_ref())
+            && let Retried::Claimed { .. } =
+                self.store.queue_retry(&key, result, next.run, next.delay, &next.reason).await?
+        {
+            events::run_recorded(label, result.state.as_str());
+            return Ok(());
+        }
+        let finished = self.store.finish(&key, result, &start.followers).await?;
         events::run_recorded(label, result.state.as_str());
         for (job, run) in &finished.followed {
             events::run_followed(label, job, *run);

@@ -1,4 +1,4 @@
-//! The file that keeps an offline run across daemon restarts.
+//! The file that keeps an offline run, or the unrecorded result of any other, across daemon restarts.
 //!
 //! It has one line of JSON for the start and, once the run has ended, one for the result. Other versions read it, so
 //! the serialized names must not change. The daemon that is responsible for the run holds an `flock` on the file.
@@ -15,6 +15,8 @@ use serde::{Deserialize, Serialize};
 
 use super::{is_disk_full, with_disk_timeout};
 use crate::events;
+use crate::lock::FencingToken;
+use crate::run::supervisor::NextAttempt;
 use crate::store::{Claim, DownstreamJob, RunResult};
 
 /// The first line of a run file.
@@ -23,6 +25,16 @@ pub(super) struct StartRecord {
     pub(super) claim: Claim,
     pub(super) since: DateTime<Utc>,
     pub(super) followers: Vec<DownstreamJob>,
+    /// `None` for an offline run.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) granted: Option<Granted>,
+}
+
+/// What is needed to record a run that the database has granted.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(super) struct Granted {
+    pub(super) token: FencingToken,
+    pub(super) next: Option<NextAttempt>,
 }
 
 #[derive(Debug)]
@@ -35,13 +47,17 @@ pub(super) struct RunFile {
 }
 
 impl RunFile {
-    /// Creates the file of a run that is about to start, and syncs it to disk. On a full disk that is put off until the
-    /// run has ended.
-    pub(super) async fn create(directory: PathBuf, start: &StartRecord) -> io::Result<Self> {
+    /// Creates the file, and syncs it to disk. On a full disk, that of a run without a result is put off until it has one.
+    pub(super) async fn create(
+        directory: PathBuf,
+        start: &StartRecord,
+        result: Option<&RunResult>,
+    ) -> io::Result<Self> {
         let path = directory.join(start.claim.run.to_string());
         let this = Self { path, file: OnceLock::new(), first_line: json_line(start)? };
-        with_disk_timeout(move || match this.append(&[]) {
-            Err(error) if !is_disk_full(&error) => Err(error),
+        let line = result.map(json_line).transpose()?.unwrap_or_default();
+        with_disk_timeout(move || match this.append(&line) {
+            Err(error) if !(line.is_empty() && is_disk_full(&error)) => Err(error),
             _ => Ok(this),
         })
         .await
@@ -85,7 +101,7 @@ impl RunFile {
             && let Err(error) = with_disk_timeout(move || std::fs::remove_file(&this.path)).await
         {
             let problem = format!(
-                "Cannot remove `{}`, the file of an offline run that is already recorded. It is safe to delete.",
+                "Cannot remove `{}`, the file of a run that is already recorded. It is safe to delete.",
                 self.path.display()
             );
             events::offline_file_failed(&problem, &error.to_string());
@@ -105,8 +121,8 @@ impl RunFile {
         let start = lines.next().and_then(|line| serde_json::from_str(&line.ok()?).ok());
         let result = lines.next().and_then(|line| serde_json::from_str(&line.ok()?).ok());
         drop(lines);
-        let Some(start) = start else {
-            // The daemon was killed before it completed the first line, so the job never started.
+        // The daemon was killed while it created the file. An offline run had not started, and any other is lost.
+        let Some(start) = start.filter(|start: &StartRecord| start.granted.is_none() || result.is_some()) else {
             std::fs::remove_file(&path).ok();
             return None;
         };

@@ -49,8 +49,8 @@ impl Runner {
             self.alone.directory.clone().ok_or_else(|| io::Error::other("no state directory is configured"))?;
         // The trigger may have been dispatched before its scheduled time.
         let since = self.clock.now().max(assignment.due_at());
-        let start = StartRecord { claim: claim.clone(), since, followers: assignment.followers.clone() };
-        let file = RunFile::create(directory, &start).await?;
+        let start = StartRecord { claim: claim.clone(), since, followers: assignment.followers.clone(), granted: None };
+        let file = RunFile::create(directory, &start, None).await?;
         self.alone.insert(start, Some(assignment.clone()), file, None);
         Ok(OfflineStart::Yes(guard))
     }

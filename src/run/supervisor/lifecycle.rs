@@ -17,12 +17,21 @@ use crate::events::{self, LockWait};
 use crate::job::UndecodableJob;
 use crate::lease::Deadline;
 use crate::lock::FencingToken;
-use crate::run::output::finish_writing;
+use crate::run::offline::UnrecordedResult;
+use crate::run::output::{FileWriter, finish_writing};
 use crate::run::{Assignment, HostLockOutcome, TypedAssignment};
 use crate::shim::OnStopFailure;
 use crate::store::{Grant, Recorded, RunResult};
 use crate::trigger::waiting::later;
 use crate::trigger::{ReasonCode, RunState, TriggerKind, WaitPolicy};
+
+/// What follows the recording of an attempt.
+enum AfterAttempt {
+    /// The next attempt starts on this host after the delay.
+    Retry(TypedAssignment, Duration, Box<RunContext>),
+    /// The output file may still have to be completed.
+    Over(SupervisionOutcome, Option<FileWriter>),
+}
 
 impl Runner {
     /// Runs a granted job, including its retries. Returns when the result is recorded or cannot be recorded.
@@ -145,23 +154,68 @@ impl Runner {
             context.begin_recording();
             context.host.iter().for_each(|host| host.ended(&result));
             let duration = BootInstant::now().since(began);
-            match self.claim_retry(&assignment, &result, &context, failure.is_none()).await {
-                RetryDecision::Retry(next, delay) => {
-                    log_result(assignment.label(Some(context.token)), self.host.as_str(), &result, duration);
-                    cancel = self.stops.register(next.run);
-                    assignment = next;
-                    if let Some(outcome) = self.wait_before_retry(&assignment, delay, &context, &mut cancel).await {
-                        return self.conclude(assignment, context, outcome, began).await;
-                    }
+            let next = NextAttempt::after(&assignment, &result);
+            let unrecorded = self.unrecorded(&assignment, &context, &result, next.as_ref(), failure.is_some());
+            let record = self.record_attempt(&assignment, context, &result, failure, duration, next.as_ref());
+            let (retry, delay) = match unrecorded.keep_until(Box::pin(record)).await {
+                AfterAttempt::Retry(retry, delay, kept) => {
+                    context = *kept;
+                    (retry, delay)
                 }
-                RetryDecision::Queue(next) => {
-                    return self.finish(&assignment, context, &result, failure, duration, Some(next)).await;
+                AfterAttempt::Over(outcome, mut writer) => {
+                    finish_writing(&mut writer).await;
+                    return outcome;
                 }
-                RetryDecision::Finish => {
-                    return self.finish(&assignment, context, &result, failure, duration, None).await;
-                }
+            };
+            cancel = self.stops.register(retry.run);
+            assignment = retry;
+            if let Some(outcome) = self.wait_before_retry(&assignment, delay, &context, &mut cancel).await {
+                return self.conclude(assignment, context, outcome, began).await;
             }
         }
+    }
+
+    fn unrecorded<'a>(
+        &'a self,
+        assignment: &'a TypedAssignment,
+        context: &RunContext,
+        result: &'a RunResult,
+        next: Option<&'a NextAttempt>,
+        has_on_stop_failed: bool,
+    ) -> UnrecordedResult<'a> {
+        let is_in_outage = context.host.as_ref().is_some_and(|host| !host.may_claim());
+        UnrecordedResult {
+            runner: self,
+            assignment,
+            token: context.token,
+            result,
+            next,
+            has_on_stop_failed,
+            is_in_outage,
+        }
+    }
+
+    /// Records a result, and claims or queues the `next` attempt. Also returns whether the database has the result.
+    async fn record_attempt(
+        &self,
+        assignment: &TypedAssignment,
+        mut context: RunContext,
+        result: &RunResult,
+        on_stop_failure: Option<OnStopFailure>,
+        duration: Duration,
+        next: Option<&NextAttempt>,
+    ) -> (AfterAttempt, bool) {
+        let queued = match self.claim_retry(assignment, result, &context, next, on_stop_failure.is_none()).await {
+            RetryDecision::Retry(retry, delay) => {
+                log_result(assignment.label(Some(context.token)), self.host.as_str(), result, duration);
+                return (AfterAttempt::Retry(retry, delay, Box::new(context)), true);
+            }
+            RetryDecision::Queue(next) => Some(next),
+            RetryDecision::Finish => None,
+        };
+        let writer = context.writer.take();
+        let (outcome, is_recorded) = self.finish(assignment, context, result, on_stop_failure, duration, queued).await;
+        (AfterAttempt::Over(outcome, writer), is_recorded)
     }
 
     /// Finishes, requeues, abandons or detaches the run, as the outcome of its last attempt requires.
@@ -172,24 +226,33 @@ impl Runner {
         outcome: AttemptOutcome,
         began: BootInstant,
     ) -> SupervisionOutcome {
-        match outcome {
+        let (outcome, mut writer) = match outcome {
             AttemptOutcome::Ended(result, failure) => {
                 context.begin_recording();
-                self.finish(&assignment, context, &result, failure, BootInstant::now().since(began), None).await
+                let writer = context.writer.take();
+                let unrecorded = self.unrecorded(&assignment, &context, &result, None, failure.is_some());
+                let finish = self.finish(&assignment, context, &result, failure, BootInstant::now().since(began), None);
+                (unrecorded.keep_until(Box::pin(finish)).await, writer)
             }
             AttemptOutcome::NotStarted(reason) => {
                 context.begin_recording();
                 context.host_lock = None;
-                context.lease.stop().await;
-                self.settle_cleanup(&assignment, context.token, None).await;
-                let requeued = self.requeue(&assignment, context.token, &reason).await;
-                // The previous attempt may have left a writer.
-                finish_writing(&mut context.writer).await;
-                requeued
+                let result = result_without_process(RunState::Waiting, reason.clone(), self.clock.now());
+                let unrecorded = self.unrecorded(&assignment, &context, &result, None, false);
+                let RunContext { lease, token, writer, .. } = context;
+                lease.stop().await;
+                let requeue = async {
+                    self.settle_cleanup(&assignment, token, None).await;
+                    (SupervisionOutcome::GivenBack, self.try_requeue(&assignment, token, &reason).await)
+                };
+                (unrecorded.keep_until(Box::pin(requeue)).await, writer)
             }
-            AttemptOutcome::Vanished => self.abandon(&assignment, context).await,
-            AttemptOutcome::Detach(process) => self.detach(assignment, context, *process, began).await,
-        }
+            AttemptOutcome::Vanished => return self.abandon(&assignment, context).await,
+            AttemptOutcome::Detach(process) => return self.detach(assignment, context, *process, began).await,
+        };
+        // The previous attempt may have left a writer.
+        finish_writing(&mut writer).await;
+        outcome
     }
 
     /// Leaves the lock to expire, because it is unknown whether processes remain. Recovery then marks the run as lost.
@@ -204,7 +267,8 @@ impl Runner {
     }
 
     /// Stops renewing the lease, then records the result and releases the lock, then sends notifications. If
-    /// `next` can be queued with the result, the trigger has not ended, so there are no notifications.
+    /// `next` can be queued with the result, the trigger has not ended, so there are no notifications. Also returns
+    /// whether the database has the result.
     async fn finish(
         &self,
         assignment: &TypedAssignment,
@@ -213,8 +277,8 @@ impl Runner {
         on_stop_failure: Option<OnStopFailure>,
         duration: Duration,
         next: Option<NextAttempt>,
-    ) -> SupervisionOutcome {
-        let RunContext { lease, held_since, mut writer, host_lock, is_adoption_in_doubt, .. } = context;
+    ) -> (SupervisionOutcome, bool) {
+        let RunContext { lease, held_since, host_lock, is_adoption_in_doubt, .. } = context;
         drop(host_lock);
         log_result(assignment.label(Some(lease.token())), self.host.as_str(), result, duration);
         let token = self.end_lease(assignment, lease, result.started_at.filter(|_| is_adoption_in_doubt)).await;
@@ -224,15 +288,15 @@ impl Runner {
             None => Queued::No,
         };
         match queued {
-            Queued::Yes => {
-                finish_writing(&mut writer).await;
-                return SupervisionOutcome::GivenBack;
+            Queued::Yes => (SupervisionOutcome::GivenBack, true),
+            Queued::No => {
+                (SupervisionOutcome::Ended, self.record_and_notify(assignment, token, result, held_since).await)
             }
-            Queued::No => self.record_and_notify(assignment, token, result, held_since).await,
-            Queued::Unanswered => self.notify_of(assignment, result, Recorded::No),
+            Queued::Unanswered => {
+                self.notify_of(assignment, result, Recorded::No);
+                (SupervisionOutcome::Ended, false)
+            }
         }
-        finish_writing(&mut writer).await;
-        SupervisionOutcome::Ended
     }
 
     /// Fails a granted run without starting it. It is not retried, because the cause would be the same.
@@ -250,15 +314,17 @@ impl Runner {
         self.notices.notify_result(&assignment.job, &assignment.trigger, &result);
     }
 
+    /// Returns whether the database has answered.
     async fn record_and_notify(
         &self,
         assignment: &TypedAssignment,
         token: FencingToken,
         result: &RunResult,
         held_since: BootInstant,
-    ) {
+    ) -> bool {
         let recorded = self.record_result(assignment, token, result, held_since).await;
-        self.notify_of(assignment, result, recorded);
+        self.notify_of(assignment, result, recorded.unwrap_or(Recorded::No));
+        recorded.is_some()
     }
 
     fn notify_of(&self, assignment: &TypedAssignment, result: &RunResult, recorded: Recorded) {

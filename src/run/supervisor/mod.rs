@@ -35,6 +35,7 @@ pub use record::NO_FREE_SLOT;
 pub(crate) use record::RESULT_GRACE;
 pub(crate) use result::result_without_process;
 pub(super) use result::{StopCause, log_result};
+pub(super) use retry::NextAttempt;
 pub use spawn_backoff::SpawnBackoff;
 
 /// The services and state that all runs of a daemon share.

@@ -14,7 +14,7 @@ use crate::clock::{Backoff, BootInstant};
 use crate::events;
 use crate::lease::Lease;
 use crate::lock::FencingToken;
-use crate::run::TypedAssignment;
+use crate::run::{Assignment, TypedAssignment};
 use crate::store::{Claim, Claimant, Grant, StoreError, Taken, WhenHeld};
 
 /// Leaves several tries within [`RESULT_GRACE`](super::RESULT_GRACE), after which the run would be marked as lost.
@@ -78,7 +78,12 @@ impl Runner {
         assignment: &TypedAssignment,
         started_at: DateTime<Utc>,
     ) -> Result<Taken, StoreError> {
-        let claim = Claim {
+        self.store.adopt(&self.claim_of(assignment), started_at).await
+    }
+
+    /// Describes a run that has been granted.
+    pub(in crate::run) fn claim_of(&self, assignment: &Assignment) -> Claim {
+        Claim {
             run: assignment.run,
             trigger: assignment.trigger.clone(),
             attempt: assignment.attempt,
@@ -94,8 +99,7 @@ impl Runner {
             when_held: WhenHeld::Skip,
             start_deadline: assignment.job.start_deadline,
             reruns_left: assignment.job.max_reruns(),
-        };
-        self.store.adopt(&claim, started_at).await
+        }
     }
 
     async fn replace_lease(&self, assignment: &TypedAssignment, old: Lease, grant: &Grant) -> Lease {

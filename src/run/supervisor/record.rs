@@ -7,8 +7,8 @@ use crate::clock::{Backoff, BootInstant};
 use crate::events::{self, Evicted, RunLabel};
 use crate::lock::FencingToken;
 use crate::run::Assignment;
-use crate::store::{DownstreamJob, Finished, Grant, LockAtEnd, Recorded, RunResult, StoreError};
-use crate::trigger::{ReasonCode, RunId, RunState, SkipReason};
+use crate::store::{Finished, Grant, LockAtEnd, Recorded, RunResult, StoreError};
+use crate::trigger::{ReasonCode, RunState, SkipReason};
 
 const WRITE_BACKOFF: Backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(2));
 
@@ -45,10 +45,15 @@ impl Runner {
         token: FencingToken,
         reason: &str,
     ) -> SupervisionOutcome {
+        self.try_requeue(assignment, token, reason).await;
+        SupervisionOutcome::GivenBack
+    }
+
+    /// Like [`Self::requeue`], but returns whether the database has answered.
+    pub(super) async fn try_requeue(&self, assignment: &Assignment, token: FencingToken, reason: &str) -> bool {
         let (key, label) = (assignment.key(token), assignment.label(Some(token)));
         events::run_given_back(label, reason);
-        self.write_with_retries(label, || self.store.give_back(&key, reason)).await;
-        SupervisionOutcome::GivenBack
+        self.write_with_retries(label, || self.store.give_back(&key, reason)).await.is_some()
     }
 
     /// Skips a granted run because its host lock is held by a run that the database does not know to be active.
@@ -60,22 +65,22 @@ impl Runner {
         SupervisionOutcome::Ended
     }
 
-    /// Records the result, releases the lock and queues the downstream jobs, all in one transaction.
+    /// Records the result, releases the lock and queues the downstream jobs, all in one transaction. Returns `None` if
+    /// that could not be written.
     pub(super) async fn record_result(
         &self,
         assignment: &Assignment,
         token: FencingToken,
         result: &RunResult,
         held_since: BootInstant,
-    ) -> Recorded {
+    ) -> Option<Recorded> {
         let (key, label) = (assignment.key(token), assignment.label(Some(token)));
-        // Generate the run IDs now, because they sort by time, and only once, because the write may be repeated.
-        let with_id = |job: &DownstreamJob| DownstreamJob { run: RunId::generate(), ..job.clone() };
-        let downstream: Vec<_> = assignment.followers.iter().map(with_id).collect();
-        let written = self.write_with_retries(label, || self.store.finish(&key, result, &downstream)).await;
-        let Some((finished, maybe_repeated)) = written else { return Recorded::No };
+        // The write may be repeated, so the run IDs are generated only once.
+        let downstream = assignment.new_downstream_runs();
+        let (finished, maybe_repeated) =
+            self.write_with_retries(label, || self.store.finish(&key, result, &downstream)).await?;
         log_release(label, result, &finished, maybe_repeated, BootInstant::now().since(held_since));
-        finished.recorded
+        Some(finished.recorded)
     }
 
     /// Like [`Self::repeat_write`], for a write that nothing can replace. Logs the error.

@@ -3,6 +3,8 @@
 
 use std::time::Duration;
 
+use serde::{Deserialize, Serialize};
+
 use super::record::WriteRetries;
 use super::{AttemptOutcome, CancelListener, RunContext, Runner, StopLevel};
 use crate::events;
@@ -23,12 +25,41 @@ pub(super) enum RetryDecision {
     Finish,
 }
 
-/// A retry to queue. An unanswered claim may have created it already.
-pub(super) struct NextAttempt {
-    run: RunId,
-    delay: Duration,
-    /// The requeue reason.
-    reason: ReasonCode,
+/// The attempt after a failed or declined one. An unanswered claim may have created it already. It is serialized in run
+/// files.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(in crate::run) struct NextAttempt {
+    pub run: RunId,
+    pub delay: Duration,
+    /// The reason with which it is queued.
+    pub reason: String,
+}
+
+impl NextAttempt {
+    /// Returns the attempt that the job's keys ask for after `result`, if any.
+    pub(super) fn after(current: &TypedAssignment, result: &RunResult) -> Option<Self> {
+        // A host's own copy of a job has nowhere else to go.
+        if result.state == RunState::Skipped && current.trigger.target.as_str().is_empty() {
+            return Some(Self {
+                run: RunId::generate(),
+                delay: Duration::ZERO,
+                reason: ReasonCode::OtherHost.to_string(),
+            });
+        }
+        if result.state != RunState::Failed || current.retries >= current.job.retries.most {
+            return None;
+        }
+        let keys = current.job.keys();
+        // After a stop, the exit code is only the job's reaction to the signal.
+        let is_own_code = |reason: &str| Reason::parse(reason).code() == Some(ReasonCode::CommandFailed);
+        let code = result.exit_code.filter(|_| result.reason.as_deref().is_none_or(is_own_code));
+        if code.and_then(|code| u8::try_from(code).ok()).is_some_and(|code| keys.no_retry_codes.contains(&code)) {
+            return None;
+        }
+        let delay = retry_delay(&current.job.retries, current.retries + 1, fastrand::f64());
+        let reason = if keys.retries_elsewhere { ReasonCode::OtherHost } else { ReasonCode::Draining };
+        Some(Self { run: RunId::generate(), delay, reason: reason.to_string() })
+    }
 }
 
 pub(super) enum Queued {
@@ -48,28 +79,16 @@ impl Runner {
         current: &TypedAssignment,
         result: &RunResult,
         context: &RunContext,
+        next: Option<&NextAttempt>,
         is_cleaned_up: bool,
     ) -> RetryDecision {
-        // A host's own copy of a job has nowhere else to go.
-        if result.state == RunState::Skipped && current.trigger.target.as_str().is_empty() {
-            let (run, reason) = (RunId::generate(), ReasonCode::OtherHost);
-            return RetryDecision::Queue(NextAttempt { run, delay: Duration::ZERO, reason });
+        let Some(next) = next else { return RetryDecision::Finish };
+        if result.state == RunState::Skipped {
+            return RetryDecision::Queue(next.clone());
         }
-        if result.state != RunState::Failed || current.retries >= current.job.retries.most {
-            return RetryDecision::Finish;
-        }
+        let NextAttempt { run, delay, .. } = *next;
         let keys = current.job.keys();
-        // After a stop, the exit code is only the job's reaction to the signal.
-        let is_own_code = |reason: &str| Reason::parse(reason).code() == Some(ReasonCode::CommandFailed);
-        let code = result
-            .exit_code
-            .filter(|_| result.reason.as_deref().is_none_or(is_own_code))
-            .and_then(|code| u8::try_from(code).ok());
-        if code.is_some_and(|code| keys.no_retry_codes.contains(&code)) {
-            return RetryDecision::Finish;
-        }
-        let (key, run) = (current.key(context.token), RunId::generate());
-        let delay = retry_delay(&current.job.retries, current.retries + 1, fastrand::f64());
+        let key = current.key(context.token);
         let (lease, mut stop, mut writes) = (context.lease.watch(), self.stop.clone(), WriteRetries::new());
         let reason = loop {
             if !is_cleaned_up {
@@ -106,7 +125,7 @@ impl Runner {
                 Ok(()) = stop.changed() => {}
             }
         };
-        RetryDecision::Queue(NextAttempt { run, delay, reason })
+        RetryDecision::Queue(NextAttempt { run, delay, reason: reason.to_string() })
     }
 
     /// Records a failure, queues the next attempt and releases the lock, all in one transaction.
@@ -122,7 +141,7 @@ impl Runner {
             Ok((Retried::Claimed { .. }, _)) if result.state == RunState::Skipped => Queued::Yes,
             Ok((Retried::Claimed { attempt }, _)) => {
                 let next = current.retry(run, attempt);
-                if reason == ReasonCode::OtherHost {
+                if reason == ReasonCode::OtherHost.as_str() {
                     // With the token, a report from the logs would take the retry for the lock's holder.
                     events::run_retrying(next.label(None), delay);
                 } else {

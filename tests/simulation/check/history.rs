@@ -21,6 +21,15 @@ fn could_record(model: &Model<'_>, execution: &Execution) -> bool {
     until < model.now && !halts.iter().any(|state| model.was(host, *state, execution.start, until))
 }
 
+/// Rule 5: whether the daemon had time to save the result, and a later one on its host to record it.
+fn could_save(model: &Model<'_>, execution: &Execution) -> bool {
+    let host = &execution.host;
+    let halts = [State::Down, State::Stopping, State::Suspended];
+    let has_saved = !halts.iter().any(|state| model.was(host, *state, execution.start, execution.end + 2 * SECOND));
+    let faults = [State::Cut, State::Degraded, State::Forgotten].into_iter().chain(halts);
+    has_saved && !faults.into_iter().any(|state| model.was(host, state, model.now - 2 * GRACE, model.now))
+}
+
 fn results(model: &Model<'_>) {
     for execution in model.trace.executions.iter().filter(|it| it.end < model.now - GRACE) {
         let Some(row) = model.trace.rows.get(&execution.run) else {
@@ -39,7 +48,11 @@ fn results(model: &Model<'_>) {
                 "replaced" => model.ever(&row.job, row.created, execution.end, |job| job.text("overlap") == "replace"),
                 _ => model.was_cancelled(row),
             },
-            "lost" => was_stopped || !could_record(model, execution) || model.was_cancelled(row),
+            "lost" => {
+                was_stopped
+                    || !could_record(model, execution) && !could_save(model, execution)
+                    || model.was_cancelled(row)
+            }
             "claimed" | "running" => execution.end > model.trace.healed,
             _ => false,
         };
