@@ -9,7 +9,7 @@ use tokio::time::{Instant, timeout_at};
 use super::StoreError;
 use super::postgres::Endpoint;
 use super::sqlite::owner::poll_as_owner;
-use super::sqlite::{access, disk};
+use super::sqlite::{access, disk, open_files};
 
 /// The primary result code for a file that cannot be opened.
 const SQLITE_CANTOPEN: i32 = 14;
@@ -70,16 +70,19 @@ impl Connection for SqliteConnection {
     }
 
     fn explain(target: &SqliteConnectOptions, error: StoreError) -> StoreError {
-        disk::explain(target.get_filename(), error)
+        disk::explain(target.get_filename(), open_files::explain(target.get_filename(), error))
     }
 
     async fn open(target: &SqliteConnectOptions, deadline: Instant) -> Result<(Self, usize), sqlx::Error> {
-        let connecting = poll_as_owner(target.get_filename(), async {
-            target.connect().await.map_err(|error| {
+        let path = target.get_filename();
+        open_files::refuse_if_replaced(path)?;
+        let connecting = poll_as_owner(path, async {
+            let mut connection = target.connect().await.map_err(|error| {
                 let code = error.as_database_error().and_then(|error| error.code()?.parse::<i32>().ok());
                 let cannot_open = code.is_some_and(|code| code & 0xff == SQLITE_CANTOPEN);
-                cannot_open.then(|| access::diagnose(target.get_filename())).flatten().map_or(error, sqlx::Error::Io)
-            })
+                cannot_open.then(|| access::diagnose(path)).flatten().map_or(error, sqlx::Error::Io)
+            })?;
+            open_files::guard(&mut connection, path).await.map(|()| connection)
         });
         let connection = timeout_at(deadline, connecting).await.map_err(|_| sqlx::Error::PoolTimedOut)??;
         #[cfg(test)]

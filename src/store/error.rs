@@ -10,6 +10,9 @@ use crate::fleet::ClusterName;
 /// The kind of the I/O error for a server whose commits have stalled.
 pub(super) const STALLED: ErrorKind = ErrorKind::ResourceBusy;
 
+/// The kind of the I/O error for SQLite files that were deleted or replaced while they were open.
+pub(super) const REPLACED: ErrorKind = ErrorKind::StaleNetworkFileHandle;
+
 /// The failure of a store operation. Expected outcomes, such as a held lock, are enum results instead.
 #[derive(Debug, thiserror::Error)]
 pub enum StoreError {
@@ -78,12 +81,12 @@ pub enum StoreError {
 }
 
 impl StoreError {
-    /// Whether the database is read-only, its disk is full, or its commits have stalled.
+    /// Whether the database is read-only, its disk is full, its commits have stalled, or its files were replaced.
     pub(crate) fn is_write_refusal(&self) -> bool {
         let (Self::Unavailable { source, .. } | Self::NotSent { source, .. }) = self else {
             return matches!(self, Self::ReadOnly { .. });
         };
-        matches!(&**source, sqlx::Error::Io(error) if [ErrorKind::StorageFull, STALLED].contains(&error.kind()))
+        matches!(&**source, sqlx::Error::Io(error) if [ErrorKind::StorageFull, STALLED, REPLACED].contains(&error.kind()))
     }
 
     /// Whether the request contained a character that the database's encoding lacks.

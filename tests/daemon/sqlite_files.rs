@@ -4,6 +4,7 @@ use std::fs;
 use std::os::unix::fs::{MetadataExt, PermissionsExt, chown, lchown, symlink};
 use std::path::PathBuf;
 use std::process::Command;
+use std::time::Duration;
 
 use rustix::process::Signal;
 
@@ -13,7 +14,7 @@ use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::output::CommandOutput;
 use crate::support::schedule::{EVERY_SECOND, Schedule};
-use crate::support::wait::{WAIT_TIMEOUT, eventually};
+use crate::support::wait::{WAIT_TIMEOUT, eventually, stays};
 
 const OTHER_USER: u32 = 54321;
 
@@ -241,4 +242,28 @@ fn a_deleted_database_is_reported_as_such_and_the_suggested_command_repairs_it()
     let repaired = run_cli(&config, &["migrate", "--after-restore", "--hold", "0s"]);
     assert!(repaired.code == 0 && !repaired.stdout.contains("backup"), "{repaired:?}");
     assert!(daemon.wait_for_event("run.started", |_| true)["token"].as_i64().unwrap() > last_token);
+}
+
+#[test]
+fn a_daemon_claims_nothing_once_one_of_its_files_is_deleted_or_replaced() {
+    let changes =
+        ["rm cronlatch.db*", "rm cronlatch.db-wal", "rm cronlatch.db-shm", "cp cronlatch.db new; mv new cronlatch.db"];
+    for change in changes {
+        let mut fleet = Fleet::new();
+        let database = Database::empty_sqlite_in(fleet.folder());
+        let schedule = Schedule::new(&fleet, &database).job("tick", EVERY_SECOND, "true", &[]);
+        drop(database);
+        fleet.start(&["a"], |host| schedule.on(host));
+        fleet["a"].wait_for_event("run.succeeded", |_| true);
+        assert!(Command::new("sh").args(["-c", change]).current_dir(fleet.folder()).status().unwrap().success());
+        let is_named =
+            |event: &serde_json::Value| event["message"].as_str().unwrap().contains("was deleted or replaced");
+        fleet["a"].wait_for_event("database.lost", is_named);
+        // A run that was claimed just before may still start.
+        let started = || fleet["a"].log().events("run.started").len();
+        let limit = started() + 1;
+        stays("no run starts", Duration::from_secs(4), || {
+            started() <= limit && fleet["a"].log().events("database.recovered").is_empty()
+        });
+    }
 }

@@ -28,6 +28,7 @@ mod holds;
 mod hosts;
 mod jobs;
 mod locks;
+pub(super) mod open_files;
 mod output;
 pub(super) mod owner;
 mod pruning;
