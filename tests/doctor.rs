@@ -199,9 +199,6 @@ fn harmful_role_settings_are_reported() {
     set("SET statement_timeout = '1s'");
     fixture.assert_problem(0, "statement timeout", "warn", "`statement_timeout` is 1000 ms");
     set("RESET statement_timeout");
-    set("SET synchronous_commit = off");
-    fixture.assert_problem(0, "durability", "warn", "`synchronous_commit` is off");
-    set("RESET synchronous_commit");
     set("SET default_transaction_read_only = on");
     let (code, found) = fixture.problems();
     assert_eq!(code, 69, "{found:?}");

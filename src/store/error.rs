@@ -138,7 +138,7 @@ pub enum SchemaError {
     },
 }
 
-const POOLER_ADVICE: &str = "behind a connection pooler, even in session mode, set `pooler = true` in [database], and \
+pub(super) const POOLER_ADVICE: &str = "behind a connection pooler, even in session mode, set `pooler = true` in [database], and \
                              set `direct_url` to a URL that bypasses it";
 
 /// Recognizes PgBouncer's refusal of the session settings, and a prepared statement that is missing or duplicated
@@ -154,6 +154,12 @@ pub(super) fn driver_message(error: &sqlx::Error) -> String {
         // untranslatable_character
         sqlx::Error::Database(database) if database.code().as_deref() == Some("22P05") => {
             format!("{}; remove the character from the name or text, or use a UTF8 database", database.message())
+        }
+        // insufficient_privilege
+        sqlx::Error::Database(database)
+            if database.code().as_deref() == Some("42501") && database.message().contains("fencing_tokens") =>
+        {
+            format!("{}; a daemon's role needs `GRANT USAGE ON SEQUENCE fencing_tokens`", database.message())
         }
         // An error that combines those of several servers already has the advice.
         sqlx::Error::Database(database)

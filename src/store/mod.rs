@@ -38,7 +38,7 @@
 //! # Limits
 //!
 //! The store does not ensure that a holder stops before its lock expires; leases and the shim do. Its guarantees also
-//! assume that the database keeps its commits, which asynchronous failover and `synchronous_commit = off` can violate.
+//! assume that the database keeps its commits, which asynchronous failover and `fsync = off` can violate.
 //! [`Restores`] detects and repairs such a loss afterwards.
 
 // These come first, because a macro is visible only in the modules that follow it.

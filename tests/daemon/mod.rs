@@ -98,6 +98,7 @@ mod run_command;
 mod run_slots;
 mod same_host;
 mod service_manager;
+mod session_settings;
 mod settings;
 mod shell;
 mod splay;

@@ -114,10 +114,7 @@ impl PostgresStore {
             let endpoint = Endpoint::new(setting, url, password.as_deref(), postgres.password_file.clone())?;
             let endpoint = endpoint.with_options(|session| session.application_name(&options.application));
             if pooler {
-                // Poolers refuse startup parameters that they don't know.
-                return Ok(
-                    endpoint.with_options(|session| session.statement_cache_capacity(0).extra_float_digits(None))
-                );
+                return Ok(endpoint.behind_pooler());
             }
             // These queries finish faster than JIT compilation or parallel workers can start, but the planner
             // overestimates their cost when the history is large. A bitmap scan reads every match although a few are

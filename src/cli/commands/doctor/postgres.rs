@@ -70,12 +70,7 @@ fn statement_timeout(facts: &PostgresFacts) -> Finding {
 }
 
 fn durability(facts: &PostgresFacts) -> Finding {
-    let found = format!("`synchronous_commit` is {}.", facts.synchronous_commit);
-    if facts.synchronous_commit == "off" {
-        let remedy = "A server crash can lose the latest claims. Run `ALTER ROLE ... SET synchronous_commit = on`.";
-        return Finding::warn("durability", found, remedy);
-    }
-    Finding::ok("durability", found)
+    Finding::ok("durability", format!("`synchronous_commit` is {} in cronlatch's sessions.", facts.synchronous_commit))
 }
 
 fn privileges(facts: &PostgresFacts) -> Finding {
@@ -177,7 +172,6 @@ mod tests {
         assert_eq!(statuses(|_| ()), []);
         assert_eq!(statuses(|facts| facts.version_number = 120_000), [("database", Status::Fail)]);
         assert_eq!(statuses(|facts| facts.is_standby = true), [("writes", Status::Fail)]);
-        assert_eq!(statuses(|facts| facts.synchronous_commit = "off".to_owned()), [("durability", Status::Warn)]);
         assert_eq!(statuses(|facts| facts.statement_timeout_ms = 500), [("statement timeout", Status::Warn)]);
     }
 }

@@ -8,6 +8,7 @@ mod failure;
 mod password;
 mod race;
 mod relay;
+mod session;
 mod stall;
 mod tls;
 mod transport;
@@ -45,6 +46,8 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 pub(in crate::store) struct Endpoint {
     /// Without an address or a password. The driver's own TLS is always disabled.
     options: PgConnectOptions,
+    /// Whether `database.pooler` says that the sessions are shared.
+    is_pooled: bool,
     shared: Arc<Shared>,
 }
 
@@ -124,7 +127,7 @@ impl Endpoint {
         let passwords = Passwords::new(&settings, password, password_file);
         let (epoch, stalls) = (Epoch(AtomicU64::new(1)), StallGuard::default());
         let shared = Shared { settings, passwords, epoch, stalls, current: Mutex::default() };
-        Ok(Self { options: options.database(&database), shared: Arc::new(shared) })
+        Ok(Self { options: options.database(&database), is_pooled: false, shared: Arc::new(shared) })
     }
 
     /// The driver's options for the session. They cannot be used to connect.
@@ -135,6 +138,14 @@ impl Endpoint {
     /// Modifies the options.
     pub(in crate::store) fn with_options(self, change: impl FnOnce(PgConnectOptions) -> PgConnectOptions) -> Self {
         Self { options: change(self.options), ..self }
+    }
+
+    /// Poolers refuse startup parameters that they don't know, and may not keep prepared statements.
+    pub(super) fn behind_pooler(self) -> Self {
+        Self {
+            is_pooled: true,
+            ..self.with_options(|session| session.statement_cache_capacity(0).extra_float_digits(None))
+        }
     }
 
     pub(in crate::store) fn verifies_host_name(&self) -> bool {
@@ -255,6 +266,7 @@ impl Endpoint {
                 return Err(io::Error::other(mismatch).into());
             }
         }
+        session::prepare(&mut session, self.options.get_options().unwrap_or_default(), self.is_pooled).await?;
         stalls.check(&mut session, target).await?;
         Ok(session)
     }

@@ -22,22 +22,32 @@ macro_rules! claim_columns {
     };
 }
 
+/// The position of the token sequence. For a role without privileges on it, PostgreSQL 18 returns NULL, which would look
+/// like a restore. `currval` raises the error that earlier versions do.
+macro_rules! drawn_token {
+    () => {
+        "CASE WHEN has_sequence_privilege('fencing_tokens'::regclass, 'SELECT, USAGE')
+              THEN coalesce(pg_sequence_last_value('fencing_tokens'::regclass), 0) ELSE currval('fencing_tokens') END"
+    };
+}
+
 /// The highest committed token, and the highest that a daemon has reported. Older daemons report the position of the
 /// sequence, which includes uncommitted draws, so a report shows a loss only if it is above the sequence. The sequence
 /// is read after the statement's snapshot, so it covers every token in that snapshot, unless it was set back.
+#[rustfmt::skip]
 macro_rules! counter {
     () => {
-        "
+        concat!("
 SELECT least(t.committed, t.drawn) AS last,
        CASE WHEN h.told BETWEEN t.committed AND t.drawn THEN t.committed
             WHEN t.committed > t.drawn THEN greatest(t.committed, h.told) ELSE h.told END AS told,
        r.noticed, i.identity, r.restored_at, CASE WHEN r.held_until > cronlatch_now_v1() THEN r.held_until END AS held_until
 FROM (SELECT max(highest_token) AS told FROM hosts) AS h
 CROSS JOIN (SELECT cronlatch_committed_token_v1() AS committed,
-                   coalesce(pg_sequence_last_value('fencing_tokens'::regclass), 0) AS drawn OFFSET 0) AS t
+                   ", drawn_token!(), " AS drawn OFFSET 0) AS t
 CROSS JOIN (SELECT max(restored_at) AS restored_at, max(held_until) AS held_until,
                    max(seen_token) FILTER (WHERE restored_at IS NULL) AS noticed FROM restores) AS r
-CROSS JOIN database_identity AS i"
+CROSS JOIN database_identity AS i")
     };
 }
 
@@ -82,8 +92,19 @@ pub(super) fn begin(schema: Option<&SchemaName>) -> String {
     let search_path = schema.map(|schema| format!("; SET LOCAL search_path = {schema}")).unwrap_or_default();
     format!(
         "BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL idle_in_transaction_session_timeout = '5s'; \
-         SET LOCAL lock_timeout = '3s'; SET LOCAL enable_bitmapscan = off{search_path}"
+         SET LOCAL lock_timeout = '3s'; SET LOCAL enable_bitmapscan = off{search_path}; \
+         SELECT set_config('synchronous_commit', 'on', true) WHERE current_setting('synchronous_commit') = 'off'"
     )
 }
 
 pub(super) const COMMIT: &str = "COMMIT";
+
+/// Reads whether the startup options have reached the session. If so, it is this connection's own, and is made durable: with
+/// `off`, a crash of the server can undo a claim whose job has started. `on` is set too, so that a reload of the server cannot
+/// lower it.
+pub(super) const PREPARE_SESSION: &str = "
+SELECT has_options, current_setting('search_path') AS search_path,
+       CASE WHEN has_options AND level IN ('off', 'on') THEN set_config('synchronous_commit', 'on', false) ELSE level END
+           <> 'off' AS is_durable
+FROM (SELECT current_setting('enable_bitmapscan') = 'off' AND current_setting('lock_timeout') = '3s' AS has_options,
+             current_setting('synchronous_commit') AS level) AS session";

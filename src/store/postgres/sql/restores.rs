@@ -2,9 +2,10 @@
 
 pub const COUNTER: &str = counter!();
 
-pub const AUDIT: &str = "
-SELECT has_lost, newest_token, newest_owner_hash, coalesce(pg_sequence_last_value('fencing_tokens'::regclass), 0) AS drawn
-FROM cronlatch_audit_grants_v1($1, $2)";
+#[rustfmt::skip]
+pub const AUDIT: &str = concat!("
+SELECT has_lost, newest_token, newest_owner_hash, ", drawn_token!(), " AS drawn
+FROM cronlatch_audit_grants_v1($1, $2)");
 
 /// Records a detected restore once, however many daemons report it.
 pub const RECORD_RESTORE_DETECTED: &str = "
