@@ -132,6 +132,7 @@ macro_rules! kinds {
 // Each kind has its name, its severity, and how it is alerted.
 kinds! {
     DiskFull = "disk_full", Critical, OwnEvent;
+    ClaimsFailing = "claims_failing", Critical, OwnEvent;
     NoDaemon = "no_daemon", Critical, Ping;
     AllDrained = "all_drained", Critical, ThroughJobs;
     DatabaseBehind = "database_behind", Critical, OwnEvent;
@@ -212,6 +213,10 @@ pub(crate) fn verdict(problems: &[Problem]) -> (Severity, String) {
 
 /// Merges two lists of problems, most severe first.
 pub(crate) fn with(mut problems: Vec<Problem>, more: Vec<Problem>) -> Vec<Problem> {
+    // The reporting host's invalid files usually also explain why daemons have refused theirs.
+    if more.iter().any(|problem| problem.kind == Kind::InvalidConfig && problem.host.is_none()) {
+        problems.retain(|problem| problem.kind != Kind::InvalidConfig);
+    }
     problems.extend(more);
     problems.sort_by_key(|problem| problem.kind);
     problems

@@ -188,7 +188,8 @@ pub(crate) fn redact_health(inputs: &mut HealthInputs) {
     inputs.displaced.redact();
     inputs.displaced.iter_mut().filter_map(|run| run.held.as_mut()).for_each(|held| held.holding = None);
     let cleanups = inputs.cleanups.iter_mut().map(|owed| &mut owed.error);
-    for error in inputs.undelivered.iter_mut().map(|queue| &mut queue.error).chain(cleanups).flatten() {
+    let claims = inputs.troubles.iter_mut().map(|(_, trouble)| &mut trouble.claim_error);
+    for error in inputs.undelivered.iter_mut().map(|queue| &mut queue.error).chain(cleanups).chain(claims).flatten() {
         "the error is shown only to clients with a token".clone_into(error);
     }
 }

@@ -66,6 +66,14 @@ impl HostExcuse {
     }
 }
 
+/// The problems that a daemon alerts on by itself, and that no other table shows.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct DaemonTrouble {
+    /// Why its claims keep failing although its heartbeats succeed.
+    pub claim_error: Option<String>,
+    pub has_invalid_config: bool,
+}
+
 /// Every method is safe to repeat.
 #[async_trait]
 pub trait Members: Send + Sync {
@@ -107,6 +115,12 @@ pub trait Members: Send + Sync {
     async fn set_token_error(&self, host: &HostName, error: Option<&str>) -> Result<(), StoreError>;
 
     async fn token_errors(&self) -> Result<Vec<(HostName, String)>, StoreError>;
+
+    /// This changes the daemon's row in `hosts`, which has room for it even if the disk is full.
+    async fn set_trouble(&self, instance: InstanceId, trouble: &DaemonTrouble) -> Result<(), StoreError>;
+
+    /// Returns the daemons that have recorded any, whether they are alive or not.
+    async fn troubles(&self) -> Result<Vec<(InstanceId, DaemonTrouble)>, StoreError>;
 }
 
 #[async_trait]
@@ -176,6 +190,22 @@ impl<B: Backend> Members for B {
     async fn token_errors(&self) -> Result<Vec<(HostName, String)>, StoreError> {
         let query = self.read("list the refused token files", TOKEN_ERRORS);
         query.map(|row| Ok((column(row, "host")?, column(row, "token_error")?))).await
+    }
+
+    async fn set_trouble(&self, instance: InstanceId, trouble: &DaemonTrouble) -> Result<(), StoreError> {
+        let query = self.write("record the daemon's problems", SET_TROUBLE).bind(instance);
+        query.bind(trouble.claim_error.as_deref()).bind(trouble.has_invalid_config).execute().await
+    }
+
+    async fn troubles(&self) -> Result<Vec<(InstanceId, DaemonTrouble)>, StoreError> {
+        let query = self.read("list the daemons' problems", TROUBLES);
+        query
+            .map(|row| {
+                let claim_error = column(row, "claim_error")?;
+                let has_invalid_config = column(row, "has_invalid_config")?;
+                Ok((column(row, "instance")?, DaemonTrouble { claim_error, has_invalid_config }))
+            })
+            .await
     }
 }
 
@@ -313,6 +343,15 @@ UNION ALL SELECT NULL, starts_at, ends_at FROM pause_windows WHERE job = '' AND 
 
 const SET_TOKEN_ERROR: Sql =
     Sql::Same("UPDATE host_jobs SET token_error = $2 WHERE host = $1 AND token_error IS DISTINCT FROM $2");
+
+const SET_TROUBLE: Sql = Sql::Same(
+    "UPDATE hosts SET claim_error = $2, has_invalid_config = $3
+     WHERE instance = $1 AND (claim_error IS DISTINCT FROM $2 OR has_invalid_config <> $3)",
+);
+
+const TROUBLES: Sql = Sql::Same(
+    "SELECT instance, claim_error, has_invalid_config FROM hosts WHERE claim_error IS NOT NULL OR has_invalid_config",
+);
 
 const TOKEN_ERRORS: Sql =
     Sql::Same("SELECT host, token_error FROM host_jobs WHERE token_error IS NOT NULL ORDER BY host");

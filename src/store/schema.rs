@@ -12,7 +12,7 @@ use super::{SchemaError, StoreError};
 use crate::fleet::ClusterName;
 
 /// The schema version that this binary requires: the number of its newest migration.
-pub const SCHEMA_VERSION: i64 = 46;
+pub const SCHEMA_VERSION: i64 = 47;
 
 /// The timeout of a migration once it holds its locks. It is long because indexing takes about 6 s per million runs
 /// (measured), and an interrupted migration has to start again.

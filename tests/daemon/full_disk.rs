@@ -82,3 +82,28 @@ fn stored_output_does_not_fill_the_disk() {
     assert!(log.events("database.lost").is_empty());
     fleet.drain(WAIT_TIMEOUT);
 }
+
+/// Heartbeats change a row in place, so they still succeed. The trigger raises the error of a table that cannot grow.
+#[test]
+#[ignore = "needs PostgreSQL"]
+fn status_is_critical_while_postgres_has_no_space_for_claims() {
+    let (mut fleet, hook, database) = (Fleet::new(), Hook::new(), Database::postgres());
+    let schedule = Schedule::new(&fleet, &database).job("tick", EVERY_SECOND, "true", &[]);
+    fleet.start(&["a"], |host| hook.added_to(&schedule.on(host)));
+    database.wait_for_run("tick", "succeeds", |run| run.state == "succeeded");
+    database.execute(
+        "CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+             RAISE disk_full USING MESSAGE = 'could not extend file: No space left on device';
+         END $$;
+         CREATE TRIGGER refuse BEFORE INSERT ON runs FOR EACH ROW EXECUTE FUNCTION refuse()",
+    );
+    hook.wait_for("database_down", "database/a");
+    let has_error = || database.rows("hosts").iter().any(|row| row["claim_error"].is_string());
+    eventually("the daemon records the error", WAIT_TIMEOUT, has_error);
+    let status = run_cli(&fleet.config_path("a"), &["status", "--check"]);
+    assert!(status.code == 2 && status.stdout.contains("claims fail on a"), "{status:?}");
+
+    database.execute("DROP TRIGGER refuse ON runs");
+    hook.wait_for("database_up", "database/a");
+    eventually("the daemon clears the error", WAIT_TIMEOUT, || !has_error());
+}

@@ -70,6 +70,11 @@ impl FailingClaims {
         (self.is_refusal || self.is_ongoing()).then(|| (self.last_failure.since(self.since), self.error.clone()))
     }
 
+    /// Like [`Self::trouble`], but only once a heartbeat has shown that the database is reachable.
+    pub(super) fn confirmed_error(&self) -> Option<String> {
+        self.trouble().filter(|_| self.is_confirmed).map(|(_, error)| error)
+    }
+
     fn is_recent(&self) -> bool {
         BootInstant::now().since(self.last_failure) < QUIET
     }

@@ -212,6 +212,12 @@ impl DatabaseHealth {
         state.partial_heartbeats > 2 || state.failing_claims.as_ref().is_some_and(FailingClaims::is_ongoing)
     }
 
+    /// Returns the error of a database that cannot be used for claims, although it takes heartbeats.
+    pub(crate) fn claim_error(&self) -> Option<String> {
+        let of_claims = self.0.borrow().failing_claims.as_ref().and_then(FailingClaims::confirmed_error);
+        of_claims.or_else(|| self.trouble().filter(|_| self.answers_only_heartbeats()).map(|(_, error)| error))
+    }
+
     /// Whether a claim has just failed, so that a heartbeat does not yet prove that the database works.
     pub(crate) fn awaits_claim(&self) -> bool {
         self.0.borrow().failing_claims.as_ref().is_some_and(FailingClaims::awaits_retry)

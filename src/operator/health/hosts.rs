@@ -50,7 +50,26 @@ pub(super) fn problems(
         let problem = Problem::new(Kind::TokenFile, format!("{host} refused its token file"), opening, cause);
         problems.push(problem.noting([error.clone()]).of_host(host));
     }
+    for (instance, trouble) in &inputs.troubles {
+        let Some(row) = live.iter().find(|row| row.instance == *instance) else { continue };
+        problems.extend(trouble.claim_error.as_deref().map(|error| failing_claims(&row.name, error)));
+        problems.extend(trouble.has_invalid_config.then(|| refused_config(&row.name)));
+    }
     problems
+}
+
+fn failing_claims(host: &HostName, error: &str) -> Problem {
+    let opening = format!("The daemon on {host} cannot start jobs, although the database answers: ");
+    Problem::new(Kind::ClaimsFailing, format!("claims fail on {host}"), opening, error)
+        .advising("Repair the database, for example by freeing space on its disk; the daemon then resumes.")
+        .of_host(host)
+}
+
+fn refused_config(host: &HostName) -> Problem {
+    let opening = format!("The daemon on {host} has refused its configuration");
+    Problem::new(Kind::InvalidConfig, format!("{host} refused its configuration"), opening, "")
+        .advising("Read its log or run `cronlatch check` there, and reload once the cause is fixed.")
+        .of_host(host)
 }
 
 /// Returns each distinct set of jobs that the live daemons have.

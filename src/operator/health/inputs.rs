@@ -6,6 +6,7 @@ use super::chains::read_blocked;
 use super::placement::{jobs_not_loaded, jobs_of_stopped_hosts};
 use super::starvation::{STREAK, is_displaced};
 use crate::fleet::HostName;
+use crate::fleet::InstanceId;
 use crate::job::JobName;
 use crate::job::outline::HostJobs;
 use crate::operator::ClusterStatus;
@@ -16,6 +17,7 @@ use crate::operator::history::{Entry, open_runs};
 use crate::operator::lateness::{HungRun, LateJob, hung_runs, late_jobs};
 use crate::operator::time_zones::host_versions;
 use crate::store::cleanups::OwedCleanup;
+use crate::store::members::DaemonTrouble;
 use crate::store::members::{AbsentHost, HostExcuse};
 use crate::store::outbox::{Mute, Undelivered};
 use crate::store::pause_windows::PauseWindow;
@@ -51,6 +53,7 @@ pub(crate) struct HealthInputs {
     pub host_excuses: Vec<HostExcuse>,
     /// Why hosts refuse their token files.
     pub token_errors: Vec<(HostName, String)>,
+    pub troubles: Vec<(InstanceId, DaemonTrouble)>,
     pub tzdata: Vec<HostTzdata>,
     /// Pairs of a job and one of its upstream jobs.
     pub dependencies: Vec<(String, String)>,
@@ -126,6 +129,7 @@ impl HealthInputs {
             absent,
             host_excuses: members.host_excuses().await?,
             token_errors: members.token_errors().await?,
+            troubles: members.troubles().await?,
             tzdata,
             dependencies,
             blocked,

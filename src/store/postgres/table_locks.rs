@@ -16,7 +16,7 @@ const CHANGED_UNTIL: &[(&str, i64)] = &[
     ("holds", 20),
     ("host_drains", 28),
     ("host_jobs", 40),
-    ("hosts", 44),
+    ("hosts", 47),
     ("incidents", 39),
     ("job_definitions", 4),
     ("job_policies", 31),

@@ -78,6 +78,7 @@ pub(super) const MIGRATIONS: &[Migration] = &[
         sql: include_str!("../../../migrations/sqlite/0045_calls_in_progress.sql"),
     },
     Migration { version: 46, min_reader: 2, sql: include_str!("../../../migrations/sqlite/0046_former_copies.sql") },
+    Migration { version: 47, min_reader: 2, sql: include_str!("../../../migrations/sqlite/0047_daemon_trouble.sql") },
 ];
 
 #[async_trait]

@@ -53,7 +53,10 @@ CREATE TABLE hosts (
     highest_token   bigint,
     -- Counts only while tzdata_seen_at equals seen_at, because release 0.1.0 updates only the latter.
     tzdata_version  text,
-    tzdata_seen_at  timestamptz
+    tzdata_seen_at  timestamptz,
+    -- Why the daemon's claims keep failing although its heartbeats succeed, and whether it has refused its files.
+    claim_error     text,
+    has_invalid_config boolean  NOT NULL DEFAULT false
 ) WITH (fillfactor = 50);
 CREATE INDEX hosts_by_name ON hosts (name, started_at);
 

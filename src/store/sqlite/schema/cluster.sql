@@ -57,7 +57,10 @@ CREATE TABLE hosts (
     highest_token   INTEGER,
     -- Counts only while tzdata_seen_at equals seen_at, because release 0.1.0 updates only the latter.
     tzdata_version  TEXT,
-    tzdata_seen_at  TEXT    CHECK (tzdata_seen_at GLOB '????-??-??T??:??:??.???Z')
+    tzdata_seen_at  TEXT    CHECK (tzdata_seen_at GLOB '????-??-??T??:??:??.???Z'),
+    -- Why the daemon's claims keep failing although its heartbeats succeed, and whether it has refused its files.
+    claim_error     TEXT,
+    has_invalid_config INTEGER NOT NULL DEFAULT 0
 );
 CREATE INDEX hosts_by_name ON hosts (name, started_at);
 
