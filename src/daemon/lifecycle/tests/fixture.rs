@@ -61,7 +61,8 @@ impl Fixture {
                 duration: HOUR,
                 exit_code: 0,
                 ignores_term: false,
-                leaves_process: false,
+                leftovers: None,
+                fails_midway: false,
                 on_exit: Box::new(|_, _| {}),
             }
         }));
