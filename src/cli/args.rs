@@ -6,9 +6,9 @@ use chrono::{DateTime, Utc};
 use chrono_tz::Tz;
 use clap::{Arg, ArgMatches, Args, Command};
 
+use super::Failure;
 use super::process::requester;
-use super::{Failure, print_notice};
-use crate::clock::months_warning;
+use crate::clock;
 use crate::job::instant::{TimeDirection, TimeInput};
 use crate::operator::parse_reason;
 use crate::store::activity::Attribution;
@@ -29,7 +29,7 @@ impl ReasonOption {
 }
 
 pub(super) fn parse_duration(text: &str) -> Result<Duration, String> {
-    humantime::parse_duration(text).map_err(|_| "expected a duration such as `60s` or `2m 30s`".to_owned())
+    clock::parse_duration(text).map_err(|error| error.explain("expected a duration such as `60s` or `2m 30s`"))
 }
 
 /// Parses `NAME=VALUE`. The parameter is validated later, against the job's definition.
@@ -64,21 +64,7 @@ pub(super) fn allow_negative_times(command: Command) -> Command {
     command.mut_args(allow).mut_subcommands(allow_negative_times)
 }
 
-/// Returns the innermost subcommand with its arguments.
-pub(super) fn selected_command<'a>(command: &'a Command, matches: &'a ArgMatches) -> (&'a Command, &'a ArgMatches) {
-    let inner = matches.subcommand().and_then(|(name, matches)| Some((command.find_subcommand(name)?, matches)));
-    inner.map_or((command, matches), |(command, matches)| selected_command(command, matches))
-}
-
-/// Prints a warning for each `TIME` or `DURATION` that has the unit `M`.
-pub(super) fn warn_about_months(command: &Command, matches: &ArgMatches) {
-    let takes_duration =
-        |argument: &Arg| argument.get_value_names().is_some_and(|names| names.iter().any(|name| name == "DURATION"));
-    for argument in command.get_arguments().filter(|argument| takes_time(argument) || takes_duration(argument)) {
-        let words = matches.get_raw(argument.get_id().as_str()).into_iter().flatten();
-        let text = words.map(|word| word.to_string_lossy()).collect::<Vec<_>>().join(" ");
-        if let Some(warning) = months_warning(&text) {
-            print_notice(&format!("warning: {warning}"));
-        }
-    }
+/// Returns the arguments of the innermost subcommand.
+pub(super) fn selected_arguments(matches: &ArgMatches) -> &ArgMatches {
+    matches.subcommand().map_or(matches, |(_, inner)| selected_arguments(inner))
 }

@@ -51,9 +51,7 @@ pub(crate) fn run(arguments: impl Iterator<Item = OsString>) -> ExitCode {
     let parsed = parser.try_get_matches_from_mut(arguments);
     match parsed.and_then(|matches| Ok((Arguments::from_arg_matches(&matches)?, matches))) {
         Ok((arguments, matches)) => {
-            let (command, matches) = args::selected_command(&parser, &matches);
-            args::warn_about_months(command, matches);
-            let is_json = matches!(matches.try_get_one("json"), Ok(Some(&true)));
+            let is_json = matches!(args::selected_arguments(&matches).try_get_one("json"), Ok(Some(&true)));
             arguments.run(is_json).unwrap_or_else(Failure::report)
         }
         Err(error) => match help::redirection(&error) {

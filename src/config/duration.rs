@@ -5,6 +5,8 @@ use std::time::Duration;
 
 use jiff::{Span, SpanRelativeTo};
 
+use crate::clock::{DurationError, parse_duration};
+
 pub const SECOND: Duration = Duration::from_secs(1);
 pub const MINUTE: Duration = Duration::from_secs(60);
 pub const HOUR: Duration = Duration::from_secs(60 * 60);
@@ -32,7 +34,6 @@ pub enum InvalidDuration {
     NoUnit,
     #[error("ISO 8601 durations are not supported.")]
     Iso,
-    /// `humantime` reads `"5M"` as five months, but the author may have meant minutes.
     #[error("The unit \"M\" is ambiguous.")]
     Months,
     #[error("The duration must be at least {}.", format(*.0))]
@@ -60,10 +61,11 @@ impl Bounds {
         if text.starts_with(['P', 'p']) && text.parse::<Span>().is_ok() {
             return Err(InvalidDuration::Iso);
         }
-        match humantime::parse_duration(text) {
-            Ok(_) if text.contains('M') => Err(InvalidDuration::Months),
+        match parse_duration(text) {
+            Ok(duration) => self.check(duration),
+            Err(DurationError::Months) => Err(InvalidDuration::Months),
             Err(_) if number(text).is_some() => Err(InvalidDuration::NoUnit),
-            parsed => self.check(parsed?),
+            Err(DurationError::Syntax(error)) => Err(error.into()),
         }
     }
 

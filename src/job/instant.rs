@@ -12,6 +12,7 @@ use jiff::fmt::strtime::BrokenDownTime;
 
 use self::written::Written;
 use super::Moment;
+use crate::clock::{self, DurationError};
 
 #[doc(hidden)]
 pub use TimeDirection as Side;
@@ -58,6 +59,9 @@ pub enum TimeDirection {
 /// Parses a time. The error is a message that lists the accepted forms.
 pub fn parse(text: &str) -> Result<TimeInput, String> {
     let form = parse_form(text.trim()).ok_or_else(|| {
+        if let Some(Form::Relative(_) | Form::Duration(_)) = parse_form(&text.trim().replace('M', "m")) {
+            return format!("{text:?} is not a valid time: {}", DurationError::Months);
+        }
         format!(
             "{text:?} is not a valid time; use a timestamp (2026-12-02T08:00:00Z), a local time (2026-12-02 08:00, \
              2026-12-02, 08:00, monday or yesterday 08:00) or a duration before or after now (24h)"
@@ -86,7 +90,7 @@ fn parse_form(text: &str) -> Option<Form> {
 }
 
 fn parse_duration(text: &str) -> Option<TimeDelta> {
-    humantime::parse_duration(text).ok().and_then(|duration| TimeDelta::from_std(duration).ok())
+    clock::parse_duration(text).ok().and_then(|duration| TimeDelta::from_std(duration).ok())
 }
 
 impl TimeInput {
@@ -134,11 +138,6 @@ impl TimeInput {
     pub(crate) fn day(&self, zone: Tz, now: DateTime<Utc>, direction: TimeDirection) -> Option<Range<DateTime<Utc>>> {
         let (Moment::Day(_), _) = self.resolve(zone, now, direction).ok()? else { return None };
         self.span_toward(zone, now, direction).ok()
-    }
-
-    /// Returns a warning if the input has the unit `M`, which is easily mistaken for minutes.
-    pub(crate) fn months_warning(&self) -> Option<String> {
-        crate::clock::months_warning(&self.text)
     }
 
     /// Returns the time, and the zone in which to read it.

@@ -140,9 +140,10 @@ pub(crate) fn owed_period(job: &JobName, runs: &[(RunId, DateTime<Utc>)]) -> Str
 
 /// Parses the length of a pause.
 pub(crate) fn parse_duration(text: &str) -> Result<Duration, String> {
-    match humantime::parse_duration(text) {
-        Ok(duration) if !duration.is_zero() => Ok(duration),
-        _ => Err("expected a duration such as 30m, 2h or 1d".to_owned()),
+    const EXPECTED: &str = "expected a duration such as 30m, 2h or 1d";
+    match crate::clock::parse_duration(text) {
+        Ok(Duration::ZERO) => Err(EXPECTED.to_owned()),
+        parsed => parsed.map_err(|error| error.explain(EXPECTED)),
     }
 }
 

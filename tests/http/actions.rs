@@ -48,7 +48,8 @@ fn a_job_is_muted_and_unmuted(stage: &Fixture) {
 
 fn a_pause_is_planned_and_withdrawn(stage: &Fixture) {
     let mut browser = Browser::new(&stage.door);
-    browser.act("/jobs/idle", "pause", &[("from", "1h"), ("until", "5M")]).has("will be paused").has("means months");
+    browser.act("/jobs/idle", "pause", &[("from", "1h"), ("until", "5M")]).has("note refused").has("is ambiguous");
+    browser.act("/jobs/idle", "pause", &[("from", "1h"), ("until", "5months")]).has("will be paused");
     eventually("the plan is shown", WAIT_TIMEOUT, || browser.read("/").text.contains("Job idle will be paused"));
     browser.act("/", "withdraw", &[]).has("Job idle has no planned pause").lacks("data-paused=");
     assert!(stage.database.rows("pause_windows").is_empty());

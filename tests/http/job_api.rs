@@ -141,12 +141,11 @@ fn a_script_triggers_follows_reruns_and_cancels_runs() {
     let table = run_cli(&config, &["jobs"]).stdout;
     assert!(table.lines().any(|line| line.starts_with("long ") && line.contains("paused")), "{table}");
     assert_eq!(expect(200, &call(door, "POST", "jobs/long/resume", &[], None))["paused"], false);
-    let planned = expect(200, &post(door, "jobs/long/pause", json!({"from": "2090-01-01T00:00:00Z", "for": "5M"})));
+    let planned = expect(200, &post(door, "jobs/long/pause", json!({"from": "2090-01-01T00:00:00Z", "for": "5m"})));
     assert_eq!(
         (&planned["paused"], &planned["planned_pauses"][0]["from"]),
         (&json!(false), &json!("2090-01-01T00:00:00Z"))
     );
-    assert!(planned["warnings"][0].as_str().unwrap().contains("months"), "{planned}");
     assert!(run_cli(&config, &["status"]).stdout.contains("Job long will be paused from"));
     assert_eq!(get(door, "jobs").as_array().unwrap().len(), 5);
     assert_eq!((&get(door, "hosts")[0]["host"], &get(door, "status")[0]["kind"]), (&json!("web-1"), &json!("host")));
@@ -193,6 +192,7 @@ fn errors_name_the_field_and_pages_on_other_sites_cannot_act() {
         ("jobs/long/trigger", json!({"host": "web-2"}), 422, "`host`"),
         ("jobs/long/trigger", json!({"at": "1h ago"}), 422, "`at`"),
         ("jobs/long/trigger", json!({"even_if_paused": "yes"}), 422, "`even_if_paused`"),
+        ("jobs/long/pause", json!({"for": "30M"}), 422, "`M` is ambiguous"),
         ("jobs/long/pause", json!({"reason": 7}), 422, "`reason`"),
         ("jobs/long/pause", json!({"until": "2020-01-01"}), 422, "`until`"),
         ("jobs/long/pause", json!({"until": "2h", "for": "2h"}), 422, "`for`"),
@@ -200,10 +200,9 @@ fn errors_name_the_field_and_pages_on_other_sites_cannot_act() {
         let detail = post(door, path, body).problem(status);
         assert!(detail.contains(expected), "{path}: {detail}");
     }
-    let months = "In \"5M\", `M` means months. The unit for minutes is `m`.";
-    assert_eq!(get(door, "runs?since=5M")["warnings"], json!([months]));
-    assert_eq!(get(door, "runs?since=5m").get("warnings"), None);
-    assert_eq!(call(door, "GET", "contention?since=5M", &[], None).header("cronlatch-warning"), Some(months));
+    for path in ["runs?since=5M", "contention?since=5M", "forecast?for=5M"] {
+        assert!(call(door, "GET", path, &[], None).problem(422).contains("`M` is ambiguous"), "{path}");
+    }
     for header in [("origin", "http://other.example"), ("sec-fetch-site", "cross-site"), ("host", "other.example")] {
         call(door, "POST", "jobs/long/trigger", &[header], None).problem(403);
         assert_eq!(expect(200, &call(door, "GET", "jobs/long", &[header], None))["command"], Value::Null);

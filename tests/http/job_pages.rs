@@ -311,7 +311,7 @@ fn runs_are_filtered_by_host_and_period() {
     let older = between(&browser.read("/runs?host=old").text, "rel=\"next\" href=\"/runs?", "\"").replace("&amp;", "&");
     assert_eq!(browser.read(&format!("/runs?{older}")).text.matches("<tr data-run").count(), 5);
     browser.read("/runs?since=soon").has("Invalid From time");
-    browser.read("/runs?since=5M").has("means months");
+    browser.read("/runs?since=5M").has("is ambiguous");
 }
 
 #[test]

@@ -162,18 +162,28 @@ fn a_job_that_has_not_run_is_reported_with_its_next_start() {
 }
 
 #[test]
-fn time_arguments_take_negative_durations_and_warn_about_months() {
+fn time_arguments_take_negative_durations_and_refuse_the_unit_m() {
     let fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     let listings = Listings::new(&fleet, &database);
     for command in [&["runs", "--since"][..], &["contention", "--since"], &["next", "--from"]] {
-        for (time, warns) in [("-5M", true), ("-5m", false)] {
+        for (time, code) in [("-5M", 64), ("-5m", 0), ("-5months", 0)] {
             let output = run_cli(&listings.config, &[command, &[time]].concat());
-            let warned = output.stderr.contains("means months. The unit for minutes is `m`");
-            assert_eq!((output.code, warned), (0, warns), "{output:?}");
+            assert_eq!((output.code, output.stderr.contains("`M` is ambiguous")), (code, code != 0), "{output:?}");
         }
     }
-    assert!(run_cli(&listings.config, &["why", "report-a", "5M", "ago"]).stderr.contains("means months"));
+    for command in [
+        "why report-a 5M ago",
+        "pause report-a --for 30M",
+        "pause report-a --until 30M",
+        "mute report-a --for 30M",
+        "trigger report-a --at 30M",
+        "forecast --for 1M",
+        "lock a --wait 30M -- true",
+    ] {
+        let stderr = refused(&listings.config, &Vec::from_iter(command.split(' ')), 64);
+        assert!(stderr.contains("`M` is ambiguous"), "{command}: {stderr}");
+    }
 }
 
 #[test]

@@ -185,7 +185,7 @@ async fn planned_pauses_that_passed_unattended_are_recorded(db: &TestDb) {
 
 async fn a_planned_pause_can_be_withdrawn(db: &TestDb) {
     let stage = Stage::new(db).await;
-    assert!(stage.run("pause --all --from 10m --for 5M --reason window").contains("`M` means months"));
+    stage.run("pause --all --from 10m --for 5h --reason window");
     stage.run("pause backup report-a --from 20m --reason plan");
     assert!(stage.run("resume --all").contains("repeat the command with `--planned`"));
     assert!(stage.run("resume --planned --window").contains("Withdrawn: A maintenance window"));

@@ -132,7 +132,7 @@ fn copy_from(url: &str, by: Attribution, path: &Path) -> Result<(), Failure> {
 }
 
 fn parse_hold(text: &str) -> Result<Duration, String> {
-    humantime::parse_duration(text).map_err(|_| "use a duration such as 3m or 0s".to_owned())
+    crate::clock::parse_duration(text).map_err(|error| error.explain("use a duration such as 3m or 0s"))
 }
 
 fn repair_after_restore(args: &Migrate, db: &Database) -> Result<(), Failure> {

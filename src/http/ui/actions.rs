@@ -17,7 +17,6 @@ use super::html::layout::redirect;
 use super::paths::local_path;
 use super::state::UiState;
 use super::viewer::Viewer;
-use crate::clock::months_warning;
 use crate::http::problem::Problem;
 use crate::job::JobName;
 use crate::lock::Resource;
@@ -198,8 +197,7 @@ impl Submission<'_> {
         let now = store.job(&name).await?.ok_or_else(|| unknown_job(&name))?.now;
         let until = self.required("duration", |text| pause::end_after(text, now))?;
         let mute = Mute { job: name.to_string(), until, by: self.by.clone(), reason: self.reason()? };
-        let warning = self.fields.get("duration").and_then(months_warning).unwrap_or_default();
-        Ok((mute::mute_job(store, &mute).await? + &warning).into())
+        Ok(mute::mute_job(store, &mute).await?.into())
     }
 
     async fn unmute(&self) -> Result<Success, ActionError> {

@@ -186,12 +186,11 @@ fn an_upper_bound_includes_the_whole_day_or_second() {
 }
 
 #[test]
-fn only_a_capital_m_in_a_duration_is_pointed_out() {
-    let warning = |text: &str| parse(text).unwrap().months_warning();
+fn only_a_capital_m_in_a_duration_is_refused() {
     for text in ["5M", "-5M", "5M ago", "in 1h 5M"] {
-        assert!(warning(text).is_some_and(|warning| warning.contains("months") && warning.contains("`m`")), "{text}");
+        assert!(parse(text).is_err_and(|error| error.contains("months") && error.contains("`m`")), "{text}");
     }
     for text in ["5m", "5 months", "Mon", "May 5 3:00 PM", "3:00 GMT"] {
-        assert_eq!(warning(text), None, "{text}");
+        assert!(parse(text).is_ok(), "{text}");
     }
 }

@@ -4,7 +4,6 @@ use chrono::{DateTime, TimeDelta, Utc};
 use chrono_tz::Tz;
 
 use super::parse_duration;
-use crate::clock::months_warning;
 use crate::job::instant::{self, TimeDirection, checked_add};
 use crate::job::tzdata::local_time;
 use crate::operator::timestamp;
@@ -83,9 +82,8 @@ impl PauseTimes<'_> {
 
     /// Returns the warnings for the API and the web UI.
     pub(crate) fn warnings(self, zone: Tz, now: Time) -> Vec<String> {
-        let passed =
-            self.passed_start(zone, now).map(|it| format!("{} To start it now, leave out `from`.", it.describe()));
-        [self.from, self.until, self.duration].into_iter().flatten().filter_map(months_warning).chain(passed).collect()
+        let passed = self.passed_start(zone, now);
+        Vec::from_iter(passed.map(|it| format!("{} To start it now, leave out `from`.", it.describe())))
     }
 }
 

@@ -46,5 +46,5 @@ pub async fn list_activity(
         lookup::require_job(&api, job).await?;
     }
     let entries = Vec::from_iter(entries.into_iter().map(ActivityJson::from));
-    caller.json_with_warnings(&entries, &input.time_warnings(&["since"]))
+    caller.json(&entries)
 }

@@ -117,9 +117,7 @@ pub async fn backfill_job(
     } else {
         backfill.queue(&api.store, &row, local, &mut plan).await?.map_err(conflict)?;
     }
-    let mut warnings = input.time_warnings(&["since", "until"]);
-    warnings.extend(plan.warnings.iter().cloned());
-    caller.json(&Backfilled { job: job.to_string(), times: plan.json(), warnings })
+    caller.json(&Backfilled { job: job.to_string(), times: plan.json(), warnings: plan.warnings.clone() })
 }
 
 /// Cancel the queued runs of a job's backfills.

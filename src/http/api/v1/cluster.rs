@@ -11,7 +11,7 @@ use chrono::{SubsecRound, TimeDelta};
 use super::caller::Caller;
 use super::input::Input;
 use super::{forecast_body, lookup};
-use crate::clock::months_warning;
+use crate::clock::parse_duration;
 use crate::contention::forecast::{Pace, Question, forecast};
 use crate::http::api::state::ApiState;
 use crate::http::problem::Problem;
@@ -112,9 +112,7 @@ pub async fn show_contention(
         if let (Some(lock), true) = (&lock, reports.is_empty()) {
             lookup::require_lock(&state, lock).await?;
         }
-        // The body is an array, which has no place for a warning.
-        let warning = input.time_warnings(&["since"]).pop().map(|text| [("cronlatch-warning", text)]);
-        Ok((warning, caller.json(&contention::to_json(&reports, window))?).into_response())
+        caller.json(&contention::to_json(&reports, window))
     };
     api.workers.reports.run(work).await
 }
@@ -135,9 +133,8 @@ pub async fn show_contention(
 pub async fn show_forecast(State(api): State<Arc<ApiState>>, uri: Uri) -> Result<Response, Problem> {
     let input = Input::query(&uri, &["for", "job", "slow"])?;
     let period = input
-        .text("for", |text| humantime::parse_duration(text).map_err(|_| "expected a duration such as 24h"))?
+        .text("for", |text| parse_duration(text).map_err(|error| error.explain("expected a duration such as 24h")))?
         .unwrap_or(DEFAULT_PERIOD);
-    let warning = input.text("for", str::parse::<String>)?.and_then(|text| months_warning(&text));
     let jobs = api.metrics.local_jobs();
     let names = input.text("job", |text| {
         let most = if jobs.iter().any(|job| job.name.as_str() == text) { 1 } else { usize::MAX };
@@ -152,16 +149,13 @@ pub async fn show_forecast(State(api): State<Arc<ApiState>>, uri: Uri) -> Result
             name.as_str()
         )));
     }
-    let header = warning.clone().map(|text| [("cronlatch-warning", text)]);
     let work = async move {
         let jobs: Vec<_> = jobs.iter().map(AsRef::as_ref).collect();
         let situation = read_situation(&state.store, &jobs, &state.host, state.clock.now().trunc_subsecs(3)).await?;
-        forecast(&jobs, &situation, Question { period, jobs: &names, pace, with_advice: true }).map_err(|error| {
-            let warning = warning.as_ref().map(|warning| format!(" {warning}")).unwrap_or_default();
-            Problem::unprocessable(format!("The query parameter `for` is refused: {error}.{warning}"))
-        })
+        forecast(&jobs, &situation, Question { period, jobs: &names, pace, with_advice: true })
+            .map_err(|error| Problem::unprocessable(format!("The query parameter `for` is refused: {error}.")))
     };
-    Ok((header, forecast_body::respond(api, work).await?).into_response())
+    forecast_body::respond(api, work).await
 }
 
 fn parse_flag(text: &str) -> Result<bool, &'static str> {

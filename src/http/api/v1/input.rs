@@ -104,12 +104,6 @@ impl Input {
         self.text(name, |text| parse_time(text)?.last(api.timezone, api.clock.now(), TimeDirection::Past))
     }
 
-    /// Returns a warning for each of these times that has the unit `M`.
-    pub(super) fn time_warnings(&self, names: &[&str]) -> Vec<String> {
-        let texts = names.iter().filter_map(|name| self.fields.get(*name)?.as_str());
-        texts.filter_map(|text| instant::parse(text).ok()?.months_warning()).map(|text| sentence(&text)).collect()
-    }
-
     /// Reads the size of a page.
     pub(super) fn limit(&self) -> Result<Option<u32>, Problem> {
         const MAX_LIMIT: u32 = 1_000;

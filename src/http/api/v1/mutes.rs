@@ -55,7 +55,7 @@ pub async fn mute_job(
     let until = until.ok_or_else(|| input.invalid("for", "it is required; send a duration such as 2h"))?;
     let mute = Mute { job: name.to_string(), until, reason: input.reason()?, by: caller.name(&api.host).await };
     mute::mute_job(&api.store, &mute).await?;
-    job_response(&api, &caller, name, &input.time_warnings(&["for"])).await
+    job_response(&api, &caller, name, &[]).await
 }
 
 /// Why a job is unmuted.

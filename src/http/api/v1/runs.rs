@@ -41,10 +41,6 @@ struct RunPage {
     runs: Vec<EntryJson>,
     /// Pass this as `cursor`, with the same filters, to get the next page. Null on the last page.
     next_cursor: Option<String>,
-    /// Remarks about parameters that may not mean what was intended. Absent if there are none.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    #[schema(required = false)]
-    warnings: Vec<String>,
 }
 
 /// List the history, latest scheduled time first.
@@ -68,7 +64,7 @@ pub async fn list_runs(
     uri: Uri,
 ) -> Result<Response, Problem> {
     let input = Input::query(&uri, &["job", "state", "host", "since", "until", "limit", "cursor"])?;
-    let (filter, warnings) = (page_filter(&api, &input)?, input.time_warnings(&["since", "until"]));
+    let filter = page_filter(&api, &input)?;
     let page = filter.read(&api.store).await?;
     if let (Some(job), true) = (&filter.job, page.entries.is_empty()) {
         lookup::require_job(&api, job).await?;
@@ -76,7 +72,7 @@ pub async fn list_runs(
     let lines = Line::read(&api.store, page.entries).await?;
     let orphans = Line::orphans(&api.store, &lines).await?;
     let runs = lines.iter().map(|line| EntryJson::new(line, &orphans)).collect();
-    caller.json(&RunPage { runs, next_cursor: page.next.map(|position| position.to_string()), warnings })
+    caller.json(&RunPage { runs, next_cursor: page.next.map(|position| position.to_string()) })
 }
 
 fn page_filter(api: &ApiState, input: &Input) -> Result<PageFilter, Problem> {

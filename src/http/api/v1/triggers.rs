@@ -157,7 +157,7 @@ async fn plan_trigger(api: &ApiState, caller: &Caller, job: JobName, input: &Inp
         RefusalKind::Senseless if request.host.is_some() && can_run => input.invalid("host", &refusal.text),
         _ => conflict(refusal),
     })?;
-    let warnings = [input.time_warnings(&["at"]), request.uninherited(&api.metrics.local_jobs())].concat();
+    let warnings = request.uninherited(&api.metrics.local_jobs());
     Ok(Plan { warnings, request, targets })
 }
 

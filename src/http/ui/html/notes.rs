@@ -4,8 +4,7 @@ use chrono_tz::Tz;
 use maud::{Html, html};
 
 use super::forms;
-use super::prose::{prose, with_local_times};
-use crate::clock::months_warning;
+use super::prose::with_local_times;
 use crate::http::ui::viewer::Viewer;
 use crate::operator::pause::describe_window;
 use crate::store::pause_windows::PauseWindow;
@@ -18,9 +17,4 @@ pub fn pause_window(viewer: &Viewer, window: &PauseWindow, zone: Tz, back: &str)
             (forms::end_window(viewer, window, back))
         }
     }
-}
-
-/// Points out the unit `M` in the times and durations that were entered.
-pub fn months_notes<'a>(entered: impl IntoIterator<Item = &'a str>) -> Html {
-    html! { @for warning in entered.into_iter().filter_map(months_warning) { p.note { (prose(&warning, None, Tz::UTC)) } } }
 }

@@ -14,7 +14,6 @@ use crate::http::ui::data::recent::load_activity;
 use crate::http::ui::fields::Fields;
 use crate::http::ui::html::components::{outage_banner, relative_and_absolute_time};
 use crate::http::ui::html::layout::{NavSection, Page};
-use crate::http::ui::html::notes::months_notes;
 use crate::http::ui::html::prose::with_local_times;
 use crate::http::ui::live::Topic;
 use crate::http::ui::paths::{job_path, link, with_query};
@@ -75,7 +74,6 @@ fn parse_filter(fields: &Fields, zone: Tz, now: DateTime<Utc>) -> Result<Activit
 
 fn filter_form(fields: &Fields) -> Html {
     html! {
-        (months_notes(fields.get("since")))
         form.filter method="get" action=(link(PATH)) role="search" {
             label { "Job" input type="text" name="job" value=[fields.get("job")]; }
             label { "From" input type="text" name="since" value=[fields.get("since")] placeholder="24h"; }

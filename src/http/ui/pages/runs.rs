@@ -17,7 +17,6 @@ use crate::http::ui::data::snapshot::{Snapshot, orphans};
 use crate::http::ui::fields::Fields;
 use crate::http::ui::html::components::outage_banner;
 use crate::http::ui::html::layout::{NavSection, Page};
-use crate::http::ui::html::notes::months_notes;
 use crate::http::ui::html::run_table::{JobColumn, run_table};
 use crate::http::ui::live::Topic;
 use crate::http::ui::paths::{link, with_query};
@@ -69,7 +68,6 @@ pub async fn runs_page(State(ui): State<Arc<UiState>>, Extension(viewer): Extens
 fn filter_form(fields: &Fields, query: &RunListQuery, snapshot: Option<&Snapshot>) -> Html {
     let hosts = snapshot.into_iter().flat_map(|snapshot| &snapshot.jobs.host_jobs);
     html! {
-        (months_notes([fields.get("since"), fields.get("until")].into_iter().flatten()))
         form.filter method="get" action=(link(PATH)) role="search" {
             label { "Job" input type="text" name="job" value=[query.job.as_ref().map(JobName::as_str)]; }
             (state_select(query.state.as_deref()))

@@ -6,6 +6,7 @@ use chrono::{DateTime, TimeDelta, Utc};
 use chrono_tz::Tz;
 
 use super::span::Span;
+use crate::clock::parse_duration;
 use crate::contention::forecast::MAX_PERIOD;
 use crate::http::ui::fields::Fields;
 use crate::http::ui::paths::with_query;
@@ -82,7 +83,7 @@ impl TimelineParams {
             (Some(until), _) => Span { from: frame.from.max(now), to: until },
             (None, None) => Span { from: now, to: now + (span.length() / 2).min(DEFAULT_AHEAD) },
             (None, Some(ahead)) => {
-                let ahead = humantime::parse_duration(ahead).ok().filter(|ahead| *ahead <= MAX_PERIOD);
+                let ahead = parse_duration(ahead).ok().filter(|ahead| *ahead <= MAX_PERIOD);
                 Span {
                     from: now,
                     to: now + ahead.ok_or("Invalid `ahead`: expected a duration of up to 366d, such as 24h.")?,
@@ -91,7 +92,7 @@ impl TimelineParams {
         };
         let future = Some(future).filter(|future| future.to - future.from >= PRESENT);
         // A start that is given as a duration advances with time. An absolute start stays fixed.
-        let length = humantime::parse_duration(since).is_ok().then(|| since.to_owned()).filter(|_| until.is_none());
+        let length = parse_duration(since).is_ok().then(|| since.to_owned()).filter(|_| until.is_none());
         let lock = Some(split_slot(&self.lock).0).filter(|lock| !lock.is_empty()).map(Resource::new).transpose();
         let lock = lock.map_err(|error| format!("Invalid lock name. {error}"))?;
         let locks = self.locks.parse().unwrap_or(DEFAULT_LOCKS).clamp(1, MAX_LOCKS);

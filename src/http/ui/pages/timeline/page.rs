@@ -26,7 +26,6 @@ use crate::http::ui::data::timeline::query::{TIMELINE_PATH, TimelineParams};
 use crate::http::ui::fields::Fields;
 use crate::http::ui::html::components::{outage_banner, zoned};
 use crate::http::ui::html::layout::{NavSection, Page};
-use crate::http::ui::html::notes::months_notes;
 use crate::http::ui::live::Topic;
 use crate::http::ui::paths::link;
 use crate::http::ui::state::UiState;
@@ -207,7 +206,6 @@ fn filter_form(params: &TimelineParams, plan: &JobSet, zone: Tz) -> Html {
     locks.sort_unstable_by_key(|lock| (lock.starts_with(JobName::LOCK_PREFIX), *lock));
     locks.dedup();
     html! {
-        (months_notes([&*params.since, &params.until, &params.ahead]))
         form #timeline-filter .filter method="get" action=(link(TIMELINE_PATH)) role="search" {
             @for (name, label, value, example, list) in fields {
                 label { (label) input type="text" name=(name) value=(value) placeholder=(example) list=(list); }
