@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use chrono::{DateTime, TimeDelta, Utc};
 
-pub(crate) use self::actions::{Outcome, end_window, pause_all, pause_job, resume_job, until_idle};
+pub(crate) use self::actions::{Chosen, Outcome, end_window, pause_all, pause_job, resume_job, until_idle};
 pub(crate) use self::period::{InvalidTime, PauseTimes, end_after};
 use super::backfill::period_options;
 use super::timestamp;

@@ -52,6 +52,9 @@ pub trait PauseWindows: Send + Sync {
     /// Returns the windows that have not ended, ordered by start.
     async fn windows(&self) -> Result<Vec<PauseWindow>, StoreError>;
 
+    /// Returns the job's own pauses that have not ended, ordered by start.
+    async fn own(&self, job: &JobName) -> Result<Vec<PauseWindow>, StoreError>;
+
     /// Returns the shared windows in effect from which the job has not been resumed.
     async fn holding(&self, job: &JobName) -> Result<Vec<PauseWindow>, StoreError>;
 
@@ -92,6 +95,10 @@ impl<B: Backend> PauseWindows for B {
 
     async fn windows(&self) -> Result<Vec<PauseWindow>, StoreError> {
         self.read("list pauses", WINDOWS).map(window).await
+    }
+
+    async fn own(&self, job: &JobName) -> Result<Vec<PauseWindow>, StoreError> {
+        self.read("list a job's pauses", OWN).bind(job).map(window).await
     }
 
     async fn holding(&self, job: &JobName) -> Result<Vec<PauseWindow>, StoreError> {
@@ -196,6 +203,8 @@ FROM pause_windows WHERE (ends_at IS NULL OR ends_at > cronlatch_now_v1()) AND "
 }
 
 const WINDOWS: Sql = open_windows!("(job = '' OR NOT is_shared)");
+
+const OWN: Sql = open_windows!("job = $1 AND NOT is_shared");
 
 const HOLDING: Sql = open_windows!("job = $1 AND is_shared AND starts_at <= cronlatch_now_v1()");
 

@@ -318,7 +318,11 @@ impl Operator {
             return;
         }
         let request = PauseRequest { by: USER.to_owned(), reason: None, until: None };
-        if let Done(_) = pause::pause_job(&self.store, &name(job), None, &request, date(now()), "").await.unwrap() {
+        if let Done(_) =
+            pause::pause_job(&self.store, &name(job), pause::Chosen::ByName, None, &request, date(now()), "")
+                .await
+                .unwrap()
+        {
             let (began, states) = (now(), [State::Paused, State::Closed]);
             states.into_iter().for_each(|state| _ = self.cluster.begin(job, state));
             // The operator gives up on a run whose host has gone.
@@ -344,8 +348,18 @@ impl Operator {
         }
         let until = ends_by_itself.then(|| date(now() + lasts));
         let request = PauseRequest { by: USER.to_owned(), reason: None, until };
-        if let Done(_) = pause::pause_job(&self.store, &name(job), None, &request, date(now()), "").await.unwrap() {
-            let index = self.cluster.period(job, State::Paused, lasts).await;
+        if let Done(_) =
+            pause::pause_job(&self.store, &name(job), pause::Chosen::ByName, None, &request, date(now()), "")
+                .await
+                .unwrap()
+        {
+            // Someone else pauses all jobs briefly, which must not shorten this pause.
+            let brief = PauseRequest { until: Some(date(now() + lasts / 2)), ..request.clone() };
+            let paused = name(job);
+            let repeat =
+                pause::pause_job(&self.store, &paused, pause::Chosen::ByPattern, None, &brief, date(now()), "");
+            let (index, repeated) = tokio::join!(self.cluster.period(job, State::Paused, lasts), repeat);
+            repeated.unwrap();
             match until {
                 // It has ended on time, even if the hosts were suspended.
                 Some(until) => self.cluster.trace.lock().periods[index].to = until.timestamp_millis(),
@@ -373,7 +387,9 @@ impl Operator {
         let is_stored = match job {
             Some(job) => {
                 matches!(
-                    pause::pause_job(&self.store, &name(job), start, &request, date(now()), "").await.unwrap(),
+                    pause::pause_job(&self.store, &name(job), pause::Chosen::ByName, start, &request, date(now()), "")
+                        .await
+                        .unwrap(),
                     Done(_)
                 )
             }

@@ -18,6 +18,7 @@ on_both_databases!(
     a_planned_pause_blocks_claims_from_its_start,
     planned_pauses_that_passed_unattended_are_recorded,
     a_planned_pause_can_be_withdrawn,
+    a_pattern_shortens_no_pause_and_a_repeated_pause_keeps_its_reason,
     patterns_select_jobs_and_a_pause_without_a_job_is_reported,
 );
 
@@ -181,6 +182,24 @@ async fn planned_pauses_that_passed_unattended_are_recorded(db: &TestDb) {
     assert_eq!(stage.host.store.claim(&stage.host.claim("backup", minute(45))).await.unwrap(), Claimed::Paused);
     assert_eq!(stage.run("resume backup"), "Job backup is not paused.\n");
     assert_eq!(stage.history("backup").await, [pause(10, 30), pause(40, 50)]);
+}
+
+async fn a_pattern_shortens_no_pause_and_a_repeated_pause_keeps_its_reason(db: &TestDb) {
+    let stage = Stage::new(db).await;
+    stage.run("pause backup --reason billing");
+    stage.run("pause report-a --for 5m --reason brief");
+    assert!(stage.run("pause * --for 10m").contains("It keeps the later end of its earlier pause."));
+    stage.go_to(7).await;
+    assert_eq!(stage.paused().await.len(), 3);
+    stage.go_to(11).await;
+    assert_eq!(stage.paused().await, ["backup - billing"]);
+    stage.run("pause backup --for 2m");
+    assert!(stage.paused().await[0].ends_with(" billing"));
+    stage.run("pause report-a --from 9m --reason plan");
+    stage.run("pause report-* --from 9m --for 1m");
+    stage.go_to(30).await;
+    stage.run("resume backup");
+    assert_eq!(stage.paused().await, ["report-a - plan"]);
 }
 
 async fn a_planned_pause_can_be_withdrawn(db: &TestDb) {

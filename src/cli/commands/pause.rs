@@ -16,7 +16,7 @@ use crate::operator::cleanups::describe_cleanup;
 use crate::operator::health::{HealthInputs, argument};
 use crate::operator::history::open_runs;
 use crate::operator::job_lookup::JobLookup;
-use crate::operator::pause::{self, InvalidTime, Outcome, PauseTimes};
+use crate::operator::pause::{self, Chosen, InvalidTime, Outcome, PauseTimes};
 use crate::operator::{self, parse_reason};
 use crate::store::{Extensions, PauseRequest};
 use crate::trigger::RunState;
@@ -80,7 +80,7 @@ impl Pause {
         let db = Database::open(path)?;
         let jobs = select_jobs(&db, &self.selectors, &[], path)?;
         let plan = self.plan(&db)?;
-        let paused = if self.all { plan.pause_all(&db)? } else { plan.pause_each(&db, jobs)? };
+        let paused = if self.all { plan.pause_all(&db)? } else { plan.pause_each(&db, jobs, &self.selectors)? };
         if let Some(passed) = self.times().passed_start(db.timezone(), plan.now) {
             warn(&format!("{} To start it now, run `{}`.", passed.describe(), self.command_until(passed.until)));
         }
@@ -135,8 +135,16 @@ fn wait_for_runs(db: &Database, jobs: &[JobName], until: Option<DateTime<Utc>>) 
 
 impl Plan {
     /// Returns the jobs.
-    fn pause_each(&self, db: &Database, jobs: Vec<JobName>) -> Result<Vec<JobName>, Failure> {
-        jobs.iter().try_for_each(|job| self.pause(db, job))?;
+    fn pause_each(
+        &self,
+        db: &Database,
+        jobs: Vec<JobName>,
+        selectors: &[JobSelector],
+    ) -> Result<Vec<JobName>, Failure> {
+        let names = BTreeSet::from_iter(selectors.iter().map(JobSelector::to_string));
+        for job in &jobs {
+            self.pause(db, job, if names.contains(job.as_str()) { Chosen::ByName } else { Chosen::ByPattern })?;
+        }
         if self.from.is_some() {
             print_notice("`cronlatch resume --planned JOB` withdraws a planned pause");
         }
@@ -147,9 +155,11 @@ impl Plan {
         Ok(jobs)
     }
 
-    fn pause(&self, db: &Database, job: &JobName) -> Result<(), Failure> {
+    fn pause(&self, db: &Database, job: &JobName, chosen: Chosen) -> Result<(), Failure> {
         let hint = format!("you run `cronlatch resume {job}`");
-        match db.query(async |store| pause::pause_job(store, job, self.from, &self.request, self.now, &hint).await)? {
+        match db.query(async |store| {
+            pause::pause_job(store, job, chosen, self.from, &self.request, self.now, &hint).await
+        })? {
             Outcome::Done(text) => print(&(text + &self.owed_runs(db, job)?)),
             Outcome::Over => Err(self.over(&format!("job {job}"))),
             Outcome::Unknown => Err(never_loaded(job)),

@@ -174,7 +174,7 @@ impl Submission<'_> {
         let times = PauseTimes { from: self.fields.get("from"), until: self.fields.get("until"), duration: None };
         let (from, until) = times.resolve(self.ui.timezone, now).map_err(|it| invalid_field(it.field, &it.error))?;
         let request = PauseRequest { by: self.by.clone(), reason: self.reason()?, until };
-        match pause::pause_job(store, &name, from, &request, now, "it is resumed").await? {
+        match pause::pause_job(store, &name, pause::Chosen::ByName, from, &request, now, "it is resumed").await? {
             Outcome::Done(text) => Ok((text + &times.warnings(self.ui.timezone, now).join(" ")).into()),
             Outcome::Over => {
                 let now = timestamp::utc(now);

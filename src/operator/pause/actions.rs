@@ -27,13 +27,22 @@ pub(crate) enum Outcome<T> {
     Unknown,
 }
 
+/// How an operator chose a job.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Chosen {
+    ByName,
+    /// The operator may not know of the job's earlier pause.
+    ByPattern,
+}
+
 /// Gives a job its own pause, or plans one that starts at `from`. Returns the message, in which `resume_hint` follows
 /// "until" if the pause has no end. `now` is the time from which the request's end was computed.
 pub(crate) async fn pause_job(
     store: &SharedStore,
     job: &JobName,
+    chosen: Chosen,
     from: Option<DateTime<Utc>>,
-    request: &PauseRequest,
+    asked: &PauseRequest,
     now: DateTime<Utc>,
     resume_hint: &str,
 ) -> Result<Outcome<String>, StoreError> {
@@ -42,9 +51,16 @@ pub(crate) async fn pause_job(
     if store.job(job).await?.is_none() {
         return Ok(Outcome::Unknown);
     }
+    if asked.until.is_some_and(|until| until <= now) {
+        return Ok(Outcome::Over);
+    }
+    let mut replaced = windows.own(job).await?;
+    replaced.retain(|pause| from.map_or(pause.has_started, |from| pause.from == from));
+    let request = &repeated(asked, &replaced, chosen);
+    let kept = if request.until == asked.until { "" } else { "It keeps the later end of its earlier pause.\n" };
     if let Some(from) = from {
         windows.plan(Some(job), from, request).await?;
-        return Ok(Outcome::Done(describe_window(&planned(Some(job), from, request))));
+        return Ok(Outcome::Done(describe_window(&planned(Some(job), from, request)) + kept));
     }
     let (from, closed) = match store.pause(job, request).await? {
         Paused::Paused { from, closed } => (from, closed),
@@ -52,12 +68,22 @@ pub(crate) async fn pause_job(
         Paused::Unknown => return Ok(Outcome::Unknown),
     };
     windows.apply_due().await?;
-    let mut text = paused(job, from, request.until, now, resume_hint);
+    let mut text = paused(job, from, request.until, now, resume_hint) + kept;
     let outlasts = |window: &&PauseWindow| request.until.is_some_and(|until| window.contains(until));
     for window in windows.holding(job).await?.iter().filter(outlasts) {
         text += &format!("A maintenance window keeps it paused {}.\n", terms(window));
     }
     Ok(Outcome::Done(text + &continuing(store, job).await? + &recorded_as_missed(closed)))
+}
+
+/// Completes a request with what it keeps of the pauses that it replaces (run rule 3).
+fn repeated(asked: &PauseRequest, replaced: &[PauseWindow], chosen: Chosen) -> PauseRequest {
+    let reason = asked.reason.clone().or_else(|| replaced.iter().rev().find_map(|pause| pause.reason.clone()));
+    let until = match chosen {
+        Chosen::ByName => asked.until,
+        Chosen::ByPattern => replaced.iter().fold(asked.until, |until, pause| Some(until?.max(pause.until?))),
+    };
+    PauseRequest { by: asked.by.clone(), reason, until }
 }
 
 /// Plans a maintenance window, or starts one in place of the one in effect. Returns the window, and how many waiting
@@ -72,6 +98,9 @@ pub(crate) async fn pause_all(
     if request.until.is_some_and(|until| until <= now) {
         return Ok(Outcome::Over);
     }
+    let mut replaced = windows.windows().await?;
+    replaced.retain(|window| window.job.is_none() && from.map_or(window.has_started, |from| window.from == from));
+    let request = &repeated(request, &replaced, Chosen::ByName);
     let window = PauseWindow { has_started: from.is_none(), ..planned(None, from.unwrap_or(now), request) };
     let waiting = waiting_runs(store).await?;
     windows.plan(None, window.from, request).await?;

@@ -98,7 +98,7 @@ pub async fn pause_job(
     let times = PauseTimes { from: from.as_deref(), until: until.as_deref(), duration: duration.as_deref() };
     let (from, until) = times.resolve(api.timezone, now).map_err(|it| input.invalid(it.field, &it.error))?;
     let request = PauseRequest { reason: input.reason()?, until, by: caller.name(&api.host).await };
-    match pause::pause_job(&api.store, &name, from, &request, now, "it is resumed").await? {
+    match pause::pause_job(&api.store, &name, pause::Chosen::ByName, from, &request, now, "it is resumed").await? {
         Outcome::Done(_) => job_response(&api, &caller, name, &times.warnings(api.timezone, now)).await,
         Outcome::Over => {
             let error = format!("the pause would end in the past; the database time is {}", timestamp::utc(now));
