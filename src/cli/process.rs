@@ -4,7 +4,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use signal_hook::consts::{SIGINT, SIGTERM};
+use signal_hook::consts::{SIGINT, SIGQUIT, SIGTERM};
 use signal_hook::flag::register_conditional_shutdown;
 use tokio::runtime::{Builder, Runtime};
 
@@ -33,7 +33,7 @@ pub(super) fn own_executable() -> Result<Executable, Failure> {
 /// end a command that waits.
 pub(super) fn exit_on_signals_as_init() -> Result<(), Failure> {
     if std::process::id() == 1 {
-        for signal in [SIGINT, SIGTERM] {
+        for signal in [SIGINT, SIGQUIT, SIGTERM] {
             register_conditional_shutdown(signal, 128 + signal, Arc::new(true.into()))
                 .map_err(internal_error("cannot install signal handlers"))?;
         }

@@ -214,8 +214,7 @@ async fn handle_signals(
                 )),
                 None => control.try_send(ControlMessage::Upgrade).ok().unwrap_or_default(),
             },
-            Signal::SIGINT => control.send(ControlMessage::Stop("SIGINT")).await.ok().unwrap_or_default(),
-            _ => control.send(ControlMessage::Stop("SIGTERM")).await.ok().unwrap_or_default(),
+            stop => control.send(ControlMessage::Stop(stop.as_str())).await.ok().unwrap_or_default(),
         }
     }
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use chrono::{DateTime, Utc};
 use rustix::termios::tcgetwinsize;
-use signal_hook::consts::{SIGINT, SIGTERM};
+use signal_hook::consts::{SIGINT, SIGQUIT, SIGTERM};
 use signal_hook_tokio::Signals;
 use tokio_stream::StreamExt;
 
@@ -28,7 +28,7 @@ struct Screen {
     outage: Option<(DateTime<Utc>, String)>,
 }
 
-/// Redraws the result of `read` until SIGINT or SIGTERM. During a database outage the last result stays on the screen
+/// Redraws the result of `read` until a stop signal. During a database outage the last result stays on the screen
 /// with its age.
 pub(super) fn watch(
     db: &Database,
@@ -47,7 +47,8 @@ async fn refresh_loop(
     store: &SharedStore,
     read: impl AsyncFn(&SharedStore) -> Result<String, StoreError>,
 ) -> Result<(), Failure> {
-    let mut signals = Signals::new([SIGINT, SIGTERM]).map_err(internal_error("cannot install signal handlers"))?;
+    let mut signals =
+        Signals::new([SIGINT, SIGQUIT, SIGTERM]).map_err(internal_error("cannot install signal handlers"))?;
     let mut screen = Screen::default();
     loop {
         let text = async {
