@@ -3,6 +3,7 @@
 mod collisions;
 mod inheritance;
 mod joins;
+mod lock_names;
 mod same_host;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -10,12 +11,14 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use petgraph::algo::kosaraju_scc;
 use petgraph::graph::{DiGraph, NodeIndex};
 
+pub use self::joins::JOINS_COUNT_FROM;
+pub(crate) use self::lock_names::LockNames;
 use super::document::{Located, Location};
 use super::job_keys::parameters::RawParameter;
 use super::problem::{Problem, Problems};
 use super::raw_job::{JobTable, RawJob};
 use crate::fleet::HostPattern;
-use crate::job::{JobName, RunOn, TypedJob};
+use crate::job::{JobName, RunOn};
 use crate::lock::Resource;
 use crate::text::spelling::closest_match;
 
@@ -53,6 +56,12 @@ struct Entry {
     parameters: Option<Vec<RawParameter>>,
     /// False if the parameters come from `[defaults]`.
     has_own_parameters: bool,
+}
+
+impl Entry {
+    fn has_host_lock(&self) -> bool {
+        self.run_on == Some(RunOn::Every) && !self.has_cluster_lock
+    }
 }
 
 impl JobIndex {
@@ -116,7 +125,7 @@ impl JobIndex {
 
     /// Rejects a job that relies on the database lock but shares it with a job that runs without the database.
     fn lock_conflicts(&self) -> Vec<Problem> {
-        let per_host = || self.jobs.iter().filter(|(_, it)| it.run_on == Some(RunOn::Every) && !it.has_cluster_lock);
+        let per_host = || self.jobs.iter().filter(|(_, entry)| entry.has_host_lock());
         let locks = || per_host().filter_map(|(job, entry)| Some((job, entry, entry.lock.as_ref()?)));
         let offline: BTreeMap<_, _> = locks()
             .filter(|(_, entry, _)| entry.runs_offline)
@@ -146,25 +155,6 @@ impl JobIndex {
         })
     }
 
-    /// Warns about each lock that only some of its jobs take per host, because `LOCK` and `LOCK@HOST` are different locks. `jobs`
-    /// are the valid jobs.
-    pub fn split_lock_warnings<'a>(&self, jobs: impl Iterator<Item = &'a TypedJob>) -> Vec<Problem> {
-        let (per_host, shared): (Vec<_>, Vec<_>) = jobs.filter(|job| job.enabled).partition(|job| job.has_host_lock());
-        let mut per_host: BTreeMap<_, _> = per_host.into_iter().map(|job| (&job.resource, &job.name)).collect();
-        let warning = |job: &TypedJob| {
-            let (one, every, lock) = (&job.name, per_host.remove(&job.resource)?, job.resource.as_str());
-            // A job can name the default lock of another, which then has no `lock` key.
-            let key = [every, one].into_iter().find_map(|job| self.jobs.get(job)?.lock.as_ref())?;
-            let message = format!(
-                "Jobs {one} and {every} name the same lock but do not exclude each other: {every} runs on every host \
-                 and takes \"{lock}@HOST\", while {one} takes \"{lock}\"."
-            );
-            let remedy = format!("Set `lock_scope = \"cluster\"` for {every}, or use separate locks.");
-            Some(key.location.problem(message, remedy))
-        };
-        shared.into_iter().filter_map(warning).collect()
-    }
-
     /// Warns about each `[locks.NAME]` table that no job uses and whose name resembles a lock that has no table. Other
     /// unused tables may be meant for commands.
     pub fn unused_lock_warnings(&self, tables: &BTreeMap<String, Location>) -> Vec<Problem> {
@@ -173,8 +163,7 @@ impl JobIndex {
         let candidates = || used.iter().copied().filter(|lock| !tables.contains_key(*lock));
         let unused = tables.iter().filter(|(name, _)| !used.contains(name.as_str())).take(MAX_UNUSED_LOCKS);
         let warnings = unused.filter_map(|(name, location)| {
-            let same_letters = candidates().find(|lock| lock.eq_ignore_ascii_case(name));
-            let near = same_letters.or_else(|| closest_match(name, candidates()))?;
+            let near = closest_match(name, candidates())?;
             let message = format!("No job uses this lock, so its slots do not apply to the jobs with lock {near:?}.");
             Some(location.problem(message, format!("Did you mean {near:?}?")))
         });

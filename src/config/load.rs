@@ -9,7 +9,7 @@ use chrono::{DateTime, Utc};
 
 use super::accounts::Accounts;
 use super::bash::require_bash;
-use super::cross_job::JobIndex;
+use super::cross_job::{JOINS_COUNT_FROM, JobIndex};
 use super::digest::Digest;
 use super::document::{Budget, JOB, JOB_FILE, Keys, MAIN_FILE, Section, Source, SyntaxErrors, TableEntry, parse};
 use super::loaded::{Loaded, ReloadableSettings};
@@ -24,7 +24,6 @@ use super::settings::{DaemonSettings, Settings};
 use super::validation::{Inherited, validate_job};
 use super::warnings::{
     EnvFileChecker, JobChecker, LocalZoneChecker, check_job_values, check_main_values, check_mask, check_secret_files,
-    unread_files,
 };
 use super::webhooks::is_webhook_problem;
 use crate::job::TypedJob;
@@ -135,9 +134,8 @@ impl Loader {
             loader.check_local_zone(top, &["defaults"]);
             if loader.purpose.is_check() {
                 loader.warnings.extend(check_main_values(top));
-                loader.checker = JobChecker::new(top);
-                lock_tables = lock_slots::locations(top);
             }
+            lock_tables = lock_slots::locations(top);
             loader.add_jobs(top, jobs, &main.inherited);
             main
         });
@@ -156,19 +154,26 @@ impl Loader {
         }
         self.reloadable = main.reloadable.clone();
         let dir = path.with_file_name(JOBS_DIR);
-        let (job_files, problems) = list_job_files(&dir, self.is_root);
-        self.problems.extend(problems);
-        for file in job_files {
+        let listing = list_job_files(&dir, self.is_root);
+        self.problems.extend(listing.problems);
+        for file in listing.files {
             let scope = Scope::JobFile(file.clone());
             self.read(&file, scope, &JOB_FILE, |loader, top, jobs| loader.add_jobs(top, jobs, &main.inherited));
         }
         let all_files_parsed = self.files.iter().all(LoadedFile::parsed_cleanly);
         self.problems.extend(self.index.problems(all_files_parsed));
+        let (lock_names, problems) = self.index.lock_names(&lock_tables);
+        self.reloadable.lock_names = Arc::new(lock_names);
+        self.problems.extend(problems);
+        let jobs = || self.jobs.iter().map(|(_, job, _)| &**job);
+        self.problems.extend(self.index.join_problems(jobs(), JOINS_COUNT_FROM));
         if self.purpose.is_check() {
-            self.warnings.extend(self.index.warnings().chain(unread_files(&dir)));
-            self.warnings.extend(self.index.join_warnings(self.jobs.iter().map(|(_, job, _)| &**job), self.now));
-            self.warnings.extend(self.index.collision_warnings(self.jobs.iter().map(|(_, job, _)| &**job), self.now));
-            self.warnings.extend(self.index.split_lock_warnings(self.jobs.iter().map(|(_, job, _)| &**job)));
+            self.warnings.extend(self.index.warnings().chain(listing.warnings));
+            self.warnings.extend(self.index.collision_warnings(jobs(), self.now));
+            if self.problems.as_slice().is_empty() {
+                // These joins have had their last common time.
+                self.warnings.extend(self.index.join_problems(jobs(), self.now));
+            }
             if all_files_parsed {
                 self.warnings.extend(self.index.unused_lock_warnings(&lock_tables));
             }
@@ -244,7 +249,7 @@ impl Loader {
     fn add_job(&mut self, job: &JobTable, inherited: &Inherited) {
         let keys = job.keys.with_defaults(&inherited.defaults);
         self.problems.extend(self.index.add(job, &keys));
-        self.problems.extend(inherited.webhooks.unknown_names(&job.keys.notices.notify));
+        self.problems.extend(inherited.webhooks.misuses(&job.keys.notices));
         if self.purpose == Purpose::Run {
             self.problems.extend(self.accounts.validate(job, &keys));
         }

@@ -5,6 +5,7 @@ use std::path::Path;
 use std::sync::{Arc, OnceLock};
 
 use super::cluster_alerts::ClusterAlerts;
+use super::cross_job::LockNames;
 use super::digest::{Digest, DigestBuilder};
 use super::http::PublicUrl;
 use super::problem::{Problem, Scope};
@@ -55,6 +56,7 @@ pub(crate) struct ReloadableSettings {
     pub public_url: Option<PublicUrl>,
     /// `slots` of each `[locks.NAME]` table.
     pub lock_slots: BTreeMap<Resource, u32>,
+    pub lock_names: Arc<LockNames>,
 }
 
 impl Loaded {

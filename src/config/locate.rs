@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 use super::document::check_root_ownership;
 use super::problem::USE_SUDO;
 use super::problem::{Problem, Scope};
+use super::unread_files::{self, Unread};
 
 /// The default path of the main file.
 pub const DEFAULT_PATH: &str = "/etc/cronlatch/cronlatch.toml";
@@ -19,7 +20,7 @@ pub const PATH_VARIABLE: &str = "CRONLATCH_CONFIG";
 pub const JOBS_DIR: &str = "jobs.d";
 
 /// The most entries of any kind that `jobs.d` may have.
-pub const MAX_DIR_ENTRIES: usize = 150_000;
+const MAX_DIR_ENTRIES: usize = 150_000;
 
 /// Returns the first of `cli`, `CRONLATCH_CONFIG` and [`DEFAULT_PATH`] that is set. The file might not exist.
 pub fn locate(cli: Option<PathBuf>) -> PathBuf {
@@ -32,39 +33,58 @@ fn choose(cli: Option<PathBuf>, variable: Option<OsString>) -> PathBuf {
     cli.or(variable).unwrap_or_else(|| PathBuf::from(DEFAULT_PATH))
 }
 
-/// Returns the job files sorted by name, so that all hosts read them in the same order. A missing directory counts as
-/// empty.
-pub fn list_job_files(dir: &Path, is_root: bool) -> (Vec<PathBuf>, Vec<Problem>) {
-    let scope = Scope::JobFile(dir.to_owned());
+/// What `jobs.d` contains.
+#[derive(Default)]
+pub struct Listing {
+    /// The job files, sorted by name so that all hosts read them in the same order.
+    pub files: Vec<PathBuf>,
+    pub problems: Vec<Problem>,
+    pub warnings: Vec<Problem>,
+}
+
+/// A missing directory counts as empty.
+pub fn list_job_files(dir: &Path, is_root: bool) -> Listing {
+    let (scope, mut listing) = (Scope::JobFile(dir.to_owned()), Listing::default());
     match read_dir(dir, MAX_DIR_ENTRIES) {
-        Ok((metadata, files)) => {
-            (files, if is_root { check_root_ownership(dir, &scope, &metadata) } else { Vec::new() })
+        Ok((metadata, names)) => {
+            if is_root {
+                listing.problems = check_root_ownership(dir, &scope, &metadata);
+            }
+            for name in names {
+                if is_job_file(&name) {
+                    listing.files.push(dir.join(name));
+                } else if let Some(Unread { problem, has_jobs }) = unread_files::examine(&dir.join(name)) {
+                    if has_jobs { &mut listing.problems } else { &mut listing.warnings }.push(problem);
+                }
+            }
         }
-        Err(error) if error.kind() == io::ErrorKind::NotFound => (Vec::new(), Vec::new()),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => {}
         Err(error) if error.kind() == io::ErrorKind::QuotaExceeded => {
             let message = format!("The directory has more than {MAX_DIR_ENTRIES} entries.");
             let remedy = "Remove unrelated files, or put several jobs in each file.";
-            (Vec::new(), vec![Problem::for_file(scope, dir.to_owned(), message, remedy)])
+            listing.problems.push(Problem::for_file(scope, dir.to_owned(), message, remedy));
         }
         Err(error) => {
             let is_denied = error.kind() == io::ErrorKind::PermissionDenied;
             let remedy = if is_denied { USE_SUDO } else { "Replace it with a directory, or remove it." };
             let message = format!("Cannot read the directory: {error}.");
-            (Vec::new(), vec![Problem::for_file(scope, dir.to_owned(), message, remedy)])
+            listing.problems.push(Problem::for_file(scope, dir.to_owned(), message, remedy));
         }
     }
+    listing
 }
 
-fn read_dir(dir: &Path, max_entries: usize) -> io::Result<(Metadata, Vec<PathBuf>)> {
+/// Returns the sorted names of the entries that are not hidden.
+fn read_dir(dir: &Path, max_entries: usize) -> io::Result<(Metadata, Vec<OsString>)> {
     let metadata = fs::metadata(dir)?;
     let names = fs::read_dir(dir)?.map(|entry| entry.map(|entry| entry.file_name()));
     let mut names = names.take(max_entries + 1).collect::<io::Result<Vec<_>>>()?;
     if names.len() > max_entries {
         return Err(io::ErrorKind::QuotaExceeded.into());
     }
-    names.retain(|name| is_job_file(name));
+    names.retain(|name| !name.as_bytes().starts_with(b"."));
     names.sort();
-    Ok((metadata, names.into_iter().map(|name| dir.join(name)).collect()))
+    Ok((metadata, names))
 }
 
 /// Hidden files are skipped because editors and package managers use them for incomplete copies.
@@ -97,7 +117,7 @@ mod tests {
     #[test]
     fn the_number_of_entries_is_limited() {
         let dir = tempfile::tempdir().expect("a temporary directory");
-        for name in ["a.toml", "b.toml", "c.log"] {
+        for name in ["a.toml", "b.toml", ".c.log"] {
             fs::write(dir.path().join(name), "").expect("it is writable");
         }
         assert_eq!(read_dir(dir.path(), 3).expect("three entries").1.len(), 2);
@@ -108,7 +128,7 @@ mod tests {
     fn as_root_a_group_writable_directory_disables_all_its_files() {
         let dir = tempfile::tempdir().expect("a temporary directory");
         fs::set_permissions(dir.path(), fs::Permissions::from_mode(0o775)).expect("it is ours");
-        let (_, problems) = list_job_files(dir.path(), true);
+        let problems = list_job_files(dir.path(), true).problems;
         let owned_by_root = fs::metadata(dir.path()).expect("it is there").uid() == 0;
         assert_eq!(problems.len(), if owned_by_root { 1 } else { 2 }, "the test might not run as root");
         assert!(problems[0].scope.contains(&Scope::JobFile(dir.path().join("a.toml"))));

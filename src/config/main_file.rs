@@ -1,6 +1,7 @@
 //! Parses and validates the settings and `[defaults]` in the main file.
 
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::Duration;
 
 use chrono_tz::Tz;
@@ -70,9 +71,8 @@ impl MainFile {
         let webhooks = WebhookTables::read(top);
         let lock_keys = lock_keys.unwrap_or_default();
         let defaults = top.section("defaults", &JOB, |section| read_defaults(section, &lock_keys)).unwrap_or_default();
-        for names in [&alert_names, &defaults.notices.notify] {
-            webhooks.unknown_names(names).into_iter().for_each(|problem| top.push(problem));
-        }
+        let misuses = webhooks.unknown_names(&alert_names).into_iter().chain(webhooks.misuses(&defaults.notices));
+        misuses.for_each(|problem| top.push(problem));
         let timing = defaults.timing.with_defaults(&lock_keys);
         let database = database_keys.unwrap_or_default();
         let http::HttpKeys { token_file, public_url, warning: http_warning, listens } = http_keys.unwrap_or_default();
@@ -84,6 +84,7 @@ impl MainFile {
             webhooks: webhooks.valid.clone(),
             lock_slots: lock_slots.clone(),
             public_url,
+            lock_names: Arc::default(),
         };
         let (zone, cache) = (zone.unwrap_or_default(), ScheduleCache::default());
         let inherited = Inherited { timing, defaults, zone, host, cache, webhooks, lock_slots };

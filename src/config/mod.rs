@@ -53,6 +53,7 @@ mod schema_name;
 mod settings;
 mod size;
 mod snapshot;
+mod unread_files;
 mod validation;
 mod warnings;
 mod webhooks;

@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 
 use chrono::Utc;
 
-use super::locate::{JOBS_DIR, list_job_files};
+use super::locate::{JOBS_DIR, Listing, list_job_files};
 use crate::text::open_regular;
 
 /// The coarsest timestamp resolution of common file systems. A file that changed this recently can change again without
@@ -38,8 +38,8 @@ impl Snapshot {
         let directory = main.with_file_name(JOBS_DIR);
         // The directory's timestamps are left out, because an editor's temporary files change them too.
         fs::metadata(&directory).map(|it| access(&it)).map_err(|error| error.kind()).hash(&mut hasher);
-        let (mut files, problems) = list_job_files(&directory, false);
-        problems.len().hash(&mut hasher);
+        let Listing { mut files, problems, .. } = list_job_files(&directory, false);
+        problems.hash(&mut hasher);
         files.push(main.to_owned());
         let file_count = files.len();
         for file in files {
@@ -125,6 +125,7 @@ mod tests {
         assert!(is_detected(&main, || chmod(&path("jobs.d"), 0o707)));
         assert!(is_detected(&main, || fs::rename(&job, path("jobs.d/b.toml"))));
         assert!(is_detected(&main, || fs::remove_file(path("jobs.d/b.toml"))));
+        assert!(is_detected(&main, || fs::write(path("jobs.d/unread"), "[jobs.a]")));
         assert!(is_detected(&main, || fs::remove_file(&main)));
     }
 

@@ -134,6 +134,12 @@ impl Validator<'_> {
     }
 
     fn schedule(&mut self) -> Option<Schedule> {
+        if self.keys.schedule.trigger.is_absent() {
+            let remedy =
+                "Set `schedule`, `every`, `at` or `after`, or `schedule = []` for a job that runs only on request.";
+            self.problems.push(self.job.location.missing_key("schedule", remedy));
+            return None;
+        }
         let builder = ScheduleBuilder {
             job: &self.job.name,
             own: &self.job.keys.schedule,

@@ -86,6 +86,9 @@ impl Lock {
                 "cannot choose slot {resource}; lock {lock} to get the lowest free slot"
             )));
         }
+        if let Some(objection) = loaded.reloadable.lock_names.objection(&resource) {
+            return Err(Failure::usage(format!("cannot lock {:?}: {objection}", resource.as_str())));
+        }
         let slots = loaded.reloadable.lock_slots.get(&resource).copied().unwrap_or(1);
         let slots = if self.exclusive { EXCLUSIVE } else { slots };
         let command = ForegroundCommand {

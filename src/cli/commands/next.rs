@@ -103,6 +103,9 @@ impl Next {
             let hint = if needs_name { " To use `H` here, pass the job name with `--name NAME`." } else { "" };
             Failure::usage(format!("cannot parse `--expr`: {message}{hint}"))
         })?;
+        if let Some(message) = self.expr.iter().find_map(|text| crate::job::schedule::ambiguous_weekdays(text)) {
+            return Err(Failure::usage(format!("cannot parse `--expr`: {message}")));
+        }
         let name = self.name.as_ref().map(ToString::to_string);
         Ok(NamedSchedule { name, schedule, start_delay: Duration::ZERO })
     }

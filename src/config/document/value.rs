@@ -89,9 +89,16 @@ impl<'a> Value<'a> {
         }
     }
 
-    /// Returns a string without NUL, which arguments, paths and environment variables cannot contain.
+    /// Returns a string that can be an argument, a path or the value of an environment variable.
     pub fn c_string(&self) -> Result<String, InvalidValue> {
+        /// Linux's limit for one argument, less the line that precedes a `shell` script.
+        const MAX_BYTES: usize = (128 << 10) - 64;
         let text = self.string()?;
+        if text.len() > MAX_BYTES {
+            let message =
+                format!("The value has {} bytes, but at most {MAX_BYTES} can be passed to a program.", text.len());
+            return Err(self.secret().reject(message, "Put it in a file, and use the file's path."));
+        }
         if text.contains('\0') {
             let message = "The value contains a NUL character, where the operating system would truncate it.";
             return Err(self.reject(message, "Remove the character."));

@@ -27,6 +27,7 @@ pub fn read_shell(value: &Value<'_>) -> Result<Command, InvalidValue> {
         let remedy = format!("Use `{} = \"PROGRAM | PROGRAM\"`.", value.key);
         return Err(value.reject("The shell command is empty.", remedy));
     }
+    refuse_address(line.split_whitespace().next().unwrap_or_default(), value)?;
     Ok(Command::Shell(line))
 }
 
@@ -44,7 +45,28 @@ pub fn read_argv(value: &Value<'_>) -> Result<Command, InvalidValue> {
         let remedy = format!("Use `{} = [\"/PATH/TO/PROGRAM\", \"ARGUMENT\"]`.", value.key);
         return Err(value.reject("The program name is missing.", remedy));
     }
+    refuse_address(&argv[0], value)?;
     Ok(Command::Argv(argv))
+}
+
+/// Refuses a URL or a mail address in place of the program. An alert that was sent to it would be lost.
+fn refuse_address(program: &str, value: &Value<'_>) -> Result<(), InvalidValue> {
+    if program.starts_with("https://") || program.starts_with("http://") {
+        let remedy = "To request it, use `[\"curl\", \"-fsS\", \"URL\"]`. For a monitoring service, use `ping_url`.";
+        // The URL of a webhook is a secret.
+        return Err(value.secret().reject("This is a URL, but it is run as a command.", remedy));
+    }
+    let parts = program.trim_end_matches([',', ';']).split_once('@');
+    let is_address = parts.is_some_and(|(user, domain)| !user.is_empty() && !domain.is_empty());
+    if is_address && !program.contains(['/', '=', '$', ' ']) && value.key.starts_with("on_") {
+        let remedy = format!(
+            "To send mail, install the example script notify-by-mail and use \
+             `{} = [\"/usr/local/bin/notify-by-mail\", \"ADDRESS\"]`.",
+            value.key
+        );
+        return Err(value.reject("This is a mail address, but it is run as a command.", remedy));
+    }
+    Ok(())
 }
 
 /// Values often contain passwords, so messages never show them.
@@ -52,7 +74,7 @@ pub fn read_env(value: &Value<'_>) -> Result<BTreeMap<String, String>, InvalidVa
     let is_inline = value.is_inline_table();
     let variables = value.secret().table()?.into_iter().map(|(name, value)| {
         validate_variable_name(&name).map_err(|(message, remedy)| value.reject(message, remedy))?;
-        if let Some((message, remedy)) = misplaced_key(&name).filter(|_| !is_inline && !value.is_string()) {
+        if let Some((message, remedy)) = misplaced_key(&name).filter(|_| !is_inline) {
             return Err(value.reject(message, remedy));
         }
         Ok((name, value.c_string()?))
@@ -61,7 +83,7 @@ pub fn read_env(value: &Value<'_>) -> Result<BTreeMap<String, String>, InvalidVa
 }
 
 /// Returns a message and a remedy if the `name` of a variable is also a key of jobs.
-pub fn misplaced_key(name: &str) -> Option<(String, String)> {
+fn misplaced_key(name: &str) -> Option<(String, String)> {
     JOB.known.contains(&name).then(|| {
         let message = format!(
             "`{name}` is below the header of the `env` table, so it is a variable and does not configure the job."

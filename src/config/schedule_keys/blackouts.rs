@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::raw::read_moment;
-use super::validation::{Validated, both, locate_error};
+use super::validation::{Validated, both, locate_error, refuse_quartz_weekdays};
 use crate::config::document::{BLACKOUT, Field, InvalidValue, Located, Section, Value};
 use crate::config::duration::{Bounds, DAY, SECOND};
 use crate::job::Moment;
@@ -31,6 +31,7 @@ impl RawBlackout {
     pub(super) fn resolve(&self, reading: &ParseOptions<'_>) -> Validated<Blackout> {
         match self {
             Self::Recurring(expression, lasts) => {
+                refuse_quartz_weekdays(std::slice::from_ref(expression))?;
                 Blackout::recurring(&expression.value, lasts.value, reading).map_err(|error| {
                     vec![match &error {
                         InvalidBlackout::Start(error) => {

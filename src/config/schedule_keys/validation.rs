@@ -10,7 +10,7 @@ use super::raw::{RawSchedule, TriggerKey};
 use crate::config::document::{InvalidValue, Located, all};
 use crate::config::problem::Problem;
 use crate::job::JobName;
-use crate::job::schedule::{Blackout, InvalidEvery, LocalTimes, ParseOptions, Schedule, Usage};
+use crate::job::schedule::{Blackout, InvalidEvery, LocalTimes, ParseOptions, Schedule, Usage, ambiguous_weekdays};
 
 /// How many periods are sampled. With just one, hosts that load an uneven schedule (`0 9,10 * * *`) at different times
 /// of day would disagree about its shortest period.
@@ -43,6 +43,12 @@ impl ScheduleBuilder<'_> {
         let (((), schedule), ((from, until), blackouts)) =
             both(both(effective, self.unbounded(trigger)), both(self.bounds(), self.blackouts()))?;
         let schedule = self.apply_blackouts(schedule.with_active_period(from, until), blackouts)?;
+        if let Some(window) = self.keys.active_until.located().or(self.keys.active_from.located())
+            && schedule.next_after(DateTime::<Utc>::MIN_UTC).is_none()
+        {
+            let message = "The job has no scheduled time between `active_from` and `active_until`, so it never runs.";
+            return Err(vec![window.location.problem(message, "Widen the range, or remove these keys.").cross_key()]);
+        }
         Ok(schedule.with_local_times(self.local_times(&trigger.value)))
     }
 
@@ -99,7 +105,7 @@ impl ScheduleBuilder<'_> {
         let reading = self.reading();
         let texts = expressions.iter().map(|expression| expression.value.as_str());
         let error = match self.cache.read(texts, &reading) {
-            Ok(schedule) => return Ok(schedule),
+            Ok(schedule) => return refuse_quartz_weekdays(expressions).map(|()| schedule),
             Err(error) => error,
         };
         let each = expressions.iter().filter_map(|expression| {
@@ -159,6 +165,12 @@ impl ScheduleBuilder<'_> {
             fold: self.keys.dst_fold.value(),
         }
     }
+}
+
+pub(super) fn refuse_quartz_weekdays(expressions: &[Located<String>]) -> Validated<()> {
+    let problem = |it: &Located<String>| Some(it.location.problem_from(ambiguous_weekdays(&it.value)?));
+    let problems = Vec::from_iter(expressions.iter().filter_map(problem));
+    if problems.is_empty() { Ok(()) } else { Err(problems) }
 }
 
 /// Returns both values, or the problems of both results.

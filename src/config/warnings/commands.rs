@@ -1,4 +1,4 @@
-//! Warns about shell syntax in a command that runs without a shell, and about an address given in place of a command.
+//! Warns about shell syntax in a command that runs without a shell.
 
 use std::path::Path;
 
@@ -16,13 +16,6 @@ const MAX_REPEATED_BYTES: usize = 56;
 pub fn warning(command: &Command, location: &Location) -> Option<Problem> {
     let key = location.path().rsplit('.').next().unwrap_or_default();
     let is_notification = key.starts_with("on_");
-    let first = match command {
-        Command::Shell(line) => line.split_whitespace().next()?,
-        Command::Argv(argv) => argv.first()?,
-    };
-    if let Some(warning) = address_as_command(first, key, location) {
-        return Some(warning);
-    }
     let (message, remedy) = match command {
         Command::Shell(line) => shell::mistake(line, if is_notification { "sh" } else { "bash" })?,
         Command::Argv(argv) => {
@@ -33,23 +26,6 @@ pub fn warning(command: &Command, location: &Location) -> Option<Problem> {
     };
     // A command often contains a password or the URL of a webhook, and `check` often runs where others read its output.
     Some(location.clone().secret().problem(message, remedy))
-}
-
-fn address_as_command(word: &str, key: &str, location: &Location) -> Option<Problem> {
-    if word.starts_with("https://") || word.starts_with("http://") {
-        // The URL of a webhook is a secret.
-        let remedy = "To request it, use `[\"curl\", \"-fsS\", \"URL\"]`. For a monitoring service, use `ping_url`.";
-        return Some(location.clone().secret().problem("This is a URL, but it is run as a command.", remedy));
-    }
-    let (user, domain) = word.trim_end_matches([',', ';']).split_once('@')?;
-    let is_address = !user.is_empty() && !domain.is_empty() && !word.contains(['/', '=', '$']);
-    (is_address && key.starts_with("on_")).then(|| {
-        let remedy = format!(
-            "To send mail, install the example script notify-by-mail and use \
-             `{key} = [\"/usr/local/bin/notify-by-mail\", \"ADDRESS\"]`."
-        );
-        location.problem("This is a mail address, but it is run as a command.", remedy)
-    })
 }
 
 /// Checks the first word. Returns a message and a remedy.

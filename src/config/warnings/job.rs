@@ -1,12 +1,12 @@
 //! Warnings about risky combinations of keys, within a job or between two jobs.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
-use crate::config::document::{Field, Location};
+use crate::config::document::Location;
 use crate::config::duration;
 use crate::config::problem::Problem;
 use crate::config::raw_job::RawJob;
-use crate::job::{Command, Job, JobName, OnLeaseLost, OutputTo, Overlap, RunOn};
+use crate::job::{Job, JobName, OnLeaseLost, OutputTo, Overlap, RunOn};
 use crate::lock::{Resource, Ttl};
 
 pub fn warnings(job: &Job, keys: &RawJob) -> Vec<Problem> {
@@ -38,23 +38,6 @@ fn address_space(job: &Job, keys: &RawJob) -> Option<Problem> {
         "`limits.memory` limits address space, not the memory in use, so Java, Node.js and Go may fail to start.";
     let remedy = "You probably mean `limits.memory_max`. If you need `memory`, set both.";
     Some(limits.location.clone().without_value().problem(message, remedy))
-}
-
-/// Warns if `on_failure` or `on_recovery` is the name of one of the `webhooks`.
-pub fn webhooks_as_commands(keys: &RawJob, webhooks: &BTreeSet<String>) -> Vec<Problem> {
-    let commands = [&keys.notices.on_failure, &keys.notices.on_recovery].into_iter().filter_map(Field::located);
-    let warnings = commands.filter_map(|command| {
-        let name = match command.value.as_ref()? {
-            Command::Shell(line) => line.trim(),
-            // A webhook can have the name of a program, as in `["mail", "root"]`.
-            Command::Argv(argv) => argv.first().filter(|_| argv.iter().all(|word| webhooks.contains(word)))?,
-        };
-        webhooks.contains(name).then(|| {
-            let message = format!("`{name}` is the name of a webhook, but it is run as a command.");
-            command.location.problem(message, format!("Replace this key with `notify = [\"{name}\"]`."))
-        })
-    });
-    warnings.collect()
 }
 
 fn shared_ping_url(job: &Job, keys: &RawJob) -> Option<Problem> {

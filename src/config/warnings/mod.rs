@@ -12,21 +12,17 @@ mod remote_work;
 mod schedule;
 mod scripts;
 mod shell;
-mod unread_files;
 mod values;
-
-use std::collections::BTreeSet;
 
 use chrono::{DateTime, Utc};
 pub use env_file::EnvFileChecker;
 pub use local_zone::LocalZoneChecker;
 pub use mask::check_mask;
 pub use paths::check_secret_files;
-pub use unread_files::unread_files;
 pub use values::{check_job_values, check_main_values};
 
 use super::accounts::{Accounts, missing_user_warning};
-use super::document::{Field, Section};
+use super::document::Field;
 use super::problem::Problem;
 use super::raw_job::{JobTable, RawJob};
 use crate::job::Job;
@@ -37,15 +33,9 @@ pub struct JobChecker {
     locks: job::LockUsers,
     outputs: job::OutputUsers,
     scripts: scripts::Scripts,
-    webhooks: BTreeSet<String>,
 }
 
 impl JobChecker {
-    /// `top` is the top-level table of the main file.
-    pub fn new(top: &Section<'_>) -> Self {
-        Self { webhooks: top.names_in("notify").collect(), ..Self::default() }
-    }
-
     /// Returns the warnings for `job`. `keys` are the keys of `table` merged with the defaults. Without the `accounts`
     /// of this host, its files and programs are not examined either.
     pub fn check(
@@ -61,9 +51,8 @@ impl JobChecker {
         warnings.extend(self.check_commands(job, keys, examines_host));
         warnings.extend(missing_user_warning(table, keys));
         warnings.extend(accounts.as_mut().map(|accounts| accounts.warnings(keys)).unwrap_or_default());
-        warnings.extend(schedule::warnings(job, &table.location, keys, now));
+        warnings.extend(schedule::warnings(job, keys, now));
         warnings.extend(job::warnings(job, keys));
-        warnings.extend(job::webhooks_as_commands(keys, &self.webhooks));
         warnings.extend(remote_work::warning(job, keys));
         if let Some(to) = keys.output.to.located() {
             warnings.extend(self.outputs.add(job, &to.location));

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use chrono::{DateTime, Utc};
 
-use crate::config::document::{Located, Location};
+use crate::config::document::Located;
 use crate::config::duration::{self, DAY, HOUR};
 use crate::config::problem::Problem;
 use crate::config::raw_job::RawJob;
@@ -12,16 +12,9 @@ use crate::config::schedule_keys::{RawSchedule, TriggerKey, periods};
 use crate::job::schedule::ScheduleWarning;
 use crate::job::{CatchUp, Job};
 
-/// `location` is that of the job's table.
-pub fn warnings(job: &Job, location: &Location, keys: &RawJob, now: DateTime<Utc>) -> Vec<Problem> {
+pub fn warnings(job: &Job, keys: &RawJob, now: DateTime<Utc>) -> Vec<Problem> {
     let schedule = &keys.schedule;
-    let Some(trigger) = schedule.trigger.located() else {
-        let message = "The job has no `schedule`, `every`, `at` or `after`, so it runs only when triggered manually.";
-        return vec![location.problem(message, "Set `schedule = []` if this is intended.").cross_key()];
-    };
-    if job.schedule.is_manual() {
-        return Vec::new();
-    }
+    let Some(trigger) = schedule.trigger.located().filter(|_| !job.schedule.is_manual()) else { return Vec::new() };
     let mut warnings: Vec<Problem> = expression_warnings(job, &trigger.value, now);
     if let Some(expired) = expired(job, trigger, schedule, now) {
         warnings.push(expired);
@@ -60,12 +53,6 @@ fn expired(job: &Job, trigger: &Located<TriggerKey>, keys: &RawSchedule, now: Da
         return None;
     }
     let window = keys.active_until.located().or(keys.active_from.located());
-    let first = job.schedule.next_after(DateTime::<Utc>::MIN_UTC);
-    if let (None, Some(window)) = (first, window) {
-        let message = "The job has no scheduled time between `active_from` and `active_until`, so it never runs \
-                     automatically.";
-        return Some(window.location.problem(message, "Widen the range, or remove these keys.").cross_key());
-    }
     let window = window.filter(|_| !matches!(trigger.value, TriggerKey::At(_)));
     let location = window.map_or(&trigger.location, |window| &window.location);
     let message = "The job has no future scheduled times, so it no longer runs automatically.";

@@ -5,8 +5,7 @@
 use std::path::Path;
 
 use super::programs::names_code;
-use crate::config::document::{Expansion, Located, Location, Section, find_expansion, is_job_variable};
-use crate::config::job_keys::command::misplaced_key;
+use crate::config::document::{Expansion, Located, Section, find_expansion, is_job_variable};
 use crate::config::overrides::{HOST_VARIABLE, URL_VARIABLE, is_overriding};
 use crate::config::problem::Problem;
 use crate::job::Job;
@@ -59,10 +58,7 @@ pub fn check_job_values(job: &Section<'_>) -> Vec<Problem> {
 
 fn check_job_keys(section: &Section<'_>, table: &[&'static str]) -> Vec<Problem> {
     let mut warnings = unexpanded(section, table, &JOB_KEYS);
-    let is_inline = section.nested(table, &["env"]).is_some_and(|env| env.is_inline_table());
-    for variable in section.strings(table, &["env"]) {
-        warnings.extend(key_in_env(&variable.location).filter(|_| !is_inline).or_else(|| unexpanded_env(&variable)));
-    }
+    warnings.extend(section.strings(table, &["env"]).iter().filter_map(unexpanded_env));
     for key in ["hosts", "prefer_hosts"] {
         warnings.extend(section.strings(table, &[key]).iter().filter_map(host_list));
     }
@@ -89,11 +85,6 @@ fn unexpanded(section: &Section<'_>, table: &[&'static str], keys: &[(&[&'static
 pub fn is_home_path(text: &str) -> bool {
     let user = text.strip_prefix('~').and_then(|rest| rest.split_once('/')).map(|(user, _)| user);
     text == "~" || user.is_some_and(|user| user.chars().all(|c| c.is_ascii_lowercase() || matches!(c, '-' | '_')))
-}
-
-fn key_in_env(location: &Location) -> Option<Problem> {
-    let (message, remedy) = misplaced_key(location.path().rsplit_once(".env.")?.1)?;
-    Some(location.clone().secret().problem(message, remedy))
 }
 
 /// The value may be a password, so the message shows nothing of it but the name of a variable.

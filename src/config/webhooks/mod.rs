@@ -10,9 +10,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::document::{Field, InvalidValue, Located, Location, NOTIFY, Section, Value, all, find_expansion};
+use super::job_keys::notifications::RawNotifications;
 use super::problem::{Problem, Scope};
-use crate::job::AlertEvent;
 use crate::job::webhook::{BodyTemplate, Headers, InvalidTemplate, Reminders, UrlSource, Webhook, Webhooks};
+use crate::job::{AlertEvent, Command};
 use crate::text::spelling::closest_match;
 pub(crate) use destination::Destination;
 use destination::{add_header, header_name, parse_webhook_url};
@@ -100,6 +101,25 @@ impl WebhookTables {
             bodies: bodies.value().unwrap_or_default(),
             remind_every: remind_every.value().unwrap_or_default(),
         })
+    }
+
+    /// Reports the mistakes with which the alerts of a job, or of `[defaults]`, would reach no webhook.
+    pub fn misuses(&self, keys: &RawNotifications) -> Vec<Problem> {
+        let is_webhook = |name: &str| self.names.as_ref().is_some_and(|names| names.contains_key(name));
+        let commands = [&keys.on_failure, &keys.on_recovery].into_iter().filter_map(Field::located);
+        let as_commands = commands.filter_map(|command| {
+            let name = match command.value.as_ref()? {
+                Command::Shell(line) => line.trim(),
+                // A webhook can have the name of a program, as in `["mail", "root"]`.
+                Command::Argv(argv) => argv.first().filter(|_| argv.iter().all(|word| is_webhook(word)))?,
+            };
+            is_webhook(name).then(|| {
+                let message = format!("`{name}` is the name of a webhook, but it is run as a command.");
+                let remedy = format!("Replace this key with `notify = [\"{name}\"]`, or give the program's full path.");
+                command.location.problem(message, remedy).cross_key()
+            })
+        });
+        as_commands.chain(self.unknown_names(&keys.notify)).collect()
     }
 
     /// Reports the names in one `notify` key that no table defines.

@@ -51,6 +51,9 @@ pub async fn acquire(
 ) -> Result<Response, Problem> {
     let resource = parse_unreserved_name(resource)?;
     let (owner, ttl, label) = parse_acquire(request).await?;
+    if let Some(objection) = api.metrics.lock_objection(&resource) {
+        return Err(Problem::unprocessable(format!("Cannot lock {:?}: {objection}.", resource.as_str())));
+    }
     let client = HttpClient { owner: owner.public(), label: label.or_else(|| token?.name) };
     let (host, command) = (api.host.clone(), client.name().to_owned());
     let holding = CommandHolder { host, user: HTTP_USER.to_owned(), command, pid: None };

@@ -12,6 +12,7 @@ use tokio_util::task::TaskTracker;
 use crate::daemon::{ConfigValidity, Daemon, JobSet};
 use crate::fleet::HostName;
 use crate::job::{JobName, TypedJob};
+use crate::lock::Resource;
 use crate::metrics::{ClusterState, HealthState, JobState};
 use crate::operator::ClusterStatus;
 use crate::operator::health::{self, HealthInputs, Kind, LocalFiles, Problem, Severity};
@@ -69,6 +70,11 @@ impl MetricsCache {
     /// Returns the jobs that this host has loaded.
     pub(in crate::http) fn local_jobs(&self) -> Vec<Arc<TypedJob>> {
         self.local.as_ref().map_or_else(Vec::new, |(jobs, _)| jobs.borrow().typed_jobs().cloned().collect())
+    }
+
+    /// Explains why a client that takes `lock` would not exclude the jobs of this host that it seems to.
+    pub(in crate::http) fn lock_objection(&self, lock: &Resource) -> Option<String> {
+        self.local.as_ref()?.0.borrow().settings.lock_names.objection(lock)
     }
 
     pub(in crate::http) fn local_job(&self, name: &JobName) -> Option<Arc<TypedJob>> {

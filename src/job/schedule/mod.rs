@@ -71,7 +71,9 @@ pub use ScheduleWarning as Caution;
 pub use TriggerCounts as Passed;
 #[doc(hidden)]
 pub use TriggerSpan as Span;
-pub(crate) use advice::{Usage, interval_setting, quartz_weekday_warning, quartz_weekdays, translate_calendar};
+pub(crate) use advice::{
+    Usage, ambiguous_weekdays, interval_setting, quartz_weekday_warning, quartz_weekdays, translate_calendar,
+};
 pub use blackout::{Blackout, InvalidBlackout};
 pub use count::{TriggerCounts, TriggerSpan};
 pub(crate) use describe::join_list;

@@ -14,7 +14,7 @@ use super::{FieldProblem, InvalidSchedule, ParseOptions, Schedule};
 
 pub(super) use interval::format_interval;
 pub(crate) use interval::interval_setting;
-pub(crate) use quartz::{quartz_weekday_warning, quartz_weekdays};
+pub(crate) use quartz::{ambiguous_weekdays, quartz_weekday_warning, quartz_weekdays};
 
 /// Where an expression is used, which determines the keys that can replace it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -8,7 +8,7 @@
 
 use super::{Replacement, Translation, argument, join_fields};
 use crate::job::schedule::InvalidSchedule;
-use crate::job::schedule::expression::{Field, FieldValues, RelativeDay};
+use crate::job::schedule::expression::{Field, FieldValues, RelativeDay, tokenize};
 
 const AWS: &str = "This is an AWS expression, which starts with the minute, ends with the year and counts weekdays \
                    from 1 for Sunday.";
@@ -72,6 +72,13 @@ fn has_weekday_name(token: &str) -> bool {
     token.get(..3).is_some_and(|start| Field::DayOfWeek.value(start).is_ok_and(|value| value.named))
 }
 
+/// Returns the message with which an expression is refused whose weekdays would be a day off if it was written for Quartz.
+/// The parser accepts it, because stored schedules can have it.
+pub(crate) fn ambiguous_weekdays(expression: &str) -> Option<String> {
+    let [_, _, day, _, weekday] = tokenize(Some(expression).filter(|text| text.contains('?'))?).ok()?.crontab;
+    quartz_weekday_warning(day, weekday)
+}
+
 /// Warns if the `?` in `day` suggests that `weekday` was written for Quartz, where it would mean other days.
 pub(crate) fn quartz_weekday_warning(day: &str, weekday: &str) -> Option<String> {
     let quartz = (day == "?").then_some(weekday).and_then(quartz_weekdays)?;
@@ -79,7 +86,7 @@ pub(crate) fn quartz_weekday_warning(day: &str, weekday: &str) -> Option<String>
     (here != quartz).then(|| {
         format!(
             "The day of week `{weekday}` counts from 0 for Sunday, but Quartz and AWS, which also use `?`, count from \
-             1. Use `{quartz}` for their meaning, or `{here}` to keep the current days."
+             1. Use `{quartz}` for their meaning, or `{here}` for that of cron."
         )
     })
 }

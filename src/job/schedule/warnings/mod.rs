@@ -10,7 +10,6 @@ use std::fmt;
 use chrono::{DateTime, Utc};
 
 use super::Schedule;
-use super::advice::quartz_weekday_warning;
 use super::expression::tokenize;
 
 /// A warning about a valid but probably unintended expression. It displays as a message that includes the fix.
@@ -28,9 +27,8 @@ impl fmt::Display for ScheduleWarning {
 }
 
 impl Schedule {
-    /// Returns warnings about the expressions, in their order: misleading combinations of day fields, weekday numbers
-    /// that Quartz reads differently, days that some months lack, uneven steps, and clock changes in the 366 days after
-    /// `from`.
+    /// Returns warnings about the expressions, in their order: misleading combinations of day fields, days that some
+    /// months lack, uneven steps, and clock changes in the 366 days after `from`.
     pub fn warnings(&self, from: DateTime<Utc>) -> Vec<ScheduleWarning> {
         let transitions = dst::upcoming_transitions(self, from);
         let expressions = self.source.expressions();
@@ -40,9 +38,7 @@ impl Schedule {
         let mut warnings = Vec::new();
         for (index, expression) in expressions.iter().enumerate() {
             let tokens = tokenize(&expression.text).expect("the expression was already parsed");
-            let [_, _, day, _, weekday] = tokens.crontab;
             let mut texts = Vec::from_iter(days::either_day_field(&expression.fields, &tokens));
-            texts.extend(quartz_weekday_warning(day, weekday));
             texts.extend(days::missing(&expression.fields, &tokens, runs_at_end_of_february));
             texts.extend(steps::uneven(&expression.fields, &tokens, utc_offset));
             texts.extend(dst::affected_times(expression, self.zone.name, &transitions));
