@@ -69,6 +69,10 @@ struct Loader {
     is_root: bool,
     purpose: Purpose,
     now: DateTime<Utc>,
+    /// Whether any table that was read has `notify`.
+    has_notify_key: bool,
+    /// Whether an earlier reading found no such key, so that every webhook gets every alert.
+    notifies_all: bool,
     /// In reading order, starting with the main file.
     files: Vec<LoadedFile>,
     budget: Rc<Budget>,
@@ -128,7 +132,8 @@ impl Loader {
     fn load(mut self, path: &Path) -> Loaded {
         let mut lock_tables = BTreeMap::new();
         let main = self.read(path, Scope::Settings, &MAIN_FILE, |loader, top, jobs| {
-            let main = MainFile::read(top, loader.purpose != Purpose::CheckContents);
+            let main = MainFile::read(top, loader.purpose != Purpose::CheckContents, loader.notifies_all);
+            loader.has_notify_key = main.has_notify_key;
             loader.daemon = main.settings.as_ref().map(|settings| settings.daemon.clone());
             loader.check_local_zone(top, &["daemon"]);
             loader.check_local_zone(top, &["defaults"]);
@@ -159,6 +164,12 @@ impl Loader {
         for file in listing.files {
             let scope = Scope::JobFile(file.clone());
             self.read(&file, scope, &JOB_FILE, |loader, top, jobs| loader.add_jobs(top, jobs, &main.inherited));
+        }
+        if !self.has_notify_key && !self.notifies_all && !main.inherited.webhooks.valid.is_empty() {
+            // The jobs were validated without their webhooks, because a later file might have had the key.
+            let (is_root, purpose) = (self.is_root, self.purpose);
+            drop(self);
+            return Self { is_root, purpose, notifies_all: true, ..Self::new() }.load(path);
         }
         let all_files_parsed = self.files.iter().all(LoadedFile::parsed_cleanly);
         self.problems.extend(self.index.problems(all_files_parsed));
@@ -248,6 +259,7 @@ impl Loader {
 
     fn add_job(&mut self, job: &JobTable, inherited: &Inherited) {
         let keys = job.keys.with_defaults(&inherited.defaults);
+        self.has_notify_key |= !job.keys.notices.notify.is_absent();
         self.problems.extend(self.index.add(job, &keys));
         self.problems.extend(inherited.webhooks.misuses(&job.keys.notices));
         if self.purpose == Purpose::Run {

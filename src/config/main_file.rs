@@ -41,12 +41,14 @@ pub struct MainFile {
     pub http_warning: Option<Problem>,
     /// Whether `[http]` has `listen`, valid or not.
     pub listens: bool,
+    /// Whether `[daemon]` or `[defaults]` has `notify`, valid or not.
+    pub has_notify_key: bool,
     pub reloadable: ReloadableSettings,
 }
 
 impl MainFile {
-    /// See [`database_keys::read`] for `needs_url`.
-    pub fn read(top: &mut Section<'_>, needs_url: bool) -> Self {
+    /// See [`database_keys::read`] for `needs_url`. With `notifies_all`, `[defaults]` names every webhook.
+    pub fn read(top: &mut Section<'_>, needs_url: bool, notifies_all: bool) -> Self {
         let (database, database_keys) =
             top.section("database", &DATABASE, |section| database_keys::read(section, needs_url)).unzip();
         let read = |section: &mut Section<'_>| {
@@ -70,9 +72,17 @@ impl MainFile {
         // A mistake in a webhook must not keep the commands from opening the database.
         let webhooks = WebhookTables::read(top);
         let lock_keys = lock_keys.unwrap_or_default();
-        let defaults = top.section("defaults", &JOB, |section| read_defaults(section, &lock_keys)).unwrap_or_default();
+        let mut defaults =
+            top.section("defaults", &JOB, |section| read_defaults(section, &lock_keys)).unwrap_or_default();
         let misuses = webhooks.unknown_names(&alert_names).into_iter().chain(webhooks.misuses(&defaults.notices));
         misuses.for_each(|problem| top.push(problem));
+        let has_notify_key = !alert_names.is_absent() || !defaults.notices.notify.is_absent();
+        if let Some(all) = webhooks.all().filter(|_| notifies_all) {
+            defaults.notices.notify = Field::Set(all);
+        }
+        if alert_names.is_absent() {
+            alerts.notify = defaults.notices.webhook_names().into_iter().collect();
+        }
         let timing = defaults.timing.with_defaults(&lock_keys);
         let database = database_keys.unwrap_or_default();
         let http::HttpKeys { token_file, public_url, warning: http_warning, listens } = http_keys.unwrap_or_default();
@@ -88,7 +98,16 @@ impl MainFile {
         };
         let (zone, cache) = (zone.unwrap_or_default(), ScheduleCache::default());
         let inherited = Inherited { timing, defaults, zone, host, cache, webhooks, lock_slots };
-        Self { settings: settings.flatten(), inherited, database, token_file, http_warning, listens, reloadable }
+        Self {
+            settings: settings.flatten(),
+            inherited,
+            database,
+            token_file,
+            http_warning,
+            listens,
+            has_notify_key,
+            reloadable,
+        }
     }
 }
 

@@ -103,6 +103,13 @@ impl WebhookTables {
         })
     }
 
+    /// Returns a `notify` key that names every webhook, if there is one.
+    pub fn all(&self) -> Option<Located<Vec<Located<String>>>> {
+        let names = self.names.iter().flatten();
+        let value = Vec::from_iter(names.map(|(name, at)| Located { value: name.clone(), location: at.clone() }));
+        Some(Located { location: value.first()?.location.clone(), value })
+    }
+
     /// Reports the mistakes with which the alerts of a job, or of `[defaults]`, would reach no webhook.
     pub fn misuses(&self, keys: &RawNotifications) -> Vec<Problem> {
         let is_webhook = |name: &str| self.names.as_ref().is_some_and(|names| names.contains_key(name));
