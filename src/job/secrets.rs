@@ -1,16 +1,16 @@
 //! Selects the secrets among a job's variables, and masks them in its output.
 //!
-//! A secret is recognized as it is and percent-encoded, but not if it is quoted or otherwise transformed.
+//! A secret is recognized as it is, percent-encoded and as `set -x` quotes it, but not if it is otherwise transformed.
 
+mod forms;
 mod names;
 
 use std::collections::BTreeSet;
 use std::fmt;
-use std::sync::LazyLock;
+use std::path::Path;
 
 use aho_corasick::{AhoCorasick, Input, MatchKind};
-use percent_encoding::{AsciiSet, CONTROLS, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
-use regex::Regex;
+use percent_encoding::{AsciiSet, CONTROLS, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::{Deserialize, Serialize};
 
 pub(crate) use self::names::has_secret_name;
@@ -21,7 +21,7 @@ pub(crate) const MASK: &str = "********";
 /// Masking a shorter value, such as `true` or `5432`, would garble the output and thereby reveal it.
 const MIN_CHARS: usize = 6;
 
-/// A longer value does not appear in a URL.
+/// A longer value, such as a certificate, does not appear in a URL and has nothing that a shell would escape.
 const MAX_ENCODED_BYTES: usize = 4096;
 
 /// What URL encoders replace: all but the unreserved characters, as in a query; the same except for `/`, as in Python's
@@ -55,16 +55,32 @@ pub(crate) enum Masking {
 pub(crate) fn secrets_in(masking: Option<&Masking>, name: &str, value: &str) -> Vec<String> {
     let is_listed = match masking {
         Some(Masking::Off) => return Vec::new(),
-        Some(Masking::Also(names)) => names.contains(name),
+        Some(Masking::Also(names)) => names.iter().any(|listed| is_named(name, listed)),
         None => false,
     };
-    let mut found: Vec<_> = passwords_in(value).collect();
+    let mut found = forms::secrets_in(value);
     let identifies_run = name.starts_with("CRONLATCH_") && !name.starts_with("CRONLATCH_PARAM_");
     if is_listed || !identifies_run && has_secret_name(name) && !is_location(name, value) {
         found.extend(value.lines().chain([value]).map(|text| text.trim().to_owned()));
     }
     found.retain(|text| text.chars().count() >= MIN_CHARS);
     found
+}
+
+/// Whether an entry of `mask` means this variable. Case does not matter, and a parameter can be listed by its own name.
+pub(crate) fn is_named(variable: &str, listed: &str) -> bool {
+    let is_listed = |name: &str| name.eq_ignore_ascii_case(listed);
+    is_listed(variable) || variable.strip_prefix("CRONLATCH_PARAM_").is_some_and(is_listed)
+}
+
+/// Returns how bash's `set -x` prints `text` between `'` and `'`, and between `$'` and `'` in the C locale.
+fn shell_quoted(text: &str) -> [String; 2] {
+    let escaped = text.bytes().map(|byte| match byte {
+        b'\t' | b'\r' | b'\'' | b'\\' => byte.escape_ascii().to_string(),
+        b' '..=b'~' => char::from(byte).to_string(),
+        _ => format!("\\{byte:03o}"),
+    });
+    [text.replace('\'', r"'\''"), escaped.collect()]
 }
 
 /// Returns the ways to write `text` in a URL, which the errors of HTTP clients quote.
@@ -82,19 +98,14 @@ fn is_location(name: &str, value: &str) -> bool {
     name.ends_with("_HOST") || names_a_path && value.starts_with('/')
 }
 
-/// Matches a password in a URL, a token in place of its user, and a quoted or plain password in a connection string.
-const PASSWORD_PATTERN: &str = r#"(?x)
-      ://[^/:\s]*:([^/\s]+)@
-    | ://([^/:@\s]{20,})@
-    | (?i-u:password|pwd)\s*=\s*(?:'([^']+)'|"([^"]+)"|([^&;\s]+))"#;
-
-/// Returns the passwords in the URLs and connection strings in `value`, as they are written and decoded.
-fn passwords_in(value: &str) -> impl Iterator<Item = String> {
-    static PASSWORD: LazyLock<Regex> = LazyLock::new(|| Regex::new(PASSWORD_PATTERN).expect("a valid pattern"));
-    // Most values have neither character, and then the pattern need not be compiled.
-    let found = value.contains(['@', '=']).then(|| PASSWORD.captures_iter(value)).into_iter().flatten();
-    let written = found.filter_map(|found| found.iter().skip(1).flatten().next()).map(|password| password.as_str());
-    written.flat_map(|password| [password.to_owned(), percent_decode_str(password).decode_utf8_lossy().into_owned()])
+/// Returns the name of a program for messages and records. Unless the file exists, the name may be a whole command line
+/// with its password, so only its first word is shown.
+pub(crate) fn shown_program(program: &Path) -> String {
+    let name = program.to_string_lossy();
+    match name.split_once(|c: char| c.is_whitespace() || c == '=').filter(|_| !program.exists()) {
+        Some((first, _)) => format!("{first} ..."),
+        None => name.into_owned(),
+    }
 }
 
 /// The texts to mask. The `Debug` output omits them.
@@ -133,7 +144,7 @@ impl Secrets {
         for (name, value) in variables {
             for text in secrets_in(masking, name, value) {
                 if value.len() <= MAX_ENCODED_BYTES {
-                    found.extend(percent_encoded(&text));
+                    found.extend(percent_encoded(&text).chain(shell_quoted(&text)));
                 }
                 found.insert(text);
             }
@@ -247,6 +258,24 @@ mod tests {
         let also = secrets(Some(&Masking::Also(["DATA_DIR".to_owned()].into())), &variables);
         assert!(also.texts.contains("/srv/data") && also.texts.contains("hunter2!"));
         assert!(!format!("{also:?}").contains("hunter"));
+    }
+
+    #[test]
+    fn masks_what_bash_traces() {
+        for value in ["it's a secret", "p\u{e4}ssw\u{f6}rd's", "tab\tand\\slash"] {
+            let mut bash = std::process::Command::new("/bin/bash");
+            let traced = bash.args(["-xc", ": \"-p$DB_PW\""]).env_clear().env("DB_PW", value).output().unwrap().stderr;
+            let shown = masked(&secrets(None, &[("DB_PW", value)]), &[str::from_utf8(&traced).unwrap()]);
+            assert!(shown.ends_with("'-p********'\n"), "{shown}");
+        }
+    }
+
+    #[test]
+    fn an_entry_of_mask_matches_in_any_case_and_names_a_parameter() {
+        let listed = Masking::Also(["account".to_owned()].into());
+        for name in ["ACCOUNT", "CRONLATCH_PARAM_ACCOUNT"] {
+            assert_eq!(secrets_in(Some(&listed), name, "12345678")[0], "12345678");
+        }
     }
 
     #[test]

@@ -14,6 +14,7 @@ use crate::cli::foreground::{Caller, ForegroundCommand, LockRequest, Payload, Wa
 use crate::cli::process::own_executable;
 use crate::clock::human;
 use crate::config;
+use crate::job::secrets::shown_program;
 use crate::job::{Job, OnLeaseLost};
 use crate::lock::{EXCLUSIVE, LeaseTiming, Resource, Ttl};
 
@@ -79,7 +80,8 @@ impl Lock {
         let settings = require_settings(&loaded)?;
         let timing = derive_timing(settings.lock, self.ttl, self.kill_grace)?;
         let printable = |c: char| if c.is_control() { '?' } else { c };
-        let program = self.command[0].to_string_lossy().chars().map(printable).take(MAX_COMMAND_LENGTH).collect();
+        let program =
+            shown_program(Path::new(&self.command[0])).chars().map(printable).take(MAX_COMMAND_LENGTH).collect();
         let wait = self.wait.unwrap_or(Wait::Within(Duration::ZERO));
         if let Some(lock) = config::lock_of_slot(&loaded.reloadable.lock_slots, &resource) {
             return Err(Failure::usage(format!(

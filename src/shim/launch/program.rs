@@ -11,6 +11,7 @@ use rustix::io::{FdFlags, fcntl_setfd};
 
 use super::{SetupError, setup_error};
 use crate::env_file::exec_limits::Excess;
+use crate::job::secrets::shown_program;
 use crate::shim::sys;
 
 /// Runs scripts that have no `#!` line.
@@ -28,13 +29,15 @@ pub(super) fn execute(argv: &[CString], env: &[CString], inherited: Option<Borro
     if let Some(Err(error)) = inherited.map(|descriptor| fcntl_setfd(descriptor, FdFlags::empty())) {
         return SetupError { action: "pass on a descriptor".to_owned(), source: error.into() };
     }
-    let shown = Path::new(OsStr::from_bytes(name.as_bytes()));
+    let path = Path::new(OsStr::from_bytes(name.as_bytes()));
+    let shown = shown_program(path);
     let is_path = name.as_bytes().contains(&b'/');
     let error = if is_path { try_execute(name, argv, env) } else { search(argv, env) };
     let hint = match error {
         Errno::E2BIG => format!(" ({})", explain_size(argv, env)),
+        Errno::ENOENT if shown != path.to_string_lossy() => " (each argument must be a separate item)".to_owned(),
         _ if !is_path => format!(" (searched PATH={:?})", search_path(env)),
-        Errno::ENOENT if shown.exists() => " (the file exists, but its interpreter does not)".to_owned(),
+        Errno::ENOENT if path.exists() => " (the file exists, but its interpreter does not)".to_owned(),
         _ => String::new(),
     };
     SetupError { action: format!("execute {shown:?}{hint}"), source: error.into() }
