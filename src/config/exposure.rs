@@ -54,7 +54,7 @@ pub(crate) fn exposed_directories(main: &Path) -> Vec<ExposedDirectory> {
     let (mut search, root, jobs) = (Search::default(), Path::new("/"), main.with_file_name(JOBS_DIR));
     search.resolve(root, &main, &mut 0);
     if let Some(resolved) = search.resolve(root, &jobs, &mut 0) {
-        for name in list_job_files(&jobs, false).0.iter().filter_map(|file| file.file_name()) {
+        for name in list_job_files(&jobs, false).files.iter().filter_map(|file| file.file_name()) {
             search.resolve(&resolved, Path::new(name), &mut 0);
         }
     }

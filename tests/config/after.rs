@@ -208,14 +208,19 @@ fn thousands_of_unknown_names_are_reported_quickly() {
     assert_eq!(load_valid(&unscheduled_job("schedule = \"@daily\"")).jobs.len(), 1);
 }
 
-/// Returns what `check` says about the joins in a configuration.
-fn join_warnings(definitions: &[(&str, &str)]) -> Vec<String> {
-    let all = warnings(&format!("{VALID_CONFIG}{}", jobs(definitions)));
-    all.into_iter().filter(|line| line.contains("same scheduled time")).collect()
+fn join_problems(definitions: &[(&str, &str)]) -> Vec<String> {
+    problems_of(&format!("{VALID_CONFIG}{}", jobs(definitions)))
 }
 
 #[test]
-fn check_warns_about_a_join_only_if_its_upstreams_share_no_scheduled_time() {
+fn a_join_whose_last_common_time_has_passed_stays_valid() {
+    let (x, y) = ("schedule = '@daily'\nactive_until = 2090-01-01", "schedule = ['0 0 0 2 1 * 2026', '0 1 * * *']");
+    let found = warnings(&format!("{VALID_CONFIG}{}", jobs(&[("x", x), ("y", y), ("join", "after = ['x', 'y']")])));
+    assert!(found.concat().contains("x and y never share a scheduled time"), "{found:?}");
+}
+
+#[test]
+fn a_join_is_refused_only_if_its_upstreams_share_no_scheduled_time() {
     const NEVER: Option<&str> = Some("x and y never share a scheduled time.");
     let cron = |expression: &str, zone: &str| format!("schedule = {expression:?}\ntimezone = {zone:?}");
     let (utc, berlin) = (|text| cron(text, "UTC"), |text| cron(text, "Europe/Berlin"));
@@ -250,7 +255,7 @@ fn check_warns_about_a_join_only_if_its_upstreams_share_no_scheduled_time() {
         (format!("{}\nenabled = false", utc("0 1 * * *")), utc("0 2 * * *"), None),
     ];
     for (x, y, expected) in cases {
-        let found = join_warnings(&[("x", &x), ("y", &y), ("join", "after = [\"x\", \"y\"]")]);
+        let found = join_problems(&[("x", &x), ("y", &y), ("join", "after = [\"x\", \"y\"]")]);
         assert_eq!(found.len(), usize::from(expected.is_some()), "{x} and {y}: {found:?}");
         assert!(found.concat().contains(expected.unwrap_or_default()), "{x} and {y}: {found:?}");
     }
@@ -258,10 +263,10 @@ fn check_warns_about_a_join_only_if_its_upstreams_share_no_scheduled_time() {
 
 #[test]
 fn a_join_is_checked_against_the_schedules_at_the_start_of_its_chains() {
-    let diamond = [("x", ""), ("left", "after = \"x\""), ("join", "after = [\"left\", \"x\"]")];
-    assert_eq!(join_warnings(&diamond), [""; 0]);
+    let diamond = [("x", "schedule = []"), ("left", "after = \"x\""), ("join", "after = [\"left\", \"x\"]")];
+    assert_eq!(join_problems(&diamond), [""; 0]);
     // Any two of these schedules share a time, but not all three.
-    let found = join_warnings(&[
+    let found = join_problems(&[
         ("join", "after = [\"xy\", \"z\"]"),
         ("x", "schedule = \"0 4,5 * * *\""),
         ("y", "schedule = \"0 5,6 * * *\""),

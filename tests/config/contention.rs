@@ -104,7 +104,6 @@ fn a_counted_lock_needs_more_jobs_than_slots_at_one_time() {
 #[test]
 fn an_unused_lock_table_is_reported_only_if_it_resembles_a_used_lock() {
     assert_warns("[locks.dbs]\nslots = 2\n", &[DAILY], ":8:8: locks.dbs: No job uses this lock");
-    assert_warns("[locks.DB]\nslots = 2\n", &[DAILY], "Did you mean \"db\"?");
     assert_eq!(check("[locks.deploy]\nslots = 2\n", &[DAILY]), [""; 0]);
     assert_eq!(check("[locks.db]\nslots = 2\n[locks.db2]\nslots = 2\n", &[DAILY]), [""; 0]);
 }

@@ -11,12 +11,10 @@ fn slots_are_part_of_the_jobs_that_use_the_lock() {
 }
 
 #[test]
-fn jobs_that_name_one_lock_but_differ_in_run_on_get_a_warning() {
+fn jobs_that_name_one_lock_but_differ_in_run_on_are_refused() {
     let check = |first: &str, second: &str| {
         let other = "[jobs.b]\nschedule = '0 4 * * *'\ncommand = ['/bin/true']";
-        let mut lines = warnings(&job(&format!("{first}\n{other}\n{second}")));
-        lines.retain(|line| line.contains("do not exclude each other"));
-        lines
+        problems_of(&job(&format!("{first}\n{other}\n{second}")))
     };
     let (one, every) = ("lock = 'db'", "lock = 'db'\nrun_on = 'every'");
     let lines = check(one, every);
@@ -31,6 +29,23 @@ fn jobs_that_name_one_lock_but_differ_in_run_on_get_a_warning() {
     ] {
         assert_eq!(check(first, second), [""; 0]);
     }
+}
+
+#[test]
+fn lock_names_that_differ_only_in_case_or_spaces_are_refused() {
+    let other = "[jobs.b]\nschedule = []\ncommand = ['true']";
+    for keys in [
+        format!("lock = 'db'\n{other}\nlock = 'DB'"),
+        format!("lock = 'db'\n{other}\nlock = 'db '"),
+        format!("lock = '\u{c4}'\n{other}\nlock = '\u{e4}'"),
+        format!("lock = 'job:B'\n{other}"),
+        "lock = 'db'\n[locks.DB]\nslots = 2".to_owned(),
+        "[locks.db]\nslots = 2\n[locks.DB]\nslots = 2".to_owned(),
+    ] {
+        let found = problems_of(&job(&keys));
+        assert!(matches!(&found[..], [one] if one.contains("only in case or spaces")), "{keys}: {found:?}");
+    }
+    load_valid(&job(&format!("{other}\nlock = 'job:a'\n{}", other.replace("jobs.b", "jobs.A"))));
 }
 
 #[test]

@@ -1,22 +1,18 @@
-//! Valid files whose jobs would look healthy or protected although they are not.
+//! Mistakes with which jobs would look healthy or protected although they are not.
 
-use std::process::Command;
+use super::fixtures::{HEAD, folder, job, load_valid, problems_of, unscheduled_job, warnings};
 
-use super::fixtures::{HEAD, folder, job, problems_of, warnings};
-
-fn shell_warnings(script: &str) -> String {
-    warnings(&format!("{HEAD}[jobs.a]\nschedule = []\nshell = {script:?}\n")).join("\n")
+#[track_caller]
+fn assert_refused(main: &str, text: &str) {
+    let found = problems_of(main);
+    assert!(matches!(&found[..], [one] if one.contains(text) && !one.contains("hunter2")), "{found:?}");
 }
 
 #[test]
 fn a_key_below_the_env_header_is_told_to_move() {
     for table in ["jobs.a.env", "defaults.env"] {
         for line in ["lock = 'db'", "timeout = '1h'", "on_failure = 'page $CRONLATCH_JOB hunter2'"] {
-            let found = warnings(&job(&format!("[{table}]\nTIMEOUT = '5'\n{line}")));
-            assert!(
-                matches!(&found[..], [one] if one.contains("Move the line above") && !one.contains("hunter2")),
-                "{found:?}"
-            );
+            assert_refused(&job(&format!("[{table}]\nTIMEOUT = '5'\n{line}")), "Move the line above");
         }
         for line in ["retries = 3", "on_failure = ['page']", "enabled = false"] {
             let found = problems_of(&job(&format!("[{table}]\n{line}"))).join("\n");
@@ -26,32 +22,53 @@ fn a_key_below_the_env_header_is_told_to_move() {
     assert_eq!(warnings(&job("env = { timeout = '5' }")), [""; 0]);
 }
 
-/// The shell is the judge. `expr 0` fails.
 #[test]
-fn a_script_is_reported_exactly_if_it_loses_a_failure_by_accident() {
-    let directory = tempfile::tempdir().unwrap();
-    for script in [
-        "expr 0 | gzip > app.gz",
-        "expr 0 > app\ngzip -f app\n",
-        "# It's the dump.\nexpr 0 \\\n  | gzip > app.gz\n",
-        "set -e\nexpr 0 | gzip > app.gz",
-        "set -e\nexpr 0 > app && gzip -f app\nexpr 1",
-        "expr 0 <<END\nit's\nEND\nexpr 1 || exit 1",
-        "expr 0 > app && gzip < app > app.gz",
-        "expr 0 > app &&\n  gzip -f app\n",
-        "set -e\nexpr 0 > app\ngzip -f app\n",
-        "/bin/bash -eo pipefail -c 'expr 0 | gzip > app.gz; expr 1'",
-        "rm missing || true\nexpr \\\n  0 <<END\na | b\nc\nEND\n# done\n",
-        "case a in a|b) expr 0;; *) expr 1;; esac",
-        "dump() { expr 0; }\ndump",
-        "dump() { expr 0 | cat; }\ndump",
-    ] {
-        let output = Command::new("/bin/sh").args(["-c", script]).current_dir(&directory).output().unwrap();
-        let found = shell_warnings(script);
-        assert_eq!(found.contains("If `expr` fails"), output.status.success(), "{script}: {found}");
-        assert!(output.status.success() || found.is_empty(), "{script}: {found}");
+fn a_job_that_would_never_run_is_refused() {
+    assert_refused(&unscheduled_job(""), "`schedule = []` for a job that runs only on request");
+    load_valid(&unscheduled_job("[defaults]\nschedule = '@daily'"));
+    for keys in ["schedule = '@yearly'\nactive_until = 2100-03-01", "at = 2090-01-01"] {
+        assert_refused(&unscheduled_job(&format!("{keys}\nactive_from = 2100-02-01")), "so it never runs");
     }
-    assert!(shell_warnings("set -euo pipefail\nexpr 0 | cat").contains("`pipefail` needs bash"));
+}
+
+#[test]
+fn weekday_numbers_beside_a_question_mark_are_refused_with_both_readings() {
+    let scheduled = |expression: &str| unscheduled_job(&format!("schedule = {expression:?}"));
+    for (expression, numbers, here, quartz) in [
+        ("0 0 9 ? * 2-6", "2-6", "TUE-SAT", "MON-FRI"),
+        ("0 9 ? * 1,7", "1,7", "SUN,MON", "SAT,SUN"),
+        ("0 15 10 ? * 6#3 2030", "6#3", "SAT#3", "FRI#3"),
+        ("0 15 10 ? * 6L", "6L", "SATL", "FRIL"),
+    ] {
+        let remedy = format!("Use `{quartz}` for their meaning, or `{here}` for that of cron.");
+        assert_refused(&scheduled(expression), &remedy);
+        assert_refused(&job(&format!("blackouts = [{{ schedule = {expression:?}, lasts = '1h' }}]")), &remedy);
+        load_valid(&scheduled(&expression.replace(numbers, quartz)));
+    }
+    // Quartz has no day 0, and agrees on the other fields.
+    for days in ["? * 0-4", "? * 1-7", "? * *", "? * MON#2", "? * Monday-Friday", "* * 2-6", "2-6 * ?"] {
+        load_valid(&scheduled(&format!("0 0 9 {days}")));
+    }
+}
+
+#[test]
+fn a_value_that_no_program_can_be_given_is_refused() {
+    let long = "hunter2 ".repeat(1 << 20);
+    for key in ["shell = '{}'", "command = ['sh', '-c', '{}']", "shell = 'true'\nenv.A = '{}'"] {
+        let main = |text: &str| format!("{HEAD}[jobs.a]\nschedule = []\n{}", key.replace("{}", text));
+        assert_refused(&main(&long), "at most 131008 can be passed");
+        load_valid(&main(&long[..131_008]));
+    }
+}
+
+#[test]
+fn a_destination_in_place_of_an_alert_command_is_refused() {
+    assert_refused(&job("on_failure = 'ops@example.org'"), "notify-by-mail");
+    assert_refused(&job("on_failure = ['https://chat.example/hunter2']"), "This is a URL");
+    for table in ["", "[defaults]"] {
+        let main = job(&format!("{table}\non_recovery = ['ops']\n[notify.ops]\nurl = 'https://h'"));
+        assert_refused(&main, "`ops` is the name of a webhook");
+    }
 }
 
 #[test]
@@ -62,8 +79,8 @@ fn an_entry_of_mask_must_name_a_variable() {
         let found = |mask: &str| warnings(&job(&format!("{source}\n{mask}"))).join("\n");
         assert_eq!(found("mask = ['SLACK_URL']"), "");
         assert_eq!(found("[defaults]\nmask = ['OF_ANOTHER_JOB']"), "");
-        assert!(found("mask = ['slack_url']").contains("Write \"SLACK_URL\""));
-        assert!(found("[defaults]\nmask = ['slack_url']").contains("Write \"SLACK_URL\""));
+        assert!(found("mask = ['slack_url']").is_empty());
+        assert!(found("[defaults]\nmask = ['slack_url']").is_empty());
         let unknown = found("mask = ['hunter2']");
         assert!(unknown.contains("masks nothing") && !unknown.contains("hunter2"), "{unknown}");
     }

@@ -6,12 +6,7 @@ use crate::config::fixtures::{HEAD, folder, unscheduled_job, warnings};
 
 #[test]
 fn schedule_warnings_include_location_and_fix() {
-    let cases: [(&str, &[&str]); 14] = [
-        (
-            "",
-            &["3:7: jobs.a: The job has no `schedule`, `every`, `at` or `after`, so it runs only when triggered \
-                 manually. Set `schedule = []` if this is intended."],
-        ),
+    let cases: [(&str, &[&str]); 11] = [
         ("schedule = []", &[]),
         (
             "at = \"2020-01-01\"",
@@ -33,18 +28,6 @@ fn schedule_warnings_include_location_and_fix() {
             "every = \"1m\"\nactive_until = \"2020-01-01\"",
             &[
                 r#"6:1: jobs.a.active_until = "2020-01-01": The job has no future scheduled times, so it no longer runs automatically. Use a later date, or remove the job."#,
-            ],
-        ),
-        (
-            "schedule = \"@yearly\"\nactive_from = \"2100-02-01\"\nactive_until = \"2100-03-01\"",
-            &[
-                r#"7:1: jobs.a.active_until = "2100-03-01": The job has no scheduled time between `active_from` and `active_until`, so it never runs automatically. Widen the range, or remove these keys."#,
-            ],
-        ),
-        (
-            "at = \"2090-01-01\"\nactive_from = \"2100-02-01\"",
-            &[
-                r#"6:1: jobs.a.active_from = "2100-02-01": The job has no scheduled time between `active_from` and `active_until`, so it never runs automatically. Widen the range, or remove these keys."#,
             ],
         ),
         (

@@ -34,7 +34,9 @@ fn notify_is_inherited_can_be_cleared_and_ignores_order() {
     assert_ne!(digest(defaults), digest("notify = [\"dev\"]"));
     assert_eq!(digest("notify = [\"ops\", \"dev\", \"ops\"]"), digest("notify = [\"dev\", \"ops\"]"));
     let cleared = loaded(&format!("notify = []\n{defaults}"));
-    assert_eq!((cleared.schedule_digest(), &cleared.jobs[0].notices), (digest(""), &None));
+    assert_eq!((cleared.schedule_digest(), &cleared.jobs[0].notices), (digest("notify = []"), &None));
+    assert_eq!(digest("failures_before_notice = 2"), digest("failures_before_notice = 2\nnotify = ['ops', 'dev']"));
+    assert_eq!(digest("[daemon]\nnotify = ['ops']"), digest("notify = []"));
     let counted = loaded(&format!("failures_before_notice = 3\n{defaults}"));
     assert_eq!(counted.jobs[0].notices.as_ref().unwrap().failures_before_notice, 3);
 }
@@ -168,7 +170,8 @@ fn only_check_reads_the_url_and_headers_files() {
 
 #[test]
 fn check_warns_about_unused_webhooks_and_variables() {
-    assert_one(&warnings(&job(OPS)), "6:9: notify.ops:", "No job uses this webhook.");
+    assert_eq!(warnings(&job(OPS)), [""; 0]);
+    assert_one(&warnings(&job(&format!("notify = []\n{OPS}"))), "7:9: notify.ops:", "No job uses this webhook.");
     for keys in ["notify = ['ops']\nenabled = false", "notify = []\n[defaults]\nnotify = ['ops']"] {
         assert_eq!(warnings(&job(&format!("{keys}\n{OPS}"))), [""; 0]);
     }

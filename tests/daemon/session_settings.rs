@@ -83,7 +83,7 @@ fn a_host_without_the_grant_on_the_sequence_fails_alone() {
     fleet.configure("b", &schedule.url(database.url().replace("postgres@", "newcomer@")).on("b"));
     fleet.launch("b");
     let names_grant = |event: &serde_json::Value| event.to_string().contains("GRANT USAGE ON SEQUENCE fencing_tokens");
-    fleet["b"].wait_for_event("database.lost", names_grant);
+    fleet["b"].wait_for_event("database.not_reached", names_grant);
     let refused_at = chrono::Utc::now();
     database.wait_for_run("tick", "still succeeds", |run| run.scheduled_at > refused_at && run.state == "succeeded");
     assert!(database.rows("restores").is_empty());

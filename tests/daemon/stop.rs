@@ -223,3 +223,43 @@ fn between_two_ticks() {
     let is_mid_second = || (400..600).contains(&(Utc::now().nanosecond() / 1_000_000));
     eventually("the middle of a second", WAIT_TIMEOUT, is_mid_second);
 }
+
+#[test]
+fn quit_stops_the_daemon_as_term_does() {
+    let mut fleet = Fleet::new();
+    let database = Database::sqlite_in(fleet.folder());
+    let script = first_run_holds(&fleet, "job");
+    let schedule = Schedule::new(&fleet, &database).drain(WAIT_TIMEOUT).job("job", EVERY_SECOND, &script, &[]);
+    fleet.start(&["a"], |host| schedule.on(host));
+    let running = wait_for_beat(&fleet, "job");
+    fleet["a"].signal(Signal::QUIT);
+    fleet["a"].wait_for_event("daemon.stopping", |event| event.to_string().contains("SIGQUIT"));
+    finish_first_runs(&fleet);
+    assert!(fleet["a"].wait_exit(WAIT_TIMEOUT).success());
+    assert_eq!(run_of(&database, &running).state, "succeeded");
+}
+
+#[test]
+#[ignore = "needs PostgreSQL"]
+fn a_success_in_an_outage_is_recorded_after_a_restart() {
+    let mut cluster = Cluster::start();
+    let mut fleet = Fleet::new();
+    let database = Database::postgres_in(&cluster);
+    let schedule = Schedule::new(&fleet, &database)
+        .timing(60_000, 1_000, 500)
+        .job("job", NEVER, &first_run_holds(&fleet, "job"), &["on_crash = 'rerun'"])
+        .bare("next", "true", &["after = ['job']"]);
+    fleet.start(&["a"], |host| schedule.on(host));
+    fleet.trigger("a", "job");
+    let running = wait_for_beat(&fleet, "job");
+    cluster.stop(Shutdown::Fast);
+    fleet["a"].wait_for_event("database.lost", |_| true);
+    finish_first_runs(&fleet);
+    eventually("the job has ended", WAIT_TIMEOUT, || !is_alive(running.pid));
+    fleet["a"].signal(Signal::TERM);
+    assert!(fleet["a"].wait_exit(WAIT_TIMEOUT).success());
+    cluster.start_again();
+    fleet.launch("a");
+    database.wait_for_run("next", "succeeds", |run| run.state == "succeeded");
+    assert_eq!(Vec::from_iter(database.runs_of("job").into_iter().map(|run| run.state)), ["succeeded"]);
+}

@@ -93,3 +93,24 @@ fn an_invalid_label_is_refused_and_nothing_is_written() {
     assert!(stage.database.lock("db").is_none());
     assert_eq!(acquire_as(&stage, "db", "me", "é".repeat(255)).json()["acquired"], true);
 }
+
+#[test]
+fn a_name_that_would_not_exclude_its_jobs_is_refused() {
+    let fleet = Fleet::new();
+    let database = Database::sqlite_in(fleet.folder());
+    let stage = Fixture::with(fleet, database, |jobs| {
+        jobs.job("report", NEVER, "true", &["lock = 'db'"]).job(
+            "tidy",
+            NEVER,
+            "true",
+            &["lock = 'disk'", "run_on = 'every'"],
+        )
+    });
+    let lock = |name| run_cli(&stage.fleet.config_path("web-1"), &["lock", name, "--", "true"]);
+    for (name, text) in [("DB", "spells this lock"), ("disk", "separately on each host")] {
+        assert!(acquire_as(&stage, name, "owner", "client").problem(422).contains(text));
+        let answer = lock(name);
+        assert!(answer.code == 64 && answer.stderr.contains(text), "{answer:?}");
+    }
+    assert_eq!([lock("db").code, lock("disk@web-1").code], [0, 0]);
+}

@@ -84,7 +84,7 @@ fn the_samples_get_specific_advice() {
 }
 
 #[test]
-fn check_names_the_job_files_that_are_not_read() {
+fn files_with_jobs_that_are_not_read_are_problems() {
     let text = fs::read_to_string(sample("no-extension/jobs.d/backup")).unwrap();
     let folder = folder(&[("cronlatch.toml", &job("user = \"@daemon\"")), ("jobs.d/cron", "0 3 * * * root true\n")]);
     let unread = ["a.TOML", "b.toml.txt", "backup", "c.conf", "team/d/e.toml"];
@@ -108,8 +108,14 @@ fn check_names_the_job_files_that_are_not_read() {
     write(folder.path(), "jobs.d/helper", b"#!/bin/sh\ntrue\n");
     write(folder.path(), "jobs.d/LICENSE", b"MIT\n");
     symlink(".", folder.path().join("jobs.d/scripts/loop")).unwrap();
+    write(folder.path(), "jobs.d/notes", b"Ask before you edit these files.\n");
+    write(folder.path(), "jobs.d/tool/pyproject.toml", b"[project]\n");
+    let main = folder.path().join("cronlatch.toml");
+    assert_messages(&config::check(&main).warnings, &[("jobs.d/notes:", "not read"), ("jobs.d/tool:", "not read")]);
+    let loaded = config::load(&main);
+    assert!(loaded.is_usable());
     assert_messages(
-        &config::check(&folder.path().join("cronlatch.toml")).warnings,
+        &loaded.problems,
         &[
             ("a.TOML:", "`a.toml`"),
             ("b.toml.txt:", "`b.toml`"),

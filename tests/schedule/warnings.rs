@@ -246,29 +246,6 @@ fn a_suggested_interval_keeps_the_other_fields() {
     }
 }
 
-#[test]
-fn weekday_numbers_next_to_a_question_mark_warn_with_both_readings() {
-    for (expression, numbers, here, quartz) in [
-        ("0 0 9 ? * 2-6", "2-6", "TUE-SAT", "MON-FRI"),
-        ("0 9 ? * 1,7", "1,7", "SUN,MON", "SAT,SUN"),
-        ("0 15 10 ? * 6#3 2030", "6#3", "SAT#3", "FRI#3"),
-        ("0 15 10 ? * 6L", "6L", "SATL", "FRIL"),
-    ] {
-        let expected = format!(
-            "The day of week `{numbers}` counts from 0 for Sunday, but Quartz and AWS, which also use `?`, count from \
-             1. Use `{quartz}` for their meaning, or `{here}` to keep the current days."
-        );
-        check(&[(expression, &[&expected]), (&expression.replace(numbers, quartz), &[])]);
-        let times = |text: &str| firings(&utc(text), instant(FROM)).take(10).collect::<Vec<_>>();
-        assert_eq!(times(expression), times(&expression.replace(numbers, here)));
-    }
-    // Quartz has no day 0, and agrees on the other fields.
-    for weekday in ["0-4", "1-7", "*", "MON#2", "Monday-Friday"] {
-        check(&[(&format!("0 0 9 ? * {weekday}"), &[])]);
-    }
-    check(&[("0 0 9 * * 2-6", &[]), ("0 0 9 2-6 * ?", &[])]);
-}
-
 fn in_berlin(expression: &str, gap: Option<GapRule>, fold: Option<FoldRule>) -> Vec<String> {
     let options = ParseOptions { gap, fold, ..ParseOptions::in_zone(Tz::Europe__Berlin) };
     warning_texts(&Schedule::parse_with([expression], &options).expect(expression))

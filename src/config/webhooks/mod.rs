@@ -283,6 +283,23 @@ mod tests {
     }
 
     #[test]
+    fn cluster_alerts_follow_the_defaults_and_without_any_key_go_everywhere() {
+        let notified = |main: &str, job: &str| {
+            let directory = tempfile::tempdir().unwrap();
+            let path = directory.path().join("cronlatch.toml");
+            std::fs::write(&path, format!("{main}\n[notify]\na.url = 'https://h'\nb.url = 'https://h'")).unwrap();
+            std::fs::create_dir(path.with_file_name("jobs.d")).unwrap();
+            let job = format!("[jobs.x]\nschedule = []\nshell = 'true'\n{job}");
+            std::fs::write(path.with_file_name("jobs.d/x.toml"), job).unwrap();
+            String::from_iter(crate::config::load(&path).reloadable.alerts.notify)
+        };
+        assert_eq!(notified("", ""), "ab");
+        assert_eq!(notified("", "notify = 'a'"), "");
+        assert_eq!(notified("defaults.notify = 'b'", "notify = 'a'"), "b");
+        assert_eq!(notified("defaults.notify = 'b'\ndaemon.notify = []", ""), "");
+    }
+
+    #[test]
     fn failure_selects_every_problem_and_success_is_not_a_default() {
         let wanted = |keys: &str| {
             let webhook = webhook(&format!("url = 'https://h/a'\n{keys}"));

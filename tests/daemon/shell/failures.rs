@@ -69,3 +69,14 @@ fn a_host_without_bash_refuses_the_key() {
         assert!(output.status.code() == Some(78) && printed.contains("`shell` needs /bin/bash"), "{printed}");
     }
 }
+
+#[test]
+fn a_command_line_in_place_of_a_program_is_not_repeated_in_the_error() {
+    let mut fleet = Fleet::new();
+    let database = Database::sqlite_in(fleet.folder());
+    let schedule = Schedule::new(&fleet, &database).table("job", NEVER, &["command = ['mysqldump -phunter2 app']"]);
+    fleet.start(&["a"], |host| schedule.on(host));
+    fleet.trigger("a", "job");
+    let row = format!("{:?}", database.wait_for_run("job", "has ended", Run::is_final).row);
+    assert!(row.contains("mysqldump ...") && !row.contains("hunter2"), "{row}");
+}
