@@ -110,11 +110,9 @@ fn a_valid_value_with_another_meaning_than_in_other_tools_causes_one_warning() {
     let with_webhook =
         |keys: &str| job(&format!("notify = 'mail'\n{keys}\n[notify.mail]\nurl = 'https://example.org'"));
     for (keys, expected) in [
-        ("on_failure = 'mail'", "Replace this key with `notify = [\"mail\"]`."),
-        ("on_recovery = ['mail']", "`mail` is the name of a webhook"),
         ("limits.memory = '1G'", "`limits.memory_max`"),
         ("on_stop = 'source /etc/profile; tidy'", "`source` needs bash"),
-        ("[jobs.b]\nschedule = []\nshell = 'dump &> /var/log/dump'", "in the background"),
+        ("on_failure = 'dump &> /var/log/dump'", "in the background"),
     ] {
         assert_one(&warnings(&with_webhook(keys)), expected);
     }

@@ -72,7 +72,6 @@ fn the_samples_get_specific_advice() {
             ("jobs.tilde", "`~` is not expanded"),
             ("jobs.redirect", "`shell = "),
             ("jobs.percent", "Write `%`"),
-            ("jobs.mail", "notify-by-mail"),
             ("jobs.hosts", r#"["web-1", "web-2"]"#),
         ],
     );

@@ -6,7 +6,7 @@ use chrono_tz::Tz;
 use cronlatch::job::JobName;
 use cronlatch::job::schedule::{Blackout, FoldRule, GapRule, ParseOptions, Schedule};
 
-use super::{firings, instant, utc};
+use super::{instant, utc};
 
 const FROM: &str = "2027-01-01T00:00:00Z";
 

@@ -144,12 +144,6 @@ impl<'a> Section<'a> {
         first.and_then(|value| keys.try_fold(value, |value, key| value.get(key)))
     }
 
-    /// Returns the keys of the subtable `table`, whether or not they are valid.
-    pub fn names_in(&self, table: &'static str) -> impl Iterator<Item = String> {
-        let table = self.value(table).and_then(|value| value.inner.as_table());
-        table.into_iter().flat_map(|table| table.keys()).map(|key| key.get_ref().to_string())
-    }
-
     /// Parses each job in the `jobs` entry that was removed from this table, in name order. There may be thousands, so
     /// each is freed before the next is parsed.
     pub fn each_section(

@@ -30,7 +30,7 @@ enum AfterAttempt {
     /// The next attempt starts on this host after the delay.
     Retry(TypedAssignment, Duration, Box<RunContext>),
     /// The output file may still have to be completed.
-    Over(SupervisionOutcome, Option<FileWriter>),
+    Over(SupervisionOutcome, Box<Option<FileWriter>>),
 }
 
 impl Runner {
@@ -215,7 +215,7 @@ impl Runner {
         };
         let writer = context.writer.take();
         let (outcome, is_recorded) = self.finish(assignment, context, result, on_stop_failure, duration, queued).await;
-        (AfterAttempt::Over(outcome, writer), is_recorded)
+        (AfterAttempt::Over(outcome, Box::new(writer)), is_recorded)
     }
 
     /// Finishes, requeues, abandons or detaches the run, as the outcome of its last attempt requires.
