@@ -3,7 +3,8 @@
 //! A shell exits with the code of its last command. `set -e` and `pipefail` would reveal earlier failures, but they also
 //! change which commands run. Instead, the script is preceded by `traps.bash`, which only observes. Its arguments are
 //! the number of an inherited memfd and the job's `success_codes`. The shell and each subshell append at most one line
-//! `LINE CODE` to that file. The line `exit` says that the script has chosen its own exit code.
+//! `LINE CODE` to that file. The line `exit` says that the script has chosen its own exit code. That outweighs any
+//! failure but one that is marked `misled`, which the script looked for in the exit code of a pipeline that hides it.
 
 use std::ffi::CString;
 use std::fs::File;
@@ -42,7 +43,12 @@ pub struct ScriptFailure {
 impl std::fmt::Display for ScriptFailure {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let Self { line, code } = self;
-        write!(f, "line {line}, exit code {code} (if that is expected, write `{{ COMMAND || true; }}`)")
+        let remark = match code {
+            126 => "the command cannot be executed",
+            127 => "the command was not found",
+            _ => "if that is expected, write `{ COMMAND || true; }`",
+        };
+        write!(f, "line {line}, exit code {code} ({remark})")
     }
 }
 
@@ -95,10 +101,9 @@ impl ScriptWatch {
 }
 
 fn first_failure(reports: &str) -> Option<ScriptFailure> {
-    if reports.lines().any(|line| line == "exit") {
-        return None;
-    }
-    let (line, code) = reports.lines().next()?.split_once(' ')?;
+    let has_own_code = reports.lines().any(|line| line == "exit");
+    let mut words = reports.lines().find(|line| !has_own_code || line.ends_with(" misled"))?.split(' ');
+    let (line, code) = (words.next()?, words.next()?);
     Some(ScriptFailure { line: line.parse().ok()?, code: code.parse().ok()? })
 }
 

@@ -78,6 +78,10 @@ fn a_later_command_hides_no_failure() {
         "sh -c 'exit 24'; FAIL; true",
         "FAIL; sh -c 'exit 24'",
         "trap 'echo bye' EXIT; FAIL; true",
+        "trap 'echo failed' ERR; trap - ERR; true; FAIL; true",
+        "FAIL >dump && gzip dump\necho done",
+        "set -e\nFAIL >dump 2>&1 &&\n  gzip dump\necho done",
+        "log() { [ -e missing ] && echo a; }; log; FAIL; true",
     ]);
     assert_eq!(failure_of("cd /nonexistent; true").map(|failure| failure.code), Some(1));
     assert_eq!(failure_of("no-such-program; true").map(|failure| failure.code), Some(127));
@@ -104,6 +108,12 @@ fn a_pipeline_hides_no_failure() {
         "exec >log 2>&1; FAIL | cat",
         "clean() { echo bye; }; trap clean EXIT; FAIL | cat",
         "trap : EXIT; trap - EXIT; FAIL | cat",
+        "trap '' EXIT; FAIL | cat",
+        "trap 'echo failed' ERR; FAIL | cat",
+        "FAIL | while read -r line; do\n  echo $line || true\ndone",
+        "FAIL | cat || exit 1; exit 0",
+        "set -e; FAIL | cat; exit 0",
+        "FAIL | cat\nif [ $? = 0 ]; then exit 0; fi",
     ]);
 }
 
@@ -116,6 +126,8 @@ fn a_subshell_hides_no_failure() {
         "echo a | while read -r name; do FAIL | cat; done",
         "token=$(FAIL | cat)",
         "FAIL & true & wait",
+        "FAIL & sleep 0.1 & wait $!; wait",
+        "(FAIL | cat) & wait",
         "FAIL & sleep 0.1; sleep 0.1; wait",
     ]);
 }
@@ -132,6 +144,14 @@ fn a_failure_that_the_script_handles_is_not_reported() {
         "true\nFAIL |\n  cat >out 2>&1 || true\ntrue",
         "FAIL \\\n  | cat \\\n  || true",
         "count=$(FAIL | wc -l) || true",
+        "FAIL | while read -r line; do\n  echo $line\ndone || true\necho done",
+        "FAIL | cat >&2 || true; FAIL |& cat || true; FAIL | { cat; } || true",
+        "list() { FAIL | sort; }; list || true",
+        "FAIL >dump && echo a || echo b; true",
+        "if FAIL >dump && true; then :; else echo b; fi",
+        "dump() { FAIL >dump && true; }\ndump || echo b",
+        "FAIL >/dev/null && echo a; grep a /dev/null >found && echo b; true",
+        "FAIL & a=$!; FAIL & b=$!; wait $a || :; wait $b || :; wait",
         "if [ \"$(FAIL | wc -l)\" = 0 ]; then echo none; fi",
         "FAIL; if [ $? = 3 ]; then echo a; fi",
         "FAIL; case $? in 3) ;; esac",
@@ -151,7 +171,10 @@ fn ordinary_results_are_no_failures() {
     assert_not_reported(&[
         "yes | head -n 1",
         "sh -c 'exit 24' | cat; sh -c 'exit 24'; true",
-        "count=0; ((count++)); echo $count",
+        "count=0; ((count++)); let count=0; echo $count",
+        "log() { [ -e missing ] && echo a; }\nlog\necho done",
+        "echo a | while read -r name; do\n  [ $name = b ] && echo a\ndone\necho done",
+        "(cd /; [ -e missing ] && echo a); echo done",
         "for pid in $(FAIL); do :; done",
         "echo 'false; false | true; true' >profile; . ./profile; echo a",
         "trap false EXIT; true",
@@ -172,5 +195,9 @@ fn the_traps_are_invisible() {
         "echo a &>out; [[ -s out ]]; cat <(echo b)",
         "exec 3> >(cat); sleep 0 & sleep 0 & kill -0 $$; exec 3>&-; wait",
         ". ./missing; echo 'not reached'",
+        "readonly LC_ALL=C IFS=' ' code=1 pid=2; set -eu; FAIL | cat || true; sleep 0 & wait; echo a",
+        "trap 'echo cleanup; exit 1' ERR; text=$(false; echo a); echo $text",
+        "inner() { echo a; }; outer() { trap 'echo cleanup' RETURN; inner; echo b; }; outer",
+        "mkfifo up; (cd . && sh -c 'echo $$ >up; exec sleep 60') & [ $(cat up) = $! ]; kill $!; wait $! 2>&-; echo $?",
     ]);
 }
