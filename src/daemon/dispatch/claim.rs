@@ -205,8 +205,9 @@ impl Claimer {
         }
         match is_needed {
             // Such a job must not wait for the database.
-            Some(true) if pending.may_run_offline => NextStep::Send,
+            Some(true) if pending.may_run_offline && !self.db.health.is_reachable() => NextStep::Send,
             Some(true) if self.results.is_own_in_way(&due.job).await => NextStep::AwaitResult,
+            Some(true) if pending.may_run_offline => NextStep::Send,
             Some(true) => match self.results.may_be_in_way(&due.job, pending.claim.run).await {
                 Some(false) => NextStep::Send,
                 Some(true) => NextStep::AwaitResult,

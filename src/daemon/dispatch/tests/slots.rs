@@ -88,8 +88,8 @@ async fn a_waiting_trigger_follows_a_reload() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_trigger_that_gets_the_slot_of_an_ended_run_waits_briefly_for_that_runs_lock() {
-    for (lock, recorded_at, claimed_at) in [("other", 1_200, 1_000), ("job", 1_200, 1_200), ("job", 9_000, 2_000)] {
+async fn a_trigger_that_gets_the_slot_of_an_ended_run_waits_for_that_runs_lock() {
+    for (lock, recorded_at, claimed_at) in [("other", 1_200, 1_000), ("job", 1_200, 1_200), ("job", 9_000, 9_000)] {
         let fixture = Fixture::new([job("job")]);
         fixture.dispatch("job", 0);
         let run = fixture.slots.track(&job(lock), fixture.slots.try_acquire());

@@ -132,22 +132,31 @@ async fn a_stuck_writer_blocks_the_job_briefly_and_dropped_output_is_counted() {
 }
 
 #[tokio::test]
-async fn a_dead_or_missing_writer_does_not_block_the_job_and_is_reported() {
+async fn a_dead_writer_does_not_block_the_job_and_is_reported() {
     let (gone, reader) = writer();
     drop(reader);
-    for file in [Some(gone), None] {
-        let (logging, log) = capture_log();
-        let Piped { stdout, stderr, pump } = start(to_file(), file);
-        drop(stderr);
-        write(stdout, b"some line\n".repeat(20_000)).await;
-        let tail = pump.finish().await.unwrap();
-        assert!(tail.ends_with("some line\n"));
-        drop(logging);
-        let dropped = events(log, "run.output_dropped");
-        let sum = |field: &str| dropped.iter().map(|event| event[field].as_u64().unwrap()).sum::<u64>();
-        assert_eq!((sum("count"), sum("bytes")), (20_000, 200_000), "{dropped:?}");
-        assert_eq!(dropped[0]["reason"], "the writer of its file is gone");
-    }
+    let (logging, log) = capture_log();
+    let Piped { stdout, stderr, pump } = start(to_file(), Some(gone));
+    drop(stderr);
+    write(stdout, b"some line\n".repeat(20_000)).await;
+    let tail = pump.finish().await.unwrap();
+    assert!(tail.ends_with("some line\n"));
+    drop(logging);
+    let dropped = events(log, "run.output_dropped");
+    let sum = |field: &str| dropped.iter().map(|event| event[field].as_u64().unwrap()).sum::<u64>();
+    assert_eq!((sum("count"), sum("bytes")), (20_000, 200_000), "{dropped:?}");
+    assert_eq!(dropped[0]["reason"], "the writer of its file is gone");
+}
+
+#[tokio::test]
+async fn without_a_writer_the_output_is_logged() {
+    let (logging, log) = capture_log();
+    let Piped { stdout, stderr, pump } = start(to_file(), None);
+    drop(stderr);
+    write(stdout, b"some line\n".repeat(3)).await;
+    pump.finish().await.unwrap();
+    drop(logging);
+    assert_eq!(events(log, "run.output").len(), 3);
 }
 
 #[tokio::test]
