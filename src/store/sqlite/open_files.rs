@@ -36,16 +36,20 @@ impl OpenFiles {
     fn of(database: &Path) -> Self {
         let target = database.canonicalize().unwrap_or_else(|_| database.to_owned());
         let paths = [database.to_owned(), companion(&target, "-wal"), companion(&target, "-shm")];
-        Self(paths.map(|path| (path.clone(), inode(&path))))
+        Self(paths.map(|path| (path.clone(), inode(&path).ok().flatten())))
     }
 
-    fn are_in_place(&self) -> bool {
-        self.0.iter().all(|(path, opened)| inode(path) == *opened)
+    fn are_in_place(&self) -> io::Result<bool> {
+        self.0.iter().try_fold(true, |all, (path, opened)| Ok(all && inode(path)? == *opened))
     }
 }
 
-fn inode(path: &Path) -> Option<(u64, u64)> {
-    path.metadata().ok().map(|file| (file.dev(), file.ino()))
+/// Returns `None` if there is no such file.
+fn inode(path: &Path) -> io::Result<Option<(u64, u64)>> {
+    match path.metadata() {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        metadata => metadata.map(|file| Some((file.dev(), file.ino()))),
+    }
 }
 
 /// Call this before opening a connection.
@@ -63,7 +67,8 @@ pub(in crate::store) async fn guard(connection: &mut SqliteConnection, database:
     let files = files_in_use(database)?;
     let database = database.to_owned();
     connection.lock_handle().await?.set_commit_hook(move || {
-        let are_in_place = files.are_in_place();
+        // An error may pass, so it refuses only this commit.
+        let Ok(are_in_place) = files.are_in_place() else { return false };
         if !are_in_place {
             DATABASES.lock().insert(database.clone(), State::Replaced);
         }
