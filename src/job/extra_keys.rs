@@ -118,6 +118,15 @@ pub(crate) enum OnBackgroundKill {
 }
 
 impl OnBackgroundKill {
+    /// `is_in_session` says whether one of the killed processes was still in the job's session.
+    pub(crate) fn fails_run(self, is_in_session: bool) -> bool {
+        match self {
+            Self::BySession => is_in_session,
+            Self::Warn | Self::Ignore => false,
+            Self::Fail => true,
+        }
+    }
+
     pub(super) fn is_default(&self) -> bool {
         *self == Self::default()
     }

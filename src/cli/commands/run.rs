@@ -32,6 +32,7 @@ use crate::trigger::{ManualDetails, RunId};
 
 Exit codes:
   The job's own exit code, or:
+  1      The job's background processes were killed
   69     The database is unreachable
   75     The job's lock is already held
   76     The lock was lost, and the job has ended
@@ -88,7 +89,7 @@ impl Run {
             print_notice(&format!("running job {name} without lock {resource}; it may overlap with other runs"));
             let on_event = |event| print_notice(&describe_event(resource, name.as_str(), &event));
             let start_error = "cannot start a process";
-            return run_to_exit(run_without_lock(&request, job.timeout, &caller, executable, start_error, on_event));
+            return run_to_exit(run_without_lock(&request, Some(job), &caller, executable, start_error, on_event));
         }
         let (resource, name) = (job.resource_on(&settings.daemon.host), format!("run {}", job.name));
         let entry = NewEntry::new(Action::Run, Object::Job(job.name.as_str()), self.reason.attribution());

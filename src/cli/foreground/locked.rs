@@ -9,7 +9,7 @@ use tokio::sync::mpsc;
 
 use super::acquire::{AcquireOutcome, LockRequest};
 use super::signals::{ReceivedSignal, SuspendLimit, forward_signals};
-use super::{Caller, Termination, job_streams};
+use super::{Caller, Termination, job_streams, kills_work};
 use crate::cli::{Failure, print_notice, timestamp};
 use crate::clock::human;
 use crate::job::{OnLeaseLost, TypedJob};
@@ -138,11 +138,16 @@ impl ForegroundCommand<'_> {
         let has_terminal = self.payload.has_terminal();
         let mut stop_signal = None;
         let (sender, mut forwarded) = mpsc::channel(64);
-        let on_event = |event| print_notice(&describe_event(resource, name, &event));
         let job = match self.payload {
-            Payload::Job(_, job, identity) if job.has_on_stop() => Some((job, identity)),
-            _ => None,
+            Payload::Job(_, job, identity) => Some((job, identity)),
+            Payload::CommandLine { .. } => None,
         };
+        let (definition, mut has_killed_work) = (job.as_ref().map(|(job, _)| *job), false);
+        let on_event = |event| {
+            has_killed_work |= kills_work(&event, definition);
+            print_notice(&describe_event(resource, name, &event));
+        };
+        let job = job.filter(|(job, _)| job.has_on_stop());
         let (end, after) = tokio::select! {
             result = locked.run_with_cleanup(grant, command, job, &mut forwarded, on_event) => result,
             never = forward_signals(signals, &sender, has_terminal, &mut stop_signal) => match never {},
@@ -156,7 +161,7 @@ impl ForegroundCommand<'_> {
             stop_signal =
                 tokio::time::timeout(SIGNAL_DELAY, signals.recv()).await.ok().flatten().map(|signal| signal.number);
         }
-        Ok(Termination::new(end, stop_signal))
+        Ok(Termination::new(end, stop_signal).unless_work_was_killed(has_killed_work))
     }
 
     fn report_release(&self, resource: &Resource, after: &LockRelease) {

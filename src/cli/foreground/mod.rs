@@ -22,7 +22,7 @@ use tokio::sync::mpsc;
 use self::signals::{ReceivedSignal, SuspendLimit, exit_code_for, forward_signals};
 use crate::cli::process::block_on_workers;
 use crate::cli::{Failure, internal_error, print_notice};
-use crate::job::{Job, Stdin, Umask};
+use crate::job::{Job, Stdin, TypedJob, Umask};
 use crate::run::{CommandEvent, CommandOutcome, CommandProgram, run_unlocked};
 use crate::shim::{CallersStreams, Executable, Exit, SpawnError, SpawnRequest, Spawner, VerbatimCommand};
 
@@ -45,7 +45,7 @@ pub(super) fn run_to_exit(command: impl Future<Output = Result<Termination, Fail
 /// Runs `request` under a shim without a lock, forwarding signals to it. `start_error` prefixes a failure to start it.
 pub(super) async fn run_without_lock(
     request: &SpawnRequest,
-    timeout: Option<Duration>,
+    job: Option<&TypedJob>,
     caller: &Caller,
     executable: Executable,
     start_error: &'static str,
@@ -55,12 +55,23 @@ pub(super) async fn run_without_lock(
     let spawner = Spawner::start_as_reaper(executable).map_err(internal_error(start_error))?;
     let streams = job_streams(request).map_err(internal_error(start_error))?;
     let (sender, mut forwarded) = mpsc::channel(64);
-    let mut stop_signal = None;
+    let (mut stop_signal, mut has_killed_work) = (None, false);
+    let on_event = |event| {
+        has_killed_work |= kills_work(&event, job);
+        on_event(event);
+    };
+    let timeout = job.and_then(|job| job.timeout);
     let end = tokio::select! {
         end = run_unlocked(&spawner, request, streams, timeout, &mut forwarded, on_event) => end,
         never = forward_signals(&mut signals, &sender, false, &mut stop_signal) => match never {},
     };
-    Ok(Termination::new(end, stop_signal))
+    Ok(Termination::new(end, stop_signal).unless_work_was_killed(has_killed_work))
+}
+
+/// Whether the event would fail a run of `job` under the daemon.
+fn kills_work(event: &CommandEvent, job: Option<&TypedJob>) -> bool {
+    let CommandEvent::LeftBehind(killed) = event else { return false };
+    job.is_some_and(|job| job.keys().on_background_kill.fails_run(killed.is_in_session))
 }
 
 /// Returns the caller's streams, without standard input if the job configures its own.
@@ -161,6 +172,14 @@ impl Termination {
                 Self::Code(70)
             }
         }
+    }
+
+    fn unless_work_was_killed(self, has_killed_work: bool) -> Self {
+        if !has_killed_work || !matches!(self, Self::Code(0)) {
+            return self;
+        }
+        print_notice("the run failed, because its background processes were killed; increase `linger`");
+        Self::Code(1)
     }
 
     fn from_signal(number: i32) -> Self {

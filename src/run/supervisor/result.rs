@@ -106,13 +106,8 @@ pub(super) fn classify_background_kill(
     let more = if killed.count > killed.names.len() { " and others" } else { "" };
     let names = format!("process names: {}{more}", killed.names.join(", "));
     let reason = Reason { summary: Summary::Code(ReasonCode::BackgroundKilled), detail: Some(&names) }.to_string();
-    let was_work = match policy {
-        OnBackgroundKill::BySession => killed.is_in_session,
-        OnBackgroundKill::Warn | OnBackgroundKill::Ignore => false,
-        OnBackgroundKill::Fail => true,
-    };
     match stop {
-        _ if !was_work => (RunState::Succeeded, Some(reason)),
+        _ if !policy.fails_run(killed.is_in_session) => (RunState::Succeeded, Some(reason)),
         Some(cause) => (cause.state(), Some(cause.reason())),
         None => (RunState::Failed, Some(reason)),
     }

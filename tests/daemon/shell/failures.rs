@@ -80,3 +80,20 @@ fn a_command_line_in_place_of_a_program_is_not_repeated_in_the_error() {
     let row = format!("{:?}", database.wait_for_run("job", "has ended", Run::is_final).row);
     assert!(row.contains("mysqldump ...") && !row.contains("hunter2"), "{row}");
 }
+
+#[test]
+fn a_run_in_the_terminal_fails_if_its_background_work_is_killed() {
+    let fleet = Fleet::new();
+    let database = Database::sqlite_in(fleet.folder());
+    let schedule = Schedule::new(&fleet, &database).job("work", NEVER, "sleep 60 &", &["linger = '100ms'"]).job(
+        "helper",
+        NEVER,
+        "sleep 60 &",
+        &["linger = '100ms'", "on_background_kill = 'warn'"],
+    );
+    fleet.configure("a", &schedule.on("a"));
+    for (arguments, code) in [(&["run", "work"][..], 1), (&["run", "work", "--no-lock"], 1), (&["run", "helper"], 0)] {
+        let answer = run_cli(&fleet.config_path("a"), arguments);
+        assert_eq!(answer.code, code, "{answer:?}");
+    }
+}
