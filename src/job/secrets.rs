@@ -73,14 +73,23 @@ pub(crate) fn is_named(variable: &str, listed: &str) -> bool {
     is_listed(variable) || variable.strip_prefix("CRONLATCH_PARAM_").is_some_and(is_listed)
 }
 
-/// Returns how bash's `set -x` prints `text` between `'` and `'`, and between `$'` and `'` in the C locale.
-fn shell_quoted(text: &str) -> [String; 2] {
+/// Returns how bash prints `text`: between `'` and `'`, between `$'` and `'` in the C locale, split into words by an
+/// unquoted expansion, and between `"` and `"`.
+fn shell_quoted(text: &str) -> [String; 4] {
+    let in_quotes = |text: &str| text.replace('\'', r"'\''");
+    let words = text.split_whitespace().map(|word| match word.contains(|c| r#"'"\|&;()<>!{}*[?]^$`"#.contains(c)) {
+        true => format!("'{}'", in_quotes(word)),
+        false => word.to_owned(),
+    });
+    let split = Vec::from_iter(words).join(" ");
+    let declared =
+        ['\\', '"', '$', '`'].into_iter().fold(text.to_owned(), |text, c| text.replace(c, &format!("\\{c}")));
     let escaped = text.bytes().map(|byte| match byte {
         b'\t' | b'\r' | b'\'' | b'\\' => byte.escape_ascii().to_string(),
         b' '..=b'~' => char::from(byte).to_string(),
         _ => format!("\\{byte:03o}"),
     });
-    [text.replace('\'', r"'\''"), escaped.collect()]
+    [in_quotes(text), escaped.collect(), split.trim_matches('\'').to_owned(), declared]
 }
 
 /// Returns the ways to write `text` in a URL, which the errors of HTTP clients quote.
@@ -102,7 +111,7 @@ fn is_location(name: &str, value: &str) -> bool {
 /// with its password, so only its first word is shown.
 pub(crate) fn shown_program(program: &Path) -> String {
     let name = program.to_string_lossy();
-    match name.split_once(|c: char| c.is_whitespace() || c == '=').filter(|_| !program.exists()) {
+    match name.split_once(|c: char| c.is_whitespace() || matches!(c, '=' | ':')).filter(|_| !program.exists()) {
         Some((first, _)) => format!("{first} ..."),
         None => name.into_owned(),
     }
@@ -144,7 +153,8 @@ impl Secrets {
         for (name, value) in variables {
             for text in secrets_in(masking, name, value) {
                 if value.len() <= MAX_ENCODED_BYTES {
-                    found.extend(percent_encoded(&text).chain(shell_quoted(&text)));
+                    let variants = percent_encoded(&text).chain(shell_quoted(&text));
+                    found.extend(variants.filter(|variant| variant.len() >= MIN_CHARS));
                 }
                 found.insert(text);
             }
@@ -268,6 +278,15 @@ mod tests {
             let shown = masked(&secrets(None, &[("DB_PW", value)]), &[str::from_utf8(&traced).unwrap()]);
             assert!(shown.ends_with("'-p********'\n"), "{shown}");
         }
+    }
+
+    #[test]
+    fn masks_a_secret_that_bash_splits_or_declares() {
+        let value = "it's a \"s3cret$x";
+        let mut bash = std::process::Command::new("/bin/bash");
+        let output = bash.args(["-xc", ": $DB_PW; export -p >&2"]).env_clear().env("DB_PW", value).output().unwrap();
+        let shown = masked(&secrets(None, &[("DB_PW", value)]), &[str::from_utf8(&output.stderr).unwrap()]);
+        assert!(shown.matches(MASK).count() == 2 && !shown.contains("s3cret"), "{shown}");
     }
 
     #[test]

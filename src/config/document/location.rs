@@ -78,6 +78,11 @@ impl Location {
         self.0.shown.clone().map(|range| self.snippet(range))
     }
 
+    /// Whether the key is written after its table's name, as in `env.NAME`.
+    pub fn is_dotted(&self) -> bool {
+        self.0.at.is_some_and(|at| self.0.source.text[..at].trim_end_matches([' ', '\t']).ends_with('.'))
+    }
+
     pub fn file_and_line(&self) -> String {
         let file = self.0.source.path.display();
         match self.0.at {

@@ -34,7 +34,7 @@ pub fn read_shell(value: &Value<'_>) -> Result<Command, InvalidValue> {
 fn read_command_key(value: &Value<'_>) -> Result<Command, InvalidValue> {
     if value.is_string() {
         let remedy = "Use `command = [\"PROGRAM\", \"ARGUMENT\"]`, or `shell = \"...\"` for a shell script.";
-        return Err(value.reject("Expected a list of strings, found a string.", remedy));
+        return Err(value.secret().reject("Expected a list of strings, found a string.", remedy));
     }
     read_argv(value)
 }
@@ -74,7 +74,7 @@ pub fn read_env(value: &Value<'_>) -> Result<BTreeMap<String, String>, InvalidVa
     let is_inline = value.is_inline_table();
     let variables = value.secret().table()?.into_iter().map(|(name, value)| {
         validate_variable_name(&name).map_err(|(message, remedy)| value.reject(message, remedy))?;
-        if let Some((message, remedy)) = misplaced_key(&name).filter(|_| !is_inline) {
+        if let Some((message, remedy)) = misplaced_key(&name).filter(|_| !is_inline && !value.location.is_dotted()) {
             return Err(value.reject(message, remedy));
         }
         Ok((name, value.c_string()?))

@@ -5,11 +5,14 @@ use std::sync::LazyLock;
 use percent_encoding::percent_decode_str;
 use regex::Regex;
 
+use super::has_secret_name;
+
 /// Matches a password in a URL, a token in place of its user, and the quoted or plain value of a key that names a secret,
 /// as in a connection string, a query or JSON.
 const ASSIGNED: &str = r#"(?x)
       ://[^/:\s]*:([^/\s]+)@
     | ://([^/:@\s]{20,})@
+    | (?:^|\s) [^/:@\s]+ : ([^\s]+) @(?:tcp|unix)\(
     | (?i-u: passw(?:or)?d | pwd | secret | token | (?:api|access|account|private|secret|[?&])[-_]?key | [?&]sig | signature )
       (?: \s*=\s* (?:'([^']+)' | "([^"]+)" | ([^&;\s]+)) | "\s*:\s*"([^"]+)" )"#;
 
@@ -41,8 +44,19 @@ fn tokens(value: &str) -> Vec<&str> {
     let (mut found, mut previous) = (Vec::new(), "");
     for word in value.split([' ', '\n', '"', '\'']) {
         let has_prefix = word.len() >= MIN_TOKEN_BYTES && TOKEN_PREFIXES.iter().any(|prefix| word.starts_with(prefix));
-        if has_prefix || previous == "Bearer" || previous == "Basic" && value.contains("Authorization") {
+        let is_credential =
+            previous.eq_ignore_ascii_case("bearer") || previous == "Basic" && value.contains("Authorization");
+        // An option such as `--password`, or a header such as `X-Api-Key:`.
+        let is_label = previous.starts_with("--") && !previous.contains('=') || previous.ends_with(':');
+        let is_labelled =
+            is_label && has_secret_name(previous.trim_matches(['-', ':'])) && !word.starts_with(['-', '/']);
+        if has_prefix || is_credential || is_labelled && !word.eq_ignore_ascii_case("bearer") {
             found.push(word);
+        } else if let Some(password) =
+            word.strip_prefix("-p").filter(|_| value.starts_with("-u") || value.contains(" -u"))
+        {
+            // The options of MySQL's clients.
+            found.push(password);
         } else if word.starts_with("http") && CAPABILITY_URLS.iter().any(|part| word.contains(part)) {
             // The first three parts end with the host.
             found.extend(word.split(['/', '?', '&', '=']).skip(3).filter(|part| part.len() >= MIN_TOKEN_BYTES));
@@ -72,7 +86,11 @@ mod tests {
             "https://maps.example/v1?key={}",
             "AccountName=app;AccountKey={};",
             r#"{"user": "app", "client_secret": "{}"}"#,
-            "Authorization: Bearer {}",
+            "authorization: bearer {}",
+            "X-Api-Key: {}",
+            "--user app --password {}",
+            "-uapp -p{}",
+            "app:{}@tcp(db)/app",
             "-----BEGIN PRIVATE KEY-----\n{}\n-----END PRIVATE KEY-----",
         ] {
             assert_eq!(secrets_in(&form.replace("{}", SECRET)), [SECRET; 2], "{form}");
