@@ -17,10 +17,12 @@ const SAMPLE_BYTES: u64 = 16 * 1024;
 const MAX_SEARCHED: usize = 200;
 
 /// Words that mark a file or directory as deliberately unused, or as a leftover of an editor or a package manager.
-const UNUSED: [&str; 30] = [
+const UNUSED: [&str; 33] = [
     "archive",
+    "archived",
     "available",
     "bak",
+    "bkp",
     "disable",
     "disabled",
     "dist",
@@ -47,6 +49,7 @@ const UNUSED: [&str; 30] = [
     "templates",
     "tmp",
     "tmpl",
+    "tpl",
     "unused",
 ];
 
@@ -77,11 +80,13 @@ pub fn examine(path: &Path) -> Option<Unread> {
     let lowercase = name.trim_end().to_ascii_lowercase();
     let extension = lowercase.rsplit_once('.').map_or("", |(_, extension)| extension);
     let is_leftover = name.ends_with(['~', '#']) || extension.starts_with("dpkg-") || extension.starts_with("ucf-");
-    if is_leftover || UNUSED.contains(&extension) || lowercase.starts_with("readme") {
+    if is_leftover || UNUSED.contains(&extension) || lowercase.starts_with("readme") || lowercase.contains(".disabled")
+    {
         return None;
     }
     if path.is_dir() {
-        let files = if UNUSED.contains(&lowercase.as_str()) { Vec::new() } else { job_files_below(path) };
+        let is_unused = UNUSED.contains(&lowercase.as_str()) || lowercase.contains("disabled");
+        let files = if is_unused { Vec::new() } else { job_files_below(path) };
         let message = "This directory has `.toml` files, but subdirectories of jobs.d are not read.";
         let remedy = "Move its job files to jobs.d, or add `.disabled` to its name.";
         return unread(message, remedy, files.iter().any(|file| has_job_table(file))).filter(|_| !files.is_empty());

@@ -134,7 +134,7 @@ impl Validator<'_> {
     }
 
     fn schedule(&mut self) -> Option<Schedule> {
-        if self.keys.schedule.trigger.is_absent() {
+        if self.keys.schedule.trigger.is_absent() && self.keys.enabled.value_or(true) {
             let remedy =
                 "Set `schedule`, `every`, `at` or `after`, or `schedule = []` for a job that runs only on request.";
             self.problems.push(self.job.location.missing_key("schedule", remedy));

@@ -19,12 +19,15 @@ fn a_key_below_the_env_header_is_told_to_move() {
             assert!(found.contains("Move the line above") && !found.contains("quotes"), "{found}");
         }
     }
-    assert_eq!(warnings(&job("env = { timeout = '5' }")), [""; 0]);
+    for keys in ["env = { timeout = '5' }", "env.timeout = '5'"] {
+        assert_eq!(warnings(&job(keys)), [""; 0]);
+    }
 }
 
 #[test]
 fn a_job_that_would_never_run_is_refused() {
     assert_refused(&unscheduled_job(""), "`schedule = []` for a job that runs only on request");
+    load_valid(&unscheduled_job("enabled = false"));
     load_valid(&unscheduled_job("[defaults]\nschedule = '@daily'"));
     for keys in ["schedule = '@yearly'\nactive_until = 2100-03-01", "at = 2090-01-01"] {
         assert_refused(&unscheduled_job(&format!("{keys}\nactive_from = 2100-02-01")), "so it never runs");

@@ -57,7 +57,7 @@ impl JobIndex {
     /// Collects the lock names, and the problems with them. `tables` are the `[locks.NAME]` tables.
     pub(crate) fn lock_names(&self, tables: &BTreeMap<String, Location>) -> (LockNames, Vec<Problem>) {
         let mut names = LockNames::default();
-        let mut jobs = Vec::from_iter(&self.jobs);
+        let mut jobs = Vec::from_iter(self.jobs.iter().filter(|(_, entry)| entry.enabled));
         jobs.sort_by_key(|(_, entry)| entry.order);
         for (job, _) in jobs.iter().filter(|(_, entry)| entry.lock.is_none()) {
             let lock = job.own_lock().to_string();
@@ -68,9 +68,12 @@ impl JobIndex {
         let of_tables = tables.iter().map(|(name, location)| (name.as_str(), location));
         let of_jobs =
             jobs.iter().filter_map(|(_, entry)| entry.lock.as_ref()).map(|it| (it.value.as_str(), &it.location));
-        let mut problems = Vec::from_iter(of_tables.chain(of_jobs).filter_map(|(name, at)| names.add(name, at)));
+        let mut named = Vec::from_iter(of_tables.chain(of_jobs));
+        // Of two spellings, the one with spaces is the mistake.
+        named.sort_by_key(|(name, _)| name.trim() != *name);
+        let mut problems = Vec::from_iter(named.into_iter().filter_map(|(name, at)| names.add(name, at)));
 
-        jobs.retain(|(_, entry)| entry.enabled && entry.run_on.is_some());
+        jobs.retain(|(_, entry)| entry.run_on.is_some());
         let (per_host, shared): (Vec<_>, Vec<_>) = jobs.into_iter().partition(|(_, entry)| entry.has_host_lock());
         names.per_host = per_host.iter().map(|&(job, entry)| (lock_of(job, entry), job.clone())).collect();
         if !per_host.is_empty() {
