@@ -332,7 +332,7 @@ fn a_very_long_line_is_imported_in_full_with_a_warning() {
     let long = format!("echo {} | wc -c", "x".repeat(5_000));
     let output = Folder::with("joe", format!("@daily {long}\nA={}\n@daily b\n", "y".repeat(2_000))).import(&["joe"]);
     let jobs = jobs(&output.stdout);
-    assert_eq!(jobs["echo"]["shell"].as_str(), Some(long.as_str()));
+    assert_eq!(jobs["echo"]["command"][2].as_str(), Some(long.as_str()));
     assert_eq!(jobs["b"]["env"]["A"].as_str().map(str::len), Some(2_000));
     for part in
         ["joe:1: Debian's cron rejects commands longer than 998 bytes", "joe:2: Debian's cron truncates variables"]
@@ -399,7 +399,7 @@ fn flock_becomes_a_lock_only_if_every_entry_with_its_file_is_converted() {
     let output = folder.import(&["tab", "other", "--user", "root"]);
     for expected in [
         "shell = \"a\"\nlock = \"/run/a.lock\"\nuser",
-        "shell = \"b; true\"\nlock = \"/run/a.lock\"\noverlap = \"wait\"\nwait_for = \"60s\"\n",
+        "command = [\"/bin/sh\", \"-c\", \"b; true\"]\nlock = \"/run/a.lock\"\noverlap = \"wait\"\nwait_for = \"60s\"\n",
         "shell = \"flock /run/c.lock c\"\nuser",
         "shell = \"flock -n /run/d.lock d\"\nuser",
     ] {
@@ -426,7 +426,7 @@ fn labels_name_the_jobs_and_cron_options_are_removed() {
         output.stderr.contains("tab:2: The option `-n`") && !output.stderr.contains("column contains"),
         "{output:?}"
     );
-    assert!(!output.stdout.contains('\u{202e}') && jobs["tidy"]["shell"].as_str() == Some("tidy '\u{202e}'"));
+    assert!(!output.stdout.contains('\u{202e}') && jobs["tidy"]["command"][2].as_str() == Some("tidy '\u{202e}'"));
     assert_eq!(folder.import(&["--system", "tab", "--json"]).objects().len(), 3);
 }
 

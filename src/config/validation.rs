@@ -138,7 +138,6 @@ impl Validator<'_> {
             let remedy =
                 "Set `schedule`, `every`, `at` or `after`, or `schedule = []` for a job that runs only on request.";
             self.problems.push(self.job.location.missing_key("schedule", remedy));
-            return None;
         }
         let builder = ScheduleBuilder {
             job: &self.job.name,

@@ -55,7 +55,8 @@ fn fix(cause: Cause) -> &'static str {
     match cause {
         Cause::Fallback => "To record the failure, write the part after `||` as `{ ...; exit 1; }`.",
         Cause::Pipe | Cause::Search => {
-            "To record a failure in the pipeline, write the line as `shell = \"...\"` instead of `command`."
+            "To record a failure in the pipeline, let `bash -o pipefail` run it, as in \
+             `command = [\"/bin/bash\", \"-o\", \"pipefail\", \"-c\", \"...\"]`."
         }
         Cause::Sequence => "To record the failure, join the commands with `&&`.",
         Cause::Guard => {

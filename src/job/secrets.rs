@@ -271,25 +271,6 @@ mod tests {
     }
 
     #[test]
-    fn masks_what_bash_traces() {
-        for value in ["it's a secret", "p\u{e4}ssw\u{f6}rd's", "tab\tand\\slash"] {
-            let mut bash = std::process::Command::new("/bin/bash");
-            let traced = bash.args(["-xc", ": \"-p$DB_PW\""]).env_clear().env("DB_PW", value).output().unwrap().stderr;
-            let shown = masked(&secrets(None, &[("DB_PW", value)]), &[str::from_utf8(&traced).unwrap()]);
-            assert!(shown.ends_with("'-p********'\n"), "{shown}");
-        }
-    }
-
-    #[test]
-    fn masks_a_secret_that_bash_splits_or_declares() {
-        let value = "it's a \"s3cret$x";
-        let mut bash = std::process::Command::new("/bin/bash");
-        let output = bash.args(["-xc", ": $DB_PW; export -p >&2"]).env_clear().env("DB_PW", value).output().unwrap();
-        let shown = masked(&secrets(None, &[("DB_PW", value)]), &[str::from_utf8(&output.stderr).unwrap()]);
-        assert!(shown.matches(MASK).count() == 2 && !shown.contains("s3cret"), "{shown}");
-    }
-
-    #[test]
     fn an_entry_of_mask_matches_in_any_case_and_names_a_parameter() {
         let listed = Masking::Also(["account".to_owned()].into());
         for name in ["ACCOUNT", "CRONLATCH_PARAM_ACCOUNT"] {

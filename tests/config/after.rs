@@ -53,7 +53,7 @@ fn invalid_after_lists_are_reported_with_location_and_fix() {
             ],
         ),
     ];
-    let others = jobs(&[("b", ""), ("c", ""), ("extract", "")]);
+    let others = jobs(&["b", "c", "extract"].map(|name| (name, "schedule = []")));
     for (keys, expected) in cases {
         let expected: Vec<String> = expected.iter().map(|line| format!("cronlatch.toml:{line}")).collect();
         assert_eq!(problems_of(&unscheduled_job(&format!("{keys}\n{others}"))), expected, "{keys}");
@@ -146,7 +146,7 @@ fn jobs_in_invalid_or_unreadable_files_count_as_known() {
 fn upstream_and_downstream_jobs_need_the_same_run_on() {
     let pair = |upstream: &str, own: &str| {
         problems_of(&format!(
-            "{VALID_CONFIG}{}",
+            "{VALID_CONFIG}{}[defaults]\nschedule = []",
             jobs(&[("extract", upstream), ("load", &format!("after = \"extract\"\n{own}"))])
         ))
     };

@@ -49,7 +49,7 @@ fn invalid_catch_up_keys_are_reported_with_location_and_fix() {
                 format!(r#"9:1: jobs.a.catch_up_spacing = "1m": {NEEDS_SCHEDULE} `catch_up_spacing`."#),
             ],
         ),
-        ("catch_up = \"none\"", vec![format!(r#"5:1: jobs.a.catch_up = "none": {NEEDS_SCHEDULE} `catch_up`."#)]),
+        ("catch_up = \"none\"\nschedule = []", vec![format!(r#"5:1: jobs.a.catch_up = "none": {NEEDS_SCHEDULE} `catch_up`."#)]),
     ];
     for (keys, expected) in cases {
         let expected: Vec<String> = expected.iter().map(|line| format!("cronlatch.toml:{line}")).collect();

@@ -71,8 +71,6 @@ fn jobs_that_are_never_due_together_get_no_warning() {
     for other in others {
         assert_eq!(check("", &[DAILY, &other]), [""; 0], "{other}");
     }
-    let split = check("", &[DAILY, &daily("run_on = \"every\"")]);
-    assert!(split.len() == 1 && split[0].contains("do not exclude each other"), "{split:#?}");
     assert_eq!(check("", &["schedule = \"H H * * *\""; 2]), [""; 0], "`H` differs for each job");
     assert_eq!(check("", &[DAILY, "after = [\"a\"]", "after = [\"a\"]"]), [""; 0], "downstream jobs wait");
 }

@@ -47,7 +47,7 @@ fn the_digest_of_a_plain_job_is_stable_across_versions() {
 #[test]
 fn each_scheduling_and_placement_key_changes_the_digest() {
     let digest = |keys: &str| {
-        let others = "[jobs.x]\nshell = \"true\"\n[jobs.y]\nshell = \"true\"";
+        let others = "[jobs.x]\nshell = \"true\"\nschedule = []\n[jobs.y]\nshell = \"true\"\nschedule = []";
         load_valid(&unscheduled_job(&format!("{keys}\n{others}"))).digest_of(&JobName::new("a").unwrap()).unwrap()
     };
     let plain = "schedule = \"0 3 * * *\"";
@@ -145,5 +145,6 @@ fn each_execution_key_changes_the_digest_unless_set_to_its_default() {
                     umask = \"0022\"\nstdin = \"\"\nnice = 0\nlimits = {}\noutput = \"log\"\non_failure = []\n";
     assert_eq!(digest(defaults), digest(""));
     assert_eq!(digest("[defaults]\nretry_delay = \"3s\"\nfailures_before_notice = 3\n"), digest(""));
-    assert_eq!(digest(&format!("{files}output_keep = {{ size = \"10M\", files = 5 }}")), digest(files));
+    let kept = digest(&format!("{files}output_keep = {{ size = \"10M\", files = 5 }}"));
+    assert_ne!(kept, digest(files), "only limits that are set apply within a run");
 }

@@ -63,6 +63,11 @@ pub fn unscheduled_job(keys: &str) -> String {
     format!("{HEAD}[jobs.a]\ncommand = [\"true\"]\n{keys}\n")
 }
 
+/// Like [`unscheduled_job`], but every job in it that has no schedule is a manual one. `keys` cannot have `[defaults]`.
+pub fn manual_job(keys: &str) -> String {
+    unscheduled_job(&format!("{keys}\n[defaults]\nschedule = []"))
+}
+
 /// Returns the `config::check` warnings for a valid main file, with the directory prefix removed. Omits the warning
 /// about a missing `user`, because few test jobs set one.
 #[track_caller]

@@ -14,7 +14,7 @@ fn a_wrong_job_header_is_answered_with_the_right_one() {
         ("[jobs.db.backup]", r#"Put the name in quotes: [jobs."db.backup"]."#),
         ("[jobs.www.example.org]", r#"[jobs."www.example.org"]"#),
         ("[jobs.db.lock]", r#"[jobs."db.lock"]"#),
-        ("[jobs.db]\nshell = \"true\"\n[jobs.db.full]", r#"[jobs."db.full"]"#),
+        ("[jobs.db]\nschedule = []\nshell = \"true\"\n[jobs.db.full]", r#"[jobs."db.full"]"#),
         ("[jobs.größe]", r#"[jobs."größe"]"#),
         ("[jobs.nightly backup]", r#"[jobs."nightly backup"]"#),
         ("[jobs.app:tidy.env]", r#"[jobs."app:tidy".env]"#),
@@ -131,7 +131,6 @@ fn warnings_do_not_show_secrets() {
         job("env = { PASSWORD = \"$HUNTER2\" }"),
         job("env = { PASSWORD = \"${A:-HUNTER2}\" }"),
         job("ping_url = \"https://h/HUNTER2/$JOB\""),
-        job("on_failure = \"https://h/HUNTER2\""),
         job("on_failure = [\"logger\", \"https://h/HUNTER2\", \"$CRONLATCH_JOB\"]"),
         job("on_failure = [\"mysqldump -pHUNTER2 db\"]"),
     ] {

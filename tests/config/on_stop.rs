@@ -39,7 +39,7 @@ fn invalid_keys_are_reported_with_their_fix() {
 #[test]
 fn check_suggests_a_remedy_for_work_that_outlives_the_job() {
     let advice = |keys: &str| {
-        let text = format!("{HEAD}[jobs.a]\n{keys}\n");
+        let text = format!("{HEAD}[jobs.a]\nschedule = []\n{keys}\n");
         Vec::from_iter(warnings(&text).into_iter().filter(|warning| warning.contains("can overlap with the next run")))
     };
     for (keys, expected) in [

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use cronlatch::fleet::{HostName, Label};
 use cronlatch::job::{OnLeaseLost, RunOn};
 
-use crate::config::fixtures::{HEAD, load_valid, problems_of, unscheduled_job};
+use crate::config::fixtures::{HEAD, load_valid, manual_job, problems_of, unscheduled_job};
 
 #[test]
 fn invalid_placement_keys_are_reported_with_location_and_fix() {
@@ -40,7 +40,7 @@ fn invalid_placement_keys_are_reported_with_location_and_fix() {
     ];
     for (keys, expected) in cases {
         let expected: Vec<String> = expected.iter().map(|line| format!("cronlatch.toml:{line}")).collect();
-        assert_eq!(problems_of(&unscheduled_job(keys)), expected, "{keys}");
+        assert_eq!(problems_of(&manual_job(keys)), expected, "{keys}");
     }
 }
 
@@ -49,7 +49,7 @@ fn placement_follows_job_keys_and_defaults() {
     let keys = "hosts = \"web-*\"\nlabels = [\"gpu\", \"eu\"]\nrun_on = \"every\"\n\
                 [jobs.b]\nhosts = [\"db-1\", \"db-2\"]\nshell = \"true\"\n\
                 [jobs.c]\nlabels = []\nrun_on = \"one\"\nshell = \"true\"\n\
-                [defaults]\nlabels = \"ssd\"\nrun_on = \"every\"\n";
+                [defaults]\nschedule = []\nlabels = \"ssd\"\nrun_on = \"every\"\n";
     let loaded = load_valid(&unscheduled_job(keys));
     let admits = |job: usize, host: &str, labels: &[&str]| {
         let labels: BTreeSet<Label> = labels.iter().map(|label| Label::new(*label).unwrap()).collect();
@@ -61,12 +61,12 @@ fn placement_follows_job_keys_and_defaults() {
     let run_on: Vec<RunOn> = loaded.jobs.iter().map(|job| job.placement.run_on).collect();
     assert_eq!(run_on, [RunOn::Every, RunOn::Every, RunOn::One]);
     assert_eq!(loaded.jobs[0].resource.as_str(), "job:a", "the host name is appended at acquisition");
-    assert_eq!(load_valid(&unscheduled_job("")).jobs[0].placement, Default::default());
+    assert_eq!(load_valid(&manual_job("")).jobs[0].placement, Default::default());
 }
 
 #[test]
 fn a_per_host_lock_name_must_leave_space_for_the_host_name() {
-    let lock = |length: usize| unscheduled_job(&format!("run_on = \"every\"\nlock = \"{}\"", "x".repeat(length)));
+    let lock = |length: usize| manual_job(&format!("run_on = \"every\"\nlock = \"{}\"", "x".repeat(length)));
     load_valid(&lock(190));
     let messages = problems_of(&lock(191));
     assert_eq!(messages.len(), 1, "{messages:?}");
@@ -81,7 +81,9 @@ fn a_per_host_lock_name_must_leave_space_for_the_host_name() {
     load_valid(&lock(191).replace("every", "one"));
 
     // The default lock name is `job:NAME`.
-    let named = |length: usize| format!("{HEAD}[jobs.{}]\nshell = \"true\"\nrun_on = \"every\"\n", "n".repeat(length));
+    let named = |length: usize| {
+        format!("{HEAD}[jobs.{}]\nschedule = []\nshell = \"true\"\nrun_on = \"every\"\n", "n".repeat(length))
+    };
     load_valid(&named(186));
     let messages = problems_of(&named(187));
     assert_eq!(messages.len(), 1, "{messages:?}");
@@ -95,7 +97,7 @@ fn a_per_host_lock_name_must_leave_space_for_the_host_name() {
 fn offline_runs_require_run_on_every_and_agreement_among_lock_sharers() {
     let offline = "when_unreachable = \"run\"\n";
     assert_eq!(
-        problems_of(&unscheduled_job(offline)),
+        problems_of(&manual_job(offline)),
         [
             r#"cronlatch.toml:5:1: jobs.a.when_unreachable = "run": A job that runs on one host needs the database to choose that host. Set `run_on = "every"`, or remove `when_unreachable`."#
         ]
@@ -103,7 +105,7 @@ fn offline_runs_require_run_on_every_and_agreement_among_lock_sharers() {
     let loaded = load_valid(&unscheduled_job(&format!(
         "run_on = \"every\"\nlock = \"disk\"\non_lease_lost = \"kill\"\n\
          [jobs.b]\nrun_on = \"every\"\nwhen_unreachable = \"wait\"\nshell = \"true\"\n\
-         [jobs.c]\nlock = \"disk\"\nshell = \"true\"\n[defaults]\n{offline}"
+         [jobs.c]\nshell = \"true\"\n[defaults]\nschedule = []\n{offline}"
     )));
     assert_eq!([0, 1, 2].map(|job: usize| loaded.jobs[job].may_run_offline()), [true, false, false]);
     assert_eq!(loaded.jobs[0].on_lease_lost, OnLeaseLost::Continue, "a host-local lock protects the job");
@@ -112,7 +114,7 @@ fn offline_runs_require_run_on_every_and_agreement_among_lock_sharers() {
         "run_on = \"every\"\nlock = \"disk\"\n{offline}[jobs.b]\nrun_on = \"every\"\nlock = \"disk\"\nshell = \"true\""
     );
     assert_eq!(
-        problems_of(&unscheduled_job(&both)),
+        problems_of(&manual_job(&both)),
         [
             r#"cronlatch.toml:10:1: jobs.b.lock = "disk": Job a (line 6) uses the same lock and runs while the database is unreachable, but job b does not. Give both jobs the same `when_unreachable`, or use separate locks."#
         ]

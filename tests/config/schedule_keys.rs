@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use cronlatch::job::start_delay;
 
-use crate::config::fixtures::{HEAD, load_valid, problems_of, scheduled_times, secs, unscheduled_job};
+use crate::config::fixtures::{HEAD, load_valid, manual_job, problems_of, scheduled_times, secs, unscheduled_job};
 
 /// Invalid job keys, which start on line 5, and the expected messages.
 const INVALID_KEYS: [(&str, &[&str]); 40] = [
@@ -42,7 +42,7 @@ const INVALID_KEYS: [(&str, &[&str]); 40] = [
         &[r#"6:1: jobs.a.offset = 3: The duration has no unit. For seconds, use `offset = "3s"`."#],
     ),
     (
-        r#"offset = "3s""#,
+        "offset = \"3s\"\nschedule = []",
         &[r#"5:1: jobs.a.offset = "3s": This key has no effect without `every`. Set `every`, or remove `offset`."#],
     ),
     (
@@ -251,7 +251,7 @@ fn invalid_schedule_keys_are_reported_with_location_and_fix() {
 
 #[test]
 fn schedule_every_and_at_determine_the_scheduled_times() {
-    let next = |keys: &str| scheduled_times(&load_valid(&unscheduled_job(keys)).jobs[0], "2027-06-01", 2);
+    let next = |keys: &str| scheduled_times(&load_valid(&manual_job(keys)).jobs[0], "2027-06-01", 2);
     assert_eq!(next("schedule = \"15 2 * * *\""), ["2027-06-01T02:15:00Z", "2027-06-02T02:15:00Z"]);
     assert_eq!(
         next("schedule = [\"15 2 * * *\", \"0 0 12 * * *\"]\ntimezone = \"Asia/Tokyo\""),
@@ -307,7 +307,7 @@ fn without_defaults(trigger_key: &str) -> String {
 fn defaults_are_ignored_by_jobs_that_they_do_not_apply_to() {
     let defaults = "[defaults]\noffset = \"5s\"\ndst_gap = \"skip\"\ndst_fold = \"both\"\nsplay = \"10m\"\n\
                     active_from = \"2027-07-01\"\nblackouts = [{ from = \"2027-07-01\", until = \"2027-07-01\" }]\n";
-    let jobs = "[jobs.b]\nevery = \"1h\"\nshell = \"true\"\n[jobs.c]\nafter = \"b\"\nshell = \"true\"\n";
+    let jobs = "schedule = []\n[jobs.b]\nevery = \"1h\"\nshell = \"true\"\n[jobs.c]\nafter = \"b\"\nshell = \"true\"\n";
     let loaded = load_valid(&unscheduled_job(&format!("{jobs}{defaults}")));
     let [a, b, c] = &loaded.jobs[..] else { panic!("three jobs") };
     assert!(a.schedule.is_manual() && c.schedule.is_manual());

@@ -37,7 +37,7 @@ fn background_work_gets_time_to_finish_and_a_note() {
         assert_eq!(entry.keys["linger"].as_str(), Some("24h"), "{}", entry.toml);
         assert!(entry.notes.contains(remedy), "{}", entry.notes);
     }
-    assert_eq!(entries[0].keys["shell"].as_str(), Some("a &>> /var/log/a"));
+    assert_eq!(entries[0].keys["command"][2].as_str(), Some("a &>> /var/log/a"));
     let unchanged = others.iter().map(|entry| (entry.keys.contains_key("linger"), entry.notes.contains("linger")));
     assert_eq!(unchanged.collect::<Vec<_>>(), [(false, false); 2]);
     assert_eq!(others[1].notes, "");

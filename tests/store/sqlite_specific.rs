@@ -72,7 +72,7 @@ async fn every_table_rejects_timestamps_in_other_formats(db: &TestDb) {
     host.register("backup", "digest").await;
     host.run(&host.claim("backup", db.now().await)).await;
     db.sql(format!(
-        "INSERT INTO hosts VALUES ('i', 'n', 'v', '[]', 'd', 0, 0, 0, '{now}', '{now}', NULL, NULL, NULL);
+        "INSERT INTO hosts VALUES ('i', 'n', 'v', '[]', 'd', 0, 0, 0, '{now}', '{now}', NULL, NULL, NULL, NULL, 0);
          INSERT INTO former_daemons VALUES ('{now}', 'i', 'n', '[]', 0, '{now}', '{now}', 'd');
          INSERT INTO restores (noticed_at, restored_at, held_until) VALUES ('{now}', '{now}', '{now}');
          INSERT INTO trigger_ranges VALUES (1, 'j', 'missed', 'r', '{now}', '{now}', 1, '{now}', '', NULL, NULL);

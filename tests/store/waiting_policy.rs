@@ -50,6 +50,8 @@ async fn load(host: &Host, jobs: &[(&str, &str)]) {
 
 pub(super) async fn load_for(host: &Host, jobs: &[(&str, &str)], target: Target) {
     let text = jobs.iter().map(|(name, keys)| format!("[jobs.{name}]\ncommand = ['true']\nuser = 'root'\n{keys}\n"));
+    let is_scheduled = |table: &str| ["schedule =", "every =", "after ="].iter().any(|key| table.contains(key));
+    let text = text.map(|table| if is_scheduled(&table) { table } else { table + "schedule = []\n" });
     let loaded = load_jobs(Path::new("jobs.toml"), text.collect::<Vec<_>>().concat());
     assert_eq!(loaded.jobs.len(), jobs.len(), "{:?}", loaded.problems);
     let digest = |name: &str| jobs.iter().find(|it| it.0 == name).unwrap().1;

@@ -6,6 +6,7 @@ use std::process::{Command, Stdio};
 
 use super::*;
 use crate::job::Command as JobCommand;
+use crate::job::secrets::{MASK, Secrets};
 
 /// Returns the failure, after checking that the script prints and exits as it does without the traps.
 #[track_caller]
@@ -200,4 +201,17 @@ fn the_traps_are_invisible() {
         "inner() { echo a; }; outer() { trap 'echo cleanup' RETURN; inner; echo b; }; outer",
         "mkfifo up; (cd . && sh -c 'echo $$ >up; exec sleep 60') & [ $(cat up) = $! ]; kill $!; wait $! 2>&-; echo $?",
     ]);
+}
+
+#[test]
+fn secrets_are_masked_however_bash_prints_them() {
+    for value in ["it's a \"s3cret$x", "p\u{e4}ss's-s3cret", "tab\tand\\s3cret"] {
+        let mut bash = Command::new(JobCommand::BASH);
+        bash.args(["-xc", ": \"-p$DB_PW\"; : $DB_PW; export -p >&2"]).env_clear().env("DB_PW", value);
+        let (mut printed, mut secrets) = (bash.output().unwrap().stderr, Secrets::default());
+        secrets.add(None, &[("DB_PW".to_owned(), value.to_owned())]);
+        secrets.mask(&mut printed, 0, true);
+        let shown = String::from_utf8_lossy(&printed);
+        assert!(shown.matches(MASK).count() == 3 && !shown.contains("s3cret"), "{shown}");
+    }
 }

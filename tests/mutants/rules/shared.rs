@@ -257,8 +257,8 @@ pub static RULES: &[Rule] = &[
         violation: "retried_on_same_host",
         removals: &[rust(
             "src/run/supervisor/retry.rs",
-            "if keys.retries_elsewhere {",
-            "if !MUTATED && keys.retries_elsewhere {",
+            "            if keys.retries_elsewhere {",
+            "            if !MUTATED && keys.retries_elsewhere {",
         )],
     },
     Rule {
