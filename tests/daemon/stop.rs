@@ -233,7 +233,7 @@ fn quit_stops_the_daemon_as_term_does() {
     fleet.start(&["a"], |host| schedule.on(host));
     let running = wait_for_beat(&fleet, "job");
     fleet["a"].signal(Signal::QUIT);
-    fleet["a"].wait_for_event("daemon.stopping", |event| event.to_string().contains("SIGQUIT"));
+    fleet["a"].wait_for_event("daemon.draining", |event| event["signal"] == "SIGQUIT");
     finish_first_runs(&fleet);
     assert!(fleet["a"].wait_exit(WAIT_TIMEOUT).success());
     assert_eq!(run_of(&database, &running).state, "succeeded");

@@ -145,6 +145,7 @@ impl<'a> Generator<'a> {
             job.extend(more_keys(self, &job));
             self.scenario.files.jobs.insert((*name).to_owned(), Job(job));
         }
+        self.scenario.files.separate_host_locks();
     }
 
     fn timing(&mut self) -> Keys {

@@ -57,7 +57,7 @@ pub fn play(scenario: Scenario, location: Location, directory: &Path) -> (Trace,
     let (seed, start) = (scenario.seed, parse_time(&scenario.start));
     let cluster = Cluster::new(scenario, location, directory);
     runtime::run(seed, start, cluster.clone().run());
-    let trace = std::mem::take(&mut *cluster.trace.lock());
+    let trace = Trace { panics: PANICS.lock().clone(), ..std::mem::take(&mut *cluster.trace.lock()) };
     let violations = check::all(&cluster.scenario, &trace, now());
     (trace, violations)
 }
@@ -68,12 +68,15 @@ pub fn play_unobserved(scenario: Scenario, location: Location, directory: &Path)
     let cluster = Cluster::new(scenario, location, directory);
     runtime::run(seed, start, async move {
         cluster.take_steps(&cluster.start()).await;
-        assert_eq!(cluster.trace.lock().panics, [""; 0]);
+        assert_eq!(*PANICS.lock(), [""; 0]);
     });
 }
 
+/// Not part of the trace, because a task can panic while it has that locked. A process plays only one scenario.
+static PANICS: Mutex<Vec<String>> = Mutex::new(Vec::new());
+
 fn observe_alerts_and_panics(trace: &Arc<Mutex<Trace>>) {
-    let (for_alerts, for_panics) = (trace.clone(), trace.clone());
+    let for_alerts = trace.clone();
     RECEIVER.get_or_init(|| {
         Box::new(move |path, body| {
             let mut trace = for_alerts.lock();
@@ -88,9 +91,7 @@ fn observe_alerts_and_panics(trace: &Arc<Mutex<Trace>>) {
     let print = std::panic::take_hook();
     std::panic::set_hook(Box::new(move |panic| {
         print(panic);
-        if let Some(mut trace) = for_panics.try_lock() {
-            trace.panics.push(panic.to_string());
-        }
+        PANICS.lock().push(panic.to_string());
     }));
 }
 

@@ -60,6 +60,7 @@ fn scenario(seed: u64) -> Scenario {
         let job = job(&mut random, &files);
         files.jobs.insert((*name).to_owned(), job);
     }
+    files.separate_host_locks();
     let (job, lasts) = ("j".to_owned(), 333 * SECOND);
     let action = match random.u8(..6) {
         0 => Some(Action::Pause { job, lasts, ends_by_itself: true }),

@@ -177,6 +177,7 @@ impl Generator<'_> {
             }
             self.files.jobs.insert((*name).to_owned(), Job(job));
         }
+        self.files.separate_host_locks();
     }
 
     /// Returns the keys for sharing a lock between jobs and hosts that suit the job.

@@ -287,6 +287,16 @@ impl Files {
         Some(files)
     }
 
+    /// Gives the jobs that take `db` on each host a lock of their own with as many slots, if other jobs take `db` too.
+    pub fn separate_host_locks(&mut self) {
+        let users = self.jobs.values_mut().filter(|job| job.has("lock"));
+        let (per_host, shared): (Vec<_>, Vec<_>) = users.partition(|job| job.has("run_on") && !job.has("lock_scope"));
+        if !shared.is_empty() && !per_host.is_empty() {
+            per_host.into_iter().for_each(|job| drop(job.0.insert("lock".to_owned(), "disk".into())));
+            self.slots.extend(self.slots.get("db").map(|slots| ("disk".to_owned(), *slots)));
+        }
+    }
+
     pub fn lease_timing(&self) -> Keys {
         let defaults = [("ttl", "60s"), ("heartbeat", "15s"), ("kill_grace", "5s")];
         defaults.into_iter().map(|(key, value)| (key.to_owned(), value.into())).chain(self.lock.clone()).collect()
