@@ -6,8 +6,9 @@
 //! line after the later holder has started.
 //!
 //! Linux writes a file one page at a time, so a reader may find the newest entry truncated at a page boundary, and it
-//! stays truncated if its writer is killed at that moment. Each entry therefore starts with a newline and ends with a
-//! tab. An entry truncated at a page boundary is ignored; any other malformed line is an error.
+//! stays truncated if its writer is killed at that moment. Each entry therefore starts with a line break and ends with a
+//! tab. An entry truncated at a page boundary is ignored; any other malformed line is an error. The line break is a
+//! carriage return, because bash ends a `write` at each newline.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::fs;
@@ -23,7 +24,7 @@ use std::time::Duration;
 const SCRIPT: &str = r#"
 mark() {
     read -r up idle </proc/uptime
-    printf '\n%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t' "$1" "$CRONLATCH_LOCK" "$CRONLATCH_FENCING_TOKEN" \
+    printf '\r%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t' "$1" "$CRONLATCH_LOCK" "$CRONLATCH_FENCING_TOKEN" \
         "$CRONLATCH_JOB" "$CRONLATCH_SCHEDULED_AT" "$CRONLATCH_ATTEMPT" "$CRONLATCH_RUN_ID" "$CRONLATCH_HOST" \
         "$up" "$$" "${CRONLATCH_LOCK_SLOT-}" >>'@LEDGER@'
 }
@@ -241,9 +242,9 @@ impl FromStr for Entries {
     fn from_str(text: &str) -> Result<Self, String> {
         let mut all = Self::default();
         let mut end = 0;
-        for line in text.split_inclusive('\n') {
+        for line in text.split_inclusive(['\r', '\n']) {
             end += line.len();
-            let (line, end) = line.strip_suffix('\n').map_or((line, end), |line| (line, end - 1));
+            let (line, end) = line.strip_suffix(['\r', '\n']).map_or((line, end), |line| (line, end - 1));
             match parse_line(line) {
                 _ if line.is_empty() => {}
                 Err(_) if end.is_multiple_of(PAGE_SIZE) => {}
