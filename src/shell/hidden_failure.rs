@@ -99,7 +99,8 @@ pub(crate) fn filter_advice(script: &Script) -> impl Iterator<Item = &'static st
         .iter()
         .any(|step| is_search(step) && !checks_output(step))
         .then_some("If the search may find nothing, write it as `{ ... || true; }`.");
-    search.into_iter()
+    let head = filters.iter().any(|step| runs(step, "head")).then_some("With `pipefail`, write the program before `head` as `{ ... || [ $? = 141 ]; }`, because `head` can end it early.");
+    search.into_iter().chain(head)
 }
 
 /// `shell` is the program that runs a nested `script`. Its options apply only to that.

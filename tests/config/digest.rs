@@ -47,7 +47,7 @@ fn the_digest_of_a_plain_job_is_stable_across_versions() {
 #[test]
 fn each_scheduling_and_placement_key_changes_the_digest() {
     let digest = |keys: &str| {
-        let others = "[jobs.x]\nshell = \"true\"\nschedule = []\n[jobs.y]\nshell = \"true\"\nschedule = []";
+        let others = "[jobs.x]\nshell = \"true\"\nevery = \"1h\"\n[jobs.y]\nshell = \"true\"\nevery = \"1h\"";
         load_valid(&unscheduled_job(&format!("{keys}\n{others}"))).digest_of(&JobName::new("a").unwrap()).unwrap()
     };
     let plain = "schedule = \"0 3 * * *\"";

@@ -28,7 +28,9 @@ fn a_wrong_job_header_is_answered_with_the_right_one() {
     }
     assert_one(&problems_of(&job("on_failure = { command = [\"true\"] }")), "found a table");
     load_valid(&job("env = { shell = \"a\" }\nparameters.command = { default = \"a\" }"));
-    load_valid(&format!("{HEAD}[jobs.shell]\nshell = \"true\"\n[jobs.\"db.backup\"]\nshell = \"true\"\n"));
+    load_valid(&format!(
+        "{HEAD}[jobs.shell]\nshell = \"true\"\n[jobs.\"db.backup\"]\nshell = \"true\"\n[defaults]\nschedule = []"
+    ));
 }
 
 #[test]

@@ -158,7 +158,7 @@ command = [""]
              `schedule = []` for a job that runs only on request.",
             r#"cronlatch.toml:14:1: jobs.a.comand: Unknown key. Did you mean `command`?"#,
             r#"cronlatch.toml:16:1: jobs."b c".schedule = 1: Expected a string or a list of strings, found an integer. Use `schedule = "..."`."#,
-            r#"cronlatch.toml:17:1: jobs."b c".command: Expected a list of strings, found a string. Use `command = ["PROGRAM", "ARGUMENT"]`, or `shell = "..."` for a /bin/sh command line."#,
+            r#"cronlatch.toml:17:1: jobs."b c".command: Expected a list of strings, found a string. Use `command = ["PROGRAM", "ARGUMENT"]`, or `shell = "..."` for a shell script."#,
             "cronlatch.toml:19:1: jobs.c.when_unreachable = \"run\": A job that runs on one host needs the database \
              to choose that host. Set `run_on = \"every\"`, or remove `when_unreachable`.",
             r#"cronlatch.toml:20:1: jobs.c.every = 300: The duration has no unit. For seconds, use `every = "5m"`."#,

@@ -240,7 +240,7 @@ const INVALID_KEYS: [(&str, &[&str]); 40] = [
 fn invalid_schedule_keys_are_reported_with_location_and_fix() {
     const SHAPE: &str = r#"Use list entries such as `{ from = "2027-12-24", until = "2027-12-26" }` or `{ schedule = "0 22 * * FRI", lasts = "58h" }`."#;
     for (keys, expected) in INVALID_KEYS {
-        let mut messages = problems_of(&unscheduled_job(keys));
+        let mut messages = problems_of(&manual_job(keys));
         let mut expected: Vec<String> =
             expected.iter().map(|line| format!("cronlatch.toml:{}", line.replace("SHAPE", SHAPE))).collect();
         messages.sort();
@@ -316,11 +316,11 @@ fn defaults_are_ignored_by_jobs_that_they_do_not_apply_to() {
     assert_eq!(b.start_delay, start_delay(&b.name, secs(600)));
     assert_ne!(b.start_delay, Duration::ZERO);
 
-    let too_late = format!("[jobs.b]\nevery = \"5s\"\nshell = \"true\"\n{defaults}");
+    let too_late = format!("schedule = []\n[jobs.b]\nevery = \"5s\"\nshell = \"true\"\n{defaults}");
     assert_eq!(
         problems_of(&unscheduled_job(&too_late)),
         [
-            r#"cronlatch.toml:9:1: defaults.offset = "5s": The offset must be shorter than the interval (5s). Use "0s", which is equivalent."#
+            r#"cronlatch.toml:10:1: defaults.offset = "5s": The offset must be shorter than the interval (5s). Use "0s", which is equivalent."#
         ]
     );
 }
