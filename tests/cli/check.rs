@@ -56,14 +56,16 @@ const JOBS: &str = "[database]\nurl = \"sqlite:///tmp/never-made.db\"\n\
 #[test]
 fn check_describes_each_job_between_the_warnings_and_the_summary() {
     let fleet = Fleet::new();
-    fleet.configure("a", &format!("{JOBS}[jobs.x]\nshell = \"true\"\n[defaults]\nuser = \"root\"\n"));
+    fleet.configure(
+        "a",
+        &format!(
+            "{JOBS}[jobs.x]\nshell = \"true\"\nschedule = []\nlimits.memory = \"1G\"\n[defaults]\nuser = \"root\"\n"
+        ),
+    );
     let config = fleet.config_path("a");
     let output = run_cli(&config, &["check"]);
     let lines: Vec<&str> = output.stdout.lines().collect();
-    assert!(
-        lines[0].starts_with(&format!("warning: {}:11:7: jobs.x: The job has no `schedule`,", config.display())),
-        "{output:?}"
-    );
+    assert!(lines[0].starts_with(&format!("warning: {}:14:1: jobs.x.limits", config.display())), "{output:?}");
     assert_eq!(
         lines[1..4],
         [

@@ -160,7 +160,8 @@ fn the_table_includes_a_run_that_is_waiting_for_its_splay() {
 
 #[test]
 fn a_job_without_a_schedule_explains_when_it_runs() {
-    let jobs = "[jobs.load]\nafter = [\"extract\", \"clean\"]\nshell = \"true\"\n\
+    let jobs = "[jobs.load]\nafter = [\"archive\", \"clean\"]\nshell = \"true\"\n\
+                [jobs.archive]\nat = \"2020-01-01\"\nshell = \"true\"\n\
                 [jobs.extract]\nschedule = []\nshell = \"true\"\n\
                 [jobs.clean]\nat = \"2020-01-01\"\nshell = \"true\"\n\
                 [jobs.off]\nschedule = \"@daily\"\nenabled = false\nshell = \"true\"\n";
@@ -170,7 +171,7 @@ fn a_job_without_a_schedule_explains_when_it_runs() {
     };
     assert_eq!(
         run(&["load"]),
-        (0, "Job load has no schedule of its own. It runs after extract and clean.\n".to_owned())
+        (0, "Job load has no schedule of its own. It runs after archive and clean.\n".to_owned())
     );
     assert_eq!(
         run(&["extract"]),

@@ -135,7 +135,9 @@ fn the_load_record_still_shows_which_settings_changed() {
         let loaded = release.read("loaded.toml");
         assert_eq!(drift(&loaded), Value::Null, "the hash of a setting or a job has changed");
         let edited = drift(&loaded.replace(r#"labels = ["web"]"#, r#"labels = ["db"]"#));
-        assert_eq!(edited["settings"], json!(["daemon.labels"]), "{edited}");
+        // These are the settings that need a restart, which `labels` did until 0.5.0.
+        let settings = if release.is_at_least("0.5.0") { json!([]) } else { json!(["daemon.labels"]) };
+        assert_eq!(edited["settings"], settings, "{edited}");
     });
 }
 

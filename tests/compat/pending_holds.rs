@@ -25,13 +25,14 @@ pub fn assert_are_kept(release: &Release, backend: &str) {
     let retry = recorded_run(&runs, "held-retry", "waiting");
     assert_eq!(retry.reason.as_deref(), Some("blackout"), "the fixture has a held retry");
     let hosts = restored.rows("host_jobs");
-    assert!(is_true(&recorded_row(&hosts, "host", EPHEMERAL_HOST)["is_ephemeral"]));
+    let ephemeral = recorded_row(&hosts, "host", EPHEMERAL_HOST);
+    assert!(is_true(&ephemeral["is_ephemeral"]) && !is_true(&ephemeral["forgotten"]));
     assert!(hosts.iter().any(|host| host["logged_through"].is_string()), "the fixture has a position in the log");
 
     restored.resume();
     assert_eq!(wait_for_success(&restored, retry).attempt, 2);
     eventually("the ephemeral host is forgotten", WAIT_TIMEOUT, || {
-        restored.rows("host_jobs").iter().all(|host| host["host"] != EPHEMERAL_HOST)
+        restored.rows("host_jobs").iter().all(|host| host["host"] != EPHEMERAL_HOST || is_true(&host["forgotten"]))
     });
     let actions = restored.fleet[MAIN_HOST].log().events("operator.acted");
     assert!(actions.iter().all(|action| action["reason"] != "release"), "an early action is logged again");

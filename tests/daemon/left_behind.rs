@@ -46,8 +46,10 @@ fn a_kill_is_recorded_and_has_the_effect_that_the_job_chooses(mut fleet: Fleet, 
     }
     assert!(cli(&["runs", "show", "warns"]).stdout.contains("background_killed; "));
     let status = cli(&["status", "--check"]).stdout;
-    assert!(status.contains("background work of warns was killed") && status.contains("fails failed"), "{status}");
-    assert!(status.contains("background work of starts-agent was killed"), "{status}");
+    assert!(status.contains("The last run of fails on a failed"), "{status}");
+    for job in ["warns", "starts-agent"] {
+        assert!(status.contains(&format!("WARNING: The last run of {job} on a succeeded")), "{status}");
+    }
     assert!(!status.contains("ignores"), "{status}");
 
     fs::write(fleet.folder().join("quick"), "").unwrap();

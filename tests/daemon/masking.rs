@@ -15,7 +15,7 @@ use crate::support::receiver::Receiver;
 use crate::support::schedule::{NEVER, Schedule};
 use crate::support::wait::{WAIT_TIMEOUT, eventually, eventually_some};
 
-const VARIABLES: &str = "DB_PASSWORD=hunter2-of-file\nDATA_DIR=/srv/reports\nPIN=20461357\nSHORT_KEY=abc\n\
+const VARIABLES: &str = "DB_PASSWORD=hunter2-of-file\nDATA_DIR=/srv/reports\nACCOUNT=20461357\nSHORT_KEY=abc\n\
                          DATABASE_URL=postgres://app:hunter2-of-url@db.internal/app\n\
                          TLS_KEY=\"hunter2-first-line\nhunter2-second-line\"\n";
 
@@ -48,10 +48,10 @@ fn secrets_reach_neither_the_log_nor_the_database_nor_any_service() {
     let (mut fleet, hook, pings) = (Fleet::new(), Hook::new(), Receiver::start(|_, _| 200));
     let database = Database::sqlite_in(fleet.folder());
     let script = "set -x; : $DB_PASSWORD $API_TOKEN $PASSED_SECRET; set +x; echo \"$TLS_KEY\" | sed 's/^/  /'; \
-                  printf hunter2-of-; sleep 0.3; echo file; echo $DATA_DIR $DATABASE_URL $SHORT_KEY $PIN; exit 1";
+                  printf hunter2-of-; sleep 0.3; echo file; echo $DATA_DIR $DATABASE_URL $SHORT_KEY $ACCOUNT; exit 1";
     let (env_file, ping_url) = (env_file(&fleet).1, format!("ping_url = '{}/job'", pings.url));
     let keys =
-        ["env.API_TOKEN = 'hunter2-of-env'", "pass_env = ['PASSED_SECRET']", "mask = ['PIN']", "notify = ['hook']"];
+        ["env.API_TOKEN = 'hunter2-of-env'", "pass_env = ['PASSED_SECRET']", "mask = ['ACCOUNT']", "notify = ['hook']"];
     let schedule =
         Schedule::new(&fleet, &database).job("leaky", NEVER, script, &[&keys[..], &[&env_file, &ping_url]].concat());
     fleet.configure("a", &hook.added_to(&schedule.on("a")));
@@ -237,6 +237,6 @@ fn env_says_which_values_the_output_masks() {
         assert_eq!(variable["masked_in_output"], is_masked, "{variable}");
     }
     let text = run_cli(&fleet.config_path("a"), &["env", "job"]);
-    assert!(text.stderr.contains("not masked in the job's output: DATA_DIR, PIN, SHORT_KEY;"), "{text:?}");
+    assert!(text.stderr.contains("not masked in the job's output: ACCOUNT, DATA_DIR, SHORT_KEY;"), "{text:?}");
     assert!(!text.stdout.contains("hunter2") && text.stdout.contains("AUTH_USER=deployer"), "{text:?}");
 }

@@ -169,7 +169,7 @@ fn a_run_keeps_its_lock_until_an_unkillable_process_is_gone() {
     }
     let host = &fleet[&*held.host];
     let unkillable = host.wait_for_event("run.unkillable", |event| event["run"] == held.run.as_str());
-    assert_eq!((&unkillable["processes"], &unkillable["names"]), (&1.into(), &"sh".into()), "{unkillable}");
+    assert_eq!((&unkillable["processes"], &unkillable["names"]), (&1.into(), &"bash".into()), "{unkillable}");
     // Long after an unresponsive shim would have been killed.
     let renewed = chrono::Utc::now() + schedule.ttl() + std::time::Duration::from_secs(6);
     let is_renewed =

@@ -44,7 +44,7 @@ fn background_processes_are_killed_when_the_main_process_exits() {
     );
     fleet.start(&["a"], |host| schedule.on(host));
     let ended = database.wait_for_run("job", "ends", |run| run.has_run());
-    assert_eq!((ended.state.as_str(), ended.exit_code), ("succeeded", Some(0)));
+    assert_eq!((ended.state.as_str(), ended.exit_code), ("failed", Some(0)));
     let lines = output_of(&fleet, &ended.id, 2);
     assert_eq!(lines[1], "done");
     assert!(!is_alive(lines[0].parse().unwrap()), "the background process is still alive");
