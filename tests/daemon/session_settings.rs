@@ -18,6 +18,9 @@ fn with_keys(config: &str, keys: &str) -> String {
 fn claims_are_durable_although_the_server_commits_asynchronously() {
     let cluster = Cluster::start();
     let database = Database::postgres_in(&cluster);
+    let setup = Fleet::new();
+    setup.configure("a", &Schedule::new(&setup, &database).job("job", NEVER, "true", &[]).on("a"));
+    assert_eq!(run_cli(&setup.config_path("a"), &["migrate"]).code, 0);
     database.execute(
         "ALTER ROLE postgres SET synchronous_commit = off;
          CREATE TABLE levels (job text, level text);

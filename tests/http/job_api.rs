@@ -242,7 +242,7 @@ fn a_read_token_sees_commands_and_only_a_write_token_acts() {
         call(&stage.door, method, path, &[("authorization", &format!("Bearer {token}"))], None)
     };
     call(&stage.door, "GET", "jobs", &[], None).problem(401);
-    assert_eq!(expect(200, &with(READ, "GET", "jobs/idle"))["command"], json!(["/bin/sh", "-c", "true"]));
+    assert_eq!(expect(200, &with(READ, "GET", "jobs/idle"))["command"], json!(["/bin/bash", "-c", "true"]));
     with(READ, "POST", "jobs/idle/pause").problem(403);
     assert_eq!(expect(200, &with(WRITE, "POST", "jobs/idle/pause"))["paused_by"], "http@127.0.0.1");
 }

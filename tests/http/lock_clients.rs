@@ -106,7 +106,8 @@ fn a_name_that_would_not_exclude_its_jobs_is_refused() {
             &["lock = 'disk'", "run_on = 'every'"],
         )
     });
-    let lock = |name| run_cli(&stage.fleet.config_path("web-1"), &["lock", name, "--", "true"]);
+    let config = stage.fleet.config_path("web-1");
+    let lock = |name| run_cli(&config, &["lock", name, "--config", config.to_str().unwrap(), "--", "true"]);
     for (name, text) in [("DB", "spells this lock"), ("disk", "separately on each host")] {
         assert!(acquire_as(&stage, name, "owner", "client").problem(422).contains(text));
         let answer = lock(name);

@@ -31,8 +31,9 @@ fn assert_messages(found: &[Problem], expected: &[(&str, &str)]) {
 
 #[test]
 fn every_encoding_gives_the_same_job() {
-    let clean =
-        format!("{HEAD}[jobs.a]\nshell = \"\"\"\ncd /\necho ü\n\"\"\"\nstdin = \"\"\"\na\\r\nb\n\"\"\" # note\n");
+    let clean = format!(
+        "{HEAD}[jobs.a]\nschedule = []\nshell = \"\"\"\ncd /\necho ü\n\"\"\"\nstdin = \"\"\"\na\\r\nb\n\"\"\" # note\n"
+    );
     let expected = check_bytes(clean.as_bytes());
     assert_eq!(expected.jobs[0].process.stdin, Stdin::Text("a\r\nb\n".to_owned()));
     let windows = format!("\u{feff}{}", clean.replace('\n', "\r\n"));
@@ -168,7 +169,7 @@ fn a_job_file_over_a_limit_disables_only_its_own_jobs() {
         ("cronlatch.toml", VALID_CONFIG),
         ("jobs.d/1.toml", &dense),
         ("jobs.d/2.toml", ""),
-        ("jobs.d/3.toml", "[jobs.b]\nshell = \"true\"\n"),
+        ("jobs.d/3.toml", "[jobs.b]\nschedule = []\nshell = \"true\"\n"),
     ]);
     fs::File::options().write(true).open(folder.path().join("jobs.d/2.toml")).unwrap().set_len(2 << 30).unwrap();
     let loaded = load(&folder);

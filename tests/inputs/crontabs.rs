@@ -40,7 +40,7 @@ fn import_stdin(path: &Path) -> CommandOutput {
 fn check_accepts_full_names_and_translates_other_dialects() {
     for (name, code, part) in [
         ("day-name.toml", 0, "Monday to Friday"),
-        ("quartz-weekday.toml", 0, "Use `MON-FRI` for their meaning, or `TUE-SAT` to keep"),
+        ("quartz-weekday.toml", 78, "Use `MON-FRI` for their meaning, or `TUE-SAT` for that of cron"),
         ("aws-six-fields.toml", 78, "Use `0 7 * * *`."),
         ("at-every.toml", 78, "Use `every = \"90m\"` instead of `schedule`."),
     ] {

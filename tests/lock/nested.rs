@@ -101,7 +101,7 @@ fn a_job_and_its_on_stop_do_not_wait_for_their_own_run(stage: &Fixture) {
         ("plain", take("job:plain"), "", 75),
         ("named", take("db"), "lock = 'db'", 75),
         ("every", take("job:every@web-1"), "run_on = 'every'", 75),
-        ("unshared", take("job:unshared"), "run_on = 'every'", 0),
+        ("unshared", take("job:unshared"), "run_on = 'every'", 64),
         ("second", take("pair"), "lock = 'pair'", 0),
         ("greedy", take("pair --exclusive"), "lock = 'pair'", 75),
         ("alone", take("pair"), "lock = 'pair'\nlock_mode = 'exclusive'", 75),

@@ -1,4 +1,5 @@
-//! Leftover processes get time to finish under the job's lock, and never change its result.
+//! Leftover processes get time to finish under the job's lock, and with `on_background_kill = "warn"` never change
+//! its result. `left_behind.rs` has the other settings.
 
 use std::fs;
 
@@ -24,7 +25,7 @@ impl Lingering {
         let database = Database::sqlite_in(fleet.folder());
         let script = "(while test -e /proc/$$; do sleep 0.02; done; touch exited; \
                       until test -e go; do sleep 0.05; done; echo late; exit 9) &";
-        let keys = [keys, &["linger = \"1h\""]].concat();
+        let keys = [keys, &["linger = \"1h\"", "on_background_kill = \"warn\""]].concat();
         fleet.configure("a", &Schedule::new(&fleet, &database).job("job", NEVER, script, &keys).on("a"));
         fleet.install("a", binary().as_ref());
         let this = Self { daemon: fleet.start_installed("a", &[]), database, fleet };
