@@ -1,6 +1,7 @@
 //! A daemon takes up what a release since 0.5.0 left in its database: a retry that a blackout holds, an ephemeral host
 //! and the position of the cluster's log. Each check first asserts that the fixture has its subject.
 
+use super::build::Build;
 use super::fixture::Restored;
 use super::pending_operations::{is_true, recorded_row};
 use super::pending_work::{recorded_run, wait_for_success};
@@ -31,6 +32,8 @@ pub fn assert_are_kept(release: &Release, backend: &str) {
 
     restored.resume();
     assert_eq!(wait_for_success(&restored, retry).attempt, 2);
+    // Its drain excuses its absence.
+    Build::current().succeed(&restored.config, &format!("hosts undrain {EPHEMERAL_HOST}"));
     eventually("the ephemeral host is forgotten", WAIT_TIMEOUT, || {
         restored.rows("host_jobs").iter().all(|host| host["host"] != EPHEMERAL_HOST || is_true(&host["forgotten"]))
     });

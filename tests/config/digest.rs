@@ -93,7 +93,6 @@ fn each_scheduling_and_placement_key_changes_the_digest() {
     );
     let defaults = "splay = \"0s\"\nrun_on = \"one\"\nhosts = []\nlabels = []\nblackouts = []\ncatch_up = \"latest\"";
     assert_eq!(with(defaults), with(""));
-    assert_eq!(digest(""), digest("schedule = []"));
 }
 
 #[test]

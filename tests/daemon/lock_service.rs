@@ -76,8 +76,8 @@ fn a_reload_adds_the_first_job_but_only_a_restart_removes_the_last(fleet: Fleet,
     let is_valid =
         || String::from_utf8_lossy(&door.ask("GET", "/metrics", None).body).contains("\ncronlatch_config_valid 1");
     assert!(!is_valid(), "the loss of the jobs is reported");
-    let status = || run_cli(&config, &["status", "--json"]).stdout;
-    eventually("status reports it too", WAIT_TIMEOUT, || status().contains("invalid_config"));
+    let status = || run_cli(&config, &["status", "--check"]).stdout;
+    eventually("status reports it too", WAIT_TIMEOUT, || status().contains("locks refused its configuration"));
     fs::write(&file, "# No jobs on this host.\n").unwrap();
     assert_eq!(reload(&daemon, "daemon.reloaded")["jobs"], 0);
     eventually("the reload has confirmed it", WAIT_TIMEOUT, is_valid);
