@@ -135,7 +135,7 @@ fn launch<'a>(
     }
     match &request.program {
         Program::Execute(_) | Program::AsCalled(_) => {
-            let error = program::execute(&argv, &env, script.map(ScriptWatch::descriptor));
+            let error = program::execute(&argv, &env, script.and_then(|script| script.descriptor(&argv)));
             let failure = classify(request, &error);
             let is_missing = error.source.kind() == io::ErrorKind::NotFound;
             Err(if is_missing { NotStarted { cause: Cause::NoProgram, ..failure } } else { failure })

@@ -68,9 +68,9 @@ impl ScriptWatch {
         Ok(Self { reports: rustix::io::fcntl_dupfd_cloexec(memfd, lowest)?.into(), success })
     }
 
-    /// The descriptor that the shell must inherit.
-    pub(super) fn descriptor(&self) -> BorrowedFd<'_> {
-        self.reports.as_fd()
+    /// The descriptor that the shell must inherit, if [`Self::install`] has added the traps to `argv`.
+    pub(super) fn descriptor(&self, argv: &[CString]) -> Option<BorrowedFd<'_>> {
+        argv.last()?.as_bytes().starts_with(PREFIX.as_bytes()).then(|| self.reports.as_fd())
     }
 
     /// Adds the traps to the arguments `bash -c SCRIPT` and to the environment.
@@ -80,6 +80,10 @@ impl ScriptWatch {
     pub(super) fn install(&self, argv: &mut Vec<CString>, env: &mut Vec<CString>) -> io::Result<()> {
         let script = argv.pop().unwrap_or_default();
         argv.insert(1, c"--posix".to_owned());
+        if is_one_command(&script.to_string_lossy()) {
+            argv.push(script);
+            return Ok(());
+        }
         argv.push(CString::new([PREFIX.as_bytes(), script.as_bytes()].concat())?);
         let codes: Vec<String> = self.success.iter().map(|code| code.to_string()).collect();
         let descriptor = self.reports.as_raw_fd();
@@ -98,6 +102,12 @@ impl ScriptWatch {
         }
         Some(failure)
     }
+}
+
+/// Whether the exit code shows every failure. Such a script needs no traps, which would double the time that it takes to
+/// start.
+fn is_one_command(script: &str) -> bool {
+    !script.trim().replace(">&", ">").contains([';', '|', '&', '(', '`', '\n']) && !script.contains("eval")
 }
 
 fn first_failure(reports: &str) -> Option<ScriptFailure> {

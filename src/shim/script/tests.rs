@@ -16,6 +16,7 @@ fn failure_of(script: &str) -> Option<ScriptFailure> {
     let mut argv = [JobCommand::BASH, "-c", &script].map(|word| CString::new(word).unwrap()).to_vec();
     let mut env = Vec::new();
     watch.install(&mut argv, &mut env).unwrap();
+    assert_eq!(watch.descriptor(&argv).is_some(), !env.is_empty());
     // Other tests start processes too, so the file is passed as standard input and moved by a first shell.
     let open = format!("exec \"$@\" {}>&0 </dev/null", watch.reports.as_raw_fd());
     let run = |argv: Vec<&OsStr>, env: Option<(&str, &str)>| {
@@ -31,7 +32,7 @@ fn failure_of(script: &str) -> Option<ScriptFailure> {
     };
     let watched = run(
         argv.iter().map(|word| OsStr::from_bytes(word.as_bytes())).collect(),
-        env[0].to_str().unwrap().split_once('='),
+        env.first().and_then(|traps| traps.to_str().unwrap().split_once('=')),
     );
     let plain = run([JobCommand::BASH, "--posix", "-c", &script].map(OsStr::new).to_vec(), None);
     assert_eq!(watched, plain, "the traps changed what {script:?} does");
@@ -183,6 +184,7 @@ fn ordinary_results_are_no_failures() {
         "trap false EXIT; true",
         "sleep 60 & kill $!; wait 2>/dev/null",
         // The exit code shows these.
+        "FAIL >log 2>&1\n",
         "true; FAIL",
         "set -e; FAIL; true",
     ]);
