@@ -20,7 +20,7 @@ const ASSIGNED: &str = r#"(?x)
 const TOKEN_PREFIXES: [&str; 12] =
     ["ghp_", "gho_", "ghs_", "ghu_", "github_pat_", "glpat-", "xoxb-", "xoxp-", "sk_live_", "sk_test_", "sk-", "eyJ"];
 
-/// Whoever knows a URL with one of these parts can post to a chat or silence a monitor.
+/// Anyone who knows a URL with one of these parts can post to a chat or silence a monitor.
 const CAPABILITY_URLS: [&str; 6] =
     ["hook", "hc-ping.", "/ping/", "/api/push/", "api.telegram.org", "chat.googleapis.com"];
 

@@ -11,7 +11,7 @@ declare -A _cronlatch=(
     [fd]=$1 [success]=" 0 $2 "
     [pid]=$$ [parent]=''              # The current shell or subshell, and the command that started it
     [line]=1 [codes]=''               # The line of the previous command, and the codes of the pipeline before it
-    [command]='eval "$CRONLATCH_TRAPS"'
+    [command]="eval \"\$CRONLATCH_TRAPS\""
     [depth]=0 [tested_at]=0           # Its depth of function calls, and the greatest at which it was a false test
     [failed]='' [done]=''             # A failure that the next command may yet handle; whether to report no more
     [background]='' [latest]=''       # The processes that `wait` would wait for, and the latest value of `$!`
