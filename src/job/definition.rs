@@ -155,7 +155,7 @@ impl Command {
     /// The shell of a job's `shell` key.
     pub(crate) const BASH: &str = "/bin/bash";
 
-    /// Returns the program followed by its arguments, for `on_stop` or an alert. A job has [`Job::argv`].
+    /// Returns the program followed by its arguments, for `on_stop` or an alert. A job has its own `argv`.
     pub fn argv(&self) -> Vec<String> {
         match self {
             Self::Argv(argv) => argv.clone(),
