@@ -167,7 +167,7 @@ impl Loader {
         }
         if !self.has_notify_key && !self.notifies_all && !main.inherited.webhooks.valid.is_empty() {
             // The jobs were validated without their webhooks, because a later file might have had the key.
-            let (is_root, purpose) = (self.is_root, self.purpose);
+            let Self { is_root, purpose, .. } = self;
             drop(self);
             return Self { is_root, purpose, notifies_all: true, ..Self::new() }.load(path);
         }

@@ -44,7 +44,8 @@ pub struct Listing {
 
 /// A missing directory counts as empty.
 pub fn list_job_files(dir: &Path, is_root: bool) -> Listing {
-    let (scope, mut listing) = (Scope::JobFile(dir.to_owned()), Listing::default());
+    let scope = Scope::JobFile(dir.to_owned());
+    let mut listing = Listing::default();
     match read_dir(dir, MAX_DIR_ENTRIES) {
         Ok((metadata, names)) => {
             if is_root {

@@ -144,7 +144,8 @@ fn read_sample(path: &Path) -> Option<String> {
 
 /// The limit also ends the search in a cycle of symbolic links.
 fn job_files_below(dir: &Path) -> Vec<PathBuf> {
-    let (mut found, mut index) = (entries(dir, MAX_SEARCHED), 0);
+    let mut found = entries(dir, MAX_SEARCHED);
+    let mut index = 0;
     while let Some(path) = found.get(index) {
         found.extend(entries(path, MAX_SEARCHED - found.len()));
         index += 1;

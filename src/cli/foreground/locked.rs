@@ -142,7 +142,8 @@ impl ForegroundCommand<'_> {
             Payload::Job(_, job, identity) => Some((job, identity)),
             Payload::CommandLine { .. } => None,
         };
-        let (definition, mut has_killed_work) = (job.as_ref().map(|(job, _)| *job), false);
+        let definition = job.as_ref().map(|(job, _)| *job);
+        let mut has_killed_work = false;
         let on_event = |event| {
             has_killed_work |= kills_work(&event, definition);
             print_notice(&describe_event(resource, name, &event));

@@ -55,7 +55,8 @@ pub(super) async fn run_without_lock(
     let spawner = Spawner::start_as_reaper(executable).map_err(internal_error(start_error))?;
     let streams = job_streams(request).map_err(internal_error(start_error))?;
     let (sender, mut forwarded) = mpsc::channel(64);
-    let (mut stop_signal, mut has_killed_work) = (None, false);
+    let mut stop_signal = None;
+    let mut has_killed_work = false;
     let on_event = |event| {
         has_killed_work |= kills_work(&event, job);
         on_event(event);

@@ -41,7 +41,8 @@ fn assigned(value: &str) -> impl Iterator<Item = &str> {
 }
 
 fn tokens(value: &str) -> Vec<&str> {
-    let (mut found, mut previous) = (Vec::new(), "");
+    let mut found = Vec::new();
+    let mut previous = "";
     for word in value.split([' ', '\n', '"', '\'']) {
         let has_prefix = word.len() >= MIN_TOKEN_BYTES && TOKEN_PREFIXES.iter().any(|prefix| word.starts_with(prefix));
         let is_credential =
