@@ -14,7 +14,8 @@ Release: 1
 Summary: %{cronlatch_summary}
 License: MIT OR Apache-2.0
 Requires: bash
-Requires(post): coreutils, sed, (systemd or /usr/sbin/useradd)
+Requires(pre): coreutils
+Requires(post): coreutils, (systemd or /usr/sbin/useradd)
 Recommends: ca-certificates
 
 %description
@@ -39,6 +40,10 @@ install -Dm644 %{_sourcedir}/systemd/needrestart.conf %{buildroot}/etc/needresta
 /usr/share/zsh/site-functions/*
 
 # RPM passes the number of versions that will be installed. Each script first translates it to dpkg's arguments.
+%pre
+if [ "$1" -gt 1 ]; then set -- upgrade; else set -- install; fi
+%include %{_sourcedir}/systemd/debian/preinst
+
 %post
 if [ "$1" -gt 1 ]; then set -- configure previous; else set -- configure; fi
 %include %{_sourcedir}/systemd/debian/postinst
