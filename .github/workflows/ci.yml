@@ -19,20 +19,20 @@ jobs:
       image: rust:1.100-bookworm
       options: --privileged --init
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
-          # The compatibility tests build earlier releases.
+          # The upgrade tests build 0.5.0.
           fetch-depth: 0
           persist-credentials: false
       # The browser tools need a later Node.js than Debian 12 has.
-      - uses: actions/setup-node@v5
+      - uses: actions/setup-node@v7
         with:
           node-version: 26
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: rustup component add clippy rustfmt
       # .ci/run keeps its tools and the built dependencies in ~/.cache. Cargo may rebuild a dependency whose sources
       # are newer than its build, so the registry is kept too.
-      - uses: actions/cache@v5
+      - uses: actions/cache@v6
         with:
           path: |
             ~/.cache/cronlatch
@@ -48,7 +48,7 @@ jobs:
     runs-on: ${{ matrix.runner }}
     timeout-minutes: 90
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - name: Check that the tag matches the version
@@ -59,7 +59,7 @@ jobs:
         run: |
           sudo apt-get install -y ./target/dist/*.deb
           cronlatch demo --duration 1m
-      - uses: actions/upload-artifact@v6
+      - uses: actions/upload-artifact@v7
         with:
           name: ${{ matrix.runner }}
           path: target/dist/cronlatch*
@@ -70,7 +70,7 @@ jobs:
     permissions:
       contents: write
     steps:
-      - uses: actions/download-artifact@v7
+      - uses: actions/download-artifact@v8
         with:
           merge-multiple: true
       - run: sha256sum cronlatch* >SHA256SUMS

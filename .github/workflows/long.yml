@@ -1,5 +1,6 @@
-# Runs each part of tests/release-check once a week, in a job of its own.
-name: Release check
+# Runs every part of tests/release-check once a week, each in a job of its own: the release gate, and the long tests
+# that do not fit in it.
+name: Weekly checks
 
 on:
   schedule:
@@ -15,14 +16,14 @@ jobs:
     outputs:
       names: ${{ steps.list.outputs.names }}
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      # The jobs share no files, so each builds what it needs, and the parts that only build are left out.
+      # The jobs share no files, so each builds what it needs.
       - id: list
         shell: bash
         run: |
-          names=$(tests/release-check --list | cut -d ' ' -f 1 | grep -v '^build-' | jq -cRn '[inputs]')
+          names=$(tests/release-check --list --all | cut -d ' ' -f 1 | jq -cRn '[inputs]')
           echo "names=$names" >>"$GITHUB_OUTPUT"
 
   check:
@@ -41,13 +42,13 @@ jobs:
       # The tests' container engines keep their layers here, which must not be on the container's overlay file system.
       volumes: [/var/tmp]
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
-          # The compatibility tests build earlier releases.
+          # The upgrade tests build 0.5.0.
           fetch-depth: 0
           persist-credentials: false
       # The browser tools need a later Node.js than Debian 12 has.
-      - uses: actions/setup-node@v5
+      - uses: actions/setup-node@v7
         with:
           node-version: 26
       # It installs the oldest and the newest PostgreSQL.

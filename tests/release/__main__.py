@@ -1,4 +1,4 @@
-"""Runs the parts of the release check that the current commit has not passed. Start it with tests/release-check."""
+"""Runs the parts of the release check that have no valid pass. Start it with tests/release-check."""
 
 import argparse
 import contextlib
@@ -9,40 +9,42 @@ import sys
 import time
 from pathlib import Path
 
-from parts import all_parts
-from results import Result, describe, directory, has_passed, latest_by_command, record
+from parts import Part, all_parts, gate_parts
+from results import Result, describe, directory, has_passed, record
+from sources import git
 
 
 def parse_arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser("tests/release-check", epilog="See docs/internals/testing.md.", allow_abbrev=False)
-    parser.add_argument("parts", nargs="*", metavar="PART", help="a part, or a group such as `mutants`; default: all")
+    parser.add_argument("parts", nargs="*", metavar="PART", help="a part or a group; default: the release gate")
+    parser.add_argument("--all", action="store_true", help="select the weekly parts as well as the release gate")
     mode = parser.add_mutually_exclusive_group()
     mode.add_argument("--status", action="store_true", help="print the recorded results instead of running the parts")
     mode.add_argument("--list", action="store_true", help="print each part's name and command")
-    parser.add_argument("--seeds", type=int, metavar="NUMBER", help="derive the seeds from NUMBER, not from the commit")
-    return parser.parse_intermixed_args()
+    parser.add_argument("--seeds", type=int, metavar="NUMBER", help="derive the seeds from NUMBER, not from the code")
+    options = parser.parse_intermixed_args()
+    if options.all and options.parts:
+        parser.error("give either --all or the names of parts")
+    return options
 
 
-def git(*arguments: str) -> str:
-    result = subprocess.run(["git", *arguments], stdout=subprocess.PIPE, text=True, check=False)
-    if result.returncode != 0:
-        sys.exit("tests/release-check: results are recorded by commit, so run it in a Git checkout")
-    return result.stdout.rstrip()
+def select(options: argparse.Namespace, commit: str) -> list[Part]:
+    def matches(part: Part, text: str) -> bool:
+        return part.name == text or part.name.startswith(f"{text}-")
 
-
-def select(parts: dict[str, str], wanted: list[str]) -> dict[str, str]:
-    def matches(name: str, text: str) -> bool:
-        return name == text or name.startswith(f"{text}-")
-
-    for text in wanted:
-        if not any(matches(name, text) for name in parts):
-            sys.exit(f"tests/release-check: there is no part {text!r}; the parts are: {', '.join(parts)}")
-    return {name: parts[name] for name in parts if not wanted or any(matches(name, text) for text in wanted)}
+    parts = all_parts(commit, options.seeds)
+    if not options.parts:
+        return parts if options.all else gate_parts()
+    for text in options.parts:
+        if not any(matches(part, text) for part in parts):
+            names = ", ".join(part.name for part in parts)
+            sys.exit(f"tests/release-check: there is no part {text!r}; the parts are: {names}")
+    return [part for part in parts if any(matches(part, text) for text in options.parts)]
 
 
 def require_checkout_of(commit: str) -> None:
     if changes := git("status", "--porcelain"):
-        sys.exit(f"tests/release-check: a result counts only for a commit; commit or stash these changes:\n{changes}")
+        sys.exit(f"tests/release-check: only committed files are checked; commit or stash these changes:\n{changes}")
     if git("rev-parse", "HEAD") != commit:
         sys.exit("tests/release-check: the commit changed during the check; run it in a clone that you do not edit")
 
@@ -71,33 +73,34 @@ def execute(command: str, log: Path) -> bool:
                 os.killpg(process.pid, signal.SIGTERM)
 
 
-def run_part(name: str, command: str, commit: str, seeds: int | None) -> None:
+def run_part(part: Part, commit: str) -> None:
     require_checkout_of(commit)
-    print(f"\n##### {name}: {command}")
-    log = directory() / commit[:8] / f"{name}-{time.strftime('%Y%m%d-%H%M%S')}.log"
+    print(f"\n##### {part.name}: {part.command}")
+    log = directory() / commit[:8] / f"{part.name}-{time.strftime('%Y%m%d-%H%M%S')}.log"
     log.parent.mkdir(parents=True, exist_ok=True)
     started = time.monotonic()
-    succeeded = execute(command, log)
+    succeeded = execute(part.command, log)
+    seconds = round(time.monotonic() - started)
     require_checkout_of(commit)
-    record(Result(name, commit, succeeded, round(time.monotonic() - started), command, str(log), seeds))
+    record(Result(part.name, part.command, part.scope.digest(commit), commit, succeeded, seconds, str(log)))
 
 
 def main() -> int:
     options = parse_arguments()
     commit = git("rev-parse", "HEAD")
-    parts = select(all_parts(int(commit, 16) if options.seeds is None else options.seeds), options.parts)
+    parts = select(options, commit)
     if options.list:
-        print("\n".join(f"{name:22}{command}" for name, command in parts.items()))
+        print("\n".join(f"{part.name:22}{part.command}" for part in parts))
         return 0
     if not options.status:
         require_full_privileges()
         require_checkout_of(commit)
-        for name, command in parts.items():
-            if not latest_by_command(name, commit).get(command):
-                run_part(name, command, commit, options.seeds)
-    for name in parts:
-        print(f"{name:22}{describe(name, commit)}")
-    passed = sum(has_passed(name, commit) for name in parts)
+        for part in parts:
+            if not has_passed(part, commit):
+                run_part(part, commit)
+    for part in parts:
+        print(f"{part.name:22}{describe(part, commit)}")
+    passed = sum(has_passed(part, commit) for part in parts)
     print(f"Commit {commit[:8]} has passed {passed} of {len(parts)} selected parts.")
     return 0 if passed == len(parts) else 1
 

@@ -1,4 +1,7 @@
-"""Records which commit passed which part. All of a user's clones share the record."""
+"""Records the results of the parts. All of a user's clones share the record.
+
+A result is valid for every commit in which the part has the same command and covers the same files.
+"""
 
 import json
 import os
@@ -6,26 +9,32 @@ import sys
 from dataclasses import asdict, dataclass
 from pathlib import Path
 
+from parts import Part
+
 
 @dataclass(frozen=True)
 class Result:
     part: str
+    command: str
+    # The digest of the files that the part covers.
+    digest: str
     commit: str
     has_passed: bool
     seconds: int
-    command: str
     log: str
-    # The value of --seeds.
-    seeds: int | None
 
 
 def directory() -> Path:
     return Path(os.environ["CRONLATCH_TEST_CACHE"]) / "release-check"
 
 
+def record_path() -> Path:
+    return directory() / "results-by-digest.jsonl"
+
+
 def read_results() -> list[Result]:
     """Oldest first."""
-    path = directory() / "results.jsonl"
+    path = record_path()
     results = []
     for number, line in enumerate(path.read_text().splitlines() if path.exists() else [], start=1):
         try:
@@ -36,38 +45,36 @@ def read_results() -> list[Result]:
 
 
 def record(result: Result) -> None:
-    with (directory() / "results.jsonl").open("a") as file:
+    with record_path().open("a") as file:
         file.write(json.dumps(asdict(result)) + "\n")
 
 
-def history_of(part: str, commit: str) -> list[Result]:
-    return [result for result in read_results() if result.part == part and result.commit == commit]
+def history_of(part: Part) -> list[Result]:
+    return [result for result in read_results() if result.part == part.name]
 
 
-def latest_by_command(part: str, commit: str) -> dict[str, bool]:
-    """Whether each of the part's commands passed when it last ran. It has several if --seeds was used."""
-    return {result.command: result.has_passed for result in history_of(part, commit)}
+def valid_results(part: Part, commit: str) -> list[Result]:
+    digest = part.scope.digest(commit)
+    return [result for result in history_of(part) if result.digest == digest and result.command == part.command]
 
 
-def has_passed(part: str, commit: str) -> bool:
-    """A pass on other seeds does not make up for a failure."""
-    latest = latest_by_command(part, commit)
-    return bool(latest) and all(latest.values())
+def has_passed(part: Part, commit: str) -> bool:
+    results = valid_results(part, commit)
+    return bool(results) and results[-1].has_passed
 
 
-def describe(part: str, commit: str) -> str:
-    """Gives the part's latest result on this commit, or else on any other."""
-    own = history_of(part, commit)
-    results = own or [result for result in read_results() if result.part == part]
+def summarize(result: Result) -> str:
+    return f"{'passed' if result.has_passed else 'FAILED'} on {result.commit[:8]} in {result.seconds / 60:.0f} min"
+
+
+def describe(part: Part, commit: str) -> str:
+    """Gives the part's latest valid result, or else its latest outdated one."""
+    results = valid_results(part, commit)
     if not results:
-        return "not run"
-    latest = results[-1]
-    text = f"{'passed' if latest.has_passed else 'FAILED'} on {latest.commit[:8]} in {latest.seconds / 60:.0f} min"
-    if not own:
-        return f"not run on this commit; {text}"
-    failures = [result for result in own if not result.has_passed]
-    if failures and latest.has_passed:
-        text += ", but had FAILED before" if has_passed(part, commit) else ", but FAILED on other seeds"
-    if failures and failures[-1].seeds is not None:
-        text += f" (--seeds {failures[-1].seeds})"
+        history = history_of(part)
+        return f"outdated; {summarize(history[-1])}" if history else "not run"
+    text = summarize(results[-1])
+    failures = [result for result in results if not result.has_passed]
+    if failures and results[-1].has_passed:
+        text += ", but had FAILED before"
     return f"{text}; see {failures[-1].log}" if failures else text
