@@ -20,7 +20,7 @@ use std::time::{Duration, Instant};
 use chrono::{DateTime, TimeDelta, Utc};
 use cronlatch::fleet::{HostName, InstanceId};
 use cronlatch::lock::{Owner, Resource, Ttl};
-use cronlatch::store::{self, Acquire, Acquired, CommandHolder, Location, OpenOptions, Released, SharedStore};
+use cronlatch::store::{self, Acquire, Acquired, CommandHolder, Location, OpenOptions, Released, Store};
 use serde_json::Value;
 
 use compare::{Bound, PAIRS, Side, figure, pairs, percentile, report};
@@ -183,7 +183,7 @@ fn round_trip(stream: &mut BufReader<UnixStream>, request: &[u8]) -> u16 {
     status
 }
 
-async fn open(file: &Path) -> SharedStore {
+async fn open(file: &Path) -> Store {
     let seconds = Duration::from_secs;
     let options = OpenOptions {
         location: Location::Sqlite { path: file.to_owned() },
@@ -201,7 +201,7 @@ async fn open(file: &Path) -> SharedStore {
 }
 
 /// Returns the lock cycles per second of the same number of tasks making the same store calls directly.
-async fn direct(store: &SharedStore) -> f64 {
+async fn direct(store: &Store) -> f64 {
     let cycles = Arc::new(AtomicU32::new(0));
     let started = Instant::now();
     let mut tasks = tokio::task::JoinSet::new();
@@ -218,7 +218,7 @@ async fn direct(store: &SharedStore) -> f64 {
             let holding = CommandHolder { host, user: "bench".to_owned(), command: "bench".to_owned(), pid: None };
             while started.elapsed() < SAMPLE_TIME {
                 assert_matches!(store.hold(&acquire, &holding).await.unwrap(), Acquired::Granted(_));
-                let released = store.let_go(&acquire.resource, &acquire.owner, None).await.unwrap();
+                let released = store.release_hold(&acquire.resource, &acquire.owner, None).await.unwrap();
                 assert_eq!(released, Released::Released);
                 cycles.fetch_add(1, Ordering::Relaxed);
             }

@@ -17,7 +17,7 @@ use std::time::{Duration, Instant};
 use chrono::{TimeDelta, Utc};
 use cronlatch::clock::Expected;
 use cronlatch::lock::{Owner, Resource, Ttl};
-use cronlatch::store::{self, Acquire, Acquired, Location, OpenOptions, Released, Renewal, Renewed, SharedStore};
+use cronlatch::store::{self, Acquire, Acquired, Location, OpenOptions, Released, Renewal, Renewed, Store};
 use sqlx::sqlite::{SqliteConnectOptions, SqliteJournalMode, SqliteSynchronous};
 use sqlx::{ConnectOptions, Connection, Executor, PgConnection, Row};
 use tokio::task::JoinSet;
@@ -68,7 +68,7 @@ fn main() {
     many_processes("in memory", Path::new("/dev/shm"));
 }
 
-fn open(location: Location) -> SharedStore {
+fn open(location: Location) -> Store {
     let [call_timeout, heartbeat_timeout] = [Duration::from_secs(20); 2];
     let application = "bench".to_owned();
     let options = OpenOptions {
@@ -94,7 +94,7 @@ fn acquire(resource: &str, owner: &str) -> Acquire {
 }
 
 /// Acquires and releases a lock.
-async fn cycle(store: &SharedStore, acquire: &Acquire) {
+async fn cycle(store: &Store, acquire: &Acquire) {
     assert_matches!(store.acquire(acquire).await.unwrap(), Acquired::Granted(_));
     let released = store.release(&acquire.resource, &acquire.owner, None).await.unwrap();
     assert_eq!(released, Released::Released);
@@ -109,7 +109,7 @@ async fn rate<F: Future<Output = u32> + Send + 'static>(clients: usize, work: im
     f64::from(done) / started.elapsed().as_secs_f64()
 }
 
-async fn with_store(store: &SharedStore, clients: usize) -> f64 {
+async fn with_store(store: &Store, clients: usize) -> f64 {
     rate(clients, |client| {
         let (store, acquire) = (store.clone(), acquire(&format!("lock-{client}"), "bench"));
         async move {
@@ -132,13 +132,13 @@ async fn without_store(url: &str, clients: usize) -> f64 {
             let (started, mut done) = (Instant::now(), 0);
             while started.elapsed() < SAMPLE_TIME {
                 let now = Utc::now();
-                let taken = sqlx::query("SELECT (cronlatch_acquire_v2($1, 'bench', 60000, $2, $3)).outcome")
+                let taken = sqlx::query("SELECT (cronlatch_acquire($1, 'bench', 60000, $2, $3)).outcome")
                     .bind(&lock)
                     .bind(now)
                     .bind(now + TimeDelta::seconds(20));
                 let taken = taken.fetch_one(&mut connection).await.unwrap();
                 assert_eq!(taken.get::<&str, _>(0), "granted");
-                let freed = sqlx::query("SELECT cronlatch_release_v1($1, 'bench', NULL)").bind(&lock);
+                let freed = sqlx::query("SELECT cronlatch_release($1, 'bench', NULL)").bind(&lock);
                 freed.fetch_all(&mut connection).await.unwrap();
                 done += 1;
             }
@@ -149,7 +149,7 @@ async fn without_store(url: &str, clients: usize) -> f64 {
 }
 
 /// Measures the database cost of a refused acquisition.
-async fn refusals(store: &SharedStore, cluster: &Cluster, url: &str) {
+async fn refusals(store: &Store, cluster: &Cluster, url: &str) {
     let holder = acquire("held", "holder");
     store.acquire(&holder).await.unwrap();
     let before = wal_bytes(cluster, url).await;
@@ -180,7 +180,7 @@ async fn wal_bytes(cluster: &Cluster, url: &str) -> f64 {
     cluster.psql(database, "SELECT pg_current_wal_insert_lsn() - '0/0'::pg_lsn").await.parse().unwrap()
 }
 
-async fn heartbeats(store: &SharedStore, cluster: &Cluster, url: &str) {
+async fn heartbeats(store: &Store, cluster: &Cluster, url: &str) {
     let database = url.rsplit('/').next().unwrap().split('?').next().unwrap();
     let fill = format!(
         "INSERT INTO distributed_locks (resource, owner, token, acquired_at, renewed_at, expires_at) \

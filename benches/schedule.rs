@@ -6,8 +6,8 @@ use std::hint::black_box;
 use std::time::Duration;
 
 use chrono::{DateTime, TimeDelta, Utc};
-use chrono_tz::Tz;
 use criterion::{Criterion, criterion_group, criterion_main};
+use cronlatch::job::Tz;
 use cronlatch::job::schedule::{Blackout, ParseOptions, Schedule};
 
 /// Common expressions first, then more expensive ones.
@@ -30,12 +30,13 @@ fn now() -> DateTime<Utc> {
 }
 
 fn berlin(expression: &str) -> Schedule {
-    Schedule::parse(expression, Tz::Europe__Berlin).expect("a good expression")
+    Schedule::parse(expression, Tz::named("Europe/Berlin")).expect("a good expression")
 }
 
 fn weekend() -> Blackout {
     let lasts = Duration::from_secs(58 * 60 * 60);
-    Blackout::recurring("0 22 * * FRI", lasts, &ParseOptions::in_zone(Tz::Europe__Berlin)).expect("a good blackout")
+    Blackout::recurring("0 22 * * FRI", lasts, &ParseOptions::in_zone(Tz::named("Europe/Berlin")))
+        .expect("a good blackout")
 }
 
 fn read(bench: &mut Criterion) {
@@ -74,7 +75,7 @@ fn passed(bench: &mut Criterion) {
     case("every second", &berlin("* * * * * *"));
     case("every minute", &berlin("* * * * *"));
     case("daily", &berlin("15 2 * * *"));
-    let several = Schedule::parse_all(["*/5 * * * *", "0 3 L * *", "30 9 * * MON-FRI"], Tz::Europe__Berlin);
+    let several = Schedule::parse_all(["*/5 * * * *", "0 3 L * *", "30 9 * * MON-FRI"], Tz::named("Europe/Berlin"));
     case("three expressions", &several.expect("good expressions"));
     case("every minute but weekends", &berlin("* * * * *").with_blackouts(vec![weekend()]).expect("workdays are left"));
     let often = Blackout::recurring("* * * * *", Duration::from_secs(10), &ParseOptions::in_zone(Tz::UTC));

@@ -15,7 +15,7 @@ use std::time::{Duration, Instant};
 
 use cronlatch::clock::BootInstant;
 use cronlatch::job::ProcessSetup;
-use cronlatch::shim::{Child, ChildEvent, Executable, Program, SpawnRequest, Spawner};
+use cronlatch::shim::{Child, ChildEvent, Executable, Program, RunOptions, SpawnRequest, Spawner};
 
 use compare::{Bound, Side, figure, pairs, report};
 
@@ -55,6 +55,7 @@ fn request(program: &str) -> SpawnRequest {
         deadline: BootInstant::now() + Duration::from_secs(600),
         kill_grace: Duration::from_secs(5),
         start_within: Duration::from_secs(30),
+        options: RunOptions::default(),
     }
 }
 

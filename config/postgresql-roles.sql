@@ -30,7 +30,7 @@ BEGIN
     END LOOP;
 
     SELECT coalesce(array_agg(pronamespace) FILTER (WHERE pg_function_is_visible(oid)), array_agg(pronamespace))
-    INTO schemas FROM pg_proc WHERE proname = 'cronlatch_now_v1';
+    INTO schemas FROM pg_proc WHERE proname = 'cronlatch_now';
     IF schemas IS NULL THEN
         RAISE 'this database has no cronlatch tables' USING HINT = 'Run cronlatch migrate first.';
     ELSIF cardinality(schemas) > 1 THEN
@@ -45,8 +45,8 @@ END $$;
 
 -- Job output can contain secrets, and both roles can read it.
 GRANT SELECT ON
-    cleanups, cronlatch_hold_ends_v1, cronlatch_owed_cleanups_v1, cronlatch_queue_v1, cronlatch_schema,
-    cronlatch_job_pauses_v1, cronlatch_silences_v1, database_identity, former_daemons, pause_windows, problem_timers,
+    cleanups, cronlatch_hold_ends, cronlatch_owed_cleanups, cronlatch_queue, cronlatch_schema,
+    cronlatch_job_pauses, cronlatch_silences, database_identity, former_daemons, pause_windows, problem_timers,
     distributed_locks, forced_releases, grant_log, holds, host_drains, host_jobs, hosts, incidents, job_definitions,
     job_policies, job_progress, job_upstreams, jobs, lock_limits, lock_slots, lock_waiters, notices, notifications,
     outages, pauses, requests, restores, run_output_chunks, run_outputs, runs, scheduled_jobs, schedules_read, sign_outs,

@@ -18,8 +18,6 @@ use std::path::Path;
 
 use rustix::fs::OFlags;
 
-const UTF8_BOM: &[u8] = b"\xef\xbb\xbf";
-
 /// The decoded contents of a file. Not `Debug`, because it may hold secrets.
 pub(crate) struct Text {
     content: String,
@@ -36,33 +34,20 @@ impl Text {
             let message = format!("it is larger than {}", describe_size(max_bytes));
             return Err(io::Error::new(io::ErrorKind::FileTooLarge, message));
         }
-        Ok(Self::decode(bytes))
+        Ok(Self::decode(&bytes))
     }
 
     /// Decodes UTF-8, or UTF-16 with a byte order mark, which Windows PowerShell writes.
-    pub(crate) fn decode(bytes: Vec<u8>) -> Self {
-        let mut bytes = match bytes.as_slice() {
-            [0xff, 0xfe, rest @ ..] => utf16_to_utf8(rest, u16::from_le_bytes),
-            [0xfe, 0xff, rest @ ..] => utf16_to_utf8(rest, u16::from_be_bytes),
-            _ => bytes,
-        };
-        if bytes.starts_with(UTF8_BOM) {
-            bytes.drain(..UTF8_BOM.len());
-        }
-        normalize_line_endings(&mut bytes);
-        match String::from_utf8(bytes) {
-            Ok(content) => Self { content, invalid: Vec::new() },
-            Err(error) => Self::replace_invalid(error.as_bytes()),
-        }
-    }
-
-    fn replace_invalid(bytes: &[u8]) -> Self {
-        let (mut content, mut invalid) = (String::with_capacity(bytes.len()), Vec::new());
-        for line in bytes.split_inclusive(|byte| *byte == b'\n') {
-            if let Err(error) = str::from_utf8(line) {
-                invalid.push(content.len() + error.valid_up_to());
+    pub(crate) fn decode(bytes: &[u8]) -> Self {
+        let (decoded, _, has_errors) = encoding_rs::UTF_8.decode(bytes);
+        let content = normalize_line_endings(&decoded);
+        let mut invalid = Vec::new();
+        if has_errors {
+            let mut start = 0;
+            for line in content.split_inclusive('\n') {
+                invalid.extend(line.find(char::REPLACEMENT_CHARACTER).map(|offset| start + offset));
+                start += line.len();
             }
-            content.push_str(&String::from_utf8_lossy(line));
         }
         Self { content, invalid }
     }
@@ -106,32 +91,9 @@ pub(crate) fn describe_size(bytes: u64) -> String {
     unit.map_or_else(|| format!("{bytes} bytes"), |(shift, name)| format!("{} {name}", bytes >> shift))
 }
 
-/// An unpaired surrogate or a final odd byte becomes a byte that is invalid in UTF-8.
-fn utf16_to_utf8(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Vec<u8> {
-    let (units, odd) = bytes.as_chunks();
-    let mut utf8 = Vec::with_capacity(units.len());
-    for decoded in char::decode_utf16(units.iter().copied().map(unit)) {
-        match decoded {
-            Ok(character) => utf8.extend(character.encode_utf8(&mut [0; 4]).bytes()),
-            Err(_) => utf8.push(0xff),
-        }
-    }
-    utf8.extend(odd.iter().map(|_| 0xff));
-    utf8
-}
-
 /// A lone CR ends a line only in a file without any LF. Elsewhere it is data.
-fn normalize_line_endings(bytes: &mut Vec<u8>) {
-    if !bytes.contains(&b'\r') {
-        return;
-    }
-    if !bytes.contains(&b'\n') {
-        bytes.iter_mut().filter(|byte| **byte == b'\r').for_each(|byte| *byte = b'\n');
-        return;
-    }
-    let lines = bytes.split_inclusive(|byte| *byte == b'\n');
-    let parts = lines.flat_map(|line| line.strip_suffix(b"\r\n").map_or([line, b""], |content| [content, b"\n"]));
-    *bytes = parts.flatten().copied().collect();
+fn normalize_line_endings(text: &str) -> String {
+    text.replace(if text.contains('\n') { "\r\n" } else { "\r" }, "\n")
 }
 
 #[cfg(test)]
@@ -139,7 +101,7 @@ mod tests {
     use super::*;
 
     fn decode(bytes: &[u8]) -> (String, Vec<usize>) {
-        let Text { content, invalid } = Text::decode(bytes.to_vec());
+        let Text { content, invalid } = Text::decode(bytes);
         (content, invalid)
     }
 
@@ -163,11 +125,12 @@ mod tests {
 
     #[test]
     fn records_the_first_invalid_byte_of_each_line() {
-        let text = Text::decode(b"# Gr\xf6\xdfe\r\nA=\xef\xbf\xbd\nB=\xff".to_vec());
-        assert_eq!(text.as_str(), "# Gr\u{fffd}\u{fffd}e\nA=\u{fffd}\nB=\u{fffd}");
-        assert_eq!(text.invalid_offsets(), [4, 20]);
-        assert!(text.is_valid(0..4) && text.is_valid(12..18), "a real replacement character is valid");
-        assert!(!text.is_valid(0..5) && !text.is_valid(18..23));
+        let text = Text::decode(b"# Gr\xf6\xdfe\r\nA=b\nB=\xff");
+        assert_eq!(text.as_str(), "# Gr\u{fffd}\u{fffd}e\nA=b\nB=\u{fffd}");
+        assert_eq!(text.invalid_offsets(), [4, 18]);
+        assert!(text.is_valid(0..4) && text.is_valid(12..16));
+        assert!(!text.is_valid(0..5) && !text.is_valid(16..21));
+        assert!(decode("A=\u{fffd}".as_bytes()).1.is_empty(), "a real replacement character is valid");
         assert_eq!(decode(b"\xff\xfea\x00\x00\xd8").1, [1], "an unpaired surrogate");
         assert_eq!(decode(b"\xff\xfea\x00b").1, [1], "an odd length");
     }

@@ -311,7 +311,7 @@ fn a_clock_offset_is_reported() {
     let fixture = Fixture::postgres(Cluster::shared());
     let clock = "clock_timestamp() + interval ''10 seconds''";
     let sql = format!(
-        "CREATE OR REPLACE FUNCTION cronlatch_now_v1() RETURNS timestamptz LANGUAGE sql VOLATILE AS 'SELECT {clock}'"
+        "CREATE OR REPLACE FUNCTION cronlatch_now() RETURNS timestamptz LANGUAGE sql VOLATILE AS 'SELECT {clock}'"
     );
     fixture.database.query(&sql);
     fixture.assert_problem(0, "clock offset", "warn", "behind the database's");

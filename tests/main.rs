@@ -23,7 +23,6 @@ mod million;
 mod moving;
 mod mutants;
 mod operator;
-mod own_store;
 mod patroni;
 mod pooler;
 mod protocol;

@@ -16,7 +16,7 @@ use cronlatch::job::JobName;
 use cronlatch::lock::{FencingToken, Owner, Resource, Ttl};
 use cronlatch::store::{
     Claim, Claimant, Claimed, HostHeartbeat, JobRegistration, Location, OpenOptions, Recorded, Renewal, Renewed,
-    RunKey, RunResult, SharedStore, StoreError, WhenHeld, open,
+    RunKey, RunResult, Store, StoreError, WhenHeld, open,
 };
 use cronlatch::trigger::{RunId, RunState, Target, Trigger, TriggerKind};
 use tokio::task::JoinSet;
@@ -25,7 +25,7 @@ const TIMEOUT: Duration = Duration::from_secs(20);
 const HOSTS: usize = 4;
 const TRIGGERS: u32 = 50;
 
-fn host_behind(pooled: &str, direct: &str) -> SharedStore {
+fn host_behind(pooled: &str, direct: &str) -> Store {
     host_at(Location::Postgres {
         url: pooled.to_owned(),
         password: None,
@@ -34,7 +34,7 @@ fn host_behind(pooled: &str, direct: &str) -> SharedStore {
     })
 }
 
-fn host_at(location: Location) -> SharedStore {
+fn host_at(location: Location) -> Store {
     let application = "cronlatch test".to_owned();
     open(&OpenOptions {
         location,
@@ -74,7 +74,7 @@ fn claim(host: &HostName, instance: InstanceId, number: u32) -> Claim {
 }
 
 /// Claims, renews and finishes each trigger as one host. Returns the number of triggers that it won.
-async fn run_host(store: SharedStore, number: usize, triggers: Arc<Vec<Trigger>>) -> usize {
+async fn run_host(store: Store, number: usize, triggers: Arc<Vec<Trigger>>) -> usize {
     let host = HostName::new(format!("host-{number}")).unwrap();
     let instance = InstanceId::generate();
     store
@@ -96,7 +96,7 @@ async fn run_host(store: SharedStore, number: usize, triggers: Arc<Vec<Trigger>>
         let claim = Claim { trigger: trigger.clone(), ..claim(&host, instance, u32::try_from(at).unwrap()) };
         // Retry until there is a response, as a daemon does.
         let answer = loop {
-            match store.claim(&claim).await {
+            match store.claim(&claim, 1).await.map(|(claimed, _)| claimed) {
                 Ok(answer) => break answer,
                 Err(StoreError::Busy { .. }) => {}
                 Err(error) => panic!("{error}"),
@@ -133,7 +133,7 @@ async fn run_host(store: SharedStore, number: usize, triggers: Arc<Vec<Trigger>>
             memory_peak_kib: None,
         };
         assert_eq!(store.finish(&key, &result, &[]).await.unwrap().recorded, Recorded::Yes);
-        store.recover(None).await.unwrap();
+        store.lose_runs(None).await.unwrap();
     }
     won
 }

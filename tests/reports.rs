@@ -223,12 +223,9 @@ fn contention_skips_bad_lines_but_rejects_xz_text_or_missing_logs() {
         "{result:?}"
     );
     let compressed = file("web.log.2.xz", b"\xfd7zXZ\x00");
-    let refused = [
-        of(&[&cut, &compressed]),
-        of(&[&file("text.log", b"Dec 2 cronlatch: backup started\n")]),
-        of(&["/no/such.log"]),
-    ];
-    let remedies = ["xzcat", "format = \"json\"", "cannot read /no/such.log"];
+    let refused =
+        [of(&[&compressed]), of(&[&file("text.log", b"Dec 2 cronlatch: backup started\n")]), of(&["/no/such.log"])];
+    let remedies = ["compressed", "format = \"json\"", "cannot read /no/such.log"];
     for (refused, remedy) in refused.iter().zip(remedies) {
         assert_eq!((refused.code, refused.stdout.as_str()), (64, ""), "{refused:?}");
         assert!(refused.stderr.contains(remedy), "{refused:?}");

@@ -8,7 +8,7 @@ use cronlatch::fleet::{HostName, InstanceId};
 use cronlatch::job::JobName;
 use cronlatch::lock::{Owner, Resource, Ttl};
 use cronlatch::store::{
-    self, Claim, Claimant, Claimed, Location, OpenOptions, Retention, RunKey, RunResult, SharedStore, WhenHeld,
+    self, Claim, Claimant, Claimed, Location, OpenOptions, Retention, RunKey, RunResult, Store, WhenHeld,
 };
 use cronlatch::trigger::{RunId, RunState, Trigger, TriggerKind};
 use tokio::runtime::Runtime;
@@ -31,7 +31,7 @@ const RETENTION: Retention = Retention {
 struct Host {
     name: HostName,
     instance: InstanceId,
-    store: SharedStore,
+    store: Store,
     runtime: Runtime,
 }
 
@@ -54,17 +54,19 @@ pub fn measure(database: &Database) {
         let claim = host.claim("often-0");
         host.finish(&host.granted(&claim));
         let second = Claim { run: RunId::generate(), ..claim };
-        let (took, answer) = timed(|| runtime.block_on(store.claim(&second)).unwrap());
+        let (took, answer) = timed(|| runtime.block_on(store.claim(&second, 1)).unwrap().0);
         assert_matches!(answer, Claimed::AlreadyClaimed { .. });
         took
     });
     report(database, "listing the waiting runs", || timed(|| runtime.block_on(store.waiting(&host.name)).unwrap()).0);
-    report(database, "looking for lost runs", || timed(|| runtime.block_on(store.recover(None)).unwrap()).0);
+    report(database, "looking for lost runs", || timed(|| runtime.block_on(store.lose_runs(None)).unwrap()).0);
     report(database, "polling for requests", || {
-        timed(|| runtime.block_on(store.asked_for(host.instance, false)).unwrap()).0
+        timed(|| runtime.block_on(store.poll(host.instance, false)).unwrap()).0
     });
     // One step prunes 50 jobs, each in its own transaction.
-    report(database, "a step of pruning", || timed(|| runtime.block_on(store.prune(&RETENTION)).unwrap()).0);
+    report(database, "a step of pruning", || {
+        timed(|| runtime.block_on(store.prune(&RETENTION)).error.map_or(Ok(()), Err).unwrap()).0
+    });
 }
 
 fn timed<T>(what: impl FnOnce() -> T) -> (Duration, T) {
@@ -122,7 +124,7 @@ impl Host {
     }
 
     fn granted(&self, claim: &Claim) -> RunKey {
-        let answer = self.runtime.block_on(self.store.claim(claim)).unwrap();
+        let answer = self.runtime.block_on(self.store.claim(claim, 1)).unwrap().0;
         let Claimed::Granted(grant) = answer else { panic!("{answer:?}") };
         let Claimant { owner, resource, .. } = claim.claimant.clone();
         RunKey { run: claim.run, owner, resource, token: grant.token }

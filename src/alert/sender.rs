@@ -7,17 +7,16 @@ use super::incident::sink::OutboxSink;
 use crate::clock::DatabaseClock;
 use crate::config::ReloadableSettings;
 use crate::fleet::InstanceId;
-use crate::job::{JobName, TypedJob};
-use crate::store::outbox::Outbox;
-use crate::store::{Extensions, SharedStore};
+use crate::job::{Job, JobName};
+use crate::store::Store;
 use crate::trigger::host::{Host, Peer};
 
 /// One reading of a host's configuration files.
 pub(crate) trait LoadedJobs: Send + Sync {
     /// Returns a job, even if it is disabled.
-    fn job(&self, name: &str) -> Option<&Arc<TypedJob>>;
+    fn job(&self, name: &str) -> Option<&Arc<Job>>;
 
-    fn enabled_jobs(&self) -> Box<dyn Iterator<Item = &Arc<TypedJob>> + Send + '_>;
+    fn enabled_jobs(&self) -> Box<dyn Iterator<Item = &Arc<Job>> + Send + '_>;
 
     fn settings(&self) -> &ReloadableSettings;
 
@@ -29,7 +28,7 @@ pub(crate) trait LoadedJobs: Send + Sync {
 
 /// A snapshot, so a task takes a new one for each round.
 pub(crate) struct Sender<'a> {
-    pub store: &'a SharedStore,
+    pub store: &'a Store,
     pub notifier: &'a Notifier,
     pub clock: &'a DatabaseClock,
     pub host: &'a Host,
@@ -44,25 +43,17 @@ pub(crate) struct Sender<'a> {
 }
 
 impl Sender<'_> {
-    pub(super) fn extensions(&self) -> Extensions<'_> {
-        Extensions::of(self.store)
-    }
-
-    pub(super) fn outbox(&self) -> &dyn Outbox {
-        self.extensions().outbox()
-    }
-
     pub(super) fn settings(&self) -> &ReloadableSettings {
         self.jobs.settings()
     }
 
-    pub(super) fn sink<'a>(&'a self, job: &'a TypedJob) -> OutboxSink<'a> {
-        OutboxSink { store: self.store, outbox: self.outbox(), job, webhooks: &self.settings().webhooks }
+    pub(super) fn sink<'a>(&'a self, job: &'a Job) -> OutboxSink<'a> {
+        OutboxSink { store: self.store, job, webhooks: &self.settings().webhooks }
     }
 
     /// Returns the job, or its last definition if it ran here before a reload removed it.
-    pub(super) fn definition(&self, name: &str) -> Option<Arc<TypedJob>> {
-        let removed = || self.notifier.outbox_signal()?.last_definitions.lock().get(&JobName::new(name).ok()?).cloned();
+    pub(super) fn definition(&self, name: &str) -> Option<Arc<Job>> {
+        let removed = || self.notifier.outbox_signal().last_definitions.lock().get(&JobName::new(name).ok()?).cloned();
         self.jobs.job(name).cloned().or_else(removed)
     }
 }

@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use chrono::{DateTime, Utc};
-use chrono_tz::Tz;
 use clap::{Arg, ArgMatches, Args, Command};
 
 use super::Failure;
 use super::process::requester;
 use crate::clock;
+use crate::job::Tz;
 use crate::job::instant::{TimeDirection, TimeInput};
 use crate::operator::parse_reason;
 use crate::store::activity::Attribution;

@@ -4,13 +4,13 @@ use std::path::Path;
 use std::time::Duration;
 
 use chrono::{DateTime, TimeDelta, Utc};
-use chrono_tz::Tz;
 
 use super::failure::invalid_config;
 use super::process::{block_on, current_thread_runtime};
 use super::{Failure, internal_error, print_notice, timestamp};
 use crate::config::{self, DatabaseUrl, Loaded, Settings};
-use crate::store::{self, Holder, Location, OpenOptions, PostgresOptions, SharedStore, StoreError, sqlite_checkpoint};
+use crate::job::Tz;
+use crate::store::{self, Holder, Location, OpenOptions, PostgresOptions, Store, StoreError, sqlite_checkpoint};
 
 /// The timeout of one database call.
 pub(super) const CALL_TIMEOUT: Duration = Duration::from_secs(5);
@@ -18,7 +18,7 @@ pub(super) const CALL_TIMEOUT: Duration = Duration::from_secs(5);
 /// A store, the configuration that names it, and a runtime for blocking calls.
 pub(super) struct Database {
     loaded: Loaded,
-    store: SharedStore,
+    store: Store,
     runtime: tokio::runtime::Runtime,
 }
 
@@ -54,18 +54,12 @@ impl Database {
     }
 
     /// Runs `query` to completion without checking the schema version.
-    pub(super) fn query<T>(
-        &self,
-        query: impl AsyncFnOnce(&SharedStore) -> Result<T, StoreError>,
-    ) -> Result<T, Failure> {
+    pub(super) fn query<T>(&self, query: impl AsyncFnOnce(&Store) -> Result<T, StoreError>) -> Result<T, Failure> {
         Ok(block_on(&self.runtime, query(&self.store))?)
     }
 
     /// Like [`Self::query`], for an operation that returns its own failures.
-    pub(super) fn block_on<T>(
-        &self,
-        operation: impl AsyncFnOnce(&SharedStore) -> Result<T, Failure>,
-    ) -> Result<T, Failure> {
+    pub(super) fn block_on<T>(&self, operation: impl AsyncFnOnce(&Store) -> Result<T, Failure>) -> Result<T, Failure> {
         block_on(&self.runtime, operation(&self.store))
     }
 
@@ -82,7 +76,7 @@ impl Database {
     /// Checks that this binary supports the database's schema, then runs `query`.
     pub(super) fn query_checked<T>(
         &self,
-        query: impl AsyncFnOnce(&SharedStore) -> Result<T, StoreError>,
+        query: impl AsyncFnOnce(&Store) -> Result<T, StoreError>,
     ) -> Result<T, Failure> {
         self.query(async |store| {
             store.check_schema().await?;
@@ -96,7 +90,7 @@ pub(super) fn open_store(
     settings: &Settings,
     heartbeat_timeout: Duration,
     if_missing: IfMissing,
-) -> Result<SharedStore, Failure> {
+) -> Result<Store, Failure> {
     let options = open_options(settings, CALL_TIMEOUT, heartbeat_timeout.min(CALL_TIMEOUT), if_missing)?;
     // Only a command that waits for a lock opens the connection for this.
     let options = OpenOptions { listens: true, ..options };

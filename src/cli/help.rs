@@ -33,7 +33,7 @@ pub(super) fn parser() -> Command {
 
 fn command_line(command: &Command) -> String {
     let literal = *Styles::default().get_literal();
-    let about = command.get_about().map(ToString::to_string).unwrap_or_default();
+    let about = command.get_about().map_or_default(ToString::to_string);
     let aliases: String = command.get_visible_aliases().map(|alias| format!(" [alias: {alias}]")).collect();
     format!("  {literal}{:<11}{literal:#}  {about}{aliases}\n", command.get_name())
 }

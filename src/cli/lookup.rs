@@ -11,7 +11,7 @@ use super::failure::invalid_config;
 use super::output::time_with_age;
 use super::{Database, Failure, timestamp};
 use crate::config::{Loaded, Settings};
-use crate::job::{JobName, JobSelector, TypedJob};
+use crate::job::{Job, JobName, JobSelector};
 use crate::lock::Resource;
 use crate::operator::history::{Found, MAX_MATCHES, find_by_job_or_id};
 use crate::operator::job_listing::{ListedJob, read_jobs};
@@ -22,13 +22,13 @@ use crate::store::RunRow;
 /// Returns a "did you mean" suffix from the jobs in the local configuration and in the database.
 fn suggest_job(db: &Database, input: &str) -> String {
     let registered = db.query(async |store| store.job_names().await).unwrap_or_default();
-    let configured = db.config().typed_jobs().iter().map(|job| job.name.as_str());
+    let configured = db.config().jobs.iter().map(|job| job.name.as_str());
     did_you_mean(input, registered.iter().map(JobName::as_str).chain(configured))
 }
 
 /// Returns whether the job is in the local configuration or has been registered by a daemon.
 pub(super) fn is_known_job(db: &Database, job: &JobName) -> Result<bool, Failure> {
-    db.query_checked(async |store| Ok(db.config().typed_job(job).is_some() || store.job(job).await?.is_some()))
+    db.query_checked(async |store| Ok(db.config().job(job).is_some() || store.job(job).await?.is_some()))
 }
 
 /// Reads an argument as a job name or pattern. A known job whose name contains `*` or `?` selects only itself.
@@ -55,7 +55,7 @@ pub(super) fn matching_jobs(
 pub(super) fn listed_jobs(db: &Database, names: &[JobName]) -> Result<Vec<ListedJob>, Failure> {
     db.query(async |store| {
         load_shared_rules(store).await?;
-        read_jobs(store, names, db.config().typed_jobs(), Utc::now()).await
+        read_jobs(store, names, &db.config().jobs, Utc::now()).await
     })
 }
 
@@ -100,7 +100,7 @@ pub(super) fn unknown_job(db: &Database, input: &str, path: &Path) -> Failure {
 /// Fails if the lock has never been held and no configured job uses it.
 pub(super) fn require_lock(db: &Database, resource: &Resource, path: &Path) -> Result<(), Failure> {
     let held = db.query_checked(async |store| store.lock_names(resource).await)?;
-    let jobs = db.config().typed_jobs().iter();
+    let jobs = db.config().jobs.iter();
     let configured = jobs.map(|job| job.resource.as_str());
     let counted = db.config().reloadable.lock_slots.keys().map(Resource::as_str);
     let known: BTreeSet<&str> = held.iter().map(String::as_str).chain(configured).chain(counted).collect();
@@ -130,7 +130,7 @@ pub(super) fn single_run(found: Found, input: &str, not_found: impl FnOnce() -> 
 fn ambiguous_run_message(input: &str, runs: &[RunRow]) -> String {
     let limit = usize::try_from(MAX_MATCHES).unwrap_or(usize::MAX);
     let line = |row: &RunRow| {
-        let host = row.host.as_deref().map(|host| format!(" on {host}")).unwrap_or_default();
+        let host = row.host.as_deref().map_or_default(|host| format!(" on {host}"));
         format!("\n  {}  {} at {}, {}{host}", row.run, row.job, timestamp::display(row.scheduled_at), row.state)
     };
     let lines: String = runs.iter().take(limit).map(line).collect();
@@ -142,9 +142,9 @@ pub(super) fn configured_job<'a>(
     loaded: &'a Loaded,
     name: &JobName,
     path: &Path,
-) -> Result<(&'a Settings, &'a TypedJob), Failure> {
+) -> Result<(&'a Settings, &'a Job), Failure> {
     let settings = require_settings(loaded)?;
-    if let Some(job) = loaded.typed_job(name) {
+    if let Some(job) = loaded.job(name) {
         return Ok((settings, job));
     }
     // A file with a problem may be the one that defines the job.
@@ -156,7 +156,7 @@ pub(super) fn configured_job<'a>(
 
 /// Returns the failure for a job that no daemon has registered. It may still be in the local configuration.
 pub(super) fn unregistered_job(db: &Database, job: &JobName, path: &Path) -> Failure {
-    let is_configured = db.config().typed_job(job).is_some();
+    let is_configured = db.config().job(job).is_some();
     // A daemon that starts while the database is behind does not register its jobs.
     let behind = || restored::behind_with_fix(&db.query(async |store| store.counter().await).ok()?);
     let (job, path) = (job.as_str(), path.display());

@@ -8,7 +8,6 @@
 
 mod args;
 mod commands;
-mod compat;
 mod database;
 mod escape;
 mod failure;
@@ -27,7 +26,7 @@ use std::process::ExitCode;
 use clap::FromArgMatches;
 
 pub use commands::import::import;
-pub use failure::Failure;
+pub(crate) use failure::Failure;
 
 use self::commands::Arguments;
 use self::database::Database;

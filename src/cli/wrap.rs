@@ -15,7 +15,7 @@ pub(super) type LabeledLine = (Option<&'static str>, String);
 /// Formats a line, wrapping it at `width` columns if one is given. Continuation lines are indented.
 pub(super) fn wrap_line((label, text): &LabeledLine, width: Option<usize>) -> String {
     let text = super::escape::line(&text.replace(char::is_control, " "));
-    let first = label.map(|label| format!("{label:<INDENT$}")).unwrap_or_default();
+    let first = label.map_or_default(|label| format!("{label:<INDENT$}"));
     let Some(width) = width else { return format!("{first}{text}\n") };
     let indent = if label.is_some() { INDENT } else { 2 };
     wrap(first, &text, indent, width).iter().map(|line| format!("{line}\n")).collect()

@@ -1,6 +1,5 @@
 //! Tracks the database server's clock and detects when it steps.
 
-use std::panic::RefUnwindSafe;
 use std::time::Duration;
 
 use chrono::{DateTime, TimeDelta, Utc};
@@ -64,19 +63,13 @@ pub struct DatabaseClock {
     state: Mutex<State>,
 }
 
-// Every update leaves the state consistent, so it remains usable after a panic.
-impl RefUnwindSafe for DatabaseClock {}
-
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
 struct State {
     /// The latest sample. Triggers fire by it.
-    #[serde(rename = "fire")]
     latest: Option<(BootInstant, DateTime<Utc>)>,
     /// The sample that takeovers are checked against. It is not updated while the clock is untrusted.
-    #[serde(rename = "base")]
     trusted: Option<(BootInstant, DateTime<Utc>)>,
     /// Set when a step is detected. After this deadline, the next steady sample becomes trusted.
-    #[serde(rename = "doubt_until")]
     untrusted_until: Option<BootInstant>,
 }
 

@@ -12,7 +12,6 @@
 
 mod backoff;
 mod boot;
-mod compat;
 mod database;
 mod disk;
 mod duration;
@@ -23,12 +22,11 @@ mod watchdog;
 
 pub(crate) use backoff::Backoff;
 pub use boot::BootInstant;
-#[doc(hidden)]
-pub use compat::*;
-pub use database::{ClockSnapshot, DatabaseClock, Expected, Sample, Trust};
+pub use database::Expected;
+pub(crate) use database::{ClockSnapshot, DatabaseClock, Sample, Trust};
 pub(crate) use disk::with_disk_timeout;
 pub(crate) use duration::{DurationError, parse_duration};
-pub use human::{counted, human};
+pub(crate) use human::{counted, human};
 pub(crate) use periods::{Period, Periods};
-pub use timer::Timer;
-pub use watchdog::LoopWatchdog;
+pub(crate) use timer::Timer;
+pub(crate) use watchdog::LoopWatchdog;

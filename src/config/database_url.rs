@@ -79,7 +79,7 @@ impl InvalidDatabaseUrl {
 
 impl DatabaseUrl {
     /// Returns whether the URL contains a password.
-    pub fn has_password(&self) -> bool {
+    pub(crate) fn has_password(&self) -> bool {
         match self {
             Self::Postgres(url) => {
                 let shown = redact(&url.text);

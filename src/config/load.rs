@@ -26,7 +26,7 @@ use super::warnings::{
     EnvFileChecker, JobChecker, LocalZoneChecker, check_job_values, check_main_values, check_mask, check_secret_files,
 };
 use super::webhooks::is_webhook_problem;
-use crate::job::TypedJob;
+use crate::job::Job;
 
 /// Loads the main file and the job files next to it, collecting all problems.
 ///
@@ -81,7 +81,7 @@ struct Loader {
     problems: Problems,
     index: JobIndex,
     /// Each job with the index of its file in `files`.
-    jobs: Vec<(usize, Arc<TypedJob>, Digest)>,
+    jobs: Vec<(usize, Arc<Job>, Digest)>,
     warnings: Problems,
     /// Each summary with the index of its file in `files`.
     summaries: Vec<(usize, ScheduleSummary)>,
@@ -282,11 +282,11 @@ impl Loader {
     }
 
     /// This host's files and users say nothing about a job that only other hosts may run.
-    fn may_run_here(&self, job: &TypedJob) -> bool {
+    fn may_run_here(&self, job: &Job) -> bool {
         self.daemon.as_ref().is_none_or(|daemon| job.placement.admits(&daemon.host, &daemon.labels))
     }
 
-    fn check_job(&mut self, job: &TypedJob, table: &JobTable, keys: &RawJob) {
+    fn check_job(&mut self, job: &Job, table: &JobTable, keys: &RawJob) {
         let examines_host = self.purpose == Purpose::Check && self.may_run_here(job);
         let accounts = examines_host.then_some(&mut self.accounts);
         self.warnings.extend(self.checker.check(job, table, keys, accounts, self.now));
@@ -309,7 +309,7 @@ impl Loader {
         self.warnings.extend(webhooks.unexpanded.iter().cloned());
         // A job that could not be loaded may use any webhook.
         if all_files_parsed && self.problems.as_slice().is_empty() {
-            let used = self.jobs.iter().flat_map(|(_, job, _)| job.keys().notify.clone());
+            let used = self.jobs.iter().flat_map(|(_, job, _)| job.notify.clone());
             let used = used.chain(defaults.notices.webhook_names()).chain(self.reloadable.alerts.notify.clone());
             self.warnings.extend(webhooks.unused(used));
         }

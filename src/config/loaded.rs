@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::path::Path;
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
 use super::cluster_alerts::ClusterAlerts;
 use super::cross_job::LockNames;
@@ -14,7 +14,7 @@ use super::settings::Settings;
 use crate::fleet::ClusterName;
 use crate::job::output_storage::OutputStorage;
 use crate::job::webhook::Webhooks;
-use crate::job::{ExtraKeys, Job, JobName, TypedJob};
+use crate::job::{Job, JobName};
 use crate::lock::{Resource, Ttl};
 
 /// The settings, jobs and problems found in the configuration files.
@@ -33,10 +33,6 @@ pub struct Loaded {
     pub warnings: Vec<Problem>,
     /// When and where each job runs, ordered by file and then by name. Only [`check`](super::check) fills this in.
     pub words: Vec<ScheduleSummary>,
-    /// Parallel to `jobs`.
-    keys: Vec<Arc<ExtraKeys>>,
-    /// Built on first use, because it shares the jobs. A library user must be their only owner for `Arc::get_mut`.
-    typed_jobs: OnceLock<Vec<Arc<TypedJob>>>,
     /// Parallel to `jobs`.
     digests: Vec<Digest>,
     pub(crate) reloadable: ReloadableSettings,
@@ -62,16 +58,15 @@ pub(crate) struct ReloadableSettings {
 impl Loaded {
     pub(super) fn new(
         settings: Option<Settings>,
-        mut jobs: Vec<(Arc<TypedJob>, Digest)>,
+        mut jobs: Vec<(Arc<Job>, Digest)>,
         problems: Vec<Problem>,
         warnings: Vec<Problem>,
         words: Vec<ScheduleSummary>,
         reloadable: ReloadableSettings,
     ) -> Self {
         jobs.sort_unstable_by(|(a, _), (b, _)| a.name.cmp(&b.name));
-        let (typed_jobs, digests): (Vec<_>, _) = jobs.into_iter().unzip();
-        let (jobs, keys) = typed_jobs.into_iter().map(|job| Arc::unwrap_or_clone(job).into_parts()).unzip();
-        Self { settings, jobs, problems, warnings, words, keys, typed_jobs: OnceLock::new(), digests, reloadable }
+        let (jobs, digests) = jobs.into_iter().unzip();
+        Self { settings, jobs, problems, warnings, words, digests, reloadable }
     }
 
     /// Returns whether a daemon can start: the main file is valid and there is at least one job. A daemon with an HTTP
@@ -116,28 +111,12 @@ impl Loaded {
         Some(&self.jobs[self.index_of(name)?])
     }
 
-    pub(crate) fn typed_jobs(&self) -> &[Arc<TypedJob>] {
-        self.typed_jobs.get_or_init(|| {
-            let parts = self.jobs.iter().zip(&self.keys);
-            parts.map(|(job, keys)| Arc::new(TypedJob::rejoin(job.clone(), keys.clone()))).collect()
-        })
-    }
-
-    pub(crate) fn typed_job(&self, name: &JobName) -> Option<&TypedJob> {
-        Some(&self.typed_jobs()[self.index_of(name)?])
-    }
-
     fn index_of(&self, name: &JobName) -> Option<usize> {
         self.jobs.binary_search_by(|known| known.name.cmp(name)).ok()
     }
 
     /// Returns each job with its digest.
-    pub fn into_jobs(self) -> impl Iterator<Item = (Arc<Job>, Digest)> {
+    pub(crate) fn into_jobs(self) -> impl Iterator<Item = (Arc<Job>, Digest)> {
         self.jobs.into_iter().zip(self.digests)
-    }
-
-    pub(crate) fn into_typed_jobs(self) -> impl Iterator<Item = (Arc<TypedJob>, Digest)> {
-        let parts = self.jobs.into_iter().zip(self.keys);
-        parts.map(|(job, keys)| Arc::new(TypedJob::rejoin(job, keys))).zip(self.digests)
     }
 }

@@ -4,7 +4,6 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use chrono_tz::Tz;
 use rustix::system::uname;
 
 use super::database_keys::{self, DatabaseKeys};
@@ -21,6 +20,7 @@ use super::validation::Inherited;
 use super::webhooks::WebhookTables;
 use super::{ReloadableSettings, cluster_alerts, http, lock_slots, output_storage};
 use crate::fleet::{HostName, Label};
+use crate::job::Tz;
 use crate::lock::LeaseTiming;
 
 const DEFAULT_MAX_RUNNING_JOBS: u32 = 64;

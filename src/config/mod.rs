@@ -26,7 +26,6 @@
 mod accounts;
 mod bash;
 mod cluster_alerts;
-mod compat;
 mod cross_job;
 mod database_keys;
 mod database_url;
@@ -60,30 +59,26 @@ mod webhooks;
 
 #[cfg(test)]
 pub(crate) use cluster_alerts::IGNORABLE_PROBLEMS;
-#[doc(hidden)]
-pub use compat::*;
-pub use database_url::{DatabaseUrl, InvalidDatabaseUrl, PostgresUrl};
+pub use database_url::DatabaseUrl;
+pub(crate) use database_url::InvalidDatabaseUrl;
 pub use digest::Digest;
 pub(crate) use exposure::{exposed_directories, is_on_read_only_mount};
 pub(crate) use fingerprint::Fingerprint;
 pub(crate) use http::PublicUrl;
 pub(crate) use http::tokens;
-pub use http::tokens::{HttpScope, HttpToken, HttpTokens, InvalidTokenFile};
+pub(crate) use http::tokens::HttpScope;
 pub(crate) use load::check_contents;
 pub use load::{check, load, load_jobs, load_to_run};
 pub use loaded::Loaded;
 pub(crate) use loaded::ReloadableSettings;
-pub use locate::{DEFAULT_PATH, PATH_VARIABLE, locate};
+pub(crate) use locate::locate;
 pub(crate) use lock_slots::lock_of_slot;
 pub(crate) use overrides::{HOST_VARIABLE, URL_VARIABLE, is_overriding};
-pub use password_file::{InvalidPasswordFile, read_password};
-pub use problem::{Position, Problem, Scope};
-pub use schedule_keys::ScheduleSummary;
+pub(crate) use password_file::read_password;
+pub use problem::{Problem, Scope};
+pub(crate) use schedule_keys::ScheduleSummary;
 pub(crate) use schema_name::SchemaName;
-pub use settings::{
-    DaemonSettings, DatabaseSettings, Drain, HistorySettings, HttpSettings, Listen, LogFormat, LogLevel, LogSettings,
-    Migrate, Settings,
-};
+pub(crate) use settings::{DaemonSettings, Drain, HttpSettings, Listen, LogFormat, Migrate, Settings};
 pub(crate) use snapshot::Snapshot;
 pub(crate) use webhooks::{Destination, is_webhook_problem};
 

@@ -5,11 +5,9 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use chrono_tz::Tz;
-
 use super::DatabaseUrl;
 use crate::fleet::{ClusterName, HostName, Label};
-use crate::job::PingUrl;
+use crate::job::{PingUrl, Tz};
 use crate::lock::LeaseTiming;
 
 /// The contents of the main file, except for jobs and `[defaults]`.

@@ -4,10 +4,9 @@ use std::fs;
 use std::io::Read;
 use std::path::{Path, PathBuf};
 
-use chrono_tz::Tz;
-
 use super::locate::is_job_file;
 use super::problem::{Problem, Scope};
+use crate::job::Tz;
 use crate::job::schedule::Schedule;
 use crate::text::{Text, open_regular};
 

@@ -1,10 +1,8 @@
 //! The validation stage: checks a raw job's keys against each other and builds the [`Job`].
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use chrono::{DateTime, Utc};
-use chrono_tz::Tz;
 
 use super::bash;
 use super::digest::Digest;
@@ -18,15 +16,13 @@ use super::raw_job::{CrashPolicy, JobTable, OverlapPolicy, RawJob};
 use super::schedule_keys::{ScheduleBuilder, ScheduleCache};
 use super::webhooks::WebhookTables;
 use crate::fleet::HostName;
-use crate::job::lateness::{AlertIfLate, Tolerances};
+use crate::job::lateness::AlertIfLate;
 use crate::job::schedule::Schedule;
 use crate::job::{
-    CatchUp, Command, ExtraKeys, Job, OnCrash, OnLeaseLost, Overlap, SuccessCodes, TypedJob, host_start_delay,
-    start_delay,
+    CatchUp, Command, Job, OnCrash, OnLeaseLost, Overlap, SuccessCodes, Tz, host_start_delay, start_delay,
 };
 use crate::lock::{LeaseTiming, Resource};
 
-const DEFAULT_START_DEADLINE: Duration = Duration::from_secs(5 * 60);
 const DEFAULT_MAX_RERUNS: u32 = 2;
 
 /// The values that all jobs inherit from the main file.
@@ -53,7 +49,7 @@ pub fn validate_job(
     keys: &RawJob,
     inherited: &Inherited,
     now: DateTime<Utc>,
-) -> Result<(TypedJob, Digest), Vec<Problem>> {
+) -> Result<(Job, Digest), Vec<Problem>> {
     Validator { job, inherited, now, keys, problems: Vec::new() }.finish()
 }
 
@@ -66,7 +62,7 @@ struct Validator<'a> {
 }
 
 impl Validator<'_> {
-    fn finish(mut self) -> Result<(TypedJob, Digest), Vec<Problem>> {
+    fn finish(mut self) -> Result<(Job, Digest), Vec<Problem>> {
         let (schedule, command, timing) = (self.schedule(), self.command(), self.timing());
         let (overlap, on_crash) = (self.overlap(), self.on_crash());
         let (catch_up, resource) = (self.catch_up(), self.resource());
@@ -92,7 +88,10 @@ impl Validator<'_> {
         let host_splay = splay.filter(|_| keys.placement.splays_by_host());
         let wait_for = keys.wait_for.value().filter(|_| overlap != Overlap::Skip);
         let planned_delay = splay.unwrap_or_default() + wait_for.unwrap_or_default();
-        let extra = extra_keys(keys, inherited.lock_slots.get(&resource).copied(), host_splay, planned_delay);
+        let slots = inherited.lock_slots.get(&resource).copied();
+        let same_host = keys.placement.follows_host(!upstream.is_empty());
+        let has_choice = !keys.placement.is_on_every_host() && !same_host;
+        let has_retries = keys.outcome.retries().most > 0;
         let validated = Job {
             name: job.name.clone(),
             description: keys.description.value(),
@@ -117,7 +116,7 @@ impl Validator<'_> {
             notices: keys.notices.resolve(),
             alert_if_no_success: keys.notices.alert_if_no_success.value().flatten(),
             on_crash,
-            start_deadline: keys.start_deadline.value_or(DEFAULT_START_DEADLINE),
+            start_deadline: keys.start_deadline.value_or(Job::DEFAULT_START_DEADLINE),
             catch_up,
             catch_up_max_age: keys.catch_up.max_age.value().unwrap_or_else(default_max_age),
             start_delay: match host_splay.zip(inherited.host.as_ref()) {
@@ -127,9 +126,39 @@ impl Validator<'_> {
             schedule,
             after: upstream.iter().map(|name| name.value.clone()).collect(),
             placement: keys.placement.resolve(),
+            notify: keys.notices.webhook_names(),
+            expect_duration: keys.expect_duration.value().flatten(),
+            store_output: keys.output.store.value(),
+            slots,
+            inherit: parameters::inherited(keys),
+            cluster_lock: keys.placement.has_cluster_lock(),
+            exclusive: keys.is_exclusive.value_or(false),
+            splay: splay.unwrap_or_default(),
+            splay_by_host: host_splay.is_some(),
+            planned_delay,
+            on_stop: keys.on_stop.command.value().flatten(),
+            on_stop_local: keys.on_stop.is_local(),
+            same_host,
+            group_limits: keys.process.group_limits(),
+            retries_elsewhere: has_choice && has_retries && keys.outcome.retries_elsewhere.value_or(false),
+            no_retry_codes: keys.outcome.no_retry_codes.value().filter(|_| has_retries).unwrap_or_default(),
+            prefer_hosts: keys.placement.prefer_hosts.value().filter(|_| has_choice).unwrap_or_default(),
+            is_balanced: has_choice && keys.placement.is_balanced.value_or(false),
+            alert_if_late: keys
+                .notices
+                .alert_if_late
+                .value()
+                .map(|it| it.map_or(AlertIfLate::Never, AlertIfLate::After)),
+            allows_any_duration: keys.expect_duration.value() == Some(None),
+            mask: keys.output.mask.value().flatten(),
+            on_background_kill: keys.outcome.on_background_kill.value().unwrap_or_default(),
+            alert_on_output: keys.notices.alerts_on_output(),
+            decline_codes: keys.outcome.decline_codes.value().unwrap_or_default(),
+            sets_max_age: keys.catch_up.max_age.value().is_some(),
+            pass_env: keys.process.pass_env.value().unwrap_or_default(),
+            linger: keys.linger.value().filter(|linger| *linger != Job::DEFAULT_LINGER),
         };
-        let validated = TypedJob::new(validated, extra);
-        let digest = Digest::of_typed_job(&validated, keys.catch_up.max_age.value());
+        let digest = Digest::of_job(&validated);
         Ok((validated, digest))
     }
 
@@ -172,7 +201,7 @@ impl Validator<'_> {
     }
 
     fn overlap(&mut self) -> Overlap {
-        let start_deadline = self.keys.start_deadline.value_or(DEFAULT_START_DEADLINE);
+        let start_deadline = self.keys.start_deadline.value_or(Job::DEFAULT_START_DEADLINE);
         let wait_for = self.keys.wait_for.value_or(start_deadline);
         match self.keys.overlap.value_or(OverlapPolicy::Skip) {
             OverlapPolicy::Wait => return Overlap::Wait(wait_for),
@@ -236,43 +265,6 @@ impl Validator<'_> {
             self.problems.push(location().problem(message, remedy).cross_key());
         }
         resource
-    }
-}
-
-fn extra_keys(
-    keys: &RawJob,
-    lock_slots: Option<u32>,
-    host_splay: Option<Duration>,
-    planned_delay: Duration,
-) -> ExtraKeys {
-    let same_host = keys.placement.follows_host(!keys.schedule.upstream().is_empty());
-    let (has_choice, has_retries) = (!keys.placement.is_on_every_host() && !same_host, keys.outcome.retries().most > 0);
-    ExtraKeys {
-        notify: keys.notices.webhook_names(),
-        expect_duration: keys.expect_duration.value().flatten(),
-        store_output: keys.output.store.value(),
-        lock_slots,
-        inherit: parameters::inherited(keys),
-        cluster_lock: keys.placement.has_cluster_lock(),
-        exclusive: keys.is_exclusive.value_or(false),
-        host_splay,
-        on_stop: keys.on_stop.command.value().flatten(),
-        on_stop_local: keys.on_stop.is_local(),
-        same_host,
-        group_limits: keys.process.group_limits(),
-        retries_elsewhere: has_choice && has_retries && keys.outcome.retries_elsewhere.value_or(false),
-        no_retry_codes: keys.outcome.no_retry_codes.value().filter(|_| has_retries).unwrap_or_default(),
-        prefer_hosts: keys.placement.prefer_hosts.value().filter(|_| has_choice).unwrap_or_default(),
-        is_balanced: has_choice && keys.placement.is_balanced.value_or(false),
-        alert_if_late: keys.notices.alert_if_late.value().map(|it| it.map_or(AlertIfLate::Never, AlertIfLate::After)),
-        tolerances: Tolerances { planned_delay, any_duration: keys.expect_duration.value() == Some(None) },
-        mask: keys.output.mask.value().flatten(),
-        on_background_kill: keys.outcome.on_background_kill.value().unwrap_or_default(),
-        alert_on_output: keys.notices.alerts_on_output(),
-        decline_codes: keys.outcome.decline_codes.value().unwrap_or_default(),
-        sets_max_age: keys.catch_up.max_age.value().is_some(),
-        pass_env: keys.process.pass_env.value().unwrap_or_default(),
-        linger: keys.linger.value().filter(|linger| *linger != Job::DEFAULT_LINGER),
     }
 }
 

@@ -167,9 +167,7 @@ const HTTP_CLIENT: &str = "HTTP client ";
 fn command(name: &str) -> Option<Command> {
     let (user, program) = match name.strip_prefix(HTTP_CLIENT) {
         Some(client) => (HTTP_USER, client),
-        None => {
-            name.split_once(": cronlatch ").map(|(user, rest)| (user, rest.strip_prefix("lock -- ").unwrap_or(rest)))?
-        }
+        None => name.split_once(": cronlatch ").map(|(user, rest)| (user, rest.trim_prefix("lock -- ")))?,
     };
     Some(Command { user: user.to_owned(), program: program.to_owned(), pid: None })
 }

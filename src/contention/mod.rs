@@ -20,7 +20,6 @@
 
 mod advice;
 mod budget;
-mod compat;
 mod fact;
 pub(crate) mod forecast;
 mod format;
@@ -34,16 +33,17 @@ mod wrappers;
 
 pub(crate) use advice::{Change, Suggestion};
 pub(crate) use budget::Budget;
-#[doc(hidden)]
-pub use compat::*;
-pub use fact::{Blocker, Command, Fact, Hold, HoldEnd, LockConflict, Loss};
-pub use format::{bar, format_holder, spark_line, summarize_outcomes, times};
+pub(crate) use fact::{Blocker, Command, Fact, Hold, HoldEnd, LockConflict, Loss};
+pub(crate) use format::{bar, format_holder, spark_line, summarize_outcomes, times};
 pub(crate) use log_line::{Event, Skipped};
 pub use log_line::{LogLine, parse_log_line};
 pub(crate) use refusals::{Refusals, RefusedClient};
-pub use report::{BlockedTrigger, DurationStats, Holder, HostShare, LockReport, WaitOutcome};
+pub use report::BlockedTrigger;
+pub(crate) use report::{DurationStats, Holder, HostShare, LockReport, WaitOutcome};
 pub(crate) use sharing::SharedUse;
-pub use tally::lanes::{HoldOutcome, Lane, LaneHold, PreviousHolder};
+#[cfg(test)]
+pub(crate) use tally::lanes::PreviousHolder;
+pub(crate) use tally::lanes::{HoldOutcome, Lane, LaneHold};
 pub(crate) use tally::slots::LockSummary;
 pub use tally::{Tally, Window};
 pub(crate) use wrappers::{LogParser, MAX_LINE_BYTES, Parsed};

@@ -1,6 +1,4 @@
 //! Requests for a lock that the HTTP API refused. They are counted, because a client may poll many times a second.
-//!
-//! This is kept apart from the [`Fact`](super::Fact)s, whose variants are fixed by the released API.
 
 use std::collections::{BTreeMap, BTreeSet};
 

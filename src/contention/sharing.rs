@@ -1,6 +1,4 @@
 //! Which holders took all slots of their lock, and which runs of one job may hold slots side by side.
-//!
-//! This is kept apart from the [`Fact`](super::Fact)s, whose fields are fixed by the released API.
 
 use std::collections::{HashMap, HashSet};
 

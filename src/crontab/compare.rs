@@ -6,10 +6,10 @@ use std::collections::HashMap;
 use std::rc::Rc;
 
 use chrono::{DateTime, TimeDelta, Utc};
-use chrono_tz::Tz;
 
 use super::generate::GeneratedJob;
 use super::simulator::CronSimulator;
+use crate::job::Tz;
 use crate::job::schedule::Schedule;
 
 /// The period to compare. `from` is exclusive and `until` is inclusive.
@@ -236,7 +236,7 @@ mod tests {
         (difference.more_in, difference.count, &difference.cause)
     }
 
-    const BERLIN: Tz = Tz::Europe__Berlin;
+    const BERLIN: Tz = Tz::named("Europe/Berlin");
 
     #[test]
     fn an_ordinary_month_has_no_differences() {
@@ -261,7 +261,8 @@ mod tests {
 
     #[test]
     fn explains_each_kind_of_difference() {
-        let found = compare("0 9 * * *", Tz::Pacific__Apia, Tz::Pacific__Apia, at("2011-12-20T00:00:00Z"), 20);
+        let found =
+            compare("0 9 * * *", Tz::named("Pacific/Apia"), Tz::named("Pacific/Apia"), at("2011-12-20T00:00:00Z"), 20);
         assert!(
             matches!(only_difference(&found), (Scheduler::Cronlatch, 1, cause) if cause.contains("more than three hours")),
             "{found:?}"
@@ -271,7 +272,7 @@ mod tests {
             matches!(only_difference(&found), (Scheduler::Cronlatch, 5, cause) if cause.contains("backward range")),
             "{found:?}"
         );
-        let found = compare("0 9 * * *", Tz::Asia__Tokyo, BERLIN, at("2026-12-02T12:00:00Z"), 7);
+        let found = compare("0 9 * * *", Tz::named("Asia/Tokyo"), BERLIN, at("2026-12-02T12:00:00Z"), 7);
         assert!(found.differences.iter().all(|difference| difference.cause.contains("CRON_TZ")), "{found:?}");
         assert_eq!(found.differences.iter().map(|difference| difference.count).sum::<usize>(), 14);
     }
@@ -280,7 +281,7 @@ mod tests {
     fn the_cache_distinguishes_time_zones() {
         let from = at("2026-12-02T12:00:00Z");
         let mut comparator = Comparator::new(BERLIN, Span { from, until: from + TimeDelta::days(2) });
-        for (zone, differences) in [(BERLIN, 0), (Tz::Asia__Tokyo, 2), (BERLIN, 0)] {
+        for (zone, differences) in [(BERLIN, 0), (Tz::named("Asia/Tokyo"), 2), (BERLIN, 0)] {
             let spec = TimeSpec::parse(["0", "9", "*", "*", "*"]).unwrap();
             let schedule = Schedule::parse(&spec.normalized, zone).unwrap();
             let job = GeneratedJob { name: "a".to_owned(), toml: String::new(), values: 0, zone, spec };
@@ -352,14 +353,14 @@ mod tests {
     const CHANGES: [(Tz, &str); 10] = [
         (BERLIN, "2027-03-27T00:30:00Z"),
         (BERLIN, "2026-10-24T00:30:00Z"),
-        (Tz::America__New_York, "2027-03-13T07:00:00Z"),
-        (Tz::America__New_York, "2026-10-31T05:30:00Z"),
-        (Tz::America__Santiago, "2027-04-03T03:00:00Z"),
-        (Tz::America__Santiago, "2027-09-04T03:00:00Z"),
-        (Tz::Australia__Lord_Howe, "2026-10-02T15:00:00Z"),
-        (Tz::Australia__Lord_Howe, "2027-04-02T14:00:00Z"),
-        (Tz::Asia__Beirut, "2027-03-26T22:00:00Z"),
-        (Tz::Antarctica__Troll, "2027-03-27T01:00:00Z"),
+        (Tz::named("America/New_York"), "2027-03-13T07:00:00Z"),
+        (Tz::named("America/New_York"), "2026-10-31T05:30:00Z"),
+        (Tz::named("America/Santiago"), "2027-04-03T03:00:00Z"),
+        (Tz::named("America/Santiago"), "2027-09-04T03:00:00Z"),
+        (Tz::named("Australia/Lord_Howe"), "2026-10-02T15:00:00Z"),
+        (Tz::named("Australia/Lord_Howe"), "2027-04-02T14:00:00Z"),
+        (Tz::named("Asia/Beirut"), "2027-03-26T22:00:00Z"),
+        (Tz::named("Antarctica/Troll"), "2027-03-27T01:00:00Z"),
     ];
 
     proptest! {

@@ -45,7 +45,7 @@ pub(super) fn blocks(files: &[ImportedFile]) -> impl Iterator<Item = Block<'_>> 
 
 fn format_item<'a>(file: &str, item: Item<'a>) -> Option<(String, Option<&'a GeneratedJob>)> {
     let to_comment = |note: &Note| {
-        let line = note.line.map(|line| format!(":{line}")).unwrap_or_default();
+        let line = note.line.map_or_default(|line| format!(":{line}"));
         comment(&format!("{file}{line}: Not imported. {}", note.text()))
     };
     let (text, job) = match item {
@@ -108,6 +108,7 @@ fn load(toml: String) -> Result<Loaded, String> {
 mod tests {
     use super::super::times::TimeSpec;
     use super::*;
+    use crate::job::Tz;
 
     #[test]
     fn invalid_output_is_reported_as_a_bug_with_its_position() {
@@ -121,7 +122,7 @@ mod tests {
     fn a_mark_is_inserted_before_either_limit_of_a_file() {
         let marked = |bytes: usize, values: usize| {
             let spec = TimeSpec::parse(["*"; 5]).unwrap();
-            let job = GeneratedJob { name: String::new(), toml: String::new(), values, zone: chrono_tz::UTC, spec };
+            let job = GeneratedJob { name: String::new(), toml: String::new(), values, zone: Tz::UTC, spec };
             let blocks = mark_files(std::iter::repeat_n(("\n".repeat(bytes), Some(&job)), 5));
             blocks.map(|block| block.text.starts_with(SPLIT_MARK)).collect::<Vec<_>>()
         };

@@ -27,7 +27,7 @@ const NO_USER_COLUMN: &str = "If the file has no user column, import it without 
 pub(super) fn parse(line: &str, format: Format, is_supercronic: bool) -> Result<RawEntry<'_>, String> {
     let line = line.trim_start_matches(BLANKS);
     let is_quiet = line.starts_with('-');
-    let line = line.strip_prefix('-').unwrap_or(line);
+    let line = line.trim_prefix('-');
     let (words, _) = split_words(line);
     if is_anacron_entry(&words) {
         return Err(ANACRON_ERROR.to_owned());

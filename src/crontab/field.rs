@@ -178,7 +178,7 @@ fn parse_item(field: &Field, text: &str) -> Result<FieldValues, String> {
         None => (text, None),
         Some((range, step)) => (range, Some(parse_step(step)?)),
     };
-    let step_suffix = step.map(|step| format!("/{}", step.min(MAX_STEP))).unwrap_or_default();
+    let step_suffix = step.map_or_default(|step| format!("/{}", step.min(MAX_STEP)));
     let stride = step.unwrap_or(1);
     if range == "*" {
         return Ok(FieldValues::portable(range_bits(field.low, field.high, stride), &format!("*{step_suffix}")));

@@ -1,9 +1,8 @@
 //! Explains files and lines that are not in the syntax of a crontab.
 
-use chrono_tz::Tz;
-
 use super::note::{Note, NoteKind};
 use super::source::{Line, Source};
+use crate::job::Tz;
 use crate::job::schedule::{ParseOptions, translate_calendar};
 
 /// Returns one error for a file whose first line shows that it has another format. Its lines would otherwise be

@@ -3,8 +3,6 @@
 use std::collections::HashSet;
 use std::path::Path;
 
-use chrono_tz::Tz;
-
 use super::flock::{KeptFiles, Unwrapped};
 use super::job_names::JobNames;
 use super::note::{Note, NoteKind};
@@ -14,6 +12,7 @@ use super::times::{TimeSpec, When};
 use super::toml_text::{array, comment, inline_table, key, string};
 use super::variable::{DEFAULT_SHELL, Variables};
 use super::{background, document, failure_notes, lints};
+use crate::job::Tz;
 use crate::job::schedule::Schedule;
 use crate::shell::hidden_failure::can_print;
 
@@ -118,7 +117,7 @@ fn job_table(
 ) -> String {
     let lock = additions.lock.as_ref();
     let variable = |name| variables.get(name);
-    let optional = |key, value: Option<&str>| value.map(|v| format!("{key} = {}\n", string(v))).unwrap_or_default();
+    let optional = |key, value: Option<&str>| value.map_or_default(|v| format!("{key} = {}\n", string(v)));
     let mut toml = format!("[jobs.{}]\n", key(name));
     toml += &optional("description", entry.description.as_deref());
     toml += &format!("schedule = {}\ntimezone = {}\n", string(&spec.normalized), string(zone.name()));

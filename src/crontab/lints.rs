@@ -350,7 +350,7 @@ mod tests {
             ("CRONLATCH_JOB", "x", "Rename it"),
         ] {
             let note = check_variable(1, &Variable { name: name.to_owned(), value: value.to_owned() });
-            let text = note.map(|note| note.text()).unwrap_or_default();
+            let text = note.map_or_default(|note| note.text());
             assert!(text.contains(part), "{name}={value}: {text}");
         }
         assert_eq!(check_variable(1, &Variable { name: "PATH".to_owned(), value: "/bin".to_owned() }), None);

@@ -44,8 +44,6 @@ mod variable;
 
 use std::rc::Rc;
 
-use chrono_tz::Tz;
-
 pub(crate) use compare::Span;
 pub(crate) use entry::parse_user;
 pub(crate) use limits::{MAX_BYTES, check_limits};
@@ -54,6 +52,7 @@ pub(crate) use source::Source;
 use self::compare::{Comparator, Comparison};
 use self::generate::{GeneratedJob, Seen};
 use self::note::{Note, NoteKind};
+use crate::job::Tz;
 
 /// The result of converting one or more crontabs.
 pub(crate) struct Conversion {

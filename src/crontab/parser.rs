@@ -4,8 +4,6 @@
 
 use std::collections::HashMap;
 
-use chrono_tz::Tz;
-
 use super::description::Description;
 use super::entry::{self, RawEntry};
 use super::note::{Note, NoteKind};
@@ -14,6 +12,7 @@ use super::source::{Line, Source};
 use super::times::When;
 use super::variable::{Variable, Variables};
 use super::{foreign, lints};
+use crate::job::Tz;
 use crate::job::schedule::{parse_zone, parse_zone_quickly};
 use crate::shell::script::Script;
 
@@ -237,7 +236,7 @@ mod tests {
             parse_text("@daily a\nA=1\nB=2\n@daily b\nA=3\nCRON_TZ=Asia/Tokyo\n@daily c\nCRON_TZ=\n@daily d\n", "x");
         let actual: Vec<_> =
             crontab.variables.into_iter().zip(crontab.entries.iter().map(|entry| entry.zone)).collect();
-        let expected = [("", None), ("A=1 B=2", None), ("B=2 A=3", Some(Tz::Asia__Tokyo)), ("B=2 A=3", None)];
+        let expected = [("", None), ("A=1 B=2", None), ("B=2 A=3", Some(Tz::named("Asia/Tokyo"))), ("B=2 A=3", None)];
         assert_eq!(actual, expected.map(|(values, zone)| (values.to_owned(), zone)));
     }
 
@@ -256,7 +255,7 @@ mod tests {
         let crontab = parse_text(&text, "x");
         let count = |text| crontab.notes.iter().filter(|note| note.problem.contains(text)).count();
         assert_eq!(["Unknown time zone", "Did you mean"].map(count), [2_000, MAX_ZONE_SUGGESTIONS]);
-        assert_eq!(crontab.entries[0].zone, Some(Tz::Asia__Tokyo));
+        assert_eq!(crontab.entries[0].zone, Some(Tz::named("Asia/Tokyo")));
     }
 
     #[test]

@@ -3,7 +3,6 @@
 use std::collections::HashMap;
 
 use chrono::{DateTime, Utc};
-use chrono_tz::Tz;
 
 use super::compare::{Comparison, Difference, Starts};
 use super::document::SPLIT_MARK;
@@ -11,7 +10,7 @@ use super::generate::GeneratedJob;
 use super::note::NoteKind;
 use super::{Conversion, ImportedFile};
 use crate::clock::counted;
-use crate::job::tzdata;
+use crate::job::{Tz, tzdata};
 
 /// Differences from cron that apply to every job.
 const GENERAL_NOTES: [&str; 7] = [

@@ -16,10 +16,9 @@
 use std::ops::Range;
 
 use chrono::{DateTime, TimeDelta, Timelike, Utc};
-use chrono_tz::Tz;
 
 use super::times::{DateBits, Times};
-use crate::job::tzdata;
+use crate::job::{Tz, tzdata};
 
 /// Consecutive passes over the crontab, one minute apart and within one local hour. Each starts the jobs of `class`
 /// that match its local time. Grouping them lets an entry skip the hours that it does not match.
@@ -221,22 +220,22 @@ mod tests {
     fn each_skipped_fixed_time_runs_at_the_end_of_the_gap() {
         let gap = ("2027-03-28T00:00:00Z", "2027-03-28T03:00:00Z");
         let end = at("2027-03-28T01:00:00Z");
-        assert_eq!(starts("0,30 2 * * *", Tz::Europe__Berlin, gap.0, gap.1), [end, end]);
-        assert_eq!(starts("*/30 2 * * *", Tz::Europe__Berlin, gap.0, gap.1), Vec::<DateTime<Utc>>::new());
+        assert_eq!(starts("0,30 2 * * *", Tz::named("Europe/Berlin"), gap.0, gap.1), [end, end]);
+        assert_eq!(starts("*/30 2 * * *", Tz::named("Europe/Berlin"), gap.0, gap.1), Vec::<DateTime<Utc>>::new());
     }
 
     #[test]
     fn only_wildcard_jobs_run_again_in_a_repeated_hour() {
         let fold = ("2026-10-25T00:00:00Z", "2026-10-25T02:00:00Z");
-        assert_eq!(starts("30 2 * * *", Tz::Europe__Berlin, fold.0, fold.1), [at("2026-10-25T00:30:00Z")]);
+        assert_eq!(starts("30 2 * * *", Tz::named("Europe/Berlin"), fold.0, fold.1), [at("2026-10-25T00:30:00Z")]);
         let both = [at("2026-10-25T00:30:00Z"), at("2026-10-25T01:30:00Z")];
-        assert_eq!(starts("30 * * * *", Tz::Europe__Berlin, fold.0, "2026-10-25T01:59:00Z"), both);
+        assert_eq!(starts("30 * * * *", Tz::named("Europe/Berlin"), fold.0, "2026-10-25T01:59:00Z"), both);
     }
 
     #[test]
     fn a_change_of_more_than_three_hours_is_a_clock_correction() {
         // Apia had no 30 December 2011.
-        let actual = starts("0 9 * * *", Tz::Pacific__Apia, "2011-12-29T12:00:00Z", "2011-12-31T12:00:00Z");
+        let actual = starts("0 9 * * *", Tz::named("Pacific/Apia"), "2011-12-29T12:00:00Z", "2011-12-31T12:00:00Z");
         assert_eq!(actual, ["2011-12-29T19:00:00Z", "2011-12-30T19:00:00Z"].map(at));
     }
 
@@ -244,7 +243,7 @@ mod tests {
     fn starting_in_a_repeated_hour_does_not_rerun_fixed_times() {
         let until = "2026-10-25T01:59:00Z";
         assert_eq!(
-            starts("30 2 * * *", Tz::Europe__Berlin, "2026-10-25T01:10:00Z", until),
+            starts("30 2 * * *", Tz::named("Europe/Berlin"), "2026-10-25T01:10:00Z", until),
             Vec::<DateTime<Utc>>::new()
         );
     }

@@ -58,14 +58,15 @@ impl Source {
         };
         let is_spool = format == Format::User && (is_in("cron/crontabs") || is_in("spool/cron"));
         let owner = path.file_name().filter(|_| is_spool).and_then(|name| parse_user(name.to_str()?).ok());
-        let (name, text) = (path.display().to_string(), Text::decode(Vec::new()));
+        let name = path.display().to_string();
+        let text = Text::decode(&[]);
         Self { name, format, owner, format_reason, text, has_byte_order_mark: false, has_crlf: false }
     }
 
     pub(crate) fn with_bytes(self, bytes: Vec<u8>) -> Self {
         let has_byte_order_mark = bytes.starts_with(BYTE_ORDER_MARK);
         let has_crlf = bytes.windows(2).any(|pair| pair == b"\r\n");
-        Self { text: Text::decode(bytes), has_byte_order_mark, has_crlf, ..self }
+        Self { text: Text::decode(&bytes), has_byte_order_mark, has_crlf, ..self }
     }
 
     /// Applies `--user`, which system crontabs ignore. Fails if the path implies a different owner.
@@ -100,7 +101,7 @@ impl Source {
             let start = end;
             end += line.len() + 1;
             let valid_prefix = invalid.next_if(|offset| *offset < end).map(|offset| &line[..offset - start]);
-            (number, classify(line.strip_suffix('\r').unwrap_or(line), valid_prefix))
+            (number, classify(line.trim_suffix('\r'), valid_prefix))
         })
     }
 
@@ -147,7 +148,9 @@ fn classify<'a>(line: &'a str, valid_prefix: Option<&str>) -> Line<'a> {
     let text = line.trim_start_matches([' ', '\t']);
     let is_too_long = text.len() > MAX_LINE_BYTES;
     if text.contains('\0') {
-        Line::Invalid("The line contains a NUL character, where cron stops reading. Remove it.")
+        Line::Invalid(
+            "The line contains a NUL character, where cron stops reading. Remove it, or save the file as UTF-8.",
+        )
     } else if text.is_empty() {
         Line::Blank
     } else if let Some(comment) = text.strip_prefix('#') {
@@ -205,12 +208,14 @@ mod tests {
 
     #[test]
     fn invalid_bytes_are_accepted_only_in_comments() {
-        let source = source(
-            "x",
-            b" # \xf6\n@daily a # \xf6\n@daily a '# \xf6'\n@daily a # %\xf6\nA=1 # \xf6\n@daily \xef\xbf\xbd\n",
-        );
+        let source = source("x", b" # \xf6\n@daily a # \xf6\n@daily a '# \xf6'\n@daily a # %\xf6\nA=1 # \xf6\n");
         let invalid = source.lines().filter(|(_, line)| matches!(line, Line::Invalid(_)));
         assert_eq!(invalid.map(|(number, _)| number).collect::<Vec<_>>(), [3, 4, 5]);
+    }
+
+    #[test]
+    fn a_replacement_character_in_a_valid_file_is_text() {
+        assert!(source("x", "@daily \u{fffd}\n".as_bytes()).lines().all(|(_, line)| matches!(line, Line::Entry(_))));
     }
 
     #[test]

@@ -14,17 +14,17 @@ const TIMEOUT: Duration = Duration::from_millis(500);
 impl Database {
     /// Returns the runs with their blockers, or nothing if the database does not answer in time. Cancel safe.
     pub(crate) async fn with_blockers(&self, runs: &[RunId]) -> Vec<Attempt> {
-        best_effort(self.extensions().holders().with_blockers(runs)).await
+        best_effort(self.store.with_blockers(runs)).await
     }
 
     /// Names the holder of a grant that has not been closed. Cancel safe.
     pub(crate) async fn holder_of(&self, lock: &Resource, token: FencingToken) -> HolderName {
-        holder_name(best_effort(self.extensions().holders().holder_of(lock, token)).await.as_ref())
+        holder_name(best_effort(self.store.holder_of(lock, token)).await.as_ref())
     }
 
     /// Names the first waiter for all slots of a lock that comes before a run, if there is one. Cancel safe.
     pub(crate) async fn exclusive_waiter(&self, lock: &Resource, run: RunId) -> Option<HolderName> {
-        let waiter = best_effort(self.extensions().holders().exclusive_waiter(lock, run)).await;
+        let waiter = best_effort(self.store.exclusive_waiter(lock, run)).await;
         waiter.map(|waiter| holder_name(Some(&waiter)))
     }
 

@@ -35,7 +35,6 @@
 
 mod alerts;
 mod cluster_log;
-mod compat;
 mod context;
 mod database;
 mod dispatch;
@@ -53,12 +52,11 @@ mod slots;
 pub(crate) mod test_support;
 mod wakeups;
 
-#[doc(hidden)]
-pub use compat::*;
 pub(crate) use holders::holder_name;
-pub use jobs::{ConfigValidity, JobSet};
+pub(crate) use jobs::{ConfigValidity, JobSet};
 pub(crate) use lifecycle::SwitchRequest;
-pub use lifecycle::{ControlMessage, Daemon, DaemonError, DaemonExit, HandoverState, PreparedUpgrade, STATE_VERSION};
-pub use maintenance::unknown_triggers;
-pub use monitoring::{SystemdNotifier, Vitals};
-pub use options::{HealthPing, Options};
+pub(crate) use lifecycle::{ControlMessage, Daemon, DaemonError, DaemonExit, PreparedUpgrade};
+pub use lifecycle::{HandoverState, STATE_VERSION};
+pub(crate) use maintenance::unknown_triggers;
+pub(crate) use monitoring::{SystemdNotifier, Vitals};
+pub(crate) use options::{HealthPing, Options};

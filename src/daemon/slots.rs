@@ -173,7 +173,7 @@ impl RunSlots {
     }
 
     /// Frees the slot of a run, unless a surplus run lacks one.
-    fn give_back(&self, run: RunId, slot: Option<Slot>) {
+    fn requeue(&self, run: RunId, slot: Option<Slot>) {
         let Surplus { runs, slots } = &mut *self.surplus.lock();
         runs.remove(&run);
         slots.extend(slot);
@@ -244,7 +244,7 @@ impl ActiveRun {
             false
         });
         // The run that gets the slot must find this one among the unrecorded.
-        self.slots.give_back(self.id, freed);
+        self.slots.requeue(self.id, freed);
     }
 
     pub(crate) fn ended(&self, result: &RunResult) {
@@ -259,7 +259,7 @@ impl ActiveRun {
 
     pub(crate) fn release(&self) {
         self.slots.recording.send_if_modified(|recording| recording.remove(&self.id).is_some());
-        self.slots.give_back(self.id, self.slot.lock().take());
+        self.slots.requeue(self.id, self.slot.lock().take());
     }
 
     pub(crate) async fn reacquire(&self) {

@@ -12,7 +12,7 @@ use super::jobs::JobSet;
 use super::options::Options;
 use crate::clock::{BootInstant, DatabaseClock, Sample};
 use crate::fleet::{HostName, HostRow, InstanceId};
-pub(super) use crate::job::test_support::{job, typed};
+pub(super) use crate::job::test_support::job;
 use crate::job::{Job, JobName};
 use crate::lock::Resource;
 use crate::store::{self, Location, OpenOptions, StoreError};

@@ -17,12 +17,7 @@ impl JobChanges {
     pub(crate) const MAX_NAMED: usize = 20;
 }
 
-/// The configuration was reloaded.
-pub fn daemon_reloaded(jobs: usize, schedule_digest: &str) {
-    jobs_reloaded(jobs, schedule_digest, &JobChanges::default());
-}
-
-pub(crate) fn jobs_reloaded(jobs: usize, schedule_digest: &str, changes: &JobChanges) {
+pub(crate) fn daemon_reloaded(jobs: usize, schedule_digest: &str, changes: &JobChanges) {
     let with_keys = |(job, keys): &(String, Vec<String>)| match keys.as_slice() {
         [] => job.clone(),
         keys => format!("{job} ({})", keys.join(", ")),

@@ -29,7 +29,7 @@ pub(crate) fn operator_acted(entry: &OperatorAction<'_>) {
 }
 
 fn reason_sentence(reason: Option<&str>) -> String {
-    reason.map(|reason| format!(" Reason: {}", with_period(reason))).unwrap_or_default()
+    reason.map_or_default(|reason| format!(" Reason: {}", with_period(reason)))
 }
 
 /// The time for which a command or an HTTP client had a lock.
@@ -91,15 +91,15 @@ pub(super) fn emit_unrun(job: &str, cause: &UnrunCause, UnrunTimes { first, last
     match cause {
         UnrunCause::Upstream { upstream, target } => {
             let target = Some(target.as_str()).filter(|host| !host.is_empty());
-            let place = target.map(|host| format!(" on {host}")).unwrap_or_default();
+            let place = target.map_or_default(|host| format!(" on {host}"));
             event!(warn, "trigger.blocked", {
                 job, upstream, target, from = at(first), to = at(last), count,
             }, "Job {job} did not run{place} for {triggers}, because its upstream job {upstream} did not succeed.");
         }
         UnrunCause::Pause { since, by, reason, downstream } => {
-            let author = by.as_ref().map(|by| format!(" by {by}")).unwrap_or_default();
+            let author = by.as_ref().map_or_default(|by| format!(" by {by}"));
             let downstream = Some(downstream.as_str()).filter(|jobs| !jobs.is_empty());
-            let others = downstream.map(|jobs| format!(" Nor did its downstream jobs ({jobs}).")).unwrap_or_default();
+            let others = downstream.map_or_default(|jobs| format!(" Nor did its downstream jobs ({jobs})."));
             event!(info, "trigger.paused", {
                 job, by, reason, since = at(*since), downstream, from = at(first), to = at(last), count,
             }, "Job {job} did not run for {triggers}, because it was paused{author}.{others}{}",

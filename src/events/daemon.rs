@@ -18,14 +18,6 @@ pub fn daemon_started(version: &str, jobs: usize, database: &str, schedule_diges
     }, "Started cronlatch {version} with {}. Database: {database}", counted(jobs, "job"));
 }
 
-/// The daemon runs on a library user's own store, with which these features do not work.
-pub(crate) fn database_limited(features: &[&str]) {
-    let features = features.join(", ");
-    event!(warn, "database.limited", {
-        features = features.as_str(),
-    }, "This program's own store does not support: {features}. To have these, use a store from cronlatch::store::open.");
-}
-
 /// A daemon task panicked, which is a bug.
 pub fn daemon_panicked(what: &str) {
     event!(error, "daemon.panicked", {
@@ -155,7 +147,7 @@ pub fn host_duplicated(name: &str, instances: usize) {
 
 /// An operator drained this host, so it starts no new runs.
 pub fn host_drained(by: &str, reason: Option<&str>, since: &str, running: usize) {
-    let because = reason.map(|reason| format!(" (reason: {reason:?})")).unwrap_or_default();
+    let because = reason.map_or_default(|reason| format!(" (reason: {reason:?})"));
     event!(warn, "host.drained", {
         by, reason, since, running,
     }, "Host {} was drained by {by} at {since}{because}. It starts no new runs until it is undrained; {} will \
@@ -261,7 +253,7 @@ pub fn database_lost(error: &str, times: u32) {
 pub fn database_not_reached(error: &str) {
     event!(error, "database.not_reached", {
         reason = error,
-    }, "Waiting for the database. Until then, only jobs with `when_unreachable = \"run\"` can run. \
+    }, "Waiting for the database. While it is unreachable, only jobs with `when_unreachable = \"run\"` can run. \
         Cause: {}", with_period(error));
 }
 

@@ -19,10 +19,6 @@ pub(crate) struct HttpClient {
 }
 
 impl HttpClient {
-    fn unlabeled(owner: &PublicOwner) -> Self {
-        Self { owner: owner.clone(), label: None }
-    }
-
     /// The name in messages and reports.
     pub(crate) fn name(&self) -> &str {
         self.label.as_deref().unwrap_or(self.owner.as_str())
@@ -30,17 +26,7 @@ impl HttpClient {
 }
 
 /// An HTTP client acquired a lock. `holder` is the previous owner, if it let the lock expire.
-pub fn hold_acquired(lock: &Resource, owner: &PublicOwner, token: FencingToken, holder: Option<&PublicOwner>) {
-    hold_acquired_by(lock, &HttpClient::unlabeled(owner), token, holder);
-}
-
-/// Like [`hold_acquired`], with the client's label.
-pub(crate) fn hold_acquired_by(
-    lock: &Resource,
-    client: &HttpClient,
-    token: FencingToken,
-    holder: Option<&PublicOwner>,
-) {
+pub(crate) fn hold_acquired(lock: &Resource, client: &HttpClient, token: FencingToken, holder: Option<&PublicOwner>) {
     let count = if holder.is_some() { metrics::lock_taken_over } else { metrics::lock_granted };
     count(NO_JOB);
     event!(debug, "hold.acquired", {
@@ -50,12 +36,7 @@ pub(crate) fn hold_acquired_by(
 }
 
 /// An HTTP client found a lock held.
-pub fn hold_contended(lock: &Resource, owner: &PublicOwner, holder: &PublicOwner, held: Duration, remaining: Duration) {
-    hold_contended_by(lock, &HttpClient::unlabeled(owner), holder, held, remaining);
-}
-
-/// Like [`hold_contended`], with the client's label.
-pub(crate) fn hold_contended_by(
+pub(crate) fn hold_contended(
     lock: &Resource,
     client: &HttpClient,
     holder: &PublicOwner,
@@ -84,7 +65,7 @@ pub(crate) struct RefusedRequests {
     pub remaining: Duration,
 }
 
-/// Sums up the requests that [`hold_contended_by`] has logged at debug level and counted in the metrics.
+/// Sums up the requests that [`hold_contended`] has logged at debug level and counted in the metrics.
 pub(crate) fn hold_contended_repeatedly(refused: &RefusedRequests, name: HolderName) {
     let RefusedRequests { lock, client, count, first_at, last_at, holder, holder_token, held, remaining } = refused;
     let name = name.or_owner(holder);

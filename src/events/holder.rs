@@ -3,7 +3,7 @@
 use std::fmt;
 use std::time::Duration;
 
-use crate::job::TypedJob;
+use crate::job::Job;
 use crate::lock::PublicOwner;
 use crate::trigger::RunId;
 
@@ -28,7 +28,7 @@ impl HolderName {
 
     /// ` (run 1a2b3c4d)`, or nothing if the holder is not a run.
     pub(super) fn citation(&self) -> String {
-        self.run.map(|run| format!(" (run {})", run.short())).unwrap_or_default()
+        self.run.map_or_default(|run| format!(" (run {})", run.short()))
     }
 
     /// `, held by backup on web-1 (run 1a2b3c4d)`, or nothing if the holder is unknown.
@@ -63,8 +63,7 @@ pub(crate) struct LockSettings {
 }
 
 impl LockSettings {
-    pub(crate) fn of(job: &TypedJob) -> Self {
-        let keys = job.keys();
-        Self { mode: keys.exclusive.then_some("exclusive"), scope: keys.cluster_lock.then_some("cluster") }
+    pub(crate) fn of(job: &Job) -> Self {
+        Self { mode: job.exclusive.then_some("exclusive"), scope: job.cluster_lock.then_some("cluster") }
     }
 }

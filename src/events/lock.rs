@@ -62,12 +62,7 @@ pub fn lock_acquired(label: RunLabel<'_>, remaining: Duration) {
 }
 
 /// A run acquired a lock that its previous holder had let expire.
-pub fn lock_taken_over(label: RunLabel<'_>, from: Takeover<'_>) {
-    lock_taken_over_from(label, from, HolderName::default());
-}
-
-/// Like [`lock_taken_over`], with what else is known about the previous holder.
-pub(crate) fn lock_taken_over_from(label: RunLabel<'_>, from: Takeover<'_>, name: HolderName) {
+pub(crate) fn lock_taken_over(label: RunLabel<'_>, from: Takeover<'_>, name: HolderName) {
     metrics::lock_taken_over(label.trigger.job.as_str());
     let name = name.or_owner(from.holder);
     event!(warn, "lock.taken_over", {
@@ -77,12 +72,6 @@ pub(crate) fn lock_taken_over_from(label: RunLabel<'_>, from: Takeover<'_>, name
         held_ms = ms(from.held),
     }, "Job {} took over expired lock {} from {name}{}. The previous holder may have crashed or lost its database \
         connection.", scheduled(label.trigger), label.lock, name.citation());
-}
-
-/// A trigger found its lock held.
-pub fn lock_contended(label: RunLabel<'_>, by: Contention<'_>) {
-    let action = format!("is blocked, so {}. It needs", by.became);
-    lock_contended_by(label, by, ContentionDetails { action, ..ContentionDetails::default() });
 }
 
 /// What the daemon knows about a blocked trigger besides its [`Contention`].
@@ -100,7 +89,7 @@ pub(crate) struct ContentionDetails {
     pub settings: LockSettings,
 }
 
-pub(crate) fn lock_contended_by(label: RunLabel<'_>, by: Contention<'_>, details: ContentionDetails) {
+pub(crate) fn lock_contended(label: RunLabel<'_>, by: Contention<'_>, details: ContentionDetails) {
     let ContentionDetails { action, holder: name, behind, has_free_slot, is_behind_retry, settings } = details;
     let queue = behind.as_ref().map(|waiter| format!(" It cannot pass {waiter}, which waits for all slots."));
     let (has_free_slot, behind) = (behind.is_some().then_some(has_free_slot), behind.unwrap_or_default());

@@ -13,7 +13,6 @@
 mod changes;
 mod cleanup;
 mod cluster;
-mod compat;
 mod daemon;
 mod folding;
 mod hold;
@@ -36,22 +35,20 @@ use crate::clock::human;
 use crate::job::JobName;
 use crate::metrics;
 
-pub use crate::metrics::{DatabaseFailure, Margin, database_failed};
-pub use changes::*;
+pub(crate) use crate::metrics::{DatabaseFailure, Margin, database_failed};
+pub(crate) use changes::*;
 pub(crate) use cleanup::*;
 pub(crate) use cluster::*;
-#[doc(hidden)]
-pub use compat::*;
-pub use daemon::*;
-pub use folding::*;
-pub use hold::*;
+pub(crate) use daemon::*;
+pub(crate) use folding::*;
+pub(crate) use hold::*;
 pub(crate) use holder::*;
-pub use http::*;
-pub use lock::*;
-pub use notifications::*;
-pub use output::*;
-pub use run::*;
-pub use silence::*;
+pub(crate) use http::*;
+pub(crate) use lock::*;
+pub(crate) use notifications::*;
+pub(crate) use output::*;
+pub(crate) use run::*;
+pub(crate) use silence::*;
 pub(crate) use time_zones::*;
 
 /// The host name and instance ID that every event carries.

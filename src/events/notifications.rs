@@ -29,12 +29,7 @@ pub(crate) fn unexpected_duration(job: &JobName, run: &str, kind: &str, text: &s
     event!(warn, "job.unexpected_duration", { job = job.as_str(), run, kind, }, "{text}");
 }
 
-/// A notification failed. Repeats are summarized.
-pub fn notice_failed(job: &JobName, why: &str) {
-    delivery_failed(job.as_str(), why);
-}
-
-/// Like [`notice_failed`], for a job or the cluster.
+/// A notification of a job or the cluster failed. Repeats are summarized.
 pub(crate) fn delivery_failed(job: &str, why: &str) {
     log_or_count(Failure::Notice { job: job.to_owned(), reason: why.to_owned() });
 }
@@ -51,14 +46,6 @@ pub(crate) fn host_up(peer: &str, text: &str) {
 
 pub(super) fn subject(job: &str) -> String {
     if job == CLUSTER { "the cluster".to_owned() } else { format!("job {job}") }
-}
-
-/// Too many notifications of a job were queued, so the oldest was dropped.
-pub fn notice_dropped(job: &JobName) {
-    event!(error, "notice.dropped", {
-        job = job.as_str(),
-    }, "Dropped the oldest notification for job {job} because too many are queued. Check whether its `on_failure` or \
-        `on_recovery` command is slow.");
 }
 
 /// A ping failed. Repeats are summarized. `service` must be only the host, because the rest of the URL is a secret.

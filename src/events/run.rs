@@ -115,12 +115,7 @@ pub(crate) fn limit_unenforced(label: RunLabel<'_>, problem: &str) {
 }
 
 /// The job's process started.
-pub fn run_started(label: RunLabel<'_>, late: Option<Duration>, kind: &str, pid: i32) {
-    run_started_after(label, late, kind, pid, None, LockSettings::default());
-}
-
-/// Like [`run_started`], with the run's wait for its lock.
-pub(crate) fn run_started_after(
+pub(crate) fn run_started(
     label: RunLabel<'_>,
     late: Option<Duration>,
     kind: &str,
@@ -304,12 +299,7 @@ pub fn run_lost(label: RunLabel<'_>, on_host: &str, held: Option<Duration>, reas
     );
 }
 
-/// Logs `run.skipped` at info level, because [`lock_contended`](super::lock_contended) has already warned.
-pub fn run_skipped_after_contention(label: RunLabel<'_>, reason: SkipReason) {
-    run_skipped_as_announced(label, reason, &HolderName::default(), false);
-}
-
-/// Like [`run_skipped_after_contention`], with what blocked the run. The text format leaves this event out.
+/// Logs `run.skipped` at info level, because `lock.contended` has already warned. The text format leaves this event out.
 pub(crate) fn run_skipped_as_announced(label: RunLabel<'_>, reason: SkipReason, by: &HolderName, is_retry: bool) {
     label.count(Outcome::Skipped, None);
     let cause = match is_retry {
@@ -349,7 +339,7 @@ pub(crate) fn run_skipped_behind(label: RunLabel<'_>, reason: SkipReason, by: &H
 }
 
 fn blocked_by(holder: &HolderName) -> String {
-    holder.job.as_ref().map(|_| format!(" It was blocked by {holder}{}.", holder.citation())).unwrap_or_default()
+    holder.job.as_ref().map_or_default(|_| format!(" It was blocked by {holder}{}.", holder.citation()))
 }
 
 /// An offline run or a saved result was recorded after the database became reachable.

@@ -12,13 +12,3 @@ pub(crate) fn tzdata_changed(zone: &str, previous: &str, version: &str, switch_f
     }, "The rules of time zone {zone} changed from tzdata {previous} to {version}. Jobs use the new rules from \
         {switch_from}.");
 }
-
-/// Jobs stay on outdated rules until some daemons are upgraded.
-pub(crate) fn tzdata_postponed(zone: &str, hosts: &str, jobs: &str, message: &str) {
-    event!(warn, "tzdata.postponed", { zone, hosts, jobs, }, "{message}");
-}
-
-/// Some daemons ignore the cluster's rules, so jobs may run twice.
-pub(crate) fn tzdata_conflicted(zone: &str, hosts: &str, jobs: &str, message: &str) {
-    event!(warn, "tzdata.conflicted", { zone, hosts, jobs, }, "{message}");
-}

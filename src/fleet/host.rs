@@ -30,7 +30,7 @@ pub enum InvalidHostName {
 
 impl HostName {
     /// The maximum length in characters.
-    pub const MAX_CHARS: usize = 64;
+    pub(crate) const MAX_CHARS: usize = 64;
 
     /// Validates a host name.
     pub fn new(name: impl Into<String>) -> Result<Self, InvalidHostName> {
@@ -120,22 +120,11 @@ impl HostRow {
     pub(crate) fn is_lock_service(&self) -> bool {
         self.schedule_digest == NO_JOBS_DIGEST
     }
-
-    /// Whether the daemon is of release 0.3.0 or earlier, which knows neither late jobs nor lasting problems.
-    pub(crate) fn predates_alert_rules(&self) -> bool {
-        ["0.1.", "0.2.", "0.3."].iter().any(|release| self.version.starts_with(release))
-    }
-
-    /// Whether the daemon is of release 0.4.0 or earlier, which would deliver the recovery of `too_long` and its like as
-    /// that of the job's failures.
-    pub(crate) fn predates_run_incidents(&self) -> bool {
-        self.predates_alert_rules() || self.version.starts_with("0.4.")
-    }
 }
 
 impl HostRow {
     /// Returns whether the daemon was alive at `at`, based on its start time and last heartbeat.
-    pub fn was_alive_at(&self, at: DateTime<Utc>) -> bool {
+    pub(crate) fn was_alive_at(&self, at: DateTime<Utc>) -> bool {
         // If the last heartbeat is later than `at`, the negative difference becomes zero.
         let since_heartbeat = (at - self.seen_at).to_std().unwrap_or_default();
         self.started_at <= at && since_heartbeat < self.stale_after

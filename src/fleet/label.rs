@@ -21,7 +21,7 @@ pub enum InvalidLabel {
 
 impl Label {
     /// The maximum length in characters.
-    pub const MAX_CHARS: usize = 64;
+    pub(crate) const MAX_CHARS: usize = 64;
 
     /// Validates a label.
     pub fn new(label: impl Into<String>) -> Result<Self, InvalidLabel> {

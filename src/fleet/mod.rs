@@ -5,13 +5,13 @@
 //! share a database. Naming it keeps a host of another cluster from joining by mistake.
 
 mod cluster;
-mod compat;
 mod host;
 mod label;
 mod pattern;
 
-pub use cluster::{ClusterName, InvalidClusterName};
+pub use cluster::ClusterName;
+pub(crate) use host::InvalidHostName;
 pub(crate) use host::NO_JOBS_DIGEST;
-pub use host::{HostName, HostRow, InstanceId, InvalidHostName};
-pub use label::{InvalidLabel, Label};
-pub use pattern::{HostPattern, InvalidHostPattern};
+pub use host::{HostName, HostRow, InstanceId};
+pub use label::Label;
+pub(crate) use pattern::{HostPattern, InvalidHostPattern};

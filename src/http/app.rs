@@ -3,8 +3,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use chrono_tz::Tz;
-
 use super::api::metrics_cache::MetricsCache;
 use super::api::refusals::RefusalRecorder;
 use super::api::state::{ApiState, Readiness};
@@ -16,7 +14,8 @@ use super::ui::state::{PageData, UiState};
 use crate::clock::DatabaseClock;
 use crate::daemon::Vitals;
 use crate::fleet::HostName;
-use crate::store::SharedStore;
+use crate::job::Tz;
+use crate::store::Store;
 
 /// The dependencies of the request handlers.
 #[derive(Debug)]
@@ -26,7 +25,7 @@ pub struct App {
     /// The time zone for times that are entered without one.
     pub timezone: Tz,
     /// A store with its own connection pool.
-    pub store: SharedStore,
+    pub store: Store,
     /// The daemon's estimate of the database clock.
     pub clock: Arc<DatabaseClock>,
     /// The daemon's liveness and metrics.

@@ -1,7 +1,6 @@
 //! Authentication and authorization by bearer token, Unix peer credentials and the `Host` header.
 
 use std::collections::BTreeSet;
-use std::convert::Infallible;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::panic::AssertUnwindSafe;
 use std::sync::{Arc, OnceLock};
@@ -20,7 +19,7 @@ use crate::daemon::JobSet;
 use crate::events;
 use crate::fleet::HostName;
 pub(super) use crate::lock::HTTP_USER;
-use crate::store::SharedStore;
+use crate::store::Store;
 
 /// The client end of a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -96,7 +95,7 @@ impl Access {
     }
 
     /// See [`TokenFile::report_refusals`].
-    pub(super) async fn report_token_file(&self, store: &SharedStore, host: &HostName) -> Infallible {
+    pub(super) async fn report_token_file(&self, store: &Store, host: &HostName) -> ! {
         match &self.tokens {
             Some(file) => file.report_refusals(store, host).await,
             None => std::future::pending().await,
@@ -145,11 +144,6 @@ impl Access {
     /// Returns whether a token file is configured. If so, all clients except Unix socket writers need a token.
     pub fn has_token_file(&self) -> bool {
         self.tokens.is_some()
-    }
-
-    /// Returns the scope of `token`, or `None` if the token file does not list it as `read` or `write`.
-    pub fn token_scope(&self, token: &str) -> Option<HttpScope> {
-        self.tokens.as_ref()?.find(token)?.scope.general()
     }
 
     /// Returns the scope that `peer` has without a token, if any.
@@ -206,7 +200,7 @@ pub fn is_loopback_host(host: &str) -> bool {
         Some(_) => return false,
         None => host.split(':').next().unwrap_or_default(),
     };
-    let name = name.strip_suffix('.').unwrap_or(name);
+    let name = name.trim_suffix('.');
     name.eq_ignore_ascii_case("localhost")
         || name.parse::<std::net::IpAddr>().is_ok_and(|address| address.is_loopback())
 }
@@ -222,7 +216,7 @@ pub fn missing_token() -> Problem {
 
 /// Logs and explains the refusal of a valid token that does not allow a request.
 pub(super) fn out_of_scope(token: &Token, peer: Peer) -> Problem {
-    let name = token.name.as_ref().map(|name| format!(" {name}")).unwrap_or_default();
+    let name = token.name.as_ref().map_or_default(|name| format!(" {name}"));
     let reason = format!("the `{}` token{name} does not allow the request", token.scope.as_str());
     events::http_token_refused(peer.describe(), reason);
     Problem::forbidden(match token.scope {

@@ -5,7 +5,7 @@
 //! problem details. [`App`] supplies their state.
 //!
 //! Requests use a separate database connection pool, so they cannot delay heartbeats. A request that exceeds
-//! [`REQUEST_TIMEOUT`] or the concurrency limit receives a 503 response and can be retried.
+//! [`router::REQUEST_TIMEOUT`] or the concurrency limit receives a 503 response and can be retried.
 //!
 //! A request that received no response may still have acquired its lock. Repeat it with the same owner to find out.
 
@@ -13,7 +13,6 @@ mod api;
 mod app;
 mod auth;
 mod body;
-mod compat;
 mod middleware;
 mod prefix;
 mod problem;
@@ -23,12 +22,9 @@ mod token_file;
 mod ui;
 
 pub use api::locks::validate_lock_body;
-pub use api::metrics_cache::MetricsCache;
-pub use api::state::Readiness;
-pub use app::App;
-pub use auth::Access;
-#[doc(hidden)]
-pub use compat::*;
-pub use router::REQUEST_TIMEOUT;
-pub use server::{BindError, HandoverSocket, Server, ServerStopReason};
-pub use ui::state::PageData;
+pub(crate) use api::metrics_cache::MetricsCache;
+pub(crate) use api::state::Readiness;
+pub(crate) use app::App;
+pub(crate) use auth::Access;
+pub(crate) use server::{BindError, HandoverSocket, Server, ServerStopReason};
+pub(crate) use ui::state::PageData;

@@ -2,7 +2,6 @@
 
 mod mount;
 
-use std::convert::Infallible;
 use std::io;
 use std::net::TcpListener as StdTcpListener;
 use std::os::fd::OwnedFd;
@@ -213,7 +212,7 @@ impl Server {
         Some(HandoverSocket { listen: self.listen, socket })
     }
 
-    async fn accept(&self, mount: &Mount, graceful: &GracefulShutdown, tasks: &TaskTracker) -> Infallible {
+    async fn accept(&self, mount: &Mount, graceful: &GracefulShutdown, tasks: &TaskTracker) -> ! {
         let permits = Arc::new(Semaphore::new(MAX_CONNECTIONS));
         loop {
             let permit = permits.clone().acquire_owned().await.expect("the semaphore is never closed");

@@ -4,8 +4,6 @@
 //! nothing new, and a token stays valid only as long as its line is still there. One mistyped line therefore neither
 //! locks the other clients out nor keeps a revoked token alive.
 
-use std::convert::Infallible;
-use std::panic::RefUnwindSafe;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -16,7 +14,7 @@ use subtle::ConstantTimeEq;
 use crate::config::tokens::{RefusedTokenFile, Token, read_tokens, read_valid_lines};
 use crate::events;
 use crate::fleet::HostName;
-use crate::store::{Extensions, SharedStore};
+use crate::store::Store;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -28,9 +26,6 @@ pub(super) struct TokenFile {
     path: PathBuf,
     state: Mutex<State>,
 }
-
-// `Access` and `Server` are unwind safe in the released API. After a panic, the next check corrects the state.
-impl RefUnwindSafe for TokenFile {}
 
 #[derive(Debug)]
 struct State {
@@ -61,13 +56,13 @@ impl TokenFile {
 
     /// Records a refused file in the database, for `status` and alerts. The record is repeated, because a host that joins
     /// the cluster clears it. Cancel safe.
-    pub(super) async fn report_refusals(&self, store: &SharedStore, host: &HostName) -> Infallible {
+    pub(super) async fn report_refusals(&self, store: &Store, host: &HostName) -> ! {
         let mut may_be_recorded = false;
         loop {
             tokio::time::sleep(REPORT_INTERVAL).await;
             let error = self.current().error.clone();
             if error.is_some() || may_be_recorded {
-                let result = Extensions::of(store).members().set_token_error(host, error.as_deref()).await;
+                let result = store.set_token_error(host, error.as_deref()).await;
                 may_be_recorded = error.is_some() || result.is_err();
             }
         }

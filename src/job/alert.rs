@@ -1,6 +1,6 @@
 //! The kinds of notification, and the fields of their JSON form.
 
-use super::{Command, Job, TypedJob};
+use super::{Command, Job};
 
 /// Takes the place of the job's name in the queues of alerts about the cluster. No job can have this name.
 pub(crate) const CLUSTER: &str = "(cluster)";
@@ -104,15 +104,14 @@ impl AlertEvent {
     }
 }
 
-impl TypedJob {
+impl Job {
     /// Whether any outcome of the job can cause a notification.
     pub(crate) fn has_alerts(&self) -> bool {
         let has_command = |event| self.command_for(event).is_some();
-        let extra = self.keys();
         has_command(AlertEvent::Failure)
             || has_command(AlertEvent::Recovery)
-            || !extra.notify.is_empty()
-            || extra.expect_duration.is_some()
+            || !self.notify.is_empty()
+            || self.expect_duration.is_some()
     }
 }
 

@@ -7,21 +7,12 @@ use std::fmt;
 use std::ops::Range;
 
 use chrono::{DateTime, Datelike, SubsecRound, TimeDelta, Utc};
-use chrono_tz::Tz;
 use jiff::fmt::strtime::BrokenDownTime;
 
 use self::written::Written;
 use super::Moment;
 use crate::clock::{self, DurationError};
-
-#[doc(hidden)]
-pub use TimeDirection as Side;
-#[doc(hidden)]
-pub use TimeInput as Typed;
-#[doc(hidden)]
-pub use checked_add as beyond;
-#[doc(hidden)]
-pub use parse as typed;
+use crate::job::Tz;
 
 const OUT_OF_RANGE: &str = "the time is out of range";
 

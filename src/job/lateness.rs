@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::{JobName, Overlap, Placement, TypedJob};
+use super::{Job, JobName, Placement};
 
 const HOUR: Duration = Duration::from_secs(3_600);
 const DAY: Duration = Duration::from_secs(24 * 3_600);
@@ -15,16 +15,6 @@ const DAY: Duration = Duration::from_secs(24 * 3_600);
 pub(crate) enum AlertIfLate {
     Never,
     After(Duration),
-}
-
-/// Details of older keys that affect only the default limits. Release 0.3.0 leaves them out of a job's digest, so they
-/// are not encoded in the [`Job`](super::Job), and a job that is decoded from one lacks them.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Tolerances {
-    /// `splay` plus `wait_for`, as far as they are set.
-    pub planned_delay: Duration,
-    /// `expect_duration = {}`.
-    pub any_duration: bool,
 }
 
 /// When a run counts as hung.
@@ -76,7 +66,7 @@ pub(crate) struct StartRule {
 }
 
 impl StartRule {
-    pub(crate) fn of(job: &TypedJob) -> Self {
+    pub(crate) fn of(job: &Job) -> Self {
         Self {
             schedule: job.schedule.to_stored(),
             after: job.after.clone(),
@@ -85,7 +75,7 @@ impl StartRule {
             late_after: job.late_after().filter(|_| job.enabled),
             hang_limit: job.hang_limit(),
             has_alerts: job.has_alerts(),
-            may_decline: !job.keys().decline_codes.is_empty(),
+            may_decline: !job.decline_codes.is_empty(),
             placement: (!job.placement.admits_all()).then(|| Box::new(job.placement.clone())),
         }
     }
@@ -96,29 +86,21 @@ impl StartRule {
     }
 }
 
-impl TypedJob {
+impl Job {
     /// Returns how long after a due time the job is late, unless the check is off.
     pub(crate) fn late_after(&self) -> Option<Duration> {
-        match self.keys().alert_if_late {
+        match self.alert_if_late {
             Some(AlertIfLate::After(limit)) => Some(limit + self.start_delay),
             Some(AlertIfLate::Never) => None,
             None if self.alert_if_no_success.is_some() => None,
-            None => Some(HOUR + self.keys().tolerances.planned_delay.max(self.encoded_delay())),
-        }
-    }
-
-    /// The part of [`Tolerances::planned_delay`] that a decoded job still shows.
-    fn encoded_delay(&self) -> Duration {
-        match self.overlap {
-            Overlap::Wait(wait) | Overlap::Replace(wait) if wait != self.start_deadline => self.start_delay + wait,
-            _ => self.start_delay,
+            None => Some(HOUR + self.planned_delay),
         }
     }
 
     pub(crate) fn hang_limit(&self) -> HangLimit {
-        if self.keys().tolerances.any_duration {
+        if self.allows_any_duration {
             return HangLimit::Never;
         }
-        self.keys().expect_duration.and_then(|expected| expected.max).map_or(HangLimit::Usual, HangLimit::After)
+        self.expect_duration.and_then(|expected| expected.max).map_or(HangLimit::Usual, HangLimit::After)
     }
 }

@@ -4,15 +4,11 @@
 //! and [`instant`] parses the times that users enter in commands and web pages.
 //!
 //! Nothing here reads a clock or the database. The only I/O is reading the host's time zone settings and tzdata files.
-//! The configuration layer validates a job; the public fields do not enforce the limits that they document.
-//!
-//! `Job` and its parts are serialized into the handover state, so their field and variant names must not change.
+//! The configuration layer validates a job; its fields do not enforce the limits that they document.
 
 mod alert;
-mod compat;
 mod definition;
-mod extra_keys;
-pub mod instant;
+pub(crate) mod instant;
 pub(crate) mod key_hashes;
 pub(crate) mod lateness;
 mod moment;
@@ -30,24 +26,26 @@ pub(crate) mod secrets;
 mod selector;
 #[cfg(test)]
 pub(crate) mod test_support;
-mod typed;
 pub(crate) mod tzdata;
 pub(crate) mod webhook;
 
 pub(crate) use alert::{ALERT_FIELDS, AlertEvent, CLUSTER};
-#[doc(hidden)]
-pub use compat::*;
 pub use definition::{Command, Job};
-pub(crate) use extra_keys::{ExpectedDuration, ExtraKeys, OnBackgroundKill, UndecodableJob};
-pub use moment::{InvalidMoment, Moment};
-pub use name::{InvalidJobName, JobName};
-pub use notifications::{JobNotifications, PingUrl};
-pub use output::{OutputFile, OutputPlace, OutputPlaceholders, OutputRetention, OutputTo};
-pub use parameter::{Accepts, Parameter, Pattern, validate_parameters};
-pub use placement::{Placement, RunOn, WhenUnreachable};
-pub(crate) use policy::host_start_delay;
-pub use policy::{CatchUp, OnCrash, OnLeaseLost, Overlap, Retries, SuccessCodes, start_delay};
+pub(crate) use moment::Moment;
+pub(crate) use name::InvalidJobName;
+pub use name::JobName;
+pub use notifications::JobNotifications;
+pub(crate) use notifications::PingUrl;
+pub use output::{OutputFile, OutputRetention, OutputTo};
+pub(crate) use output::{OutputPlace, OutputPlaceholders};
+pub use parameter::validate_parameters;
+pub(crate) use parameter::{Accepts, Parameter, Pattern};
+pub use placement::RunOn;
+pub(crate) use placement::{Placement, WhenUnreachable};
+pub(crate) use policy::SuccessCodes;
+pub use policy::{CatchUp, OnCrash, OnLeaseLost, Overlap, Retries, start_delay};
+pub(crate) use policy::{ExpectedDuration, OnBackgroundKill, host_start_delay};
 pub(crate) use process::GroupLimits;
 pub use process::{Limits, ProcessSetup, Stdin, Umask};
 pub(crate) use selector::JobSelector;
-pub(crate) use typed::TypedJob;
+pub use tzdata::Tz;

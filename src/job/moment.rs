@@ -1,9 +1,9 @@
 //! Parses timestamps, local times and dates, and converts them to UTC.
 
 use chrono::{DateTime, Datelike, NaiveDate, NaiveDateTime, NaiveTime, SecondsFormat, Utc};
-use chrono_tz::Tz;
 
 use super::tzdata::{self, Occurrence};
+use crate::job::Tz;
 
 /// A timestamp, or a local time or date whose time zone is supplied separately.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -158,36 +158,36 @@ mod tests {
             "2027-01-01T02:00Z",
             "2027-01-01t02:00:00z",
         ] {
-            assert_eq!(start(text, Tz::Asia__Tokyo).as_deref(), Ok("2027-01-01T02:00:00Z"), "{text}");
+            assert_eq!(start(text, Tz::named("Asia/Tokyo")).as_deref(), Ok("2027-01-01T02:00:00Z"), "{text}");
         }
         for text in ["2027-01-01T03:00:00", "2027-01-01 03:00"] {
-            assert_eq!(start(text, Tz::Asia__Tokyo).as_deref(), Ok("2026-12-31T18:00:00Z"), "{text}");
+            assert_eq!(start(text, Tz::named("Asia/Tokyo")).as_deref(), Ok("2026-12-31T18:00:00Z"), "{text}");
         }
         assert_eq!(start("2027-01-01T03:00:00.5", Tz::UTC).as_deref(), Ok("2027-01-01T03:00:00.500Z"));
     }
 
     #[test]
     fn date_covers_the_whole_local_day() {
-        assert_eq!(start("2027-01-01", Tz::Europe__Berlin).as_deref(), Ok("2026-12-31T23:00:00Z"));
-        assert_eq!(end("2027-01-01", Tz::Europe__Berlin).as_deref(), Ok("2027-01-01T23:00:00Z"));
-        assert_eq!(end("2027-01-01T12:00", Tz::Europe__Berlin).as_deref(), Ok("2027-01-01T11:00:00Z"));
+        assert_eq!(start("2027-01-01", Tz::named("Europe/Berlin")).as_deref(), Ok("2026-12-31T23:00:00Z"));
+        assert_eq!(end("2027-01-01", Tz::named("Europe/Berlin")).as_deref(), Ok("2027-01-01T23:00:00Z"));
+        assert_eq!(end("2027-01-01T12:00", Tz::named("Europe/Berlin")).as_deref(), Ok("2027-01-01T11:00:00Z"));
         // Santiago skips midnight, Havana repeats it, and Apia skips all of December 30.
-        assert_eq!(start("2026-09-06", Tz::America__Santiago).as_deref(), Ok("2026-09-06T04:00:00Z"));
-        assert_eq!(end("2026-09-05", Tz::America__Santiago).as_deref(), Ok("2026-09-06T04:00:00Z"));
-        assert_eq!(start("2026-11-01", Tz::America__Havana).as_deref(), Ok("2026-11-01T04:00:00Z"));
-        assert_eq!(start("2011-12-30", Tz::Pacific__Apia), start("2011-12-31", Tz::Pacific__Apia));
+        assert_eq!(start("2026-09-06", Tz::named("America/Santiago")).as_deref(), Ok("2026-09-06T04:00:00Z"));
+        assert_eq!(end("2026-09-05", Tz::named("America/Santiago")).as_deref(), Ok("2026-09-06T04:00:00Z"));
+        assert_eq!(start("2026-11-01", Tz::named("America/Havana")).as_deref(), Ok("2026-11-01T04:00:00Z"));
+        assert_eq!(start("2011-12-30", Tz::named("Pacific/Apia")), start("2011-12-31", Tz::named("Pacific/Apia")));
     }
 
     #[test]
     fn rejects_skipped_and_repeated_times_with_a_suggestion() {
         assert_eq!(
-            start("2027-03-28T02:30", Tz::Europe__Berlin).map_err(|error| error.to_string()),
+            start("2027-03-28T02:30", Tz::named("Europe/Berlin")).map_err(|error| error.to_string()),
             Err("This time does not exist in Europe/Berlin because of a clock change. Include a UTC offset, as in \
                  `2027-03-28T03:00:00+02:00`."
                 .to_owned())
         );
         assert_eq!(
-            end("2026-10-25 02:30:00", Tz::Europe__Berlin).map_err(|error| error.to_string()),
+            end("2026-10-25 02:30:00", Tz::named("Europe/Berlin")).map_err(|error| error.to_string()),
             Err("This time occurs twice in Europe/Berlin because of a clock change. Use `2026-10-25T02:30:00+02:00` \
                  or `2026-10-25T02:30:00+01:00`."
                 .to_owned())
@@ -222,7 +222,7 @@ mod tests {
 
     #[test]
     fn extreme_years_do_not_panic() {
-        for zone in [Tz::UTC, Tz::Pacific__Kiritimati, Tz::Pacific__Niue] {
+        for zone in [Tz::UTC, Tz::named("Pacific/Kiritimati"), Tz::named("Pacific/Niue")] {
             for text in ["0000-01-01", "0000-01-01T00:00", "9999-12-31", "9999-12-31T23:59:59"] {
                 assert_eq!(start(text, zone), Err(InvalidMoment::TooFar), "{text}");
                 assert_eq!(end(text, zone), Err(InvalidMoment::TooFar), "{text}");

@@ -29,7 +29,7 @@ pub enum InvalidJobName {
 
 impl JobName {
     /// The longest name, in characters.
-    pub const MAX_CHARS: usize = 190;
+    pub(crate) const MAX_CHARS: usize = 190;
 
     /// Validates a name.
     pub fn new(name: impl Into<String>) -> Result<Self, InvalidJobName> {
@@ -53,7 +53,7 @@ impl JobName {
     }
 
     /// The prefix of default lock names.
-    pub const LOCK_PREFIX: &str = "job:";
+    pub(crate) const LOCK_PREFIX: &str = "job:";
 
     /// Returns the lock that the job uses unless it configures one.
     pub fn own_lock(&self) -> Resource {

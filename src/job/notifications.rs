@@ -17,6 +17,12 @@ pub struct JobNotifications {
     pub ping_url: Option<PingUrl>,
 }
 
+impl Default for JobNotifications {
+    fn default() -> Self {
+        Self { on_failure: None, on_recovery: None, failures_before_notice: 1, ping_url: None }
+    }
+}
+
 /// An `http` or `https` URL without credentials or a fragment. Its path and query are secrets.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PingUrl(String);

@@ -1,7 +1,5 @@
 //! The parts of job definitions that health depends on. Daemons store them in the database, because the machine that
 //! judges health may have other job files, or none.
-//!
-//! The types are `pub` only because a hidden store trait names them.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -11,10 +9,10 @@ use chrono::{DateTime, Utc};
 use serde::{Deserialize, Serialize};
 use siphasher::sip::SipHasher13;
 
-use super::{ExpectedDuration, OnBackgroundKill, Placement, RunOn, TypedJob};
+use super::{ExpectedDuration, Job, OnBackgroundKill, Placement, RunOn};
 use crate::fleet::{HostName, HostRow};
 
-/// Starts the digest of an [amended](HostJobs::is_amended) record. The view `cronlatch_silences_v1` also tests for it.
+/// Starts the digest of an [amended](HostJobs::is_amended) record. The view `cronlatch_silences` also tests for it.
 pub(crate) const AMENDED: &str = "amended-";
 
 /// Default values are not stored, so most jobs take only a few bytes.
@@ -44,15 +42,15 @@ pub struct JobOutline {
 pub type JobOutlines = BTreeMap<String, JobOutline>;
 
 impl JobOutline {
-    pub(crate) fn of(job: &TypedJob) -> Self {
+    pub(crate) fn of(job: &Job) -> Self {
         Self {
             disabled: !job.enabled,
             placement: job.placement.clone(),
             watched_on_each_host: job.placement.run_on == RunOn::Every
                 && (job.has_alerts() || job.alert_if_no_success.is_some()),
             alert_if_no_success: job.alert_if_no_success.filter(|_| job.placement.run_on == RunOn::Every),
-            expect_duration: job.keys().expect_duration.unwrap_or_default(),
-            ignores_background_kill: job.keys().on_background_kill == OnBackgroundKill::Ignore,
+            expect_duration: job.expect_duration.unwrap_or_default(),
+            ignores_background_kill: job.on_background_kill == OnBackgroundKill::Ignore,
             not_loaded: false,
         }
     }

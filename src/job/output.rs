@@ -6,15 +6,16 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use chrono::{DateTime, Utc};
-use chrono_tz::Tz;
 use serde::{Deserialize, Serialize};
 use siphasher::sip::SipHasher13;
 
 use super::{JobName, tzdata};
 use crate::fleet::HostName;
+use crate::job::Tz;
 
 /// The destination of a job's output, in addition to the tail stored with the run.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "output")]
 pub enum OutputTo {
     /// The daemon's log, line by line.
     #[default]
@@ -29,8 +30,10 @@ pub enum OutputTo {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OutputFile {
     /// An absolute path that may contain [`PLACEHOLDERS`](Self::PLACEHOLDERS).
+    #[serde(rename = "output.path")]
     pub pattern: String,
     /// The rotation and retention limits.
+    #[serde(rename = "output_keep")]
     pub keep: OutputRetention,
 }
 
@@ -44,7 +47,6 @@ pub struct OutputRetention {
     /// The age at which rotated files are removed, if any.
     pub age: Option<Duration>,
     /// Whether a run rotates the file after it has written to it, which can delete the run's own output.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub rotates_in_run: bool,
 }
 
@@ -75,7 +77,7 @@ pub struct OutputPlaceholders<'a> {
 
 impl OutputFile {
     /// The placeholders that a pattern may contain.
-    pub const PLACEHOLDERS: [&str; 5] = ["{job}", "{host}", "{run}", "{date}", "{time}"];
+    pub(crate) const PLACEHOLDERS: [&str; 5] = ["{job}", "{host}", "{run}", "{date}", "{time}"];
 
     /// Returns the output path of a run. `{date}` has the form `2027-01-31` and `{time}` the form `021500`.
     ///
@@ -136,9 +138,7 @@ fn escape(name: &str) -> String {
         if c.is_alphanumeric() || "-_@+=,".contains(c) || (c == '.' && at > 0) {
             escaped.push(c);
         } else {
-            for byte in c.encode_utf8(&mut [0; 4]).bytes() {
-                write!(escaped, "%{byte:02X}").expect("writing to a String cannot fail");
-            }
+            escaped.extend(c.encode_utf8(&mut [0; 4]).bytes().map(percent_encoding::percent_encode_byte));
         }
     }
     if escaped.len() > MAX_NAME_BYTES {
@@ -160,7 +160,7 @@ mod tests {
             host: &HostName::new("web-1.internal").unwrap(),
             run: "0192f0c1-1111-7abc-8def-000000000001",
             scheduled_at: "2027-01-31T23:15:00Z".parse().unwrap(),
-            zone: Tz::Europe__Berlin,
+            zone: Tz::named("Europe/Berlin"),
         };
         let file = OutputFile { pattern: pattern.to_owned(), keep: OutputRetention::default() };
         file.path(&names).into_os_string().into_string().unwrap()

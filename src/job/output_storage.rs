@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::{OutputTo, TypedJob};
+use super::{Job, OutputTo};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct OutputStorage {
@@ -24,13 +24,13 @@ impl Default for OutputStorage {
 
 impl OutputStorage {
     /// Returns whether the output of `job` is stored.
-    pub(crate) fn applies_to(&self, job: &TypedJob) -> bool {
+    pub(crate) fn applies_to(&self, job: &Job) -> bool {
         self.stores(job, job.output == OutputTo::Log)
     }
 
     /// Like [`Self::applies_to`], for one run. Output that its file does not take is logged too.
-    pub(crate) fn stores(&self, job: &TypedJob, is_logged: bool) -> bool {
-        self.store && job.keys().store_output.unwrap_or(is_logged)
+    pub(crate) fn stores(&self, job: &Job, is_logged: bool) -> bool {
+        self.store && job.store_output.unwrap_or(is_logged)
     }
 
     /// Returns a text that changes with any setting.

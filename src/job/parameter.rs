@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use regex::Regex;
 use serde::{Deserialize, Serialize};
 
-use super::{Job, TypedJob};
+use super::Job;
 
 /// In bytes. Larger input belongs in a file.
 const MAX_VALUE_BYTES: usize = 4_096;
@@ -131,7 +131,7 @@ impl Job {
     }
 }
 
-impl TypedJob {
+impl Job {
     /// Like [`validate_parameters`], for a run that may have upstream runs. An inherited parameter is not required.
     pub(crate) fn validate_with_inherited(&self, given: &BTreeMap<String, String>) -> Result<(), String> {
         let is_own = |parameter: &&Parameter| given.contains_key(&parameter.name) || !self.inherits(&parameter.name);

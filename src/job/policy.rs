@@ -12,6 +12,7 @@ use crate::fleet::HostName;
 
 /// What to do with a trigger whose lock is held by another run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "overlap", content = "wait_for")]
 pub enum Overlap {
     /// Skip the trigger and record the holder that blocked it.
     Skip,
@@ -24,26 +25,31 @@ pub enum Overlap {
 
 /// What to do with a run whose host died.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "on_crash")]
 pub enum OnCrash {
     /// Record the run as lost (at-most-once execution).
     Record,
     /// Run the trigger again (at-least-once execution).
     Rerun {
         /// The maximum number of reruns per trigger.
+        #[serde(rename = "max_reruns")]
         max: u32,
     },
 }
 
 /// What to do with triggers that no host could run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "catch_up")]
 pub enum CatchUp {
     /// Run the most recent trigger late and record the others as missed.
     Latest,
     /// Run the most recent `max_runs` triggers late, oldest first, and record the others as missed.
     All {
         /// The maximum number of late runs; at least 1.
+        #[serde(rename = "catch_up_max_runs")]
         max_runs: u32,
         /// The minimum time between the starts of two late runs.
+        #[serde(rename = "catch_up_spacing")]
         spacing: Duration,
     },
     /// Record all of them as missed.
@@ -54,10 +60,13 @@ pub enum CatchUp {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Retries {
     /// The maximum number of attempts after the first.
+    #[serde(rename = "retries")]
     pub most: u32,
     /// The delay before the first retry. It doubles with each retry, and jitter is added.
+    #[serde(rename = "retry_delay")]
     pub delay: Duration,
     /// The upper bound of the delay.
+    #[serde(rename = "retry_max_delay")]
     pub longest_delay: Duration,
 }
 
@@ -141,5 +150,36 @@ mod tests {
             tenths[usize::try_from(delay.as_secs() / 60).expect("below ten")] += 1;
         }
         assert!(tenths.iter().all(|tenth| (60..150).contains(tenth)), "{tenths:?}");
+    }
+}
+
+/// The range in which the duration of a run is normal.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct ExpectedDuration {
+    pub min: Option<Duration>,
+    pub max: Option<Duration>,
+}
+
+/// What it means that processes were killed after the main process of a run had succeeded.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum OnBackgroundKill {
+    /// Like `Fail` if one of them was still in the job's session, and otherwise like `Warn`.
+    #[default]
+    BySession,
+    /// The run succeeds, and `status` warns.
+    Warn,
+    Ignore,
+    Fail,
+}
+
+impl OnBackgroundKill {
+    /// `is_in_session` says whether one of the killed processes was still in the job's session.
+    pub(crate) fn fails_run(self, is_in_session: bool) -> bool {
+        match self {
+            Self::BySession => is_in_session,
+            Self::Warn | Self::Ignore => false,
+            Self::Fail => true,
+        }
     }
 }

@@ -22,14 +22,13 @@
 //! enforces it even if the daemon is stuck. No lease protects against a whole machine that freezes and later resumes;
 //! that requires the [`FencingToken`](crate::lock::FencingToken).
 
-mod compat;
 mod deadline;
 mod renewer;
 mod task;
 mod timeout;
 mod tracked;
 
-#[doc(hidden)]
-pub use compat::*;
-pub use deadline::{Deadline, LeaseState};
-pub use renewer::{Lease, LeaseRenewer, LeaseTerms, RenewerHandle, StoppedLease};
+pub(crate) use deadline::Deadline;
+pub use deadline::LeaseState;
+pub use renewer::{Lease, LeaseRenewer, LeaseTerms};
+pub(crate) use renewer::{RenewerHandle, StoppedLease};

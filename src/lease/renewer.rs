@@ -9,7 +9,7 @@ use super::{Deadline, LeaseState};
 use crate::clock::{BootInstant, LoopWatchdog};
 use crate::job::{JobName, OnLeaseLost};
 use crate::lock::{FencingToken, LeaseTiming, Owner, Resource};
-use crate::store::SharedStore;
+use crate::store::Store;
 
 /// The capacity of the renewer's command channel.
 const COMMAND_CAPACITY: usize = 1_024;
@@ -70,7 +70,7 @@ pub struct StoppedLease {
 impl LeaseRenewer {
     /// Spawns the renewal task.
     #[expect(clippy::disallowed_methods, reason = "its handle is kept and aborts it on drop")]
-    pub fn start(store: SharedStore) -> Self {
+    pub fn start(store: Store) -> Self {
         let (commands, inbox) = mpsc::channel(COMMAND_CAPACITY);
         let watchdog = LoopWatchdog::new();
         let task = tokio::spawn(RenewalTask::new(store, inbox, watchdog.clone()).run());
@@ -85,7 +85,7 @@ impl LeaseRenewer {
     /// Waits until the task exits. That happens only through a bug, and means that no lease is renewed any more.
     ///
     /// Cancel safe. Must not be called again after it has returned.
-    pub async fn exited(&mut self) {
+    pub(crate) async fn exited(&mut self) {
         // The task returns only when every handle is dropped. `self` holds one, so the task has panicked.
         (&mut self.task).await.ok();
     }

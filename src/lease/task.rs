@@ -11,7 +11,7 @@ use super::tracked::TrackedLease;
 use crate::clock::{BootInstant, LoopWatchdog};
 use crate::events::{self, DatabaseFailure};
 use crate::lock::FencingToken;
-use crate::store::{Renewed, SharedStore, StoreError};
+use crate::store::{Renewed, Store, StoreError};
 
 /// Stands in for "never" when there is no lease to derive a time from.
 const IDLE: Duration = Duration::from_secs(3_600);
@@ -33,7 +33,7 @@ struct Attempt {
 }
 
 pub(super) struct RenewalTask {
-    store: SharedStore,
+    store: Store,
     inbox: mpsc::Receiver<Command>,
     leases: BTreeMap<FencingToken, TrackedLease>,
     last_call: LastCall,
@@ -43,7 +43,7 @@ pub(super) struct RenewalTask {
 }
 
 impl RenewalTask {
-    pub(super) fn new(store: SharedStore, inbox: mpsc::Receiver<Command>, watchdog: LoopWatchdog) -> Self {
+    pub(super) fn new(store: Store, inbox: mpsc::Receiver<Command>, watchdog: LoopWatchdog) -> Self {
         let last_call = LastCall::Took(Duration::ZERO);
         Self { store, inbox, leases: BTreeMap::new(), last_call, overdue: None, watchdog }
     }
@@ -158,7 +158,7 @@ impl RenewalTask {
         let (store, batch) = (self.store.clone(), || leases().map(|lease| lease.renewal.clone()).collect::<Vec<_>>());
         let left = leases().map(|lease| lease.margin().left).filter(|left| !left.is_zero()).min().unwrap_or_default();
         let may_outlast = matches!(self.last_call, LastCall::Took(_)) && left / 2 >= timeout;
-        if may_outlast && let Some(call) = store.clone().renew_concurrently(batch(), left) {
+        if may_outlast && let Some(call) = store.renew_concurrently(batch(), left) {
             return (Attempt { tokens, sent, call }, true);
         }
         let batch = batch();

@@ -6,7 +6,6 @@
 //!
 //! [`store`](crate::store) acquires and releases locks, and [`lease`](crate::lease) renews them.
 
-mod compat;
 mod owner;
 mod resource;
 mod slots;
@@ -17,5 +16,6 @@ pub(crate) use owner::HTTP_USER;
 pub use owner::{InvalidOwner, Owner, PublicOwner};
 pub use resource::{InvalidResource, Resource};
 pub(crate) use slots::{EXCLUSIVE, MAX_SLOT_SUFFIX, MAX_SLOTS, split_slot};
-pub use timing::{InvalidTiming, InvalidTtl, LeaseTiming, Ttl};
+pub(crate) use timing::InvalidTiming;
+pub use timing::{InvalidTtl, LeaseTiming, Ttl};
 pub use token::FencingToken;

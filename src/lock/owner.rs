@@ -40,7 +40,7 @@ pub enum InvalidOwner {
 
 impl Owner {
     /// The maximum length in characters.
-    pub const MAX_CHARS: usize = 255;
+    pub(crate) const MAX_CHARS: usize = 255;
 
     /// Validates an owner supplied by a client.
     pub fn new(owner: impl Into<String>) -> Result<Self, InvalidOwner> {
@@ -119,7 +119,7 @@ impl PublicOwner {
     }
 
     /// Describes the holder of a force-released lock for a message.
-    pub fn describe_forced(forced_by: &str) -> String {
+    pub(crate) fn describe_forced(forced_by: &str) -> String {
         format!("no host (force-released by {forced_by})")
     }
 }

@@ -26,10 +26,10 @@ pub enum InvalidResource {
 
 impl Resource {
     /// The maximum length in characters.
-    pub const MAX_CHARS: usize = 255;
+    pub(crate) const MAX_CHARS: usize = 255;
 
     /// The maximum length for a job with `run_on = "every"`, which leaves space for the `@HOST` suffix.
-    pub const MAX_CHARS_OF_EVERY_HOST: usize = Self::MAX_CHARS - 1 - HostName::MAX_CHARS;
+    pub(crate) const MAX_CHARS_OF_EVERY_HOST: usize = Self::MAX_CHARS - 1 - HostName::MAX_CHARS;
 
     /// Validates a name.
     pub fn new(name: impl Into<String>) -> Result<Self, InvalidResource> {

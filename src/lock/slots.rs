@@ -12,7 +12,7 @@ pub(crate) const EXCLUSIVE: u32 = 0;
 /// The length of the longest suffix.
 pub(crate) const MAX_SLOT_SUFFIX: usize = "#slot100".len();
 
-/// Also used by `cronlatch_slot_name_v1` on PostgreSQL.
+/// Also used by `cronlatch_slot_name` on PostgreSQL.
 const SEPARATOR: &str = "#slot";
 
 impl Resource {

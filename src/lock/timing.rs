@@ -58,7 +58,7 @@ pub struct LeaseTiming {
     ttl: Ttl,
     heartbeat: Duration,
     kill_grace: Duration,
-    #[serde(default, skip_serializing_if = "Duration::is_zero")]
+    #[serde(rename = "on_stop_timeout", default, skip_serializing_if = "Duration::is_zero")]
     stop_timeout: Duration,
 }
 
@@ -161,7 +161,7 @@ impl LeaseTiming {
     }
 
     /// Returns the maximum delay before a failed renewal is retried.
-    pub fn retry_pause(&self) -> Duration {
+    pub(crate) fn retry_pause(&self) -> Duration {
         self.heartbeat / 12
     }
 

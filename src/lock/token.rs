@@ -19,7 +19,7 @@ impl FencingToken {
 
     /// Returns the token for a run started without the database, at Unix time `at_ms`. Such tokens rise with time, but
     /// are negative and therefore lower than any that the database issues.
-    pub fn offline(at_ms: i64) -> Self {
+    pub(crate) fn offline(at_ms: i64) -> Self {
         const FAR_AHEAD: i64 = 10_000_000_000_000;
         Self(at_ms.min(FAR_AHEAD - 1) - FAR_AHEAD)
     }

@@ -20,5 +20,5 @@ pub use counters::*;
 pub use jobs::Outcome;
 pub(crate) use state::HealthState;
 pub use state::{ClusterState, HostState, JobState};
-pub(crate) use text::text_with_health;
-pub use text::{CONTENT_TYPE, text};
+pub use text::CONTENT_TYPE;
+pub(crate) use text::text;

@@ -42,15 +42,7 @@ impl<M: EncodeMetric + TypedMetric, const LABELS: usize> EncodeMetric for Labell
 /// Renders all metrics in Prometheus text format 0.0.4, omitting the gauges of a snapshot that is `None`.
 ///
 /// This takes a few milliseconds per thousand jobs.
-pub fn text(host: Option<&HostState>, cluster: Option<&ClusterState>) -> String {
-    text_with_health(host, cluster, None)
-}
-
-pub(crate) fn text_with_health(
-    host: Option<&HostState>,
-    cluster: Option<&ClusterState>,
-    health: Option<&HealthState>,
-) -> String {
+pub(crate) fn text(host: Option<&HostState>, cluster: Option<&ClusterState>, health: Option<&HealthState>) -> String {
     let mut all = Registry::with_prefix("cronlatch");
     let counts = &*COUNTERS;
     let jobs = counts.jobs.all();

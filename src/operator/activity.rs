@@ -6,7 +6,7 @@ use utoipa::ToSchema;
 use super::timestamp;
 use crate::job::JobName;
 use crate::store::activity::{ActivityEntry, ActivityFilter};
-use crate::store::{Extensions, SharedStore, StoreError};
+use crate::store::{Store, StoreError};
 
 /// How many entries a listing has unless the user asks for another number.
 pub(crate) const DEFAULT_LIMIT: u32 = 50;
@@ -15,8 +15,8 @@ pub(crate) const DEFAULT_LIMIT: u32 = 50;
 const LATEST_OF_JOB: u32 = 5;
 
 /// Reads entries, latest first. Cancel safe.
-pub(crate) async fn read(store: &SharedStore, filter: &ActivityFilter) -> Result<Vec<ActivityEntry>, StoreError> {
-    Extensions::of(store).activity().entries(filter).await
+pub(crate) async fn read(store: &Store, filter: &ActivityFilter) -> Result<Vec<ActivityEntry>, StoreError> {
+    store.activity(filter).await
 }
 
 /// Selects the entries that the details of a job show.

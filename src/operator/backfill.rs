@@ -1,6 +1,6 @@
 //! Backfills: reruns the scheduled times of a job within a period that have no success.
 //!
-//! [`survey`] finds the times and their standing, and [`Backfill::plan`] selects among them. The store checks each one
+//! [`survey()`] finds the times and their standing, and [`Backfill::plan`] selects among them. The store checks each one
 //! again when it queues them, so a plan may be stale.
 
 mod survey;
@@ -16,7 +16,7 @@ use uuid::Uuid;
 use self::survey::{BATCH, is_pruned_record};
 pub(crate) use self::survey::{DueTime, Standing, survey};
 use super::history::chain::{Graph, Outcome, Records};
-use super::manual_run::{RunRequest, TypedLocalJob};
+use super::manual_run::{LocalJob, RunRequest};
 use super::refusal::Interface;
 use super::same_host::upstream_hosts;
 use super::why::rerun_with;
@@ -24,7 +24,7 @@ use super::{Refusal, timestamp};
 use crate::clock::counted;
 use crate::fleet::HostName;
 use crate::job::JobName;
-use crate::store::{BackfillRun, Cancel, Extensions, JobRow, SharedStore, StoreError};
+use crate::store::{BackfillRun, Cancel, JobRow, Store, StoreError};
 use crate::trigger::{ManualDetails, RerunOf};
 
 /// The most runs that one backfill queues.
@@ -87,7 +87,7 @@ impl Plan {
 
 impl Backfill {
     /// Selects the times to run, and changes nothing. `row` is the job's row in the database. Cancel safe.
-    pub(crate) async fn plan(&self, store: &SharedStore, row: &JobRow) -> Result<Result<Plan, Refusal>, StoreError> {
+    pub(crate) async fn plan(&self, store: &Store, row: &JobRow) -> Result<Result<Plan, Refusal>, StoreError> {
         let (job, period) = (&self.job, self.period.start..self.period.end.min(row.now));
         if period.is_empty() {
             let end = if period.end == row.now { "now" } else { "its end" };
@@ -171,12 +171,7 @@ impl Backfill {
 
     /// Returns a sentence for each downstream job that the backfill will not start for some times: those that it runs,
     /// and those for which only the downstream job lacks a success. Cancel safe.
-    async fn unstarted_downstream(
-        &self,
-        store: &SharedStore,
-        graph: &Graph,
-        plan: &Plan,
-    ) -> Result<Vec<String>, StoreError> {
+    async fn unstarted_downstream(&self, store: &Store, graph: &Graph, plan: &Plan) -> Result<Vec<String>, StoreError> {
         let relevant =
             plan.times.iter().filter(|(time, is_selected)| *is_selected || time.standing == Standing::Succeeded);
         let (relevant, mut records, mut warnings) = (Vec::from_iter(relevant), Records::default(), Vec::new());
@@ -212,9 +207,9 @@ impl Backfill {
     /// Adds a warning for each reason why [`Self::queue`] would refuse selected times. Cancel safe.
     pub(crate) async fn preview(
         &self,
-        store: &SharedStore,
+        store: &Store,
         row: &JobRow,
-        local: Option<TypedLocalJob<'_>>,
+        local: Option<LocalJob<'_>>,
         plan: &mut Plan,
     ) -> Result<(), StoreError> {
         let refusals = self.refusals(store, row, local, plan).await?;
@@ -226,9 +221,9 @@ impl Backfill {
     /// Returns, by target and host, why the selected times cannot run. Cancel safe.
     async fn refusals(
         &self,
-        store: &SharedStore,
+        store: &Store,
         row: &JobRow,
-        local: Option<TypedLocalJob<'_>>,
+        local: Option<LocalJob<'_>>,
         plan: &Plan,
     ) -> Result<BTreeMap<Placement, Refusal>, StoreError> {
         let mut refusals = BTreeMap::new();
@@ -243,9 +238,9 @@ impl Backfill {
     /// repeat after an error.
     pub(crate) async fn queue(
         &self,
-        store: &SharedStore,
+        store: &Store,
         row: &JobRow,
-        local: Option<TypedLocalJob<'_>>,
+        local: Option<LocalJob<'_>>,
         plan: &mut Plan,
     ) -> Result<Result<(), Refusal>, StoreError> {
         let refusals = self.refusals(store, row, local, plan).await?;
@@ -260,10 +255,7 @@ impl Backfill {
         };
         let reruns = Vec::from_iter(plan.selected().filter(|time| !refusals.contains_key(&placement(time))).map(rerun));
         let request = self.request(row, None).record(Uuid::nil(), None);
-        let queued = Extensions::of(store)
-            .backfills()?
-            .queue_backfill_on_hosts(&request, &reruns, self.includes_succeeded)
-            .await?;
+        let queued = store.queue_backfill(&request, &reruns, self.includes_succeeded).await?;
         for (time, is_selected) in plan.times.iter_mut().filter(|(_, is_selected)| *is_selected) {
             *is_selected = queued.iter().any(|(at, host)| *at == time.at && *host == time.host);
             if !*is_selected && !refusals.contains_key(&placement(time)) {
@@ -282,16 +274,16 @@ impl Backfill {
             reason: self.reason.clone(),
             even_if_paused: self.even_if_paused,
             at: None,
-            particulars: ManualDetails { rerun_of: Some(RerunOf::without_run(row.now)), ..ManualDetails::default() },
+            manual: ManualDetails { rerun_of: Some(RerunOf::without_run(row.now)), ..ManualDetails::default() },
         }
     }
 
     /// Applies the checks of a single rerun to one target and host. Cancel safe.
     async fn check(
         &self,
-        store: &SharedStore,
+        store: &Store,
         row: &JobRow,
-        local: Option<TypedLocalJob<'_>>,
+        local: Option<LocalJob<'_>>,
         (target, host): &Placement,
     ) -> Result<Result<(), Refusal>, StoreError> {
         let runs_on_every_host = row.hosts.iter().any(|host| host.own_triggers);
@@ -315,10 +307,10 @@ fn placement(time: &DueTime) -> Placement {
 }
 
 /// Cancels what has not started of a job's backfills, downstream runs included. Returns the number of runs.
-pub(crate) async fn cancel(store: &SharedStore, job: &JobName, cancel: &Cancel) -> Result<usize, StoreError> {
+pub(crate) async fn cancel(store: &Store, job: &JobName, cancel: &Cancel) -> Result<usize, StoreError> {
     let graph = Graph::read(store).await?;
     let downstream = Vec::from_iter(graph.descendants([job.as_str()]));
-    Extensions::of(store).backfills()?.cancel_backfill(job, &downstream, cancel).await
+    store.cancel_backfill(job, &downstream, cancel).await
 }
 
 /// Returns the options of `rerun` that select the times from `first` to `last`.
@@ -329,7 +321,7 @@ pub(crate) fn period_options(first: DateTime<Utc>, last: DateTime<Utc>) -> Strin
 /// Returns the job's scheduled time on a day. A trigger at the start of the day is chosen even if there are others,
 /// because a date has always meant that time. Cancel safe.
 pub(crate) async fn only_time_of_day(
-    store: &SharedStore,
+    store: &Store,
     job: &JobName,
     day: &Range<DateTime<Utc>>,
 ) -> Result<Result<DateTime<Utc>, Refusal>, StoreError> {

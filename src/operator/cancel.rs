@@ -1,18 +1,16 @@
 //! Cancels runs and pending manual triggers.
 
-use std::ops::Deref;
-
 use super::history::open_runs;
 use super::{Refusal, timestamp};
-use crate::job::{Job, JobName, TypedJob};
-use crate::store::{Cancel, CancelOutcome, CancelledStart, Extensions, OpenStart, RunRow, SharedStore, StoreError};
+use crate::job::{Job, JobName};
+use crate::store::{Cancel, CancelOutcome, CancelledStart, OpenStart, RunRow, Store, StoreError};
 use crate::trigger::{RunId, Target};
 
 /// Cancels a run for an operator, so that its job does not become late for it. Retrying is safe.
-pub(crate) async fn cancel_run(store: &SharedStore, run: RunId, cancel: &Cancel) -> Result<CancelOutcome, StoreError> {
+pub(crate) async fn cancel_run(store: &Store, run: RunId, cancel: &Cancel) -> Result<CancelOutcome, StoreError> {
     let outcome = store.request_cancel(run, cancel).await?;
     if outcome == CancelOutcome::Cancelled {
-        Extensions::of(store).watches().excuse_runs(&[run], cancel).await?;
+        store.excuse_runs(&[run], cancel).await?;
     }
     Ok(outcome)
 }
@@ -29,20 +27,20 @@ pub(crate) struct CancelledRuns {
 /// Cancels every active and waiting run of a job, and its requests that are due. `job` is its local definition. Retrying
 /// is safe.
 pub(crate) async fn cancel_all(
-    store: &SharedStore,
-    (name, job): (&JobName, Option<&TypedJob>),
+    store: &Store,
+    (name, job): (&JobName, Option<&Job>),
     cancel: &Cancel,
 ) -> Result<CancelledRuns, StoreError> {
     /// A run can start, or queue its retry, between the steps of a pass. The limit is for a job that keeps getting new runs.
     const MAX_PASSES: usize = 5;
-    let (extensions, mut cancelled) = (Extensions::of(store), CancelledRuns::default());
-    let now = extensions.pause_windows().now().await?;
+    let mut cancelled = CancelledRuns::default();
+    let now = store.now().await?;
     for open in store.open_starts().await?.iter().filter(|open| open.job == name.as_str() && open.at <= now) {
-        cancelled.waiting += usize::from(cancel_pending_typed(store, open, name, job, cancel.clone()).await?.is_none());
+        cancelled.waiting += usize::from(cancel_pending(store, open, name, job, cancel.clone()).await?.is_none());
     }
     for _ in 0..MAX_PASSES {
-        let waiting = extensions.waits().cancel_waiting(name, cancel).await?;
-        extensions.watches().excuse_runs(&waiting, cancel).await?;
+        let waiting = store.cancel_waiting(name, cancel).await?;
+        store.excuse_runs(&waiting, cancel).await?;
         cancelled.waiting += waiting.len();
         let mut open = open_runs(store, Some(name)).await?;
         open.retain(|run| cancelled.active.iter().all(|asked| asked.run != run.run));
@@ -87,51 +85,34 @@ pub fn describe_outcome(run: &RunRow, outcome: CancelOutcome) -> Result<String, 
 ///
 /// Returns `None` if the trigger was cancelled, or the run if a host claimed it first. After an error, or if the future
 /// is dropped, the trigger may have been cancelled. Retrying is safe.
-///
-/// A definition that cannot be decoded is logged, and the trigger is cancelled without it.
-pub async fn cancel_pending(
-    store: &SharedStore,
+pub(crate) async fn cancel_pending(
+    store: &Store,
     open: &OpenStart,
     name: &JobName,
     job: Option<&Job>,
     cancel: Cancel,
 ) -> Result<Option<RunId>, StoreError> {
-    cancel_pending_typed(store, open, name, job.and_then(TypedJob::decode_or_log).as_ref(), cancel).await
-}
-
-pub(crate) async fn cancel_pending_typed(
-    store: &SharedStore,
-    open: &OpenStart,
-    name: &JobName,
-    job: Option<&TypedJob>,
-    cancel: Cancel,
-) -> Result<Option<RunId>, StoreError> {
     // Use the same target as a claiming host, so that only one of the two rows can be inserted.
     let target = match (job, &open.host) {
         (None, Some(host)) if runs_on_every_host(store, name).await? => Target::of_host(host),
-        _ => open.target(job.map(Deref::deref)),
+        _ => open.target(job),
     };
     let cancelled = CancelledStart {
         request: open.request,
         target,
         run: RunId::generate(),
-        resource: open.resource_typed(name, job),
+        resource: open.resource(name, job),
         cancel,
     };
     if store.cancel_start(&cancelled).await? {
-        Extensions::of(store).watches().excuse_runs(&[cancelled.run], &cancelled.cancel).await?;
+        store.excuse_runs(&[cancelled.run], &cancelled.cancel).await?;
         return Ok(None);
     }
     store.run_of_start(name, open.at, open.request).await
 }
 
 /// Returns whether any host has registered the job with per-host triggers.
-pub(super) async fn runs_on_every_host(store: &SharedStore, name: &JobName) -> Result<bool, StoreError> {
+pub(super) async fn runs_on_every_host(store: &Store, name: &JobName) -> Result<bool, StoreError> {
     let row = store.job(name).await?;
     Ok(row.is_some_and(|row| row.hosts.iter().any(|host| host.own_triggers)))
 }
-
-#[doc(hidden)]
-pub use cancel_pending as take_back;
-#[doc(hidden)]
-pub use describe_outcome as cancel_in_words;

@@ -4,7 +4,7 @@ use super::health::cleanup_problem;
 use crate::fleet::HostName;
 use crate::store::activity::Attribution;
 use crate::store::cleanups::OwedCleanup;
-use crate::store::{Extensions, SharedStore, StoreError};
+use crate::store::{Store, StoreError};
 
 /// States what is owed, what that blocks and what to do about it.
 pub(crate) fn describe_cleanup(owed: &OwedCleanup) -> String {
@@ -13,14 +13,13 @@ pub(crate) fn describe_cleanup(owed: &OwedCleanup) -> String {
 
 /// Forgets a host for an operator, who thereby gives up the cleanups that only it can run. Returns `false` if it has a
 /// live daemon. Safe to repeat.
-pub(crate) async fn forget_host(store: &SharedStore, host: &HostName, by: &Attribution) -> Result<bool, StoreError> {
-    let (health, cleanups) = (Extensions::of(store).health(), Extensions::of(store).cleanups());
-    if !health.forget_host(host, Some(by)).await? {
+pub(crate) async fn forget_host(store: &Store, host: &HostName, by: &Attribution) -> Result<bool, StoreError> {
+    if !store.forget_host(host, Some(by)).await? {
         return Ok(false);
     }
-    for OwedCleanup { cleanup, .. } in cleanups.owed().await? {
+    for OwedCleanup { cleanup, .. } in store.owed_cleanups().await? {
         if cleanup.host == *host && cleanup.details.is_local {
-            cleanups.settle(cleanup.run, cleanup.token).await?;
+            store.settle_cleanup(cleanup.run, cleanup.token).await?;
         }
     }
     Ok(true)

@@ -5,10 +5,10 @@ use std::collections::BTreeSet;
 use chrono::{DateTime, Utc};
 
 use super::timestamp;
-use crate::job::TypedJob;
+use crate::job::Job;
 use crate::job::key_hashes::{DefinitionVersion, KeyHashes};
 use crate::store::activity::Action;
-use crate::store::{Extensions, RunRow, SharedStore, StoreError};
+use crate::store::{RunRow, Store, StoreError};
 use crate::trigger::RunState;
 
 /// The one key that cannot make a job fail.
@@ -25,16 +25,12 @@ pub(crate) struct DefinitionChange {
 
 impl DefinitionChange {
     /// Reads the changes up to `until` that followed the last success before that scheduled time. Cancel safe.
-    pub(crate) async fn as_of(
-        store: &SharedStore,
-        job: &str,
-        until: DateTime<Utc>,
-    ) -> Result<Option<Self>, StoreError> {
+    pub(crate) async fn as_of(store: &Store, job: &str, until: DateTime<Utc>) -> Result<Option<Self>, StoreError> {
         Self::read(store, job, until, until).await
     }
 
     /// Reads the changes between the last success and a run that has not succeeded. Cancel safe.
-    pub(crate) async fn before_run(store: &SharedStore, run: &RunRow) -> Result<Option<Self>, StoreError> {
+    pub(crate) async fn before_run(store: &Store, run: &RunRow) -> Result<Option<Self>, StoreError> {
         match run.claimed_at.or(run.started_at).or(run.finished_at) {
             Some(until) if run.state != RunState::Succeeded => {
                 Self::read(store, &run.job, run.scheduled_at, until).await
@@ -44,16 +40,16 @@ impl DefinitionChange {
     }
 
     async fn read(
-        store: &SharedStore,
+        store: &Store,
         job: &str,
         before: DateTime<Utc>,
         until: DateTime<Utc>,
     ) -> Result<Option<Self>, StoreError> {
-        let mut entries = Extensions::of(store).activity().changes_since_success(job, before, until).await?;
+        let mut entries = store.changes_since_success(job, before, until).await?;
         entries.retain(|entry| entry.changed_keys != [DESCRIPTION]);
         // A job that is still removed has no definition that could have changed.
         if entries.first().is_some_and(|entry| entry.action == Action::Removed.as_str())
-            && Extensions::of(store).activity().hashes(&[job]).await?.is_empty()
+            && store.definition_hashes(&[job]).await?.is_empty()
         {
             return Ok(None);
         }
@@ -74,13 +70,10 @@ impl DefinitionChange {
 }
 
 /// Says that a job from this host's files is not what the daemons run, if that is so. Cancel safe.
-pub(crate) async fn describe_unloaded(
-    store: &SharedStore,
-    job: &TypedJob,
-    digest: &str,
-) -> Result<Option<String>, StoreError> {
-    let (log, name) = (Extensions::of(store).activity(), job.name.as_str());
-    let (loaded, recorded) = (log.loaded(&[name]).await?, log.hashes(&[name]).await?.remove(name));
+pub(crate) async fn describe_unloaded(store: &Store, job: &Job, digest: &str) -> Result<Option<String>, StoreError> {
+    let name = job.name.as_str();
+    let (loaded, recorded) =
+        (store.loaded_definitions(&[name]).await?, store.definition_hashes(&[name]).await?.remove(name));
     let outdated = Vec::from_iter(loaded.iter().filter(|it| it.digest != digest));
     let differs = |version: &DefinitionVersion| *version != DefinitionVersion::new(job, digest);
     let subject = match &recorded {

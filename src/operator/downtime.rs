@@ -10,9 +10,9 @@ use chrono::{DateTime, TimeDelta, Utc};
 
 use super::timestamp;
 use crate::fleet::{HostName, InstanceId};
-use crate::job::TypedJob;
+use crate::job::Job;
 use crate::store::daemons::{DaemonRecord, DaemonRecords};
-use crate::store::{Extensions, SharedStore, StoreError};
+use crate::store::{Store, StoreError};
 
 /// When each daemon ran. The default has no records.
 #[derive(Clone, Debug, Default)]
@@ -71,8 +71,8 @@ pub(crate) struct Downtimes {
 
 impl Uptime {
     /// Cancel safe.
-    pub(crate) async fn read(store: &SharedStore) -> Result<Self, StoreError> {
-        Extensions::of(store).health().daemon_records().await.map(Self::of)
+    pub(crate) async fn read(store: &Store) -> Result<Self, StoreError> {
+        store.daemon_records().await.map(Self::of)
     }
 
     fn of(DaemonRecords { mut daemons, complete_since, now }: DaemonRecords) -> Self {
@@ -97,7 +97,7 @@ impl Uptime {
 
     /// Returns the hosts that had a daemon at `at` and may run the job's triggers for `target`. Returns `None` if that is
     /// not known, or no such host has ever had one.
-    pub(crate) fn eligible_at(&self, job: &TypedJob, target: &str, at: DateTime<Utc>) -> Option<Vec<&HostName>> {
+    pub(crate) fn eligible_at(&self, job: &Job, target: &str, at: DateTime<Utc>) -> Option<Vec<&HostName>> {
         let eligible = self.lives.iter().filter(|Life { daemon, .. }| {
             ["", daemon.host.as_str()].contains(&target) && is_eligible(daemon, Some(job))
         });
@@ -106,7 +106,7 @@ impl Uptime {
     }
 
     /// `target` is the host of a per-host trigger, or else empty. Without `job`, every host with jobs is eligible.
-    pub(crate) fn downtimes(&self, job: Option<&TypedJob>, target: &str) -> Downtimes {
+    pub(crate) fn downtimes(&self, job: Option<&Job>, target: &str) -> Downtimes {
         let of_own_hosts = match target {
             "" => self.gaps(&Hosts::Eligible, |daemon| is_eligible(daemon, job)),
             host => self.gaps(&Hosts::Target(host.to_owned()), |daemon| daemon.host.as_str() == host),
@@ -135,7 +135,7 @@ impl Uptime {
     }
 }
 
-fn is_eligible(daemon: &DaemonRecord, job: Option<&TypedJob>) -> bool {
+fn is_eligible(daemon: &DaemonRecord, job: Option<&Job>) -> bool {
     !daemon.is_lock_service && job.is_none_or(|job| job.placement.admits(&daemon.host, &daemon.labels))
 }
 
@@ -152,7 +152,7 @@ fn end_of(daemon: &DaemonRecord, starts: &[DateTime<Utc>], now: DateTime<Utc>) -
 }
 
 /// Returns how long after its scheduled time a trigger for `target` is due.
-pub(super) fn splay(job: Option<&TypedJob>, target: &str) -> TimeDelta {
+pub(super) fn splay(job: Option<&Job>, target: &str) -> TimeDelta {
     let delay = job.map(|job| HostName::new(target).map_or(job.start_delay, |host| job.start_delay_on(&host)));
     delay.and_then(|delay| TimeDelta::from_std(delay).ok()).unwrap_or_default()
 }

@@ -10,7 +10,7 @@ use super::health::HealthInputs;
 use super::timestamp;
 use crate::job::JobName;
 use crate::store::alerts::FailureStreak;
-use crate::store::{Extensions, SharedStore, StoreError};
+use crate::store::{Store, StoreError};
 use crate::trigger::outcome::Verdict;
 
 /// As many as the problems that `status` lists.
@@ -21,22 +21,17 @@ const MAX_STREAKS: u32 = 20;
 pub(crate) type FailureStreaks = BTreeMap<String, Vec<FailureStreak>>;
 
 /// Reads the streaks of one job. Cancel safe.
-pub(crate) async fn of_job(
-    store: &SharedStore,
-    job: &JobName,
-    now: DateTime<Utc>,
-) -> Result<Vec<FailureStreak>, StoreError> {
-    let records = Extensions::of(store).alerts();
+pub(crate) async fn of_job(store: &Store, job: &JobName, now: DateTime<Utc>) -> Result<Vec<FailureStreak>, StoreError> {
     let mut streaks = Vec::new();
-    for target in records.least_successful_targets(job, MAX_STREAKS).await? {
-        streaks.extend(records.failure_streak(job, &target, now).await?);
+    for target in store.least_successful_targets(job, MAX_STREAKS).await? {
+        streaks.extend(store.failure_streak(job, &target, now).await?);
     }
     Ok(streaks)
 }
 
 /// Reads the streaks of the first failing jobs among `selected`, or among all jobs if that is empty. Cancel safe.
 pub(crate) async fn of_failing_jobs(
-    store: &SharedStore,
+    store: &Store,
     inputs: &HealthInputs,
     selected: &[String],
 ) -> Result<FailureStreaks, StoreError> {
@@ -51,7 +46,7 @@ pub(crate) async fn of_failing_jobs(
     let mut streaks = FailureStreaks::new();
     for (job, target) in failing {
         let Ok(name) = JobName::new(job) else { continue };
-        let streak = Extensions::of(store).alerts().failure_streak(&name, target, inputs.read_at).await?;
+        let streak = store.failure_streak(&name, target, inputs.read_at).await?;
         streaks.entry(job.to_owned()).or_default().extend(streak);
     }
     Ok(streaks)

@@ -11,9 +11,9 @@ use super::health::argument;
 use super::history::open_runs;
 use super::orphans::Orphans;
 use crate::fleet::HostName;
-use crate::job::{RunOn, TypedJob};
+use crate::job::{Job, RunOn};
 use crate::store::watches::Subject;
-use crate::store::{Extensions, RunRow, SharedStore, StoreError};
+use crate::store::{RunRow, Store, StoreError};
 use crate::trigger::{RunState, Target, TriggerKind};
 
 /// A message names this many hosts, and this many runs of each.
@@ -25,7 +25,7 @@ pub(crate) struct FullHosts(BTreeMap<HostName, (i64, Vec<RunRow>)>);
 
 impl FullHosts {
     /// Cancel safe.
-    pub(super) async fn read(store: &SharedStore) -> Result<Self, StoreError> {
+    pub(super) async fn read(store: &Store) -> Result<Self, StoreError> {
         let mut open = open_runs(store, None).await?;
         // A retry has no slot during its delay.
         open.retain(|run| {
@@ -34,7 +34,7 @@ impl FullHosts {
         let orphans = Orphans::read(store, &Vec::from_iter(&open)).await?;
         open.retain(|run| !orphans.includes(run));
         let mut full = BTreeMap::new();
-        for (host, limit) in Extensions::of(store).members().run_limits().await? {
+        for (host, limit) in store.run_limits().await? {
             let runs = Vec::from_iter(open.extract_if(.., |run| run.host.as_deref() == Some(host.as_str())));
             if usize::try_from(limit).is_ok_and(|limit| runs.len() >= limit) {
                 full.insert(host, (limit, runs));
@@ -73,12 +73,12 @@ pub(crate) struct SlotWait {
 
 impl SlotWait {
     /// Returns the job's waiting triggers, oldest first for each target. Cancel safe.
-    pub(crate) async fn read(store: &SharedStore, job: Option<&TypedJob>) -> Result<Vec<Self>, StoreError> {
+    pub(crate) async fn read(store: &Store, job: Option<&Job>) -> Result<Vec<Self>, StoreError> {
         let mut waits = Vec::new();
         let full = FullHosts::read(store).await?;
         let Some(job) = job.filter(|job| job.enabled && !full.0.is_empty()) else { return Ok(waits) };
         let Some(standing) = store.job_standing(&job.name).await?.filter(|it| !it.is_paused) else { return Ok(waits) };
-        let availability = Extensions::of(store).watches().availability(standing.now).await?;
+        let availability = store.availability(standing.now).await?;
         let live = store.hosts().await?;
         let patience = TimeDelta::from_std(job.start_deadline).unwrap_or_default();
         for (target, decided_through) in &standing.caught_up_through {

@@ -36,12 +36,9 @@ use self::placement::Definitions;
 pub(crate) use self::problem::{Action, Occasion, Problem};
 use super::ClusterStatus;
 use super::history::failed_upstream;
-use super::history::line::Line;
-use super::time_zones::mismatches;
 use crate::clock::counted;
-use crate::job::TypedJob;
-use crate::store::RunRow;
-use crate::trigger::{RunId, RunState};
+use crate::store::{RunRow, Store, StoreError};
+use crate::trigger::RunId;
 
 /// The severity of a finding. The highest one is the severity of the cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -158,7 +155,6 @@ kinds! {
     Disagreement = "disagreement", Warning, After(Hours(1));
     InvalidConfig = "invalid_config", Warning, OwnEvent;
     TokenFile = "token_file", Warning, After(AlertAfter(5));
-    OutdatedTzdata = "outdated_tzdata", Warning, StatusOnly;
     UpstreamFailed = "upstream_failed", Warning, ThroughJobs;
     EndlessWindow = "endless_window", Warning, After(Hours(24));
     EndlessPause = "endless_pause", Warning, After(AlertAfter(1));
@@ -231,13 +227,13 @@ pub(crate) enum LocalFiles {
     Loaded { is_valid: bool },
 }
 
-/// Returns the problems that depend on the reporting host's files and on `jobs`, the jobs that they define.
-pub(crate) fn local_problems<'a>(
-    files: LocalFiles,
-    jobs: impl Iterator<Item = &'a TypedJob>,
-    inputs: &HealthInputs,
-    now: DateTime<Utc>,
-) -> Vec<Problem> {
+/// Returns the latest outcome of each job and target, as health sees them. For the store's tests.
+pub async fn latest_outcomes(store: &Store) -> Result<Vec<RunRow>, StoreError> {
+    Ok(HealthInputs::read(store).await?.outcomes)
+}
+
+/// Returns the problems of the reporting host's files.
+pub(crate) fn local_problems(files: LocalFiles) -> Vec<Problem> {
     let invalid = match files {
         LocalFiles::Read { problems: 0 } | LocalFiles::Loaded { is_valid: true } => None,
         LocalFiles::Read { problems } => Some(counted(problems, "problem")),
@@ -248,26 +244,7 @@ pub(crate) fn local_problems<'a>(
         Problem::new(Kind::InvalidConfig, format!("configuration has {problems}"), opening, "")
             .advising("Run `cronlatch check` on this host for details.")
     });
-    let outdated = mismatches(jobs, &inputs.tzdata, now).into_iter().map(|mismatch| {
-        let short = format!("outdated time zone rules for {}", mismatch.zone);
-        Problem::new(Kind::OutdatedTzdata, short, "", mismatch.cause()).noting([mismatch.effect()])
-    });
-    invalid.into_iter().chain(outdated).collect()
-}
-
-/// Returns the problems that `status` and `outcomes`, the latest outcome of each job, show, most severe first.
-///
-/// `cronlatch status --check` reads more than these two inputs, and so can find more.
-pub fn findings(status: &ClusterStatus, outcomes: &[RunRow], now: DateTime<Utc>) -> Vec<Finding> {
-    let mut inputs = HealthInputs::default();
-    inputs.set_outcomes(&Vec::from_iter(outcomes.iter().cloned().map(Line::from)));
-    problems(status, &inputs, now).into_iter().map(|problem| problem.to_finding()).collect()
-}
-
-/// Returns the unsuccessful outcomes, except those of paused jobs, which the operator already knows about.
-pub fn failed<'a>(status: &'a ClusterStatus, outcomes: &'a [RunRow]) -> impl Iterator<Item = &'a RunRow> {
-    let paused = paused_jobs(status);
-    outcomes.iter().filter(move |run| run.state != RunState::Succeeded && !paused.contains(run.job.as_str()))
+    invalid.into_iter().collect()
 }
 
 fn paused_jobs(status: &ClusterStatus) -> HashSet<&str> {

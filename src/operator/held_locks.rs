@@ -8,9 +8,7 @@ use uuid::Uuid;
 use super::run_details::describe_command;
 use super::timestamp;
 use crate::lock::{Owner, Resource};
-use crate::store::{
-    CommandHolder, Evicted, Forced, ForcedRelease, ForcedReleaseMode, LockRow, SharedStore, StoreError,
-};
+use crate::store::{CommandHolder, Evicted, Forced, ForcedRelease, ForcedReleaseMode, LockRow, Store, StoreError};
 use crate::trigger::RunId;
 
 /// A lock and the job or command that holds it.
@@ -26,7 +24,7 @@ pub struct HeldLock {
 
 impl HeldLock {
     /// Looks up the job or command that holds each lock. Cancel safe.
-    pub async fn read(store: &SharedStore, rows: Vec<LockRow>) -> Result<Vec<Self>, StoreError> {
+    pub async fn read(store: &Store, rows: Vec<LockRow>) -> Result<Vec<Self>, StoreError> {
         let mut commands = store.holdings().await?;
         let runs: Vec<RunId> = rows.iter().filter_map(|row| row.holder.run).collect();
         let runs = if runs.is_empty() { Vec::new() } else { store.rows_of(&runs).await? };
@@ -63,7 +61,7 @@ pub fn release_request(resource: Resource, by: String, reason: String, mode: For
 /// Force-releases a lock. Retries while the row of the lock or of its run is busy, since row locks are brief.
 ///
 /// After an error, or if the future is dropped, the lock may have been released. Retrying is safe.
-pub async fn force_release(store: &SharedStore, release: &ForcedRelease) -> Result<Forced, StoreError> {
+pub async fn force_release(store: &Store, release: &ForcedRelease) -> Result<Forced, StoreError> {
     const TRIES: u32 = 5;
     const RETRY_DELAY: Duration = Duration::from_millis(250);
     for _ in 1..TRIES {
@@ -98,12 +96,3 @@ pub fn describe_eviction(release: &ForcedRelease, evicted: &Evicted) -> String {
     };
     format!("Force-released lock {name}, held by {holder} since {since}.\n{effect}{free}")
 }
-
-#[doc(hidden)]
-pub use HeldLock as Held;
-#[doc(hidden)]
-pub use describe_eviction as evicted;
-#[doc(hidden)]
-pub use force_release as take_away;
-#[doc(hidden)]
-pub use release_request as release;

@@ -14,14 +14,14 @@ use uuid::Uuid;
 pub(crate) use self::blocked::{UPSTREAM_FAILED, blocked_triggers, failed_upstream, latest_blocked};
 use super::timestamp;
 use crate::job::JobName;
-use crate::store::{Extensions, MissedRow, RunFilter, RunRow, SharedStore, StoreError};
+use crate::store::{MissedRow, RunFilter, RunRow, Store, StoreError};
 use crate::trigger::{RangeKind, RunId, RunIdSuffix, RunState};
 
 /// The maximum number of open runs listed for each state.
 const MAX_OPEN_RUNS: u32 = 1_000;
 
 /// The maximum number of runs read for an ambiguous ID prefix or suffix.
-pub const MAX_MATCHES: u32 = 10;
+pub(crate) const MAX_MATCHES: u32 = 10;
 
 const ID_DIGITS: usize = 32;
 
@@ -34,19 +34,19 @@ pub fn newest(limit: u32) -> RunFilter {
 }
 
 /// Reads the run with this ID. Cancel safe.
-pub async fn run_by_id(store: &SharedStore, run: RunId) -> Result<Option<RunRow>, StoreError> {
+pub(crate) async fn run_by_id(store: &Store, run: RunId) -> Result<Option<RunRow>, StoreError> {
     let rows = store.history(&RunFilter::of_run(run)).await?;
     Ok(rows.into_iter().find(|row| row.run == run))
 }
 
 /// Reads the newest run of a job. Cancel safe.
-pub async fn newest_run(store: &SharedStore, job: &JobName) -> Result<Option<RunRow>, StoreError> {
+pub async fn newest_run(store: &Store, job: &JobName) -> Result<Option<RunRow>, StoreError> {
     Ok(store.history(&RunFilter { job: Some(job.clone()), ..newest(1) }).await?.pop())
 }
 
 /// Lists the running, then claimed, then waiting runs of one job or all jobs, each group oldest first. Cancel safe.
-pub async fn open_runs(store: &SharedStore, job: Option<&JobName>) -> Result<Vec<RunRow>, StoreError> {
-    let mut open = Extensions::of(store).waits().open_runs(job, MAX_OPEN_RUNS).await?;
+pub async fn open_runs(store: &Store, job: Option<&JobName>) -> Result<Vec<RunRow>, StoreError> {
+    let mut open = store.open_runs(job, MAX_OPEN_RUNS).await?;
     open.sort_by_key(|row| (row.state != RunState::Running, row.state != RunState::Claimed, row.run));
     Ok(open)
 }
@@ -74,7 +74,7 @@ impl From<Vec<RunRow>> for Found {
 
 /// Finds the active run of the job named `text` or that of its latest scheduled time, or else a run by ID as in [`find`]. A job name takes
 /// precedence, since it may look like part of an ID. Cancel safe.
-pub async fn find_by_job_or_id(store: &SharedStore, text: &str) -> Result<Found, StoreError> {
+pub(crate) async fn find_by_job_or_id(store: &Store, text: &str) -> Result<Found, StoreError> {
     if let Ok(job) = JobName::new(text) {
         // A claimed run can start between two reads.
         for state in [RunState::Running, RunState::Claimed, RunState::Running] {
@@ -96,7 +96,7 @@ pub async fn find_by_job_or_id(store: &SharedStore, text: &str) -> Result<Found,
 }
 
 /// Finds the runs whose ID equals, starts with or ends with `text`, ignoring dashes. Cancel safe.
-pub async fn find(store: &SharedStore, text: &str) -> Result<Found, StoreError> {
+pub async fn find(store: &Store, text: &str) -> Result<Found, StoreError> {
     let Some(part) = IdPart::new(text) else { return Ok(Found::None) };
     let (first, last) = part.range();
     let before = last.checked_add(1).map(|next| RunId::from_uuid(Uuid::from_u128(next)));
@@ -111,7 +111,7 @@ pub async fn find(store: &SharedStore, text: &str) -> Result<Found, StoreError> 
 }
 
 /// Returns whether `id` equals, starts with or ends with `text`, ignoring dashes.
-pub fn matches_id(text: &str, id: Uuid) -> bool {
+pub(crate) fn matches_id(text: &str, id: Uuid) -> bool {
     let whole = id.simple().to_string();
     IdPart::new(text).is_some_and(|part| {
         let digits = part.0.to_ascii_lowercase();
@@ -164,11 +164,7 @@ pub enum Entry {
 const MAX_SCANNED_RANGES: u32 = 10_000;
 
 /// Lists the newest runs and trigger ranges, restricted to `states` unless that is empty. Cancel safe.
-pub async fn entries(
-    store: &SharedStore,
-    filter: &RunFilter,
-    states: &[StateFilter],
-) -> Result<Vec<Entry>, StoreError> {
+pub async fn entries(store: &Store, filter: &RunFilter, states: &[StateFilter]) -> Result<Vec<Entry>, StoreError> {
     let limit = usize::try_from(filter.limit).unwrap_or(usize::MAX);
     let (mut runs, mut ranges) = (Vec::new(), Vec::new());
     if states.is_empty() {
@@ -210,7 +206,7 @@ const END_OF_TIME: DateTime<Utc> = DateTime::from_timestamp(253_370_764_800, 0).
 
 /// Returns the scheduled times for which a line can appear on the page that has `runs`.
 async fn page_times(
-    store: &SharedStore,
+    store: &Store,
     filter: &RunFilter,
     runs: &[RunRow],
 ) -> Result<std::ops::Range<DateTime<Utc>>, StoreError> {
@@ -257,7 +253,7 @@ pub(crate) fn range_state(range: &MissedRow) -> &'static str {
 }
 
 /// Returns the reason of a range, with the number of triggers if there is more than one.
-pub fn describe_range(missed: &MissedRow) -> String {
+pub(crate) fn describe_range(missed: &MissedRow) -> String {
     if let Some(upstream) = failed_upstream(missed) {
         return format!("{UPSTREAM_FAILED} ({upstream})");
     }
@@ -268,7 +264,7 @@ pub fn describe_range(missed: &MissedRow) -> String {
 }
 
 /// Parses a state filter. The error lists the valid values.
-pub fn parse_state_filter(text: &str) -> Result<StateFilter, String> {
+pub(crate) fn parse_state_filter(text: &str) -> Result<StateFilter, String> {
     if let Some(state) = RunState::from_column(text) {
         return Ok(StateFilter::Run(state));
     }
@@ -280,23 +276,6 @@ pub fn parse_state_filter(text: &str) -> Result<StateFilter, String> {
         }
     }
 }
-
-#[doc(hidden)]
-pub use MAX_MATCHES as MOST_NAMED;
-#[doc(hidden)]
-pub use StateFilter as ShownState;
-#[doc(hidden)]
-pub use describe_range as missed_why;
-#[doc(hidden)]
-pub use find_by_job_or_id as wanted;
-#[doc(hidden)]
-pub use matches_id as is_part_of;
-#[doc(hidden)]
-pub use newest_run as newest_of;
-#[doc(hidden)]
-pub use parse_state_filter as shown_state;
-#[doc(hidden)]
-pub use run_by_id as run_of;
 
 #[cfg(test)]
 mod tests {

@@ -10,7 +10,7 @@ use super::time_zones::host_versions;
 use super::timestamp;
 use crate::fleet::{HostName, HostRow, InstanceId};
 use crate::store::members::AbsentHost;
-use crate::store::{Extensions, HostDrain, SharedStore, StoreError};
+use crate::store::{HostDrain, Store, StoreError};
 
 /// The state of one host name. `newest` is its most recently seen daemon.
 pub(crate) struct HostState {
@@ -40,10 +40,10 @@ pub(crate) fn hosts_json(hosts: &[HostState], all: bool) -> Vec<HostJson> {
 }
 
 /// Returns every host that belongs to the cluster or is drained. Cancel safe.
-pub(crate) async fn read_hosts(store: &SharedStore) -> Result<Vec<HostState>, StoreError> {
+pub(crate) async fn read_hosts(store: &Store) -> Result<Vec<HostState>, StoreError> {
     let alive: BTreeSet<InstanceId> = store.hosts().await?.into_iter().map(|host| host.instance).collect();
     let daemons = store.known_hosts().await?;
-    let mut active = store.under_way().await?;
+    let mut active = store.active_runs().await?;
     let mut drains: BTreeMap<HostName, HostDrain> =
         store.drains().await?.into_iter().map(|drain| (drain.host.clone(), drain)).collect();
     let mut newest: BTreeMap<HostName, HostRow> = BTreeMap::new();
@@ -52,7 +52,7 @@ pub(crate) async fn read_hosts(store: &SharedStore) -> Result<Vec<HostState>, St
             newest.insert(daemon.name.clone(), daemon);
         }
     }
-    let absent = Extensions::of(store).members().absent_hosts().await?;
+    let absent = store.absent_hosts().await?;
     let mut absent = BTreeMap::from_iter(absent.into_iter().map(|host| (host.name.clone(), host)));
     let names: BTreeSet<HostName> = newest.keys().chain(drains.keys()).chain(absent.keys()).cloned().collect();
     let versions = host_versions(store).await?;

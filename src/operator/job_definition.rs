@@ -8,16 +8,16 @@ use super::job_monitoring::{describe_destinations, describe_ping, describe_thres
 use crate::clock::{counted, human};
 use crate::job::secrets::MASK;
 use crate::job::webhook::Webhooks;
-use crate::job::{Command, OnCrash, Overlap, Placement, Retries, RunOn, TypedJob};
+use crate::job::{Command, Job, OnCrash, Overlap, Placement, Retries, RunOn};
 
 /// Returns the main settings of a job as labels and values, without those that are unset. The values of variables and
 /// the passwords in URLs are masked.
-pub(crate) fn describe_definition(job: &TypedJob, webhooks: &Webhooks) -> Vec<(&'static str, String)> {
+pub(crate) fn describe_definition(job: &Job, webhooks: &Webhooks) -> Vec<(&'static str, String)> {
     let reruns = match job.on_crash {
         OnCrash::Rerun { max } => Some(format!("rerun, at most {}", counted(max as usize, "time"))),
         OnCrash::Record => None,
     };
-    let variables = job.fixed_variables().map(|(name, _)| name.as_str()).chain(job.passed_names());
+    let variables = job.env.keys().map(String::as_str).chain(job.passed_names());
     let variables = variables.map(|name| format!("{name}={MASK}"));
     let settings = [
         ("description", job.description.clone()),
@@ -26,7 +26,7 @@ pub(crate) fn describe_definition(job: &TypedJob, webhooks: &Webhooks) -> Vec<(&
         ("time zone", Some(job.schedule.zone().to_string())),
         ("start delay", (!job.start_delay.is_zero()).then(|| human(job.start_delay))),
         ("command", Some(describe_command(&job.command))),
-        ("on stop", job.keys().on_stop.as_ref().map(describe_command)),
+        ("on stop", job.on_stop.as_ref().map(describe_command)),
         ("parameters", join(job.parameters.iter().map(|parameter| parameter.name.clone()), ", ")),
         ("user", job.process.user.clone()),
         ("directory", job.directory.as_ref().map(|path| path.display().to_string())),
@@ -59,7 +59,7 @@ fn describe_command(command: &Command) -> String {
     PASSWORD.replace_all(&text, format!("${{1}}{MASK}@")).into_owned()
 }
 
-pub(crate) fn describe_lock(job: &TypedJob) -> String {
+pub(crate) fn describe_lock(job: &Job) -> String {
     let slots = if job.lock_slots() > 1 { format!(" ({} slots)", job.lock_slots()) } else { String::new() };
     let remarks: String = job.lock_remarks().map(|remark| format!(", {remark}")).collect();
     format!("{}{slots}{remarks}", job.resource)

@@ -17,16 +17,16 @@ use super::history::open_runs;
 use super::orphans::{HOST_DEAD, Orphans};
 use super::pause::{next_outside_pauses, planned_for};
 use super::{millis, timestamp};
-use crate::job::{Accepts, JobName, Parameter, TypedJob};
+use crate::job::{Accepts, Job, JobName, Parameter};
 use crate::store::outbox::Mute;
 use crate::store::pause_windows::PauseWindow;
-use crate::store::{Extensions, PausedJob, SharedStore, StoreError};
+use crate::store::{PausedJob, Store, StoreError};
 use crate::trigger::RunState;
 
 #[derive(Debug)]
 pub(crate) struct ListedJob {
     pub name: JobName,
-    pub definition: Option<Arc<TypedJob>>,
+    pub definition: Option<Arc<Job>>,
     pub pause: Option<PausedJob>,
     pub mute: Option<Mute>,
     pub planned_pauses: Vec<PauseWindow>,
@@ -39,7 +39,7 @@ pub(crate) struct ListedJob {
 }
 
 /// Returns the names of the jobs that a daemon has or that are in `local`, sorted. Cancel safe.
-pub(crate) async fn current_names(store: &SharedStore, local: &[Arc<TypedJob>]) -> Result<Vec<JobName>, StoreError> {
+pub(crate) async fn current_names(store: &Store, local: &[Arc<Job>]) -> Result<Vec<JobName>, StoreError> {
     let mut names = BTreeSet::from_iter(store.job_names().await?);
     for former in store.former_jobs().await? {
         names.remove(&former);
@@ -50,18 +50,18 @@ pub(crate) async fn current_names(store: &SharedStore, local: &[Arc<TypedJob>]) 
 
 /// Reads the state of the named jobs. Cancel safe.
 pub(crate) async fn read_jobs(
-    store: &SharedStore,
+    store: &Store,
     names: &[JobName],
-    local: &[Arc<TypedJob>],
+    local: &[Arc<Job>],
     now: DateTime<Utc>,
 ) -> Result<Vec<ListedJob>, StoreError> {
     let only = names.first().filter(|_| names.len() == 1);
     let (paused, open) = (store.paused_jobs().await?, open_runs(store, only).await?);
-    let windows = Extensions::of(store).pause_windows().windows().await?;
+    let windows = store.pause_windows().await?;
     let mut latest = read_latest(store, names, now).await?;
     let definitions: BTreeMap<_, _> = local.iter().map(|job| (&job.name, job)).collect();
     let mut paused: HashMap<_, _> = paused.into_iter().map(|pause| (pause.job.clone(), pause)).collect();
-    let mutes = Extensions::of(store).outbox().mutes().await?;
+    let mutes = store.mutes().await?;
     let mut mutes: HashMap<_, _> = mutes.into_iter().map(|mute| (mute.job.clone(), mute)).collect();
     let mut counts: HashMap<(&str, bool), usize> = HashMap::new();
     for run in &open {
@@ -141,7 +141,7 @@ impl ListedJob {
             timezone: job.map(|job| job.schedule.zone().name()),
             after: job.map(|job| job.after.iter().map(JobName::to_string).collect()),
             lock: job.map(|job| job.resource.to_string()),
-            slots: job.map(TypedJob::lock_slots),
+            slots: job.map(Job::lock_slots),
             timeout_ms: job.and_then(|job| job.timeout).map(millis),
             retries: job.map(|job| job.retries.most),
             command: job.map(|job| job.argv()),

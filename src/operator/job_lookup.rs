@@ -9,8 +9,8 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 use crate::fleet::{HostName, HostRow};
-use crate::job::{JobName, RunOn, TypedJob};
-use crate::store::{JobRow, SharedStore, StoreError};
+use crate::job::{Job, JobName, RunOn};
+use crate::store::{JobRow, Store, StoreError};
 
 /// Covers a reload started by `[daemon] watch`, and stays below the timeout of an HTTP request.
 const RELOAD_WAIT: Duration = Duration::from_secs(5);
@@ -18,10 +18,10 @@ const RELOAD_WAIT: Duration = Duration::from_secs(5);
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 pub(crate) struct JobLookup<'a> {
-    pub store: &'a SharedStore,
+    pub store: &'a Store,
     pub name: &'a JobName,
     /// The job in the local configuration. Without it, the lookup does not wait.
-    pub local: Option<&'a TypedJob>,
+    pub local: Option<&'a Job>,
 }
 
 impl JobLookup<'_> {
@@ -51,7 +51,7 @@ impl JobLookup<'_> {
 
     async fn wait_while(
         &self,
-        is_pending: impl Fn(&TypedJob, Option<&JobRow>, &[HostRow]) -> bool,
+        is_pending: impl Fn(&Job, Option<&JobRow>, &[HostRow]) -> bool,
     ) -> Result<Option<JobRow>, StoreError> {
         let deadline = Instant::now() + RELOAD_WAIT;
         loop {

@@ -3,7 +3,7 @@
 use crate::clock::human;
 use crate::job::lateness::HangLimit;
 use crate::job::webhook::Webhooks;
-use crate::job::{AlertEvent, TypedJob};
+use crate::job::{AlertEvent, Job};
 
 /// The events that report a problem of a job.
 const PROBLEMS: &[AlertEvent] = &[
@@ -16,17 +16,17 @@ const PROBLEMS: &[AlertEvent] = &[
 ];
 
 /// Lists where the job's alerts go.
-pub(crate) fn describe_destinations(job: &TypedJob, webhooks: &Webhooks) -> String {
-    let mut destinations = Vec::from_iter(job.keys().notify.iter().map(|name| describe_webhook(name, job, webhooks)));
+pub(crate) fn describe_destinations(job: &Job, webhooks: &Webhooks) -> String {
+    let mut destinations = Vec::from_iter(job.notify.iter().map(|name| describe_webhook(name, job, webhooks)));
     for event in [AlertEvent::Failure, AlertEvent::Recovery] {
         destinations.extend(job.command_for(event).map(|(key, _)| format!("{key} command")));
     }
     if destinations.is_empty() { "none; set notify or on_failure".to_owned() } else { destinations.join(", ") }
 }
 
-fn describe_webhook(name: &str, job: &TypedJob, webhooks: &Webhooks) -> String {
+fn describe_webhook(name: &str, job: &Job, webhooks: &Webhooks) -> String {
     let is_left_out = |event: &&AlertEvent| webhooks.get(name).is_some_and(|webhook| !webhook.wants(**event));
-    let problems = PROBLEMS.iter().chain(job.keys().alert_on_output.then_some(&AlertEvent::Output));
+    let problems = PROBLEMS.iter().chain(job.alert_on_output.then_some(&AlertEvent::Output));
     let left_out = Vec::from_iter(problems.filter(is_left_out).map(|event| event.as_str()));
     if left_out.is_empty() {
         return format!("webhook {name}");
@@ -35,12 +35,12 @@ fn describe_webhook(name: &str, job: &TypedJob, webhooks: &Webhooks) -> String {
 }
 
 /// Lists what counts as a problem. Without a destination, it shows only in `status`.
-pub(crate) fn describe_thresholds(job: &TypedJob) -> String {
+pub(crate) fn describe_thresholds(job: &Job) -> String {
     let failures = match job.notices.as_ref().map_or(1, |notices| notices.failures_before_notice) {
         1 => "any failure".to_owned(),
         count => format!("{count} failures in a row"),
     };
-    let expected = job.keys().expect_duration.unwrap_or_default();
+    let expected = job.expect_duration.unwrap_or_default();
     let too_long = match job.hang_limit() {
         HangLimit::After(max) => Some(format!("a run longer than {}", human(max))),
         HangLimit::Usual => Some("a run far longer than usual".to_owned()),
@@ -52,12 +52,12 @@ pub(crate) fn describe_thresholds(job: &TypedJob) -> String {
         job.alert_if_no_success.map(|limit| format!("no success for {}", human(limit))),
         too_long,
         expected.min.map(|min| format!("a success shorter than {}", human(min))),
-        job.keys().alert_on_output.then(|| "any output".to_owned()),
+        job.alert_on_output.then(|| "any output".to_owned()),
     ];
     Vec::from_iter(thresholds.into_iter().flatten()).join("; ")
 }
 
 /// Returns the host of the job's `ping_url`.
-pub(crate) fn describe_ping(job: &TypedJob) -> Option<String> {
+pub(crate) fn describe_ping(job: &Job) -> Option<String> {
     Some(job.notices.as_ref()?.ping_url.as_ref()?.host())
 }

@@ -29,15 +29,13 @@ pub(crate) struct LoadRecord {
     pub(super) uid: u32,
     /// The settings that are in use.
     pub(super) settings: Fingerprint,
-    /// Those that need a restart. Before 0.5.0, all did.
-    #[serde(default)]
-    pub(super) identity: Option<Fingerprint>,
+    /// Those that need a restart.
+    pub(super) identity: Fingerprint,
     /// Why the settings of a reload could not be used, until another is accepted.
-    #[serde(default)]
     pub(crate) refusal: Option<String>,
     /// From the last successful load.
     pub(super) reloadable: Fingerprint,
-    /// Earlier releases did not start without jobs.
+    /// Whether the configuration has no jobs.
     #[serde(default)]
     is_lock_service: bool,
 }
@@ -49,7 +47,7 @@ impl LoadRecord {
             host: settings.daemon.host.to_string(),
             uid: rustix::process::geteuid().as_raw(),
             settings: Fingerprint::of_settings(settings),
-            identity: Some(Fingerprint::of_identity(settings)),
+            identity: Fingerprint::of_identity(settings),
             refusal: None,
             reloadable: Fingerprint::of_reloadable(loaded),
             is_lock_service: loaded.jobs.is_empty(),
@@ -62,10 +60,9 @@ impl LoadRecord {
 
     /// Returns the keys in which `settings` differ: those that need a restart, and those that a reload applies.
     pub(super) fn changed_settings(&self, settings: &Settings) -> (Vec<String>, Vec<String>) {
-        let identity =
-            self.identity.as_ref().map(|identity| identity.changed_keys(&Fingerprint::of_identity(settings)));
+        let identity = self.identity.changed_keys(&Fingerprint::of_identity(settings));
         let changed = self.settings.changed_keys(&Fingerprint::of_settings(settings));
-        changed.into_iter().partition(|key| identity.as_ref().is_none_or(|keys| keys.contains(key)))
+        changed.into_iter().partition(|key| identity.contains(key))
     }
 
     /// Replaces the record for the configuration at `config`. It is valid until the returned file is closed.

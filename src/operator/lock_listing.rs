@@ -9,7 +9,7 @@ use super::run_details::describe_command;
 use super::timestamp;
 use crate::lock::{Resource, split_slot};
 use crate::store::queues::{Limits, Waiter, Waiting};
-use crate::store::{Extensions, LockRow, SharedStore, StoreError};
+use crate::store::{LockRow, Store, StoreError};
 use crate::trigger::RunId;
 
 pub(crate) struct LockListing {
@@ -24,7 +24,7 @@ pub(crate) struct LockListing {
 
 impl LockListing {
     /// Reads all held locks, or one lock with all its slots, even if they have expired. Cancel safe.
-    pub(crate) async fn read(store: &SharedStore, lock: Option<&Resource>) -> Result<Self, StoreError> {
+    pub(crate) async fn read(store: &Store, lock: Option<&Resource>) -> Result<Self, StoreError> {
         let mut rows = store.locks().await?;
         let is_selected = |name: &str| lock.is_none_or(|lock| [name, split_slot(name).0].contains(&lock.as_str()));
         // An expired lock has no holder, even though it was never released.
@@ -34,8 +34,7 @@ impl LockListing {
             (lock.to_owned(), slot)
         };
         rows.sort_by_cached_key(key);
-        let queues = Extensions::of(store).queues();
-        let (mut waiters, limits) = (queues.waiters().await?, queues.limits().await?);
+        let (mut waiters, limits) = (store.waiters().await?, store.lock_limits().await?);
         waiters.retain(|waiter| is_selected(&waiter.lock));
         let runs = waiters.iter().filter_map(|it| if let Waiting::Run { run, .. } = it.who { Some(run) } else { None });
         let runs = if waiters.is_empty() { Vec::new() } else { store.rows_of(&Vec::from_iter(runs)).await? };

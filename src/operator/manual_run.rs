@@ -13,9 +13,9 @@ pub(crate) use self::unrepaired::Unrepaired;
 use super::refusal::Interface;
 use super::{Refusal, RefusalKind, did_you_mean, restored, timestamp};
 use crate::fleet::{HostName, HostRow};
-use crate::job::{Job, JobName, TypedJob, validate_parameters};
+use crate::job::{Job, JobName, validate_parameters};
 use crate::store::members::AbsentHost;
-use crate::store::{Extensions, HostDrain, JobHost, JobRow, ManualRequest, PausedJob, SharedStore, StoreError};
+use crate::store::{HostDrain, JobHost, JobRow, ManualRequest, PausedJob, Store, StoreError};
 use crate::trigger::ManualDetails;
 
 /// An operator's request to run a job.
@@ -34,23 +34,13 @@ pub struct RunRequest {
     /// The scheduled time. `None` means now.
     pub at: Option<DateTime<Utc>>,
     /// Parameters and other details of the trigger.
-    pub particulars: ManualDetails,
-}
-
-/// A job as defined in the local configuration. Other hosts may have a different definition, but checking this one
-/// gives immediate feedback to the user who edits it.
-#[derive(Clone, Copy, Debug)]
-pub struct LocalJob<'a> {
-    /// The job's definition.
-    pub job: &'a Job,
-    /// The source of the definition for messages, such as the path of the configuration file.
-    pub file: &'a str,
+    pub manual: ManualDetails,
 }
 
 /// A [`LocalJob`] whose job is decoded.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct TypedLocalJob<'a> {
-    pub job: &'a TypedJob,
+pub(crate) struct LocalJob<'a> {
+    pub job: &'a Job,
     pub file: &'a str,
 }
 
@@ -68,24 +58,11 @@ impl RunRequest {
     ///
     /// Returns a [`Refusal`] if the job could not run. After a [`StoreError`], or if the future is dropped, some of the
     /// triggers may have been stored.
-    pub async fn submit(
+    pub(crate) async fn submit(
         &self,
-        store: &SharedStore,
+        store: &Store,
         row: &JobRow,
         local: Option<LocalJob<'_>>,
-    ) -> Result<Result<Vec<SubmittedTrigger>, Refusal>, StoreError> {
-        let Some(LocalJob { job, file }) = local else { return self.submit_typed(store, row, None).await };
-        match TypedJob::decode(job.clone()) {
-            Ok(job) => self.submit_typed(store, row, Some(TypedLocalJob { job: &job, file })).await,
-            Err(error) => Ok(Err(Refusal::invalid(error.to_string()))),
-        }
-    }
-
-    pub(crate) async fn submit_typed(
-        &self,
-        store: &SharedStore,
-        row: &JobRow,
-        local: Option<TypedLocalJob<'_>>,
     ) -> Result<Result<Vec<SubmittedTrigger>, Refusal>, StoreError> {
         let targets = match self.targets(store, row, local, Interface::CommandLine).await? {
             Ok(targets) => targets,
@@ -101,22 +78,21 @@ impl RunRequest {
     /// Validates the request and returns the host of each trigger to store. Cancel safe.
     pub(crate) async fn targets(
         &self,
-        store: &SharedStore,
+        store: &Store,
         row: &JobRow,
-        local: Option<TypedLocalJob<'_>>,
+        local: Option<LocalJob<'_>>,
         interface: Interface,
     ) -> Result<Result<Vec<Option<HostName>>, Refusal>, StoreError> {
         let (live, known) = (store.hosts().await?, store.known_hosts().await?);
         // Drains and pauses are ignored for a future trigger, because they may have ended by then.
         let drains = if self.at.is_none() { store.drains().await? } else { Vec::new() };
-        let absent =
-            if self.host.is_some() { Extensions::of(store).members().absent_hosts().await? } else { Vec::new() };
+        let absent = if self.host.is_some() { store.absent_hosts().await? } else { Vec::new() };
         let cluster = ClusterHosts { live: &live, known: &known, absent: &absent, drains: &drains };
         match self.validate(row, local, cluster, interface) {
             Ok(targets) => Ok(Ok(targets)),
             Err(refusal) => {
                 // Heartbeats cannot be written to a full disk, so every daemon looks dead.
-                if let Some(cause) = Extensions::of(store).health().full_disk().filter(|_| live.is_empty()) {
+                if let Some(cause) = store.full_disk().filter(|_| live.is_empty()) {
                     return Ok(Err(Refusal::unavailable(format!(
                         "cannot start job {}: {cause}; free some space",
                         self.job
@@ -128,8 +104,7 @@ impl RunRequest {
                     _ => None,
                 };
                 let mut text = format!("cannot start job {}: {}", self.job, behind.as_ref().unwrap_or(&refusal.text));
-                let follows_host =
-                    self.particulars.rerun_of.is_some() && local.is_some_and(|it| it.job.keys().same_host);
+                let follows_host = self.manual.rerun_of.is_some() && local.is_some_and(|it| it.job.same_host);
                 if follows_host && refusal.because != RefusalKind::Needless {
                     text += "\n  With `same_host`, a rerun goes to the host of the upstream run unless `--host` names another.";
                 }
@@ -147,11 +122,11 @@ impl RunRequest {
             reason: self.reason.clone(),
             even_if_paused: self.even_if_paused,
             at: self.at,
-            particulars: self.particulars.clone(),
+            manual: self.manual.clone(),
         }
     }
 
-    async fn submit_one(&self, store: &SharedStore, host: Option<HostName>) -> Result<SubmittedTrigger, StoreError> {
+    async fn submit_one(&self, store: &Store, host: Option<HostName>) -> Result<SubmittedTrigger, StoreError> {
         let request = Uuid::now_v7();
         let record = self.record(request, host);
         let at = match store.request_start(&record).await {
@@ -167,7 +142,7 @@ impl RunRequest {
     fn validate(
         &self,
         row: &JobRow,
-        local: Option<TypedLocalJob<'_>>,
+        local: Option<LocalJob<'_>>,
         cluster: ClusterHosts<'_>,
         interface: Interface,
     ) -> Result<Vec<Option<HostName>>, Refusal> {
@@ -207,7 +182,7 @@ impl RunRequest {
                 )));
             }
             let mut alternatives = host_list(&with_job);
-            if self.particulars.rerun_of.is_some() && !runs_on_every_host {
+            if self.manual.rerun_of.is_some() && !runs_on_every_host {
                 alternatives += "; `--host` chooses one of them";
             }
             return Err(self.host_refusal(cluster, &alternatives));
@@ -252,11 +227,11 @@ impl RunRequest {
     }
 
     /// Checks the request against the local definition of the job.
-    fn check_local_job(&self, TypedLocalJob { job, file }: TypedLocalJob<'_>, live: &[HostRow]) -> Result<(), Refusal> {
+    fn check_local_job(&self, LocalJob { job, file }: LocalJob<'_>, live: &[HostRow]) -> Result<(), Refusal> {
         if !job.enabled {
             return Err(Refusal::invalid(format!("it is disabled in {file} (`enabled = false`)")));
         }
-        match &self.particulars {
+        match &self.manual {
             ManualDetails { rerun_of: Some(_), parameters } => job.validate_with_inherited(parameters),
             ManualDetails { rerun_of: None, parameters } => validate_parameters(&job.parameters, parameters),
         }
@@ -297,12 +272,12 @@ struct ClusterHosts<'a> {
 fn remove_drained(
     row: &JobRow,
     mut targets: Vec<Option<HostName>>,
-    local: Option<TypedLocalJob<'_>>,
+    local: Option<LocalJob<'_>>,
     cluster: ClusterHosts<'_>,
 ) -> Result<Vec<Option<HostName>>, Refusal> {
     let is_drained = |host: &HostName| cluster.drains.iter().any(|drain| drain.host == *host);
     let admits =
-        |host: &HostRow| local.is_none_or(|TypedLocalJob { job, .. }| job.placement.admits(&host.name, &host.labels));
+        |host: &HostRow| local.is_none_or(|LocalJob { job, .. }| job.placement.admits(&host.name, &host.labels));
     let may_run = |name: &HostName| cluster.live.iter().any(|host| host.name == *name && admits(host));
     let eligible: Vec<&JobHost> = row.hosts.iter().filter(|known| may_run(&known.host)).collect();
     targets.retain(|host| match host {
@@ -332,15 +307,8 @@ fn describe_pause(pause: &PausedJob, interface: Interface) -> String {
         Interface::Api => ", or send `\"even_if_paused\": true`",
         Interface::WebUi => " first",
     };
-    let by = pause.by.as_deref().map(|by| format!(" by {by}")).unwrap_or_default();
-    let why = pause.reason.as_deref().map(|reason| format!(" ({reason})")).unwrap_or_default();
-    let until = pause.until.map(|until| format!(" until {}", timestamp::display(until))).unwrap_or_default();
+    let by = pause.by.as_deref().map_or_default(|by| format!(" by {by}"));
+    let why = pause.reason.as_deref().map_or_default(|reason| format!(" ({reason})"));
+    let until = pause.until.map_or_default(|until| format!(" until {}", timestamp::display(until)));
     format!("it was paused{by} at {}{until}{why}; resume it{alternative}", timestamp::display(pause.from))
 }
-
-#[doc(hidden)]
-pub use LocalJob as InFile;
-#[doc(hidden)]
-pub use RunRequest as Start;
-#[doc(hidden)]
-pub use SubmittedTrigger as AskedStart;

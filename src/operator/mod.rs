@@ -16,9 +16,8 @@
 
 pub(crate) mod activity;
 pub(crate) mod backfill;
-pub mod cancel;
+pub(crate) mod cancel;
 pub(crate) mod cleanups;
-mod compat;
 pub(crate) mod contention;
 pub(crate) mod deadlines;
 pub(crate) mod definition_change;
@@ -27,8 +26,8 @@ pub(crate) mod drift;
 pub(crate) mod failure_streaks;
 pub(crate) mod forecast;
 pub(crate) mod full_hosts;
-pub mod health;
-pub mod held_locks;
+pub(crate) mod health;
+pub(crate) mod held_locks;
 pub mod history;
 pub(crate) mod host_listing;
 pub(crate) mod job_definition;
@@ -38,33 +37,31 @@ pub(crate) mod job_monitoring;
 pub(crate) mod lateness;
 pub(crate) mod load_record;
 pub(crate) mod lock_listing;
-pub mod manual_run;
+pub(crate) mod manual_run;
 pub(crate) mod mute;
 pub(crate) mod orphans;
-pub mod overdue;
-pub mod pause;
+pub(crate) mod overdue;
+pub(crate) mod pause;
 pub(crate) mod redaction;
 mod refusal;
-pub mod restored;
-pub mod run_details;
+pub(crate) mod restored;
+pub(crate) mod run_details;
 pub(crate) mod same_host;
 pub(crate) mod status;
 mod suggest;
 pub(crate) mod time_zones;
-pub mod timestamp;
-pub mod why;
+pub(crate) mod timestamp;
+pub(crate) mod why;
 
-#[doc(hidden)]
-pub use compat::*;
-pub(crate) use refusal::Interface;
-pub use refusal::{Refusal, RefusalKind};
-pub use status::{ClusterStatus, HostRoster, JobOutcomes, describe_clock_offset};
-pub use suggest::did_you_mean;
+pub use health::latest_outcomes;
+pub(crate) use refusal::{Interface, Refusal, RefusalKind};
+pub(crate) use status::{ClusterStatus, HostRoster, describe_clock_offset};
+pub(crate) use suggest::did_you_mean;
 
 const MAX_REASON_CHARS: usize = 500;
 
 /// Validates and trims the one-line reason that a user gives for an action. The error states what is allowed.
-pub fn parse_reason(text: &str) -> Result<String, String> {
+pub(crate) fn parse_reason(text: &str) -> Result<String, String> {
     if text.chars().any(char::is_control) || text.trim().is_empty() {
         return Err("expected one non-empty line of text".to_owned());
     }

@@ -4,22 +4,20 @@ use super::timestamp;
 use crate::job::JobName;
 use crate::store::activity::Attribution;
 use crate::store::outbox::Mute;
-use crate::store::{Extensions, SharedStore, StoreError};
+use crate::store::{Store, StoreError};
 
 /// Replaces the job's mute, and returns the message. The caller has checked that the job is registered.
-pub(crate) async fn mute_job(store: &SharedStore, mute: &Mute) -> Result<String, StoreError> {
-    if !Extensions::of(store).outbox().mute(mute).await? {
-        return Err(StoreError::Unusable(
-            "this store cannot mute a job; use one from cronlatch::store::open".to_owned(),
-        ));
+pub(crate) async fn mute_job(store: &Store, mute: &Mute) -> Result<String, StoreError> {
+    if !store.mute(mute).await? {
+        return Err(StoreError::Unusable(format!("job {} is no longer registered", mute.job)));
     }
     let (job, until) = (&mute.job, timestamp::display(mute.until));
     Ok(format!("Muted job {job} until {until}. It keeps running, and a problem that remains then is alerted.\n"))
 }
 
 /// Returns the message.
-pub(crate) async fn unmute_job(store: &SharedStore, job: &JobName, by: &Attribution) -> Result<String, StoreError> {
-    Ok(match Extensions::of(store).outbox().unmute(job, by).await? {
+pub(crate) async fn unmute_job(store: &Store, job: &JobName, by: &Attribution) -> Result<String, StoreError> {
+    Ok(match store.unmute(job, by).await? {
         true => format!("Unmuted job {job}. Any problem that remains is alerted.\n"),
         false => format!("Job {job} is not muted.\n"),
     })
@@ -27,6 +25,6 @@ pub(crate) async fn unmute_job(store: &SharedStore, job: &JobName, by: &Attribut
 
 /// Completes the phrase "muted ...".
 pub(crate) fn describe_mute(mute: &Mute) -> String {
-    let reason = mute.reason.as_ref().map(|reason| format!(": {reason}")).unwrap_or_default();
+    let reason = mute.reason.as_ref().map_or_default(|reason| format!(": {reason}"));
     format!("until {} by {}{reason}", timestamp::display(mute.until), mute.by)
 }

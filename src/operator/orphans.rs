@@ -10,7 +10,7 @@ use chrono::{DateTime, Utc};
 use super::timestamp;
 use crate::fleet::HostRow;
 use crate::lock::PublicOwner;
-use crate::store::{RunRow, SharedStore, StoreError};
+use crate::store::{RunRow, Store, StoreError};
 use crate::trigger::{RunId, RunState};
 
 /// What people see in place of the state of such a run.
@@ -22,7 +22,7 @@ pub(crate) struct Orphans(HashMap<RunId, DateTime<Utc>>);
 
 impl Orphans {
     /// Sends no query if none of the runs is active. Cancel safe.
-    pub(crate) async fn read(store: &SharedStore, runs: &[&RunRow]) -> Result<Self, StoreError> {
+    pub(crate) async fn read(store: &Store, runs: &[&RunRow]) -> Result<Self, StoreError> {
         let mut runs = Vec::from_iter(runs.iter().copied().filter(|run| is_active(run)));
         if runs.is_empty() {
             return Ok(Self::default());

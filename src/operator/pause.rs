@@ -15,7 +15,7 @@ use super::why::rerun_with;
 use crate::job::{Job, JobName};
 use crate::store::pause_windows::PauseWindow;
 use crate::store::waits::InProgress;
-use crate::store::{Extensions, PausedJob, SharedStore, StoreError};
+use crate::store::{PausedJob, Store, StoreError};
 use crate::trigger::RunId;
 
 /// Describes a pause. If `until` is `None`, the message ends with "until" and the `resume_hint`.
@@ -93,8 +93,8 @@ pub fn still_running(runs: u64) -> String {
 }
 
 /// Reports what continues during the pause, followed by a line with the command that stops it. Cancel safe.
-pub(crate) async fn continuing(store: &SharedStore, job: &JobName) -> Result<String, StoreError> {
-    Ok(describe_continuing(job, &Extensions::of(store).waits().in_progress(&[job.as_str()]).await?))
+pub(crate) async fn continuing(store: &Store, job: &JobName) -> Result<String, StoreError> {
+    Ok(describe_continuing(job, &store.in_progress(&[job.as_str()]).await?))
 }
 
 /// Like [`continuing`], from a list that may include other jobs.
@@ -146,11 +146,6 @@ pub(crate) fn parse_duration(text: &str) -> Result<Duration, String> {
         parsed => parsed.map_err(|error| error.explain(EXPECTED)),
     }
 }
-
-#[doc(hidden)]
-pub use recorded_as_missed as closed;
-#[doc(hidden)]
-pub use still_running as goes_on;
 
 #[cfg(test)]
 mod tests {

@@ -105,7 +105,7 @@ impl Redact for RunContext {
     fn redact(&mut self) {
         self.blocker.redact();
         self.held.redact();
-        self.started_by.iter_mut().for_each(|request| request.particulars.parameters.clear());
+        self.started_by.iter_mut().for_each(|request| request.manual.parameters.clear());
     }
 }
 

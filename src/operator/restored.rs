@@ -39,8 +39,3 @@ pub fn describe_repair_wait(counter: &TokenCounter, now: DateTime<Utc>) -> Optio
         timestamp::relative(until, now)
     ))
 }
-
-#[doc(hidden)]
-pub use describe_repair_wait as held_back;
-#[doc(hidden)]
-pub use highest_seen_token as highest;

@@ -11,9 +11,9 @@ use super::orphans::Orphans;
 use super::timestamp::elapsed;
 use super::why::{describe_missed_reason, describe_reason};
 use crate::clock::human;
-use crate::job::{JobName, TypedJob};
+use crate::job::{Job, JobName};
 use crate::lock::HTTP_USER;
-use crate::store::{CommandHolder, HeldBy, RunRow, SharedStore, StartedBy, StoreError};
+use crate::store::{CommandHolder, HeldBy, RunRow, StartedBy, Store, StoreError};
 use crate::trigger::{MissedReason, RangeKind, Reason, RunId, RunState, SkipReason, TerminationSignal, TriggerKind};
 
 /// Information about a run that is not in its own row.
@@ -29,7 +29,7 @@ pub struct RunContext {
 
 impl RunContext {
     /// Reads the context of a run. Cancel safe.
-    pub async fn read(store: &SharedStore, row: &RunRow) -> Result<Self, StoreError> {
+    pub async fn read(store: &Store, row: &RunRow) -> Result<Self, StoreError> {
         let blocker = match row.blocked_by {
             Some(run) => run_by_id(store, run).await?,
             None => None,
@@ -47,8 +47,8 @@ impl RunContext {
 /// Adds to the reasons of missed and caught-up triggers that no daemon was running, where that is so. The result is
 /// only for people, because its reasons are no longer those on record. `jobs` are the local definitions. Cancel safe.
 pub(crate) async fn name_downtimes(
-    store: &SharedStore,
-    jobs: &[Arc<TypedJob>],
+    store: &Store,
+    jobs: &[Arc<Job>],
     mut lines: Vec<Line>,
 ) -> Result<Vec<Line>, StoreError> {
     let uptime = Uptime::read(store).await?;
@@ -68,7 +68,7 @@ pub(crate) async fn name_downtimes(
 }
 
 /// Like [`name_downtimes`], for one run.
-pub(crate) fn name_downtime(uptime: &Uptime, jobs: &[Arc<TypedJob>], row: &mut RunRow) {
+pub(crate) fn name_downtime(uptime: &Uptime, jobs: &[Arc<Job>], row: &mut RunRow) {
     let cause = match (row.state, row.kind) {
         (RunState::Missed, _) => "no daemon",
         (_, TriggerKind::CatchUp) => "late because no daemon",
@@ -80,7 +80,7 @@ pub(crate) fn name_downtime(uptime: &Uptime, jobs: &[Arc<TypedJob>], row: &mut R
     }
 }
 
-fn definition<'a>(jobs: &'a [Arc<TypedJob>], name: &str) -> Option<&'a TypedJob> {
+fn definition<'a>(jobs: &'a [Arc<Job>], name: &str) -> Option<&'a Job> {
     jobs.iter().map(AsRef::as_ref).find(|job| job.name.as_str() == name)
 }
 
@@ -104,20 +104,20 @@ pub fn describe_holder(held: &HeldBy) -> String {
 
 /// Describes a command that holds a lock, for example `anna: deploy, pid 4242`.
 pub fn describe_command(holding: &CommandHolder) -> String {
-    let pid = holding.pid.map(|pid| format!(", pid {pid}")).unwrap_or_default();
+    let pid = holding.pid.map_or_default(|pid| format!(", pid {pid}"));
     format!("{}: {}{pid}", holding.user, holding.command)
 }
 
 /// Lists the parameters of a manual trigger, for example `day=2026-12-01, mode=full`.
 pub fn parameters(request: &StartedBy) -> String {
-    let given = request.particulars.parameters.iter();
+    let given = request.manual.parameters.iter();
     given.map(|(name, value)| format!("{name}={}", printable(value))).collect::<Vec<_>>().join(", ")
 }
 
 /// Describes a blocking run: its ID and, if its row is available, its job, host and state.
 pub fn blocked_by(run: RunId, blocker: Option<&RunRow>) -> String {
     let Some(blocker) = blocker else { return run.to_string() };
-    let host = blocker.host.as_deref().map(|host| format!(" on {host}")).unwrap_or_default();
+    let host = blocker.host.as_deref().map_or_default(|host| format!(" on {host}"));
     format!("{run} ({}{host}, {})", blocker.job, blocker.state)
 }
 
@@ -227,21 +227,6 @@ pub(crate) fn behind_retry(row: &RunRow, blocker: Option<&HeldBy>) -> Option<Str
     let is_blocked = row.claimed_at.is_none() && row.reason.as_deref() == Some(SkipReason::LockHeld.as_str());
     is_blocked.then(|| format!("behind a waiting retry (run {})", retry.short()))
 }
-
-#[doc(hidden)]
-pub use RunContext as Told;
-#[doc(hidden)]
-pub use describe_command as whose;
-#[doc(hidden)]
-pub use describe_holder as who;
-#[doc(hidden)]
-pub use explain_state as explained;
-#[doc(hidden)]
-pub use run_duration as took;
-#[doc(hidden)]
-pub use state_reason as why;
-#[doc(hidden)]
-pub use state_reason_with_attempt as why_of_attempt;
 
 #[cfg(test)]
 mod tests {

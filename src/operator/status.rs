@@ -8,16 +8,13 @@ use chrono::TimeDelta;
 use super::history::open_runs;
 use crate::clock::{counted, human};
 use crate::fleet::HostRow;
-use crate::job::JobName;
-use crate::store::{
-    Disagreement, HostDrain, OpenStart, PausedJob, RunRow, SharedStore, Silence, StoreError, TokenCounter,
-};
+use crate::store::{Disagreement, HostDrain, OpenStart, PausedJob, RunRow, Silence, Store, StoreError, TokenCounter};
 
 /// The current state of the cluster. Reading it takes a few queries, however many jobs and past runs there are.
 #[derive(Clone, Debug)]
 pub struct ClusterStatus {
     /// The live and dead daemons.
-    pub roll: HostRoster,
+    pub hosts: HostRoster,
     /// Running, then claimed, then waiting runs, each group oldest first.
     pub open: Vec<RunRow>,
     /// Manual triggers that no host has claimed.
@@ -36,9 +33,9 @@ pub struct ClusterStatus {
 
 impl ClusterStatus {
     /// Reads the status from the database. Cancel safe.
-    pub async fn read(store: &SharedStore) -> Result<Self, StoreError> {
+    pub async fn read(store: &Store) -> Result<Self, StoreError> {
         Ok(Self {
-            roll: HostRoster::read(store).await?,
+            hosts: HostRoster::read(store).await?,
             open: open_runs(store, None).await?,
             asked: store.open_starts().await?,
             paused: store.paused_jobs().await?,
@@ -52,27 +49,6 @@ impl ClusterStatus {
     /// Returns the jobs that have not succeeded within `alert_if_no_success`.
     pub fn overdue(&self) -> impl Iterator<Item = &Silence> {
         self.silences.iter().filter(|silence| silence.is_overdue())
-    }
-}
-
-/// The current jobs and their latest outcomes. Jobs that were removed from every configuration are left out.
-#[derive(Debug, Default)]
-pub struct JobOutcomes {
-    /// The job names, sorted.
-    pub names: Vec<JobName>,
-    /// The latest outcome of each job, for each target.
-    pub outcomes: Vec<RunRow>,
-}
-
-impl JobOutcomes {
-    /// Reads the jobs and their outcomes. Cancel safe.
-    pub async fn read(store: &SharedStore) -> Result<Self, StoreError> {
-        let (mut names, mut outcomes) = (store.job_names().await?, store.last_outcomes().await?);
-        let former = store.former_jobs().await?;
-        let is_former = |name: &str| former.binary_search_by(|known| known.as_str().cmp(name)).is_ok();
-        names.retain(|name| !is_former(name.as_str()));
-        outcomes.retain(|run| !is_former(&run.job));
-        Ok(Self { names, outcomes })
     }
 }
 
@@ -90,7 +66,7 @@ pub struct HostRoster {
 
 impl HostRoster {
     /// Reads the roster from the database. Cancel safe.
-    pub async fn read(store: &SharedStore) -> Result<Self, StoreError> {
+    pub async fn read(store: &Store) -> Result<Self, StoreError> {
         // Read in this order, so that a daemon that starts in between counts as live.
         let known = store.known_hosts().await?;
         let live = store.hosts().await?;

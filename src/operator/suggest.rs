@@ -13,7 +13,7 @@ const MIN_SUBSTRING_LEN: usize = 4;
 
 /// Returns a suffix for an error message, such as `; did you mean "tick"?`, or an empty string if no name is close.
 pub fn did_you_mean<'a>(input: &str, known: impl IntoIterator<Item = &'a str>) -> String {
-    nearest(input, known).map(|near| format!("; did you mean {near:?}?")).unwrap_or_default()
+    nearest(input, known).map_or_default(|near| format!("; did you mean {near:?}?"))
 }
 
 /// Returns the closest name among those that differ in at most a third of the letters or match as a substring.
@@ -26,7 +26,7 @@ fn nearest<'a>(input: &str, known: impl IntoIterator<Item = &'a str>) -> Option<
     let others: BTreeSet<_> = known.into_iter().filter(|known| *known != input).collect();
     closest_by(others, |known| {
         let name = known.to_lowercase();
-        let bare = name.strip_prefix(JobName::LOCK_PREFIX).unwrap_or(&name);
+        let bare = name.trim_prefix(JobName::LOCK_PREFIX);
         let max = if overlap(&lower, bare, MIN_SUBSTRING_LEN) { usize::MAX } else { max_typos(input) };
         [&name, bare].into_iter().filter_map(|form| distance_within(form, &lower, max)).min()
     })

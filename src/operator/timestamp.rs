@@ -3,11 +3,10 @@
 use std::sync::{LazyLock, OnceLock};
 
 use chrono::{DateTime, SecondsFormat, Utc};
-use chrono_tz::Tz;
 use regex::{Captures, Regex};
 
 use crate::clock::human;
-use crate::job::tzdata;
+use crate::job::{Tz, tzdata};
 
 /// Set only by commands that print for people, so the daemon's log, notifications and API stay in UTC.
 static DISPLAY_ZONE: OnceLock<Tz> = OnceLock::new();
@@ -82,9 +81,6 @@ pub(super) fn elapsed(from: DateTime<Utc>, to: DateTime<Utc>) -> String {
     human((to - from).to_std().unwrap_or_default())
 }
 
-#[doc(hidden)]
-pub use utc as people;
-
 #[cfg(test)]
 mod tests {
     use chrono::TimeDelta;
@@ -96,9 +92,10 @@ mod tests {
     fn printed_times_are_read_back_in_any_zone_across_a_clock_change() {
         let start: DateTime<Utc> = "2026-10-24T23:30:00Z".parse().unwrap();
         for at in (0..4).map(|hours| start + TimeDelta::hours(hours)) {
-            for zone in [Tz::UTC, Tz::Europe__Berlin, Tz::America__St_Johns] {
+            for zone in [Tz::UTC, Tz::named("Europe/Berlin"), Tz::named("America/St_Johns")] {
                 for text in [display_in(at, zone), local(at, zone), argument(at)] {
-                    let read = parse(&text).and_then(|time| time.at(Tz::Asia__Tokyo, start, TimeDirection::Past));
+                    let read =
+                        parse(&text).and_then(|time| time.at(Tz::named("Asia/Tokyo"), start, TimeDirection::Past));
                     assert_eq!(read, Ok(at), "{text}");
                 }
             }

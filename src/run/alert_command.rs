@@ -1,34 +1,24 @@
 //! Runs a job's `on_failure` or `on_recovery` command.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
 use serde_json::Value;
 
-use crate::alert::{COMMAND_TIMEOUT, CommandRunner, Notifier};
+use crate::alert::{COMMAND_TIMEOUT, CommandRunner};
 use crate::clock::BootInstant;
-use crate::fleet::HostName;
-use crate::job::{Command, Limits, ProcessSetup, Stdin, TypedJob};
+use crate::job::{Command, Job, Limits, ProcessSetup, Stdin};
 use crate::run::adhoc::wait_with_output;
 use crate::run::environment::{START_TIMEOUT, base_environment, job_variables};
-use crate::shim::{Child, Program, SpawnError, SpawnRequest, Spawner};
-use crate::store::SharedStore;
+use crate::shim::{Child, Program, RunOptions, SpawnError, SpawnRequest, Spawner};
 use crate::text::tail::plain_tail;
 
 /// The command receives SIGTERM this long before [`COMMAND_TIMEOUT`].
 const KILL_GRACE: Duration = Duration::from_secs(5);
 
-impl Notifier {
-    /// Creates a notifier with empty queues.
-    pub fn new(host: HostName, store: SharedStore, spawner: Arc<Spawner>) -> Self {
-        Self::with_commands(host, store, spawner)
-    }
-}
-
 #[async_trait]
 impl CommandRunner for Spawner {
-    async fn run_command(&self, job: &TypedJob, command: &Command, payload: &Value) -> Result<(), String> {
+    async fn run_command(&self, job: &Job, command: &Command, payload: &Value) -> Result<(), String> {
         let child = spawn_with_fallback(self, spawn_request(job, payload, command)).await;
         wait_with_output(child.map_err(|error| error.to_string())?, Some(job), COMMAND_TIMEOUT).await.1
     }
@@ -47,7 +37,7 @@ async fn spawn_with_fallback(spawner: &Spawner, mut request: SpawnRequest) -> Re
     spawner.spawn(&request, request.deadline.reached()).await
 }
 
-fn spawn_request(job: &TypedJob, payload: &Value, command: &Command) -> SpawnRequest {
+fn spawn_request(job: &Job, payload: &Value, command: &Command) -> SpawnRequest {
     SpawnRequest {
         program: Program::Execute(command.argv()),
         base_env: base_environment(),
@@ -57,11 +47,12 @@ fn spawn_request(job: &TypedJob, payload: &Value, command: &Command) -> SpawnReq
         deadline: BootInstant::now() + COMMAND_TIMEOUT,
         kill_grace: KILL_GRACE,
         start_within: START_TIMEOUT,
+        options: RunOptions::default(),
     }
 }
 
 /// Returns the job's variables plus the payload's fields, for commands that do not parse JSON.
-fn environment(job: &TypedJob, payload: &Value) -> Vec<(String, String)> {
+fn environment(job: &Job, payload: &Value) -> Vec<(String, String)> {
     let mut env = job_variables(job);
     for (name, value) in payload.as_object().into_iter().flatten() {
         let value = match value {

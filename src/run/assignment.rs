@@ -1,6 +1,5 @@
 //! The description of a run that this host has claimed.
 
-use std::ops::Deref;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,7 +11,7 @@ use super::RunIdentity;
 use crate::clock::BootInstant;
 use crate::events::RunLabel;
 use crate::fleet::HostName;
-use crate::job::{Job, OutputPlaceholders, OutputTo, TypedJob, UndecodableJob};
+use crate::job::{Job, OutputPlaceholders, OutputTo};
 use crate::lease::{Lease, LeaseTerms, RenewerHandle};
 use crate::lock::{FencingToken, Owner, Resource};
 use crate::store::cleanups::Cleanup;
@@ -41,25 +40,28 @@ pub struct Assignment {
     /// How many of the attempts up to and including this one were retries.
     pub retries: u32,
     /// The details of a manual trigger, such as its parameters.
-    pub particulars: ManualDetails,
+    pub manual: ManualDetails,
     /// The downstream jobs to queue if the run succeeds.
-    pub followers: Vec<DownstreamJob>,
+    pub downstream: Vec<DownstreamJob>,
+    /// A perishable run is requeued instead of started after this time, so that the waiting policy decides on it.
+    #[serde(skip)]
+    pub start_by: Option<DateTime<Utc>>,
 }
 
 impl Assignment {
-    /// Returns the key with which this host proves to the database that it owns the run.
     /// Returns the downstream jobs, each with a new run ID. IDs sort by time, so call this when the run has ended.
     pub(super) fn new_downstream_runs(&self) -> Vec<DownstreamJob> {
-        self.followers.iter().map(|job| DownstreamJob { run: RunId::generate(), ..job.clone() }).collect()
+        self.downstream.iter().map(|job| DownstreamJob { run: RunId::generate(), ..job.clone() }).collect()
     }
 
+    /// Returns the key with which this host proves to the database that it owns the run.
     pub(super) fn key(&self, token: FencingToken) -> RunKey {
         RunKey { run: self.run, owner: self.owner.clone(), resource: self.resource.clone(), token }
     }
 
     pub(super) async fn start_renewing(
         &self,
-        keeper: &RenewerHandle,
+        renewer: &RenewerHandle,
         token: FencingToken,
         until: BootInstant,
     ) -> Lease {
@@ -69,7 +71,7 @@ impl Assignment {
             timing: self.job.timing,
             on_lost: self.job.on_lease_lost,
         };
-        keeper.start_renewing_for(Some(self.job.name.clone()), token, until, terms).await
+        renewer.start_renewing_for(Some(self.job.name.clone()), token, until, terms).await
     }
 
     /// Returns the earliest time at which the job may start.
@@ -103,11 +105,11 @@ impl Assignment {
         RunIdentity {
             job: &self.job,
             run: self.run,
-            scheduled_at: self.particulars.rerun_of.map_or(self.trigger.scheduled_at, |of| of.scheduled_at),
+            scheduled_at: self.manual.rerun_of.map_or(self.trigger.scheduled_at, |of| of.scheduled_at),
             attempt: self.attempt,
             host,
             lock: Some((&self.resource, token)),
-            particulars: &self.particulars,
+            manual: &self.manual,
         }
     }
 
@@ -118,63 +120,17 @@ impl Assignment {
     pub(super) fn label(&self, token: Option<FencingToken>) -> RunLabel<'_> {
         RunLabel { trigger: &self.trigger, run: self.run, attempt: self.attempt, lock: &self.resource, token }
     }
-}
 
-/// An [`Assignment`], to which it dereferences, with its job decoded. Clones are cheap.
-#[derive(Clone, Debug)]
-pub(crate) struct TypedAssignment {
-    /// Takes the place of [`Assignment::job`].
-    pub job: Arc<TypedJob>,
-    /// A perishable run is requeued instead of started after this time, so that the waiting policy decides on it.
-    pub(super) start_by: Option<DateTime<Utc>>,
-    assignment: Arc<Assignment>,
-}
-
-impl Deref for TypedAssignment {
-    type Target = Assignment;
-
-    fn deref(&self) -> &Assignment {
-        &self.assignment
-    }
-}
-
-impl TypedAssignment {
-    /// `assignment` must have been made for `job`.
-    pub(crate) fn new(assignment: Assignment, job: &Arc<TypedJob>) -> Self {
-        debug_assert!(Arc::ptr_eq(&assignment.job, job.encoded()));
-        Self { job: job.clone(), start_by: None, assignment: Arc::new(assignment) }
-    }
-
-    /// Like [`Self::new`], for the first attempt at a trigger that has not waited in the database.
-    pub(crate) fn of_trigger(assignment: Assignment, job: &Arc<TypedJob>) -> Self {
-        let wait = WaitPolicy::of(job).wait(Cause::of_request(&assignment.particulars));
-        let start_by = (!wait.is_owed).then(|| later(assignment.due_at(), wait.for_host));
-        Self::new(assignment, job).starting_by(start_by)
-    }
-
-    pub(crate) fn starting_by(self, start_by: Option<DateTime<Utc>>) -> Self {
+    /// Sets the deadline of the first attempt at a trigger that has not waited in the database.
+    pub(crate) fn without_wait(self) -> Self {
+        let wait = WaitPolicy::of(&self.job).wait(Cause::of_request(&self.manual));
+        let start_by = (!wait.is_owed).then(|| later(self.due_at(), wait.for_host));
         Self { start_by, ..self }
-    }
-
-    pub(super) fn decode(assignment: Arc<Assignment>) -> Result<Self, UndecodableJob> {
-        Ok(Self { job: Arc::new(TypedJob::decode(assignment.job.clone())?), start_by: None, assignment })
-    }
-
-    /// Returns the form for public functions and the handover state.
-    pub(crate) fn encoded(&self) -> &Arc<Assignment> {
-        &self.assignment
-    }
-
-    /// Borrows the job and the trigger while the run's parameters are being completed.
-    pub(crate) fn parts_mut(&mut self) -> (&TypedJob, &Trigger, &mut ManualDetails) {
-        let Assignment { trigger, particulars, .. } = Arc::make_mut(&mut self.assignment);
-        (&self.job, trigger, particulars)
     }
 
     /// Returns the next attempt for the same trigger, under the same lease.
     pub(super) fn retry(&self, run: RunId, attempt: u32) -> Self {
-        let (kind, retries) = (TriggerKind::Retry, self.retries + 1);
-        Self::new(Assignment { run, attempt, kind, retries, ..Assignment::clone(self) }, &self.job)
+        Self { run, attempt, kind: TriggerKind::Retry, retries: self.retries + 1, start_by: None, ..self.clone() }
     }
 }
 

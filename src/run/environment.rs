@@ -8,7 +8,7 @@ use chrono::{DateTime, SecondsFormat, Utc};
 
 use crate::clock::BootInstant;
 use crate::fleet::HostName;
-use crate::job::{Job, TypedJob};
+use crate::job::Job;
 use crate::lock::{FencingToken, Resource, split_slot};
 use crate::shim::{Program, RunOptions, SpawnRequest};
 use crate::trigger::{ManualDetails, RerunOf, RunId};
@@ -25,15 +25,14 @@ pub(super) fn base_environment() -> Vec<(String, String)> {
 }
 
 /// Returns the variables of `pass_env`, with their values in this process, and those of `env` and `linger`.
-pub(super) fn job_variables(job: &TypedJob) -> Vec<(String, String)> {
+pub(super) fn job_variables(job: &Job) -> Vec<(String, String)> {
     let passed = job.passed_names().filter_map(|name| Some((name.to_owned(), env::var(name).ok()?)));
-    let fixed = job.fixed_variables().map(|(name, value)| (name.clone(), value.clone()));
-    let fixed: BTreeMap<_, _> = fixed.chain(job.keys().linger_variable()).collect();
+    let fixed: BTreeMap<_, _> = job.env.clone().into_iter().chain(job.linger_variable()).collect();
     passed.chain(fixed).collect()
 }
 
 /// Returns each name in `pass_env` that this process cannot pass, with a reason that completes "The variable is ...".
-pub(crate) fn unpassed_variables(job: &TypedJob) -> impl Iterator<Item = (&str, &'static str)> {
+pub(crate) fn unpassed_variables(job: &Job) -> impl Iterator<Item = (&str, &'static str)> {
     job.passed_names().filter_map(|name| match env::var(name).err()? {
         VarError::NotPresent => Some((name, "not set")),
         VarError::NotUnicode(_) => Some((name, "not valid UTF-8")),
@@ -56,25 +55,15 @@ pub struct RunIdentity<'a> {
     /// The lock and its fencing token, or `None` if the job runs without a lock.
     pub lock: Option<(&'a Resource, FencingToken)>,
     /// The details of a manual trigger, such as its parameters.
-    pub particulars: &'a ManualDetails,
+    pub manual: &'a ManualDetails,
 }
 
 /// Builds the request that starts a run's job. It has no deadline; a caller that holds a lease must set one.
 ///
 /// The request contains this process's values of the variables in `pass_env`, so it must not be logged or stored.
-///
-/// If [`Job::env`] cannot be decoded, this logs an error and returns a request without a program, which fails to spawn.
 pub fn spawn_request(identity: &RunIdentity<'_>) -> SpawnRequest {
-    match TypedJob::decode_or_log(identity.job) {
-        Some(job) => spawn_request_typed(&job, identity),
-        None => request(identity.job, Vec::new(), Vec::new()),
-    }
-}
-
-/// `job` is the job of `identity`.
-pub(crate) fn spawn_request_typed(job: &TypedJob, identity: &RunIdentity<'_>) -> SpawnRequest {
-    let env = environment(job, identity).into_iter().chain(RunOptions::entry(job)).collect();
-    request(job, job.argv(), env)
+    let job = identity.job;
+    SpawnRequest { options: RunOptions::of(job), ..request(job, job.argv(), environment(job, identity)) }
 }
 
 fn request(job: &Job, argv: Vec<String>, env: Vec<(String, String)>) -> SpawnRequest {
@@ -87,24 +76,25 @@ fn request(job: &Job, argv: Vec<String>, env: Vec<(String, String)>) -> SpawnReq
         deadline: BootInstant::NEVER,
         kill_grace: job.timing.kill_grace(),
         start_within: START_TIMEOUT,
+        options: RunOptions::default(),
     }
 }
 
 /// The `CRONLATCH_*` variables come after the job's own, so that nothing overrides them.
-fn environment(job: &TypedJob, identity: &RunIdentity<'_>) -> Vec<(String, String)> {
-    let RunIdentity { run, scheduled_at, attempt, host, lock, particulars, .. } = *identity;
+fn environment(job: &Job, identity: &RunIdentity<'_>) -> Vec<(String, String)> {
+    let RunIdentity { run, scheduled_at, attempt, host, lock, manual, .. } = *identity;
     let mut env = job_variables(job);
     let mut set = |name: &str, value: String| env.push((name.to_owned(), value));
     set("CRONLATCH_JOB", job.name.as_str().to_owned());
     set("CRONLATCH_RUN_ID", run.to_string());
     set("CRONLATCH_SCHEDULED_AT", scheduled_at.to_rfc3339_opts(SecondsFormat::AutoSi, true));
-    if let Some(original) = particulars.rerun_of.and_then(RerunOf::original) {
+    if let Some(original) = manual.rerun_of.and_then(RerunOf::original) {
         set("CRONLATCH_RERUN_OF", original.to_string());
     }
     set("CRONLATCH_ATTEMPT", attempt.to_string());
     set("CRONLATCH_HOST", host.as_str().to_owned());
     for parameter in &job.parameters {
-        if let Some(value) = particulars.parameters.get(&parameter.name).or(parameter.default.as_ref()) {
+        if let Some(value) = manual.parameters.get(&parameter.name).or(parameter.default.as_ref()) {
             set(&parameter.variable(), value.clone());
         }
     }

@@ -29,7 +29,6 @@ mod adhoc;
 mod alert_command;
 mod assignment;
 mod cleanup;
-mod compat;
 mod environment;
 mod handover;
 mod offline;
@@ -37,27 +36,23 @@ mod output;
 mod precise_timer;
 mod supervisor;
 
-pub use crate::alert::{NotificationEvent, Notifier, ping_once};
-pub use adhoc::{
+pub use crate::alert::{NotificationEvent, Notifier};
+pub(crate) use adhoc::{
     CommandEvent, CommandOutcome, CommandProgram, CommandSpec, LockRelease, LockedCommand, run_unlocked,
     wait_for_success,
 };
-pub use assignment::Assignment;
-pub(crate) use assignment::TypedAssignment;
+pub(crate) use assignment::Assignment;
 pub(crate) use cleanup::{retry_delay_after, run_owed_cleanup};
-#[doc(hidden)]
-pub use compat::*;
-pub use environment::{RunIdentity, spawn_request};
-pub(crate) use environment::{spawn_request_typed, unpassed_variables};
-pub use handover::{DetachedRun, Handover, HandoverPhase, QuiesceCounts, RunSnapshot, WorkGuard};
-pub use offline::{HostLockGuard, HostLockOutcome, HostLocks, OfflineRuns, OfflineStart};
-pub use output::LiveOutputs;
+pub(crate) use environment::unpassed_variables;
+pub(crate) use environment::{RunIdentity, spawn_request};
+pub(crate) use handover::{DetachedRun, Handover, HandoverPhase, RunSnapshot};
+pub(crate) use offline::{HostLockGuard, OfflineRuns, OfflineStart};
+pub use offline::{HostLockOutcome, HostLocks};
+pub(crate) use output::LiveOutputs;
 pub(crate) use output::{
     RecordingsSnapshot, STDOUT_OMITTED, Style, StyledText, Styler, TAIL_SIZE, Transcript, is_whole_tail,
     missing_output, take_plain_text, unescape_tail,
 };
 pub(crate) use precise_timer::PreciseTimer;
-pub use supervisor::{
-    CancelListener, Cancellations, NO_FREE_SLOT, Runner, SpawnBackoff, StopLevel, SupervisionOutcome,
-};
+pub(crate) use supervisor::{Cancellations, NO_FREE_SLOT, Runner, SpawnBackoff, StopLevel, SupervisionOutcome};
 pub(crate) use supervisor::{GrantedTo, RESULT_GRACE, RunHost, result_without_process};

@@ -169,7 +169,7 @@ impl Evidence {
         self.runs.iter().for_each(|run| rows.entry((&run.job, run.scheduled_at)).or_default().push(run));
         for (job, at) in self.due.iter().flat_map(|(job, (_, due))| due.iter().map(move |at| (*job, *at))) {
             verdict.triggers += 1;
-            let runs = rows.get(&(job, at)).map(Vec::as_slice).unwrap_or_default();
+            let runs = rows.get(&(job, at)).map_or_default(Vec::as_slice);
             let contains_trigger = |range: &MissedRow| range.job == job && range.from <= at && at <= range.to;
             let last = runs.iter().max_by_key(|run| run.attempt);
             if job == AT_LEAST_ONCE && last.is_some_and(|run| run.reason.as_deref() == Some("drained")) {

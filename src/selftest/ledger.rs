@@ -85,7 +85,7 @@ pub struct Entry {
 #[derive(Clone, Debug, Default)]
 pub struct Entries {
     entries: Vec<Entry>,
-    /// The `CRONLATCH_LOCK_SLOT` of each run that had one. [`Entry`] is a released type and cannot hold it.
+    /// The `CRONLATCH_LOCK_SLOT` of each run that had one.
     slots: HashMap<String, u32>,
 }
 
@@ -124,7 +124,7 @@ impl Ledger {
     }
 
     /// Returns a job that exits immediately, leaving a child in a separate session that survives SIGTERM.
-    pub fn job_that_leaves_a_child(&self) -> String {
+    pub(crate) fn job_that_leaves_a_child(&self) -> String {
         format!("{}; mark start; offspring; mark end", self.prelude())
     }
 

@@ -7,7 +7,6 @@
 //! The seed determines the sequence of faults but not their exact timing, so a failure may not reproduce.
 
 mod checker;
-mod compat;
 mod fault;
 mod host;
 mod injector;
@@ -27,12 +26,11 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use crate::store::{Holder, RunFilter, Sandbox, SharedStore, StoreError};
-pub use checker::{Rule, Verdict, Violation};
-#[doc(hidden)]
-pub use compat::*;
-pub use fault::Fault;
-pub use workload::lease_timing;
+use crate::store::{Holder, RunFilter, Sandbox, Store, StoreError};
+pub use checker::Rule;
+pub(crate) use checker::{Verdict, Violation};
+pub(crate) use fault::Fault;
+pub(crate) use workload::lease_timing;
 
 use checker::Evidence;
 use host::TestHost;
@@ -93,7 +91,7 @@ pub enum SelftestError {
 /// The test hosts and what they share.
 struct TestCluster<'a> {
     sandbox: &'a Sandbox,
-    store: &'a SharedStore,
+    store: &'a Store,
     ledger: Ledger,
     jobs: Vec<TestJob>,
     hosts: Vec<TestHost>,
@@ -111,7 +109,7 @@ struct TestCluster<'a> {
 pub async fn run(
     plan: &Plan,
     sandbox: &Sandbox,
-    store: &SharedStore,
+    store: &Store,
     stop: &CancellationToken,
     progress: impl Fn(&str),
 ) -> Result<Outcome, SelftestError> {
@@ -146,7 +144,7 @@ impl<'a> TestCluster<'a> {
     async fn start(
         plan: &'a Plan,
         sandbox: &'a Sandbox,
-        store: &'a SharedStore,
+        store: &'a Store,
         tasks: &mut JoinSet<io::Result<()>>,
     ) -> Result<Self, SelftestError> {
         let ledger = Ledger::new(&plan.folder)?;
@@ -277,7 +275,7 @@ fn host_config(plan: &Plan, jobs: &[TestJob], host: &str, url: &str) -> String {
     let timing = lease_timing();
     let [ttl, heartbeat, kill_grace] =
         [timing.ttl().get(), timing.heartbeat(), timing.kill_grace()].map(|time| format!("{}ms", time.as_millis()));
-    let password = plan.password_file.as_ref().map(|file| format!("password_file = {file:?}\n")).unwrap_or_default();
+    let password = plan.password_file.as_ref().map_or_default(|file| format!("password_file = {file:?}\n"));
     let slots = slots_of(COUNTED_LOCK);
     let job_tables: String = jobs.iter().map(TestJob::to_toml).collect();
     format!(

@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 use super::POLL_INTERVAL;
 use super::checker::Disturbance;
 use crate::lock::FencingToken;
-use crate::store::SharedStore;
+use crate::store::Store;
 
 /// A slower response counts as an outage.
 const RESPONSE_TIMEOUT: Duration = Duration::from_millis(500);
@@ -30,7 +30,7 @@ pub(super) struct Monitor(Arc<Mutex<Observations>>);
 
 impl Monitor {
     /// Polls until dropped. `clock_offset` is the offset of the database's clock from this machine's.
-    pub(super) async fn watch(self, store: SharedStore, clock_offset: TimeDelta) -> io::Result<()> {
+    pub(super) async fn watch(self, store: Store, clock_offset: TimeDelta) -> io::Result<()> {
         let mut from = Utc::now() + clock_offset;
         loop {
             let result = tokio::time::timeout(RESPONSE_TIMEOUT, store.locks()).await;

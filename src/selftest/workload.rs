@@ -6,6 +6,7 @@ use std::time::Duration;
 use chrono::{DateTime, TimeDelta, Utc};
 
 use super::ledger::Ledger;
+use crate::job::Tz;
 use crate::job::schedule::Schedule;
 use crate::lock::LeaseTiming;
 
@@ -62,7 +63,7 @@ impl TestJob {
 
     /// Returns the scheduled times in `from..to`.
     pub(super) fn scheduled_times(&self, from: DateTime<Utc>, to: DateTime<Utc>) -> Vec<DateTime<Utc>> {
-        let schedule = Schedule::parse(&self.schedule(), chrono_tz::UTC).expect("the built-in schedule is valid");
+        let schedule = Schedule::parse(&self.schedule(), Tz::UTC).expect("the built-in schedule is valid");
         let next = |at: &DateTime<Utc>| schedule.next_after(*at);
         let all = std::iter::successors(next(&(from - TimeDelta::nanoseconds(1))), next);
         all.take_while(|at| *at < to).collect()

@@ -61,29 +61,28 @@ mod handover;
 pub(crate) mod kernel;
 mod signals;
 
-mod compat;
-
 pub use cgroup::is_cgroup_delegated;
 pub(crate) use cgroup::{delegated_cgroup, unenforced_limits};
-pub use command_reader::CommandReader;
-#[doc(hidden)]
-pub use compat::*;
-pub use daemon_process::{DaemonProcess, ProcessRole};
+pub(crate) use command_reader::CommandReader;
+pub(crate) use daemon_process::{DaemonProcess, ProcessRole};
 pub use executable::Executable;
-pub use fork_server::run_fork_server_if_requested;
-pub use handover::{DescriptorNumber, Descriptors, InheritedState, Successor, take_inherited_state};
+pub(crate) use fork_server::run_fork_server_if_requested;
+pub(crate) use handover::{DescriptorNumber, Descriptors, InheritedState, Successor, take_inherited_state};
 pub(crate) use launch::inspect_environment;
-pub use launch::{Variable, VariableSource, environment_of};
-pub(crate) use options::{OnStopFailure, Remarks, RunOptions, StopReason};
-pub use passwd::{User, current_user};
+pub(crate) use launch::{Variable, VariableSource};
+pub use options::RunOptions;
+pub(crate) use options::{OnStopFailure, Remarks, StopReason};
+pub(crate) use passwd::User;
+pub use passwd::current_user;
 pub(crate) use record::{DaemonRecord, Predecessor, Proof};
-pub use script::ScriptFailure;
-pub use signals::Signals;
+pub(crate) use script::ScriptFailure;
+pub(crate) use signals::Signals;
 pub(crate) use spawner::PreparedStart;
 #[cfg(test)]
 pub(crate) use spawner::test_support;
-pub use spawner::{CallersStreams, Child, ChildEvent, ChildSnapshot, Output, SpawnError, Spawner, SpawnerSnapshot};
-pub use sys::{is_clock_synchronised, trim_heap};
+pub(crate) use spawner::{CallersStreams, ChildSnapshot, Output, SpawnerSnapshot};
+pub use spawner::{Child, ChildEvent, SpawnError, Spawner};
+pub(crate) use sys::{is_clock_synchronised, trim_heap};
 pub(crate) use sys::{limit_spare_heap, register};
 pub(crate) use variables::ChildVariables;
 pub(crate) use wire::STOP_REQUESTED;

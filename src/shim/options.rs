@@ -1,7 +1,4 @@
 //! What a shim does for a job beyond supervising it, and what it reports about that.
-//!
-//! The options travel as one entry of [`SpawnRequest::env`], which the job does not receive, because a new public
-//! field would break programs that construct a request.
 
 use std::time::Duration;
 
@@ -10,21 +7,18 @@ use serde::{Deserialize, Serialize};
 use super::{Program, ScriptFailure, SpawnRequest};
 use crate::clock::BootInstant;
 use crate::job::secrets::Masking;
-use crate::job::{Command, GroupLimits, Limits, ProcessSetup, Stdin, SuccessCodes, TypedJob};
+use crate::job::{Command, GroupLimits, Job, Limits, ProcessSetup, Stdin, SuccessCodes};
 
-pub(super) const OPTIONS_ENTRY: &str = "CRONLATCH_SHIM_OPTIONS";
-
+/// The options of a job's own process. Any other process has the defaults.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct RunOptions {
+pub struct RunOptions {
     /// The command and its time limit.
-    pub on_stop: Option<(Vec<String>, Duration)>,
-    pub limits: GroupLimits,
+    pub(crate) on_stop: Option<(Vec<String>, Duration)>,
+    pub(crate) limits: GroupLimits,
     /// For the output of `on_stop`, which the shim records if the daemon is gone.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub mask: Option<Masking>,
+    pub(crate) mask: Option<Masking>,
     /// The job's `success_codes`, if its program is a `shell` script whose failures are to be found.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub script: Option<SuccessCodes>,
+    pub(crate) script: Option<SuccessCodes>,
 }
 
 /// Why `on_stop` runs. The serialized name is the value of `CRONLATCH_STOP_REASON`.
@@ -46,7 +40,6 @@ pub(crate) enum StopReason {
 
 /// What a shim adds to [`Ended`](super::Ended).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
 pub(crate) struct Remarks {
     pub is_out_of_memory: bool,
     pub on_stop_failure: Option<OnStopFailure>,
@@ -66,14 +59,11 @@ impl StopReason {
 }
 
 impl RunOptions {
-    /// Returns the entry of [`SpawnRequest::env`], unless the job needs none.
-    pub(crate) fn entry(job: &TypedJob) -> Option<(String, String)> {
-        let keys = job.keys();
-        let on_stop = keys.on_stop.as_ref().map(|command| (command.argv(), job.timing.stop_timeout()));
-        let mask = on_stop.as_ref().and(keys.mask.clone());
+    pub(crate) fn of(job: &Job) -> Self {
+        let on_stop = job.on_stop.as_ref().map(|command| (command.argv(), job.timing.stop_timeout()));
+        let mask = on_stop.as_ref().and(job.mask.clone());
         let script = matches!(job.command, Command::Shell(_)).then(|| job.success_codes.clone());
-        let options = Self { on_stop, limits: keys.group_limits, mask, script };
-        (options != Self::default()).then(|| (OPTIONS_ENTRY.to_owned(), serde_json::json!(options).to_string()))
+        Self { on_stop, limits: job.group_limits, mask, script }
     }
 }
 
@@ -82,17 +72,13 @@ impl SpawnRequest {
         self.env.iter().find(|(other, _)| other == name).map(|(_, value)| value.as_str())
     }
 
-    pub(crate) fn options(&self) -> RunOptions {
-        self.variable(OPTIONS_ENTRY).and_then(|json| serde_json::from_str(json).ok()).unwrap_or_default()
-    }
-
     /// Returns the request for this job's `on_stop`, whose time counts from `from`. `host` is the host that executes
     /// it, if that is not the run's.
     pub(crate) fn on_stop(&self, reason: &str, host: Option<&str>, from: BootInstant) -> Option<Self> {
-        let (argv, timeout) = self.options().on_stop?;
+        let (argv, timeout) = self.options.on_stop.clone()?;
         let host = host.or(self.variable("CRONLATCH_HOST")).unwrap_or_default();
         let added = [("CRONLATCH_STOP_REASON", reason), ("CRONLATCH_STOP_HOST", host)];
-        let kept = self.env.iter().filter(|(name, _)| name != OPTIONS_ENTRY).cloned();
+        let kept = self.env.iter().cloned();
         Some(Self {
             program: Program::Execute(argv),
             env: kept.chain(added.map(|(name, value)| (name.to_owned(), value.to_owned()))).collect(),
@@ -100,6 +86,7 @@ impl SpawnRequest {
             deadline: from + timeout,
             kill_grace: Duration::ZERO,
             start_within: timeout,
+            options: RunOptions::default(),
             ..self.clone()
         })
     }

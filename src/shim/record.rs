@@ -110,7 +110,7 @@ pub(super) fn run_stopped(
     // The job's notification commands have no token.
     let run = request.variable("CRONLATCH_FENCING_TOKEN").and(request.variable("CRONLATCH_RUN_ID"));
     let Some(run) = run.map(str::to_owned) else { return };
-    let (options, mut secrets) = (request.options(), Secrets::default());
+    let (options, mut secrets) = (request.options.clone(), Secrets::default());
     secrets.add(options.mask.as_ref(), &[file_variables, &request.env].concat());
     let unread = |pipe: &OwnedFd| {
         let mut bytes = vec![0; rustix::io::ioctl_fionread(pipe).unwrap_or_default() as usize];

@@ -110,7 +110,7 @@ mod tests {
         send(&theirs, b"it is over", &[]).unwrap();
         drop(theirs);
         assert_matches!(receive(&ours).unwrap(), Received::Message(message, _) if message == b"it is over");
-        assert_matches!(receive(&ours).unwrap(), Received::Closed);
+        assert!(receive_blocking(&ours).unwrap().is_none());
     }
 
     #[test]
@@ -124,7 +124,8 @@ mod tests {
         let Received::Message(bytes, descriptors) = receive(&theirs).unwrap() else { panic!("it was sent") };
         assert_eq!((bytes.as_slice(), descriptors.len()), (b"two".as_slice(), 2));
         drop((ours, descriptors));
-        assert_matches!(receive(&theirs).unwrap(), Received::Closed);
+        // A process that another test has forked keeps the socket open until it executes its program.
+        assert!(receive_blocking(&theirs).unwrap().is_none());
         assert_eq!(send(&theirs, b"late", &[]).unwrap_err().kind(), io::ErrorKind::BrokenPipe);
     }
 }

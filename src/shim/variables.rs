@@ -28,7 +28,7 @@ type Variables = Vec<(String, String)>;
 
 /// Whether the request has an `on_stop` that reads `env_file`, and so comes with a memfd for it.
 pub(super) fn are_read_again(request: &SpawnRequest) -> bool {
-    request.setup.env_file.is_some() && request.options().on_stop.is_some()
+    request.setup.env_file.is_some() && request.options.on_stop.is_some()
 }
 
 pub(super) fn new_memfd() -> io::Result<File> {

@@ -15,7 +15,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use super::launch::Account;
-use super::options::{Remarks, StopReason};
+use super::options::{Remarks, RunOptions, StopReason};
 use super::passwd::User;
 use super::socket::MAX_MESSAGE_LEN;
 use crate::clock::{BootInstant, human};
@@ -23,7 +23,7 @@ use crate::job::{Job, OutputRetention, ProcessSetup};
 use crate::trigger::TerminationSignal;
 
 /// The version of the shim messages. A daemon with another version cannot adopt running shims.
-pub const VERSION: u8 = 1;
+pub const VERSION: u8 = 2;
 
 /// A signal number that is not delivered (`kill(2)`). It tells a shim that the terminal has already sent the job a
 /// signal such as INT, so leftover processes are not waited for.
@@ -64,6 +64,8 @@ pub struct SpawnRequest {
     pub kill_grace: Duration,
     /// The time limit for setup before the program is executed. The name service or a file system can hang.
     pub start_within: Duration,
+    /// What the shim does beyond supervising the process.
+    pub options: RunOptions,
 }
 
 impl SpawnRequest {
@@ -85,16 +87,12 @@ impl SpawnRequest {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct SpawnMessage {
     pub(super) request: SpawnRequest,
-    #[serde(rename = "daemon")]
     pub(super) daemon_user: User,
     /// The account of the request, if the daemon has just looked it up.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) account: Option<Account>,
     /// Whether the streams are preceded by a descriptor that the shim keeps open until the process tree is gone.
-    #[serde(default, rename = "keeps")]
     pub(super) has_kept_descriptor: bool,
     /// Whether the output pipes were created for this job alone. If so, their two read ends come before the streams.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(super) private_pipes: bool,
 }
 
@@ -125,7 +123,7 @@ pub struct VerbatimCommand {
 
 impl VerbatimCommand {
     /// Creates a command that has this process's environment and runs in a new session.
-    pub fn with_own_environment(argv: impl IntoIterator<Item = OsString>) -> Self {
+    pub(crate) fn with_own_environment(argv: impl IntoIterator<Item = OsString>) -> Self {
         let variable = |(name, value): (OsString, OsString)| [name.into_vec(), value.into_vec()].join(b"=".as_slice());
         Self {
             argv: argv.into_iter().map(OsStringExt::into_vec).collect(),
@@ -149,7 +147,6 @@ pub(super) enum ToShim {
     /// Starts this request or, if it is `None`, the one in the first descriptor. The next descriptors are those that
     /// [`SpawnMessage`] announces, then standard output, standard error and, optionally, standard input.
     Spawn(Option<Box<SpawnMessage>>),
-    #[serde(rename = "Order")]
     Control(Control),
 }
 
@@ -164,7 +161,7 @@ pub(super) enum Control {
     Kill,
     /// Sends this signal to the main process only.
     Signal(i32),
-    /// Explains the next stop. It is sent only for a job with `on_stop`, because older shims cannot read it.
+    /// Explains the next stop. It is sent only for a job with `on_stop`.
     Reason(StopReason),
 }
 
@@ -184,7 +181,7 @@ pub(super) enum Report {
     /// Processes have survived KILL. The shim keeps waiting for them.
     Unkillable(Survivors),
     /// The main process exited before any stop, so a later stop affected only leftover processes. Sent right before
-    /// `Ended`, so that a daemon need not remember it across an upgrade. Older daemons ignore it.
+    /// `Ended`, so that a daemon need not remember it across an upgrade.
     ExitedBeforeStop,
     /// Like `ExitedBeforeStop`, this is sent right before `Ended`, and only if there is something to say.
     Remarks(Remarks),
@@ -243,7 +240,6 @@ pub struct Survivors {
     /// The names of the first few.
     pub names: Vec<String>,
     /// Whether one of them is still in the job's session. A program that means to outlive its caller leaves that.
-    #[serde(default)]
     pub is_in_session: bool,
 }
 
@@ -361,7 +357,7 @@ mod tests {
     fn a_message_of_another_version_is_refused() {
         let control = Control::Kill;
         assert_eq!(decode::<Control>(&encode(&control)).unwrap(), control);
-        assert!(decode::<Control>(br#"{"version":2,"message":"Kill"}"#).is_err());
+        assert!(decode::<Control>(br#"{"version":1,"message":"Kill"}"#).is_err());
     }
 
     #[test]
@@ -378,6 +374,7 @@ mod tests {
     fn an_oversized_request_is_sent_through_a_memfd() {
         let long = "x".repeat(1 << 20);
         let request = SpawnRequest {
+            options: RunOptions::default(),
             program: Program::Execute(vec!["/bin/true".to_owned(), long.clone()]),
             base_env: Vec::new(),
             env: vec![("LONG".to_owned(), long)],

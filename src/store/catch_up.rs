@@ -11,7 +11,7 @@ use crate::job::JobName;
 use crate::lock::Resource;
 use crate::trigger::{MissedReason, RangeKind, RunId, Target};
 
-/// Selects a watermark for [`Jobs::progress`](super::Jobs::progress).
+/// Selects a watermark for [`Store::progress`](crate::store::Store::progress).
 #[derive(Clone, Debug)]
 pub struct ProgressQuery {
     /// The job's name.
@@ -59,7 +59,7 @@ pub struct Pause {
     pub until: Option<DateTime<Utc>>,
 }
 
-/// How to account for the unclaimed triggers of one job and target. See [`Jobs::catch_up`](super::Jobs::catch_up).
+/// How to account for the unclaimed triggers of one job and target. See [`Store::catch_up`](crate::store::Store::catch_up).
 #[derive(Clone, Debug)]
 pub struct CatchUpPlan {
     /// The job's name.

@@ -1,11 +1,9 @@
 //! Reads the database's version and settings for diagnostics.
 
-use async_trait::async_trait;
-
 use super::postgres::PostgresStore;
-use super::{OpenOptions, PostgresOptions, StoreError};
+use super::{OpenOptions, PostgresOptions, Store, StoreError};
 
-/// The result of [`Checkup::examine`].
+/// The result of [`Store::examine`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum DatabaseFacts {
     /// The database is PostgreSQL.
@@ -49,8 +47,7 @@ pub struct SqliteFacts {
     pub journal_mode: String,
 }
 
-/// The state of cronlatch's objects in a PostgreSQL database. New fields in [`PostgresFacts`] would break programs that
-/// construct it.
+/// The state of cronlatch's objects in a PostgreSQL database. Unlike [`PostgresFacts`], it needs the schema.
 #[derive(Debug)]
 pub(crate) struct SchemaFacts {
     /// The sequences that would issue a value that is in use, among those that the role can read.
@@ -91,8 +88,9 @@ pub(crate) async fn examine_schema(
 }
 
 /// Database diagnostics.
-#[async_trait]
-pub trait Checkup: Send + Sync {
+impl Store {
     /// Reads the database's version and settings. Does not require the schema.
-    async fn examine(&self) -> Result<DatabaseFacts, StoreError>;
+    pub async fn examine(&self) -> Result<DatabaseFacts, StoreError> {
+        on_database!(self.examine())
+    }
 }

@@ -1,6 +1,6 @@
 //! The arguments and results of claims.
 //!
-//! A claim is a host's attempt to become the one that runs a trigger. See [`Runs::claim`](super::Runs::claim).
+//! A claim is a host's attempt to become the one that runs a trigger. See [`Store::claim`](crate::store::Store::claim).
 
 use std::time::Duration;
 
@@ -67,7 +67,7 @@ pub enum WhenHeld {
     Replace(Duration),
 }
 
-/// The result of [`Runs::claim`](super::Runs::claim).
+/// The result of [`Store::claim`](crate::store::Store::claim).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Claimed {
     /// The caller holds the lock and must run the job. Also returned when a granted claim is repeated.
@@ -128,7 +128,7 @@ pub enum BlockedOutcome {
     },
 }
 
-/// The result of [`Runs::take`](super::Runs::take) or [`Runs::adopt`](super::Runs::adopt).
+/// The result of [`Store::take`](crate::store::Store::take) or [`Store::adopt`](crate::store::Store::adopt).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Taken {
     /// The caller holds the lock and must run the job.
@@ -162,5 +162,5 @@ pub struct WaitingRun {
     /// The number of attempts so far, including this one, that were retries.
     pub retries: u32,
     /// The additional inputs, if the trigger is manual.
-    pub particulars: ManualDetails,
+    pub manual: ManualDetails,
 }

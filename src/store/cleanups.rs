@@ -2,19 +2,16 @@
 //!
 //! A *cleanup* is the `on_stop` of one run. It is recorded before the job starts and deleted once it is known to be
 //! done or unnecessary, so no crash can lose it. It is *owed* while the run no longer has its lock. The view
-//! `cronlatch_owed_cleanups_v1` defines that, and every caller then finds the lock held.
-//!
-//! The types are `pub` only because [`Runs::cleanups`](super::Runs::cleanups) mentions them. They are not exported.
+//! `cronlatch_owed_cleanups` defines that, and every caller then finds the lock held.
 
 use std::time::Duration;
 
-use async_trait::async_trait;
 use chrono::{DateTime, Utc};
 use serde::{Deserialize, Serialize};
 
 use super::backend::{Backend, Sql};
 use super::rows::{self, Row, between, column};
-use super::{Holder, RunKey, StoreError};
+use super::{Holder, RunKey, Store, StoreError};
 use crate::fleet::{HostName, InstanceId};
 use crate::job::JobName;
 use crate::lock::{FencingToken, Owner, Resource, split_slot};
@@ -39,7 +36,8 @@ pub struct Cleanup {
 pub struct CleanupDetails {
     pub scheduled_at: DateTime<Utc>,
     pub attempt: u32,
-    pub particulars: ManualDetails,
+    #[serde(rename = "particulars")]
+    pub manual: ManualDetails,
     /// Whether the job had `on_stop_local`, so that no other host can end the run's work.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_local: bool,
@@ -83,53 +81,9 @@ pub struct RunNotes {
 }
 
 /// Every method is safe to repeat. A write that arrives late does not affect a later grant to the same run.
-#[async_trait]
-pub trait Cleanups: Send + Sync {
+impl Store {
     /// Records a cleanup unless it exists. With `is_alone`, it keeps all slots of `lock` from being granted.
-    async fn expect(
-        &self,
-        cleanup: &Cleanup,
-        lock: &Resource,
-        is_alone: bool,
-        is_for_own_host: bool,
-    ) -> Result<(), StoreError>;
-
-    /// Deletes a cleanup.
-    async fn settle(&self, run: RunId, token: FencingToken) -> Result<(), StoreError>;
-
-    /// Deletes a cleanup that an operator has given up.
-    async fn clear(&self, cleanup: &Cleanup, by: &Attribution) -> Result<(), StoreError>;
-
-    /// Records that another host has done a cleanup, so that it is left only to the run's own.
-    async fn leave_to_own_host(&self, cleanup: &Cleanup) -> Result<(), StoreError>;
-
-    /// Sets [`CleanupDetails::is_local`], for a job that got `on_stop_local` after the run had begun.
-    async fn make_local(&self, cleanup: &Cleanup) -> Result<(), StoreError>;
-
-    /// Records a failure, after which the cleanup is owed whether or not its host has a daemon. The next try is due after `delay`.
-    async fn fail(&self, of: &Cleanup, reason: &str, error: &str, delay: Duration) -> Result<(), StoreError>;
-
-    /// Returns the owed cleanups, oldest first.
-    async fn owed(&self) -> Result<Vec<OwedCleanup>, StoreError>;
-
-    /// Returns the owed cleanup that holds a lock or slot, in the form of a holder without a lease.
-    async fn holder(&self, resource: &Resource) -> Result<Option<Holder>, StoreError>;
-
-    /// Returns the active runs of a daemon.
-    async fn left_by(&self, instance: InstanceId) -> Result<Vec<LeftRun>, StoreError>;
-
-    /// Returns the number of active runs on each host, except those of the given jobs.
-    async fn loads(&self, except: Vec<&str>) -> Result<Vec<(String, usize)>, StoreError>;
-
-    /// Appends to the run's `cleanup_output`, and replaces its `host_choice`.
-    async fn add_notes(&self, run: RunId, notes: &RunNotes) -> Result<(), StoreError>;
-
-    async fn notes(&self, run: RunId) -> Result<RunNotes, StoreError>;
-}
-
-#[async_trait]
-impl<B: Backend> Cleanups for B {
-    async fn expect(
+    pub(crate) async fn expect_cleanup(
         &self,
         cleanup: &Cleanup,
         lock: &Resource,
@@ -142,58 +96,74 @@ impl<B: Backend> Cleanups for B {
         query.bind(serde_json::json!(details).to_string()).execute().await
     }
 
-    async fn settle(&self, run: RunId, token: FencingToken) -> Result<(), StoreError> {
+    /// Deletes a cleanup.
+    pub(crate) async fn settle_cleanup(&self, run: RunId, token: FencingToken) -> Result<(), StoreError> {
         self.write("end a cleanup", SETTLE).bind(run).bind(token.get()).execute().await
     }
 
-    async fn clear(&self, cleanup: &Cleanup, by: &Attribution) -> Result<(), StoreError> {
+    /// Deletes a cleanup that an operator has given up.
+    pub async fn clear_cleanup(&self, cleanup: &Cleanup, by: &Attribution) -> Result<(), StoreError> {
         let entry = NewEntry::new(Action::Clear, Object::Job(cleanup.job.as_str()), by.clone());
         let query = self.write("clear a cleanup", SETTLE).bind(cleanup.run).bind(cleanup.token.get());
         query.recorded_as(entry.on_host(Some(&cleanup.host))).execute().await
     }
 
-    async fn leave_to_own_host(&self, cleanup: &Cleanup) -> Result<(), StoreError> {
+    /// Records that another host has done a cleanup, so that it is left only to the run's own.
+    pub(crate) async fn leave_cleanup_to_own_host(&self, cleanup: &Cleanup) -> Result<(), StoreError> {
         let details = CleanupDetails { repetition: cleanup.details.repetition + 1, ..cleanup.details.clone() };
         let query = self.write("end a cleanup", LEAVE_TO_OWN_HOST).bind(cleanup.run).bind(cleanup.token.get());
         query.bind(serde_json::json!(details).to_string()).execute().await
     }
 
-    async fn fail(&self, of: &Cleanup, reason: &str, error: &str, delay: Duration) -> Result<(), StoreError> {
+    /// Records a failure, after which the cleanup is owed whether or not its host has a daemon. The next try is due after `delay`.
+    pub(crate) async fn fail_cleanup(
+        &self,
+        of: &Cleanup,
+        reason: &str,
+        error: &str,
+        delay: Duration,
+    ) -> Result<(), StoreError> {
         let query = self.write("record a failed cleanup", FAIL).bind(of.run).bind(of.token.get());
         query.bind(reason).bind(error).bind(delay).execute().await
     }
 
-    async fn make_local(&self, cleanup: &Cleanup) -> Result<(), StoreError> {
+    /// Sets [`CleanupDetails::is_local`], for a job that got `on_stop_local` after the run had begun.
+    pub(crate) async fn make_cleanup_local(&self, cleanup: &Cleanup) -> Result<(), StoreError> {
         let details = CleanupDetails { is_local: true, ..cleanup.details.clone() };
         let query =
             self.write("record a cleanup", SET_DETAILS).unprepared().bind(cleanup.run).bind(cleanup.token.get());
         query.bind(serde_json::json!(details).to_string()).execute().await
     }
 
-    async fn owed(&self) -> Result<Vec<OwedCleanup>, StoreError> {
+    /// Returns the owed cleanups, oldest first.
+    pub async fn owed_cleanups(&self) -> Result<Vec<OwedCleanup>, StoreError> {
         self.read("list owed cleanups", OWED).map(owed_cleanup).await
     }
 
-    async fn holder(&self, resource: &Resource) -> Result<Option<Holder>, StoreError> {
+    /// Returns the owed cleanup that holds a lock or slot, in the form of a holder without a lease.
+    pub(crate) async fn cleanup_holder(&self, resource: &Resource) -> Result<Option<Holder>, StoreError> {
         let query = self.read("read a lock", HOLDER).bind(resource).bind(split_slot(resource.as_str()).0);
         query.optional(rows::holder).await
     }
 
-    async fn left_by(&self, instance: InstanceId) -> Result<Vec<LeftRun>, StoreError> {
+    /// Returns the active runs of a daemon.
+    pub(crate) async fn runs_of_daemon(&self, instance: InstanceId) -> Result<Vec<LeftRun>, StoreError> {
         self.read("list the runs of an earlier daemon", LEFT_BY).unprepared().bind(instance).map(left_run).await
     }
 
-    async fn loads(&self, except: Vec<&str>) -> Result<Vec<(String, usize)>, StoreError> {
+    /// Returns the number of active runs on each host, except those of the given jobs.
+    pub(crate) async fn host_loads(&self, except: Vec<&str>) -> Result<Vec<(String, usize)>, StoreError> {
         let query = self.read("count active runs", LOADS).unprepared().bind(except);
         query.map(|row| Ok((column(row, "name")?, usize::try_from(row.bigint("running")?).unwrap_or_default()))).await
     }
 
-    async fn add_notes(&self, run: RunId, notes: &RunNotes) -> Result<(), StoreError> {
+    /// Appends to the run's `cleanup_output`, and replaces its `host_choice`.
+    pub(crate) async fn add_run_notes(&self, run: RunId, notes: &RunNotes) -> Result<(), StoreError> {
         let query = self.write("add a note to a run", ADD_NOTES).unprepared().bind(run);
         query.bind(notes.cleanup_output.as_ref()).bind(notes.host_choice.as_ref()).execute().await
     }
 
-    async fn notes(&self, run: RunId) -> Result<RunNotes, StoreError> {
+    pub(crate) async fn run_notes(&self, run: RunId) -> Result<RunNotes, StoreError> {
         let query = self.read("read the notes of a run", NOTES).unprepared().bind(run);
         let notes = query.optional(|row| {
             Ok(RunNotes { cleanup_output: column(row, "cleanup_output")?, host_choice: column(row, "host_choice")? })
@@ -233,7 +203,7 @@ fn left_run(row: &impl Row) -> Result<LeftRun, StoreError> {
 const EXPECT: Sql = Sql::Same(
     "INSERT INTO cleanups (run, job, target, host, lock, resource, token, is_alone, is_for_own_host, details, created_at,
                       due_at)
-VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, cronlatch_now_v1(), cronlatch_now_v1())
+VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, cronlatch_now(), cronlatch_now())
 ON CONFLICT (run) DO UPDATE
 SET host = $4, lock = $5, resource = $6, token = $7, is_alone = $8, is_for_own_host = $9, tries = 0, error = NULL
 WHERE cleanups.token < $7",
@@ -251,7 +221,7 @@ WHERE run = $1 AND token = $2",
 const SET_DETAILS: Sql = Sql::Same("UPDATE cleanups SET details = $3 WHERE run = $1 AND token = $2");
 
 const FAIL: Sql = Sql::Composed(|dialect| {
-    let due_at = dialect.plus_millis("cronlatch_now_v1()", "$5");
+    let due_at = dialect.plus_millis("cronlatch_now()", "$5");
     format!(
         "UPDATE cleanups SET reason = $3, error = $4, tries = tries + 1, due_at = {due_at},
     is_for_own_host = false
@@ -261,14 +231,14 @@ WHERE run = $1 AND token = $2"
 
 const OWED: Sql = Sql::Same(
     "SELECT run, job, target, host, resource, token, details, has_daemon, reason, tries, error, due_at,
-       cronlatch_now_v1() AS now
-FROM cronlatch_owed_cleanups_v1 ORDER BY run",
+       cronlatch_now() AS now
+FROM cronlatch_owed_cleanups ORDER BY run",
 );
 
 const HOLDER: Sql = Sql::Composed(|dialect| {
     format!(
         "SELECT c.now, $1 AS resource, o.owner, o.token, o.created_at AS acquired_at, c.now AS expires_at, o.run AS lock_run
-FROM {} CROSS JOIN cronlatch_owed_cleanups_v1 o WHERE o.lock IN ($1, $2) AND (o.is_alone OR o.resource = $1)
+FROM {} CROSS JOIN cronlatch_owed_cleanups o WHERE o.lock IN ($1, $2) AND (o.is_alone OR o.resource = $1)
 ORDER BY o.created_at LIMIT 1",
         dialect.clock()
     )

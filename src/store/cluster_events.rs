@@ -2,17 +2,14 @@
 //!
 //! Runs and holds have no index by their end. A reader therefore asks for those that began since its last call, and for
 //! those that had not ended then.
-//!
-//! The types are `pub` only because a hidden store trait names them.
 
 use std::ops::RangeInclusive;
 
-use async_trait::async_trait;
 use chrono::{DateTime, Utc};
 
 use super::backend::{Backend, List, Parameter, Sql};
 use super::rows::{self, Row, column, select_holds};
-use super::{HoldRow, PausedJob, StoreError};
+use super::{HoldRow, PausedJob, Store, StoreError};
 use crate::fleet::HostName;
 use crate::job::JobName;
 use crate::trigger::RunId;
@@ -52,60 +49,45 @@ pub struct Unended {
 }
 
 /// Every method is safe to repeat.
-#[async_trait]
-pub trait ClusterEvents: Send + Sync {
-    async fn event_signs(&self, host: &HostName, since: DateTime<Utc>) -> Result<Option<EventSigns>, StoreError>;
-
-    /// Returns the selected holds and those with these tokens. One that has ended within a second is left out, unless it
-    /// has blocked a trigger.
-    async fn notable_holds(&self, selected: Unended, tokens: &[i64]) -> Result<Vec<HoldRow>, StoreError>;
-
-    /// Returns the selected records, and those of `runs`.
-    async fn upstream_records(&self, selected: Unended, runs: &[RunId]) -> Result<Vec<UpstreamRecord>, StoreError>;
-
-    async fn pauses_ended_after(&self, after: DateTime<Utc>) -> Result<Vec<PausedJob>, StoreError>;
-
-    async fn ended_pauses_of(&self, job: &JobName) -> Result<Vec<PausedJob>, StoreError>;
-
-    /// Returns the job and scheduled time of each downstream run that was recorded as paused in this period.
-    async fn paused_downstream(
+impl Store {
+    pub(crate) async fn event_signs(
         &self,
-        after: DateTime<Utc>,
-        through: DateTime<Utc>,
-    ) -> Result<Vec<(String, DateTime<Utc>)>, StoreError>;
-
-    /// Records that this host logs the events after `from` and up to `next`. Returns `false` if another has begun to.
-    async fn claim_events(&self, host: &HostName, from: DateTime<Utc>, next: Unended) -> Result<bool, StoreError>;
-}
-
-#[async_trait]
-impl<B: Backend> ClusterEvents for B {
-    async fn event_signs(&self, host: &HostName, since: DateTime<Utc>) -> Result<Option<EventSigns>, StoreError> {
+        host: &HostName,
+        since: DateTime<Utc>,
+    ) -> Result<Option<EventSigns>, StoreError> {
         self.read(OPERATION, SIGNS).bind(host).bind(since).optional(signs).await
     }
 
-    async fn notable_holds(&self, selected: Unended, tokens: &[i64]) -> Result<Vec<HoldRow>, StoreError> {
+    /// Returns the selected holds and those with these tokens. One that has ended within a second is left out, unless it
+    /// has blocked a trigger.
+    pub(crate) async fn notable_holds(&self, selected: Unended, tokens: &[i64]) -> Result<Vec<HoldRow>, StoreError> {
         let query = self.read(OPERATION, HOLDS).unprepared().bind(selected.after).bind(selected.began_after);
         query.bind(Parameter::List(List::Bigints(tokens.iter().copied().map(Some).collect()))).map(rows::hold).await
     }
 
-    async fn upstream_records(&self, selected: Unended, runs: &[RunId]) -> Result<Vec<UpstreamRecord>, StoreError> {
+    /// Returns the selected records, and those of `runs`.
+    pub(crate) async fn upstream_records(
+        &self,
+        selected: Unended,
+        runs: &[RunId],
+    ) -> Result<Vec<UpstreamRecord>, StoreError> {
         let runs = Parameter::List(List::Uuids(runs.iter().map(|run| *run.as_uuid()).collect()));
         let query = self.read(OPERATION, UPSTREAM_RECORDS).unprepared().bind(selected.after).bind(selected.began_after);
         query.bind(runs).map(upstream_record).await
     }
 
-    async fn pauses_ended_after(&self, after: DateTime<Utc>) -> Result<Vec<PausedJob>, StoreError> {
+    pub(crate) async fn pauses_ended_after(&self, after: DateTime<Utc>) -> Result<Vec<PausedJob>, StoreError> {
         const SQL: Sql = Sql::Composed(|_| format!("{ENDED_PAUSES} AND paused_until > $1"));
         self.read(OPERATION, SQL).unprepared().bind(after).map(rows::paused_job).await
     }
 
-    async fn ended_pauses_of(&self, job: &JobName) -> Result<Vec<PausedJob>, StoreError> {
+    pub(crate) async fn ended_pauses_of(&self, job: &JobName) -> Result<Vec<PausedJob>, StoreError> {
         const SQL: Sql = Sql::Composed(|_| format!("{ENDED_PAUSES} AND job = $1 ORDER BY paused_from DESC LIMIT 10"));
         self.read("read a job's latest pauses", SQL).unprepared().bind(job).map(rows::paused_job).await
     }
 
-    async fn paused_downstream(
+    /// Returns the job and scheduled time of each downstream run that was recorded as paused in this period.
+    pub(crate) async fn paused_downstream(
         &self,
         after: DateTime<Utc>,
         through: DateTime<Utc>,
@@ -114,7 +96,13 @@ impl<B: Backend> ClusterEvents for B {
         query.map(|row| Ok((column(row, "job")?, column(row, "scheduled_at")?))).await
     }
 
-    async fn claim_events(&self, host: &HostName, from: DateTime<Utc>, next: Unended) -> Result<bool, StoreError> {
+    /// Records that this host logs the events after `from` and up to `next`. Returns `false` if another has begun to.
+    pub(crate) async fn claim_events(
+        &self,
+        host: &HostName,
+        from: DateTime<Utc>,
+        next: Unended,
+    ) -> Result<bool, StoreError> {
         self.write(OPERATION, CLAIM).bind(host).bind(from).bind(next.after).bind(next.began_after).has_row().await
     }
 }
@@ -201,7 +189,7 @@ WHERE id BETWEEN coalesce((SELECT id FROM trigger_ranges WHERE recorded_at < {mi
 });
 
 const ENDED_PAUSES: &str = "SELECT job, paused_from AS paused_at, paused_until, paused_by, paused_reason FROM pauses
-WHERE paused_until <= (SELECT cronlatch_now_v1())";
+WHERE paused_until <= (SELECT cronlatch_now())";
 
 const PAUSED_DOWNSTREAM: Sql = Sql::Same(
     "SELECT job, scheduled_at FROM runs r
@@ -214,7 +202,7 @@ const CLAIM: Sql = Sql::Composed(|dialect| {
     format!(
         "UPDATE host_jobs SET logged_through = $3, log_open_since = $4
 WHERE host = $1 AND NOT EXISTS (
-    SELECT 1 FROM host_jobs WHERE host <> $1 AND logged_through > $2 AND logged_through <= cronlatch_now_v1())
+    SELECT 1 FROM host_jobs WHERE host <> $1 AND logged_through > $2 AND logged_through <= cronlatch_now())
 RETURNING {}",
         dialect.pick("set_config('synchronous_commit', 'off', true)", "host")
     )

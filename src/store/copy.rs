@@ -11,7 +11,7 @@ use std::path::Path;
 
 use super::postgres::PostgresStore;
 use super::sqlite::export::Export;
-use super::{OpenOptions, PostgresOptions, Schema, StoreError};
+use super::{OpenOptions, PostgresOptions, StoreError};
 use crate::lock::FencingToken;
 
 /// The tables that are not copied row by row.
@@ -66,7 +66,7 @@ pub(crate) async fn copy_from_sqlite(
     let mut export = Export::begin(source, target).await?;
     let tables = export.tables(&LEFT_OUT).await?;
     let store = PostgresStore::new(target, postgres)?;
-    store.migrate().await?;
+    store.migrate(&[]).await?;
     let mut import = store.begin_import(&tables).await?;
     for table in &tables {
         let (mut after, mut copied) = (i64::MIN, 0);

@@ -4,8 +4,6 @@
 //! leave a record and heartbeats cost nothing more. A daemon runs only until its row is deleted. The newest rows of
 //! that table therefore cover all daemons that ran since the earliest deletion among them, however many older rows are
 //! pruned or left unread.
-//!
-//! The types are `pub` only because a hidden store trait names them.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -17,6 +15,7 @@ use super::backend::{Backend, Sql};
 use super::fleet::labels;
 use super::rows::{Row, column};
 use crate::fleet::{HostName, InstanceId, Label, NO_JOBS_DIGEST};
+use crate::store::Store;
 
 /// A current or deleted row of `hosts`. A daemon has several if it returned after its row was deleted.
 #[derive(Clone, Debug)]
@@ -41,23 +40,26 @@ pub struct DaemonRecords {
     pub(crate) now: DateTime<Utc>,
 }
 
-pub(super) async fn read(backend: &impl Backend) -> Result<DaemonRecords, StoreError> {
-    let mut records = DaemonRecords::default();
-    let mut restored_at: Option<DateTime<Utc>> = None;
-    let mut removals: Vec<DateTime<Utc>> = Vec::new();
-    for row in &backend.read("read when daemons ran", DAEMONS).rows().await? {
-        (records.now, restored_at) = (column(row, "now")?, column(row, "restored_at")?);
-        removals.extend(column::<Option<DateTime<Utc>>>(row, "removed_at")?);
-        if !row.text("name")?.is_empty() {
-            records.daemons.push(daemon(row)?);
+impl Store {
+    /// Returns when current and former daemons ran.
+    pub(crate) async fn daemon_records(&self) -> Result<DaemonRecords, StoreError> {
+        let mut records = DaemonRecords::default();
+        let mut restored_at: Option<DateTime<Utc>> = None;
+        let mut removals: Vec<DateTime<Utc>> = Vec::new();
+        for row in &self.read("read when daemons ran", DAEMONS).rows().await? {
+            (records.now, restored_at) = (column(row, "now")?, column(row, "restored_at")?);
+            removals.extend(column::<Option<DateTime<Utc>>>(row, "removed_at")?);
+            if !row.text("name")?.is_empty() {
+                records.daemons.push(daemon(row)?);
+            }
         }
+        records.complete_since = removals.into_iter().min().map(|first| restored_at.map_or(first, |at| at.max(first)));
+        Ok(records)
     }
-    records.complete_since = removals.into_iter().min().map(|first| restored_at.map_or(first, |at| at.max(first)));
-    Ok(records)
 }
 
-pub(super) async fn prune(backend: &impl Backend, keep_ms: i64) -> Result<(), StoreError> {
-    backend.write("prune the history", PRUNE).bind(-keep_ms).execute().await
+pub(super) async fn prune(store: &Store, keep_ms: i64) -> Result<(), StoreError> {
+    store.write("prune the history", PRUNE).bind(-keep_ms).execute().await
 }
 
 fn daemon(row: &impl Row) -> Result<DaemonRecord, StoreError> {
@@ -82,7 +84,7 @@ const DAEMONS: Sql = Sql::Composed(|dialect| {
         (dialect.clock(), "instance, name, labels, stale_after_ms, started_at, seen_at, schedule_digest");
     format!(
         "SELECT d.*, c.now, (SELECT min(outage_from) FROM outages o WHERE o.instance = d.instance) AS outage_from,
-       (SELECT max(coalesce(restored_at, cronlatch_now_v1())) FROM restores) AS restored_at
+       (SELECT max(coalesce(restored_at, cronlatch_now())) FROM restores) AS restored_at
 FROM {clock} CROSS JOIN (
     SELECT * FROM (SELECT {columns}, removed_at FROM former_daemons ORDER BY removed_at DESC LIMIT 10000) newest
     UNION ALL SELECT {columns}, NULL FROM hosts
@@ -92,7 +94,7 @@ FROM {clock} CROSS JOIN (
 
 /// Keeps the newest expired row, so that the records stay complete for the whole history.
 const PRUNE: Sql = Sql::Composed(|dialect| {
-    let expired_before = dialect.plus_millis("cronlatch_now_v1()", "$1");
+    let expired_before = dialect.plus_millis("cronlatch_now()", "$1");
     format!(
         "DELETE FROM former_daemons WHERE removed_at IN (
     SELECT removed_at FROM former_daemons

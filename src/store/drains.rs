@@ -2,12 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use async_trait::async_trait;
 use chrono::{DateTime, Utc};
 
-use super::StoreError;
 use super::backend::{Backend, Sql};
 use super::rows::{self, column};
+use super::{Store, StoreError};
 use crate::fleet::HostName;
 use crate::store::activity::{Action, Attribution, NewEntry, Object};
 
@@ -40,12 +39,12 @@ pub struct HostDrain {
 impl HostDrain {
     /// Describes the drain for a message: `drained by anna@web-1 because "new disks"`.
     pub fn describe(&self) -> String {
-        let because = self.reason.as_deref().map(|reason| format!(" because {reason:?}")).unwrap_or_default();
+        let because = self.reason.as_deref().map_or_default(|reason| format!(" because {reason:?}"));
         format!("drained by {}{because}", self.by)
     }
 }
 
-/// The result of [`Drains::drain`].
+/// The result of [`Store::drain`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Drained {
     /// When the drain began.
@@ -55,35 +54,10 @@ pub struct Drained {
 }
 
 /// Draining and undraining hosts.
-#[async_trait]
-pub trait Drains: Send + Sync {
+impl Store {
     /// Drains a host, so that the database refuses claims from all of its daemons. Claims in flight have completed when
     /// this returns. Idempotent.
-    async fn drain(&self, request: &DrainRequest) -> Result<Drained, StoreError>;
-
-    /// Ends a drain and returns it, or `None` if the host was not drained.
-    async fn undrain(&self, host: &HostName) -> Result<Option<HostDrain>, StoreError>;
-
-    /// Like [`Self::undrain`], with the author for the activity log.
-    #[doc(hidden)]
-    async fn undrain_by(&self, host: &HostName, _: &Attribution) -> Result<Option<HostDrain>, StoreError> {
-        self.undrain(host).await
-    }
-
-    /// Returns the current drains, ordered by host.
-    async fn drains(&self) -> Result<Vec<HostDrain>, StoreError>;
-
-    /// Returns the drains that were in effect at `at`, ordered by host. Ended drains are kept for 90 days.
-    async fn drains_at(&self, at: DateTime<Utc>) -> Result<Vec<HostDrain>, StoreError>;
-
-    /// Returns the number of active runs per host. Hosts without any are omitted.
-    async fn under_way(&self) -> Result<BTreeMap<String, u64>, StoreError>;
-}
-
-#[doc(hidden)]
-#[async_trait]
-impl<B: Backend> Drains for B {
-    async fn drain(&self, request: &DrainRequest) -> Result<Drained, StoreError> {
+    pub async fn drain(&self, request: &DrainRequest) -> Result<Drained, StoreError> {
         let by = Attribution::new(&request.by, request.reason.as_deref());
         let entry = NewEntry::new(Action::Drain, Object::Host(&request.host), by);
         let query = self.write_and_notify("drain a host", DRAIN).recorded_as(entry);
@@ -91,24 +65,24 @@ impl<B: Backend> Drains for B {
         query.one(|row| Ok(Drained { from: column(row, "since")?, before: column(row, "was_drained")? })).await
     }
 
-    async fn undrain(&self, host: &HostName) -> Result<Option<HostDrain>, StoreError> {
-        self.undrain_by(host, &Attribution::default()).await
-    }
-
-    async fn undrain_by(&self, host: &HostName, by: &Attribution) -> Result<Option<HostDrain>, StoreError> {
+    /// Ends a drain and returns it, or `None` if the host was not drained.
+    pub async fn undrain(&self, host: &HostName, by: &Attribution) -> Result<Option<HostDrain>, StoreError> {
         let entry = NewEntry::new(Action::Undrain, Object::Host(host), by.clone());
         self.write_and_notify("undrain a host", UNDRAIN).bind(host).recorded_as(entry).optional(rows::host_drain).await
     }
 
-    async fn drains(&self) -> Result<Vec<HostDrain>, StoreError> {
+    /// Returns the current drains, ordered by host.
+    pub async fn drains(&self) -> Result<Vec<HostDrain>, StoreError> {
         self.read("list drained hosts", Sql::Same(current_drains!())).map(rows::host_drain).await
     }
 
-    async fn drains_at(&self, at: DateTime<Utc>) -> Result<Vec<HostDrain>, StoreError> {
+    /// Returns the drains that were in effect at `at`, ordered by host. Ended drains are kept for 90 days.
+    pub async fn drains_at(&self, at: DateTime<Utc>) -> Result<Vec<HostDrain>, StoreError> {
         self.read("list drained hosts", DRAINS_AT).bind(at).map(rows::host_drain).await
     }
 
-    async fn under_way(&self) -> Result<BTreeMap<String, u64>, StoreError> {
+    /// Returns the number of active runs per host. Hosts without any are omitted.
+    pub async fn active_runs(&self) -> Result<BTreeMap<String, u64>, StoreError> {
         let rows = self.read("count active runs", ACTIVE_RUNS).rows().await?;
         rows.iter().map(|row| Ok((column(row, "name")?, column(row, "running")?))).collect()
     }
@@ -116,20 +90,20 @@ impl<B: Backend> Drains for B {
 
 /// An existing drain keeps its start time.
 const DRAIN: Sql = Sql::Separate {
-    postgres: "SELECT * FROM cronlatch_drain_v1($1, $2, $3)",
+    postgres: "SELECT * FROM cronlatch_drain($1, $2, $3)",
     sqlite: "
 UPDATE host_drains SET made_by = $2, reason = coalesce($3, reason) WHERE host = $1 AND drained_to IS NULL
 RETURNING drained_from AS since, true AS was_drained;
 INSERT INTO host_drains (host, made_by, reason, drained_from)
-SELECT $1, $2, $3, cronlatch_now_v1() WHERE NOT EXISTS (SELECT 1 FROM host_drains WHERE host = $1 AND drained_to IS NULL)
+SELECT $1, $2, $3, cronlatch_now() WHERE NOT EXISTS (SELECT 1 FROM host_drains WHERE host = $1 AND drained_to IS NULL)
 RETURNING drained_from AS since, false AS was_drained;
-DELETE FROM host_drains WHERE drained_to < strftime('%Y-%m-%dT%H:%M:%fZ', cronlatch_now_v1(), '-90 days')",
+DELETE FROM host_drains WHERE drained_to < strftime('%Y-%m-%dT%H:%M:%fZ', cronlatch_now(), '-90 days')",
 };
 
 const UNDRAIN: Sql = Sql::Composed(|dialect| {
     let greatest = dialect.greatest();
     format!(
-        "UPDATE host_drains SET drained_to = {greatest}(drained_from, cronlatch_now_v1())
+        "UPDATE host_drains SET drained_to = {greatest}(drained_from, cronlatch_now())
 WHERE host = $1 AND drained_to IS NULL
 RETURNING host AS name, made_by, reason, drained_from, drained_to"
     )

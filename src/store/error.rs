@@ -104,13 +104,26 @@ pub enum SchemaError {
     Missing,
     /// The schema needs to be migrated.
     #[error(
-        "the database has schema version {found}, but this binary requires version {needed}; run `cronlatch migrate`"
+        "the database has schema version {found}, but this binary requires version {needed}; back up the database and \
+         run `cronlatch migrate`"
     )]
     Older {
         /// The database's schema version.
         found: i64,
         /// The version that this binary requires.
         needed: i64,
+    },
+    /// The schema needs a migration that the daemons which may still use it could not follow.
+    #[error(
+        "the database has schema version {found}, and an earlier release may still be running on {}. It cannot share \
+         the database with this one: {UPGRADE_STEPS}",
+        hosts.join(", ")
+    )]
+    OlderDaemons {
+        /// The database's schema version.
+        found: i64,
+        /// The hosts of those daemons.
+        hosts: Vec<String>,
     },
     /// The schema requires a newer binary.
     #[error(
@@ -137,6 +150,10 @@ pub enum SchemaError {
         wanted: ClusterName,
     },
 }
+
+/// How to get to a release that cannot share a database with the previous one.
+pub(crate) const UPGRADE_STEPS: &str = "drain all hosts with the old program, stop their daemons, back up the database, \
+    install the new release everywhere, run `cronlatch migrate`, and then start and undrain all hosts";
 
 pub(super) const POOLER_ADVICE: &str = "behind a connection pooler, even in session mode, set `pooler = true` in [database], and \
                              set `direct_url` to a URL that bypasses it";

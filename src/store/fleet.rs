@@ -3,14 +3,12 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use async_trait::async_trait;
-
 use super::backend::{Backend, Sql};
 use super::rows::{self, HOST_COLUMNS};
-use super::sessions::UiSessions;
-use super::{StoreError, TimeZones, TokenCounter};
+use super::{Database, SchemaError, Store, StoreError, TokenCounter};
 use crate::clock::Sample;
 use crate::fleet::{HostName, HostRow, InstanceId, Label};
+use crate::job::tzdata;
 use crate::lock::FencingToken;
 
 /// What a daemon reports about itself in each host heartbeat.
@@ -36,7 +34,7 @@ pub struct HostHeartbeat {
     pub highest_token: FencingToken,
 }
 
-/// The result of [`Hosts::beat`].
+/// The result of [`Store::beat`].
 #[derive(Clone, Debug)]
 pub struct Fleet {
     /// All live daemons, including the caller, ordered by instance.
@@ -48,55 +46,36 @@ pub struct Fleet {
 }
 
 /// Fleet membership. It is used for ranking and display; no safety guarantee depends on it.
-#[async_trait]
-pub trait Hosts: Send + Sync {
+impl Store {
     /// Records a heartbeat of this daemon and returns the live daemons. Idempotent.
-    async fn beat(&self, beat: &HostHeartbeat) -> Result<Fleet, StoreError>;
+    ///
+    /// Fails with [`SchemaError::Newer`] if a later release has migrated the database beyond what this one can use.
+    pub async fn beat(&self, beat: &HostHeartbeat) -> Result<Fleet, StoreError> {
+        let tzdata_version = tzdata::host_data().version_in_use().to_string();
+        let result = on_database!(self.write_heartbeat(beat, &tzdata_version));
+        // Such a migration may also have renamed what the heartbeat uses.
+        if matches!(result, Err(StoreError::Refused { .. }))
+            && let Err(newer @ StoreError::Schema(SchemaError::Newer { .. })) = self.check_schema().await
+        {
+            return Err(newer);
+        }
+        result
+    }
 
     /// Records that this daemon is stopping, and deletes the dead daemons that it replaced on its host. Drop its
     /// [`Listener`](super::Listener) first, because this call waits for that connection to close.
-    async fn leave(&self, instance: InstanceId) -> Result<(), StoreError>;
-
-    /// Returns the live daemons without recording a heartbeat.
-    async fn hosts(&self) -> Result<Vec<HostRow>, StoreError>;
-
-    /// The time zone rules that the hosts share. Without them, a daemon keeps the rules that its jobs were read with.
-    #[doc(hidden)]
-    fn time_zones(&self) -> Option<&dyn TimeZones> {
-        None
-    }
-
-    /// The sign-outs that the hosts share. Without them, signing out ends a session only on one daemon.
-    #[doc(hidden)]
-    fn ui_sessions(&self) -> Option<&dyn UiSessions> {
-        None
-    }
-}
-
-#[doc(hidden)]
-#[async_trait]
-impl<B: Backend> Hosts for B {
-    async fn beat(&self, beat: &HostHeartbeat) -> Result<Fleet, StoreError> {
-        self.record_heartbeat(beat, None).await
-    }
-
-    async fn leave(&self, instance: InstanceId) -> Result<(), StoreError> {
+    pub async fn leave(&self, instance: InstanceId) -> Result<(), StoreError> {
         // This host may have requeued runs that other hosts should pick up.
         self.write_and_notify("record this host's shutdown", LEAVE).bind(instance).execute().await?;
-        self.close_listener().await;
+        if let Database::Postgres(db) = &self.0 {
+            db.close_listener_pool().await;
+        }
         Ok(())
     }
 
-    async fn hosts(&self) -> Result<Vec<HostRow>, StoreError> {
+    /// Returns the live daemons without recording a heartbeat.
+    pub async fn hosts(&self) -> Result<Vec<HostRow>, StoreError> {
         self.read("list hosts", LIVE_HOSTS).map(rows::host).await
-    }
-
-    fn time_zones(&self) -> Option<&dyn TimeZones> {
-        Some(self)
-    }
-
-    fn ui_sessions(&self) -> Option<&dyn UiSessions> {
-        Some(self)
     }
 }
 

@@ -1,10 +1,9 @@
 //! Forced release, with which an operator takes a lock from its holder.
 
-use async_trait::async_trait;
 use chrono::{DateTime, Utc};
 use uuid::Uuid;
 
-use super::StoreError;
+use super::{Store, StoreError};
 use crate::lock::{Owner, PublicOwner, Resource};
 use crate::trigger::RunId;
 
@@ -34,7 +33,7 @@ pub enum ForcedReleaseMode {
     Now,
 }
 
-/// The result of [`Forcing::force_release`].
+/// The result of [`Store::force_release`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Forced {
     /// The holder was evicted.
@@ -66,9 +65,10 @@ pub struct Evicted {
 }
 
 /// Forced release of locks.
-#[async_trait]
-pub trait Forcing: Send + Sync {
+impl Store {
     /// Takes a lock from its holder and records the user, reason and holder. The holder's renewals fail from then on,
     /// and its run is cancelled without a retry or rerun. Idempotent.
-    async fn force_release(&self, release: &ForcedRelease) -> Result<Forced, StoreError>;
+    pub async fn force_release(&self, release: &ForcedRelease) -> Result<Forced, StoreError> {
+        on_database!(self.force_release(release))
+    }
 }

@@ -1,120 +1,66 @@
 //! The records from which the health of jobs and hosts is judged.
 
-use async_trait::async_trait;
 use chrono::{DateTime, Utc};
 
 use super::backend::{Backend, Dialect, Sql};
-use super::daemons::{self, DaemonRecords};
-use super::members::Members;
 use super::outcomes::{is_continued, is_decisive, is_original, is_unexcused, latest_time};
-use super::problems::ProblemRecords;
 use super::rows::{self, ATTEMPT_COLUMNS, RUN_COLUMNS};
-use super::{Attempt, MissedRow, StoreError};
+use super::{Attempt, Database, MissedRow, Store, StoreError};
 use crate::fleet::HostName;
 use crate::job::outline::{HostJobs, JobOutlines};
-use crate::store::activity::{Action, ActivityLog, Attribution, NewEntry, Object};
+use crate::store::activity::{Action, Attribution, NewEntry, Object};
 
 /// The records from which health is judged. The queries about runs and ranges cover each job and target that has a
 /// watermark, except targets whose host has no daemon, live or dead.
-#[async_trait]
-pub trait HealthRecords: Send + Sync {
+impl Store {
     /// Replaces the jobs that are recorded for a host. Idempotent.
-    async fn set_host_jobs(&self, host: &HostName, digest: &str, jobs: &JobOutlines) -> Result<(), StoreError>;
+    pub async fn set_host_jobs(&self, host: &HostName, digest: &str, jobs: &JobOutlines) -> Result<(), StoreError> {
+        let jobs = serde_json::to_string(jobs).expect("outlines serialize to JSON");
+        self.write("record this host's jobs", SET_HOST_JOBS).bind(host).bind(digest).bind(jobs).execute().await
+    }
 
     /// Returns the recorded jobs of each host, and the database's time. A forgotten host is kept for a week.
-    async fn host_jobs(&self) -> Result<(Vec<HostJobs>, DateTime<Utc>), StoreError>;
+    pub async fn host_jobs(&self) -> Result<(Vec<HostJobs>, DateTime<Utc>), StoreError> {
+        rows::host_jobs(&self.read("read the hosts' jobs", HOST_JOBS).rows().await?)
+    }
 
     /// Returns the runs from which the latest outcome is chosen, the misses of earlier times that were recorded after it,
     /// and, of the runs scheduled since, the newest `streak` that were skipped or replaced. They are in no particular
     /// order and have no output. Attempts that are being retried and runs scheduled in the future are left out.
-    async fn latest_runs(&self, streak: u32) -> Result<Vec<Attempt>, StoreError>;
+    pub async fn latest_runs(&self, streak: u32) -> Result<Vec<Attempt>, StoreError> {
+        self.read("read the latest job results", LATEST_RUNS).unprepared().bind(streak).stream(rows::attempt).await
+    }
 
     /// Returns the latest range of triggers whose miss is a problem.
-    async fn latest_missed_ranges(&self) -> Result<Vec<MissedRow>, StoreError>;
+    pub async fn latest_missed_ranges(&self) -> Result<Vec<MissedRow>, StoreError> {
+        self.read("read the latest missed triggers", LATEST_MISSED_RANGES).unprepared().map(rows::missed_row).await
+    }
 
     /// Returns the jobs that have lost a run in the last day, each with the time of its latest loss.
-    async fn latest_losses(&self) -> Result<Vec<(String, DateTime<Utc>)>, StoreError>;
+    pub async fn latest_losses(&self) -> Result<Vec<(String, DateTime<Utc>)>, StoreError> {
+        self.read("read the latest lost runs", LATEST_LOSSES).map(rows::latest_loss).await
+    }
 
     /// Deletes a host's dead daemons, ends its drain and marks its jobs as forgotten. Its runs and watermarks stay, so
     /// it catches up if it returns. Returns `false` and changes nothing if the host has a live daemon. Idempotent.
     ///
     /// `by` is the operator, and is `None` if the host leaves by itself.
-    async fn forget_host(&self, host: &HostName, by: Option<&Attribution>) -> Result<bool, StoreError>;
-
-    /// Returns when current and former daemons ran.
-    async fn daemon_records(&self) -> Result<DaemonRecords, StoreError> {
-        Ok(DaemonRecords::default())
-    }
-
-    fn activity(&self) -> Option<&dyn ActivityLog> {
-        None
-    }
-
-    fn members(&self) -> Option<&dyn Members> {
-        None
-    }
-
-    fn problems(&self) -> Option<&dyn ProblemRecords> {
-        None
-    }
-
-    /// Returns a phrase that names the database's disk, if this host can see that it is full.
-    fn full_disk(&self) -> Option<String> {
-        None
-    }
-}
-
-#[async_trait]
-impl<B: Backend> HealthRecords for B {
-    async fn set_host_jobs(&self, host: &HostName, digest: &str, jobs: &JobOutlines) -> Result<(), StoreError> {
-        let jobs = serde_json::to_string(jobs).expect("outlines serialize to JSON");
-        self.write("record this host's jobs", SET_HOST_JOBS).bind(host).bind(digest).bind(jobs).execute().await
-    }
-
-    async fn host_jobs(&self) -> Result<(Vec<HostJobs>, DateTime<Utc>), StoreError> {
-        rows::host_jobs(&self.read("read the hosts' jobs", HOST_JOBS).rows().await?)
-    }
-
-    async fn latest_runs(&self, streak: u32) -> Result<Vec<Attempt>, StoreError> {
-        self.read("read the latest job results", LATEST_RUNS).unprepared().bind(streak).stream(rows::attempt).await
-    }
-
-    async fn latest_missed_ranges(&self) -> Result<Vec<MissedRow>, StoreError> {
-        self.read("read the latest missed triggers", LATEST_MISSED_RANGES).unprepared().map(rows::missed_row).await
-    }
-
-    async fn latest_losses(&self) -> Result<Vec<(String, DateTime<Utc>)>, StoreError> {
-        self.read("read the latest lost runs", LATEST_LOSSES).map(rows::latest_loss).await
-    }
-
-    async fn forget_host(&self, host: &HostName, by: Option<&Attribution>) -> Result<bool, StoreError> {
+    pub async fn forget_host(&self, host: &HostName, by: Option<&Attribution>) -> Result<bool, StoreError> {
         let entry = by.map(|by| NewEntry::new(Action::Forget, Object::Host(host), by.clone()));
         self.write("forget a host", FORGET_HOST).bind(host).recorded_as(entry).has_row().await
     }
 
-    fn activity(&self) -> Option<&dyn ActivityLog> {
-        Some(self)
-    }
-
-    async fn daemon_records(&self) -> Result<DaemonRecords, StoreError> {
-        daemons::read(self).await
-    }
-
-    fn members(&self) -> Option<&dyn Members> {
-        Some(self)
-    }
-
-    fn problems(&self) -> Option<&dyn ProblemRecords> {
-        Some(self)
-    }
-
-    fn full_disk(&self) -> Option<String> {
-        self.describe_full_disk()
+    /// Returns a phrase that names the database's disk, if this host can see that it is full.
+    pub(crate) fn full_disk(&self) -> Option<String> {
+        match &self.0 {
+            Database::Postgres(_) => None,
+            Database::Sqlite(db) => db.describe_full_disk(),
+        }
     }
 }
 
 const SET_HOST_JOBS: Sql = Sql::Same(
-    "INSERT INTO host_jobs (host, schedule_digest, jobs, seen_at) VALUES ($1, $2, $3, cronlatch_now_v1())
+    "INSERT INTO host_jobs (host, schedule_digest, jobs, seen_at) VALUES ($1, $2, $3, cronlatch_now())
 ON CONFLICT (host) DO UPDATE
 SET schedule_digest = excluded.schedule_digest, jobs = excluded.jobs, seen_at = excluded.seen_at, forgotten = false",
 );
@@ -140,7 +86,7 @@ pub(super) const IS_COVERED: &str =
 /// How many of the cluster's newest misses are searched for those that were recorded late.
 const RECENT_MISSES: u32 = 2_000;
 
-/// Selects [`HealthRecords::latest_runs`] for the jobs and targets `p` that meet `is_covered`, with a streak of `$1`.
+/// Selects [`Store::latest_runs`] for the jobs and targets `p` that meet `is_covered`, with a streak of `$1`.
 ///
 /// It reads the trigger index from the newest run back to the first decisive one that is not a manual rerun. Every rerun
 /// of that time or a later one was requested since.
@@ -220,7 +166,7 @@ LEFT JOIN holds h ON h.id = (
 const LATEST_RUNS: Sql = Sql::Composed(|dialect| latest_runs(dialect, IS_COVERED));
 
 const LATEST_MISSED_RANGES: Sql = Sql::Composed(|dialect| {
-    let now = dialect.pick("(SELECT cronlatch_now_v1())", "cronlatch_now_v1()");
+    let now = dialect.pick("(SELECT cronlatch_now())", "cronlatch_now()");
     let latest = format!(
         "FROM trigger_ranges g WHERE job = p.job AND target = p.target AND kind = 'missed' AND {} AND range_to <= {now}
     ORDER BY range_to DESC LIMIT 1",
@@ -238,7 +184,7 @@ FROM job_progress p CROSS JOIN {range} WHERE {IS_COVERED}"
 
 /// The first condition selects the index of unsuccessful runs, and the limit bounds the cost of a long history.
 const LATEST_LOSSES: Sql = Sql::Composed(|dialect| {
-    let since = dialect.plus("cronlatch_now_v1()", "-1 day");
+    let since = dialect.plus("cronlatch_now()", "-1 day");
     format!(
         "SELECT job, max(finished_at) AS lost_at FROM (
     SELECT job, finished_at FROM runs
@@ -266,7 +212,7 @@ WITH host AS MATERIALIZED (
 ), cleanups AS (
     DELETE FROM cleanups WHERE host = (SELECT name FROM host) AND (is_for_own_host OR target <> '')
 ), drain AS (
-    UPDATE host_drains SET drained_to = greatest(drained_from, cronlatch_now_v1())
+    UPDATE host_drains SET drained_to = greatest(drained_from, cronlatch_now())
     WHERE host = (SELECT name FROM host) AND drained_to IS NULL
 )
 SELECT name FROM host"),
@@ -277,7 +223,7 @@ DELETE FROM hosts WHERE name = $1 AND NOT EXISTS (
 UPDATE host_jobs SET forgotten = true, stopped_at = NULL WHERE host = $1 AND $1 NOT IN (SELECT name FROM hosts);
 UPDATE incidents SET is_dismissed = true WHERE name IN ('host/' || $1, 'config/' || $1) AND $1 NOT IN (SELECT name FROM hosts);
 DELETE FROM cleanups WHERE host = $1 AND (is_for_own_host OR target <> '') AND $1 NOT IN (SELECT name FROM hosts);
-UPDATE host_drains SET drained_to = max(drained_from, cronlatch_now_v1())
+UPDATE host_drains SET drained_to = max(drained_from, cronlatch_now())
 WHERE host = $1 AND drained_to IS NULL AND $1 NOT IN (SELECT name FROM hosts);
 SELECT $1 AS name WHERE $1 NOT IN (SELECT name FROM hosts)"),
 };

@@ -91,7 +91,7 @@ pub struct MissedRow {
     pub recorded_at: DateTime<Utc>,
 }
 
-/// The retention policy for one step of [`Runs::prune`](super::Runs::prune).
+/// The retention policy for one step of [`Store::prune`](crate::store::Store::prune).
 #[derive(Clone, Debug)]
 pub struct Retention {
     /// How long rows are kept, unless a job exceeds `keep_runs`. Each job's latest outcome and latest success, and

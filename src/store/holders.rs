@@ -2,15 +2,13 @@
 
 use std::time::Duration;
 
-use async_trait::async_trait;
 use chrono::{DateTime, Utc};
 
 use super::backend::{Backend, Dialect, List, Parameter, Sql};
 use super::outcomes::ended_as;
-use super::refusals::RefusalLog;
 use super::reports::scan_start;
 use super::rows::{self, ATTEMPT_COLUMNS, RUN_COLUMNS, Row, column};
-use super::{Attempt, HeldBy, StoreError};
+use super::{Attempt, HeldBy, Store, StoreError};
 use crate::contention::SharedUse;
 use crate::job::JobName;
 use crate::lock::{FencingToken, Resource};
@@ -26,49 +24,14 @@ pub struct PastHold {
     pub held: Duration,
 }
 
-#[async_trait]
-pub trait Holders: Send + Sync {
-    fn refusals(&self) -> Option<&dyn RefusalLog> {
-        None
-    }
-
+impl Store {
     /// Returns when the oldest run or hold in the history began.
-    async fn first_use(&self) -> Result<Option<DateTime<Utc>>, StoreError> {
-        Ok(None)
-    }
-
-    /// Returns those of `runs` that exist, each with its recorded blocker, in no particular order.
-    async fn with_blockers(&self, runs: &[RunId]) -> Result<Vec<Attempt>, StoreError>;
-
-    /// Returns those of `locks` that are held, in no particular order.
-    async fn held_among(&self, locks: &[&Resource]) -> Result<Vec<Resource>, StoreError>;
-
-    /// Returns the run or command that was granted a lock with this token. A run is found only until it is closed.
-    async fn holder_of(&self, lock: &Resource, token: FencingToken) -> Result<Option<HeldBy>, StoreError>;
-
-    /// Returns the first run or command that waits for all slots of a lock, if it comes before `run` and so keeps that from
-    /// the free ones.
-    async fn exclusive_waiter(&self, lock: &Resource, run: RunId) -> Result<Option<HeldBy>, StoreError>;
-
-    /// Returns the exclusive runs and commands of a period and, if `with_hosts` is set, the runs of jobs whose hosts
-    /// share one lock.
-    async fn shared_uses(&self, since: DateTime<Utc>, with_hosts: bool) -> Result<Vec<SharedUse>, StoreError>;
-
-    /// Returns each job's latest runs that started and ended in this state, up to `limit`.
-    async fn latest_holds(&self, jobs: &[&JobName], state: RunState, limit: u32) -> Result<Vec<PastHold>, StoreError>;
-}
-
-#[async_trait]
-impl<B: Backend> Holders for B {
-    fn refusals(&self) -> Option<&dyn RefusalLog> {
-        Some(self)
-    }
-
-    async fn first_use(&self) -> Result<Option<DateTime<Utc>>, StoreError> {
+    pub(crate) async fn first_use(&self) -> Result<Option<DateTime<Utc>>, StoreError> {
         self.read("find the start of the history", FIRST_USE).one(|row| column(row, "at")).await
     }
 
-    async fn with_blockers(&self, runs: &[RunId]) -> Result<Vec<Attempt>, StoreError> {
+    /// Returns those of `runs` that exist, each with its recorded blocker, in no particular order.
+    pub(crate) async fn with_blockers(&self, runs: &[RunId]) -> Result<Vec<Attempt>, StoreError> {
         if runs.is_empty() {
             return Ok(Vec::new());
         }
@@ -76,12 +39,14 @@ impl<B: Backend> Holders for B {
         self.read("name the holder of a lock", WITH_BLOCKERS).unprepared().bind(ids).map(rows::attempt).await
     }
 
-    async fn held_among(&self, locks: &[&Resource]) -> Result<Vec<Resource>, StoreError> {
+    /// Returns those of `locks` that are held, in no particular order.
+    pub async fn held_among(&self, locks: &[&Resource]) -> Result<Vec<Resource>, StoreError> {
         let names: Vec<&str> = locks.iter().map(|lock| lock.as_str()).collect();
         self.read("check for held locks", HELD_AMONG).unprepared().bind(names).map(|row| column(row, "resource")).await
     }
 
-    async fn holder_of(&self, lock: &Resource, token: FencingToken) -> Result<Option<HeldBy>, StoreError> {
+    /// Returns the run or command that was granted a lock with this token. A run is found only until it is closed.
+    pub async fn holder_of(&self, lock: &Resource, token: FencingToken) -> Result<Option<HeldBy>, StoreError> {
         self.read("name the holder of a lock", HOLDER_OF)
             .unprepared()
             .bind(lock)
@@ -90,11 +55,15 @@ impl<B: Backend> Holders for B {
             .await
     }
 
-    async fn exclusive_waiter(&self, lock: &Resource, run: RunId) -> Result<Option<HeldBy>, StoreError> {
+    /// Returns the first run or command that waits for all slots of a lock, if it comes before `run` and so keeps that from
+    /// the free ones.
+    pub(crate) async fn exclusive_waiter(&self, lock: &Resource, run: RunId) -> Result<Option<HeldBy>, StoreError> {
         self.read("name an exclusive waiter", EXCLUSIVE_WAITER).unprepared().bind(lock).bind(run).optional(party).await
     }
 
-    async fn shared_uses(&self, since: DateTime<Utc>, with_hosts: bool) -> Result<Vec<SharedUse>, StoreError> {
+    /// Returns the exclusive runs and commands of a period and, if `with_hosts` is set, the runs of jobs whose hosts
+    /// share one lock.
+    pub async fn shared_uses(&self, since: DateTime<Utc>, with_hosts: bool) -> Result<Vec<SharedUse>, StoreError> {
         let query = self.read("read how locks were shared", SHARED_USES).unprepared();
         let query = query.bind(scan_start(since)).bind(with_hosts);
         query
@@ -110,7 +79,13 @@ impl<B: Backend> Holders for B {
             .await
     }
 
-    async fn latest_holds(&self, jobs: &[&JobName], state: RunState, limit: u32) -> Result<Vec<PastHold>, StoreError> {
+    /// Returns each job's latest runs that started and ended in this state, up to `limit`.
+    pub(crate) async fn latest_holds(
+        &self,
+        jobs: &[&JobName],
+        state: RunState,
+        limit: u32,
+    ) -> Result<Vec<PastHold>, StoreError> {
         let names: Vec<&str> = jobs.iter().map(|job| job.as_str()).collect();
         let query = self.read("read the durations of runs", LATEST_HOLDS).unprepared();
         let query = query.bind(names).bind(state).bind(limit);
@@ -148,7 +123,7 @@ WHERE r.id {}",
 const HELD_AMONG: Sql = Sql::Composed(|dialect| {
     format!(
         "SELECT resource FROM distributed_locks
-WHERE resource {} AND released_at IS NULL AND expires_at > (SELECT cronlatch_now_v1())",
+WHERE resource {} AND released_at IS NULL AND expires_at > (SELECT cronlatch_now())",
         dialect.in_list("$1")
     )
 });
@@ -163,7 +138,7 @@ FROM holds h WHERE token = $2"));
 const EXCLUSIVE_WAITER: Sql = Sql::Same(
     "SELECT CASE WHEN job IS NOT NULL THEN waiter END AS run, job, host, host AS hold_host, made_by AS hold_user,
        command AS hold_command, pid AS hold_pid
-FROM cronlatch_queue_v1 q WHERE lock = $1 AND slots = 1 AND is_present AND is_ready
+FROM cronlatch_queue q WHERE lock = $1 AND slots = 1 AND is_present AND is_ready
   AND NOT EXISTS (SELECT 1 FROM lock_waiters w WHERE w.waiter = $2 AND w.lock = $1 AND w.since <= q.since)
 ORDER BY since LIMIT 1",
 );

@@ -2,9 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use async_trait::async_trait;
-
-use super::{Acquire, Acquired, Released, StoreError};
+use super::{Acquire, Acquired, Released, Store, StoreError};
 use crate::fleet::HostName;
 use crate::lock::{FencingToken, HTTP_USER, Owner, PublicOwner, Resource};
 
@@ -31,27 +29,34 @@ impl CommandHolder {
 }
 
 /// Acquiring and releasing locks on behalf of ad hoc commands.
-#[async_trait]
-pub trait Holds: Send + Sync {
-    /// Like [`Locks::acquire`](super::Locks::acquire), but also records the command.
-    async fn hold(&self, acquire: &Acquire, holder: &CommandHolder) -> Result<Acquired, StoreError>;
+impl Store {
+    /// Like [`Store::acquire`], but also records the command.
+    pub async fn hold(&self, acquire: &Acquire, holder: &CommandHolder) -> Result<Acquired, StoreError> {
+        on_database!(self.hold(acquire, holder))
+    }
 
     /// Records the process ID of the command that holds the grant with this token.
-    async fn note_process(&self, token: FencingToken, pid: i32) -> Result<(), StoreError>;
+    pub async fn note_process(&self, token: FencingToken, pid: i32) -> Result<(), StoreError> {
+        on_database!(self.note_process(token, pid))
+    }
 
-    /// Like [`Locks::release`](super::Locks::release), but also records how the hold ended. Nothing is written unless
+    /// Like [`Store::release`], but also records how the hold ended. Nothing is written unless
     /// resource, owner and token all match. Without a token, the owner's newest hold is released.
     ///
     /// Repeating a successful call with its token succeeds again, even if the lock has a new owner. After a forced
     /// release, the owner's call frees the lock but returns [`Released::NotFound`].
-    async fn let_go(
+    pub async fn release_hold(
         &self,
         resource: &Resource,
         owner: &Owner,
         token: Option<FencingToken>,
-    ) -> Result<Released, StoreError>;
+    ) -> Result<Released, StoreError> {
+        on_database!(self.release_hold(resource, owner, token))
+    }
 
     /// Returns the holds that have no recorded end, by token. They can include commands that died, so use
-    /// [`Locks`](super::Locks) to find which tokens are current.
-    async fn holdings(&self) -> Result<BTreeMap<FencingToken, CommandHolder>, StoreError>;
+    /// [`Self::locks`] to find which tokens are current.
+    pub async fn holdings(&self) -> Result<BTreeMap<FencingToken, CommandHolder>, StoreError> {
+        on_database!(self.holdings())
+    }
 }

@@ -2,17 +2,16 @@
 
 use std::time::Duration;
 
-use async_trait::async_trait;
 use chrono::{DateTime, Utc};
 
-use super::StoreError;
 use super::catch_up::{CatchUpPlan, JobProgress, ProgressQuery};
+use super::{Store, StoreError};
 use crate::fleet::{HostName, InstanceId};
 use crate::job::JobName;
 use crate::store::activity::Attribution;
 use crate::trigger::Target;
 
-/// A job from a daemon's configuration, as passed to [`Jobs::register`].
+/// A job from a daemon's configuration, as passed to [`Store::register`].
 #[derive(Clone, Debug)]
 pub struct JobRegistration {
     /// The job's name.
@@ -58,7 +57,7 @@ pub struct PauseRequest {
     pub until: Option<DateTime<Utc>>,
 }
 
-/// The result of [`Jobs::pause`].
+/// The result of [`Store::pause`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Paused {
     /// The job is paused.
@@ -74,7 +73,7 @@ pub enum Paused {
     Unknown,
 }
 
-/// The result of [`Jobs::resume`].
+/// The result of [`Store::resume`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Resumed {
     /// The pause has ended.
@@ -124,14 +123,13 @@ pub struct JobRow {
     /// The pause in effect, if any.
     pub pause: Option<PausedJob>,
     /// The number of active runs.
-    pub under_way: u64,
+    pub active_runs: u64,
     /// The live daemons that have the job, ordered by host.
     pub hosts: Vec<JobHost>,
 }
 
 /// Job registration, pauses and catch-up.
-#[async_trait]
-pub trait Jobs: Send + Sync {
+impl Store {
     /// Replaces the set of jobs registered by a daemon, and sets their watermarks, one per target. Idempotent.
     ///
     /// - A new job does not catch up on earlier times. Its watermark is the database's time minus `known_for`, the time
@@ -141,62 +139,75 @@ pub trait Jobs: Send + Sync {
     /// - For any other edited job, the watermark advances to `start_delay` plus 10 seconds ago, which leaves time for
     ///   claims in flight. It passes neither `known_for` ago nor unrecorded times from before a change of `run_on`,
     ///   unless a trigger was claimed early under the other `run_on`.
-    async fn register(
+    pub async fn register(
         &self,
         instance: InstanceId,
         jobs: &[JobRegistration],
         known_for: Duration,
-    ) -> Result<(), StoreError>;
+    ) -> Result<(), StoreError> {
+        on_database!(self.register(instance, jobs, known_for))
+    }
 
     /// Returns up to 100 jobs that differ between live daemons or are missing on some, ordered by name. Jobs are
     /// compared only if the daemons' schedule digests differ.
-    async fn disagreements(&self) -> Result<Vec<Disagreement>, StoreError>;
+    pub async fn disagreements(&self) -> Result<Vec<Disagreement>, StoreError> {
+        on_database!(self.disagreements())
+    }
 
     /// Pauses a job or changes the end of its pause. Waiting runs are recorded as missed; active runs and
     /// retries continue.
     /// Idempotent.
-    async fn pause(&self, job: &JobName, request: &PauseRequest) -> Result<Paused, StoreError>;
+    pub async fn pause(&self, job: &JobName, request: &PauseRequest) -> Result<Paused, StoreError> {
+        on_database!(self.pause(job, request))
+    }
 
     /// Ends a pause. Triggers from the pause never run: runs queued during it are recorded as missed, and catch-up
     /// records the rest as paused. Idempotent.
-    async fn resume(&self, job: &JobName) -> Result<Resumed, StoreError>;
-
-    /// Like [`Self::resume`], with the author for the activity log.
-    #[doc(hidden)]
-    async fn resume_by(&self, job: &JobName, _: &Attribution) -> Result<Resumed, StoreError> {
-        self.resume(job).await
+    pub async fn resume(&self, job: &JobName, by: &Attribution) -> Result<Resumed, StoreError> {
+        on_database!(self.resume(job, by))
     }
 
     /// Returns a job's current state, or `None` if no host has ever registered it.
-    async fn job(&self, job: &JobName) -> Result<Option<JobRow>, StoreError>;
+    pub async fn job(&self, job: &JobName) -> Result<Option<JobRow>, StoreError> {
+        on_database!(self.job(job))
+    }
 
     /// Returns the sorted names of the jobs that hosts have registered, including hosts that are down.
-    async fn job_names(&self) -> Result<Vec<JobName>, StoreError>;
+    pub async fn job_names(&self) -> Result<Vec<JobName>, StoreError> {
+        on_database!(self.job_names())
+    }
 
     /// Returns whether every live daemon that has the job has registered this digest for it. The default, for stores
     /// that cannot tell, is `false`.
-    #[doc(hidden)]
-    async fn all_hosts_have(&self, _job: &JobName, _digest: &str) -> Result<bool, StoreError> {
-        Ok(false)
+    pub(crate) async fn all_hosts_have(&self, job: &JobName, digest: &str) -> Result<bool, StoreError> {
+        on_database!(self.all_hosts_have(job, digest))
     }
 
     /// Returns those of [`Self::job_names`] that no known daemon, live or dead, has any more: the job was removed while
     /// its daemon was down, or its host was stopped. Empty if no known daemon has registered any job, unless
     /// one of them is configured without jobs.
-    async fn former_jobs(&self) -> Result<Vec<JobName>, StoreError>;
+    pub async fn former_jobs(&self) -> Result<Vec<JobName>, StoreError> {
+        on_database!(self.former_jobs())
+    }
 
     /// Returns the pauses in effect, ordered by job.
-    async fn paused_jobs(&self) -> Result<Vec<PausedJob>, StoreError>;
+    pub async fn paused_jobs(&self) -> Result<Vec<PausedJob>, StoreError> {
+        on_database!(self.paused_jobs())
+    }
 
     /// Returns the catch-up state of each queried job and target that is registered, ordered by job and target.
-    async fn progress(&self, queries: &[ProgressQuery]) -> Result<Vec<JobProgress>, StoreError>;
+    pub async fn progress(&self, queries: &[ProgressQuery]) -> Result<Vec<JobProgress>, StoreError> {
+        on_database!(self.progress(queries))
+    }
 
     /// Applies a catch-up plan atomically, as a compare-and-set on the watermark.
     ///
     /// Returns `false` and writes nothing if the plan is stale and must be recomputed: the watermark has moved, a
     /// trigger was claimed, or the plan has late runs and the job is now paused or has a newer run that rules them out.
     /// A repeated call also returns `false`.
-    async fn catch_up(&self, plan: &CatchUpPlan) -> Result<bool, StoreError>;
+    pub async fn catch_up(&self, plan: &CatchUpPlan) -> Result<bool, StoreError> {
+        on_database!(self.catch_up(plan))
+    }
 }
 
 /// Groups rows of job, digest and host, which must be sorted in that order. No digest means the host lacks the job.

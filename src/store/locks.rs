@@ -1,14 +1,12 @@
 //! Acquiring, renewing and releasing locks, which are rows of `distributed_locks`.
 
-use std::sync::Arc;
 use std::time::Duration;
 
-use async_trait::async_trait;
 use chrono::{DateTime, Utc};
 use futures_util::future::BoxFuture;
 use tokio::sync::MutexGuard;
 
-use super::StoreError;
+use super::{Database, Store, StoreError};
 use crate::clock::{BootInstant, Expected};
 use crate::lock::{FencingToken, Owner, PublicOwner, Resource, Ttl};
 use crate::trigger::RunId;
@@ -28,7 +26,7 @@ pub struct Acquire {
     pub expected_now: Option<Expected>,
 }
 
-/// The result of [`Locks::acquire`].
+/// The result of [`Store::acquire`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Acquired {
     /// The caller holds the lock.
@@ -60,7 +58,7 @@ pub struct Grant {
     pub taken_from: Option<PreviousOwner>,
 }
 
-/// A guard that keeps this process from writing to the database. See [`Locks::between_writes`].
+/// A guard that keeps this process from writing to the database. See [`Store::between_writes`].
 #[derive(Debug)]
 pub struct WriteBarrier<'a> {
     _guard: Option<MutexGuard<'a, ()>>,
@@ -151,7 +149,7 @@ pub enum Loss {
     Gone,
 }
 
-/// The result of [`Locks::release`].
+/// The result of [`Store::release`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Released {
     /// The lock is now free.
@@ -181,49 +179,60 @@ impl LockRow {
 }
 
 /// Distributed locks. The database's clock decides expiry, within the statement that reads or changes the lock.
-#[async_trait]
-pub trait Locks: Send + Sync {
+impl Store {
     /// Tries to acquire a lock without waiting for its holder.
     ///
     /// A request that arrives after this call has timed out is not granted. Ensuring this takes a second round trip if
     /// [`Acquire::expected_now`] is `None`. If the call is cancelled or [may have
     /// committed](StoreError::may_have_committed), repeat it with the same owner.
-    async fn acquire(&self, acquire: &Acquire) -> Result<Acquired, StoreError>;
+    pub async fn acquire(&self, acquire: &Acquire) -> Result<Acquired, StoreError> {
+        on_database!(self.acquire(acquire))
+    }
 
     /// Renews a batch of locks in one statement and returns the results in the same order. Idempotent.
     ///
     /// The call has a dedicated connection, so other work cannot delay it, and times out after `within`. A locked
     /// row affects only its own renewal. A request that arrives after the timeout renews nothing, so it cannot extend
     /// the locks of a dead process. After an error, the outcome of every renewal in the batch is unknown.
-    async fn renew(&self, batch: &[Renewal], within: Duration) -> Result<Vec<Renewed>, StoreError>;
+    pub async fn renew(&self, batch: &[Renewal], within: Duration) -> Result<Vec<Renewed>, StoreError> {
+        on_database!(self.renew(batch, within))
+    }
 
-    /// Like [`Locks::renew`], but other renewals can be sent while this one waits. `None` if the store cannot do that.
-    #[doc(hidden)]
-    fn renew_concurrently(
-        self: Arc<Self>,
-        _batch: Vec<Renewal>,
-        _within: Duration,
+    /// Like [`Self::renew`], but other renewals can be sent while this one waits. `None` on SQLite, which has one writer.
+    pub(crate) fn renew_concurrently(
+        &self,
+        batch: Vec<Renewal>,
+        within: Duration,
     ) -> Option<BoxFuture<'static, Result<Vec<Renewed>, StoreError>>> {
-        None
+        let Database::Postgres(db) = self.0.clone() else { return None };
+        Some(Box::pin(async move { db.renew_concurrently(&batch, within).await }))
     }
 
     /// Releases a lock if `owner` holds it and, if `token` is given, under that grant. Idempotent.
-    async fn release(
+    pub async fn release(
         &self,
         resource: &Resource,
         owner: &Owner,
         token: Option<FencingToken>,
-    ) -> Result<Released, StoreError>;
+    ) -> Result<Released, StoreError> {
+        on_database!(self.release(resource, owner, token))
+    }
 
     /// Returns a lock's row, or `None` if the lock is free or expired.
-    async fn lock(&self, resource: &Resource) -> Result<Option<LockRow>, StoreError>;
+    pub async fn lock(&self, resource: &Resource) -> Result<Option<LockRow>, StoreError> {
+        on_database!(self.lock(resource))
+    }
 
     /// Returns all locks that are held or expired without a release, ordered by name.
-    async fn locks(&self) -> Result<Vec<LockRow>, StoreError>;
+    pub async fn locks(&self) -> Result<Vec<LockRow>, StoreError> {
+        on_database!(self.locks())
+    }
 
     /// Waits until this process has no write in progress, and blocks its writes until the guard is dropped.
     ///
     /// Call this before suspending the process. On SQLite, a process suspended during a write would block all others.
     /// On PostgreSQL it returns immediately, because the server completes a statement without its client.
-    async fn between_writes(&self) -> WriteBarrier<'_>;
+    pub async fn between_writes(&self) -> WriteBarrier<'_> {
+        on_database!(self.between_writes())
+    }
 }

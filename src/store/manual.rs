@@ -2,14 +2,13 @@
 
 use std::time::Duration;
 
-use async_trait::async_trait;
 use chrono::{DateTime, Utc};
 use uuid::Uuid;
 
 use super::rows::{self, Row, column};
-use super::{Cancel, StoreError};
+use super::{Cancel, Database, Store, StoreError};
 use crate::fleet::{HostName, InstanceId};
-use crate::job::{Job, JobName, RunOn, TypedJob};
+use crate::job::{Job, JobName, RunOn};
 use crate::lock::Resource;
 use crate::trigger::{ManualDetails, MissedReason, Origin, RerunOf, RunId, Target, Trigger};
 
@@ -31,7 +30,7 @@ pub struct ManualRequest {
     /// When to run the job. `None` means now.
     pub at: Option<DateTime<Utc>>,
     /// The parameters and the run to repeat.
-    pub particulars: ManualDetails,
+    pub manual: ManualDetails,
 }
 
 /// A stored request for a manual trigger that has not been closed.
@@ -52,7 +51,7 @@ pub struct OpenStart {
     /// The reason that the user gave.
     pub reason: Option<String>,
     /// The parameters and the run to repeat.
-    pub particulars: ManualDetails,
+    pub manual: ManualDetails,
 }
 
 /// A manual trigger to record as missed.
@@ -95,7 +94,7 @@ pub struct StartedBy {
     /// The reason that the user gave.
     pub reason: Option<String>,
     /// The parameters and the run to repeat.
-    pub particulars: ManualDetails,
+    pub manual: ManualDetails,
 }
 
 impl StartedBy {
@@ -112,31 +111,41 @@ impl StartedBy {
 ///
 /// Each request is one trigger whose [`Origin`] is the request's ID, and the first host to claim it runs it. If that
 /// host dies before closing the request, the next host's claim finds the existing run, so the job does not run twice.
-#[async_trait]
-pub trait Starts: Send + Sync {
+impl Store {
     /// Stores a request and returns its trigger's scheduled time: the database's current time, or the requested time if
     /// that is later. Idempotent.
-    async fn request_start(&self, request: &ManualRequest) -> Result<DateTime<Utc>, StoreError>;
+    pub async fn request_start(&self, request: &ManualRequest) -> Result<DateTime<Utc>, StoreError> {
+        on_database!(self.request_start(request))
+    }
 
     /// Returns up to 1,000 open requests, including those not yet due, ordered by scheduled time.
-    async fn open_starts(&self) -> Result<Vec<OpenStart>, StoreError>;
+    pub async fn open_starts(&self) -> Result<Vec<OpenStart>, StoreError> {
+        on_database!(self.open_starts())
+    }
 
     /// Closes a request and records its trigger as missed. Returns `false` if it was already closed or has a run.
-    async fn miss_start(&self, missed: &MissedStart, by: InstanceId) -> Result<bool, StoreError>;
+    pub async fn miss_start(&self, missed: &MissedStart, by: InstanceId) -> Result<bool, StoreError> {
+        on_database!(self.miss_start(missed, by))
+    }
 
     /// Closes a request and records its trigger as cancelled. Returns `false` if it was already closed or has a run.
-    async fn cancel_start(&self, cancelled: &CancelledStart) -> Result<bool, StoreError>;
+    pub async fn cancel_start(&self, cancelled: &CancelledStart) -> Result<bool, StoreError> {
+        on_database!(self.cancel_start(cancelled))
+    }
 
     /// Returns the latest attempt at a request's trigger, or `None` if no host has claimed it.
-    async fn run_of_start(&self, job: &JobName, at: DateTime<Utc>, request: Uuid) -> Result<Option<RunId>, StoreError>;
+    pub async fn run_of_start(
+        &self,
+        job: &JobName,
+        at: DateTime<Utc>,
+        request: Uuid,
+    ) -> Result<Option<RunId>, StoreError> {
+        on_database!(self.run_of_start(job, at, request))
+    }
 
     /// Returns who requested a trigger, or `None` if it was not manual or the request has been pruned.
-    async fn started_by(&self, origin: &Origin) -> Result<Option<StartedBy>, StoreError>;
-
-    /// Requests by ID. Without them, there are no idempotency keys.
-    #[doc(hidden)]
-    fn submissions(&self) -> Option<&dyn Submissions> {
-        None
+    pub async fn started_by(&self, origin: &Origin) -> Result<Option<StartedBy>, StoreError> {
+        on_database!(self.started_by(origin))
     }
 }
 
@@ -145,31 +154,36 @@ pub trait Starts: Send + Sync {
 pub struct StoredStart {
     pub(crate) start: OpenStart,
     pub(crate) is_closed: bool,
-    /// The text that was passed to [`Submissions::request_starts_once`].
+    /// The text that was passed to [`Store::request_starts_once`].
     pub(crate) receipt: Option<String>,
 }
 
-/// The trait is `pub` only because [`Starts::submissions`] mentions it. It is not exported.
-#[async_trait]
-pub trait Submissions: Send + Sync {
+impl Store {
     /// Stores `first` with `receipt`, and a copy of it for each ID and host in `others`, in one transaction. Returns
     /// their scheduled time. If a request with the ID of `first` exists, stores nothing and returns `None`.
     ///
-    /// A request with a receipt is not pruned within 24 hours, even by older daemons.
-    async fn request_starts_once(
+    /// A request with a receipt is not pruned within 24 hours.
+    pub async fn request_starts_once(
         &self,
         first: &ManualRequest,
         others: &[(Uuid, Option<HostName>)],
         receipt: &str,
-    ) -> Result<Option<DateTime<Utc>>, StoreError>;
+    ) -> Result<Option<DateTime<Utc>>, StoreError> {
+        on_database!(self.request_starts_once(first, others, receipt))
+    }
 
     /// Returns a request, or `None` if it does not exist or has been pruned.
-    async fn stored_start(&self, request: Uuid) -> Result<Option<StoredStart>, StoreError>;
+    pub async fn stored_start(&self, request: Uuid) -> Result<Option<StoredStart>, StoreError> {
+        on_database!(self.stored_start(request))
+    }
 
-    /// Waits until there may be a new request, on a store that has no [`Listener`](super::Listener). Older versions do not
-    /// announce theirs, so the caller must also poll. Cancel safe.
-    async fn requested(&self) {
-        std::future::pending().await
+    /// Waits until there may be a new request. Never completes on PostgreSQL, which has a [`Listener`](super::Listener)
+    /// for this. A wake-up can be lost, so the caller must also poll. Cancel safe.
+    pub async fn requested(&self) {
+        match &self.0 {
+            Database::Postgres(_) => std::future::pending().await,
+            Database::Sqlite(db) => db.requested().await,
+        }
     }
 }
 
@@ -188,16 +202,7 @@ impl OpenStart {
     }
 
     /// Returns the lock that the run needs. Without a definition, assumes the job's default lock.
-    /// For a job that cannot be decoded, it behaves like [`Job::resource_on`].
-    pub fn resource(&self, name: &JobName, job: Option<&Job>) -> Resource {
-        let Some(job) = job else { return self.resource_typed(name, None) };
-        match TypedJob::decode_or_log(job) {
-            Some(job) => self.resource_typed(name, Some(&job)),
-            None => job.resource.clone(),
-        }
-    }
-
-    pub(crate) fn resource_typed(&self, name: &JobName, job: Option<&TypedJob>) -> Resource {
+    pub(crate) fn resource(&self, name: &JobName, job: Option<&Job>) -> Resource {
         match (&self.host, job) {
             (Some(host), Some(job)) => job.resource_on(host),
             (None, Some(job)) => job.resource.clone(),
@@ -218,7 +223,7 @@ pub(super) fn parameters_json(details: &ManualDetails) -> String {
 }
 
 /// Decodes the details from a request's columns. `rerun_at` is the scheduled time of the run `rerun_of`.
-pub(super) fn particulars(
+pub(super) fn manual(
     parameters: Option<&str>,
     rerun_of: Option<RunId>,
     rerun_at: Option<DateTime<Utc>>,

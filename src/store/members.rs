@@ -3,20 +3,17 @@
 //! A host is *absent* if it has no row in `hosts`, `host_jobs.stopped_at` is set and it was not forgotten. Earlier
 //! releases neither read nor set that column. They therefore do not take an absent host for a dead one, and the hosts
 //! that stopped under them are not absent.
-//!
-//! The types are `pub` only because a hidden store trait names them.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use async_trait::async_trait;
 use chrono::{DateTime, Utc};
 
 use super::backend::{Backend, Dialect, Sql};
 use super::fleet::labels;
 use super::pruning::OPERATION;
 use super::rows::{Row, column, millis};
-use super::{Retention, StoreError};
+use super::{Retention, Store, StoreError};
 use crate::clock::{Period, Periods};
 use crate::fleet::{HostName, InstanceId, Label};
 use crate::job::outline::{AMENDED, HostJobs, JobOutlines, amended_digest};
@@ -75,80 +72,40 @@ pub struct DaemonTrouble {
 }
 
 /// Every method is safe to repeat.
-#[async_trait]
-pub trait Members: Send + Sync {
+impl Store {
     /// Resets what is recorded about a daemon's host. Call it after the first heartbeat, so that the host is a member
     /// throughout.
-    async fn join(&self, instance: InstanceId) -> Result<(), StoreError>;
-
-    /// Retires the watermarks of a host that is forgotten and has been away for longer than `away`, so that its own copies
-    /// of jobs count as new when it registers them.
-    async fn retire_if_forgotten(&self, host: &HostName, away: Duration) -> Result<(), StoreError>;
-
-    /// Returns the absent hosts, ordered by name.
-    async fn absent_hosts(&self) -> Result<Vec<AbsentHost>, StoreError>;
-
-    /// Replaces the recorded jobs of a stopped or dead host. Returns `false` if it has returned or its record has changed.
-    async fn edit_absent_host(&self, record: &HostJobs, jobs: &JobOutlines) -> Result<bool, StoreError>;
-
-    /// Lets the host's current drain excuse it for `time` from now.
-    async fn expect_drain(&self, host: &HostName, time: Duration) -> Result<(), StoreError>;
-
-    /// Records that the host's daemon is stopping and waits for its runs, as a drain that ends `time` from now. A drain
-    /// with an end refuses no claims, so it only excuses. Zero ends it.
-    async fn expect_shutdown(&self, host: &HostName, time: Duration) -> Result<(), StoreError>;
-
-    async fn set_settings(&self, host: &HostName, is_ephemeral: bool, max_running_jobs: u32) -> Result<(), StoreError>;
-
-    /// Returns the `max_running_jobs` of the hosts that have recorded it.
-    async fn run_limits(&self) -> Result<Vec<(HostName, i64)>, StoreError>;
-
-    async fn ephemeral_hosts(&self) -> Result<Vec<EphemeralHost>, StoreError>;
-
-    /// Whether no host could start a run at this time, because of lost commits or the wait after their repair.
-    async fn were_starts_held(&self, at: DateTime<Utc>) -> Result<bool, StoreError>;
-
-    /// Returns the excuses that are planned or in effect, or that ended in the last day.
-    async fn host_excuses(&self) -> Result<Vec<HostExcuse>, StoreError>;
-
-    /// Records why the host's daemon refuses its token file, or that it no longer does.
-    async fn set_token_error(&self, host: &HostName, error: Option<&str>) -> Result<(), StoreError>;
-
-    async fn token_errors(&self) -> Result<Vec<(HostName, String)>, StoreError>;
-
-    /// This changes the daemon's row in `hosts`, which has room for it even if the disk is full.
-    async fn set_trouble(&self, instance: InstanceId, trouble: &DaemonTrouble) -> Result<(), StoreError>;
-
-    /// Returns the daemons that have recorded any, whether they are alive or not.
-    async fn troubles(&self) -> Result<Vec<(InstanceId, DaemonTrouble)>, StoreError>;
-}
-
-#[async_trait]
-impl<B: Backend> Members for B {
-    async fn join(&self, instance: InstanceId) -> Result<(), StoreError> {
+    pub async fn join(&self, instance: InstanceId) -> Result<(), StoreError> {
         self.write("record this host's start", JOIN).bind(instance).execute().await
     }
 
-    async fn retire_if_forgotten(&self, host: &HostName, away: Duration) -> Result<(), StoreError> {
+    /// Retires the watermarks of a host that is forgotten and has been away for longer than `away`, so that its own copies
+    /// of jobs count as new when it registers them.
+    pub(crate) async fn retire_if_forgotten(&self, host: &HostName, away: Duration) -> Result<(), StoreError> {
         self.write("record this host's start", RETIRE_IF_FORGOTTEN).bind(host).bind(-millis(away)).execute().await
     }
 
-    async fn absent_hosts(&self) -> Result<Vec<AbsentHost>, StoreError> {
+    /// Returns the absent hosts, ordered by name.
+    pub async fn absent_hosts(&self) -> Result<Vec<AbsentHost>, StoreError> {
         self.read("list the stopped hosts", ABSENT_HOSTS).map(absent_host).await
     }
 
-    async fn edit_absent_host(&self, record: &HostJobs, jobs: &JobOutlines) -> Result<bool, StoreError> {
+    /// Replaces the recorded jobs of a stopped or dead host. Returns `false` if it has returned or its record has changed.
+    pub(crate) async fn edit_absent_host(&self, record: &HostJobs, jobs: &JobOutlines) -> Result<bool, StoreError> {
         let digest = amended_digest(jobs);
         let jobs = serde_json::to_string(jobs).expect("outlines serialize to JSON");
         let query = self.write("edit the jobs of a stopped host", EDIT_ABSENT_HOST).bind(&record.host);
         query.bind(&record.schedule_digest).bind(digest).bind(jobs).has_row().await
     }
 
-    async fn expect_drain(&self, host: &HostName, time: Duration) -> Result<(), StoreError> {
+    /// Lets the host's current drain excuse it for `time` from now.
+    pub async fn expect_drain(&self, host: &HostName, time: Duration) -> Result<(), StoreError> {
         self.write("record the length of a drain", EXPECT_DRAIN).bind(host).bind(time).execute().await
     }
 
-    async fn expect_shutdown(&self, host: &HostName, time: Duration) -> Result<(), StoreError> {
+    /// Records that the host's daemon is stopping and waits for its runs, as a drain that ends `time` from now. A drain
+    /// with an end refuses no claims, so it only excuses. Zero ends it.
+    pub(crate) async fn expect_shutdown(&self, host: &HostName, time: Duration) -> Result<(), StoreError> {
         let write = |sql| self.write("record this host's shutdown", sql).bind(host).bind(SHUTDOWN).bind(time);
         if write(EXTEND_SHUTDOWN).has_row().await? || time.is_zero() {
             return Ok(());
@@ -157,7 +114,12 @@ impl<B: Backend> Members for B {
         self.write(OPERATION, PRUNE_DRAINS).execute().await
     }
 
-    async fn set_settings(&self, host: &HostName, is_ephemeral: bool, max_running_jobs: u32) -> Result<(), StoreError> {
+    pub(crate) async fn set_host_settings(
+        &self,
+        host: &HostName,
+        is_ephemeral: bool,
+        max_running_jobs: u32,
+    ) -> Result<(), StoreError> {
         self.write("record this host's jobs", SET_SETTINGS)
             .bind(host)
             .bind(is_ephemeral)
@@ -166,38 +128,44 @@ impl<B: Backend> Members for B {
             .await
     }
 
-    async fn run_limits(&self) -> Result<Vec<(HostName, i64)>, StoreError> {
+    /// Returns the `max_running_jobs` of the hosts that have recorded it.
+    pub(crate) async fn run_limits(&self) -> Result<Vec<(HostName, i64)>, StoreError> {
         let query = self.read("read the run limits of the hosts", RUN_LIMITS);
         query.map(|row| Ok((column(row, "host")?, column(row, "max_running_jobs")?))).await
     }
 
-    async fn ephemeral_hosts(&self) -> Result<Vec<EphemeralHost>, StoreError> {
+    pub(crate) async fn ephemeral_hosts(&self) -> Result<Vec<EphemeralHost>, StoreError> {
         self.read("list the ephemeral hosts", EPHEMERAL_HOSTS).map(ephemeral_host).await
     }
 
-    async fn were_starts_held(&self, at: DateTime<Utc>) -> Result<bool, StoreError> {
+    /// Whether no host could start a run at this time, because of lost commits or the wait after their repair.
+    pub(crate) async fn were_starts_held(&self, at: DateTime<Utc>) -> Result<bool, StoreError> {
         self.read("read the restores", WERE_STARTS_HELD).bind(at).has_row().await
     }
 
-    async fn host_excuses(&self) -> Result<Vec<HostExcuse>, StoreError> {
+    /// Returns the excuses that are planned or in effect, or that ended in the last day.
+    pub(crate) async fn host_excuses(&self) -> Result<Vec<HostExcuse>, StoreError> {
         self.read("list drains and maintenance windows", EXCUSES).map(excuse).await
     }
 
-    async fn set_token_error(&self, host: &HostName, error: Option<&str>) -> Result<(), StoreError> {
+    /// Records why the host's daemon refuses its token file, or that it no longer does.
+    pub(crate) async fn set_token_error(&self, host: &HostName, error: Option<&str>) -> Result<(), StoreError> {
         self.write("record the state of the token file", SET_TOKEN_ERROR).bind(host).bind(error).execute().await
     }
 
-    async fn token_errors(&self) -> Result<Vec<(HostName, String)>, StoreError> {
+    pub(crate) async fn token_errors(&self) -> Result<Vec<(HostName, String)>, StoreError> {
         let query = self.read("list the refused token files", TOKEN_ERRORS);
         query.map(|row| Ok((column(row, "host")?, column(row, "token_error")?))).await
     }
 
-    async fn set_trouble(&self, instance: InstanceId, trouble: &DaemonTrouble) -> Result<(), StoreError> {
+    /// This changes the daemon's row in `hosts`, which has room for it even if the disk is full.
+    pub(crate) async fn set_trouble(&self, instance: InstanceId, trouble: &DaemonTrouble) -> Result<(), StoreError> {
         let query = self.write("record the daemon's problems", SET_TROUBLE).bind(instance);
         query.bind(trouble.claim_error.as_deref()).bind(trouble.has_invalid_config).execute().await
     }
 
-    async fn troubles(&self) -> Result<Vec<(InstanceId, DaemonTrouble)>, StoreError> {
+    /// Returns the daemons that have recorded any, whether they are alive or not.
+    pub(crate) async fn troubles(&self) -> Result<Vec<(InstanceId, DaemonTrouble)>, StoreError> {
         let query = self.read("list the daemons' problems", TROUBLES);
         query
             .map(|row| {
@@ -211,12 +179,12 @@ impl<B: Backend> Members for B {
 
 /// Must precede the pruning of hosts and watermarks. It marks the records of absent hosts as recent, which every release
 /// then keeps.
-pub(super) async fn keep_absent_hosts(backend: &impl Backend, retention: &Retention) -> Result<(), StoreError> {
+pub(super) async fn keep_absent_hosts(store: &Store, retention: &Retention) -> Result<(), StoreError> {
     for sql in [MARK_DEAD, UNMARK_LIVE, REFRESH_HOST_JOBS] {
-        backend.write(OPERATION, sql).execute().await?;
+        store.write(OPERATION, sql).execute().await?;
     }
     let keep = retention.keep.max(retention.horizon).max(MIN_KEEP);
-    backend.write(OPERATION, REFRESH_WATERMARKS).bind(-millis(keep)).execute().await
+    store.write(OPERATION, REFRESH_WATERMARKS).bind(-millis(keep)).execute().await
 }
 
 fn absent_host(row: &impl Row) -> Result<AbsentHost, StoreError> {
@@ -260,7 +228,7 @@ const RETIRE_IF_FORGOTTEN: Sql = Sql::Composed(|dialect| {
 WHERE target = $1 AND target <> '' AND $1 NOT IN (SELECT name FROM hosts)
   AND NOT EXISTS (SELECT 1 FROM host_jobs WHERE host = $1 AND (NOT forgotten OR seen_at > {}))",
         retired_digest!(),
-        dialect.plus_millis("cronlatch_now_v1()", "$2")
+        dialect.plus_millis("cronlatch_now()", "$2")
     )
 });
 
@@ -277,7 +245,7 @@ WHERE host = $1 AND schedule_digest = $2 AND NOT forgotten
   AND (seen_at <= stopped_at OR seen_at <= (SELECT max(h.seen_at) FROM hosts h WHERE h.name = $1) OR seen_at < {})
 RETURNING host",
         host_is_live!(dialect, "h"),
-        dialect.plus("cronlatch_now_v1()", "-1 minute")
+        dialect.plus("cronlatch_now()", "-1 minute")
     )
 });
 
@@ -288,7 +256,7 @@ pub(super) fn drain_excuses_until(dialect: Dialect) -> String {
 }
 
 const EXPECT_DRAIN: Sql = Sql::Composed(|dialect| {
-    let until = dialect.plus_millis("cronlatch_now_v1()", "$2");
+    let until = dialect.plus_millis("cronlatch_now()", "$2");
     format!("UPDATE host_drains SET expected_until = {until} WHERE host = $1 AND drained_to IS NULL")
 });
 
@@ -302,15 +270,15 @@ SELECT $1, $2, c.now, {until}, {until} FROM {}",
 });
 
 const EXTEND_SHUTDOWN: Sql = Sql::Composed(|dialect| {
-    let until = dialect.plus_millis("cronlatch_now_v1()", "$3");
+    let until = dialect.plus_millis("cronlatch_now()", "$3");
     format!(
         "UPDATE host_drains SET drained_to = {until}, expected_until = {until}
-WHERE host = $1 AND made_by = $2 AND drained_to > (SELECT cronlatch_now_v1()) RETURNING host"
+WHERE host = $1 AND made_by = $2 AND drained_to > (SELECT cronlatch_now()) RETURNING host"
     )
 });
 
 const PRUNE_DRAINS: Sql = Sql::Composed(|dialect| {
-    format!("DELETE FROM host_drains WHERE drained_to < {}", dialect.plus("(SELECT cronlatch_now_v1())", "-90 days"))
+    format!("DELETE FROM host_drains WHERE drained_to < {}", dialect.plus("(SELECT cronlatch_now())", "-90 days"))
 });
 
 const SET_SETTINGS: Sql = Sql::Same(
@@ -333,7 +301,7 @@ const WERE_STARTS_HELD: Sql = Sql::Same(
 );
 
 const EXCUSES: Sql = Sql::Composed(|dialect| {
-    let (ends_at, day_ago) = (drain_excuses_until(dialect), dialect.plus("(SELECT cronlatch_now_v1())", "-1 day"));
+    let (ends_at, day_ago) = (drain_excuses_until(dialect), dialect.plus("(SELECT cronlatch_now())", "-1 day"));
     format!(
         "SELECT host, drained_from AS starts_at, {ends_at} AS ends_at
 FROM host_drains WHERE drained_to IS NULL OR drained_to > {day_ago}
@@ -362,11 +330,11 @@ const MARK_DEAD: Sql = Sql::Composed(|dialect| {
         "UPDATE host_jobs SET stopped_at = h.seen_at, has_died = true, labels = h.labels FROM hosts h
 WHERE h.name = host_jobs.host AND h.seen_at < {} AND (stopped_at IS NULL OR stopped_at < h.seen_at)
   AND (h.name, h.seen_at) IN (SELECT name, max(seen_at) FROM hosts GROUP BY name)",
-        dialect.plus("cronlatch_now_v1()", "-12 hours")
+        dialect.plus("cronlatch_now()", "-12 hours")
     )
 });
 
-/// A daemon of an earlier release does not join, nor does one that was only frozen.
+/// A daemon that was only frozen does not join again.
 const UNMARK_LIVE: Sql = Sql::Same(
     "UPDATE host_jobs SET stopped_at = NULL, has_died = false
 WHERE stopped_at < (SELECT max(h.seen_at) FROM hosts h WHERE h.name = host_jobs.host)",
@@ -374,8 +342,8 @@ WHERE stopped_at < (SELECT max(h.seen_at) FROM hosts h WHERE h.name = host_jobs.
 
 const REFRESH_HOST_JOBS: Sql = Sql::Composed(|dialect| {
     format!(
-        "UPDATE host_jobs SET seen_at = cronlatch_now_v1() WHERE stopped_at IS NOT NULL AND NOT forgotten AND seen_at < {}",
-        dialect.plus("cronlatch_now_v1()", "-1 day")
+        "UPDATE host_jobs SET seen_at = cronlatch_now() WHERE stopped_at IS NOT NULL AND NOT forgotten AND seen_at < {}",
+        dialect.plus("cronlatch_now()", "-1 day")
     )
 });
 
@@ -383,7 +351,7 @@ const REFRESH_HOST_JOBS: Sql = Sql::Composed(|dialect| {
 /// milliseconds from now.
 const REFRESH_WATERMARKS: Sql = Sql::Composed(|dialect| {
     format!(
-        "UPDATE job_progress SET seen_at = cronlatch_now_v1(), caught_up_through = {}(caught_up_through, {})
+        "UPDATE job_progress SET seen_at = cronlatch_now(), caught_up_through = {}(caught_up_through, {})
 WHERE (job, target) IN (
     SELECT job, target FROM job_progress p
     WHERE p.target <> '' AND p.seen_at < {} AND {}
@@ -391,8 +359,8 @@ WHERE (job, target) IN (
           SELECT host FROM host_jobs WHERE (stopped_at IS NOT NULL OR schedule_digest LIKE '{AMENDED}%') AND NOT forgotten)
     {})",
         dialect.greatest(),
-        dialect.plus_millis("cronlatch_now_v1()", "$1"),
-        dialect.plus("(SELECT cronlatch_now_v1())", "-1 day"),
+        dialect.plus_millis("cronlatch_now()", "$1"),
+        dialect.plus("(SELECT cronlatch_now())", "-1 day"),
         watermark_is_active!("p"),
         dialect.pick("FOR UPDATE OF p SKIP LOCKED", "")
     )

@@ -2,15 +2,11 @@
 
 use std::time::Duration;
 
-use async_trait::async_trait;
 use chrono::{DateTime, Utc};
 use uuid::Uuid;
 
-use super::alerts::AlertRecords;
 use super::backend::{Backend, Dialect, Query, Sql};
-use super::outbox::Outbox;
-use super::watches::Watches;
-use super::{RunRow, StoreError};
+use super::{RunRow, Store, StoreError};
 use crate::job::JobName;
 use crate::trigger::{RunState, Target, Trigger};
 
@@ -91,65 +87,13 @@ pub struct NotificationLease {
 }
 
 /// Coordination of failure and recovery notifications between hosts.
-#[async_trait]
-pub trait Notices: Send + Sync {
-    /// Returns the outcome of a trigger or range. Returns `None` if it has none: another attempt is pending, it was
-    /// cancelled or skipped, or it was missed for a reason that is not a
-    /// [failure](crate::trigger::MissedReason::is_failure). A run that a shutdown cancelled counts as a failure.
-    ///
-    /// The last attempt determines a trigger's outcome, ignoring attempts that were cancelled, skipped or missed
-    /// without a failure. Outcomes are ordered by scheduled time, and a manual rerun counts for the time that it
-    /// repeats. Only the job's newest 10,000 runs, in any state, are examined. A notification time in the database's
-    /// future came from a wrong clock and is ignored.
-    async fn standing(&self, subject: &OutcomeSubject) -> Result<Option<TriggerOutcome>, StoreError>;
-
+impl Store {
     /// Acquires the notification lease for `ttl`, which must not exceed five minutes. Idempotent for the same lease
     /// ID.
     ///
     /// Returns `false` if another host holds the lease or the stored state no longer matches `expected`. The caller
-    /// should then read [`Self::standing`] again. A lease that is not released expires.
-    async fn start_telling(
-        &self,
-        lease: &NotificationLease,
-        expected: NotifiedState,
-        ttl: Duration,
-    ) -> Result<bool, StoreError>;
-
-    /// Releases the notification lease and stores the new state. Pass `None` if the notification was not sent. Returns
-    /// `false` if the lease expired and another host has acquired it. Safe to repeat.
-    async fn stop_telling(
-        &self,
-        lease: &NotificationLease,
-        notified: Option<NotifiedState>,
-    ) -> Result<bool, StoreError>;
-
-    /// The durable queues. Without them, each notification command is tried once and webhooks are not used.
-    #[doc(hidden)]
-    fn outbox(&self) -> Option<&dyn Outbox> {
-        None
-    }
-
-    /// Without these, no job is ever late.
-    #[doc(hidden)]
-    fn watches(&self) -> Option<&dyn Watches> {
-        None
-    }
-
-    /// Without these, alerts follow [`Self::standing`] alone.
-    #[doc(hidden)]
-    fn alerts(&self) -> Option<&dyn AlertRecords> {
-        None
-    }
-}
-
-#[doc(hidden)]
-#[async_trait]
-impl<B: Backend> Notices for B {
-    async fn standing(&self, subject: &OutcomeSubject) -> Result<Option<TriggerOutcome>, StoreError> {
-        Ok(self.standing_of(subject).await?.map(|standing| standing.outcome))
-    }
-
-    async fn start_telling(
+    /// should then read [`Self::standing_of`] again. A lease that is not released expires.
+    pub async fn start_reporting(
         &self,
         lease: &NotificationLease,
         expected: NotifiedState,
@@ -158,7 +102,9 @@ impl<B: Backend> Notices for B {
         lease.bind(self.write("claim a notification", CLAIM)).bind(ttl).bind(expected.through).has_row().await
     }
 
-    async fn stop_telling(
+    /// Releases the notification lease and stores the new state. Pass `None` if the notification was not sent. Returns
+    /// `false` if the lease expired and another host has acquired it. Safe to repeat.
+    pub async fn stop_reporting(
         &self,
         lease: &NotificationLease,
         notified: Option<NotifiedState>,
@@ -166,23 +112,11 @@ impl<B: Backend> Notices for B {
         let query = lease.bind(self.write("record a notification", RELEASE));
         query.bind(notified.and_then(|it| it.through)).bind(notified.map(|it| it.recovery_due)).has_row().await
     }
-
-    fn outbox(&self) -> Option<&dyn Outbox> {
-        Some(self)
-    }
-
-    fn watches(&self) -> Option<&dyn Watches> {
-        Some(self)
-    }
-
-    fn alerts(&self) -> Option<&dyn AlertRecords> {
-        Some(self)
-    }
 }
 
 impl NotificationLease {
     /// Binds `$1` to `$3`.
-    pub(super) fn bind<'a, B: Backend>(&'a self, query: Query<'a, B>) -> Query<'a, B> {
+    pub(super) fn bind<'a>(&'a self, query: Query<'a, Store>) -> Query<'a, Store> {
         query.bind(&self.job).bind(&self.target).bind(self.teller)
     }
 }
@@ -190,20 +124,20 @@ impl NotificationLease {
 /// Whether the lease in a row of `table` is available to `$3`. One that has more than five minutes left was written
 /// while the clock was wrong, and is overridden.
 pub(super) fn is_available(dialect: Dialect, table: &str) -> String {
-    let limit = dialect.plus("cronlatch_now_v1()", "5 minutes");
+    let limit = dialect.plus("cronlatch_now()", "5 minutes");
     format!(
         "({table}.teller IS NULL OR {table}.teller = $3
-    OR {table}.telling_until <= cronlatch_now_v1() OR {table}.telling_until > {limit})"
+    OR {table}.telling_until <= cronlatch_now() OR {table}.telling_until > {limit})"
     )
 }
 
 const CLAIM: Sql = Sql::Composed(|dialect| {
-    let (until, is_available) = (dialect.plus_millis("cronlatch_now_v1()", "$4"), is_available(dialect, "notices"));
+    let (until, is_available) = (dialect.plus_millis("cronlatch_now()", "$4"), is_available(dialect, "notices"));
     format!(
         "INSERT INTO notices (job, target, teller, telling_until) VALUES ($1, $2, $3, {until})
 ON CONFLICT (job, target) DO UPDATE SET teller = excluded.teller, telling_until = excluded.telling_until
 WHERE {is_available}
-  AND CASE WHEN notices.told_through <= cronlatch_now_v1() THEN notices.told_through END IS NOT DISTINCT FROM $5
+  AND CASE WHEN notices.told_through <= cronlatch_now() THEN notices.told_through END IS NOT DISTINCT FROM $5
 RETURNING teller"
     )
 });
@@ -213,7 +147,7 @@ const RELEASE: Sql = Sql::Composed(|dialect| {
     format!(
         "UPDATE notices
 SET teller = NULL, telling_until = NULL, recovery_due = coalesce($5, recovery_due),
-    told_through = CASE WHEN $4 IS NULL THEN told_through ELSE {least}($4, cronlatch_now_v1()) END
+    told_through = CASE WHEN $4 IS NULL THEN told_through ELSE {least}($4, cronlatch_now()) END
 WHERE job = $1 AND target = $2 AND teller = $3
 RETURNING job"
     )

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use super::postgres::PostgresStore;
 use super::sqlite::SqliteStore;
-use super::{SharedStore, StoreError};
+use super::{Database, Store, StoreError};
 use crate::config::SchemaName;
 use crate::fleet::ClusterName;
 
@@ -63,7 +63,7 @@ pub struct OpenOptions {
     pub application: String,
 }
 
-/// Further settings for PostgreSQL. New fields in [`OpenOptions`] would break programs that construct it.
+/// Further settings for PostgreSQL.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct PostgresOptions {
     /// The file that the location's password was read from. It is read again for each connection.
@@ -79,37 +79,45 @@ pub(crate) struct PostgresOptions {
 /// # Errors
 /// Returns [`StoreError::Unusable`] if the location can never work, such as an invalid URL or a file on a network file
 /// system.
-pub fn open(options: &OpenOptions) -> Result<SharedStore, StoreError> {
+pub fn open(options: &OpenOptions) -> Result<Store, StoreError> {
     open_with(options, &PostgresOptions::default())
 }
 
-pub(crate) fn open_with(options: &OpenOptions, postgres: &PostgresOptions) -> Result<SharedStore, StoreError> {
+pub(crate) fn open_with(options: &OpenOptions, postgres: &PostgresOptions) -> Result<Store, StoreError> {
     Ok(match &options.location {
-        Location::Postgres { .. } => Arc::new(PostgresStore::new(options, postgres)?),
-        Location::Sqlite { path } => Arc::new(SqliteStore::new(path, options)?),
+        Location::Postgres { .. } => PostgresStore::new(options, postgres)?.into(),
+        Location::Sqlite { path } => SqliteStore::new(path, options)?.into(),
     })
 }
 
 /// Creates two stores for `first.location` with separate connections, so that load on the second cannot starve the
 /// first. On SQLite their writes share one first-come, first-served queue. Fails like [`open`].
-pub fn open_pair(first: &OpenOptions, second: &OpenOptions) -> Result<(SharedStore, SharedStore), StoreError> {
-    open_pair_with(first, second, &PostgresOptions::default())
-}
-
-pub(crate) fn open_pair_with(
+pub(crate) fn open_pair(
     first: &OpenOptions,
     second: &OpenOptions,
     postgres: &PostgresOptions,
-) -> Result<(SharedStore, SharedStore), StoreError> {
+) -> Result<(Store, Store), StoreError> {
     Ok(match &first.location {
         Location::Postgres { .. } => {
             let second = OpenOptions { location: first.location.clone(), ..second.clone() };
-            (Arc::new(PostgresStore::new(first, postgres)?), Arc::new(PostgresStore::new(&second, postgres)?))
+            (PostgresStore::new(first, postgres)?.into(), PostgresStore::new(&second, postgres)?.into())
         }
         Location::Sqlite { path } => {
             let store = SqliteStore::new(path, first)?;
             let second = store.sharing_write_queue(path, second);
-            (Arc::new(store), Arc::new(second))
+            (store.into(), second.into())
         }
     })
+}
+
+impl From<PostgresStore> for Store {
+    fn from(store: PostgresStore) -> Self {
+        Self(Database::Postgres(Arc::new(store)))
+    }
+}
+
+impl From<SqliteStore> for Store {
+    fn from(store: SqliteStore) -> Self {
+        Self(Database::Sqlite(Arc::new(store)))
+    }
 }

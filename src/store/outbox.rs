@@ -3,8 +3,6 @@
 //! When a subscribed job ends or misses a trigger, a database trigger queues the *outcome* in the same transaction. A
 //! daemon turns it into *notifications*, one for each destination, and any daemon delivers those. Both are rows of one
 //! table. Each job, target and destination has its own queue, of which only the first row is handled.
-//!
-//! The types are `pub` only because [`Notices::outbox`](super::Notices::outbox) mentions them. They are not exported.
 
 mod incidents;
 mod mutes;
@@ -12,14 +10,11 @@ mod queries;
 
 use std::time::Duration;
 
-use async_trait::async_trait;
 use chrono::{DateTime, Utc};
 
-pub(crate) use self::incidents::{Cause, IncidentRow, Incidents, Unrecorded};
-pub(crate) use self::mutes::{Mute, Mutes};
+pub(crate) use self::incidents::{Cause, IncidentRow, Unrecorded};
+pub(crate) use self::mutes::Mute;
 pub(super) use self::queries::undelivered_queues;
-use super::StoreError;
-use crate::store::activity::Attribution;
 use crate::trigger::{RunState, Target};
 
 /// The name of a queue's destination. What it refers to is defined only in the configuration files.
@@ -128,56 +123,4 @@ pub struct OpenIncident {
     pub destination: Destination,
     /// Whether it concerns a host that was forgotten since.
     pub is_dismissed: bool,
-}
-
-/// Every method is safe to repeat.
-#[async_trait]
-pub trait Outbox: Incidents + Mutes {
-    /// Has the outcomes of these jobs queued from now on. Each entry has the job's name, the digest of its definition
-    /// and whether every success is needed.
-    async fn subscribe(&self, jobs: &[(&str, &str, bool)]) -> Result<(), StoreError>;
-
-    /// Appends a notification to its queue, unless the table has one with the same ID and destination.
-    async fn enqueue(&self, notification: &NewNotification<'_>) -> Result<(), StoreError>;
-
-    /// Returns the open incidents of the cluster, ordered by name.
-    async fn open_incidents(&self) -> Result<Vec<OpenIncident>, StoreError>;
-
-    /// Opens or closes an incident for the notification's destination, and returns whether this call did. Only then,
-    /// and if `is_sent`, the same transaction queues the notification.
-    async fn record_incident(
-        &self,
-        name: &str,
-        opens: bool,
-        notification: &NewNotification<'_>,
-        is_sent: bool,
-    ) -> Result<bool, StoreError>;
-
-    /// Returns the first row of every queue. A row that was written while the clock was ahead is due.
-    async fn queue_heads(&self) -> Result<Vec<QueueHead>, StoreError> {
-        Ok(self.poll_outbox().await?.0)
-    }
-
-    /// Returns [`Self::queue_heads`], and whether any incident is open.
-    async fn poll_outbox(&self) -> Result<(Vec<QueueHead>, bool), StoreError>;
-
-    /// Begins the next try. Returns `None` if another host has begun it. The row is due again when the lease ends.
-    async fn lease(&self, head: &QueueHead, lease: Duration) -> Result<Option<Leased>, StoreError>;
-
-    /// Ends the try that was leased with `head`, and schedules another.
-    async fn postpone(&self, head: &QueueHead, delay: Duration, error: Option<&str>) -> Result<(), StoreError>;
-
-    /// Removes a row from its queue but keeps it for a day: as abandoned with an error, and otherwise as delivered.
-    async fn close(&self, head: &QueueHead, error: Option<&str>) -> Result<(), StoreError>;
-
-    async fn delete(&self, head: &QueueHead) -> Result<(), StoreError>;
-
-    /// Returns the queues in which a try has failed or that have waited for minutes, ordered by job.
-    async fn undelivered(&self) -> Result<Vec<Undelivered>, StoreError>;
-
-    /// Deletes what [`Self::undelivered`] reports for one job and destination, and returns the number of rows.
-    async fn discard(&self, job: &str, destination: &Destination, by: &Attribution) -> Result<usize, StoreError>;
-
-    /// Deletes old closed rows, and the subscriptions and overdue timers of jobs that no daemon has any more.
-    async fn prune_outbox(&self) -> Result<(), StoreError>;
 }

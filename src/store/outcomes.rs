@@ -56,7 +56,7 @@ impl MissedRow {
 /// The latest scheduled time that counts. A request can be recorded as missed three seconds early, and a claim one second
 /// early. A later run was recorded under a wrong clock.
 pub(super) fn latest_time(dialect: Dialect) -> String {
-    format!("(SELECT {})", dialect.plus("cronlatch_now_v1()", "5 seconds"))
+    format!("(SELECT {})", dialect.plus("cronlatch_now()", "5 seconds"))
 }
 
 /// Whether a missed run or range has a reason that makes it a [`Verdict::Problem`].
@@ -74,7 +74,7 @@ pub(super) fn is_decisive(run: &str) -> String {
     )
 }
 
-/// Ranks a run for pruning: 2 for a success, 1 for a problem and otherwise 0. PostgreSQL has `cronlatch_rank_v1`.
+/// Ranks a run for pruning: 2 for a success, 1 for a problem and otherwise 0. PostgreSQL has `cronlatch_rank`.
 #[rustfmt::skip]
 macro_rules! sqlite_rank {
     ($state:literal, $reason:literal) => {
@@ -117,7 +117,7 @@ pub(super) fn repeats(dialect: Dialect, run: &str) -> String {
 /// A column of the request for a manual run, or null for any other run.
 pub(super) fn of_request(dialect: Dialect, run: &str, column: &str) -> String {
     let request = match dialect {
-        Dialect::Postgres => format!("cronlatch_request_of_v1({run}.origin)"),
+        Dialect::Postgres => format!("cronlatch_request_of({run}.origin)"),
         Dialect::Sqlite => format!("{run}.origin"),
     };
     format!("(SELECT request.{column} FROM requests request WHERE request.id = {request})")

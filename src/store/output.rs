@@ -8,10 +8,9 @@ mod queries;
 use std::ops::Range;
 use std::time::Duration;
 
-use async_trait::async_trait;
-
 use super::StoreError;
 use crate::job::output_storage::OutputStorage;
+use crate::store::Store;
 use crate::trigger::RunId;
 
 /// The most chunks that one read returns.
@@ -85,30 +84,9 @@ pub(crate) struct OutputPruned {
     pub after: Option<RunId>,
 }
 
-/// The trait is `pub` only because [`Runs::stored_output`](super::Runs::stored_output) mentions it. It is not exported.
-#[async_trait]
-pub trait StoredOutput: Send + Sync {
-    /// Applies the writes, which must be sorted by run, in one transaction. A write is ignored if the output is already
-    /// complete or longer, so a call can be repeated, and one that arrives late does no harm.
-    async fn write_output(&self, writes: &[OutputWrite]) -> Result<(), StoreError>;
-
-    /// Returns a run's state and the first 64 chunks that end after offset `from`, as one snapshot. The chunk of
-    /// standard error comes first. Returns `None` if nothing was ever stored for the run.
-    async fn read_output(&self, run: RunId, from: u64) -> Result<Option<(OutputState, Vec<Chunk>)>, StoreError>;
-
-    /// Returns the size of all stored output, and the 1,000 runs with chunks that were written longest ago.
-    async fn oldest_outputs(&self) -> Result<(u64, Vec<OutputUsage>), StoreError>;
-
-    /// Returns the next 1,000 runs with stored or pruned output, in the order of their IDs.
-    async fn outputs_after(&self, after: Option<RunId>) -> Result<Vec<OutputUsage>, StoreError>;
-
-    /// Deletes the chunks of `runs`, and marks their output as pruned if the run still exists. Safe to repeat.
-    async fn delete_output(&self, runs: &[RunId]) -> Result<(), StoreError>;
-}
-
 /// Performs one bounded step of pruning: by age, by total size, and of output whose run was deleted. Safe to repeat.
 pub(crate) async fn prune_output(
-    store: &dyn StoredOutput,
+    store: &Store,
     settings: &OutputStorage,
     after: Option<RunId>,
 ) -> Result<OutputPruned, StoreError> {

@@ -1,12 +1,11 @@
 //! Reads the history in pages, by scheduled time.
 
-use async_trait::async_trait;
 use chrono::{DateTime, Utc};
 use uuid::Uuid;
 
 use super::backend::{Backend, Dialect, Sql};
 use super::rows::{self, SELECT_RUNS, column};
-use super::{MissedRow, RunRow, StoreError};
+use super::{MissedRow, RunRow, Store, StoreError};
 use crate::fleet::HostName;
 use crate::job::JobName;
 
@@ -23,36 +22,10 @@ pub struct PageQuery<'a> {
 
 /// Reads the history in descending order of scheduled time and ID. Neither ever changes, so a position stays valid
 /// while rows are added or pruned.
-///
-/// The trait is `pub` only because [`Reports::pages`](super::Reports::pages) mentions it. It is not exported.
-#[async_trait]
-pub trait HistoryPages: Send + Sync {
+impl Store {
     /// Returns the runs in one of `states` whose scheduled time and ID are less than `before`. `states` must have no
     /// duplicates.
-    async fn run_page(
-        &self,
-        query: PageQuery<'_>,
-        states: &[&str],
-        before: (DateTime<Utc>, Uuid),
-    ) -> Result<Vec<RunRow>, StoreError>;
-
-    /// Returns, with their IDs, the ranges of one of `kinds` that start by `until` and whose last scheduled time and ID
-    /// are less than `before`.
-    async fn range_page(
-        &self,
-        query: PageQuery<'_>,
-        kinds: &[&str],
-        until: DateTime<Utc>,
-        before: (DateTime<Utc>, i64),
-    ) -> Result<Vec<(u64, MissedRow)>, StoreError>;
-
-    /// Returns every job that a daemon has ever registered, including those that have been removed.
-    async fn recorded_jobs(&self) -> Result<Vec<JobName>, StoreError>;
-}
-
-#[async_trait]
-impl<B: Backend> HistoryPages for B {
-    async fn run_page(
+    pub(crate) async fn run_page(
         &self,
         page: PageQuery<'_>,
         states: &[&str],
@@ -68,7 +41,9 @@ impl<B: Backend> HistoryPages for B {
         query.bind(page.since).bind(before.0).bind(before.1).bind(page.limit).map(rows::run_row).await
     }
 
-    async fn range_page(
+    /// Returns, with their IDs, the ranges of one of `kinds` that start by `until` and whose last scheduled time and ID
+    /// are less than `before`.
+    pub(crate) async fn range_page(
         &self,
         page: PageQuery<'_>,
         kinds: &[&str],
@@ -86,7 +61,8 @@ impl<B: Backend> HistoryPages for B {
         query.map(|row| Ok((column(row, "id")?, rows::missed_row(row)?))).await
     }
 
-    async fn recorded_jobs(&self) -> Result<Vec<JobName>, StoreError> {
+    /// Returns every job that a daemon has ever registered, including those that have been removed.
+    pub(crate) async fn recorded_jobs(&self) -> Result<Vec<JobName>, StoreError> {
         self.read("list recorded jobs", Sql::Same("SELECT name AS job FROM jobs")).map(|row| column(row, "job")).await
     }
 }

@@ -1,27 +1,26 @@
 //! Maintenance windows and planned pauses.
 //!
-//! A job's row holds one pause, which is all that catch-up and older daemons read. The table `pause_windows` holds its
+//! A job's row holds one pause, which is all that catch-up reads. The table `pause_windows` holds its
 //! parts: the job's own pause, and its copy of each *shared* window, which pauses all jobs. *Applying* a window that has
 //! started or changed gives the row the end and reason of the part that ends last. Any daemon or command may do that, at
-//! any later time, with the same result. Until then, claims and the view `cronlatch_job_pauses_v1` allow for the window.
+//! any later time, with the same result. Until then, claims and the view `cronlatch_job_pauses` allow for the window.
 //!
 //! A pause that begins as a window *holds* owed work until its end, whereas `pause JOB` closes it. The history in `pauses`
 //! tells the two apart.
 //!
-//! Database triggers keep the parts in step with [`Jobs::pause`](super::Jobs::pause) and
-//! [`Jobs::resume`](super::Jobs::resume), and copy the shared windows to new jobs.
+//! Database triggers keep the parts in step with [`Store::pause`] and
+//! [`Store::resume`], and copy the shared windows to new jobs.
 //!
-//! The types are `pub` only because [`Runs::pause_windows`](super::Runs::pause_windows) mentions them. They are not
+//! The types are `pub` only because [`Store::pause_windows`] mentions them. They are not
 //! exported.
 
 use std::collections::{BTreeMap, HashSet};
 
-use async_trait::async_trait;
 use chrono::{DateTime, Utc};
 
 use super::backend::{Backend, Query, Sql};
 use super::rows::{Row, column};
-use super::{PauseRequest, StoreError, waits};
+use super::{PauseRequest, Store, StoreError, waits};
 use crate::job::JobName;
 use crate::store::activity::{Action, Attribution, NewEntry, Object};
 
@@ -44,68 +43,29 @@ impl PauseWindow {
 }
 
 /// A `job` of `None` stands for the shared windows. Every method is safe to repeat.
-#[async_trait]
-pub trait PauseWindows: Send + Sync {
+impl Store {
     /// Returns the database's time.
-    async fn now(&self) -> Result<DateTime<Utc>, StoreError>;
-
-    /// Returns the windows that have not ended, ordered by start.
-    async fn windows(&self) -> Result<Vec<PauseWindow>, StoreError>;
-
-    /// Returns the job's own pauses that have not ended, ordered by start.
-    async fn own(&self, job: &JobName) -> Result<Vec<PauseWindow>, StoreError>;
-
-    /// Returns the shared windows in effect from which the job has not been resumed.
-    async fn holding(&self, job: &JobName) -> Result<Vec<PauseWindow>, StoreError>;
-
-    /// Returns the job and start of each pause since this time that is only a window or a planned pause.
-    async fn holding_pauses(
-        &self,
-        jobs: &[&str],
-        since: DateTime<Utc>,
-    ) -> Result<Vec<(String, DateTime<Utc>)>, StoreError>;
-
-    /// Returns the origins of the runs and requests that no pause stops, because of `--even-if-paused`.
-    async fn overrides(&self) -> Result<HashSet<String>, StoreError>;
-
-    /// Stores a window, in place of one with the same start. Also prunes the windows that have ended.
-    async fn plan(&self, job: Option<&JobName>, from: DateTime<Utc>, pause: &PauseRequest) -> Result<(), StoreError>;
-
-    /// Ends the shared windows in effect.
-    async fn end_shared(&self, by: &Attribution) -> Result<(), StoreError>;
-
-    /// Ends the shared windows in effect in favor of the one that starts at `keep`.
-    async fn replace_shared(&self, keep: DateTime<Utc>) -> Result<(), StoreError>;
-
-    /// Deletes the windows that have not started.
-    async fn withdraw(&self, job: Option<&str>, by: &Attribution) -> Result<(), StoreError>;
-
-    /// Gives new jobs their copies of the shared windows that ended between their loading and their registration.
-    async fn join_ended(&self, jobs: &[&str]) -> Result<(), StoreError>;
-
-    /// Applies the windows that have started or changed. Returns how many waiting runs that closed, for each job.
-    async fn apply_due(&self) -> Result<BTreeMap<String, u64>, StoreError>;
-}
-
-#[async_trait]
-impl<B: Backend> PauseWindows for B {
-    async fn now(&self) -> Result<DateTime<Utc>, StoreError> {
-        self.read("read the time", Sql::Same("SELECT cronlatch_now_v1() AS now")).one(|row| row.time("now")).await
+    pub async fn now(&self) -> Result<DateTime<Utc>, StoreError> {
+        self.read("read the time", Sql::Same("SELECT cronlatch_now() AS now")).one(|row| row.time("now")).await
     }
 
-    async fn windows(&self) -> Result<Vec<PauseWindow>, StoreError> {
+    /// Returns the windows that have not ended, ordered by start.
+    pub(crate) async fn pause_windows(&self) -> Result<Vec<PauseWindow>, StoreError> {
         self.read("list pauses", WINDOWS).map(window).await
     }
 
-    async fn own(&self, job: &JobName) -> Result<Vec<PauseWindow>, StoreError> {
+    /// Returns the job's own pauses that have not ended, ordered by start.
+    pub(crate) async fn own_windows(&self, job: &JobName) -> Result<Vec<PauseWindow>, StoreError> {
         self.read("list a job's pauses", OWN).bind(job).map(window).await
     }
 
-    async fn holding(&self, job: &JobName) -> Result<Vec<PauseWindow>, StoreError> {
+    /// Returns the shared windows in effect from which the job has not been resumed.
+    pub(crate) async fn windows_holding(&self, job: &JobName) -> Result<Vec<PauseWindow>, StoreError> {
         self.read("list a job's maintenance windows", HOLDING).bind(job).map(window).await
     }
 
-    async fn holding_pauses(
+    /// Returns the job and start of each pause since this time that is only a window or a planned pause.
+    pub(crate) async fn holding_pauses(
         &self,
         jobs: &[&str],
         since: DateTime<Utc>,
@@ -114,52 +74,63 @@ impl<B: Backend> PauseWindows for B {
         query.map(|row| Ok((column(row, "job")?, column(row, "paused_from")?))).await
     }
 
-    async fn overrides(&self) -> Result<HashSet<String>, StoreError> {
+    /// Returns the origins of the runs and requests that no pause stops, because of `--even-if-paused`.
+    pub(crate) async fn pause_overrides(&self) -> Result<HashSet<String>, StoreError> {
         const SQL: Sql =
             Sql::Same("SELECT CAST(id AS text) AS origin FROM requests WHERE kind = 'start' AND even_if_paused");
         Ok(self.read("list overrides of pauses", SQL).map(|row| column(row, "origin")).await?.into_iter().collect())
     }
 
-    async fn plan(&self, job: Option<&JobName>, from: DateTime<Utc>, pause: &PauseRequest) -> Result<(), StoreError> {
+    /// Stores a window, in place of one with the same start. Also prunes the windows that have ended.
+    pub(crate) async fn plan_window(
+        &self,
+        job: Option<&JobName>,
+        from: DateTime<Utc>,
+        pause: &PauseRequest,
+    ) -> Result<(), StoreError> {
         self.write("prune pauses", PRUNE).execute().await?;
         let entry = NewEntry::of_pause(job.map(JobName::as_str), Some(from), pause);
         let query = || {
             let query = self.write_and_notify("plan a pause", PLAN).bind(job.map_or("", JobName::as_str)).bind(from);
             query.bind(pause.until).bind(&pause.by).bind(pause.reason.as_ref()).recorded_as(entry.clone())
         };
-        let is_stored = around_registrations(self, query).await?;
-        is_stored.then_some(()).ok_or_else(|| StoreError::Unusable("this store cannot plan a pause".to_owned()))
+        around_registrations(self, query).await.map(drop)
     }
 
-    async fn end_shared(&self, by: &Attribution) -> Result<(), StoreError> {
+    /// Ends the shared windows in effect.
+    pub(crate) async fn end_shared_windows(&self, by: &Attribution) -> Result<(), StoreError> {
         let entry = NewEntry::new(Action::Resume, Object::Window, by.clone());
         let query = || self.write_and_notify("end a maintenance window", END_SHARED).bind(None::<DateTime<Utc>>);
         around_registrations(self, || query().recorded_as(entry.clone())).await.map(drop)
     }
 
-    async fn replace_shared(&self, keep: DateTime<Utc>) -> Result<(), StoreError> {
+    /// Ends the shared windows in effect in favor of the one that starts at `keep`.
+    pub(crate) async fn replace_shared_windows(&self, keep: DateTime<Utc>) -> Result<(), StoreError> {
         around_registrations(self, || self.write_and_notify("end a maintenance window", END_SHARED).bind(keep))
             .await
             .map(drop)
     }
 
-    async fn withdraw(&self, job: Option<&str>, by: &Attribution) -> Result<(), StoreError> {
+    /// Deletes the windows that have not started.
+    pub async fn withdraw_windows(&self, job: Option<&str>, by: &Attribution) -> Result<(), StoreError> {
         let entry = NewEntry::new(Action::Withdraw, Object::job_or_window(job), by.clone());
         let query = || self.write_and_notify("withdraw a planned pause", WITHDRAW).bind(job);
         around_registrations(self, || query().recorded_as(entry.clone())).await.map(drop)
     }
 
-    async fn join_ended(&self, jobs: &[&str]) -> Result<(), StoreError> {
+    /// Gives new jobs their copies of the shared windows that ended between their loading and their registration.
+    pub(crate) async fn join_ended_windows(&self, jobs: &[&str]) -> Result<(), StoreError> {
         if !jobs.is_empty() {
             self.write("apply past maintenance windows", JOIN_ENDED).bind(jobs).execute().await?;
         }
         Ok(())
     }
 
-    async fn apply_due(&self) -> Result<BTreeMap<String, u64>, StoreError> {
+    /// Applies the windows that have started or changed. Returns how many waiting runs that closed, for each job.
+    pub(crate) async fn apply_due_windows(&self) -> Result<BTreeMap<String, u64>, StoreError> {
         let mut closed = BTreeMap::new();
         for job in self.read("list due pauses", DUE).map(|row| column::<String>(row, "job")).await? {
-            let runs = self.apply_pause_window(&job).await? + waits::apply_pause(self, &job).await?;
+            let runs = on_database!(self.write_pause_window(&job))? + waits::apply_pause(self, &job).await?;
             *closed.entry(job).or_default() += runs;
         }
         Ok(closed)
@@ -168,9 +139,9 @@ impl<B: Backend> PauseWindows for B {
 
 /// Sends a change of the windows twice, and returns whether it has a row. On PostgreSQL, a registration that runs beside
 /// the first neither sees the change nor is seen by it. The second follows once those have ended.
-async fn around_registrations<'a, B: Backend>(
-    backend: &'a B,
-    change: impl Fn() -> Query<'a, B>,
+async fn around_registrations<'a>(
+    backend: &'a Store,
+    change: impl Fn() -> Query<'a, Store>,
 ) -> Result<bool, StoreError> {
     const WAIT: Sql =
         Sql::Separate { postgres: "SELECT 1 FROM pg_advisory_xact_lock(1668246384, 0)", sqlite: "SELECT 1" };
@@ -194,8 +165,8 @@ fn window(row: &impl Row) -> Result<PauseWindow, StoreError> {
 macro_rules! open_windows {
     ($condition:literal) => {
         Sql::Same(concat!(
-            "SELECT job, is_shared, starts_at, ends_at, made_by, reason, starts_at <= cronlatch_now_v1() AS has_started
-FROM pause_windows WHERE (ends_at IS NULL OR ends_at > cronlatch_now_v1()) AND ",
+            "SELECT job, is_shared, starts_at, ends_at, made_by, reason, starts_at <= cronlatch_now() AS has_started
+FROM pause_windows WHERE (ends_at IS NULL OR ends_at > cronlatch_now()) AND ",
             $condition,
             " ORDER BY starts_at, job"
         ))
@@ -206,7 +177,7 @@ const WINDOWS: Sql = open_windows!("(job = '' OR NOT is_shared)");
 
 const OWN: Sql = open_windows!("job = $1 AND NOT is_shared");
 
-const HOLDING: Sql = open_windows!("job = $1 AND is_shared AND starts_at <= cronlatch_now_v1()");
+const HOLDING: Sql = open_windows!("job = $1 AND is_shared AND starts_at <= cronlatch_now()");
 
 const HOLDING_PAUSES: Sql = Sql::Composed(|dialect| {
     let jobs = dialect.in_list("$1");
@@ -218,10 +189,10 @@ const HOLDING_PAUSES: Sql = Sql::Composed(|dialect| {
 const PRUNE: Sql = Sql::Composed(|dialect| {
     format!(
         "DELETE FROM pause_windows
-WHERE is_applied AND ends_at <= cronlatch_now_v1() AND (job <> '' OR ends_at < {}) AND NOT EXISTS (
+WHERE is_applied AND ends_at <= cronlatch_now() AND (job <> '' OR ends_at < {}) AND NOT EXISTS (
     SELECT 1 FROM pause_windows o
-    WHERE o.job = '' AND o.starts_at = pause_windows.starts_at AND (o.ends_at IS NULL OR o.ends_at > cronlatch_now_v1()))",
-        dialect.plus("cronlatch_now_v1()", "-1 day")
+    WHERE o.job = '' AND o.starts_at = pause_windows.starts_at AND (o.ends_at IS NULL OR o.ends_at > cronlatch_now()))",
+        dialect.plus("cronlatch_now()", "-1 day")
     )
 });
 
@@ -241,7 +212,7 @@ const JOIN_ENDED: Sql = Sql::Composed(|dialect| {
     format!(
         "INSERT INTO pause_windows (job, is_shared, starts_at, ends_at, made_by, reason, is_applied)
 SELECT DISTINCT p.job, true, w.starts_at, w.ends_at, w.made_by, w.reason, false FROM pause_windows w CROSS JOIN job_progress p
-WHERE w.job = '' AND w.ends_at <= cronlatch_now_v1() AND p.job {} AND {} AND p.caught_up_through < w.ends_at
+WHERE w.job = '' AND w.ends_at <= cronlatch_now() AND p.job {} AND {} AND p.caught_up_through < w.ends_at
   AND NOT EXISTS (SELECT 1 FROM pauses k WHERE k.job = p.job AND (k.paused_until IS NULL OR k.paused_until > w.starts_at))
 ORDER BY p.job, w.starts_at
 ON CONFLICT DO NOTHING",
@@ -251,20 +222,20 @@ ON CONFLICT DO NOTHING",
 });
 
 const END_SHARED: Sql = Sql::Same(
-    "UPDATE pause_windows SET ends_at = cronlatch_now_v1(), is_applied = (job = '')
-WHERE is_shared AND starts_at <= cronlatch_now_v1() AND (ends_at IS NULL OR ends_at > cronlatch_now_v1())
+    "UPDATE pause_windows SET ends_at = cronlatch_now(), is_applied = (job = '')
+WHERE is_shared AND starts_at <= cronlatch_now() AND (ends_at IS NULL OR ends_at > cronlatch_now())
   AND (starts_at <> $1 OR $1 IS NULL)
 RETURNING job",
 );
 
 const WITHDRAW: Sql = Sql::Same(
     "DELETE FROM pause_windows
-WHERE starts_at > cronlatch_now_v1() AND (job = $1 AND NOT is_shared OR $1 IS NULL AND is_shared)
+WHERE starts_at > cronlatch_now() AND (job = $1 AND NOT is_shared OR $1 IS NULL AND is_shared)
 RETURNING job",
 );
 
 /// A job is listed once for each step that it needs.
 const DUE: Sql = Sql::Same(
-    "SELECT DISTINCT starts_at, job FROM pause_windows WHERE NOT is_applied AND starts_at <= cronlatch_now_v1()
+    "SELECT DISTINCT starts_at, job FROM pause_windows WHERE NOT is_applied AND starts_at <= cronlatch_now()
 ORDER BY starts_at, job",
 );

@@ -7,7 +7,7 @@
 //! condition changes, search the `.sql` files below `src/store` for its columns. When you edit a PostgreSQL
 //! function for another reason, replace its copy with a call of a SQL function named after the macro.
 
-/// Whether the job in a row of `jobs` or `cronlatch_job_pauses_v1` is paused at the time `$now`. The flag alone does not
+/// Whether the job in a row of `jobs` or `cronlatch_job_pauses` is paused at the time `$now`. The flag alone does not
 /// tell, because it stays set when a pause reaches its end time.
 ///
 /// Only the view includes a planned pause that has begun but that no daemon has applied yet.
@@ -22,10 +22,10 @@ macro_rules! paused_now {
 #[rustfmt::skip]
 macro_rules! host_is_live {
     (postgres, $host:literal) => {
-        concat!("(", $host, ".seen_at > cronlatch_now_v1() - ", $host, ".stale_after_ms * interval '1 millisecond')")
+        concat!("(", $host, ".seen_at > cronlatch_now() - ", $host, ".stale_after_ms * interval '1 millisecond')")
     };
     (sqlite, $host:literal) => {
-        concat!("(", $host, ".seen_at > strftime('%Y-%m-%dT%H:%M:%fZ', (SELECT now FROM cronlatch_now_v1),
+        concat!("(", $host, ".seen_at > strftime('%Y-%m-%dT%H:%M:%fZ', (SELECT now FROM cronlatch_now),
     (-", $host, ".stale_after_ms / 1000.0) || ' seconds'))")
     };
     ($dialect:expr, $host:literal) => {
@@ -64,7 +64,7 @@ macro_rules! job_is_active {
 }
 
 /// Whether a run of `$job` for `$target` under `$lock` must not be active together with `o`, a row of `runs` or
-/// `cleanups` of the same job. This is for SQLite; PostgreSQL has `cronlatch_excludes_v1`.
+/// `cleanups` of the same job. This is for SQLite; PostgreSQL has `cronlatch_excludes`.
 ///
 /// Only the copies of two hosts can run together, and only if neither is a former copy. That is one which started after
 /// `run_on` had become `"one"`, and so has kept its target but has the shared lock.
@@ -82,7 +82,7 @@ macro_rules! excludes {
       AND NOT EXISTS (
           SELECT 1 FROM job_policies p WHERE p.job = ", $job, " AND p.cluster_lock AND p.digest = coalesce((
               SELECT d.digest FROM hosts h CROSS JOIN job_definitions d ON d.instance = h.instance AND d.job = p.job
-              WHERE h.name = copy.target AND h.started_at <= (SELECT now FROM cronlatch_now_v1)
+              WHERE h.name = copy.target AND h.started_at <= (SELECT now FROM cronlatch_now)
               ORDER BY h.started_at DESC, h.instance LIMIT 1), p.digest))))")
     };
 }
@@ -94,7 +94,7 @@ macro_rules! excludes {
 #[rustfmt::skip]
 macro_rules! host_has_restarted {
     ($host:literal) => {
-        host_has_restarted!($host, "cronlatch_now_v1()")
+        host_has_restarted!($host, "cronlatch_now()")
     };
     ($host:literal, $now:literal) => {
         concat!("coalesce(", $host, ".seen_at <= (SELECT max(n.started_at) FROM hosts n

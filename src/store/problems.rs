@@ -1,10 +1,7 @@
 //! What a daemon needs to watch the cluster: one cheap poll for signs of trouble, and the time at which each problem began.
-//!
-//! The types are `pub` only because a hidden store trait names them.
 
 use std::collections::BTreeMap;
 
-use async_trait::async_trait;
 use chrono::{DateTime, TimeDelta, Utc};
 
 use super::backend::{Backend, Sql};
@@ -12,7 +9,7 @@ use super::health::{IS_COVERED, latest_runs};
 use super::members::IS_ABSENT;
 use super::outbox::{Destination, undelivered_queues};
 use super::rows::{self, Row, column};
-use super::{Attempt, StoreError};
+use super::{Attempt, Store, StoreError};
 
 /// A job's own pause without an end is planned work until it is this old.
 pub(crate) const FORGOTTEN_PAUSE: TimeDelta = TimeDelta::days(7);
@@ -38,58 +35,42 @@ pub enum Sign {
 }
 
 /// Every method is safe to repeat.
-#[async_trait]
-pub trait ProblemRecords: Send + Sync {
+impl Store {
     /// Returns the signs, sorted. Only the jobs in `replacing` are searched for cancelled runs.
-    async fn signs(&self, replacing: &[&str]) -> Result<Vec<Sign>, StoreError>;
-
-    /// Like [`HealthRecords::latest_runs`](super::health::HealthRecords::latest_runs), for some jobs.
-    async fn latest_runs_of(&self, jobs: &[&str], streak: u32) -> Result<Vec<Attempt>, StoreError>;
-
-    /// Returns when each problem began, by the name of its incident.
-    async fn timers(&self) -> Result<BTreeMap<String, DateTime<Utc>>, StoreError>;
-
-    /// Does nothing if the timer exists.
-    async fn start_timer(&self, incident: &str, since: DateTime<Utc>) -> Result<(), StoreError>;
-
-    async fn delete_timer(&self, incident: &str) -> Result<(), StoreError>;
-
-    /// Records the destinations to which a host has sent `config_invalid`, so that `hosts forget` can end the incident.
-    /// The rows have no payload, because that host sends its own reminders.
-    async fn share_incident(&self, incident: &str, destinations: &[Destination]) -> Result<(), StoreError>;
-}
-
-#[async_trait]
-impl<B: Backend> ProblemRecords for B {
-    async fn signs(&self, replacing: &[&str]) -> Result<Vec<Sign>, StoreError> {
+    pub(crate) async fn problem_signs(&self, replacing: &[&str]) -> Result<Vec<Sign>, StoreError> {
         let mut signs = self.read("check the other hosts", SIGNS).bind(replacing).map(sign).await?;
         signs.sort();
         Ok(signs)
     }
 
-    async fn latest_runs_of(&self, jobs: &[&str], streak: u32) -> Result<Vec<Attempt>, StoreError> {
+    /// Like [`Store::latest_runs`], for some jobs.
+    pub(crate) async fn latest_runs_of(&self, jobs: &[&str], streak: u32) -> Result<Vec<Attempt>, StoreError> {
         let query = self.read("read the latest job results", LATEST_RUNS_OF).unprepared();
         query.bind(streak).bind(jobs).map(rows::attempt).await
     }
 
-    async fn timers(&self) -> Result<BTreeMap<String, DateTime<Utc>>, StoreError> {
+    /// Returns when each problem began, by the name of its incident.
+    pub(crate) async fn problem_timers(&self) -> Result<BTreeMap<String, DateTime<Utc>>, StoreError> {
         const SQL: Sql = Sql::Same("SELECT incident, since FROM problem_timers");
         let rows = self.read("read when the problems began", SQL).rows().await?;
         rows.iter().map(|row| Ok((column(row, "incident")?, column(row, "since")?))).collect()
     }
 
-    async fn start_timer(&self, incident: &str, since: DateTime<Utc>) -> Result<(), StoreError> {
+    /// Does nothing if the timer exists.
+    pub(crate) async fn start_timer(&self, incident: &str, since: DateTime<Utc>) -> Result<(), StoreError> {
         const SQL: Sql =
             Sql::Same("INSERT INTO problem_timers (incident, since) VALUES ($1, $2) ON CONFLICT DO NOTHING");
         self.write("record a problem", SQL).bind(incident).bind(since).execute().await
     }
 
-    async fn delete_timer(&self, incident: &str) -> Result<(), StoreError> {
+    pub(crate) async fn delete_timer(&self, incident: &str) -> Result<(), StoreError> {
         const SQL: Sql = Sql::Same("DELETE FROM problem_timers WHERE incident = $1");
         self.write("record the end of a problem", SQL).bind(incident).execute().await
     }
 
-    async fn share_incident(&self, incident: &str, destinations: &[Destination]) -> Result<(), StoreError> {
+    /// Records the destinations to which a host has sent `config_invalid`, so that `hosts forget` can end the incident.
+    /// The rows have no payload, because that host sends its own reminders.
+    pub(crate) async fn share_incident(&self, incident: &str, destinations: &[Destination]) -> Result<(), StoreError> {
         const CLEAR: Sql = Sql::Same("DELETE FROM incidents WHERE name = $1");
         const ADD: Sql = Sql::Same(
             "INSERT INTO incidents (name, destination, event) VALUES ($1, $2, 'config_invalid') ON CONFLICT DO NOTHING",
@@ -119,7 +100,7 @@ const SIGNS: Sql = Sql::Composed(|dialect| {
     let (is_live, has_restarted) = (host_is_live!(dialect, "h"), host_has_restarted!("h"));
     let replacing = dialect.pick("unnest($1::text[]) AS j (value)", "json_each($1) j");
     let undelivered = undelivered_queues(dialect);
-    let forgotten = dialect.plus("(SELECT cronlatch_now_v1())", &format!("-{} hours", FORGOTTEN_PAUSE.num_hours()));
+    let forgotten = dialect.plus("(SELECT cronlatch_now())", &format!("-{} hours", FORGOTTEN_PAUSE.num_hours()));
     format!(
         "WITH cancelled AS MATERIALIZED (
     SELECT j.value AS job, (
@@ -140,10 +121,10 @@ UNION ALL SELECT 'duplicate', name || ' ' || max(seen_at), NULL FROM daemons WHE
 UNION ALL SELECT 'absent', host || ' ' || stopped_at, NULL FROM host_jobs WHERE {IS_ABSENT}
 UNION ALL SELECT 'token', host, NULL FROM host_jobs
           WHERE token_error IS NOT NULL AND host IN (SELECT name FROM daemons WHERE is_live)
-UNION ALL SELECT 'cleanup', job || ' ' || has_daemon, NULL FROM cronlatch_owed_cleanups_v1
+UNION ALL SELECT 'cleanup', job || ' ' || has_daemon, NULL FROM cronlatch_owed_cleanups
 UNION ALL SELECT 'undelivered', '', NULL WHERE EXISTS ({undelivered})
 UNION ALL SELECT 'pause', job, NULL FROM pause_windows WHERE NOT is_shared AND ends_at IS NULL AND starts_at <= {forgotten}
-UNION ALL SELECT 'window', '', NULL FROM pause_windows WHERE job = '' AND ends_at IS NULL AND starts_at <= cronlatch_now_v1()"
+UNION ALL SELECT 'window', '', NULL FROM pause_windows WHERE job = '' AND ends_at IS NULL AND starts_at <= cronlatch_now()"
     )
 });
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use super::backend::{Backend, Sql};
 use super::rows::{column, millis};
-use super::{Pruned, Retention, StoreError, activity, daemons, members, refusals};
+use super::{Pruned, Retention, Store, StoreError, activity, daemons, members, refusals};
 use crate::job::JobName;
 
 pub(super) const OPERATION: &str = "prune the history";
@@ -21,55 +21,46 @@ pub(super) const SEARCH_TIMEOUT: Duration = Duration::from_secs(30);
 
 const JOBS_PER_STEP: u32 = 50;
 
-/// The result of a step. It is `pub` only because [`Runs::prune_step`](super::Runs::prune_step) mentions it.
+/// The result of a step.
 #[derive(Debug, Default)]
 pub struct PruningStep {
-    pub(crate) pruned: Pruned,
+    /// What was deleted.
+    pub pruned: Pruned,
     /// Whether a part deleted a full batch, so that the same step may have more to do.
-    pub(crate) is_unfinished: bool,
+    pub is_unfinished: bool,
     /// The error of the first part that failed.
-    pub(crate) error: Option<StoreError>,
+    pub error: Option<StoreError>,
 }
 
-/// The parts that each database implements. Each returns how many rows it changed.
-pub(super) trait PruningParts: Backend {
-    fn prune_by_age(&self, keep: Duration, horizon: Duration) -> impl Future<Output = Result<u64, StoreError>> + Send;
-
-    fn prune_by_count(
-        &self,
-        job: &JobName,
-        retention: &Retention,
-    ) -> impl Future<Output = Result<u64, StoreError>> + Send;
-
-    /// Prunes the tables other than `runs`.
-    fn prune_records(&self, keep: Duration) -> impl Future<Output = Result<u64, StoreError>> + Send;
-}
-
-/// The first step of a round prunes by age. Every step prunes the next few jobs by count.
-pub(super) async fn step(db: &impl PruningParts, retention: &Retention) -> PruningStep {
-    let mut step = PruningStep::default();
-    if retention.after.is_none() {
-        step.pruned.runs += step.count(db.prune_by_age(retention.keep, retention.horizon).await);
-        step.count(prune_records(db, retention).await);
-        step.count(activity::prune(db, retention.keep).await);
-        step.count(refusals::prune(db, retention.keep).await);
+impl Store {
+    /// Performs one bounded step of pruning: up to 1,000 runs by count for each of the next 50 jobs. Without
+    /// [`Retention::after`], it also deletes up to 1,000 runs by age, and old ranges and released lock rows. Pruned
+    /// triggers can no longer be claimed, and fencing tokens keep rising. Safe to repeat.
+    pub async fn prune(&self, retention: &Retention) -> PruningStep {
+        let mut step = PruningStep::default();
+        if retention.after.is_none() {
+            step.pruned.runs += step.count(on_database!(self.prune_by_age(retention.keep, retention.horizon)));
+            step.count(prune_records(self, retention).await);
+            step.count(activity::prune(self, retention.keep).await);
+            step.count(refusals::prune(self, retention.keep).await);
+        }
+        let query = self.read(OPERATION, NEXT_JOBS).bind(retention.after.as_ref().map_or("", JobName::as_str));
+        let jobs: Vec<JobName> = match query.bind(JOBS_PER_STEP).map(|row| column(row, "name")).await {
+            Ok(jobs) => jobs,
+            Err(error) => return PruningStep { error: step.error.or(Some(error)), ..step },
+        };
+        for job in &jobs {
+            step.pruned.runs += step.count(on_database!(self.prune_by_count(job, retention)));
+        }
+        step.pruned.next = jobs.get(JOBS_PER_STEP as usize - 1).cloned();
+        step
     }
-    let query = db.read(OPERATION, NEXT_JOBS).bind(retention.after.as_ref().map_or("", JobName::as_str));
-    let jobs: Vec<JobName> = match query.bind(JOBS_PER_STEP).map(|row| column(row, "name")).await {
-        Ok(jobs) => jobs,
-        Err(error) => return PruningStep { error: step.error.or(Some(error)), ..step },
-    };
-    for job in &jobs {
-        step.pruned.runs += step.count(db.prune_by_count(job, retention).await);
-    }
-    step.pruned.next = jobs.get(JOBS_PER_STEP as usize - 1).cloned();
-    step
 }
 
-async fn prune_records(db: &impl PruningParts, retention: &Retention) -> Result<u64, StoreError> {
+async fn prune_records(db: &Store, retention: &Retention) -> Result<u64, StoreError> {
     members::keep_absent_hosts(db, retention).await?;
     daemons::prune(db, millis(retention.keep)).await?;
-    db.prune_records(retention.keep).await
+    on_database!(db.prune_records(retention.keep))
 }
 
 impl PruningStep {
@@ -81,10 +72,6 @@ impl PruningStep {
         });
         self.is_unfinished |= rows >= BATCH;
         rows
-    }
-
-    pub(super) fn into_result(self) -> Result<Pruned, StoreError> {
-        self.error.map_or(Ok(self.pruned), Err)
     }
 }
 

@@ -3,8 +3,8 @@
 //! Waiting runs and commands are served in the order in which they joined. A command confirms its place about once a
 //! second, and each host those of the first [`confirmed_places`] runs that it could start. A waiter that has not been
 //! confirmed for [`PRESENCE`] keeps its place but is passed over, so a dead command or a run that no host can start
-//! blocks nobody. [`Locks::acquire`](super::Locks::acquire) and [`Holds::hold`](super::Holds::hold)
-//! ignore the queue. [`LockQueues::hold_unless_reserved`] respects it without joining it.
+//! blocks nobody. [`Store::acquire`] and [`Store::hold`]
+//! ignore the queue. [`Store::hold_unless_reserved`] respects it without joining it.
 //!
 //! A lock with several slots is several ordinary locks (see `lock/slots.rs`). A slot is granted only while the number
 //! of holders is below the lowest limit of the caller, the live daemons, the holders and the waiters ahead.
@@ -12,18 +12,16 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use async_trait::async_trait;
 use chrono::{DateTime, Utc};
 use uuid::Uuid;
 
 use super::rows::{self, Row, column};
-use super::waits::Waits;
-use super::{Acquire, Acquired, CommandHolder, StoreError};
+use super::{Acquire, Acquired, CommandHolder, Store, StoreError};
 use crate::fleet::InstanceId;
 use crate::lock::Resource;
 use crate::trigger::RunId;
 
-/// How long a confirmation lasts. Also in `cronlatch_is_present_v1`, and SQLite's `cronlatch_queue_v1` and `HOLD_BATCH`.
+/// How long a confirmation lasts. Also in `cronlatch_is_present`, and SQLite's `cronlatch_queue` and `HOLD_BATCH`.
 pub(crate) const PRESENCE: Duration = Duration::from_secs(3);
 
 /// How often a waiter looks at its lock if it cannot be woken. An HTTP client leaves it a free lock for twice as long.
@@ -88,7 +86,7 @@ pub struct CommandTurn {
     pub waits: bool,
 }
 
-/// The result of [`LockQueues::hold_in_turn`].
+/// The result of [`Store::hold_in_turn`].
 #[derive(Clone, Debug)]
 pub struct HeldInTurn {
     /// `None` if a slot is free but reserved for an earlier waiter.
@@ -124,56 +122,73 @@ pub struct Limits {
     pub in_force: u32,
 }
 
-/// Operations on the queues of locks. [`Runs::claim_slot`](super::Runs::claim_slot) and
-/// [`Runs::take_slot`](super::Runs::take_slot) take the turns of runs.
-#[async_trait]
-pub trait LockQueues: Send + Sync {
-    fn waits(&self) -> Option<&dyn Waits> {
-        None
-    }
-
-    /// Like [`Holds::hold`](super::Holds::hold), but only if it is the command's turn. Repeat it after an error.
-    async fn hold_in_turn(
+/// Operations on the queues of locks. [`Store::claim`] and
+/// [`Store::take`] take the turns of runs.
+impl Store {
+    /// Like [`Store::hold`], but only if it is the command's turn. Repeat it after an error.
+    pub(crate) async fn hold_in_turn(
         &self,
         acquire: &Acquire,
         holder: &CommandHolder,
         turn: &CommandTurn,
-    ) -> Result<HeldInTurn, StoreError>;
+    ) -> Result<HeldInTurn, StoreError> {
+        on_database!(self.hold_in_turn(acquire, holder, turn))
+    }
 
-    /// Like [`Holds::hold`](super::Holds::hold), but returns `None` if the lock is free and has a waiter that could take it.
+    /// Like [`Store::hold`], but returns `None` if the lock is free and has a waiter that could take it.
     /// It then wakes the waiters, because nothing tells them when a lock expires. Without a waiter, it sends no more
     /// statements than `hold` does.
-    async fn hold_unless_reserved(
+    pub async fn hold_unless_reserved(
         &self,
         acquire: &Acquire,
         holder: &CommandHolder,
-    ) -> Result<Option<Acquired>, StoreError>;
+    ) -> Result<Option<Acquired>, StoreError> {
+        on_database!(self.hold_unless_reserved(acquire, holder))
+    }
 
     /// Removes a command from the queue. Idempotent.
-    async fn leave_queue(&self, lock: &Resource, waiter: Uuid) -> Result<(), StoreError>;
+    pub(crate) async fn leave_queue(&self, lock: &Resource, waiter: Uuid) -> Result<(), StoreError> {
+        on_database!(self.leave_queue(lock, waiter))
+    }
 
     /// Adds runs to the end of their queues, or confirms their places. Idempotent.
-    async fn keep_places(&self, places: &[Place]) -> Result<(), StoreError>;
+    pub(crate) async fn keep_places(&self, places: &[Place]) -> Result<(), StoreError> {
+        on_database!(self.keep_places(places))
+    }
 
     /// Waits until a lock that has waiters may have been released. On PostgreSQL, an open
     /// [`Listener`](super::Listener) must be polled meanwhile. A store that cannot be woken returns after
     /// [`POLL_INTERVAL`]. A release can go unnoticed, so callers also retry once a second. Cancel safe.
-    async fn released(&self);
+    pub async fn until_released(&self) {
+        on_database!(self.until_released())
+    }
 
     /// Returns all queues, ordered by lock and place.
-    async fn waiters(&self) -> Result<Vec<Waiter>, StoreError>;
+    pub(crate) async fn waiters(&self) -> Result<Vec<Waiter>, StoreError> {
+        on_database!(self.waiters())
+    }
 
     /// Replaces the limits of a daemon, which apply to all callers while it is live. Idempotent.
-    async fn set_limits(&self, instance: InstanceId, limits: &BTreeMap<Resource, u32>) -> Result<(), StoreError>;
+    pub async fn set_lock_limits(
+        &self,
+        instance: InstanceId,
+        limits: &BTreeMap<Resource, u32>,
+    ) -> Result<(), StoreError> {
+        on_database!(self.set_lock_limits(instance, limits))
+    }
 
     /// Returns the limits of each lock for which a live daemon, a holder or a waiter has one.
-    async fn limits(&self) -> Result<BTreeMap<String, Limits>, StoreError>;
+    pub(crate) async fn lock_limits(&self) -> Result<BTreeMap<String, Limits>, StoreError> {
+        on_database!(self.lock_limits())
+    }
 
     /// Deletes abandoned places, and the slots and limits of locks and daemons that have been pruned.
-    async fn prune_queues(&self) -> Result<(), StoreError>;
+    pub async fn prune_queues(&self) -> Result<(), StoreError> {
+        on_database!(self.prune_queues())
+    }
 }
 
-/// Decodes the rows of `cronlatch_queue_v1`, which must be in order, and numbers them.
+/// Decodes the rows of `cronlatch_queue`, which must be in order, and numbers them.
 pub(super) fn waiters(rows: &[impl Row]) -> Result<Vec<Waiter>, StoreError> {
     let mut lengths = BTreeMap::<String, (usize, usize)>::new();
     let mut waiters = Vec::with_capacity(rows.len());

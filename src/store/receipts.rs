@@ -1,6 +1,4 @@
 //! Evidence that a grant was committed, and the result of checking that the database still has it.
-//!
-//! The types are `pub` because they appear in provided methods of [`Restores`](super::Restores). They are not exported.
 
 use ring::digest::{SHA256, digest};
 
@@ -10,7 +8,7 @@ use crate::lock::{FencingToken, Owner};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Receipt {
     pub(crate) token: FencingToken,
-    /// The first 60 bits of the owner's SHA-256, as `cronlatch_log_grant_v1` computes them.
+    /// The first 60 bits of the owner's SHA-256, as `cronlatch_log_grant` computes them.
     pub(crate) owner_hash: i64,
 }
 

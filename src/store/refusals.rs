@@ -2,27 +2,17 @@
 
 use std::time::Duration;
 
-use async_trait::async_trait;
 use chrono::{DateTime, Utc};
 
-use super::StoreError;
 use super::backend::{Backend, List, Sql};
 use super::pruning::{BATCH, OPERATION as PRUNING};
 use super::rows::{Row, column};
+use super::{Store, StoreError};
 use crate::contention::Refusals;
 
-#[async_trait]
-pub trait RefusalLog: Send + Sync {
+impl Store {
     /// Inserts the counts, or raises those with the same ID. Idempotent, and a delayed call lowers no count.
-    async fn record_refusals(&self, counts: &[Refusals]) -> Result<(), StoreError>;
-
-    /// Returns the counts whose last refusal was at or after `since`, in no particular order.
-    async fn refusals_since(&self, since: DateTime<Utc>) -> Result<Vec<Refusals>, StoreError>;
-}
-
-#[async_trait]
-impl<B: Backend> RefusalLog for B {
-    async fn record_refusals(&self, counts: &[Refusals]) -> Result<(), StoreError> {
+    pub async fn record_refusals(&self, counts: &[Refusals]) -> Result<(), StoreError> {
         let table = [
             ("id", List::Uuids(counts.iter().map(|it| it.id).collect())),
             ("resource", List::Texts(counts.iter().map(|it| it.lock.as_str()).collect())),
@@ -39,13 +29,14 @@ impl<B: Backend> RefusalLog for B {
         self.write("count refused lock requests", RECORD).bind(table).execute().await
     }
 
-    async fn refusals_since(&self, since: DateTime<Utc>) -> Result<Vec<Refusals>, StoreError> {
+    /// Returns the counts whose last refusal was at or after `since`, in no particular order.
+    pub async fn refusals_since(&self, since: DateTime<Utc>) -> Result<Vec<Refusals>, StoreError> {
         self.read("read refused lock requests", SINCE).unprepared().bind(since).stream(decode).await
     }
 }
 
 /// Deletes a batch of the counts that are older than `keep`, and returns their number.
-pub(super) async fn prune(db: &impl Backend, keep: Duration) -> Result<u64, StoreError> {
+pub(super) async fn prune(db: &Store, keep: Duration) -> Result<u64, StoreError> {
     Ok(db.write(PRUNING, PRUNE).unprepared().bind(keep).rows().await?.len() as u64)
 }
 
@@ -89,7 +80,7 @@ const SINCE: Sql = Sql::Same(
 );
 
 const PRUNE: Sql = Sql::Composed(|dialect| {
-    let oldest = dialect.plus_millis("(SELECT cronlatch_now_v1())", "(0 - $1)");
+    let oldest = dialect.plus_millis("(SELECT cronlatch_now())", "(0 - $1)");
     let old = format!("SELECT id FROM lock_refusals WHERE last_at < {oldest} ORDER BY last_at LIMIT {BATCH}");
     let is_old = dialect.pick(format!("= ANY(ARRAY({old}))"), format!("IN ({old})"));
     format!("DELETE FROM lock_refusals WHERE id {is_old} RETURNING id")

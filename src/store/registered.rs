@@ -10,62 +10,54 @@ use super::rows::{Row, column};
 use super::{JobRegistration, StoreError};
 use crate::fleet::{HostName, InstanceId};
 use crate::job::Job;
+use crate::store::Store;
 
 const OPERATION: &str = "register jobs";
 
-/// See [`Policies::adopt_registered`](super::runs::policies::Policies::adopt_registered).
-pub(super) async fn adopt(
-    backend: &impl Backend,
-    instance: InstanceId,
-    host: &HostName,
-    jobs: &[JobRegistration],
-) -> Result<bool, StoreError> {
-    // This comes first. From then on, no other daemon retires a watermark because it was the last to have the job.
-    if !backend.write(OPERATION, RECORD_DEFINITIONS).bind(instance).bind(definitions(jobs)).has_row().await? {
-        return Ok(false);
-    }
-    are_registered(backend, host, jobs).await
-}
-
-/// See [`Policies::are_registered`](super::runs::policies::Policies::are_registered).
-pub(super) async fn are_registered(
-    backend: &impl Backend,
-    host: &HostName,
-    jobs: &[JobRegistration],
-) -> Result<bool, StoreError> {
-    let rows = backend.read(OPERATION, REGISTERED).unprepared().bind(host).rows().await?;
-    let mut unconfirmed = HashMap::<_, _>::from_iter(jobs.iter().map(|it| (it.job.as_str(), (it, true))));
-    for row in &rows {
-        if let Some((job, is_unconfirmed)) = unconfirmed.get_mut(row.text("name")?) {
-            if !is_registered(job, row)? {
-                return Ok(false);
-            }
-            *is_unconfirmed = false;
+impl Store {
+    /// Records which jobs a new daemon has, and returns whether [registering](crate::store::Store::register) them would
+    /// change nothing else. If not, the caller must register them.
+    pub(crate) async fn adopt_registered(
+        &self,
+        instance: InstanceId,
+        host: &HostName,
+        jobs: &[JobRegistration],
+    ) -> Result<bool, StoreError> {
+        // This comes first. From then on, no other daemon retires a watermark because it was the last to have the job.
+        if !self.write(OPERATION, RECORD_DEFINITIONS).bind(instance).bind(definitions(jobs)).has_row().await? {
+            return Ok(false);
         }
+        self.are_registered(host, jobs).await
     }
-    Ok(unconfirmed.values().all(|(_, is_unconfirmed)| !is_unconfirmed))
-}
 
-/// See [`Policies::has_retired_copy`](super::runs::policies::Policies::has_retired_copy).
-pub(super) async fn has_retired_copy(
-    backend: &impl Backend,
-    host: &HostName,
-    jobs: &[(&Job, &str)],
-) -> Result<bool, StoreError> {
-    let columns = [
-        ("job", List::Texts(jobs.iter().map(|(job, _)| job.name.as_str()).collect())),
-        ("digest", List::Texts(jobs.iter().map(|(_, digest)| *digest).collect())),
-    ];
-    backend.read("check the registered jobs", RETIRED_COPY).unprepared().bind(host).bind(columns).has_row().await
-}
+    /// Returns whether the definitions and watermarks are as this host's registration of the jobs would leave them.
+    pub(crate) async fn are_registered(&self, host: &HostName, jobs: &[JobRegistration]) -> Result<bool, StoreError> {
+        let rows = self.read(OPERATION, REGISTERED).unprepared().bind(host).rows().await?;
+        let mut unconfirmed = HashMap::<_, _>::from_iter(jobs.iter().map(|it| (it.job.as_str(), (it, true))));
+        for row in &rows {
+            if let Some((job, is_unconfirmed)) = unconfirmed.get_mut(row.text("name")?) {
+                if !is_registered(job, row)? {
+                    return Ok(false);
+                }
+                *is_unconfirmed = false;
+            }
+        }
+        Ok(unconfirmed.values().all(|(_, is_unconfirmed)| !is_unconfirmed))
+    }
 
-/// See [`Policies::forget_other_jobs`](super::runs::policies::Policies::forget_other_jobs).
-pub(super) async fn forget_others(
-    backend: &impl Backend,
-    instance: InstanceId,
-    jobs: &[JobRegistration],
-) -> Result<(), StoreError> {
-    backend.write(OPERATION, FORGET_OTHERS).bind(instance).bind(definitions(jobs)).execute().await
+    /// Returns whether the host's own watermark of any of these jobs is retired although the given digest is registered.
+    pub(crate) async fn has_retired_copy(&self, host: &HostName, jobs: &[(&Job, &str)]) -> Result<bool, StoreError> {
+        let columns = [
+            ("job", List::Texts(jobs.iter().map(|(job, _)| job.name.as_str()).collect())),
+            ("digest", List::Texts(jobs.iter().map(|(_, digest)| *digest).collect())),
+        ];
+        self.read("check the registered jobs", RETIRED_COPY).unprepared().bind(host).bind(columns).has_row().await
+    }
+
+    /// Forgets that a daemon had any jobs but these, so that registering them removes none. Idempotent.
+    pub async fn forget_other_jobs(&self, instance: InstanceId, jobs: &[JobRegistration]) -> Result<(), StoreError> {
+        self.write(OPERATION, FORGET_OTHERS).bind(instance).bind(definitions(jobs)).execute().await
+    }
 }
 
 fn definitions(jobs: &[JobRegistration]) -> [(&'static str, List<'_>); 2] {
@@ -94,12 +86,12 @@ fn is_registered(job: &JobRegistration, row: &impl Row) -> Result<bool, StoreErr
 #[rustfmt::skip]
 const RECORD_DEFINITIONS: Sql = Sql::Separate {
     postgres: "
-SELECT cronlatch_read_schedule_v1($1, $2, $3, cronlatch_now_v1()) FROM pg_advisory_xact_lock_shared(1668246384, 0)
+SELECT cronlatch_read_schedule($1, $2, $3, cronlatch_now()) FROM pg_advisory_xact_lock_shared(1668246384, 0)
 WHERE NOT EXISTS (SELECT FROM schedules_read WHERE instance = $1)",
     sqlite: concat!("
 SELECT 1 WHERE NOT EXISTS (SELECT 1 FROM job_definitions WHERE instance = $1);
 INSERT INTO job_definitions (job, instance, digest, seen_at)
-SELECT i.job, $1, i.digest, c.now FROM cronlatch_now_v1 c CROSS JOIN ", json_table!("$2", [job, digest]), "
+SELECT i.job, $1, i.digest, c.now FROM cronlatch_now c CROSS JOIN ", json_table!("$2", [job, digest]), "
 WHERE NOT EXISTS (SELECT 1 FROM job_definitions WHERE instance = $1)"),
 };
 
@@ -107,7 +99,7 @@ WHERE NOT EXISTS (SELECT 1 FROM job_definitions WHERE instance = $1)"),
 #[rustfmt::skip]
 const FORGET_OTHERS: Sql = Sql::Separate {
     postgres: "
-SELECT cronlatch_read_schedule_v1($1, $2, $3, cronlatch_now_v1()) FROM pg_advisory_xact_lock_shared(1668246384, 0)
+SELECT cronlatch_read_schedule($1, $2, $3, cronlatch_now()) FROM pg_advisory_xact_lock_shared(1668246384, 0)
 WHERE EXISTS (SELECT FROM schedules_read WHERE instance = $1)",
     sqlite: concat!("
 DELETE FROM job_definitions WHERE instance = $1 AND job NOT IN (SELECT i.job FROM ", json_table!("$2", [job, digest]), ")"),
@@ -130,7 +122,7 @@ const REGISTERED: Sql = Sql::Composed(|dialect| {
        coalesce(p.digest = j.digest AND p.schedule_of = j.digest AND p.seen_at >= (SELECT {}), false) AS is_current
 FROM jobs j
 LEFT JOIN job_progress p ON p.job = j.name AND p.target IN ('', $1) AND ({} OR p.removed_at IS NOT NULL)",
-        dialect.plus("cronlatch_now_v1()", "-1 day"),
+        dialect.plus("cronlatch_now()", "-1 day"),
         watermark_is_active!("p"),
     )
 });

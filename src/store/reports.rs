@@ -2,22 +2,15 @@
 
 pub(super) mod queries;
 
-use std::ops::Range;
 use std::time::Duration;
 
-use async_trait::async_trait;
 use chrono::{DateTime, TimeDelta, Utc};
 
-use super::StoreError;
-use super::health::HealthRecords;
 use super::history::{MissedRow, RunRow};
-use super::holders::Holders;
 use super::holds::CommandHolder;
-use super::pages::HistoryPages;
 use super::stand_ins::StandIn;
-use crate::fleet::{HostName, HostRow, InstanceId};
-use crate::job::JobName;
-use crate::lock::{FencingToken, PublicOwner, Resource};
+use crate::fleet::{HostName, InstanceId};
+use crate::lock::{FencingToken, PublicOwner};
 use crate::trigger::{RunId, RunState, Target};
 
 /// How far before the start of a period queries look for runs that ended within it.
@@ -188,67 +181,6 @@ pub struct PauseDetails {
     pub from: Option<DateTime<Utc>>,
     /// When the pause ends. `None` if it lasts until the job is resumed.
     pub until: Option<DateTime<Utc>>,
-}
-
-/// Queries for reports. Only [`note_outage`](Self::note_outage) writes.
-#[async_trait]
-pub trait Reports: Send + Sync {
-    /// Returns the runs that are unfinished or were created, claimed or ended since `since`, in no particular order.
-    /// With `resource`, returns only runs that use that lock or were blocked by it.
-    async fn lock_uses(&self, since: DateTime<Utc>, resource: Option<&Resource>) -> Result<Vec<LockUse>, StoreError>;
-
-    /// Like [`Self::lock_uses`], for holders that are not runs.
-    async fn lock_holds(&self, since: DateTime<Utc>, resource: Option<&Resource>) -> Result<Vec<HoldRow>, StoreError>;
-
-    /// Returns `wanted` if that lock has a row, and up to 1,000 other lock names from which to suggest corrections.
-    async fn lock_names(&self, wanted: &Resource) -> Result<Vec<String>, StoreError>;
-
-    /// Returns up to 1,000 runs of a job scheduled in `within`, in order, for all targets and origins.
-    async fn attempts(&self, job: &JobName, within: &Range<DateTime<Utc>>) -> Result<Vec<Attempt>, StoreError>;
-
-    /// Returns the job's recorded ranges that contain `at`.
-    async fn ranges_at(&self, job: &JobName, at: DateTime<Utc>) -> Result<Vec<RangeAt>, StoreError>;
-
-    /// Returns a job's stored state, or `None` if no host has ever registered it.
-    async fn job_standing(&self, job: &JobName) -> Result<Option<StoredJobState>, StoreError>;
-
-    /// Returns the latest outcome for each job and target with a watermark, ordered by job and target, without output.
-    ///
-    /// The latest scheduled time that succeeded or failed decides, and a manual rerun counts for the time that it repeats.
-    /// A trigger that is being retried has no outcome yet. Ranges of missed triggers are not included.
-    async fn last_outcomes(&self) -> Result<Vec<RunRow>, StoreError>;
-
-    /// Returns the last success of each registered job that has one, ordered by name. For a job with `run_on =
-    /// "every"`, only runs on `host` count.
-    async fn last_successes(&self, host: &HostName) -> Result<Vec<LastSuccess>, StoreError>;
-
-    /// Returns all known daemons, including dead ones, which are kept for at least a day.
-    async fn known_hosts(&self) -> Result<Vec<HostRow>, StoreError>;
-
-    /// Returns the outages that contain `at`.
-    async fn outages_at(&self, at: DateTime<Utc>) -> Result<Vec<Outage>, StoreError>;
-
-    /// Records an outage and deletes those that ended over 90 days ago. Runs that wait for a host, rather than for a
-    /// lock, have their start deadline extended by the time lost to the outage. Idempotent.
-    async fn note_outage(&self, outage: &Outage) -> Result<(), StoreError>;
-
-    /// The records from which health is judged. Without them, only [`Self::last_outcomes`] is considered.
-    #[doc(hidden)]
-    fn health_records(&self) -> Option<&dyn HealthRecords> {
-        None
-    }
-
-    /// The history by scheduled time. Without it, the history cannot be filtered by host or end time.
-    #[doc(hidden)]
-    fn pages(&self) -> Option<&dyn HistoryPages> {
-        None
-    }
-
-    /// The names of lock holders. Without them, logs name only a holder's host and run.
-    #[doc(hidden)]
-    fn holders(&self) -> Option<&dyn Holders> {
-        None
-    }
 }
 
 /// Returns the earliest creation time to scan for runs that ended after `since`. Older runs are found only while they

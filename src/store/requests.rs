@@ -1,9 +1,8 @@
 //! Cancellation requests, and how daemons poll and listen for requests of all kinds.
 
-use async_trait::async_trait;
 use uuid::Uuid;
 
-use super::{HostDrain, OpenStart, StoreError};
+use super::{HostDrain, Listener, OpenStart, Store, StoreError};
 use crate::clock::Period;
 use crate::fleet::InstanceId;
 use crate::trigger::reason::{Attribution, Summary};
@@ -29,7 +28,7 @@ impl Cancel {
     }
 }
 
-/// The result of [`Requests::request_cancel`].
+/// The result of [`Store::request_cancel`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CancelOutcome {
     /// The request is stored. The run's host stops the run when it sees it.
@@ -72,13 +71,13 @@ impl CancelCause {
 pub struct PendingRequests {
     /// The cancellation requests for this daemon's runs.
     pub cancels: Vec<OpenCancel>,
-    /// The manual trigger requests for all hosts, as from [`Starts::open_starts`](super::Starts::open_starts).
+    /// The manual trigger requests for all hosts, as from [`Store::open_starts`].
     pub starts: Vec<OpenStart>,
     /// The current drains.
     pub drains: Vec<HostDrain>,
-    /// Whether any run is waiting. [`Runs::waiting`](super::Runs::waiting) returns those that can be claimed.
+    /// Whether any run is waiting. [`Store::waiting`] returns those that can be claimed.
     pub runs_wait: bool,
-    /// Whether [`Runs::recover`](super::Runs::recover) may have work to do. `false` unless the poll checked for it.
+    /// Whether [`Store::lose_runs`] may have work to do. `false` unless the poll checked for it.
     pub runs_are_stuck: bool,
 }
 
@@ -100,58 +99,47 @@ pub struct OpenCancel {
 ///
 /// A run has at most one cancellation request; later ones are merged into it. A run that has one is never retried,
 /// rerun after a crash or requeued.
-#[async_trait]
-pub trait Requests: Send + Sync {
+impl Store {
     /// Requests cancellation of a run. A waiting run is cancelled immediately. Idempotent.
-    async fn request_cancel(&self, run: RunId, cancel: &Cancel) -> Result<CancelOutcome, StoreError>;
+    pub async fn request_cancel(&self, run: RunId, cancel: &Cancel) -> Result<CancelOutcome, StoreError> {
+        on_database!(self.request_cancel(run, cancel))
+    }
 
-    /// Polls, in one read-only statement, for everything that a daemon must act on. With `check_stuck`, also checks
-    /// whether recovery is needed. A request that cannot be decoded is skipped, so that it does not hide the others.
-    async fn asked_for(&self, instance: InstanceId, check_stuck: bool) -> Result<PendingRequests, StoreError>;
-
-    /// Like [`Self::asked_for`], with the maintenance windows from the same statement.
-    #[doc(hidden)]
-    async fn poll_with_windows(&self, instance: InstanceId, check_stuck: bool) -> Result<Polled, StoreError> {
-        Ok((self.asked_for(instance, check_stuck).await?, Vec::new()))
+    /// Polls, in one read-only statement, for everything that a daemon must act on. With `for_stuck`, also checks whether
+    /// recovery is needed. A request that cannot be decoded is skipped, so that it does not hide the others.
+    pub async fn poll(&self, instance: InstanceId, for_stuck: bool) -> Result<Polled, StoreError> {
+        on_database!(self.poll(instance, for_stuck))
     }
 
     /// Starts listening for notifications of new requests. Returns `None` if the caller must rely on polling: on
     /// SQLite, behind a pooler, or wherever else notifications are not delivered.
-    async fn listen(&self) -> Result<Option<Box<dyn Listener>>, StoreError>;
+    pub async fn listen(&self) -> Result<Option<Listener>, StoreError> {
+        on_database!(self.listen())
+    }
 
     /// Notifies listening daemons that runs are waiting. If this fails, they find the runs at their next poll. New
     /// requests send their own notifications.
-    async fn notify_of_waiting(&self) -> Result<(), StoreError>;
+    pub async fn notify_of_waiting(&self) -> Result<(), StoreError> {
+        on_database!(self.notify_of_waiting())
+    }
 
     /// Waits until a call on this store has ended that may have queued a run or started one on this host. The caller
     /// can then leave idle polling and notify other daemons. Only one waiter is woken.
     ///
     /// Never completes on SQLite, where daemons always poll frequently. It does complete behind a pooler, because other
     /// hosts may be listening over direct connections.
-    async fn stirred(&self);
-
-    /// Returns up to 100 pending cancellation requests for a daemon's unfinished runs, oldest first.
-    async fn open_cancels(&self, instance: InstanceId) -> Result<Vec<OpenCancel>, StoreError>;
+    pub async fn stirred(&self) {
+        on_database!(self.stirred())
+    }
 
     /// Closes a request with an outcome. Returns `false` if it was already closed.
-    async fn answer_request(&self, request: Uuid, by: InstanceId, outcome: RequestOutcome) -> Result<bool, StoreError>;
-}
-
-/// A connection that receives notifications of new requests. It is unusable after an error.
-#[async_trait]
-pub trait Listener: Send + std::fmt::Debug {
-    /// Waits for a notification. Fails if the connection is lost. Cancel safe.
-    async fn notified(&mut self) -> Result<Notified, StoreError>;
-
-    /// Runs [`Requests::asked_for`] on the listening connection, which also proves that the connection is alive.
-    ///
-    /// Not cancel safe: if the future is dropped, drop the listener too.
-    async fn asked_for(&mut self, instance: InstanceId, check_stuck: bool) -> Result<PendingRequests, StoreError>;
-
-    /// Like [`Self::asked_for`], with the maintenance windows from the same statement.
-    #[doc(hidden)]
-    async fn poll_with_windows(&mut self, instance: InstanceId, check_stuck: bool) -> Result<Polled, StoreError> {
-        Ok((self.asked_for(instance, check_stuck).await?, Vec::new()))
+    pub async fn answer_request(
+        &self,
+        request: Uuid,
+        by: InstanceId,
+        outcome: RequestOutcome,
+    ) -> Result<bool, StoreError> {
+        on_database!(self.answer_request(request, by, outcome))
     }
 }
 

@@ -1,7 +1,7 @@
 //! Detection and repair of a database that was restored from a backup or lost commits in a failover.
 //!
 //! Such a database would issue tokens again, grant triggers again, and treat locks as free while their jobs still run.
-//! Daemons detect the loss from the fencing tokens ([`TokenCounter`]) and claim nothing until [`Restores::restore`] has
+//! Daemons detect the loss from the fencing tokens ([`TokenCounter`]) and claim nothing until [`Store::restore`] has
 //! repaired the database.
 //!
 //! Commands and HTTP clients keep no record of their grants. Daemons learn of those, and of the grants to offline runs,
@@ -11,10 +11,9 @@
 use std::fmt;
 use std::time::Duration;
 
-use async_trait::async_trait;
 use chrono::{DateTime, Utc};
 
-use super::{Audit, Pause, Receipt, StoreError, TriggerRange};
+use super::{Audit, Database, Pause, Receipt, Store, StoreError, TriggerRange};
 use crate::lock::FencingToken;
 use crate::store::activity::{Action, Attribution, NewEntry, Object};
 use crate::trigger::{MissedReason, RangeKind, RunId, Target};
@@ -66,10 +65,10 @@ pub struct RestoreGap {
 /// Computes the range of triggers that fall in a gap, or `None` if there are none.
 pub type GapResolver<'a> = dyn Fn(&RestoreGap) -> Option<TriggerRange> + Send + Sync + 'a;
 
-/// The options of [`Restores::restore`].
+/// The options of [`Store::restore`].
 pub struct Restore<'a> {
-    /// The user who performs the repair.
-    pub by: String,
+    /// Who performs the repair, and why.
+    pub attribution: Attribution,
     /// A token known to have been issued. Future tokens will be higher.
     pub above: Option<FencingToken>,
     /// How long to suspend grants: the longest configured TTL. Extended if a stored lock has a longer TTL.
@@ -88,7 +87,7 @@ impl fmt::Debug for Restore<'_> {
     }
 }
 
-/// The result of [`Restores::restore`].
+/// The result of [`Store::restore`].
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Restored {
     /// The time of the repair, by the database's clock.
@@ -110,10 +109,6 @@ pub struct Restored {
 }
 
 impl Restore<'_> {
-    pub(crate) fn entry(&self, reason: Option<&str>) -> NewEntry {
-        NewEntry::new(Action::Restore, Object::Database, Attribution::new(&self.by, reason))
-    }
-
     /// Returns when grants resume, given the longest TTL among the stored locks.
     pub(super) fn held_until(&self, now: DateTime<Utc>, longest_ttl_ms: Option<i64>) -> DateTime<Utc> {
         let found = longest_ttl_ms.and_then(|ms| u64::try_from(ms).ok()).map(Duration::from_millis);
@@ -150,22 +145,23 @@ impl Restore<'_> {
 }
 
 /// Detection and repair of lost commits.
-#[async_trait]
-pub trait Restores: Send + Sync {
+impl Store {
     /// Returns the state of the token sequence.
-    async fn counter(&self) -> Result<TokenCounter, StoreError>;
-
-    /// Returns a positive number that rises whenever later calls may reach a different server. `None` if the store
-    /// keeps no log of grants, in which case [`TokenCounter`] alone shows lost commits.
-    #[doc(hidden)]
-    fn connection_epoch(&self) -> Option<u64> {
-        None
+    pub async fn counter(&self) -> Result<TokenCounter, StoreError> {
+        on_database!(self.counter())
     }
 
-    /// Looks for the receipts in the log of grants. `None` if the store keeps no such log. Only reads.
-    #[doc(hidden)]
-    async fn audit(&self, _receipts: &[Receipt]) -> Result<Option<Audit>, StoreError> {
-        Ok(None)
+    /// Returns a positive number that rises whenever later calls may reach a different server. `None` on SQLite, which
+    /// keeps no log of grants, so that [`TokenCounter`] alone shows lost commits.
+    pub(crate) fn connection_epoch(&self) -> Option<u64> {
+        let Database::Postgres(db) = &self.0 else { return None };
+        db.connection_epoch()
+    }
+
+    /// Looks for the receipts in the log of grants. `None` on SQLite. Only reads.
+    pub(crate) async fn audit(&self, receipts: &[Receipt]) -> Result<Option<Audit>, StoreError> {
+        let Database::Postgres(db) = &self.0 else { return Ok(None) };
+        db.audit(receipts).await
     }
 
     /// Records that the database is missing the token `seen`, which suspends all grants until it is repaired.
@@ -173,19 +169,18 @@ pub trait Restores: Send + Sync {
     ///
     /// `restored_at` is the [`TokenCounter::restored_at`] that the caller read. If the database has been repaired
     /// since, nothing is recorded.
-    async fn note_behind(&self, seen: FencingToken, restored_at: Option<DateTime<Utc>>) -> Result<(), StoreError>;
+    pub async fn note_behind(&self, seen: FencingToken, restored_at: Option<DateTime<Utc>>) -> Result<(), StoreError> {
+        on_database!(self.note_behind(seen, restored_at))
+    }
 
     /// Repairs the database in one transaction: advances the token sequence and any other that is behind, moves all
     /// watermarks to now, marks unfinished runs as lost, removes dead daemons and suspends grants for a time. Runs with
     /// live locks are not changed, because they are being renewed in this database.
     ///
     /// The token sequence may advance even if the call fails or is cancelled.
-    async fn restore(&self, restore: &Restore<'_>) -> Result<Restored, StoreError>;
-
-    /// Like [`Self::restore`], with the entry for the activity log.
-    #[doc(hidden)]
-    async fn restore_recorded_as(&self, restore: &Restore<'_>, _: &NewEntry) -> Result<Restored, StoreError> {
-        self.restore(restore).await
+    pub async fn restore(&self, restore: &Restore<'_>) -> Result<Restored, StoreError> {
+        let entry = NewEntry::new(Action::Restore, Object::Database, restore.attribution.clone());
+        on_database!(self.restore(restore, &entry))
     }
 }
 
@@ -222,7 +217,7 @@ mod tests {
     #[test]
     fn a_repair_advances_past_every_known_token() {
         let restore = |above: Option<i64>| Restore {
-            by: String::new(),
+            attribution: Attribution::new("anna", None),
             above: above.map(FencingToken::new),
             hold: Duration::ZERO,
             hold_is_exact: false,

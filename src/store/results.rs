@@ -62,7 +62,7 @@ pub struct DownstreamJob {
     pub reruns_left: u32,
 }
 
-/// The result of [`Runs::finish`](super::Runs::finish).
+/// The result of [`Store::finish`](crate::store::Store::finish).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Finished {
     /// Whether the run's result was stored.
@@ -85,7 +85,7 @@ pub enum Recorded {
     No,
 }
 
-/// The result of [`Runs::retry`](super::Runs::retry).
+/// The result of [`Store::retry`](crate::store::Store::retry).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Retried {
     /// The failure was recorded, and the caller owns the next attempt under the same lease. Also returned when the call
@@ -155,15 +155,6 @@ pub struct OverdueRun {
     pub state: RunState,
     /// The stored reason.
     pub reason: String,
-}
-
-/// The result of [`Runs::recover`](super::Runs::recover).
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Recovered {
-    /// The runs marked as lost. Their locks are free.
-    pub lost: Vec<LostRun>,
-    /// The waiting runs that were closed.
-    pub overdue: Vec<OverdueRun>,
 }
 
 /// Encodes the downstream jobs as an SQL parameter. Returns `None` if there are none or the run did not succeed.

@@ -12,6 +12,7 @@ use super::backend::{Backend, Dialect, Sql};
 use super::rows::{Row, column};
 use crate::job::JobName;
 use crate::job::schedule::{FormerPeriod, Schedule, ScheduleHistory};
+use crate::store::Store;
 use crate::trigger::Target;
 
 /// The schedules of a job for one target.
@@ -26,26 +27,26 @@ pub struct RegisteredSchedule {
     pub(crate) history: ScheduleHistory,
 }
 
-/// See [`Policies::keep_schedules`](super::runs::policies::Policies::keep_schedules).
+/// See [`Store::keep_schedules`].
 pub(super) async fn keep(
-    backend: &impl Backend,
+    store: &Store,
     (for_fleet, for_hosts): (Vec<&str>, Vec<&str>),
     newly_per_host: &[&str],
     known_for: Duration,
 ) -> Result<(), StoreError> {
     const OPERATION: &str = "keep the former schedules of jobs";
-    let query = backend.write(OPERATION, KEEP).unprepared().bind(for_fleet).bind(for_hosts).bind(known_for);
+    let query = store.write(OPERATION, KEEP).unprepared().bind(for_fleet).bind(for_hosts).bind(known_for);
     query.bind(newly_per_host).execute().await
 }
 
 /// Reads the schedules of these jobs. With `only_unsettled`, it leaves out the targets for which catch-up has passed
 /// everything in `former_schedules`.
 pub(super) async fn read(
-    backend: &impl Backend,
+    store: &Store,
     jobs: &[&str],
     only_unsettled: bool,
 ) -> Result<Vec<RegisteredSchedule>, StoreError> {
-    let query = backend.read("read schedules", if only_unsettled { UNSETTLED } else { ALL }).unprepared();
+    let query = store.read("read schedules", if only_unsettled { UNSETTLED } else { ALL }).unprepared();
     let mut all: Vec<RegisteredSchedule> = Vec::new();
     for row in &query.bind(jobs).rows().await? {
         let (job, target): (JobName, Target) = (column(row, "job")?, column(row, "target")?);
@@ -64,15 +65,17 @@ pub(super) async fn read(
     Ok(all)
 }
 
-/// See [`Policies::times_with_other_run_on`](super::runs::policies::Policies::times_with_other_run_on).
-pub(super) async fn times_with_other_run_on(
-    backend: &impl Backend,
-    schedules: &RegisteredSchedule,
-) -> Result<Vec<DateTime<Utc>>, StoreError> {
-    let Some(until) = schedules.history.former_until() else { return Ok(Vec::new()) };
-    let query = backend.read("read schedules", WITH_OTHER_RUN_ON).unprepared().bind(&schedules.job);
-    let query = query.bind(&schedules.target).bind(schedules.caught_up_through).bind(until);
-    query.map(|row| column(row, "scheduled_at")).await
+impl Store {
+    /// Returns those unsettled times of a target's former schedules that have a run under the other value of `run_on`.
+    pub(crate) async fn times_with_other_run_on(
+        &self,
+        schedules: &RegisteredSchedule,
+    ) -> Result<Vec<DateTime<Utc>>, StoreError> {
+        let Some(until) = schedules.history.former_until() else { return Ok(Vec::new()) };
+        let query = self.read("read schedules", WITH_OTHER_RUN_ON).unprepared().bind(&schedules.job);
+        let query = query.bind(&schedules.target).bind(schedules.caught_up_through).bind(until);
+        query.map(|row| column(row, "scheduled_at")).await
+    }
 }
 
 fn registered(row: &impl Row, job: JobName, target: Target) -> Result<RegisteredSchedule, StoreError> {
@@ -131,12 +134,12 @@ ON CONFLICT DO NOTHING"
 /// Between two tries of a registration, a host with the old `run_on` can bring the watermark back. Its schedule then ends
 /// just after the known ones. The same end would store no row, and the watermark's next return would skip unrecorded times.
 fn retired_at(dialect: Dialect) -> String {
-    let loaded = dialect.plus_millis("cronlatch_now_v1()", "(0 - $3)");
+    let loaded = dialect.plus_millis("cronlatch_now()", "(0 - $3)");
     let last_end = "(SELECT max(f.applied_until) FROM former_schedules f WHERE f.job = p.job AND f.target = p.target)";
     let [after_edit, after_last_end] = ["p.edited_at", last_end].map(|time| dialect.plus_millis(time, "1"));
     let (greatest, least) = (dialect.greatest(), dialect.least());
     let end = format!("{greatest}({loaded}, coalesce({after_edit}, {loaded}), coalesce({after_last_end}, {loaded}))");
-    format!("{least}({end}, cronlatch_now_v1())")
+    format!("{least}({end}, cronlatch_now())")
 }
 
 fn select(condition: &str) -> String {

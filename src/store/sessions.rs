@@ -2,13 +2,12 @@
 
 use std::collections::HashSet;
 
-use async_trait::async_trait;
 use chrono::{DateTime, Utc};
 use uuid::Uuid;
 
-use super::StoreError;
 use super::backend::{Backend, Dialect, Sql};
 use super::rows::{self, column};
+use super::{Store, StoreError};
 
 /// What every daemon needs to know about the viewers of the web UI.
 pub struct SharedSessions {
@@ -17,21 +16,13 @@ pub struct SharedSessions {
     pub signed_out: HashSet<Uuid>,
 }
 
-#[async_trait]
-pub trait UiSessions: Send + Sync {
+impl Store {
     /// Records that a session has ended, and deletes the records of expired sessions. Idempotent.
-    async fn sign_out(&self, session: Uuid, expires_at: DateTime<Utc>) -> Result<(), StoreError>;
-
-    async fn shared_sessions(&self) -> Result<SharedSessions, StoreError>;
-}
-
-#[async_trait]
-impl<B: Backend> UiSessions for B {
-    async fn sign_out(&self, session: Uuid, expires_at: DateTime<Utc>) -> Result<(), StoreError> {
+    pub(crate) async fn sign_out(&self, session: Uuid, expires_at: DateTime<Utc>) -> Result<(), StoreError> {
         self.write("record a sign-out", SIGN_OUT).bind(session).bind(expires_at).execute().await
     }
 
-    async fn shared_sessions(&self) -> Result<SharedSessions, StoreError> {
+    pub(crate) async fn shared_sessions(&self) -> Result<SharedSessions, StoreError> {
         let rows = self.read("list sign-outs", SIGN_OUTS).rows().await?;
         let sessions = rows.iter().filter_map(|row| column::<Option<Uuid>>(row, "session").transpose());
         let signed_out = sessions.collect::<Result<_, _>>()?;
@@ -42,7 +33,7 @@ impl<B: Backend> UiSessions for B {
 /// A row is kept for an extra day, because each host judges the expiry of a session by its own clock.
 const SIGN_OUT: Sql = Sql::Composed(|dialect| {
     let prune =
-        format!("DELETE FROM sign_outs WHERE expires_at < {}", dialect.plus("(SELECT cronlatch_now_v1())", "-1 day"));
+        format!("DELETE FROM sign_outs WHERE expires_at < {}", dialect.plus("(SELECT cronlatch_now())", "-1 day"));
     let insert = "INSERT INTO sign_outs (session, expires_at) VALUES ($1, $2) ON CONFLICT DO NOTHING";
     match dialect {
         Dialect::Postgres => format!("WITH pruned AS ({prune}) {insert}"),

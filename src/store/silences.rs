@@ -6,18 +6,17 @@
 use std::collections::HashSet;
 use std::time::Duration;
 
-use async_trait::async_trait;
 use chrono::{DateTime, Utc};
 
 use super::backend::{Backend, List, Sql};
 use super::notices::is_available;
 use super::rows::{self, column, millis};
-use super::watches::{DrainedTimes, Subject, Watches};
-use super::{NotificationLease, StoreError};
+use super::watches::{DrainedTimes, Subject};
+use super::{NotificationLease, Store, StoreError};
 use crate::job::JobName;
 use crate::trigger::Target;
 
-/// A job's `alert_if_no_success` setting, as passed to [`Silences::watch`].
+/// A job's `alert_if_no_success` setting, as passed to [`Store::watch`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct WatchedJob {
     /// The job's name.
@@ -81,31 +80,10 @@ impl Silence {
 }
 
 /// Tracking of jobs that have not succeeded, and coordination of the alerts between hosts.
-#[async_trait]
-pub trait Silences: Send + Sync {
-    /// Starts watching the given [registered](super::Jobs::register) jobs, or stops for those without `alert_after`. A
+impl Store {
+    /// Starts watching the given [registered](crate::store::Store::register) jobs, or stops for those without `alert_after`. A
     /// job that no host has any more is removed together with its watermark. Idempotent.
-    async fn watch(&self, watched: &[WatchedJob]) -> Result<(), StoreError>;
-
-    /// Returns the watched jobs that the latest daemon of a known host has registered, ordered by name and target. A
-    /// success in the database's future came from a wrong clock and is ignored.
-    async fn silences(&self) -> Result<Vec<Silence>, StoreError>;
-
-    /// Acquires the alert's notification lease for `ttl`. Returns `false` if another host holds it or has sent a
-    /// notification since `seen` was read. Idempotent for the same lease ID.
-    async fn start_alert(&self, lease: &NotificationLease, seen: &Silence, ttl: Duration) -> Result<bool, StoreError>;
-
-    /// Releases the lease after a notification was sent, and stores [`Silence::told_for`]: the silence's start after an
-    /// alert, or `None` after its end. A host that failed to send lets the lease expire instead.
-    ///
-    /// Returns `false` if the lease expired and another host has acquired it. Safe to repeat.
-    async fn stop_alert(&self, lease: &NotificationLease, told_for: Option<DateTime<Utc>>) -> Result<bool, StoreError>;
-}
-
-#[doc(hidden)]
-#[async_trait]
-impl<B: Backend> Silences for B {
-    async fn watch(&self, watched: &[WatchedJob]) -> Result<(), StoreError> {
+    pub async fn watch(&self, watched: &[WatchedJob]) -> Result<(), StoreError> {
         const OPERATION: &str = "register overdue-job alerts";
         // Most schedules have no overdue-job alerts. Avoid sending thousands of job names in that case.
         if watched.iter().all(|it| it.alert_after.is_none()) && !self.read(OPERATION, ANY_ALERT).has_row().await? {
@@ -119,28 +97,45 @@ impl<B: Backend> Silences for B {
         self.write(OPERATION, WATCH).bind(table).execute().await
     }
 
-    async fn silences(&self) -> Result<Vec<Silence>, StoreError> {
+    /// Returns the watched jobs that the latest daemon of a known host has registered, ordered by name and target. A
+    /// success in the database's future came from a wrong clock and is ignored.
+    pub async fn silences(&self) -> Result<Vec<Silence>, StoreError> {
         read(self, None).await
     }
 
-    async fn start_alert(&self, lease: &NotificationLease, seen: &Silence, ttl: Duration) -> Result<bool, StoreError> {
+    /// Acquires the alert's notification lease for `ttl`. Returns `false` if another host holds it or has sent a
+    /// notification since `seen` was read. Idempotent for the same lease ID.
+    pub async fn start_alert(
+        &self,
+        lease: &NotificationLease,
+        seen: &Silence,
+        ttl: Duration,
+    ) -> Result<bool, StoreError> {
         let query = lease.bind(self.write("claim an overdue-job alert", CLAIM));
         query.bind(ttl).bind(seen.since).bind(seen.told_for).has_row().await
     }
 
-    async fn stop_alert(&self, lease: &NotificationLease, told_for: Option<DateTime<Utc>>) -> Result<bool, StoreError> {
+    /// Releases the lease after a notification was sent, and stores [`Silence::told_for`]: the silence's start after an
+    /// alert, or `None` after its end. A host that failed to send lets the lease expire instead.
+    ///
+    /// Returns `false` if the lease expired and another host has acquired it. Safe to repeat.
+    pub async fn stop_alert(
+        &self,
+        lease: &NotificationLease,
+        told_for: Option<DateTime<Utc>>,
+    ) -> Result<bool, StoreError> {
         lease.bind(self.write("record an overdue-job alert", RELEASE)).bind(told_for).has_row().await
     }
 }
 
 /// Returns the silences of one job, or of all.
-pub(super) async fn read(backend: &impl Backend, job: Option<&JobName>) -> Result<Vec<Silence>, StoreError> {
-    let query = backend.read("check for overdue jobs", SILENCES).bind(job);
+pub(super) async fn read(store: &Store, job: Option<&JobName>) -> Result<Vec<Silence>, StoreError> {
+    let query = store.read("check for overdue jobs", SILENCES).bind(job);
     let silences: Vec<(Silence, DateTime<Utc>)> =
         query.map(|row| Ok((rows::alert_state(row)?, column(row, "now")?))).await?;
     let subject = |silence: &Silence| Subject::new(&silence.job, &silence.target);
     let since: Vec<_> = silences.iter().map(|(silence, _)| (subject(silence), silence.since)).collect();
-    let excuses = backend.excuses(&since).await?;
+    let excuses = store.excuses(&since).await?;
     let chain = |silence: &Silence| excuses.of(&subject(silence)).chain(&subject(silence));
     let measure = |drains: &DrainedTimes| {
         Vec::from_iter(silences.iter().map(|(silence, now)| {
@@ -157,7 +152,7 @@ pub(super) async fn read(backend: &impl Backend, job: Option<&JobName>) -> Resul
     let unconfirmed = measured.iter().filter(|silence| silence.is_overdue() && silence.told_for != Some(silence.since));
     let Some(since) = unconfirmed.clone().map(|silence| silence.since).min() else { return Ok(measured) };
     let members: HashSet<Subject> = unconfirmed.flat_map(chain).collect();
-    Ok(measure(&backend.drained_times(&Vec::from_iter(members), since).await?))
+    Ok(measure(&store.drained_times(&Vec::from_iter(members), since).await?))
 }
 
 const ANY_ALERT: Sql = Sql::Same("SELECT job FROM silences LIMIT 1");
@@ -186,7 +181,7 @@ WITH turn AS MATERIALIZED (
     DELETE FROM silences s USING i WHERE s.job = i.job AND s.target = i.target AND i.after_ms IS NULL
 )
 INSERT INTO silences AS s (job, target, alert_after_ms, watched_since)
-SELECT i.job, i.target, i.after_ms, cronlatch_now_v1()
+SELECT i.job, i.target, i.after_ms, cronlatch_now()
 FROM i LEFT JOIN silences k ON k.job = i.job AND k.target = i.target
 WHERE i.after_ms IS NOT NULL AND k.alert_after_ms IS DISTINCT FROM i.after_ms AND NOT ", has_moved!(), "
 ORDER BY i.job, i.target
@@ -195,7 +190,7 @@ WHERE s.alert_after_ms <> excluded.alert_after_ms"),
     sqlite: concat!("
 INSERT INTO silences AS s (job, target, alert_after_ms, watched_since)
 SELECT i.job, i.target, i.after_ms, c.now
-FROM cronlatch_now_v1 c CROSS JOIN ", json_table!("$1", [job, target, after_ms]), "
+FROM cronlatch_now c CROSS JOIN ", json_table!("$1", [job, target, after_ms]), "
 WHERE i.after_ms IS NOT NULL AND NOT ", has_moved!(), "
 ON CONFLICT (job, target) DO UPDATE SET alert_after_ms = excluded.alert_after_ms
 WHERE s.alert_after_ms <> excluded.alert_after_ms;
@@ -208,23 +203,23 @@ DELETE FROM silences WHERE (job, target) IN (
 const SILENCES: Sql = Sql::Composed(|dialect| {
     let during_silence = dialect.plus("v.told_for", "1 second");
     format!(
-        "SELECT job, target, alert_after_ms, since, last_success, is_paused, told_for, cronlatch_now_v1() AS now,
+        "SELECT job, target, alert_after_ms, since, last_success, is_paused, told_for, cronlatch_now() AS now,
        is_being_told OR recovery_is_told AS is_being_told,
        recovery_was_told OR EXISTS (
            SELECT 1 FROM notices n
-           WHERE n.job = v.job AND n.target = v.target AND n.told_through <= cronlatch_now_v1()
+           WHERE n.job = v.job AND n.target = v.target AND n.told_through <= cronlatch_now()
              AND (n.recovery_due OR n.told_through > {during_silence})) AS recovery_was_told
-FROM cronlatch_silences_v1 v WHERE job = $1 OR $1 IS NULL ORDER BY job, target"
+FROM cronlatch_silences v WHERE job = $1 OR $1 IS NULL ORDER BY job, target"
     )
 });
 
 /// `told_for` is checked under the row lock, so only one concurrent caller succeeds. A success since the silence was
 /// read prevents the alert, but not its end.
 const CLAIM: Sql = Sql::Composed(|dialect| {
-    let (until, is_available) = (dialect.plus_millis("cronlatch_now_v1()", "$4"), is_available(dialect, "s"));
+    let (until, is_available) = (dialect.plus_millis("cronlatch_now()", "$4"), is_available(dialect, "s"));
     format!(
         "UPDATE silences AS s SET teller = $3, telling_until = {until}
-FROM cronlatch_silences_v1 v
+FROM cronlatch_silences v
 WHERE s.job = $1 AND s.target = $2 AND v.job = s.job AND v.target = s.target
   AND s.told_for IS NOT DISTINCT FROM $6 AND (v.since = $5 OR $6 IS NOT NULL) AND {is_available}
 RETURNING 1"

@@ -22,7 +22,7 @@ use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, sleep_until};
 
 use super::sqlite::SqliteStore;
-use super::{Location, OpenOptions, SharedStore, StoreError};
+use super::{Location, OpenOptions, Store, StoreError};
 
 /// The link of the store that is being opened.
 static OPENING: Mutex<Option<Arc<Link>>> = Mutex::new(None);
@@ -161,15 +161,15 @@ pub(crate) struct Database {
 }
 
 impl Database {
-    pub(crate) fn open(&self, options: &OpenOptions, link: Arc<Link>) -> SharedStore {
+    pub(crate) fn open(&self, options: &OpenOptions, link: Arc<Link>) -> Store {
         *OPENING.lock() = Some(link);
         let Location::Sqlite { path } = &options.location else { return super::open(options).unwrap() };
         let first = self.sqlite.get_or_init(|| SqliteStore::new(path, options).unwrap());
-        Arc::new(first.sharing_write_queue(path, options))
+        first.sharing_write_queue(path, options).into()
     }
 }
 
-/// Keeps `cronlatch_now_v1` at this process's time of day.
+/// Keeps `cronlatch_now` at this process's time of day.
 struct PostgresClock {
     /// Drives the sockets in real time.
     sockets: Runtime,
@@ -191,7 +191,7 @@ impl PostgresClock {
 pub(crate) fn control_postgres_clock(url: &str) {
     const CLOCK: &str = "
 CREATE SEQUENCE simulated_time;
-CREATE OR REPLACE FUNCTION cronlatch_now_v1() RETURNS timestamptz LANGUAGE plpgsql VOLATILE AS $$
+CREATE OR REPLACE FUNCTION cronlatch_now() RETURNS timestamptz LANGUAGE plpgsql VOLATILE AS $$
 BEGIN
     RETURN to_timestamp(pg_sequence_last_value('simulated_time') / 1000.0);
 END $$";

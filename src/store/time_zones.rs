@@ -1,18 +1,15 @@
 //! The time zone rules that the hosts of a cluster share.
-//!
-//! The types are `pub` only because [`Hosts::time_zones`](super::Hosts::time_zones) mentions them. They are not
-//! exported.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use async_trait::async_trait;
 use chrono::{DateTime, Utc};
 
 use super::backend::{Backend, Sql};
 use super::rows::{self, column};
-use super::{Fleet, HostHeartbeat, StoreError};
+use super::{Store, StoreError};
 use crate::fleet::{HostName, InstanceId};
+use crate::job::Tz;
 use crate::job::tzdata::{History, Offsets, Revision, Rules, Version};
 
 /// A row of `time_zone_rules`, without the times that the database sets.
@@ -45,62 +42,44 @@ pub struct RulesStamp {
 pub struct HostTzdata {
     pub instance: InstanceId,
     pub name: HostName,
-    /// `None` for release 0.1.0, which ignores the shared rules.
-    pub version: Option<String>,
+    pub(crate) version: Version,
     pub stale_after: Duration,
 }
 
 /// Access to the shared time zone rules.
-#[async_trait]
-pub trait TimeZones: Send + Sync {
-    /// [`Hosts::beat`](super::Hosts::beat), also reporting the daemon's tzdata version.
-    async fn beat_with_tzdata(&self, beat: &HostHeartbeat, version: Option<&str>) -> Result<Fleet, StoreError>;
-
-    /// The live daemons, by name. Also includes a silent daemon of release 0.1.0 until it is pruned or its host
-    /// starts another, because it may only be waiting out a database outage.
-    async fn host_tzdata(&self) -> Result<Vec<HostTzdata>, StoreError>;
-
-    /// Returns the stamp and the database's time. Never runs concurrently with [`add_rules`](Self::add_rules), so a row
-    /// that the stamp does not cover takes effect no earlier than that time plus the row's `delay`.
-    async fn rules_stamp(&self) -> Result<(RulesStamp, DateTime<Utc>), StoreError>;
-
-    /// All rows, by zone and revision.
-    async fn rules(&self) -> Result<Vec<StoredRules>, StoreError>;
-
-    /// Adds a row with `effective_from` after `delay`, and `switch_from` another `notice` later.
-    ///
-    /// Does nothing if another host has added this revision.
-    async fn add_rules(&self, row: &RulesRow, delay: Duration, notice: Duration) -> Result<(), StoreError>;
-
-    /// The distinct stored schedules of all registered jobs.
-    async fn registered_schedules(&self) -> Result<Vec<String>, StoreError>;
-}
-
-#[async_trait]
-impl<B: Backend> TimeZones for B {
-    async fn beat_with_tzdata(&self, beat: &HostHeartbeat, version: Option<&str>) -> Result<Fleet, StoreError> {
-        self.record_heartbeat(beat, version).await
-    }
-
-    async fn host_tzdata(&self) -> Result<Vec<HostTzdata>, StoreError> {
+impl Store {
+    /// The live daemons, by name.
+    pub async fn host_tzdata(&self) -> Result<Vec<HostTzdata>, StoreError> {
         self.read("list the hosts' tzdata versions", HOST_TZDATA).map(rows::host_tzdata).await
     }
 
-    async fn rules_stamp(&self) -> Result<(RulesStamp, DateTime<Utc>), StoreError> {
+    /// Returns the stamp and the database's time. Never runs concurrently with [`Self::add_zone_rules`], so a row
+    /// that the stamp does not cover takes effect no earlier than that time plus the row's `delay`.
+    pub(crate) async fn rules_stamp(&self) -> Result<(RulesStamp, DateTime<Utc>), StoreError> {
         // Sent as a write, so that on SQLite it waits for any transaction that is adding rules.
         self.write("check the time zone rules", RULES_STAMP).one(rows::rules_stamp).await
     }
 
-    async fn rules(&self) -> Result<Vec<StoredRules>, StoreError> {
+    /// All rows, by zone and revision.
+    pub(crate) async fn zone_rules(&self) -> Result<Vec<StoredRules>, StoreError> {
         self.read("read the time zone rules", RULES).map(rows::stored_rules).await
     }
 
-    async fn add_rules(&self, row: &RulesRow, delay: Duration, notice: Duration) -> Result<(), StoreError> {
+    /// Adds a row with `effective_from` after `delay`, and `switch_from` another `notice` later.
+    ///
+    /// Does nothing if another host has added this revision.
+    pub(crate) async fn add_zone_rules(
+        &self,
+        row: &RulesRow,
+        delay: Duration,
+        notice: Duration,
+    ) -> Result<(), StoreError> {
         let query = self.write("add time zone rules", ADD_RULES).bind(&row.zone).bind(row.revision).bind(&row.version);
         query.bind(&row.offsets).bind(&row.schedules).bind(delay).bind(delay + notice).execute().await
     }
 
-    async fn registered_schedules(&self) -> Result<Vec<String>, StoreError> {
+    /// The distinct stored schedules of all registered jobs.
+    pub(crate) async fn registered_schedules(&self) -> Result<Vec<String>, StoreError> {
         self.read("list the registered schedules", REGISTERED_SCHEDULES).map(|row| column(row, "schedule")).await
     }
 }
@@ -108,17 +87,14 @@ impl<B: Backend> TimeZones for B {
 const HOST_TZDATA: Sql = Sql::Composed(|dialect| {
     let (is_live, name) = (host_is_live!(dialect, "h"), dialect.pick("name COLLATE \"C\"", "name"));
     format!(
-        "SELECT instance, name, stale_after_ms, CASE WHEN tzdata_seen_at = seen_at THEN tzdata_version END AS tzdata_version
-FROM hosts h
-WHERE {is_live} OR tzdata_seen_at IS DISTINCT FROM seen_at
-                   AND (h.name, h.seen_at) IN (SELECT name, max(seen_at) FROM hosts GROUP BY name)
-ORDER BY {name}, instance"
+        "SELECT instance, name, stale_after_ms, tzdata_version FROM hosts h
+WHERE {is_live} AND tzdata_version IS NOT NULL ORDER BY {name}, instance"
     )
 });
 
 const RULES_STAMP: Sql = Sql::Separate {
-    postgres: "SELECT total, latest, now FROM cronlatch_zone_rules_stamp_v1()",
-    sqlite: "SELECT count(*) AS total, max(effective_from) AS latest, cronlatch_now_v1() AS now FROM time_zone_rules",
+    postgres: "SELECT total, latest, now FROM cronlatch_zone_rules_stamp()",
+    sqlite: "SELECT count(*) AS total, max(effective_from) AS latest, cronlatch_now() AS now FROM time_zone_rules",
 };
 
 const RULES: Sql = Sql::Same(
@@ -127,12 +103,12 @@ ORDER BY zone, revision",
 );
 
 const ADD_RULES: Sql = Sql::Separate {
-    postgres: "SELECT cronlatch_add_zone_rules_v1($1, $2, $3, $4, $5, $6, $7)",
+    postgres: "SELECT cronlatch_add_zone_rules($1, $2, $3, $4, $5, $6, $7)",
     sqlite: "
 INSERT INTO time_zone_rules (zone, revision, version, offsets, schedules, effective_from, switch_from)
 SELECT $1, $2, $3, $4, $5, strftime('%Y-%m-%dT%H:%M:%fZ', c.now, '+' || ($6 / 1000.0) || ' seconds'),
        strftime('%Y-%m-%dT%H:%M:%fZ', c.now, '+' || ($7 / 1000.0) || ' seconds')
-FROM cronlatch_now_v1 c WHERE true
+FROM cronlatch_now c WHERE true
 ON CONFLICT DO NOTHING",
 };
 
@@ -142,8 +118,8 @@ const REGISTERED_SCHEDULES: Sql = Sql::Same(concat!(
 ));
 
 /// Reads the history of every zone. Zones that this version does not know are left out, since no job here can use them.
-pub(crate) async fn zone_histories(store: &dyn TimeZones) -> Result<Vec<History>, StoreError> {
-    let rows = store.rules().await?;
+pub(crate) async fn zone_histories(store: &Store) -> Result<Vec<History>, StoreError> {
+    let rows = store.zone_rules().await?;
     let mut histories = Vec::new();
     for rows in rows.chunk_by(|one, next| one.row.zone == next.row.zone) {
         let Ok(zone) = rows[0].row.zone.parse() else { continue };
@@ -159,7 +135,7 @@ fn revision(stored: &StoredRules) -> Option<Revision> {
     Some(Revision { rules, effective_from, switch_from, schedules: serde_json::from_str(&row.schedules).ok()? })
 }
 
-fn malformed(zone: chrono_tz::Tz) -> StoreError {
+fn malformed(zone: Tz) -> StoreError {
     StoreError::Malformed {
         operation: "read the time zone rules",
         what: format!("table time_zone_rules has an unreadable row for {zone}"),

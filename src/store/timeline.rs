@@ -5,10 +5,8 @@ pub(super) mod queries;
 use std::ops::Range;
 use std::time::Duration;
 
-use async_trait::async_trait;
 use chrono::{DateTime, Utc};
 
-use super::StoreError;
 use super::reports::{HoldRow, LockUse, scan_start};
 use crate::lock::Resource;
 
@@ -75,14 +73,6 @@ pub struct BriefHolds {
     pub to: DateTime<Utc>,
     /// The total time for which the lock was held.
     pub held: Duration,
-}
-
-/// The timeline query.
-#[async_trait]
-pub trait Timelines: Send + Sync {
-    /// Returns the use of locks during a period. A hold that began more than a day before the period is included only
-    /// while it is still active.
-    async fn timeline(&self, query: &TimelineQuery) -> Result<Timeline, StoreError>;
 }
 
 /// The parameters of the timeline's SQL statements.

@@ -6,7 +6,6 @@
 //! `tracing_appender` is not used because it limits lines rather than bytes (8,192 lines of 16 KiB are 128 MiB), and
 //! because it would let the output of a noisy job displace other events.
 
-mod compat;
 mod journal;
 mod queue;
 mod stream;
@@ -15,8 +14,6 @@ use std::fmt;
 use std::io::{self, IsTerminal};
 use std::sync::{Arc, OnceLock};
 
-#[doc(hidden)]
-pub use compat::*;
 use journal::{JournalLayer, JournalSocket, SOCKET};
 use queue::{Queue, QueueWriter};
 use stream::{JsonSink, StreamSink};

@@ -3,7 +3,6 @@
 use std::collections::VecDeque;
 use std::fmt;
 use std::io::{self, Write};
-use std::panic::RefUnwindSafe;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
@@ -84,9 +83,6 @@ pub(super) struct LineWriter {
 /// Connects `tracing_subscriber::fmt` to the queue.
 #[derive(Clone, Debug)]
 pub(super) struct QueueWriter(pub(super) Arc<Queue>);
-
-// Keeps the public `Log` unwind safe.
-impl RefUnwindSafe for Queue {}
 
 impl Line {
     fn size(&self) -> usize {

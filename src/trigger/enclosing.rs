@@ -1,7 +1,6 @@
 //! The run inside which a `cronlatch lock` command was started.
 //!
-//! It is recorded as part of the command's description, as in `sh (job backup, run ID)`, so that earlier releases show
-//! it too. It comes from the command's environment, so it is only for display.
+//! It is recorded as part of the command's description, as in `sh (job backup, run ID)`. It comes from the command's environment, so it is only for display.
 
 use uuid::Uuid;
 

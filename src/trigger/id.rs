@@ -62,7 +62,7 @@ impl RunIdSuffix {
 
     /// Returns up to twelve final digits in reverse order, the form in which the database indexes IDs. Twelve digits
     /// are random; the earlier ones depend on the time.
-    pub fn reversed(&self) -> String {
+    pub(crate) fn reversed(&self) -> String {
         self.0.chars().rev().take(12).collect()
     }
 }

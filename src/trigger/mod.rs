@@ -23,7 +23,6 @@
 //!
 //! A retry or rerun is a new run with the next attempt number. The store enforces the transitions.
 
-mod compat;
 mod enclosing;
 pub(crate) mod host;
 mod id;
@@ -35,14 +34,12 @@ mod signal;
 mod state;
 pub(crate) mod waiting;
 
-#[doc(hidden)]
-pub use compat::*;
 pub(crate) use enclosing::EnclosingRun;
 pub use id::{Origin, RunId, RunIdSuffix, Target, Trigger};
 pub use manual::{ManualDetails, RerunOf};
 pub(crate) use rank::is_standby;
-pub use rank::{claim_delay, rank};
+pub(crate) use rank::{claim_delay, rank};
 pub(crate) use reason::{Reason, ReasonCode};
-pub use signal::TerminationSignal;
+pub(crate) use signal::TerminationSignal;
 pub use state::{MissedReason, RangeKind, RequestOutcome, RunState, SkipReason, TriggerKind};
 pub(crate) use waiting::{Cause, OWED_WAIT, Wait, WaitPolicy};

@@ -147,7 +147,7 @@ column_enum! {
 
 impl MissedReason {
     /// Returns whether the miss counts as a failure. It does unless the user's own setting caused it.
-    pub fn is_failure(self) -> bool {
+    pub(crate) fn is_failure(self) -> bool {
         !matches!(self, Self::Superseded | Self::Paused | Self::Blackout)
     }
 

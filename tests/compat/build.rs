@@ -18,8 +18,9 @@ impl Build {
         Self { binary: binary().into(), sources: env!("CARGO_MANIFEST_DIR").into() }
     }
 
-    /// Compiles the release on first use, which takes minutes.
-    pub fn released(release: &Release) -> Self {
+    /// Compiles the latest release on first use, which takes minutes.
+    pub fn released() -> Self {
+        let release = Release::all().pop().unwrap();
         let script = Self::current().sources.join("tests/compat/build-release");
         let answer = CommandOutput::from(Command::new(script).arg(release.commit).output().unwrap());
         assert_eq!(answer.code, 0, "{}", answer.stderr);

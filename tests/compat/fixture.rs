@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use chrono::{TimeDelta, Utc};
+use cronlatch::store::SCHEMA_VERSION;
 use serde_json::Value;
 
 use super::build::Build;
@@ -87,6 +88,20 @@ impl<'a> Restored<'a> {
         self.json_lines("answers.jsonl")[0]["at"].take()
     }
 
+    fn is_migrated(&self) -> bool {
+        self.database.query("SELECT CAST(version AS text) FROM cronlatch_schema") == [SCHEMA_VERSION.to_string()]
+    }
+
+    /// Migrates without watching the recording's crashed daemons first, which `waiting.rs` does.
+    pub fn migrate(&self) {
+        const NEGATE: &str = "UPDATE hosts SET stale_after_ms = -stale_after_ms";
+        self.database.execute(NEGATE);
+        Build::current().succeed(&self.config, "migrate");
+        self.database.execute(NEGATE);
+        // The migration takes the scenario's stopped host for one that was stopped for the upgrade.
+        self.database.execute("UPDATE host_jobs SET has_died = false WHERE host = 'web-4'");
+    }
+
     /// Starts the current daemon with the database clock set to [`DOWNTIME`] after the recording. That clock decides
     /// every expiry, so the daemon finds the same situation on any day.
     pub fn resume(&mut self) {
@@ -96,10 +111,14 @@ impl<'a> Restored<'a> {
     /// Like [`Self::resume`], with another downtime. No daemon may be running.
     pub fn resume_after(&mut self, downtime: TimeDelta) {
         let offset = (parse_timestamp(&self.ended_at()).unwrap() + downtime - Utc::now()).num_seconds();
-        self.set_database_clock(
-            &format!("clock_timestamp() + interval '{offset} seconds'"),
-            &format!("strftime('%Y-%m-%dT%H:%M:%fZ', 'now', '{offset} seconds')"),
-        );
+        let on_postgres = format!("clock_timestamp() + interval '{offset} seconds'");
+        let on_sqlite = format!("strftime('%Y-%m-%dT%H:%M:%fZ', 'now', '{offset} seconds')");
+        self.set_database_clock(&on_postgres, &on_sqlite);
+        if !self.is_migrated() {
+            self.migrate();
+            // The migration has installed the real clock.
+            self.set_database_clock(&on_postgres, &on_sqlite);
+        }
         self.fleet.launch(MAIN_HOST);
         self.fleet.wait_until_up();
     }
@@ -148,13 +167,14 @@ impl<'a> Restored<'a> {
 
     /// Takes the expression for the current time in each dialect.
     fn set_database_clock(&self, postgres: &str, sqlite: &str) {
+        let clock = if self.is_migrated() { "cronlatch_now" } else { "cronlatch_now_v1" };
         self.database.execute(&if self.database.is_postgres() {
             format!(
-                "CREATE OR REPLACE FUNCTION cronlatch_now_v1() RETURNS timestamptz LANGUAGE sql VOLATILE \
+                "CREATE OR REPLACE FUNCTION {clock}() RETURNS timestamptz LANGUAGE sql VOLATILE \
                  AS $$ SELECT {postgres} $$"
             )
         } else {
-            format!("DROP VIEW cronlatch_now_v1; CREATE VIEW cronlatch_now_v1(now) AS SELECT {sqlite}")
+            format!("DROP VIEW {clock}; CREATE VIEW {clock}(now) AS SELECT {sqlite}")
         });
     }
 

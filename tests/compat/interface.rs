@@ -15,11 +15,17 @@ use super::scenario::Scenario;
 use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 
+/// These could occur only in a program that used the library, or beside a daemon of release 0.1.0.
+const REMOVED: [&str; 5] =
+    ["database.limited", "notice.dropped", "tzdata.conflicted", "tzdata.postponed", "kind=\"outdated_tzdata\""];
+
 #[track_caller]
 fn assert_still_present(listing: &str, current: &BTreeSet<String>) {
     for_each_release(|release| {
         let released = release.read(listing);
-        let missing: Vec<_> = released.lines().filter(|line| !current.contains(*line)).map(str::to_owned).collect();
+        let is_removed = |line: &str| line.split(' ').any(|word| REMOVED.contains(&word));
+        let missing = released.lines().filter(|line| !current.contains(*line) && !is_removed(line));
+        let missing: Vec<_> = missing.map(str::to_owned).collect();
         release.assert_compatible(&format!("the interface recorded in {listing}"), &missing);
     });
 }

@@ -31,7 +31,8 @@ use crate::support::wait::{WAIT_TIMEOUT, eventually};
 fn newly_recorded_fixtures_open_whole() {
     let latest = Release::all().pop().unwrap();
     let output = Path::new(env!("CARGO_TARGET_TMPDIR")).join(latest.commit);
-    let (build, release) = (Build::released(&latest), Release { fixtures: output.clone(), ..latest });
+    let build = Build::released();
+    let release = Release { fixtures: output.clone(), ..latest };
     if output.exists() {
         fs::remove_dir_all(&output).unwrap();
     }

@@ -14,6 +14,9 @@ use crate::support::database::Run;
 /// Fields with prose for people, which a later version may reword.
 pub const PROSE: [&str; 3] = ["sentence", "message", "notes"];
 
+/// The columns that migration 47 removes or clears: the time of a heartbeat, and hashes of definitions in an old encoding.
+const DERIVED: [(&str, &str); 2] = [("hosts", "tzdata_seen_at"), ("definition_hashes", "key_hashes")];
+
 #[test]
 #[ignore = "needs libfaketime"]
 fn the_sqlite_database_and_its_log_open_whole() {
@@ -28,13 +31,14 @@ fn the_postgres_database_and_its_log_open_whole() {
 
 /// Migration keeps every value, and the commands then report what the release reported.
 pub fn assert_opens_whole(release: &Release, backend: &str) {
-    let (restored, current) = (Restored::new(release, backend), Build::current());
+    let restored = Restored::new(release, backend);
     assert_is_complete(&restored);
     let before: Vec<_> = restored.tables().into_iter().map(|table| (restored.rows(&table), table)).collect();
-    current.succeed(&restored.config, "migrate");
+    restored.migrate();
     for (rows, table) in before {
         let after = restored.rows(&table);
-        for row in rows {
+        for mut row in rows {
+            row.as_object_mut().unwrap().retain(|column, _| !DERIVED.contains(&(table.as_str(), column.as_str())));
             let is_kept = after.iter().any(|new| differences("", &row, new, &[]).is_empty());
             assert!(is_kept, "migration lost or changed a row of {table}: {row}");
         }

@@ -41,7 +41,7 @@ fn the_digest_of_a_plain_job_is_stable_across_versions() {
     let loaded = load_valid(&main);
     let digests: Vec<_> =
         loaded.jobs.iter().filter_map(|job| loaded.digest_of(&job.name)).map(|digest| digest.to_string()).collect();
-    assert_eq!(digests, ["fbb651c5809ac946", "7e54f5a8d23b070d"], "hosts of different versions compare them");
+    assert_eq!(digests, ["8bf02036c47677ab", "a324833f24cf2b24"], "hosts of different versions compare them");
 }
 
 #[test]

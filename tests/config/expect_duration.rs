@@ -22,7 +22,7 @@ fn a_value_in_a_job_replaces_the_default_as_a_whole() {
     assert_eq!(digest(defaults), digest("expect_duration = { max = \"2h\" }"));
     let own = "expect_duration = { min = \"1m\" }";
     assert_eq!(digest(&format!("{own}\n{defaults}")), digest(own));
-    assert_eq!(digest(&format!("expect_duration = {{}}\n{defaults}")), digest(""));
+    assert_eq!(digest(&format!("expect_duration = {{}}\n{defaults}")), digest("expect_duration = {}"));
 }
 
 #[test]

@@ -28,7 +28,7 @@ use std::os::unix::fs::{PermissionsExt, chown};
 use std::time::Duration;
 
 use cronlatch::config::{self, Scope};
-use cronlatch::job::{Command, OnCrash, Overlap};
+use cronlatch::job::{Command, OnCrash, Overlap, Tz};
 use cronlatch::lock::LeaseTiming;
 use rustix::fs::{CWD, Mode, mkfifoat};
 
@@ -511,12 +511,12 @@ env = { B = "own" }
 "#;
     let loaded = load_valid(main);
     let [a, b] = &loaded.jobs[..] else { panic!("two jobs") };
-    assert_eq!(a.schedule.zone(), chrono_tz::Europe::Berlin);
+    assert_eq!(a.schedule.zone(), Tz::named("Europe/Berlin"));
     assert_eq!(a.timing, LeaseTiming::new(secs(300), secs(40), secs(15)).unwrap());
     assert_eq!((a.overlap, a.on_crash), (Overlap::Skip, OnCrash::Record));
     assert_eq!(a.command, Command::Shell("true".to_owned()));
     assert_eq!(a.resource.as_str(), "job:a");
-    assert_eq!(b.schedule.zone(), chrono_tz::Asia::Tokyo);
+    assert_eq!(b.schedule.zone(), Tz::named("Asia/Tokyo"));
     assert_eq!(b.timing, LeaseTiming::new(secs(300), secs(40), secs(5)).unwrap());
     assert_eq!((b.overlap, b.on_crash), (Overlap::Wait(secs(10)), OnCrash::Rerun { max: 7 }));
     assert_eq!(b.command, Command::Argv(vec!["true".to_owned()]));

@@ -95,7 +95,7 @@ fn a_trigger_without_a_run_can_be_rerun() {
     database.execute(
         "INSERT INTO trigger_ranges (job, kind, reason, range_from, range_to, count, recorded_at) \
          SELECT 'a', 'missed', 'too_old', '2026-01-01T00:00:00.000Z', '2026-01-02T00:00:00.000Z', 2, now \
-         FROM cronlatch_now_v1",
+         FROM cronlatch_now",
     );
     let finding = cli(&["why", "one", &older, "--json"]).objects().remove(0);
     assert_eq!(finding["repair"], json!([format!("cronlatch rerun a --scheduled-at {older}")]), "{finding}");

@@ -114,7 +114,7 @@ fn the_present_counts_once_a_fast_database_clock_is_corrected() {
     let database = Database::postgres();
     let set_offset = |offset: &str| {
         database.execute(&format!(
-            "CREATE OR REPLACE FUNCTION cronlatch_now_v1() RETURNS timestamptz LANGUAGE sql
+            "CREATE OR REPLACE FUNCTION cronlatch_now() RETURNS timestamptz LANGUAGE sql
              AS $$ SELECT clock_timestamp() + interval '{offset}' $$"
         ));
     };

@@ -25,8 +25,8 @@ const DRAW_UNCOMMITTED: &str = "BEGIN; SELECT nextval('fencing_tokens') FROM gen
 
 /// Makes every catch-up scan fail as if its rows were locked, before it can check for lost commits.
 const BLOCK_CATCH_UP: &str = "
-    ALTER FUNCTION cronlatch_unsettled_v1 RENAME TO unused;
-    CREATE FUNCTION cronlatch_unsettled_v1(text[], text[]) RETURNS TABLE (job text, target text, scheduled_at timestamptz)
+    ALTER FUNCTION cronlatch_unsettled RENAME TO unused;
+    CREATE FUNCTION cronlatch_unsettled(text[], text[]) RETURNS TABLE (job text, target text, scheduled_at timestamptz)
     LANGUAGE plpgsql AS $$ BEGIN RAISE lock_not_available; END $$";
 
 /// A primary and its standby behind one address.
@@ -229,6 +229,9 @@ fn a_claim_on_the_promoted_server_starts_nothing(mut pair: Pair, config: impl Fn
     let schedule = without_heartbeats(&fleet, &pair.database).job("tick", EVERY_SECOND, &short(&fleet), &[]);
     fleet.start(&["a"], |_| config(schedule.clone()));
     pair.database.wait_for_run("tick", "ends", Run::is_final);
+    eventually("the heartbeat that follows the start is recorded", WAIT_TIMEOUT, || {
+        !pair.database.query("SELECT name FROM hosts WHERE seen_at > started_at").is_empty()
+    });
     pair.database.execute(BLOCK_CATCH_UP);
     // The sequence is replicated 32 tokens ahead. Start a new range, so that the primary stays within it.
     pair.database

@@ -28,7 +28,7 @@ fn why(fleet: &Fleet, host: &str, run: &Run) -> String {
     let answer = run_cli(&fleet.config_path(host), &["why", &run.job, &run.scheduled_at.to_rfc3339(), "--json"]);
     let is_choice =
         |finding: &&serde_json::Value| finding["kind"] == "host_choice" && finding["run"] == run.id.as_str();
-    answer.objects().iter().find(is_choice).map(|finding| finding["sentence"].to_string()).unwrap_or_default()
+    answer.objects().iter().find(is_choice).map_or_default(|finding| finding["sentence"].to_string())
 }
 
 #[test]

@@ -8,7 +8,7 @@ use crate::support::fleet::Fleet;
 use crate::support::ledger::{Entry, Mark};
 use crate::support::wait::{WAIT_TIMEOUT, eventually_some};
 
-/// A job for an every-second schedule. Its first run continues until [`let_go`] or SIGTERM, and later runs exit at
+/// A job for an every-second schedule. Its first run continues until [`release_hold`] or SIGTERM, and later runs exit at
 /// once.
 ///
 /// Tests therefore do not depend on when the daemons start, and the lock is requested every second.

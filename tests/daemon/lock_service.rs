@@ -34,14 +34,14 @@ fn reload(daemon: &Daemon, event: &str) -> serde_json::Value {
 }
 
 fn serves_locks_and_is_healthy_across_an_upgrade(fleet: Fleet, database: &Database) {
-    let (config, door) = service(&fleet, database);
+    let (config, listener) = service(&fleet, database);
     let daemon = launch(&fleet, "locks", &config);
     let body = json!({"owner": "shop", "ttl_seconds": 600});
-    assert_eq!(door.ask("POST", "/locks/stock", Some(&body)).json()["acquired"], true);
+    assert_eq!(listener.ask("POST", "/locks/stock", Some(&body)).json()["acquired"], true);
     upgrade(&fleet, &daemon);
-    assert_eq!(door.ask("POST", "/locks/stock/renew", Some(&body)).status, 200);
+    assert_eq!(listener.ask("POST", "/locks/stock/renew", Some(&body)).status, 200);
     for path in ["/", "/timeline", "/healthz", "/readyz", "/metrics", "/api/v1/jobs", "/api/v1/forecast"] {
-        eventually(path, WAIT_TIMEOUT, || door.ask("GET", path, None).status == 200);
+        eventually(path, WAIT_TIMEOUT, || listener.ask("GET", path, None).status == 200);
     }
     for command in ["check", "check --reload", "check --contents-only", "status --check", "jobs", "forecast"] {
         let output = run_cli(&fleet.config_path("locks"), &Vec::from_iter(command.split(' ')));
@@ -52,7 +52,7 @@ fn serves_locks_and_is_healthy_across_an_upgrade(fleet: Fleet, database: &Databa
 }
 
 fn a_reload_adds_the_first_job_but_only_a_restart_removes_the_last(fleet: Fleet, database: &Database) {
-    let (text, door) = service(&fleet, database);
+    let (text, listener) = service(&fleet, database);
     let mut daemon = launch(&fleet, "locks", &text);
     let (config, file) = (fleet.config_path("locks"), fleet.folder().join("locks/jobs.d/tick.toml"));
     let job = format!("[jobs.tick]\nschedule = {EVERY_SECOND:?}\nshell = 'true'\ncatch_up = 'none'\n");
@@ -74,7 +74,7 @@ fn a_reload_adds_the_first_job_but_only_a_restart_removes_the_last(fleet: Fleet,
     daemon.wait_exit(WAIT_TIMEOUT);
     let daemon = fleet.start_installed("locks", &[]);
     let is_valid =
-        || String::from_utf8_lossy(&door.ask("GET", "/metrics", None).body).contains("\ncronlatch_config_valid 1");
+        || String::from_utf8_lossy(&listener.ask("GET", "/metrics", None).body).contains("\ncronlatch_config_valid 1");
     assert!(!is_valid(), "the loss of the jobs is reported");
     let status = || run_cli(&config, &["status", "--check"]).stdout;
     eventually("status reports it too", WAIT_TIMEOUT, || status().contains("locks refused its configuration"));

@@ -3,11 +3,6 @@
 use std::fs;
 use std::time::Duration;
 
-use cronlatch::config::DatabaseUrl;
-use cronlatch::run::{NotificationEvent, Notifier};
-use cronlatch::shim::{Executable, Spawner};
-use cronlatch::store::{Location, OpenOptions, RunFilter};
-use cronlatch::trigger::Trigger;
 use serde_json::Value;
 
 use crate::support::database::Database;
@@ -15,7 +10,7 @@ use crate::support::fleet::Fleet;
 use crate::support::postgres::Cluster;
 use crate::support::proxy::{Mode, Proxy};
 use crate::support::receiver::Receiver;
-use crate::support::schedule::{EVERY_SECOND, NEVER, Schedule, once_in};
+use crate::support::schedule::{EVERY_SECOND, Schedule, once_in};
 use crate::support::wait::{WAIT_TIMEOUT, eventually, eventually_some};
 
 /// Fails until the file `well` exists.
@@ -79,56 +74,6 @@ fn a_hanging_or_failing_notification_holds_no_lock_and_delays_no_run() {
     let logged = fleet["a"].wait_for_event("notice.failed", |event| event["job"] == "fails");
     assert!(logged["reason"].as_str().unwrap().contains("exit code 4: no mail today"), "{logged}");
     fleet.drain(WAIT_TIMEOUT);
-}
-
-/// A program can use a notifier without a daemon, and so without the outbox.
-#[test]
-fn a_notifier_without_a_daemon_runs_the_command() {
-    let mut fleet = Fleet::new();
-    let database = Database::sqlite_in(fleet.folder());
-    let without = Schedule::new(&fleet, &database).job("job", NEVER, "false", &[]);
-    fleet.start(&["a"], |host| without.on(host));
-    fleet.trigger("a", "job");
-    database.wait_for_run("job", "fails", |run| run.state == "failed");
-    fleet.drain(WAIT_TIMEOUT);
-
-    fleet.configure(
-        "b",
-        &Schedule::new(&fleet, &database).job("job", NEVER, "false", &["on_failure = \"cat >> told\""]).on("b"),
-    );
-    let loaded = cronlatch::config::load(&fleet.config_path("b"));
-    let (job, settings) = (&loaded.jobs[0], loaded.settings.as_ref().unwrap());
-    let DatabaseUrl::Sqlite(path) = settings.database.url.clone() else { unreachable!() };
-    tokio::runtime::Runtime::new().unwrap().block_on(async {
-        let options = OpenOptions {
-            location: Location::Sqlite { path },
-            create: false,
-            max_connections: 2,
-            listens: false,
-            call_timeout: WAIT_TIMEOUT,
-            heartbeat_timeout: WAIT_TIMEOUT,
-            cluster: None,
-            application: "test".to_owned(),
-        };
-        let store = cronlatch::store::open(&options).unwrap();
-        let filter = RunFilter { job: None, state: None, since: None, before: None, id_end: None, limit: 1 };
-        let run = store.history(&filter).await.unwrap().remove(0);
-        let trigger = Trigger {
-            job: job.name.clone(),
-            scheduled_at: run.scheduled_at,
-            target: run.target.clone(),
-            origin: run.origin,
-        };
-        let spawner = Spawner::start(Executable::at(crate::support::daemon::binary().as_ref()).unwrap()).unwrap();
-        let notifier = Notifier::new(settings.daemon.host.clone(), store, spawner.into());
-        for _ in 0..2 {
-            let event = NotificationEvent::Ended { trigger: trigger.clone(), state: run.state, reason: None };
-            notifier.notify(job, &run.target, event);
-        }
-        notifier.finish().await;
-    });
-    let senders: Vec<_> = notifications(&fleet).iter().map(|notification| notification["told_by"].clone()).collect();
-    assert_eq!(senders, ["b"]);
 }
 
 /// A notification command that blocks until the file `go` exists.

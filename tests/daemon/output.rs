@@ -226,12 +226,14 @@ fn output_without_its_file_is_logged_and_stored_with_its_secrets_masked() {
     fs::write(fleet.folder().join("in-the-way"), "").unwrap();
     let output = format!("output = \"{}/in-the-way/job.log\"", fleet.folder().display());
     let keys = [output.as_str(), "env = { API_TOKEN = 'not-for-the-log' }"];
-    let schedule = Schedule::new(&fleet, &database).job("job", NEVER, "echo first $API_TOKEN; seq 5000", &keys);
+    // The lines are long and few, because a busy daemon's log drops some of a flood.
+    let schedule =
+        Schedule::new(&fleet, &database).job("job", NEVER, "echo first $API_TOKEN; seq -f %0100g 250", &keys);
     fleet.start(&["a"], |host| schedule.on(host));
     fleet.trigger("a", "job");
     fleet["a"].wait_for_event("run.output", |event| event["line"] == "first ********");
-    fleet["a"].wait_for_event("run.output", |event| event["line"] == "5000");
-    let expected: String = (1..=5000).map(|number| format!("{number}\n")).collect();
+    fleet["a"].wait_for_event("run.output", |event| event["line"] == format!("{:0100}", 250));
+    let expected: String = (1..=250).map(|number| format!("{number:0100}\n")).collect();
     eventually("the whole output is stored", WAIT_TIMEOUT, || {
         run_cli(&fleet.config_path("a"), &["logs", "job"]).stdout == format!("first ********\n{expected}")
     });

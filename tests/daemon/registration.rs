@@ -47,7 +47,7 @@ fn known_jobs_are_not_registered_again_but_count_as_the_daemons_own() {
     let schedule = schedule(&fleet, &database);
     start(&mut fleet, &schedule, "a", &["web"]);
     fleet.drain(WAIT_TIMEOUT);
-    database.execute("DROP FUNCTION cronlatch_register_v3");
+    database.execute("DROP FUNCTION cronlatch_register");
     start(&mut fleet, &schedule, "a", &["web"]);
     start(&mut fleet, &schedule, "b", &[]);
     let definitions =

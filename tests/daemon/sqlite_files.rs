@@ -74,7 +74,7 @@ fn a_daemon_with_offline_jobs_runs_them_and_logs_which_file_it_cannot_open() {
     let fleet = created_by_root(&["run_on = \"every\"", "when_unreachable = \"run\""]);
     let daemon = Daemon::from_command("a", &as_other_user(&fleet, "daemon"));
     let event = daemon.wait_for_event("database.not_reached", |_| true);
-    assert_explains(&fleet, "cronlatch.db-gate", event["message"].as_str().unwrap());
+    assert_explains(&fleet, "cronlatch.db", event["message"].as_str().unwrap());
     daemon.wait_for_event("run.succeeded", |_| true);
 
     chown_to_other_user(&fleet, &["cronlatch.db", "cronlatch.db-gate", "cronlatch.db-wal", "cronlatch.db-shm"]);

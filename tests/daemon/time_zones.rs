@@ -3,8 +3,7 @@
 //! The test rules move Tokyo, which has no clock changes, by a few seconds. Sixty jobs each take one second of the
 //! local minute, so some of them lie between the old and the new time whenever the update arrives.
 
-use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::path::PathBuf;
 
 use chrono::{DateTime, Utc};
 use rustix::process::Signal;
@@ -12,7 +11,6 @@ use serde_json::Value;
 
 use crate::cli::time_zones::install_tzdata;
 use crate::support::cli::command;
-use crate::support::daemon::binary;
 use crate::support::database::{Database, Run};
 use crate::support::fleet::Fleet;
 use crate::support::output::CommandOutput;
@@ -202,70 +200,4 @@ fn the_migration_gives_existing_roles_the_rights_that_they_have_on_jobs() {
          WHERE table_name = 'time_zone_rules' AND grantee LIKE 'pg%' ORDER BY 1",
     );
     assert_eq!(granted, ["pg_monitor INSERT", "pg_monitor SELECT", "pg_signal_backend SELECT"]);
-}
-
-/// The row of a host that reports no version, as release 238661b writes it.
-const RELEASED_HOST: &str = "
-INSERT INTO hosts (instance, name, version, schedule_digest, stale_after_ms, started_at, seen_at)
-VALUES (gen_random_uuid(), 'old', '0.1.0', '', 3600000, now(), now())";
-
-#[test]
-#[ignore = "needs PostgreSQL"]
-fn the_switch_waits_for_a_host_without_a_version_and_the_affected_jobs_are_named() {
-    let (mut fleet, database) = (Fleet::new(), Database::postgres());
-    let schedule = Schedule::new(&fleet, &database)
-        .job("moved", "0 9 * * *", "true", &[TOKYO])
-        .job("hourly", "0 * * * *", "true", &[TOKYO])
-        .job("utc", "0 9 * * *", "true", &[]);
-    fleet.configure("a", &schedule.on("a"));
-    assert_eq!(ask(&fleet, "a", &["migrate"]).code, 0);
-    database.execute(RELEASED_HOST);
-    install_tzdata(&tzdir(&fleet, "a"), "9000a", 3_600);
-    launch(&mut fleet, "a", &schedule);
-    let expect_warning = |fleet: &Fleet, event: &str, may_run_twice: bool| {
-        let logged = fleet["a"].wait_for_event(event, |_| true);
-        assert_eq!((&logged["jobs"], &logged["hosts"]), (&"moved".into(), &"old".into()));
-        let status = find(&ask(fleet, "a", &["status", "--json"]), "kind", "tzdata_mismatch");
-        assert_eq!((&status["jobs"], &status["may_run_twice"]), (&["moved"].into(), &may_run_twice.into()));
-        let check = find(&ask(fleet, "a", &["doctor", "--json"]), "check", "time zone rules");
-        assert!(check["status"] == "warn" && check["found"].as_str().unwrap().contains("moved"), "{check}");
-        assert!(ask(fleet, "a", &["status"]).stdout.contains("moved"));
-    };
-    expect_warning(&fleet, "tzdata.postponed", false);
-    assert_eq!(database.query("SELECT version FROM time_zone_rules"), ["2025b"]);
-
-    // As after a database outage: the old daemon has not sent its next heartbeat yet.
-    database.execute("UPDATE hosts SET seen_at = now() - interval '2 hours' WHERE name = 'old'");
-    launch(&mut fleet, "a", &schedule);
-    fleet["a"].wait_for_event("tzdata.postponed", |_| true);
-    assert_eq!(database.query("SELECT version FROM time_zone_rules"), ["2025b"]);
-
-    database.execute("DELETE FROM hosts WHERE name = 'old'");
-    fleet["a"].wait_for_event("tzdata.changed", |event| event["version"] == "9000a");
-    database.execute(RELEASED_HOST);
-    expect_warning(&fleet, "tzdata.conflicted", true);
-}
-
-#[test]
-#[ignore = "needs --long, PostgreSQL and Git"]
-fn a_rolling_upgrade_from_the_release_runs_each_local_time_once() {
-    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/compat/build-release");
-    let built = CommandOutput::from(Command::new(script).arg("238661b").output().unwrap());
-    assert_eq!(built.code, 0, "{built:?}");
-    for (shift, is_postgres) in [(LATER, true), (EARLIER, false), (EARLIER, true), (LATER, false)] {
-        let mut fleet = Fleet::new();
-        let database = if is_postgres { Database::empty_postgres() } else { Database::empty_sqlite_in(fleet.folder()) };
-        let schedule = jobs(&fleet, &database);
-        fleet.configure("old", &schedule.on("old"));
-        fleet.install("old", &Path::new(built.stdout.trim_end()).join("cronlatch"));
-        let old = fleet.start_installed("old", &[("TZDIR", tzdir(&fleet, "old").to_str().unwrap())]);
-        install_tzdata(&tzdir(&fleet, "new"), "9000a", shift);
-        launch(&mut fleet, "new", &schedule);
-        fleet["new"].wait_for_event("tzdata.postponed", |_| true);
-        assert_each_local_time_ran_once(&database, 0, Utc::now());
-        fleet.install("old", Path::new(binary()));
-        old.signal(Signal::USR2);
-        assert_each_local_time_ran_once(&database, shift, Utc::now());
-        assert!(fleet["new"].log().events("schedule.disagreement").is_empty());
-    }
 }

@@ -1,9 +1,8 @@
 //! Fuzzes cron expressions and time zone names.
 
 use chrono::{DateTime, TimeDelta, Utc};
-use chrono_tz::Tz;
-use cronlatch::job::JobName;
 use cronlatch::job::schedule::{ParseOptions, Schedule, parse_zone};
+use cronlatch::job::{JobName, Tz};
 
 use crate::harness::FuzzTarget;
 
@@ -68,8 +67,8 @@ fn any_expression_is_rejected_or_can_be_evaluated_and_described() {
         let (expression, zone) = text.split_once('\t').unwrap_or((&text, "UTC"));
         // Suggesting a name for an unknown zone is about 1,000 times slower than a lookup, so do it rarely.
         let with_suggestions = input.len() % 64 == 0;
-        let zone =
-            if with_suggestions { parse_zone(zone).ok() } else { zone.parse().ok() }.unwrap_or(Tz::Europe__Berlin);
+        let zone = if with_suggestions { parse_zone(zone).ok() } else { zone.parse().ok() }
+            .unwrap_or(Tz::named("Europe/Berlin"));
         let schedule =
             match Schedule::parse_with([expression], &ParseOptions { job: Some(&name), ..ParseOptions::in_zone(zone) })
             {

@@ -4,7 +4,9 @@ use std::time::Duration;
 
 use cronlatch::clock::BootInstant;
 use cronlatch::job::ProcessSetup;
-use cronlatch::shim::{Program, SpawnRequest, VerbatimCommand, WIRE_VERSION, current_user, reencode_message};
+use cronlatch::shim::{
+    Program, RunOptions, SpawnRequest, VerbatimCommand, WIRE_VERSION, current_user, reencode_message,
+};
 use serde_json::{Value, json};
 
 use crate::harness::FuzzTarget;
@@ -13,7 +15,7 @@ const WORDS: [&str; 40] = [
     "version",
     "message",
     "Spawn",
-    "Order",
+    "Control",
     "Deadline",
     "Terminate",
     "Kill",
@@ -25,8 +27,8 @@ const WORDS: [&str; 40] = [
     "Unkillable",
     "Ended",
     "request",
-    "daemon",
-    "keeps",
+    "daemon_user",
+    "has_kept_descriptor",
     "program",
     "Execute",
     "AsCalled",
@@ -63,8 +65,9 @@ fn request(program: Program) -> Value {
         deadline: BootInstant::NEVER,
         kill_grace: second,
         start_within: second,
+        options: RunOptions::default(),
     };
-    json!({ "request": request, "daemon": current_user(), "keeps": false })
+    json!({ "request": request, "daemon_user": current_user(), "has_kept_descriptor": false, "private_pipes": false })
 }
 
 fn seeds() -> Vec<Vec<u8>> {
@@ -75,14 +78,14 @@ fn seeds() -> Vec<Vec<u8>> {
         group: Some(7),
     };
     let job_request = request(Program::Execute(vec!["/bin/true".to_owned(), "a".to_owned()]));
-    let survivors = json!({ "count": 2, "names": ["sleep", "sh"] });
+    let survivors = json!({ "count": 2, "names": ["sleep", "sh"], "is_in_session": true });
     let messages = [
         json!({ "Spawn": job_request }),
         json!({ "Spawn": request(Program::AsCalled(Box::new(verbatim))) }),
         json!({ "Spawn": null }),
-        json!({ "Order": { "Deadline": BootInstant::now() } }),
-        json!({ "Order": { "Signal": 15 } }),
-        json!({ "Order": "Kill" }),
+        json!({ "Control": { "Deadline": BootInstant::now() } }),
+        json!({ "Control": { "Signal": 15 } }),
+        json!({ "Control": "Kill" }),
         json!({ "Ready": { "pid": 7 } }),
         json!({ "NotStarted": { "cause": "Job", "message": "no such file" } }),
         json!({ "LeftBehind": survivors }),
@@ -91,10 +94,10 @@ fn seeds() -> Vec<Vec<u8>> {
     ];
     let bytes = |message| json!({ "version": WIRE_VERSION, "message": message }).to_string().into_bytes();
     let seeds: Vec<_> = messages.into_iter().map(bytes).collect();
-    assert!(
-        seeds.iter().all(|seed| reencode_message(seed).iter().flatten().count() == 1),
-        "each seed decodes for exactly one receiver"
-    );
+    for seed in &seeds {
+        let receivers = reencode_message(seed).iter().flatten().count();
+        assert_eq!(receivers, 1, "{}", String::from_utf8_lossy(seed));
+    }
     seeds
 }
 
@@ -107,9 +110,8 @@ fn any_message_is_rejected_or_round_trips() {
                 assert_eq!(reencode_message(message)[end].as_ref(), Some(message));
             }
         }
-        let shape = |message: &Option<Vec<u8>>| {
-            message.as_deref().map(String::from_utf8_lossy).unwrap_or_default().replace('"', "")
-        };
+        let shape =
+            |message: &Option<Vec<u8>>| message.as_deref().map_or_default(String::from_utf8_lossy).replace('"', "");
         reencoded.iter().map(shape).collect()
     });
 }

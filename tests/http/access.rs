@@ -22,8 +22,8 @@ fn body() -> Value {
     json!({"owner": "a", "ttl_seconds": 60})
 }
 
-pub fn with_token(door: &Endpoint, token: &str, method: &str, path: &str, body: Option<&Value>) -> Reply {
-    door.connect().ask(method, path, &[("authorization", &format!("Bearer {token}"))], body)
+pub fn with_token(listener: &Endpoint, token: &str, method: &str, path: &str, body: Option<&Value>) -> Reply {
+    listener.connect().ask(method, path, &[("authorization", &format!("Bearer {token}"))], body)
 }
 
 pub fn write_tokens(path: &Path, text: &str) {
@@ -41,7 +41,7 @@ fn tcp_is_read_only_without_a_token_file() {
     stage.renew("report", "a", 60).problem(403);
     stage.release("report", "a").problem(403);
     assert_eq!(stage.get("report").status, 404);
-    assert_eq!(stage.door.ask("GET", "/openapi.json", None).status, 200);
+    assert_eq!(stage.listener.ask("GET", "/openapi.json", None).status, 200);
     assert_eq!(stage.database.rows("distributed_locks"), [] as [Value; 0]);
 }
 
@@ -51,26 +51,26 @@ fn tokens_grant_their_scope_and_only_health_checks_need_none() {
     let file = folder.path().join("tokens");
     write_tokens(&file, &format!("# two\nread {READ}\nwrite {WRITE}\n"));
     let stage = Fixture::tcp(&format!("token_file = {file:?}"));
-    let door = &stage.door;
+    let listener = &stage.listener;
     let refused = stage.get("report");
     assert!(refused.problem(401).contains("Bearer"));
     assert_eq!(refused.header("www-authenticate"), Some("Bearer realm=\"cronlatch\""));
     stage.acquire("report", "a", 60).problem(401);
-    stage.door.ask("GET", "/openapi.json", None).problem(401);
-    stage.door.ask("GET", "/metrics", None).problem(401);
-    assert_eq!(with_token(door, READ, "GET", "/metrics", None).status, 200);
+    stage.listener.ask("GET", "/openapi.json", None).problem(401);
+    stage.listener.ask("GET", "/metrics", None).problem(401);
+    assert_eq!(with_token(listener, READ, "GET", "/metrics", None).status, 200);
     for wrong in ["", "x", &READ[1..], &format!("{READ}x"), &READ.to_uppercase()] {
-        with_token(door, wrong, "GET", "/locks/report", None).problem(401);
+        with_token(listener, wrong, "GET", "/locks/report", None).problem(401);
     }
-    let basic = door.connect().ask("GET", "/locks/report", &[("authorization", &format!("Basic {READ}"))], None);
+    let basic = listener.connect().ask("GET", "/locks/report", &[("authorization", &format!("Basic {READ}"))], None);
     basic.problem(401);
     for path in ["/healthz", "/readyz"] {
-        assert_eq!(door.ask("GET", path, None).status, 200, "{path}");
+        assert_eq!(listener.ask("GET", path, None).status, 200, "{path}");
     }
-    assert_eq!(with_token(door, READ, "GET", "/locks/report", None).status, 404);
-    assert!(with_token(door, READ, "POST", "/locks/report", Some(&body())).problem(403).contains("read-only"));
-    assert_eq!(with_token(door, WRITE, "POST", "/locks/report", Some(&body())).json()["acquired"], true);
-    assert_eq!(with_token(door, READ, "GET", "/locks/report", None).status, 200);
+    assert_eq!(with_token(listener, READ, "GET", "/locks/report", None).status, 404);
+    assert!(with_token(listener, READ, "POST", "/locks/report", Some(&body())).problem(403).contains("read-only"));
+    assert_eq!(with_token(listener, WRITE, "POST", "/locks/report", Some(&body())).json()["acquired"], true);
+    assert_eq!(with_token(listener, READ, "GET", "/locks/report", None).status, 200);
 }
 
 #[test]
@@ -79,7 +79,7 @@ fn a_changed_token_file_is_reloaded_unless_it_is_invalid() {
     let file = folder.path().join("tokens");
     write_tokens(&file, &format!("read {READ}\n"));
     let stage = Fixture::tcp(&format!("token_file = {file:?}"));
-    let status = |token: &str| with_token(&stage.door, token, "GET", "/openapi.json", None).status;
+    let status = |token: &str| with_token(&stage.listener, token, "GET", "/openapi.json", None).status;
     assert_eq!((status(READ), status(WRITE)), (200, 401));
     write_tokens(&file, &format!("write {WRITE}\n"));
     eventually("the new token is accepted", WAIT_TIMEOUT, || status(WRITE) == 200);
@@ -106,8 +106,8 @@ fn peer_credentials_decide_write_access_on_a_unix_socket() {
         format!("{}\n[http]\nlisten = \"unix:{}\"\nwriters = [\"daemon\"]\n", schedule.on(host), socket.display())
     });
     fleet.wait_until_up();
-    let door = Endpoint::Unix(socket.clone());
-    assert_eq!(door.ask("POST", "/locks/report", Some(&body())).json()["acquired"], true);
+    let listener = Endpoint::Unix(socket.clone());
+    assert_eq!(listener.ask("POST", "/locks/report", Some(&body())).json()["acquired"], true);
     let as_user = |user: &str, method: &str| {
         let script = format!(
             "$s = IO::Socket::UNIX->new('{}') or die $!; $b = '{{\"owner\":\"a\",\"ttl_seconds\":60}}'; \
@@ -130,8 +130,8 @@ fn peer_credentials_decide_write_access_on_a_unix_socket() {
 #[test]
 fn a_foreign_host_header_is_refused() {
     let stage = Fixture::tcp("");
-    let status = |host: &str| stage.door.connect().ask("GET", "/locks/report", &[("host", host)], None).status;
-    let Endpoint::Tcp(address) = &stage.door else { unreachable!("it is TCP") };
+    let status = |host: &str| stage.listener.connect().ask("GET", "/locks/report", &[("host", host)], None).status;
+    let Endpoint::Tcp(address) = &stage.listener else { unreachable!("it is TCP") };
     for own in ["localhost", "localhost:8470", address] {
         assert_eq!(status(own), 404, "{own}");
     }

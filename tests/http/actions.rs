@@ -19,7 +19,7 @@ on_both!(
 );
 
 fn a_job_is_paused_and_resumed(stage: &Fixture) {
-    let mut browser = Browser::new(&stage.door);
+    let mut browser = Browser::new(&stage.listener);
     let in_the_past = browser.act("/jobs/idle", "pause", &[("until", "2020-01-01")]);
     in_the_past.has("note refused").has("the pause would end in the past");
     let invalid = browser.act("/jobs/idle", "pause", &[("until", "soon")]);
@@ -38,7 +38,7 @@ fn a_job_is_paused_and_resumed(stage: &Fixture) {
 }
 
 fn a_job_is_muted_and_unmuted(stage: &Fixture) {
-    let mut browser = Browser::new(&stage.door);
+    let mut browser = Browser::new(&stage.listener);
     browser.act("/jobs/idle", "mute", &[("duration", "soon")]).has("note refused").has("expected a duration");
     let muted = browser.act("/jobs/idle", "mute", &[("duration", "2h"), ("reason", "<new> disks")]);
     muted.has("Muted job idle until").has("&lt;new&gt; disks");
@@ -47,7 +47,7 @@ fn a_job_is_muted_and_unmuted(stage: &Fixture) {
 }
 
 fn a_pause_is_planned_and_withdrawn(stage: &Fixture) {
-    let mut browser = Browser::new(&stage.door);
+    let mut browser = Browser::new(&stage.listener);
     browser.act("/jobs/idle", "pause", &[("from", "1h"), ("until", "5M")]).has("note refused").has("is ambiguous");
     browser.act("/jobs/idle", "pause", &[("from", "1h"), ("until", "5months")]).has("will be paused");
     eventually("the plan is shown", WAIT_TIMEOUT, || browser.read("/").text.contains("Job idle will be paused"));
@@ -56,9 +56,9 @@ fn a_pause_is_planned_and_withdrawn(stage: &Fixture) {
 }
 
 fn a_form_requests_one_run(stage: &Fixture) {
-    let mut browser = Browser::new(&stage.door);
+    let mut browser = Browser::new(&stage.listener);
     let submit = |action: &str, hidden: &[(String, String)], reason: &str| {
-        let mut browser = Browser::new(&stage.door);
+        let mut browser = Browser::new(&stage.listener);
         let fields = hidden.iter().map(|(name, value)| (name.as_str(), value.as_str())).chain([("reason", reason)]);
         let sent = browser.send(&format!("/actions/{action}"), &Vec::from_iter(fields));
         browser.read(sent.reply.header("location").unwrap())
@@ -82,7 +82,7 @@ fn a_form_requests_one_run(stage: &Fixture) {
 
 fn a_forced_release_requires_and_records_a_reason(stage: &Fixture) {
     stage.take("report", "deploy-42", 600);
-    let mut browser = Browser::new(&stage.door);
+    let mut browser = Browser::new(&stage.listener);
     browser.act("/", "release", &[]).has("the reason field is required");
     assert!(stage.database.rows("forced_releases").is_empty());
     browser.act("/", "release", &[("reason", "it hangs")]).has("Force-released lock report, held by deploy-42");
@@ -101,7 +101,7 @@ fn a_signed_in_user_triggers_and_cancels_a_run() {
     let stage = Fixture::tcp_with(&keys, |schedule| {
         schedule.job("long", NEVER, "echo $CRONLATCH_PARAM_DAY $CRONLATCH_PARAM_MODE; exec sleep 60", &[parameters])
     });
-    let mut browser = Browser::signed_in(&stage.door, WRITE);
+    let mut browser = Browser::signed_in(&stage.listener, WRITE);
     browser.act("/jobs/long", "trigger", &[("param.mode", "slow")]).has("is not one of full, quick");
     let fields = [("param.mode", "full"), ("reason", "the table was empty")];
     let page = browser.act("/jobs/long", "trigger", &fields);
@@ -120,7 +120,7 @@ fn a_signed_in_user_triggers_and_cancels_a_run() {
     let hidden = [("run", run.id.as_str()), ("back", "/")];
     let token = format!("Bearer {WRITE}");
     // Browsers never attach a bearer token automatically, so this request needs no CSRF token.
-    let again = Browser::new(&stage.door).send_from("/actions/cancel", &hidden, &[("authorization", &token)]);
+    let again = Browser::new(&stage.listener).send_from("/actions/cancel", &hidden, &[("authorization", &token)]);
     assert_eq!(again.reply.status, 303, "{}", again.text);
     let location = again.reply.header("location").unwrap().to_owned();
     browser.read(&location).has("note refused").has("already ended (cancelled)");
@@ -132,7 +132,7 @@ fn a_trigger_without_an_eligible_host_is_refused_with_the_reason() {
     let database = Database::sqlite_in(fleet.folder());
     let stage =
         Fixture::with(fleet, database, |schedule| schedule.job("elsewhere", NEVER, "true", &["hosts = [\"db-1\"]"]));
-    let mut browser = Browser::new(&stage.door);
+    let mut browser = Browser::new(&stage.listener);
     browser.act("/jobs/elsewhere", "trigger", &[]).has("note refused").has("the job requires hosts db-1");
     browser.act("/jobs/idle", "trigger", &[("host", "web-9")]).has("note refused").has("no host &quot;web-9&quot;");
     assert!(stage.database.rows("requests").is_empty());
@@ -150,7 +150,7 @@ fn a_blocked_job_is_listed_and_runs_after_a_rerun_of_its_upstream() {
     let config = stage.fleet.config_path("web-1");
     assert_eq!(run_cli(&config, &["trigger", "a", "--wait"]).code, 1);
     let failed = stage.database.runs_of("a").remove(0);
-    let mut browser = Browser::new(&stage.door);
+    let mut browser = Browser::new(&stage.listener);
     browser.read("/runs?job=one").has("data-state=\"skipped\"").has("</a> did not succeed");
     let refused = run_cli(&config, &["rerun", "one"]);
     assert!(refused.code == 64 && refused.stderr.contains("upstream job a failed"), "{refused:?}");

@@ -159,7 +159,7 @@ fn every_writing_route_is_recorded(stage: &Fixture) {
     let mut covered = BTreeSet::new();
     let mut act = |route: &str, name: &str, mut body: Value, action: &str| {
         body["reason"] = json!(route);
-        let reply = stage.door.ask(
+        let reply = stage.listener.ask(
             "POST",
             &format!("/api/v1/{}", route.replace("{name}", name).replace("{id}", name)),
             Some(&body),
@@ -178,14 +178,14 @@ fn every_writing_route_is_recorded(stage: &Fixture) {
     act("jobs/{name}/mute", "idle", json!({"for": "1h"}), "mute");
     act("jobs/{name}/unmute", "idle", json!({}), "unmute");
 
-    let document = stage.door.ask("GET", "/openapi.json", None).json();
+    let document = stage.listener.ask("GET", "/openapi.json", None).json();
     let paths = document["paths"].as_object().unwrap().iter().filter(|(path, _)| !path.starts_with("/locks/"));
     let writing = paths.filter(|(_, item)| item.as_object().unwrap().keys().any(|method| method != "get"));
     assert_eq!(covered, writing.map(|(path, _)| path.clone()).collect());
 }
 
 fn every_form_is_recorded(stage: &Fixture) {
-    let (mut browser, mut covered) = (Browser::new(&stage.door), BTreeSet::new());
+    let (mut browser, mut covered) = (Browser::new(&stage.listener), BTreeSet::new());
     let mut act = |page: &str, form: &str, fields: &[(&str, &str)], action: &str| {
         let has_form = |browser: &mut Browser| browser.read(page).text.contains(&format!("/actions/{form}\""));
         eventually(format!("the form {form}"), WAIT_TIMEOUT, || has_form(&mut browser));
@@ -218,7 +218,7 @@ fn every_form_is_recorded(stage: &Fixture) {
 fn a_client_without_a_token_sees_the_reasons() {
     let stage = Fixture::tcp("");
     cli(&stage, "pause idle --reason Disks!");
-    assert_eq!(stage.door.ask("GET", "/api/v1/activity", None).json()[0]["reason"], "Disks!");
+    assert_eq!(stage.listener.ask("GET", "/api/v1/activity", None).json()[0]["reason"], "Disks!");
 }
 
 fn entries_are_listed(stage: &Fixture) {
@@ -231,21 +231,21 @@ fn entries_are_listed(stage: &Fixture) {
     };
     let of_job = cli(stage, "activity idle --json").objects();
     assert_eq!(objects(&of_job), ["pause maintenance window", "pause idle", "added idle"]);
-    assert_eq!(stage.door.ask("GET", "/api/v1/activity?job=idle&since=1h", None).json(), json!(of_job));
+    assert_eq!(stage.listener.ask("GET", "/api/v1/activity?job=idle&since=1h", None).json(), json!(of_job));
 
     // The jobs were added at the same time, so the pages must not rely on it.
     let (all, mut paged) = (cli(stage, "activity --json").objects(), Vec::<Value>::new());
     while paged.len() < all.len() {
-        let before = paged.last().map(|last| format!("&before={}", last["id"].as_str().unwrap())).unwrap_or_default();
-        paged.push(stage.door.ask("GET", &format!("/api/v1/activity?limit=1{before}"), None).json()[0].clone());
+        let before = paged.last().map_or_default(|last| format!("&before={}", last["id"].as_str().unwrap()));
+        paged.push(stage.listener.ask("GET", &format!("/api/v1/activity?limit=1{before}"), None).json()[0].clone());
     }
     assert_eq!((paged, all.len()), (all, 7));
 
     let table = cli(stage, "activity idle").stdout;
     assert!(table.contains("job idle") && table.contains("until ") && table.contains("<b>disks</b>"), "{table}");
     assert_eq!(cli(stage, "activity idel").code, 64);
-    stage.door.ask("GET", "/api/v1/activity?job=idel", None).problem(404);
-    let mut browser = Browser::new(&stage.door);
+    stage.listener.ask("GET", "/api/v1/activity?job=idel", None).problem(404);
+    let mut browser = Browser::new(&stage.listener);
     browser.read("/activity").has("host web-1").has("&lt;b&gt;disks").lacks("<b>disks");
     browser.read("/activity?job=long").has("job long").lacks("job idle");
     browser.read("/jobs/idle").has("Latest activity").has("maintenance window");

@@ -9,7 +9,7 @@ const FORM: (&str, &str) = ("content-type", "application/x-www-form-urlencoded")
 
 /// A browser session.
 pub struct Browser {
-    door: Endpoint,
+    listener: Endpoint,
     cookies: BTreeMap<String, String>,
 }
 
@@ -20,14 +20,14 @@ pub struct Page {
 }
 
 impl Browser {
-    pub fn new(door: &Endpoint) -> Self {
-        Self { door: door.clone(), cookies: BTreeMap::new() }
+    pub fn new(listener: &Endpoint) -> Self {
+        Self { listener: listener.clone(), cookies: BTreeMap::new() }
     }
 
     /// Returns a session that has signed in with `token`.
     #[track_caller]
-    pub fn signed_in(door: &Endpoint, token: &str) -> Self {
-        let mut browser = Self::new(door);
+    pub fn signed_in(listener: &Endpoint, token: &str) -> Self {
+        let mut browser = Self::new(listener);
         let response = browser.send("/sign-in", &[("token", token), ("name", "anna")]);
         assert_eq!(response.reply.status, 303, "{}", response.text);
         browser
@@ -78,7 +78,7 @@ impl Browser {
         if !cookies.is_empty() {
             all.push(("cookie", &cookies));
         }
-        let mut connection = self.door.connect();
+        let mut connection = self.listener.connect();
         connection.send(method, path, &all, body.as_bytes());
         let reply = connection.read(method).expect("a response");
         for (_, cookie) in reply.headers.iter().filter(|(name, _)| name == "set-cookie") {
@@ -94,7 +94,7 @@ impl Browser {
 
     /// Opens a server-sent event stream.
     pub fn listen(&self, path: &str) -> Events {
-        let mut connection = self.door.connect();
+        let mut connection = self.listener.connect();
         let cookies = self.cookies();
         connection.send("GET", path, &[("accept", "text/event-stream"), ("cookie", &cookies)], b"");
         Events(connection)

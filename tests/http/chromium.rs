@@ -39,7 +39,7 @@ fn pages_update_live_perform_authorized_actions_and_escape_input() {
         )
     });
     (0..).zip(&broken).for_each(|(number, job)| insert_run(&stage.database, number, job, "failed", Some(1)));
-    let Endpoint::Tcp(address) = &stage.door else { unreachable!("it is TCP") };
+    let Endpoint::Tcp(address) = &stage.listener else { unreachable!("it is TCP") };
     stage.database.wait_for_run("sync", "is blocked", |run| run.reason.as_deref() == Some("lock_held"));
 
     let tests = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests");

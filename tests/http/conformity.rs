@@ -20,7 +20,7 @@ fn schemathesis_finds_no_violations() {
     fs::write(&tokens, format!("write {TOKEN}\n")).unwrap();
     fs::set_permissions(&tokens, fs::Permissions::from_mode(0o600)).unwrap();
     let stage = Fixture::tcp(&format!("token_file = {tokens:?}"));
-    let Endpoint::Tcp(address) = &stage.door else { unreachable!("it is TCP") };
+    let Endpoint::Tcp(address) = &stage.listener else { unreachable!("it is TCP") };
 
     stage.fleet.trigger("web-1", "idle");
     let first = |table: &str| stage.database.query(&format!("SELECT id FROM {table}")).remove(0);

@@ -44,7 +44,7 @@ fn a_free_lock_is_granted_shown_renewed_and_released(stage: &Fixture) {
 fn reacquiring_a_lock_keeps_its_token(stage: &Fixture) {
     let first = stage.take("report", "a", 60)["lock"].clone();
     // JSON has a single number type, so 600.0 is a valid integer.
-    let again = stage.door.ask("POST", "/locks/report", Some(&json!({"owner": "a", "ttl_seconds": 600.0}))).json();
+    let again = stage.listener.ask("POST", "/locks/report", Some(&json!({"owner": "a", "ttl_seconds": 600.0}))).json();
     let again = again["lock"].clone();
     assert_eq!(first["token"], again["token"]);
     assert!(again["acquired_at"].as_str() > first["acquired_at"].as_str(), "{first} {again}");
@@ -107,15 +107,15 @@ fn a_token_restricts_release_and_renewal_to_one_grant(stage: &Fixture) {
     let new = stage.take("report", "a", 60)["lock"]["token"].as_i64().unwrap();
     assert!(new > old);
     let renew = json!({"owner": "a", "ttl_seconds": 60, "token": old});
-    stage.door.ask("POST", "/locks/report/renew", Some(&renew)).problem(409);
+    stage.listener.ask("POST", "/locks/report/renew", Some(&renew)).problem(409);
     // Repeating the earlier release succeeds again, but does not release the new grant.
-    let stale = stage.door.ask("DELETE", "/locks/report", Some(&json!({"owner": "a", "token": old})));
+    let stale = stage.listener.ask("DELETE", "/locks/report", Some(&json!({"owner": "a", "token": old})));
     assert_eq!(stale.status, 204);
     assert_eq!(stage.get("report").json()["token"], new);
-    let foreign = stage.door.ask("DELETE", "/locks/report", Some(&json!({"owner": "b", "token": new})));
+    let foreign = stage.listener.ask("DELETE", "/locks/report", Some(&json!({"owner": "b", "token": new})));
     foreign.problem(403);
     let release = json!({"owner": "a", "token": new});
-    assert_eq!(stage.door.ask("DELETE", "/locks/report", Some(&release)).status, 204);
+    assert_eq!(stage.listener.ask("DELETE", "/locks/report", Some(&release)).status, 204);
     assert_eq!(stage.get("report").status, 404);
 }
 
@@ -150,7 +150,7 @@ fn resource_names_may_contain_special_characters(stage: &Fixture) {
 }
 
 fn an_invalid_request_is_explained_and_writes_nothing(stage: &Fixture) {
-    let mut connection = stage.door.connect();
+    let mut connection = stage.listener.connect();
     let long = "x".repeat(256);
     let mut refuse = |path: &str, body: serde_json::Value, expected: &str| {
         let message = connection.ask("POST", path, &[], Some(&body)).problem(422);
@@ -189,12 +189,12 @@ fn an_invalid_request_is_explained_and_writes_nothing(stage: &Fixture) {
     refuse("/locks/report/renew", json!({"owner": "a", "ttl_seconds": 60, "token": 0}), "at least 1");
     for (path, expected) in [("/locks/%20", "blank"), ("/locks/a%00b", "control"), ("/locks/%FF", "UTF-8")] {
         refuse(path, json!({"owner": "a", "ttl_seconds": 60}), expected);
-        let message = stage.door.ask("GET", path, None).problem(422);
+        let message = stage.listener.ask("GET", path, None).problem(422);
         assert!(message.contains(expected), "{path}: {message}");
     }
     assert!(
         stage
-            .door
+            .listener
             .ask("DELETE", "/locks/report", Some(&json!({"owner": "a", "ttl_seconds": 1})))
             .problem(422)
             .contains("ttl_seconds")

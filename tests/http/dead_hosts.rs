@@ -27,7 +27,7 @@ fn a_run_of_a_dead_daemon_is_marked_on_every_page() {
         stage.fleet.trigger("web-1", job);
         format!("/runs/{}", stage.database.wait_for_run(job, "runs", |run| run.state == "running").id)
     });
-    let mut browser = Browser::new(&stage.door);
+    let mut browser = Browser::new(&stage.listener);
     eventually("both run", WAIT_TIMEOUT, || browser.read("/").text.contains("· 2 running"));
 
     stage.fleet["web-2"].kill9();

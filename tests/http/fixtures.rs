@@ -33,7 +33,7 @@ pub fn tokens() -> (Scratch, String) {
 pub struct Fixture {
     pub fleet: Fleet,
     pub database: Database,
-    pub door: Endpoint,
+    pub listener: Endpoint,
 }
 
 impl Fixture {
@@ -55,7 +55,7 @@ impl Fixture {
             format!("{}\n[http]\nlisten = \"unix:{}\"\n", schedule.on(host), socket.display())
         });
         fleet.wait_until_up();
-        Self { fleet, database, door: Endpoint::Unix(socket) }
+        Self { fleet, database, listener: Endpoint::Unix(socket) }
     }
 
     /// Starts a daemon on TCP, with `keys` added to `[http]`.
@@ -71,28 +71,32 @@ impl Fixture {
         fleet.start(&["web-1"], |host| format!("{}\n[http]\nlisten = \"127.0.0.1:0\"\n{keys}\n", schedule.on(host)));
         fleet.wait_until_up();
         let listening = fleet["web-1"].wait_for_event("http.listening", |_| true);
-        let door = Endpoint::Tcp(listening["address"].as_str().unwrap().to_owned());
-        Self { fleet, database, door }
+        let listener = Endpoint::Tcp(listening["address"].as_str().unwrap().to_owned());
+        Self { fleet, database, listener }
     }
 
     #[track_caller]
     pub fn acquire(&self, resource: &str, owner: &str, ttl: u64) -> Reply {
-        self.door.ask("POST", &format!("/locks/{resource}"), Some(&json!({"owner": owner, "ttl_seconds": ttl})))
+        self.listener.ask("POST", &format!("/locks/{resource}"), Some(&json!({"owner": owner, "ttl_seconds": ttl})))
     }
 
     #[track_caller]
     pub fn release(&self, resource: &str, owner: &str) -> Reply {
-        self.door.ask("DELETE", &format!("/locks/{resource}"), Some(&json!({"owner": owner})))
+        self.listener.ask("DELETE", &format!("/locks/{resource}"), Some(&json!({"owner": owner})))
     }
 
     #[track_caller]
     pub fn renew(&self, resource: &str, owner: &str, ttl: u64) -> Reply {
-        self.door.ask("POST", &format!("/locks/{resource}/renew"), Some(&json!({"owner": owner, "ttl_seconds": ttl})))
+        self.listener.ask(
+            "POST",
+            &format!("/locks/{resource}/renew"),
+            Some(&json!({"owner": owner, "ttl_seconds": ttl})),
+        )
     }
 
     #[track_caller]
     pub fn get(&self, resource: &str) -> Reply {
-        self.door.ask("GET", &format!("/locks/{resource}"), None)
+        self.listener.ask("GET", &format!("/locks/{resource}"), None)
     }
 
     /// Acquires a lock and asserts that it was granted.

@@ -34,13 +34,13 @@ fn the_server_survives_malformed_requests() {
     };
     let (sockets_before, others_before) = sockets_and_other_descriptors(pid);
     cycle(&stage);
-    send_requests(&stage.door, 0, 5_000);
+    send_requests(&stage.listener, 0, 5_000);
     let resident_before = resident_kib(pid);
-    let answered = send_requests(&stage.door, 1, requests);
+    let answered = send_requests(&stage.listener, 1, requests);
 
     assert!(answered > requests / 2, "only {answered} of {requests} were answered at all");
-    assert_eq!(stage.door.ask("GET", "/healthz", None).status, 200);
-    assert_eq!(stage.door.ask("GET", "/readyz", None).status, 200);
+    assert_eq!(stage.listener.ask("GET", "/healthz", None).status, 200);
+    assert_eq!(stage.listener.ask("GET", "/readyz", None).status, 200);
     cycle(&stage);
     eventually("every connection is closed", WAIT_TIMEOUT, || sockets_and_other_descriptors(pid).0 <= sockets_before);
     let (_, others) = sockets_and_other_descriptors(pid);
@@ -66,13 +66,13 @@ fn resident_kib(pid: i32) -> u64 {
 }
 
 /// Sends `requests` requests, split among the clients, and returns how many got a response.
-fn send_requests(door: &Endpoint, seed: u64, requests: usize) -> usize {
+fn send_requests(listener: &Endpoint, seed: u64, requests: usize) -> usize {
     let each = requests / CLIENTS as usize;
     std::thread::scope(|scope| {
         let clients: Vec<_> = (0..CLIENTS)
             .map(|client| {
                 let random = Rng::with_seed(seed * CLIENTS + client);
-                scope.spawn(move || Client { door, random, kept: None, incomplete: VecDeque::new() }.send(each))
+                scope.spawn(move || Client { listener, random, kept: None, incomplete: VecDeque::new() }.send(each))
             })
             .collect();
         clients.into_iter().map(|client| client.join().unwrap()).sum()
@@ -80,7 +80,7 @@ fn send_requests(door: &Endpoint, seed: u64, requests: usize) -> usize {
 }
 
 struct Client<'a> {
-    door: &'a Endpoint,
+    listener: &'a Endpoint,
     random: Rng,
     kept: Option<Connection>,
     incomplete: VecDeque<Connection>,
@@ -99,7 +99,7 @@ impl Client<'_> {
             _ => {}
         }
         let bytes = malformed(&mut self.random);
-        let mut connection = self.door.connect();
+        let mut connection = self.listener.connect();
         // Send some requests in pieces. The server may close the connection before the last piece.
         let pieces = if self.random.u8(..8) == 0 { 5 } else { 1 };
         for piece in bytes.chunks(bytes.len() / pieces + 1) {
@@ -114,7 +114,7 @@ impl Client<'_> {
     /// Sends well-formed HTTP that is invalid for the API, on a keep-alive connection.
     fn ask(&mut self) -> bool {
         let (method, bytes) = invalid_api_request(&mut self.random);
-        let mut connection = self.kept.take().unwrap_or_else(|| self.door.connect());
+        let mut connection = self.kept.take().unwrap_or_else(|| self.listener.connect());
         connection.raw(&bytes).ok();
         let Some(answer) = connection.read(method) else { return false };
         let context = || format!("{answer:?} to {:?}", String::from_utf8_lossy(&bytes));
@@ -128,7 +128,7 @@ impl Client<'_> {
     /// Sends part of a request on a new connection and leaves it open for a while.
     fn send_incomplete(&mut self) {
         let whole = valid_request(&mut self.random);
-        let mut connection = self.door.connect();
+        let mut connection = self.listener.connect();
         connection.raw(&whole[..self.random.usize(..whole.len())]).ok();
         self.incomplete.push_back(connection);
         if self.incomplete.len() > MAX_INCOMPLETE {

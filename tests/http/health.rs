@@ -20,12 +20,12 @@ const STALL: Duration = Duration::from_secs(12);
 fn a_database_outage_fails_readiness_and_lock_requests_but_not_liveness() {
     let mut cluster = Cluster::start();
     let stage = Fixture::with(Fleet::new(), Database::postgres_in(&cluster), |schedule| schedule);
-    let status = |path: &str| stage.door.ask("GET", path, None).status;
+    let status = |path: &str| stage.listener.ask("GET", path, None).status;
     assert_eq!((status("/healthz"), status("/readyz")), (200, 200));
     let paused = cluster.pause_all();
     // The readiness result may be up to a second old.
     eventually("the daemon is not ready", WAIT_TIMEOUT, || status("/readyz") == 503);
-    let refused = stage.door.ask("GET", "/readyz", None);
+    let refused = stage.listener.ask("GET", "/readyz", None);
     assert_eq!(refused.problem(503), "The database is unreachable.");
     let refused = stage.acquire("report", "a", 60);
     refused.problem(503);
@@ -47,9 +47,9 @@ fn the_daemon_listens_and_stays_live_while_waiting_for_the_database() {
         text.replacen(database.url(), "postgres://nobody@127.0.0.1:1/none", 1)
     });
     fleet["web-1"].wait_for_event("http.listening", |_| true);
-    let door = Endpoint::Unix(socket);
-    stays("the daemon is live", STALL, || door.ask("GET", "/healthz", None).status == 200);
-    door.ask("GET", "/readyz", None).problem(503);
+    let listener = Endpoint::Unix(socket);
+    stays("the daemon is live", STALL, || listener.ask("GET", "/healthz", None).status == 200);
+    listener.ask("GET", "/readyz", None).problem(503);
 }
 
 #[test]

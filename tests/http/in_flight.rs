@@ -25,7 +25,7 @@ fn a_release_completes_after_the_client_disconnects() {
     let stage = Fixture::sqlite();
     for _ in 0..20 {
         stage.take("report", "a", 600);
-        let mut connection = stage.door.connect();
+        let mut connection = stage.listener.connect();
         send(&mut connection, "DELETE", "/locks/report", &json!({"owner": "a"}));
         drop(connection);
         eventually("the lock is free", WAIT_TIMEOUT, || stage.get("report").status == 404);
@@ -37,7 +37,7 @@ fn a_release_completes_after_a_disconnect_while_the_database_is_busy() {
     let stage = Fixture::sqlite();
     stage.take("report", "a", 600);
     let writers = stage.database.hold_writers();
-    let mut connection = stage.door.connect();
+    let mut connection = stage.listener.connect();
     send(&mut connection, "DELETE", "/locks/report", &json!({"owner": "a"}));
     drop(connection);
     drop(writers);
@@ -48,7 +48,7 @@ fn a_release_completes_after_a_disconnect_while_the_database_is_busy() {
 fn a_half_closed_connection_gets_a_response() {
     let stage = Fixture::sqlite();
     for _ in 0..20 {
-        let mut connection = stage.door.connect();
+        let mut connection = stage.listener.connect();
         send(&mut connection, "POST", "/locks/report", &json!({"owner": "a", "ttl_seconds": 600}));
         connection.close_writing();
         assert_eq!(connection.read("POST").expect("a response").json()["acquired"], true);
@@ -58,7 +58,7 @@ fn a_half_closed_connection_gets_a_response() {
 #[test]
 fn shutdown_waits_for_in_flight_requests() {
     let mut stage = Fixture::sqlite();
-    let mut connection = stage.door.connect();
+    let mut connection = stage.listener.connect();
     assert_eq!(connection.ask("GET", "/healthz", &[], None).status, 200);
     let writers = stage.database.hold_writers();
     send(&mut connection, "POST", "/locks/report", &json!({"owner": "a", "ttl_seconds": 600}));
@@ -76,7 +76,7 @@ on_both!(requests_are_served_during_an_upgrade);
 /// Retries until there is a response. An upgrade may close existing connections, but must not refuse new ones.
 fn send_with_retry(stage: &Fixture, method: &str, path: &str, body: &Value) -> Reply {
     loop {
-        let mut connection = stage.door.connect();
+        let mut connection = stage.listener.connect();
         send(&mut connection, method, path, body);
         if let Some(answer) = connection.read(method) {
             return answer;
@@ -120,16 +120,16 @@ fn a_hung_database_causes_503_for_excess_requests_and_expired_grants() {
     let mut cluster = Cluster::start();
     let stage = Fixture::with(Fleet::new(), Database::postgres_in(&cluster), |schedule| schedule);
     let paused = cluster.pause_all();
-    let mut waiting: Vec<_> = (0..CONCURRENCY_LIMIT + EXCESS).map(|_| stage.door.connect()).collect();
+    let mut waiting: Vec<_> = (0..CONCURRENCY_LIMIT + EXCESS).map(|_| stage.listener.connect()).collect();
     waiting.iter_mut().for_each(|connection| connection.send("GET", "/locks/report", &[], &[]));
-    assert_eq!(stage.door.ask("GET", "/healthz", None).status, 200, "the liveness check still succeeds");
+    assert_eq!(stage.listener.ask("GET", "/healthz", None).status, 200, "the liveness check still succeeds");
     let refusals = waiting.iter_mut().map(|connection| connection.read("GET").unwrap().problem(503));
     assert!(refusals.filter(|refusal| refusal.starts_with("Too many requests are in progress.")).count() >= EXCESS);
     drop(paused);
     eventually("requests are served again", WAIT_TIMEOUT, || stage.get("report").status == 404);
 
     let paused = cluster.pause_all();
-    let (mut connection, began) = (stage.door.connect(), Instant::now());
+    let (mut connection, began) = (stage.listener.connect(), Instant::now());
     send(&mut connection, "POST", "/locks/report", &json!({"owner": "a", "ttl_seconds": 1}));
     eventually("the lock's ttl has passed", WAIT_TIMEOUT, || began.elapsed() > Duration::from_millis(1_500));
     drop(paused);
@@ -139,7 +139,7 @@ fn a_hung_database_causes_503_for_excess_requests_and_expired_grants() {
 #[test]
 fn an_incomplete_body_times_out() {
     let stage = Fixture::sqlite();
-    let mut connection = stage.door.connect();
+    let mut connection = stage.listener.connect();
     let head = "POST /locks/report HTTP/1.1\r\nhost: localhost\r\ncontent-type: application/json\r\ncontent-length: 40\r\n\r\n{";
     connection.raw(head.as_bytes()).unwrap();
     let refused = connection.read("POST").expect("a response");

@@ -27,8 +27,8 @@ fn jobs(schedule: Schedule) -> Schedule {
 }
 
 #[track_caller]
-fn call(door: &Endpoint, method: &str, path: &str, headers: &[(&str, &str)], body: Option<Value>) -> Reply {
-    door.connect().ask(method, &format!("/api/v1/{path}"), headers, body.as_ref())
+fn call(listener: &Endpoint, method: &str, path: &str, headers: &[(&str, &str)], body: Option<Value>) -> Reply {
+    listener.connect().ask(method, &format!("/api/v1/{path}"), headers, body.as_ref())
 }
 
 #[track_caller]
@@ -38,23 +38,23 @@ fn expect(status: u16, reply: &Reply) -> Value {
 }
 
 #[track_caller]
-fn get(door: &Endpoint, path: &str) -> Value {
-    expect(200, &call(door, "GET", path, &[], None))
+fn get(listener: &Endpoint, path: &str) -> Value {
+    expect(200, &call(listener, "GET", path, &[], None))
 }
 
 #[track_caller]
-fn post(door: &Endpoint, path: &str, body: Value) -> Reply {
-    call(door, "POST", path, &[], Some(body))
+fn post(listener: &Endpoint, path: &str, body: Value) -> Reply {
+    call(listener, "POST", path, &[], Some(body))
 }
 
 /// Follows a request until `is_reached` accepts it, and returns its run.
-fn follow(door: &Endpoint, request: &Value, is_reached: impl Fn(&Value) -> bool) -> Value {
+fn follow(listener: &Endpoint, request: &Value, is_reached: impl Fn(&Value) -> bool) -> Value {
     let path = format!("requests/{}", request["request"].as_str().unwrap());
-    eventually_some(&path, WAIT_TIMEOUT, || Some(get(door, &path)).filter(&is_reached))["run"].clone()
+    eventually_some(&path, WAIT_TIMEOUT, || Some(get(listener, &path)).filter(&is_reached))["run"].clone()
 }
 
-fn final_run(door: &Endpoint, request: &Value) -> Value {
-    follow(door, request, |state| state["finished"] == true)
+fn final_run(listener: &Endpoint, request: &Value) -> Value {
+    follow(listener, request, |state| state["finished"] == true)
 }
 
 fn run_path(run: &Value, action: &str) -> String {
@@ -77,85 +77,88 @@ fn a_script_makes_up_for_a_period_and_cancels_the_rest() {
     crate::daemon::backfill::miss_four_days(&stage.database, "a", "");
     let backfill = |dry_run: bool| {
         let body = json!({"since": "2026-01-04", "until": "2026-01-06", "dry_run": dry_run});
-        let times = expect(200, &post(&stage.door, "jobs/a/backfill", body))["times"].clone();
+        let times = expect(200, &post(&stage.listener, "jobs/a/backfill", body))["times"].clone();
         Vec::from_iter(times.as_array().unwrap().iter().map(|time| json!([time["state"], time["queued"]])))
     };
     assert_eq!(backfill(true), vec![json!(["missed", true]); 3]);
     assert_eq!(backfill(false), vec![json!(["missed", true]); 3]);
     assert_eq!(backfill(false), vec![json!(["open", false]); 3]);
     stage.database.wait_for_run("a", "starts", |run| run.state == "running");
-    assert_eq!(expect(200, &post(&stage.door, "jobs/a/backfill/cancel", json!({})))["cancelled"], 2);
+    assert_eq!(expect(200, &post(&stage.listener, "jobs/a/backfill/cancel", json!({})))["cancelled"], 2);
     assert_eq!(backfill(true), [json!(["open", false]), json!(["cancelled", true]), json!(["cancelled", true])]);
     assert_eq!(run_cli(&stage.fleet.config_path("web-1"), &["pause", "a"]).code, 0);
     let body = json!({"since": "2026-01-04", "until": "2026-01-06", "dry_run": true});
-    let warnings = expect(200, &post(&stage.door, "jobs/a/backfill", body))["warnings"].to_string();
+    let warnings = expect(200, &post(&stage.listener, "jobs/a/backfill", body))["warnings"].to_string();
     assert!(warnings.contains("even_if_paused") && !warnings.contains("--even"), "{warnings}");
-    post(&stage.door, "jobs/a/backfill", json!({})).problem(422);
-    post(&stage.door, "jobs/a/backfill", json!({"since": "tomorrow"})).problem(422);
-    post(&stage.door, "jobs/b/backfill", json!({"since": "today"})).problem(404);
+    post(&stage.listener, "jobs/a/backfill", json!({})).problem(422);
+    post(&stage.listener, "jobs/a/backfill", json!({"since": "tomorrow"})).problem(422);
+    post(&stage.listener, "jobs/b/backfill", json!({"since": "today"})).problem(404);
 }
 
 #[test]
 fn a_script_triggers_follows_reruns_and_cancels_runs() {
     let stage = sqlite_stage();
-    let (door, config) = (&stage.door, stage.fleet.config_path("web-1"));
-    let long = expect(202, &call(door, "POST", "jobs/long/trigger", &[], None));
-    let reply = post(door, &format!("{JOB}/trigger"), json!({"parameters": {"day": "7"}, "reason": "empty table"}));
+    let (listener, config) = (&stage.listener, stage.fleet.config_path("web-1"));
+    let long = expect(202, &call(listener, "POST", "jobs/long/trigger", &[], None));
+    let reply = post(listener, &format!("{JOB}/trigger"), json!({"parameters": {"day": "7"}, "reason": "empty table"}));
     let request = expect(202, &reply);
     assert_eq!(reply.header("location").unwrap(), format!("../../requests/{}", request["request"].as_str().unwrap()));
-    let run = final_run(door, &request);
+    let run = final_run(listener, &request);
     assert_eq!((&run["job"], &run["state"]), (&json!("a/b ü"), &json!("succeeded")));
-    let output = || Some(get(door, &run_path(&run, "/output"))).filter(|output| output["finished"] == true);
+    let output = || Some(get(listener, &run_path(&run, "/output"))).filter(|output| output["finished"] == true);
     assert_eq!(eventually_some("the output is complete", WAIT_TIMEOUT, output)["output"], "secret-output 7\n");
-    let details = get(door, &run_path(&run, ""));
+    let details = get(listener, &run_path(&run, ""));
     assert_eq!(details["asked_reason"], "empty table");
     assert!(details["asked_by"].as_str().unwrap().ends_with("@web-1"), "{details}");
     assert_eq!(run_cli(&config, &["runs", "show", "a/b ü", "--json"]).objects(), [details]);
-    assert_eq!(run_cli(&config, &["jobs", "a/b ü", "--json"]).objects(), [get(door, JOB)]);
-    post(door, &run_path(&run, "/cancel"), json!({})).problem(409);
-    post(door, &run_path(&run, "/rerun"), json!({"host": "web-9"})).problem(409);
-    let rerun = expect(202, &post(door, &run_path(&run, "/rerun"), json!({"host": "web-1"})));
+    assert_eq!(run_cli(&config, &["jobs", "a/b ü", "--json"]).objects(), [get(listener, JOB)]);
+    post(listener, &run_path(&run, "/cancel"), json!({})).problem(409);
+    post(listener, &run_path(&run, "/rerun"), json!({"host": "web-9"})).problem(409);
+    let rerun = expect(202, &post(listener, &run_path(&run, "/rerun"), json!({"host": "web-1"})));
     assert_eq!(rerun["requests"][0]["host"], "web-1");
 
-    let running = follow(door, &long, |state| state["run"]["state"] == "running");
-    assert_eq!(get(door, "jobs/long")["state"], "running");
-    assert!(get(door, "locks?lock=job:long")[0]["run"] == running["id"]);
-    post(door, &run_path(&running, "/rerun"), json!({})).problem(409);
-    expect(202, &post(door, &run_path(&running, "/cancel"), json!({"reason": "hangs"})));
-    assert!(final_run(door, &long)["reason"].as_str().unwrap().ends_with("@web-1: hangs"));
-    let repeated = get(door, &run_path(&final_run(door, &rerun), ""));
+    let running = follow(listener, &long, |state| state["run"]["state"] == "running");
+    assert_eq!(get(listener, "jobs/long")["state"], "running");
+    assert!(get(listener, "locks?lock=job:long")[0]["run"] == running["id"]);
+    post(listener, &run_path(&running, "/rerun"), json!({})).problem(409);
+    expect(202, &post(listener, &run_path(&running, "/cancel"), json!({"reason": "hangs"})));
+    assert!(final_run(listener, &long)["reason"].as_str().unwrap().ends_with("@web-1: hangs"));
+    let repeated = get(listener, &run_path(&final_run(listener, &rerun), ""));
     assert_eq!((&repeated["rerun_of"], &repeated["parameters"]), (&run["id"], &json!({"day": "7"})));
 
-    let later = expect(202, &post(door, "jobs/long/trigger", json!({"at": "in 2h"})));
+    let later = expect(202, &post(listener, "jobs/long/trigger", json!({"at": "in 2h"})));
     let cancel = format!("runs/{}/cancel", later["request"].as_str().unwrap());
-    assert_eq!(expect(200, &post(door, &cancel, json!({})))["state"], "cancelled");
+    assert_eq!(expect(200, &post(listener, &cancel, json!({})))["state"], "cancelled");
 
-    let muted = expect(200, &post(door, "jobs/long/mute", json!({"for": "2h", "reason": "known"})));
+    let muted = expect(200, &post(listener, "jobs/long/mute", json!({"for": "2h", "reason": "known"})));
     assert_eq!((&muted["muted"], &muted["muted_reason"]), (&json!(true), &json!("known")));
     assert!(run_cli(&config, &["jobs"]).stdout.contains(", muted"));
-    assert_eq!(expect(200, &post(door, "jobs/long/unmute", json!({})))["muted"], false);
+    assert_eq!(expect(200, &post(listener, "jobs/long/unmute", json!({})))["muted"], false);
 
-    let paused = expect(200, &post(door, "jobs/long/pause", json!({"reason": "new disks"})));
+    let paused = expect(200, &post(listener, "jobs/long/pause", json!({"reason": "new disks"})));
     assert_eq!((&paused["paused_reason"], &paused["next_at"]), (&json!("new disks"), &Value::Null));
-    assert!(post(door, "jobs/long/trigger", json!({})).problem(409).contains("\"even_if_paused\": true"));
+    assert!(post(listener, "jobs/long/trigger", json!({})).problem(409).contains("\"even_if_paused\": true"));
     let table = run_cli(&config, &["jobs"]).stdout;
     assert!(table.lines().any(|line| line.starts_with("long ") && line.contains("paused")), "{table}");
-    assert_eq!(expect(200, &call(door, "POST", "jobs/long/resume", &[], None))["paused"], false);
-    let planned = expect(200, &post(door, "jobs/long/pause", json!({"from": "2090-01-01T00:00:00Z", "for": "5m"})));
+    assert_eq!(expect(200, &call(listener, "POST", "jobs/long/resume", &[], None))["paused"], false);
+    let planned = expect(200, &post(listener, "jobs/long/pause", json!({"from": "2090-01-01T00:00:00Z", "for": "5m"})));
     assert_eq!(
         (&planned["paused"], &planned["planned_pauses"][0]["from"]),
         (&json!(false), &json!("2090-01-01T00:00:00Z"))
     );
     assert!(run_cli(&config, &["status"]).stdout.contains("Job long will be paused from"));
-    assert_eq!(get(door, "jobs").as_array().unwrap().len(), 5);
-    assert_eq!((&get(door, "hosts")[0]["host"], &get(door, "status")[0]["kind"]), (&json!("web-1"), &json!("host")));
-    assert_eq!(get(door, "contention?lock=job:long&since=1h")[0]["grants"], 1);
+    assert_eq!(get(listener, "jobs").as_array().unwrap().len(), 5);
+    assert_eq!(
+        (&get(listener, "hosts")[0]["host"], &get(listener, "status")[0]["kind"]),
+        (&json!("web-1"), &json!("host"))
+    );
+    assert_eq!(get(listener, "contention?lock=job:long&since=1h")[0]["grants"], 1);
 }
 
 #[test]
 fn errors_name_the_field_and_pages_on_other_sites_cannot_act() {
     let stage = sqlite_stage();
-    let door = &stage.door;
+    let listener = &stage.listener;
     for (path, status, expected) in [
         ("jobs/lnog", 404, "did you mean \"long\"?"),
         ("runs?job=lnog", 404, "did you mean \"long\"?"),
@@ -174,7 +177,7 @@ fn errors_name_the_field_and_pages_on_other_sites_cannot_act() {
         ("runs?since=1h&until=2h", 422, "`until`"),
         ("hosts?host=web-1", 422, "`host`"),
     ] {
-        let detail = call(door, "GET", path, &[("accept", "text/html")], None).problem(status);
+        let detail = call(listener, "GET", path, &[("accept", "text/html")], None).problem(status);
         assert!(detail.contains(expected), "{path}: {detail}");
     }
     for (path, body, status, expected) in [
@@ -197,29 +200,29 @@ fn errors_name_the_field_and_pages_on_other_sites_cannot_act() {
         ("jobs/long/pause", json!({"until": "2020-01-01"}), 422, "`until`"),
         ("jobs/long/pause", json!({"until": "2h", "for": "2h"}), 422, "`for`"),
     ] {
-        let detail = post(door, path, body).problem(status);
+        let detail = post(listener, path, body).problem(status);
         assert!(detail.contains(expected), "{path}: {detail}");
     }
     for path in ["runs?since=5M", "contention?since=5M", "forecast?for=5M"] {
-        assert!(call(door, "GET", path, &[], None).problem(422).contains("`M` is ambiguous"), "{path}");
+        assert!(call(listener, "GET", path, &[], None).problem(422).contains("`M` is ambiguous"), "{path}");
     }
     for header in [("origin", "http://other.example"), ("sec-fetch-site", "cross-site"), ("host", "other.example")] {
-        call(door, "POST", "jobs/long/trigger", &[header], None).problem(403);
-        assert_eq!(expect(200, &call(door, "GET", "jobs/long", &[header], None))["command"], Value::Null);
+        call(listener, "POST", "jobs/long/trigger", &[header], None).problem(403);
+        assert_eq!(expect(200, &call(listener, "GET", "jobs/long", &[header], None))["command"], Value::Null);
     }
-    call(door, "POST", "jobs/long/trigger", &[("idempotency-key", "\"\"")], None).problem(422);
+    call(listener, "POST", "jobs/long/trigger", &[("idempotency-key", "\"\"")], None).problem(422);
     assert!(stage.database.rows("requests").is_empty() && stage.database.rows("pauses").is_empty());
 }
 
 #[test]
 fn a_client_without_a_token_gets_no_output_commands_or_parameters() {
     let stage = Fixture::tcp_with("", jobs);
-    let (door, config) = (&stage.door, stage.fleet.config_path("web-1"));
+    let (listener, config) = (&stage.listener, stage.fleet.config_path("web-1"));
     run_cli(&config, &["trigger", "a/b ü", "--wait", "--param", "day=secret-value"]);
     run_cli(&config, &["trigger", "broken", "--wait"]);
     run_cli(&config, &["lock", "deploy", "--", "/nowhere/secret-program"]);
     assert!(run_cli(&config, &["status", "--check", "--json"]).stdout.contains("secret-program"));
-    let runs = get(door, "runs")["runs"].as_array().unwrap().clone();
+    let runs = get(listener, "runs")["runs"].as_array().unwrap().clone();
     assert_eq!(runs.len(), 2);
     let mut paths = ["jobs", JOB, "runs", "locks", "status", "status?check=true", "contention", "forecast?for=1m"]
         .map(String::from)
@@ -227,11 +230,11 @@ fn a_client_without_a_token_gets_no_output_commands_or_parameters() {
     paths.extend(runs.iter().map(|run| run_path(run, "")));
     paths.extend(stage.database.query("SELECT 'requests/' || id FROM requests"));
     for path in paths {
-        let text = get(door, &path).to_string();
+        let text = get(listener, &path).to_string();
         assert!(!text.contains("secret"), "{path}: {text}");
     }
-    call(door, "GET", &run_path(&runs[0], "/output"), &[], None).problem(403);
-    post(door, "jobs/long/trigger", json!({})).problem(403);
+    call(listener, "GET", &run_path(&runs[0], "/output"), &[], None).problem(403);
+    post(listener, "jobs/long/trigger", json!({})).problem(403);
 }
 
 #[test]
@@ -239,9 +242,9 @@ fn a_read_token_sees_commands_and_only_a_write_token_acts() {
     let (_folder, keys) = tokens();
     let stage = Fixture::tcp(&keys);
     let with = |token: &str, method, path| {
-        call(&stage.door, method, path, &[("authorization", &format!("Bearer {token}"))], None)
+        call(&stage.listener, method, path, &[("authorization", &format!("Bearer {token}"))], None)
     };
-    call(&stage.door, "GET", "jobs", &[], None).problem(401);
+    call(&stage.listener, "GET", "jobs", &[], None).problem(401);
     assert_eq!(expect(200, &with(READ, "GET", "jobs/idle"))["command"], json!(["/bin/bash", "-c", "true"]));
     with(READ, "POST", "jobs/idle/pause").problem(403);
     assert_eq!(expect(200, &with(WRITE, "POST", "jobs/idle/pause"))["paused_by"], "http@127.0.0.1");
@@ -258,10 +261,10 @@ fn a_key_runs_once_across_hosts() {
     });
     fleet.wait_until_up();
     let doors = ["a", "b"].map(|host| Endpoint::Unix(socket(host)));
-    let keyed = |door, key, path: &str, body| call(door, "POST", path, &[("idempotency-key", key)], body);
+    let keyed = |listener, key, path: &str, body| call(listener, "POST", path, &[("idempotency-key", key)], body);
     let path = "jobs/everywhere/trigger";
     let replies: Vec<Reply> = thread::scope(|scope| {
-        let calls = doors.iter().cycle().take(6).map(|door| scope.spawn(move || keyed(door, "k", path, None)));
+        let calls = doors.iter().cycle().take(6).map(|listener| scope.spawn(move || keyed(listener, "k", path, None)));
         calls.collect::<Vec<_>>().into_iter().map(|call| call.join().unwrap()).collect()
     });
     let first = expect(202, &replies[0]);
@@ -282,18 +285,18 @@ fn a_key_runs_once_across_hosts() {
 
 #[test]
 fn a_trigger_is_answered_from_its_insert_and_a_failed_one_names_its_cause() {
-    let Fixture { door, database, fleet: _fleet } = Fixture::sqlite();
+    let Fixture { listener, database, fleet: _fleet } = Fixture::sqlite();
     database.execute(
         "CREATE TRIGGER unreadable AFTER UPDATE OF receipt ON requests BEGIN \
          UPDATE requests SET receipt = 'x' WHERE id = new.id; END",
     );
     for headers in [&[][..], &[("idempotency-key", "k")]] {
-        let request = expect(202, &call(&door, "POST", "jobs/idle/trigger", headers, None));
-        let stored = get(&door, &format!("requests/{}", request["request"].as_str().unwrap()));
+        let request = expect(202, &call(&listener, "POST", "jobs/idle/trigger", headers, None));
+        let stored = get(&listener, &format!("requests/{}", request["request"].as_str().unwrap()));
         assert_eq!(request["start_at"], stored["start_at"]);
     }
     database.execute("ALTER TABLE requests RENAME TO hidden");
-    let detail = post(&door, "jobs/idle/trigger", json!({})).problem(503);
+    let detail = post(&listener, "jobs/idle/trigger", json!({})).problem(503);
     assert!(detail.contains("requests") && !detail.contains("taken effect") && !detail.contains("owner"), "{detail}");
 }
 
@@ -317,7 +320,7 @@ fn insert_run_at(stage: &Fixture, number: u32, job: &str, at: &str, state: &str,
 fn read_pages(stage: &Fixture, query: &str, mut between_pages: impl FnMut()) -> Vec<Value> {
     let (mut lines, mut cursor) = (Vec::new(), String::new());
     loop {
-        let page = get(&stage.door, &format!("runs?{query}{cursor}"));
+        let page = get(&stage.listener, &format!("runs?{query}{cursor}"));
         lines.extend(page["runs"].as_array().unwrap().iter().cloned());
         let Some(next) = page["next_cursor"].as_str() else { return lines };
         cursor = format!("&cursor={next}");
@@ -419,7 +422,7 @@ fn jobs_report_their_last_trigger(stage: &Fixture) {
     ] {
         let last = &job(name)["last_trigger"];
         assert!(last["state"] == state && last[time].as_str().unwrap().starts_with(date), "{name}: {last}");
-        assert_eq!(&get(&stage.door, &format!("jobs/{name}"))["last_trigger"], last);
+        assert_eq!(&get(&stage.listener, &format!("jobs/{name}"))["last_trigger"], last);
     }
     assert!(run_cli(&config, &["jobs", "mail"]).stdout.contains("skipped ("));
 }

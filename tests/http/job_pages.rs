@@ -58,7 +58,7 @@ fn check_last_triggers(fleet: Fleet, database: Database) {
         "INSERT INTO trigger_ranges (job, kind, reason, range_from, range_to, count, recorded_at) VALUES ('gap', \
          'missed', 'too_old', '2020-02-01T00:00:00.000Z', '2020-02-03T00:00:00.000Z', 3, '2020-02-03T00:00:00.000Z')",
     );
-    let mut browser = Browser::new(&stage.door);
+    let mut browser = Browser::new(&stage.listener);
     browser.act("/jobs/source", "trigger", &[]);
     let others = [("gap", "missed"), ("next", "blocked"), ("end", "blocked"), ("idle", "none in the history")];
     for (job, state) in states.map(|state| (state, state)).into_iter().chain(others) {
@@ -90,7 +90,7 @@ fn only_a_job_that_will_run_counts_down() {
             .job("off", yearly, "true", &["enabled = false"])
             .job("over", yearly, "true", &["active_until = \"2020-01-01\""])
     });
-    let mut browser = Browser::new(&stage.door);
+    let mut browser = Browser::new(&stage.listener);
     browser.act("/jobs/paused", "pause", &[]).lacks("class=\"coming\"");
     let timed = browser.act("/jobs/timed", "pause", &[("until", "2090-06-01T12:00:00Z")]).text;
     assert!(between(&timed, "<ol class=\"coming\">", "</li>").contains(">1 Jan 2091 00:00:00<"), "{timed}");
@@ -121,7 +121,7 @@ fn a_job_page_shows_the_definition_and_the_durations() {
     insert_run(&stage.database, 1, "a", "succeeded", Some(10));
     insert_run(&stage.database, 2, "a", "failed", Some(20));
     (3..55).for_each(|number| insert_run(&stage.database, number, "a", "skipped", None));
-    let mut browser = Browser::new(&stage.door);
+    let mut browser = Browser::new(&stage.listener);
     let page = browser.read("/jobs/a?state=skipped");
     page.has(">15 2 29 FEB *</code>").has("<dd>Asia/Tokyo</dd>").has("db (3 slots)").has("wait up to 2m");
     page.has("up to 3, first after 5s").has("2020-01-01 00:54:00 UTC").lacks(" style=");
@@ -138,7 +138,7 @@ fn a_job_page_shows_the_definition_and_the_durations() {
 fn a_rerun_is_not_advised_while_it_is_in_progress() {
     let shell = "mkdir failed && exit 1; until test -e end; do sleep 0.05; done";
     let stage = sqlite_with(|schedule| schedule.job("a", NEVER, shell, &[]).bare("b", "true", &["after = \"a\""]));
-    let mut browser = Browser::new(&stage.door);
+    let mut browser = Browser::new(&stage.listener);
     browser.act("/jobs/a", "trigger", &[]);
     let run = format!("/runs/{}", stage.database.wait_for_run("a", "fails", |run| run.state == "failed").id);
     eventually("a rerun is advised", WAIT_TIMEOUT, || browser.read("/jobs/a").text.contains("/actions/rerun"));
@@ -168,7 +168,7 @@ fn output_is_coloured_on_its_page_and_plain_in_its_download() {
             &[],
         )
     });
-    let mut browser = Browser::new(&stage.door);
+    let mut browser = Browser::new(&stage.listener);
     let coloured = "<span class=\"ansi-red ansi-bold\">&lt;red&gt;</span> C:\\reports\n100%\n</pre>";
     let escaped = "<red>\\u{1b}]0;title\\u{7} C:\\reports\n1%\\r100%\n";
     for (job, shown, file) in
@@ -195,7 +195,7 @@ fn a_download_has_more_than_the_page_shows() {
         let keys = ["output = \"discard\"\nstore_output = true\n[output]\nmax_per_run = \"4M\""];
         schedule.job("long", NEVER, shell, &keys)
     });
-    let mut browser = Browser::new(&stage.door);
+    let mut browser = Browser::new(&stage.listener);
     browser.act("/jobs/long", "trigger", &[]);
     let id = stage.database.wait_for_run("long", "has ended", |run| run.state == "succeeded").id;
     let all = ((1..=300).map(|n| n.to_string()).collect::<String>() + "\n").repeat(3200);
@@ -210,7 +210,7 @@ fn a_download_has_more_than_the_page_shows() {
 fn a_download_is_refused_to_a_viewer_who_cannot_see_output() {
     let stage = Fixture::tcp_with("", |schedule| schedule.job("tells", EVERY_SECOND, "echo hidden-4711", &[]));
     let run = stage.database.wait_for_run("tells", "has ended", |run| run.state == "succeeded");
-    let mut browser = Browser::new(&stage.door);
+    let mut browser = Browser::new(&stage.listener);
     browser.read(&format!("/runs/{}", run.id)).lacks("/output\"");
     assert_eq!(browser.read(&format!("/runs/{}/output", run.id)).lacks("hidden-4711").reply.status, 403);
 }
@@ -233,7 +233,7 @@ fn no_page_shows_a_command_to_a_viewer_without_a_token() {
     assert!(lock("brief", "true").wait().unwrap().success());
     let mut holder = lock("db", "cat");
     eventually("the lock is held", WAIT_TIMEOUT, || stage.database.lock("db").is_some());
-    let mut browser = Browser::new(&stage.door);
+    let mut browser = Browser::new(&stage.listener);
     let mut paths = ["/", "/runs", "/timeline", "/timeline?since=5m"].map(String::from).to_vec();
     for (job, state) in [("broken", "failed"), ("skips", "skipped"), ("waits", "waiting")] {
         run_cli(&stage.fleet.config_path("web-1"), &["trigger", job]);
@@ -283,7 +283,7 @@ fn problems_come_first_in_a_long_list_and_a_missed_time_can_be_rerun() {
         "INSERT INTO trigger_ranges (job, target, kind, reason, range_from, range_to, count, recorded_at) \
          VALUES ('j11', '', 'missed', 'too_old', {at}, {at}, 1, {at})"
     ));
-    let mut browser = Browser::new(&stage.door);
+    let mut browser = Browser::new(&stage.listener);
     eventually("both problems are shown", WAIT_TIMEOUT, || browser.read("/").text.contains("j11 was missed"));
     let page = browser.read("/");
     let rows = page.text.split("<tr data-job=\"j").skip(1).map(|row| &row[..2]);
@@ -302,7 +302,7 @@ fn runs_are_filtered_by_host_and_period() {
     let stage = sqlite_with(|schedule| schedule.job("a", NEVER, "true", &[]));
     (1..=60).for_each(|number| insert_run(&stage.database, number, "a", "succeeded", Some(1)));
     stage.database.query("UPDATE runs SET host = iif(scheduled_at < '2020-01-01T00:56', 'old', 'new')");
-    let mut browser = Browser::new(&stage.door);
+    let mut browser = Browser::new(&stage.listener);
     let mut count = |query: &str| browser.read(&format!("/runs?{query}")).text.matches("<tr data-run").count();
     assert_eq!(count("host=new"), 5);
     assert_eq!(count("host=old&since=2020-01-01T00:50:00Z"), 6);
@@ -322,7 +322,7 @@ fn every_job_page_has_its_runbook_its_alerts_and_its_streak_however_many_jobs_fa
     for (number, job) in (0..).zip(jobs.iter().chain(&jobs)) {
         insert_run(&stage.database, number, job, "failed", Some(1));
     }
-    let mut browser = Browser::new(&stage.door);
+    let mut browser = Browser::new(&stage.listener);
     for job in ["job-30", "job-10"] {
         let mut read = || browser.read(&format!("/jobs/{job}")).text;
         eventually(format!("{job} has a streak"), WAIT_TIMEOUT, || read().matches("failed 2 times since").count() == 1);

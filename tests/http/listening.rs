@@ -12,7 +12,7 @@ use crate::support::wait::{WAIT_TIMEOUT, eventually};
 #[test]
 fn a_stale_socket_is_replaced_but_one_in_use_is_not() {
     let mut stage = Fixture::sqlite();
-    let Endpoint::Unix(socket) = stage.door.clone() else { unreachable!("it is a socket") };
+    let Endpoint::Unix(socket) = stage.listener.clone() else { unreachable!("it is a socket") };
     stage.fleet["web-1"].kill9();
     assert!(socket.exists());
     stage.fleet.launch("web-1");
@@ -30,8 +30,8 @@ fn a_stale_socket_is_replaced_but_one_in_use_is_not() {
 #[test]
 fn shutdown_closes_idle_connections_and_removes_the_socket() {
     let mut stage = Fixture::sqlite();
-    let Endpoint::Unix(socket) = stage.door.clone() else { unreachable!("it is a socket") };
-    let mut idle = stage.door.connect();
+    let Endpoint::Unix(socket) = stage.listener.clone() else { unreachable!("it is a socket") };
+    let mut idle = stage.listener.connect();
     assert_eq!(idle.ask("POST", "/locks/report", &[], Some(&json!({"owner": "a", "ttl_seconds": 60}))).status, 200);
     stage.fleet["web-1"].signal(Signal::TERM);
     let status = stage.fleet["web-1"].wait_exit(WAIT_TIMEOUT);

@@ -15,7 +15,7 @@ fn events_report_a_new_run_and_its_output() {
     let database = Database::sqlite_in(fleet.folder());
     let wait = "echo first; while test ! -e go-on; do sleep 0.02; done; echo '</pre>second'; while test ! -e end; do sleep 0.02; done";
     let stage = Fixture::with(fleet, database, |schedule| schedule.job("long", NEVER, wait, &[]));
-    let mut browser = Browser::new(&stage.door);
+    let mut browser = Browser::new(&stage.listener);
     let address = |page: &str| {
         let live = page.split_once("data-live=\"").unwrap().1.split('"').next().unwrap();
         live.replace("&amp;", "&")
@@ -42,10 +42,10 @@ fn events_report_a_new_run_and_its_output() {
 #[test]
 fn event_streams_are_limited_and_do_not_delay_shutdown() {
     let mut stage = Fixture::sqlite();
-    let browser = Browser::new(&stage.door);
+    let browser = Browser::new(&stage.listener);
     let mut streams: Vec<_> = (0..64).map(|_| browser.listen("/live")).collect();
     streams.iter_mut().for_each(|events| events.wait_for(|name, _| name == "changed").unwrap());
-    assert!(stage.door.ask("GET", "/live", None).problem(503).contains("Too many pages"));
+    assert!(stage.listener.ask("GET", "/live", None).problem(503).contains("Too many pages"));
     assert_eq!(stage.acquire("report", "a", 60).status, 200, "other requests are still served");
     stage.fleet["web-1"].signal(Signal::TERM);
     assert!(stage.fleet["web-1"].wait_exit(WAIT_TIMEOUT).success());

@@ -13,7 +13,7 @@ use crate::support::scratch::{CleanupSignal, Scratch};
 
 pub(super) fn acquire_as(stage: &Fixture, lock: &str, owner: &str, label: impl Into<Value>) -> Reply {
     let body = json!({"owner": owner, "ttl_seconds": 600, "label": label.into()});
-    stage.door.ask("POST", &format!("/locks/{lock}"), Some(&body))
+    stage.listener.ask("POST", &format!("/locks/{lock}"), Some(&body))
 }
 
 pub(super) fn output(stage: &Fixture, command: &str) -> String {
@@ -44,7 +44,7 @@ fn check_one_holder(fleet: Fleet, database: Database) {
 
     let hosts = &report(&stage, &["db"])[0]["hosts"];
     assert_eq!((&hosts[0]["host"], &hosts[0]["grants"]), (&json!("billing"), &json!(3)), "{hosts}");
-    let timeline = String::from_utf8(stage.door.ask("GET", "/timeline?since=7d&lock=db", None).body).unwrap();
+    let timeline = String::from_utf8(stage.listener.ask("GET", "/timeline?since=7d&lock=db", None).body).unwrap();
     for (text, expected) in [
         (output(&stage, "contention"), "report was blocked 3 times by http: billing: 3 skipped"),
         (output(&stage, "why report"), "lock db was held by http: billing since"),
@@ -76,7 +76,7 @@ fn the_label_defaults_to_the_name_of_the_token_and_then_to_the_owner() {
     let stage = Fixture::tcp(&format!("token_file = {file:?}"));
     for (lock, token, label) in [("a", NAMED, Some("cart")), ("b", NAMED, None), ("c", WRITE, None)] {
         let body = json!({"owner": "me", "ttl_seconds": 600, "label": label});
-        assert_eq!(with_token(&stage.door, token, "POST", &format!("/locks/{lock}"), Some(&body)).status, 200);
+        assert_eq!(with_token(&stage.listener, token, "POST", &format!("/locks/{lock}"), Some(&body)).status, 200);
     }
     let locks = run_cli(&stage.fleet.config_path("web-1"), &["locks", "--json"]).objects();
     assert_eq!(Vec::from_iter(locks.iter().map(|lock| &lock["command"])), ["cart", "shop", "me"]);

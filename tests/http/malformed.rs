@@ -9,7 +9,7 @@ use crate::support::client::Reply;
 fn each_kind_of_malformed_request_gets_its_status_code() {
     let stage = Fixture::sqlite();
     let send = |method: &str, path: &str, headers: &[(&str, &str)], body: &[u8]| -> Reply {
-        let mut connection = stage.door.connect();
+        let mut connection = stage.listener.connect();
         connection.send(method, path, headers, body);
         connection.read(method).unwrap()
     };
@@ -22,10 +22,10 @@ fn each_kind_of_malformed_request_gets_its_status_code() {
     send("POST", "/locks/report", &[JSON, JSON], valid.as_bytes()).problem(415);
     send("POST", "/locks/report", &[JSON, ("content-encoding", "gzip")], valid.as_bytes()).problem(415);
     send("GET", "/healthz", &[("host", "a"), ("host", "b")], b"").problem(400);
-    let mut without_host = stage.door.connect();
+    let mut without_host = stage.listener.connect();
     without_host.raw(b"GET /healthz HTTP/1.1\r\n\r\n").unwrap();
     without_host.read("GET").unwrap().problem(400);
-    without_host = stage.door.connect();
+    without_host = stage.listener.connect();
     without_host.raw(b"GET /healthz HTTP/1.0\r\n\r\n").unwrap();
     assert_eq!(without_host.read("GET").unwrap().status, 200, "HTTP/1.0 does not require a Host header");
     for broken in [
@@ -50,7 +50,7 @@ fn each_kind_of_malformed_request_gets_its_status_code() {
     send("POST", "/locks/report", &[JSON], padded(64 * 1024 + 1).as_bytes()).problem(413);
     assert_eq!(send("POST", "/locks/report", &[JSON], padded(64 * 1024).as_bytes()).status, 200);
     let chunked = [JSON, ("transfer-encoding", "chunked")];
-    let mut connection = stage.door.connect();
+    let mut connection = stage.listener.connect();
     connection.send("POST", "/locks/report", &chunked, &[]);
     let chunk = format!("{:x}\r\n{}\r\n", 60_000, " ".repeat(60_000));
     connection.raw(format!("{chunk}{chunk}0\r\n\r\n").as_bytes()).ok();
@@ -65,7 +65,7 @@ fn each_kind_of_malformed_request_gets_its_status_code() {
 fn head_omits_the_body_and_unsupported_methods_get_an_allow_header() {
     let stage = Fixture::sqlite();
     stage.take("report", "a", 60);
-    let mut connection = stage.door.connect();
+    let mut connection = stage.listener.connect();
     let get = connection.ask("GET", "/locks/report", &[], None);
     let head = connection.ask("HEAD", "/locks/report", &[], None);
     assert_eq!((head.status, head.header("content-type")), (get.status, get.header("content-type")));
@@ -94,7 +94,7 @@ fn head_omits_the_body_and_unsupported_methods_get_an_allow_header() {
 #[test]
 fn responses_have_a_request_id_and_echo_a_valid_one() {
     let stage = Fixture::sqlite();
-    let mut connection = stage.door.connect();
+    let mut connection = stage.listener.connect();
     let mut id = |headers: &[(&str, &str)], path: &str| {
         let reply = connection.ask("GET", path, headers, None);
         reply.header("x-request-id").unwrap_or_else(|| panic!("{reply:?}")).to_owned()

@@ -28,8 +28,8 @@ struct Scrape {
 
 impl Scrape {
     #[track_caller]
-    fn of(door: &Endpoint) -> Self {
-        let reply = door.ask("GET", "/metrics", None);
+    fn of(listener: &Endpoint) -> Self {
+        let reply = listener.ask("GET", "/metrics", None);
         assert_eq!(reply.status, 200, "{reply:?}");
         assert_eq!(reply.header("content-type"), Some("text/plain; version=0.0.4; charset=utf-8"));
         Self::read(std::str::from_utf8(&reply.body).unwrap())
@@ -100,7 +100,7 @@ fn daemon_with_run_outcomes() -> Fixture {
 #[test]
 fn the_first_scrape_counts_each_outcome_once_and_includes_database_metrics() {
     let stage = daemon_with_run_outcomes();
-    let scrape = Scrape::of(&stage.door);
+    let scrape = Scrape::of(&stage.listener);
     let ends = [("good", "succeeded"), ("bad", "failed"), ("slow", "timed_out"), ("skips", "skipped")];
     for (job, outcome) in ends {
         assert_eq!(scrape.runs(job, outcome), 1.0, "{job}");
@@ -145,7 +145,7 @@ fn the_first_scrape_counts_each_outcome_once_and_includes_database_metrics() {
         assert_eq!(scrape.get(&format!("cronlatch_{name}")), value, "{name}");
     }
     // Each attempt to start the waiting run briefly occupies a run slot.
-    eventually("no job is running", WAIT_TIMEOUT, || Scrape::of(&stage.door).get("cronlatch_running_jobs") == 0.0);
+    eventually("no job is running", WAIT_TIMEOUT, || Scrape::of(&stage.listener).get("cronlatch_running_jobs") == 0.0);
     assert!(scrape.get("cronlatch_clock_offset_seconds").abs() < 60.0);
     assert_eq!(scrape.get(&format!("cronlatch_build_info{{version=\"{}\"}}", env!("CARGO_PKG_VERSION"))), 1.0);
     assert!(!scrape.mentions("shared") && !scrape.mentions("deploy"), "lock and owner names do not appear in labels");
@@ -155,7 +155,7 @@ fn the_first_scrape_counts_each_outcome_once_and_includes_database_metrics() {
 fn alerts_dashboard_and_docs_match_the_exported_metrics() {
     let stage = daemon_with_run_outcomes();
     stage.database.execute("UPDATE runs SET state = 'lost' WHERE job = 'bad'");
-    let exported = Scrape::of(&stage.door);
+    let exported = Scrape::of(&stage.listener);
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let name = Regex::new(r"\bcronlatch_[a-z_]+\b").unwrap();
     let named = |file: &str| -> BTreeSet<String> {
@@ -189,7 +189,7 @@ fn job_names_are_escaped_in_labels() {
         schedule.job(r#""the \"odd\" \\ {job=\"1\"} 🔒""#, EVERY_SECOND, "true", &[])
     });
     let name = r#"the \"odd\" \\ {job=\"1\"} 🔒"#;
-    eventually("the run is counted", WAIT_TIMEOUT, || Scrape::of(&stage.door).runs(name, "succeeded") > 0.0);
+    eventually("the run is counted", WAIT_TIMEOUT, || Scrape::of(&stage.listener).runs(name, "succeeded") > 0.0);
 }
 
 #[test]
@@ -203,21 +203,21 @@ fn a_removed_job_loses_its_series_and_its_active_run_counts_as_unnamed() {
     let socket = fleet.folder().join("http.sock");
     let listen = format!("\n[http]\nlisten = \"unix:{}\"\n", socket.display());
     fleet.start(&["web-1"], |host| kept.clone().job("leaves", &once, &wait, &[]).on(host) + &listen);
-    let door = Endpoint::Unix(socket);
+    let listener = Endpoint::Unix(socket);
     database.wait_for_run("leaves", "is running", |run| run.started_at.is_some());
-    assert_eq!(Scrape::of(&door).runs("leaves", "succeeded"), 0.0);
+    assert_eq!(Scrape::of(&listener).runs("leaves", "succeeded"), 0.0);
 
     fleet.configure("web-1", &(kept.on("web-1") + &listen));
     fleet["web-1"].signal(Signal::HUP);
     fleet["web-1"].wait_for_event("daemon.reloaded", |_| true);
-    let before = Scrape::of(&door);
+    let before = Scrape::of(&listener);
     assert!(!before.mentions("leaves"), "{:?}", before.series.keys());
     fs::write(finish_file, "").unwrap();
     fleet["web-1"].wait_for_event("run.succeeded", |event| event["job"] == "leaves");
-    let after = Scrape::of(&door);
+    let after = Scrape::of(&listener);
     assert_eq!(after.runs("", "succeeded"), 1.0);
     assert!(after.runs("stays", "succeeded") >= before.runs("stays", "succeeded"), "a reload does not reset counters");
-    eventually("the database metrics omit the job too", WAIT_TIMEOUT, || !Scrape::of(&door).mentions("leaves"));
+    eventually("the database metrics omit the job too", WAIT_TIMEOUT, || !Scrape::of(&listener).mentions("leaves"));
 }
 
 #[test]
@@ -238,9 +238,9 @@ fn triggers_waiting_for_a_run_slot_are_counted() {
         format!("{text}\n[http]\nlisten = \"unix:{}\"\n", socket.display())
     });
     fleet.wait_until_up();
-    let door = Endpoint::Unix(socket);
+    let listener = Endpoint::Unix(socket);
     let counted = || {
-        let scrape = Scrape::of(&door);
+        let scrape = Scrape::of(&listener);
         let ended = scrape.series.iter().filter(|(name, _)| name.starts_with("cronlatch_runs_total{"));
         let [waiting, running, at_most] = ["waiting_triggers", "running_jobs", "max_running_jobs"]
             .map(|name| scrape.get(&format!("cronlatch_{name}")));
@@ -270,10 +270,10 @@ fn a_lost_run_is_counted_by_the_host_that_recovers_it() {
     });
     fleet.wait_until_up();
     fleet["web-2"].wait_for_event("run.started", |_| true);
-    let door = Endpoint::Unix(socket);
-    eventually("both are alive", WAIT_TIMEOUT, || Scrape::of(&door).get("cronlatch_live_daemons") == 2.0);
+    let listener = Endpoint::Unix(socket);
+    eventually("both are alive", WAIT_TIMEOUT, || Scrape::of(&listener).get("cronlatch_live_daemons") == 2.0);
     fleet["web-2"].kill9();
-    eventually("the run is counted as lost", WAIT_TIMEOUT, || Scrape::of(&door).runs("backup", "lost") == 1.0);
+    eventually("the run is counted as lost", WAIT_TIMEOUT, || Scrape::of(&listener).runs("backup", "lost") == 1.0);
 }
 
 #[test]
@@ -288,30 +288,30 @@ fn local_metrics_are_served_while_the_database_hangs_and_requests_queue() {
     let lock = json!({"owner": "a", "ttl_seconds": 60}).to_string();
     let waiting: Vec<_> = (0..70)
         .map(|number| {
-            let mut connection = stage.door.connect();
+            let mut connection = stage.listener.connect();
             let headers = [("content-type", "application/json")];
             connection.send("POST", &format!("/locks/{number}"), &headers, lock.as_bytes());
             connection
         })
         .collect();
     let began = Instant::now();
-    let scrape = Scrape::of(&stage.door);
+    let scrape = Scrape::of(&stage.listener);
     // A call to the database takes five seconds to fail.
     assert!(began.elapsed() < Duration::from_secs(5), "{:?}", began.elapsed());
     assert!(scrape.runs("tick", "succeeded") >= 1.0);
     assert!(!scrape.mentions("last_success"));
     eventually("the database is reported as down", WAIT_TIMEOUT, || {
-        Scrape::of(&stage.door).get("cronlatch_database_up") == 0.0
+        Scrape::of(&stage.listener).get("cronlatch_database_up") == 0.0
     });
     let failures = |scrape: &Scrape| -> f64 {
         let kinds =
             ["unreachable", "timed_out"].map(|kind| format!("cronlatch_database_errors_total{{kind=\"{kind}\"}}"));
         kinds.iter().map(|series| scrape.get(series)).sum()
     };
-    assert!(failures(&Scrape::of(&stage.door)) > 0.0);
+    assert!(failures(&Scrape::of(&stage.listener)) > 0.0);
     drop((waiting, paused));
     eventually("database metrics are back", WAIT_TIMEOUT, || {
-        let scrape = Scrape::of(&stage.door);
+        let scrape = Scrape::of(&stage.listener);
         scrape.get("cronlatch_database_up") == 1.0 && scrape.mentions("last_success")
     });
 }
@@ -326,13 +326,13 @@ fn continuous_scraping_does_not_delay_heartbeats() {
         let schedule = schedule.timing(30_000, 2_000, 500).job("holds", EVERY_SECOND, "sleep 600", &[]);
         (0..300).fold(schedule, |schedule, number| schedule.job(&format!("job-{number}"), NEVER, "true", &[]))
     });
-    let renewals = || Scrape::of(&stage.door).get("cronlatch_lock_renewal_seconds_count");
+    let renewals = || Scrape::of(&stage.listener).get("cronlatch_lock_renewal_seconds_count");
     eventually("the lease is renewed", WAIT_TIMEOUT, || renewals() >= 1.0);
     let (done, scrapes, initial_renewals) = (AtomicBool::new(false), AtomicUsize::new(0), renewals());
     std::thread::scope(|scope| {
         for _ in 0..SCRAPERS {
             scope.spawn(|| {
-                let mut connection = stage.door.connect();
+                let mut connection = stage.listener.connect();
                 while !done.load(Ordering::Relaxed) {
                     assert_eq!(connection.ask("GET", "/metrics", &[], None).status, 200);
                     scrapes.fetch_add(1, Ordering::Relaxed);
@@ -342,7 +342,7 @@ fn continuous_scraping_does_not_delay_heartbeats() {
         eventually("the lease is renewed under load", WAIT_TIMEOUT, || renewals() >= initial_renewals + 3.0);
         done.store(true, Ordering::Relaxed);
     });
-    let scrape = Scrape::of(&stage.door);
+    let scrape = Scrape::of(&stage.listener);
     let (ratio, failed) =
         (scrape.get("cronlatch_lock_least_margin_ratio"), scrape.get("cronlatch_lock_renewal_failures_total"));
     // A punctual renewal leaves 25 s. Allow for some delay on a busy machine.

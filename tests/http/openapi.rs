@@ -27,13 +27,13 @@ fn routed(folder: &Path) -> BTreeSet<String> {
 #[test]
 fn the_openapi_document_matches_the_routes() {
     let stage = Fixture::sqlite();
-    let document = stage.door.ask("GET", "/openapi.json", None).json();
+    let document = stage.listener.ask("GET", "/openapi.json", None).json();
     let described = document["paths"].as_object().unwrap();
     let routed = routed(&Path::new(env!("CARGO_MANIFEST_DIR")).join("src/http"));
     assert!(routed.len() > 4, "{routed:?}");
     assert_eq!(routed, described.keys().cloned().collect(), "src/http/api/openapi.rs has a missing or stale path");
     for (path, item) in described {
-        let answer = stage.door.ask("OPTIONS", &path.replace(['{', '}'], ""), None);
+        let answer = stage.listener.ask("OPTIONS", &path.replace(['{', '}'], ""), None);
         assert_eq!((answer.status, answer.body.len()), (204, 0), "{path}");
         let allowed: BTreeSet<_> = answer.header("allow").unwrap().split(',').map(str::to_lowercase).collect();
         let mut methods: BTreeSet<_> = item.as_object().unwrap().keys().cloned().collect();

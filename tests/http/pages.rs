@@ -24,7 +24,7 @@ fn job_output_and_user_input_are_escaped() {
     });
     let job = format!("/jobs/{}", url::form_urlencoded::byte_serialize(HOSTILE.as_bytes()).collect::<String>());
     let job = job.replace('+', "%20");
-    let mut browser = Browser::new(&stage.door);
+    let mut browser = Browser::new(&stage.listener);
     browser.act(&job, "trigger", &[("reason", HOSTILE)]);
     let run = stage.database.wait_for_run(HOSTILE, "has failed", |run| run.state == "failed");
     browser.act(&job, "pause", &[("reason", HOSTILE)]);
@@ -43,7 +43,7 @@ fn job_output_and_user_input_are_escaped() {
 #[test]
 fn pages_have_no_inline_or_external_resources() {
     let stage = Fixture::sqlite();
-    let mut browser = Browser::new(&stage.door);
+    let mut browser = Browser::new(&stage.listener);
     for path in ["/", "/runs", "/jobs/idle", "/nothing"] {
         let page = browser.read(path);
         let header = |name: &str| page.reply.header(name).unwrap_or_else(|| panic!("{path} has no {name}"));
@@ -58,18 +58,18 @@ fn pages_have_no_inline_or_external_resources() {
         let assets: Vec<_> = assets.by_ref().collect();
         assert_eq!(assets.len(), 3, "{assets:?}");
         for asset in assets {
-            let found = stage.door.ask("GET", &format!("/assets/{asset}"), None);
+            let found = stage.listener.ask("GET", &format!("/assets/{asset}"), None);
             assert_eq!(found.status, 200, "{asset}");
             assert!(found.header("cache-control").unwrap().contains("immutable"), "{found:?}");
         }
     }
-    assert_eq!(stage.door.ask("GET", "/assets/page.css", None).status, 404, "asset names require their hash");
+    assert_eq!(stage.listener.ask("GET", "/assets/page.css", None).status, 404, "asset names require their hash");
 }
 
 #[test]
 fn errors_are_html_for_browsers_and_problem_json_for_api_clients() {
     let stage = Fixture::sqlite();
-    let mut browser = Browser::new(&stage.door);
+    let mut browser = Browser::new(&stage.listener);
     for (path, message) in [
         ("/nothing", "This path does not exist"),
         ("/jobs/unknown", "No job named"),
@@ -79,7 +79,7 @@ fn errors_are_html_for_browsers_and_problem_json_for_api_clients() {
         let page = browser.read(path);
         assert_eq!(page.reply.status, 404, "{path}");
         page.has("<!DOCTYPE html>").has(message);
-        assert!(stage.door.ask("GET", path, None).problem(404).contains(message), "{path}");
+        assert!(stage.listener.ask("GET", path, None).problem(404).contains(message), "{path}");
     }
 }
 
@@ -94,13 +94,13 @@ fn the_overview_shows_problems_active_runs_and_jobs() {
             .job("long", EVERY_SECOND, &wait, &["lock = \"shared\"", "overlap = \"skip\""])
             .job("paused", NEVER, "true", &[])
     });
-    let mut browser = Browser::new(&stage.door);
+    let mut browser = Browser::new(&stage.listener);
     stage.database.wait_for_run("long", "is blocked", |run| run.state == "skipped");
     let run = stage.database.wait_for_run("long", "is running", |run| run.state == "running");
     browser.act("/jobs/paused", "pause", &[("reason", "new disks")]).has("Job paused is paused from");
     browser.act("/jobs/broken", "trigger", &[]);
     let failed = stage.database.wait_for_run("broken", "has failed", |run| run.state == "failed");
-    let page = || Browser::new(&stage.door).read("/");
+    let page = || Browser::new(&stage.listener).read("/");
     // A page is built from several queries, so a run that just failed may briefly also appear as running.
     let is_up_to_date = |text: &str| text.contains("1 problem found") && text.contains("4 jobs on 1 host · 1 running");
     eventually("the overview is up to date", WAIT_TIMEOUT, || is_up_to_date(&page().text));
@@ -136,7 +136,7 @@ fn the_history_is_paginated() {
                 'schedule', CASE WHEN n % 40 = 0 THEN 'failed' ELSE 'succeeded' END, '2026-01-01T00:00:00.000Z', 'l', 1, \
                 '2026-01-01T00:00:00.000Z' FROM n";
     stage.database.query(rows);
-    let mut browser = Browser::new(&stage.door);
+    let mut browser = Browser::new(&stage.listener);
     let mut path = "/jobs/old".to_owned();
     let mut found = Vec::new();
     loop {
@@ -157,7 +157,7 @@ fn the_history_is_paginated() {
 fn pages_report_a_database_outage_and_show_cached_data() {
     let mut cluster = Cluster::start();
     let stage = Fixture::with(Fleet::new(), Database::postgres_in(&cluster), |schedule| schedule);
-    let mut browser = Browser::new(&stage.door);
+    let mut browser = Browser::new(&stage.listener);
     eventually("the page has data to cache", WAIT_TIMEOUT, || browser.read("/").text.contains("No problems"));
     browser.read("/").has("data-host=\"web-1\"");
     let paused = cluster.pause_all();
@@ -207,7 +207,7 @@ fn output_requires_a_token_and_actions_require_a_write_token() {
     let secret = "token-in-output-4711";
     let stage = Fixture::tcp_with("", |schedule| schedule.job("tells", EVERY_SECOND, &format!("echo {secret}"), &[]));
     let run = stage.database.wait_for_run("tells", "has ended", |run| run.state == "succeeded");
-    let mut browser = Browser::new(&stage.door);
+    let mut browser = Browser::new(&stage.listener);
     for path in ["/", "/jobs/tells", "/runs", &format!("/runs/{}", run.id)] {
         let page = browser.read(path);
         assert_eq!(page.reply.status, 200);
@@ -221,7 +221,7 @@ fn output_requires_a_token_and_actions_require_a_write_token() {
     let stage =
         Fixture::tcp_with(&keys, |schedule| schedule.job("tells", EVERY_SECOND, &format!("echo {secret}"), &[]));
     let run = stage.database.wait_for_run("tells", "has ended", |run| run.state == "succeeded");
-    let mut browser = Browser::signed_in(&stage.door, crate::http::fixtures::READ);
+    let mut browser = Browser::signed_in(&stage.listener, crate::http::fixtures::READ);
     browser.read(&format!("/runs/{}", run.id)).has(secret).lacks("/actions/");
     assert_eq!(browser.send("/actions/pause", &[("job", "tells")]).reply.status, 403);
     drop(tokens);
@@ -233,7 +233,7 @@ fn refused_input_is_kept_only_in_its_own_form() {
     let database = Database::sqlite_in(fleet.folder());
     let parameters = "parameters = { day = { pattern = \"[0-9]+\", default = \"1\" } }";
     let stage = Fixture::with(fleet, database, |schedule| schedule.job("report", NEVER, "true", &[parameters]));
-    let mut browser = Browser::new(&stage.door);
+    let mut browser = Browser::new(&stage.listener);
     let typed = [("param.day", "tomorrow"), ("reason", "it was <empty>")];
     let refused = browser.act("/jobs/report", "trigger", &typed);
     refused.has("parameter day: &quot;tomorrow&quot; does not match").has("<details class=\"act\" open>");
@@ -251,7 +251,7 @@ fn an_unknown_name_is_reported_with_a_suggestion() {
     let database = Database::sqlite_in(fleet.folder());
     let stage =
         Fixture::with(fleet, database, |schedule| schedule.job("backup", NEVER, "true", &["lock = \"warehouse\""]));
-    let mut browser = Browser::new(&stage.door);
+    let mut browser = Browser::new(&stage.listener);
     browser.read("/runs?job=bakup").has("No job named &quot;bakup&quot;").has("did you mean &quot;backup&quot;?");
     browser.read("/runs?job=backup").has("No runs found.");
     assert_eq!(browser.read("/jobs/bakup").has("did you mean &quot;backup&quot;?").reply.status, 404);
@@ -267,7 +267,7 @@ fn a_job_removed_while_the_daemon_was_down_has_no_warnings_or_series() {
     let mut stage = Fixture::with(fleet, database, |schedule| {
         schedule.job("good", NEVER, "true", &[]).job("bad", NEVER, "false", &[])
     });
-    let mut browser = Browser::new(&stage.door);
+    let mut browser = Browser::new(&stage.listener);
     for (job, state) in [("good", "succeeded"), ("bad", "failed")] {
         browser.act(&format!("/jobs/{job}"), "trigger", &[]);
         stage.database.wait_for_run(job, "has ended", |run| run.state == state);
@@ -277,7 +277,7 @@ fn a_job_removed_while_the_daemon_was_down_has_no_warnings_or_series() {
     browser.read("/metrics").has(series);
     stage.fleet.drain(WAIT_TIMEOUT);
     let stage = Fixture::with(stage.fleet, stage.database, |schedule| schedule);
-    let mut browser = Browser::new(&stage.door);
+    let mut browser = Browser::new(&stage.listener);
     browser.read("/").has("No problems").has("1 job on 1 host").lacks("bad");
     browser.read("/metrics").lacks(series);
 }
@@ -290,9 +290,9 @@ fn a_stopped_host_is_shown_with_its_drain() {
     stage.fleet.wait_until_up();
     stage.fleet["web-2"].signal(rustix::process::Signal::TERM);
     stage.fleet["web-2"].wait_exit(WAIT_TIMEOUT);
-    let mut browser = Browser::new(&stage.door);
+    let mut browser = Browser::new(&stage.listener);
     eventually("the page shows the host", WAIT_TIMEOUT, || browser.read("/").text.contains("Shut down"));
-    let count = |path| stage.door.ask("GET", path, None).json().as_array().unwrap().len();
+    let count = |path| stage.listener.ask("GET", path, None).json().as_array().unwrap().len();
     assert_eq!(["/api/v1/hosts", "/api/v1/hosts?all=true"].map(count), [1, 2]);
     let drain = ["hosts", "drain", "web-2", "--reason", "new disks"];
     assert_eq!(crate::support::cli::run_cli(&stage.fleet.config_path("web-1"), &drain).code, 0);
@@ -311,7 +311,7 @@ fn the_blocked_trigger_count_states_the_period_it_covers() {
          SELECT printf('01a00000-0000-7000-8000-%012d', 1000 - ago), 'idle', at, 'schedule', 'schedule', 'skipped', \
          'lock_held', at, at, 'job:idle', 60000, at FROM ticks RETURNING id",
     );
-    let page = Browser::new(&stage.door).read("/");
+    let page = Browser::new(&stage.listener).read("/");
     let period = page.text.split("100 times in ").nth(1).unwrap_or_else(|| panic!("{}", page.text));
     assert!(period.split("</time>").next().unwrap().ends_with(">1h 40m"), "{period}");
 }

@@ -36,18 +36,18 @@ impl Cluster {
         let schedule = idle(&fleet, &database).job("\"a/b\"", NEVER, "echo out of space; exit 3", &[]);
         fleet.start(&HOSTS, |host| format!("{}\n[http]\n{}\n", schedule.on(host), http(host)));
         fleet.wait_until_up();
-        let door = |host: &str| {
+        let listener = |host: &str| {
             let listening = fleet[host].wait_for_event("http.listening", |_| true);
             let address = listening["address"].as_str().unwrap();
             address.strip_prefix("unix:").map_or(Endpoint::Tcp(address.to_owned()), |path| Endpoint::Unix(path.into()))
         };
-        let doors = HOSTS.map(door).to_vec();
+        let doors = HOSTS.map(listener).to_vec();
         Self { fleet, database, doors }
     }
 
     /// Returns the daemons' addresses in nginx's syntax.
     fn addresses(&self) -> Vec<String> {
-        let address = |door: &Endpoint| match door {
+        let address = |listener: &Endpoint| match listener {
             Endpoint::Tcp(address) => address.clone(),
             Endpoint::Unix(path) => format!("unix:{}", path.display()),
         };
@@ -109,8 +109,8 @@ fn a_session_works_on_both_daemons_however_nginx_forwards_requests() {
     let cluster = Cluster::start(Fleet::new(), Database::postgres(), http);
     let (_nginx, doors) = cluster.behind_nginx("/ops/cron");
     let bearer = format!("Bearer {WRITE}");
-    for door in &doors {
-        let mut browser = Browser::new(door);
+    for listener in &doors {
+        let mut browser = Browser::new(listener);
         read(&mut browser, "/ops/cron/runs?job=a").has("name=\"back\" value=\"/ops/cron/runs?job=a\"");
         let done = post(&mut browser, "/ops/cron/sign-in", &[("token", WRITE)]).reply;
         assert_eq!(done.header("location"), Some("/ops/cron/"), "{done:?}");
@@ -118,10 +118,10 @@ fn a_session_works_on_both_daemons_however_nginx_forwards_requests() {
         let csrf_token = check_action(&mut browser, "/ops/cron");
 
         let headers = [PUBLIC_HOST, ("authorization", &bearer)];
-        let api = door.connect().ask("GET", "/ops/cron/openapi.json", &headers, None);
+        let api = listener.connect().ask("GET", "/ops/cron/openapi.json", &headers, None);
         assert_eq!(api.json()["servers"], json!([{"url": format!("{ORIGIN}/ops/cron")}, {"url": "/ops/cron"}]));
         for path in ["/ops/cron/api/v1/jobs/a%2Fb/trigger", "/ops/cron/locks/a/renew"] {
-            let refused = door.connect().ask("GET", path, &headers, None);
+            let refused = listener.connect().ask("GET", path, &headers, None);
             assert_eq!((refused.status, refused.header("allow")), (405, Some("POST,OPTIONS")), "{path}");
         }
 
@@ -159,7 +159,8 @@ fn a_sign_out_that_cannot_be_stored_reaches_the_other_daemon_later() {
     );
     let mut browser = Browser::signed_in(&doors[0], WRITE);
     let (copied, (_, csrf_token)) = (browser.cookies(), browser.read("/jobs/idle").form("pause").remove(0));
-    let is_signed_in = |door| Browser::new(door).read_with("/", &[("cookie", &copied)]).text.contains("Sign out");
+    let is_signed_in =
+        |listener| Browser::new(listener).read_with("/", &[("cookie", &copied)]).text.contains("Sign out");
     assert!(doors.iter().all(is_signed_in));
     assert_eq!(browser.send("/sign-out", &[("form", &csrf_token)]).reply.status, 303);
     assert!(!is_signed_in(&doors[0]));
@@ -175,11 +176,11 @@ fn forms_work_at_the_root_over_unix_sockets_without_a_token_file() {
     let (folder, database) = (fleet.folder().to_owned(), Database::sqlite_in(fleet.folder()));
     let http = |host: &str| format!("listen = 'unix:{}/{host}.sock'\npublic_url = '{ORIGIN}'", folder.display());
     let cluster = Cluster::start(fleet, database, http);
-    let form = |door| Browser::new(door).read("/jobs/idle").form("pause");
+    let form = |listener| Browser::new(listener).read("/jobs/idle").form("pause");
     eventually("the daemons share a key", WAIT_TIMEOUT, || form(&cluster.doors[0]) == form(&cluster.doors[1]));
     let (_nginx, doors) = cluster.behind_nginx("");
-    for door in &doors {
-        check_action(&mut Browser::new(door), "");
+    for listener in &doors {
+        check_action(&mut Browser::new(listener), "");
     }
     Browser::new(&doors[1]).read_with("/jobs/idle", &[("host", "other.example")]).has("Read-only");
 }
@@ -199,12 +200,13 @@ fn with_a_token_file_clients_do_not_inherit_the_access_of_the_proxy_user() {
     );
     let _nginx = Nginx::start(cluster.fleet.folder(), &config).expect("nginx starts");
     let bearer = format!("Bearer {WRITE}");
-    for door in [&Endpoint::Unix(socket), &cluster.doors[0]] {
+    for listener in [&Endpoint::Unix(socket), &cluster.doors[0]] {
         for (method, path) in [("GET", "/"), ("GET", "/metrics"), ("POST", "/api/v1/jobs/idle/pause")] {
-            assert!(door.ask(method, path, None).problem(401).contains("`public_url` and `token_file`"), "{path}");
+            assert!(listener.ask(method, path, None).problem(401).contains("`public_url` and `token_file`"), "{path}");
         }
-        Browser::new(door).read("/").has("name=\"token\"");
-        let with_token = |method, path| door.connect().ask(method, path, &[("authorization", &bearer)], None).json();
+        Browser::new(listener).read("/").has("name=\"token\"");
+        let with_token =
+            |method, path| listener.connect().ask(method, path, &[("authorization", &bearer)], None).json();
         assert_eq!(with_token("POST", "/api/v1/jobs/idle/pause")["paused_by"], "http@127.0.0.1");
         assert_eq!(with_token("GET", "/openapi.json")["security"], json!([{"token": []}]));
     }
@@ -220,11 +222,11 @@ fn chromium_stays_below_the_sub_path_with_the_nginx_configuration_of_the_manual(
     let (_nginx, port) = Nginx::from_manual(cluster.fleet.folder(), &cluster.addresses());
     // The port is known only now, so the key arrives with a reload.
     let public_url = format!("https://ops.example.org:{port}/cron");
-    for (host, door) in HOSTS.into_iter().zip(&cluster.doors) {
+    for (host, listener) in HOSTS.into_iter().zip(&cluster.doors) {
         let config = std::fs::read_to_string(cluster.fleet.config_path(host)).unwrap();
         cluster.fleet.configure(host, &config.replace("[http]\n", &format!("[http]\npublic_url = '{public_url}'\n")));
         cluster.fleet[host].signal(Signal::HUP);
-        eventually("the reload applies", WAIT_TIMEOUT, || door.ask("GET", "/cron/healthz", None).status == 200);
+        eventually("the reload applies", WAIT_TIMEOUT, || listener.ask("GET", "/cron/healthz", None).status == 200);
     }
     let output = Command::new("node")
         .arg(Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/http/proxied.mjs"))

@@ -11,7 +11,7 @@ use crate::support::output::CommandOutput;
 #[track_caller]
 fn run_class(class: &str, stage: &Fixture) {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let url = match &stage.door {
+    let url = match &stage.listener {
         Endpoint::Tcp(address) => format!("http://{address}"),
         Endpoint::Unix(path) => format!("unix:{}", path.display()),
     };

@@ -62,7 +62,7 @@ fn error_messages_are_hidden_however_they_are_worded_and_other_reasons_stay() {
     assert_eq!(run_cli(&config, &["pause", "slow", "--reason", "cannot reach /srv/three"]).code, 0);
     assert_eq!(run_cli(&config, &["runs", "--json"]).stdout.matches(SECRET).count(), ERRORS.len());
 
-    let mut browser = Browser::new(&fixture.door);
+    let mut browser = Browser::new(&fixture.listener);
     eventually("the overview shows the runs and the pause", WAIT_TIMEOUT, || {
         let text = browser.read("/").text;
         text.contains("/srv/three") && text.contains("reworded failed")
@@ -95,7 +95,7 @@ fn the_output_of_a_failed_on_stop_is_hidden() {
     let config = fixture.fleet.config_path("web-1");
     fixture.fleet.trigger("web-1", "job");
     eventually("`status` quotes it", WAIT_TIMEOUT, || run_cli(&config, &["status"]).stdout.contains(SECRET));
-    let mut browser = Browser::new(&fixture.door);
+    let mut browser = Browser::new(&fixture.listener);
     eventually("the overview shows the failure without it", WAIT_TIMEOUT, || {
         let text = browser.read("/").text;
         assert!(!text.contains(SECRET), "{text}");

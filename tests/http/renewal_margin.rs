@@ -59,8 +59,8 @@ fn least_margin_under_load(stage: &Fixture) -> TimeDelta {
     let (done, cycles) = (AtomicBool::new(false), AtomicU32::new(0));
     std::thread::scope(|scope| {
         for client in 0..CLIENTS {
-            let (door, done, cycles) = (&stage.door, &done, &cycles);
-            scope.spawn(move || cycle_until(door, client, done, cycles));
+            let (listener, done, cycles) = (&stage.listener, &done, &cycles);
+            scope.spawn(move || cycle_until(listener, client, done, cycles));
         }
         let loaded = least_margin(stage, || cycles.load(Ordering::Relaxed) > CYCLES);
         done.store(true, Ordering::Relaxed);
@@ -69,8 +69,8 @@ fn least_margin_under_load(stage: &Fixture) -> TimeDelta {
 }
 
 /// Repeatedly acquires and releases a lock on one connection, and counts the cycles.
-fn cycle_until(door: &Endpoint, client: usize, done: &AtomicBool, cycles: &AtomicU32) {
-    let (mut connection, path) = (door.connect(), format!("/locks/lock-{client}"));
+fn cycle_until(listener: &Endpoint, client: usize, done: &AtomicBool, cycles: &AtomicU32) {
+    let (mut connection, path) = (listener.connect(), format!("/locks/lock-{client}"));
     while !done.load(Ordering::Relaxed) {
         let taken = connection.ask("POST", &path, &[], Some(&json!({"owner": "a", "ttl_seconds": 60})));
         assert_eq!(taken.json()["acquired"], true);

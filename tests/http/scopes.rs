@@ -39,7 +39,7 @@ fn file_text(lines: &[&str]) -> String {
 
 /// Returns the method and path of every route of the API and the web UI that requires authentication.
 fn all_routes(stage: &Fixture) -> BTreeSet<(String, String)> {
-    let document = with_token(&stage.door, &secret("read"), "GET", "/openapi.json", None).json();
+    let document = with_token(&stage.listener, &secret("read"), "GET", "/openapi.json", None).json();
     let mut routes = BTreeSet::new();
     for (path, item) in document["paths"].as_object().unwrap() {
         routes.extend(item.as_object().unwrap().keys().map(|method| (method.to_uppercase(), path.clone())));
@@ -71,13 +71,17 @@ fn every_route_refuses_every_scope_that_is_not_meant_for_it() {
             };
             // An event stream never ends, so only its headers are requested.
             let method = if route == "/live" { "HEAD" } else { method };
-            let status = with_token(&stage.door, &secret(scope), method, &path, None).status;
+            let status = with_token(&stage.listener, &secret(scope), method, &path, None).status;
             assert!(status != 401 && (status == 403) != is_allowed, "{method} {route} with {scope}: {status}");
         }
-        assert_eq!(with_token(&stage.door, &secret("unknown"), method, &path, None).status, 401, "{method} {route}");
+        assert_eq!(
+            with_token(&stage.listener, &secret("unknown"), method, &path, None).status,
+            401,
+            "{method} {route}"
+        );
     }
     for scope in ["metrics", "locks", "trigger"] {
-        let refused = Browser::new(&stage.door).send("/sign-in", &[("token", &secret(scope))]);
+        let refused = Browser::new(&stage.listener).send("/sign-in", &[("token", &secret(scope))]);
         assert_eq!((refused.reply.status, refused.reply.header("set-cookie")), (403, None), "{scope}");
     }
 }
@@ -90,7 +94,7 @@ fn patterns_limit_a_token_and_its_name_is_the_author() {
         "write @ops name=ops",
     ]);
     let ask = |token: &str, method: &str, path: &str, body: Value| {
-        with_token(&stage.door, &secret(token), method, path, Some(&body).filter(|body| !body.is_null()))
+        with_token(&stage.listener, &secret(token), method, path, Some(&body).filter(|body| !body.is_null()))
     };
     let lock = json!({"owner": "a", "ttl_seconds": 60});
     for (name, status) in [("shop%2Forders", 200), ("cache", 200), ("cache2", 403), ("%2A", 403), ("%FF", 403)] {
@@ -110,7 +114,7 @@ fn patterns_limit_a_token_and_its_name_is_the_author() {
     let state = eventually_some("the run ends", WAIT_TIMEOUT, finished);
     assert!(state["run"]["state"] == "succeeded" && !state.to_string().contains("private"), "{state}");
 
-    let mut browser = Browser::new(&stage.door);
+    let mut browser = Browser::new(&stage.listener);
     browser.send("/sign-in", &[("token", &secret("ops")), ("name", "anna")]);
     browser.act("/jobs/idle", "pause", &[]);
     let entries = ask("ops", "GET", "/api/v1/activity?limit=3", Value::Null).json();
@@ -128,7 +132,7 @@ fn patterns_limit_a_token_and_its_name_is_the_author() {
 fn a_token_stops_working_whatever_state_the_file_is_in() {
     let lines = ["write @revoked", "read @kept"];
     let (stage, file, _folder) = start(&lines);
-    let status = |token: &str| with_token(&stage.door, &secret(token), "GET", "/api/v1/jobs", None).status;
+    let status = |token: &str| with_token(&stage.listener, &secret(token), "GET", "/api/v1/jobs", None).status;
     let has_problem =
         || run_cli(&stage.fleet.config_path("web-1"), &["status"]).stdout.contains("refused its token file");
     let make_public = || fs::set_permissions(&file, fs::Permissions::from_mode(0o644)).unwrap();
@@ -153,7 +157,7 @@ fn a_token_stops_working_whatever_state_the_file_is_in() {
         eventually(format!("{case} revokes the token"), WAIT_TIMEOUT, || status("revoked") == 401);
         eventually(format!("{case} grants nothing new"), WAIT_TIMEOUT, || status("new") == 401);
         assert_eq!(status("kept"), kept, "{case}");
-        stage.door.ask("GET", "/api/v1/jobs", None).problem(401);
+        stage.listener.ask("GET", "/api/v1/jobs", None).problem(401);
     }
     eventually("`status` reports the file", WAIT_TIMEOUT, has_problem);
 

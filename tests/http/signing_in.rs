@@ -10,13 +10,13 @@ use crate::support::wait::{WAIT_TIMEOUT, eventually};
 fn a_session_lasts_from_sign_in_to_sign_out() {
     let (_folder, keys) = tokens();
     let stage = Fixture::tcp(&keys);
-    let mut browser = Browser::new(&stage.door);
+    let mut browser = Browser::new(&stage.listener);
     for path in ["/", "/jobs/idle", "/runs?state=failed"] {
         let form = browser.read(path);
         form.has("name=\"token\"").lacks("clock").lacks("<nav").lacks("data-");
     }
     browser.read("/runs?state=failed").has("name=\"back\" value=\"/runs?state=failed\"");
-    let api_reply = stage.door.ask("GET", "/", None);
+    let api_reply = stage.listener.ask("GET", "/", None);
     assert!(api_reply.problem(401).contains("Bearer"));
 
     let refused = browser.send("/sign-in", &[("token", "wrong-0123456789abcdef")]);
@@ -42,7 +42,7 @@ fn a_session_lasts_from_sign_in_to_sign_out() {
         form.split_once("id=\"sign-out\"").unwrap().1.split_once("name=\"form\" value=\"").unwrap().1[..36].to_owned();
     assert_eq!(browser.send("/sign-out", &[("form", &form)]).reply.status, 303);
     browser.read("/").has("name=\"token\"");
-    Browser::new(&stage.door).read_with("/", &[("cookie", &stolen)]).has("name=\"token\"");
+    Browser::new(&stage.listener).read_with("/", &[("cookie", &stolen)]).has("name=\"token\"");
 }
 
 #[test]
@@ -51,12 +51,12 @@ fn sign_in_sets_a_secure_cookie_over_tls_and_never_redirects_off_site() {
     let stage = Fixture::tcp(&keys);
     let from = [("sec-fetch-site", "same-origin"), ("origin", "https://status.example")];
     let fields = [("token", READ), ("back", "//evil.example")];
-    let done = Browser::new(&stage.door).send_from("/sign-in", &fields, &from);
+    let done = Browser::new(&stage.listener).send_from("/sign-in", &fields, &from);
     assert_eq!(done.reply.header("location"), Some("/"));
     assert!(done.reply.header("set-cookie").unwrap().ends_with("; Secure"));
     // A cross-site page cannot sign a user in.
     let foreign = [("origin", "http://evil.example")];
-    let refused = Browser::new(&stage.door).send_from("/sign-in", &fields, &foreign);
+    let refused = Browser::new(&stage.listener).send_from("/sign-in", &fields, &foreign);
     assert_eq!((refused.reply.status, refused.reply.header("set-cookie")), (403, None));
 }
 
@@ -64,7 +64,7 @@ fn sign_in_sets_a_secure_cookie_over_tls_and_never_redirects_off_site() {
 fn a_session_ends_when_its_token_is_removed() {
     let (folder, keys) = tokens();
     let stage = Fixture::tcp(&keys);
-    let mut browser = Browser::signed_in(&stage.door, WRITE);
+    let mut browser = Browser::signed_in(&stage.listener, WRITE);
     let mut events = browser.listen("/live");
     browser.read("/").has("data-job=\"idle\"");
     let path = folder.path().join("tokens");
@@ -81,7 +81,7 @@ fn a_cross_site_link_reloads_the_page_instead_of_showing_the_sign_in_form() {
     let (_folder, keys) = tokens();
     let stage = Fixture::tcp(&keys);
     // Browsers omit a `SameSite=Strict` cookie on cross-site navigation, so the page reloads itself to receive it.
-    let mut browser = Browser::new(&stage.door);
+    let mut browser = Browser::new(&stage.listener);
     let page = browser.read_with("/runs?state=failed", &[("sec-fetch-site", "cross-site")]);
     page.has("http-equiv=\"refresh\" content=\"0; url=/runs?state=failed\"").lacks("name=\"token\"");
     browser.read_with("/runs", &[("sec-fetch-site", "same-origin")]).has("name=\"token\"");
@@ -91,11 +91,11 @@ fn a_cross_site_link_reloads_the_page_instead_of_showing_the_sign_in_form() {
 fn a_cross_site_form_submission_is_refused() {
     let (_folder, keys) = tokens();
     let stage = Fixture::tcp(&keys);
-    let mut browser = Browser::signed_in(&stage.door, WRITE);
+    let mut browser = Browser::signed_in(&stage.listener, WRITE);
     let hidden = browser.read("/jobs/idle").form("pause");
     let hidden: Vec<_> = hidden.iter().map(|(name, value)| (name.as_str(), value.as_str())).collect();
     let without: Vec<_> = hidden.iter().copied().filter(|(name, _)| *name != "form").collect();
-    let other = Browser::signed_in(&stage.door, WRITE).read("/jobs/idle").form("pause");
+    let other = Browser::signed_in(&stage.listener, WRITE).read("/jobs/idle").form("pause");
     let other: Vec<_> = other.iter().map(|(name, value)| (name.as_str(), value.as_str())).collect();
     let same_origin = ("sec-fetch-site", "same-origin");
     for (what, fields, headers) in [
@@ -117,7 +117,7 @@ fn a_cross_site_form_submission_is_refused() {
 #[test]
 fn a_foreign_host_header_is_read_only_on_a_unix_socket() {
     let stage = Fixture::sqlite();
-    let mut browser = Browser::new(&stage.door);
+    let mut browser = Browser::new(&stage.listener);
     browser.read("/jobs/idle").has("/actions/pause");
     browser.read_with("/jobs/idle", &[("host", "evil.example:8470")]).lacks("/actions/").has("Read-only");
 }

@@ -65,7 +65,7 @@ fn a_declined_trigger_shows_when_it_gives_up() {
     let exact = &deadline.format("%FT%T").to_string();
     assert_says(&stage.fleet, &format!("runs show {run} --utc"), &deadline.format("%F %T").to_string());
     assert_says(&stage.fleet, "why job --utc", &deadline.format("deadline %F %T").to_string());
-    let mut browser = Browser::new(&stage.door);
+    let mut browser = Browser::new(&stage.listener);
     eventually("the overview has the deadline", WAIT_TIMEOUT, || browser.read("/").text.contains(exact));
     browser.read(&format!("/runs/{run}")).has(exact).has("declined on web-1");
 }
@@ -83,7 +83,10 @@ fn a_trigger_behind_a_waiting_retry_names_it() {
     assert_says(&stage.fleet, "contention", "by a waiting retry of job");
     assert_says(&stage.fleet, "runs job", "behind a waiting retry (run ");
     assert_says(&stage.fleet, &format!("runs show {run}"), "behind a waiting retry (run ");
-    Browser::new(&stage.door).read(&format!("/runs/{run}")).has("behind a waiting retry").lacks("its lock was held");
+    Browser::new(&stage.listener)
+        .read(&format!("/runs/{run}"))
+        .has("behind a waiting retry")
+        .lacks("its lock was held");
 }
 
 #[test]
@@ -144,7 +147,7 @@ fn a_job_page_leads_with_its_output_and_offers_to_repair_a_chain() {
         schedule.job("dump", NEVER, "seq 101 120; false", &[]).bare("upload", "true", &["after = ['dump']"])
     });
     output(&stage.fleet, "trigger dump --wait");
-    let mut browser = Browser::new(&stage.door);
+    let mut browser = Browser::new(&stage.listener);
     let page = browser.read("/jobs/dump");
     page.has("119\n120").lacks("101\n102");
     assert!(

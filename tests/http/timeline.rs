@@ -19,8 +19,8 @@ struct Lane {
 }
 
 /// Fetches an HTML page.
-fn page(door: &Endpoint, path: &str) -> String {
-    let reply = door.ask("GET", path, None);
+fn page(listener: &Endpoint, path: &str) -> String {
+    let reply = listener.ask("GET", path, None);
     assert_eq!(reply.status, 200, "{}", text(&reply));
     assert_eq!(reply.header("content-type"), Some("text/html; charset=utf-8"));
     text(&reply)
@@ -90,11 +90,11 @@ fn check_contention_and_takeover(mut fleet: Fleet, database: &Database) {
     assert_eq!((taken.host.as_deref(), taken.row["taken_from"].as_i64()), (Some("web-1"), backup.token));
 
     fleet["web-1"].wait_for_event("http.listening", |_| true);
-    let door = Endpoint::Unix(socket);
+    let listener = Endpoint::Unix(socket);
     let since = backup.claimed_at.unwrap().format("%Y-%m-%dT%H:%M:%SZ");
     // The page ends at the daemon's estimate of the database time, which lags if a response was slow.
     let html = eventually_some("the page includes the takeover", WAIT_TIMEOUT, || {
-        Some(page(&door, &format!("/timeline?since={since}&color=host")))
+        Some(page(&listener, &format!("/timeline?since={since}&color=host")))
             .filter(|html| html.contains("taken over from"))
     });
     let lane = lanes(&html).remove(0);
@@ -164,12 +164,12 @@ fn slots_share_a_lane_and_failures_are_marked(stage: &Fixture) {
     stage.database.execute(&script);
 
     let names = |html: &str| lanes(html).into_iter().map(|lane| lane.name).collect::<Vec<_>>();
-    assert_eq!(names(&page(&stage.door, "/timeline?since=1h")), ["db", "db#slot1"]);
-    let all = page(&stage.door, "/timeline?since=1h");
+    assert_eq!(names(&page(&stage.listener, "/timeline?since=1h")), ["db", "db#slot1"]);
+    let all = page(&stage.listener, "/timeline?since=1h");
     assert_eq!(names(between(&all, "1 other lock without contention", "</details>")[0]), ["db#slot1"]);
-    let first = page(&stage.door, "/timeline?since=1h&locks=1");
+    let first = page(&stage.listener, "/timeline?since=1h&locks=1");
     assert!(first.contains("slot 10 of db") && first.contains("1 more lock "), "{first}");
-    let html = page(&stage.door, "/timeline?since=1h&lock=db");
+    let html = page(&stage.listener, "/timeline?since=1h&lock=db");
     assert_eq!(names(&html), ["db"]);
     assert_eq!(between(&html, "<span>slot ", "<"), ["1 of db", "2 of db", "10 of db"]);
     assert!(html.find("id=\"timeline-filter\"").unwrap() < html.find("<figure").unwrap());
@@ -183,7 +183,7 @@ fn slots_share_a_lane_and_failures_are_marked(stage: &Fixture) {
         bars.map(|words| lane.class_of(words).unwrap().to_owned())
     };
     assert_eq!(classes(&lane), ["host-0", "host-1", "host-other"], "{lane:#?}");
-    assert_eq!(classes(&lanes(&page(&stage.door, "/timeline?since=1h&lock=db&color=host"))[0]), ["host-0"; 3]);
+    assert_eq!(classes(&lanes(&page(&stage.listener, "/timeline?since=1h&lock=db&color=host"))[0]), ["host-0"; 3]);
     assert!(html.contains(">job1 · web-1</text>") && html.contains("Color by host"), "{html}");
     assert_eq!(lane.titles.iter().filter(|(class, _)| class == "mark").count(), 3, "{lane:#?}");
     assert_eq!(between(&html, "<svg class=\"marks\"", ">").len(), 2, "icons are in a row below their slot");
@@ -193,9 +193,9 @@ fn slots_share_a_lane_and_failures_are_marked(stage: &Fixture) {
     assert_eq!(in_table, ["1 failed, 1 timed out, 1 lost", "lost", "1 failed", "failed", "timed out"]);
 
     stage.database.execute("UPDATE runs SET exclusive = true WHERE job = 'job1'");
-    let lane = lanes(&page(&stage.door, "/timeline?since=61m&lock=db")).remove(0);
+    let lane = lanes(&page(&stage.listener, "/timeline?since=61m&lock=db")).remove(0);
     assert_eq!(lane.titles.iter().filter(|(_, title)| title.contains("exclusive: took all slots")).count(), 3);
-    assert!(page(&stage.door, "/runs?job=report").contains(">job2 on web-1</a>"));
+    assert!(page(&stage.listener, "/runs?job=report").contains(">job2 on web-1</a>"));
 }
 
 #[test]
@@ -205,8 +205,9 @@ fn lock_and_owner_names_are_escaped() {
         ("%3C%2Fa%3E%3Cscript%3Ealert(1)%3C%2Fscript%3E%22%27", "\"><img src=x onerror=alert(1)></title><b>");
     stage.take(lock, owner, 600);
     // The chart ends at the daemon's estimate of the database time, which can be just before the grant.
-    let with_hold =
-        || Some(page(&stage.door, &format!("/timeline?since=1h&lock={lock}"))).filter(|html| !lanes(html).is_empty());
+    let with_hold = || {
+        Some(page(&stage.listener, &format!("/timeline?since=1h&lock={lock}"))).filter(|html| !lanes(html).is_empty())
+    };
     let html = eventually_some("the lock is shown as held", WAIT_TIMEOUT, with_hold);
     assert!(html.contains("&lt;/a&gt;&lt;script&gt;alert(1)&lt;/script&gt;&quot;'"), "{html}");
     assert!(html.contains("&quot;&gt;&lt;img src=x onerror=alert(1)&gt;&lt;/title&gt;&lt;b&gt;"), "{html}");
@@ -219,7 +220,7 @@ fn lock_and_owner_names_are_escaped() {
 #[test]
 fn an_http_lock_is_shown_while_held_and_after_release() {
     let stage = Fixture::sqlite();
-    let fetch_lanes = || lanes(&page(&stage.door, "/timeline?since=15m&lock=deploys&color=host"));
+    let fetch_lanes = || lanes(&page(&stage.listener, "/timeline?since=15m&lock=deploys&color=host"));
     assert_eq!(fetch_lanes().len(), 0);
     stage.take("deploys", "ci/4711", 600);
     let open = || fetch_lanes().into_iter().next();
@@ -238,7 +239,7 @@ fn an_invalid_filter_shows_an_error_and_the_form() {
         ("since=1h&until=2h", "before the To time"),
         ("lock=%00", "Invalid lock name. "),
     ] {
-        let reply = stage.door.ask("GET", &format!("/timeline?{query}"), None);
+        let reply = stage.listener.ask("GET", &format!("/timeline?{query}"), None);
         assert_eq!(reply.status, 422, "{query}");
         assert!(text(&reply).contains(expected) && text(&reply).contains("<form"), "{query}: {}", text(&reply));
     }

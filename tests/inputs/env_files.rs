@@ -266,7 +266,7 @@ fn invalid_names_are_rejected_without_being_shown() {
 fn the_digest_depends_on_the_set_of_names() {
     let digest = |defaults: &str, keys: &str| {
         let loaded = cronlatch::config::load(&Setup::new(defaults, keys).config);
-        cronlatch::config::Digest::of_job(&loaded.jobs[0], None)
+        cronlatch::config::Digest::of_job(&loaded.jobs[0])
     };
     let both = r#"pass_env = ["A", "B"]"#;
     assert_eq!(digest(both, "pass_env = []"), digest("", ""));

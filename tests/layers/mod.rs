@@ -80,21 +80,6 @@ fn http_has_no_import_cycle() {
     assert_none(cycles::find(&parse_sources("http")));
 }
 
-/// `chrono_tz::Tz` supplies zone names, but its offsets are out of date. This looks for every way to read them.
-#[test]
-fn only_one_module_reads_the_offsets_of_chrono_tz() {
-    let imports_conversion = |Reference { segments, .. }: &Reference| {
-        segments.first().is_some_and(|name| name.starts_with("chrono"))
-            && segments.iter().any(|segment| ["TimeZone", "GapInfo", "prelude", "*"].contains(&segment.as_str()))
-    };
-    let reads_offsets = |(file, text): &(String, String)| {
-        [".with_timezone(", ".and_local_timezone("].iter().any(|call| text.contains(call))
-            || ALL_SOURCES.iter().any(|source| source.file == *file && source.references.iter().any(imports_conversion))
-    };
-    let found: Vec<_> = read_sources(Path::new("")).into_iter().filter(reads_offsets).map(|(file, _)| file).collect();
-    assert_eq!(found, ["job/tzdata/released.rs"], "use job::tzdata::local_time, or DateTime::to_utc");
-}
-
 #[track_caller]
 fn assert_none(violations: impl IntoIterator<Item = String>) {
     let violations: Vec<_> = violations.into_iter().collect();

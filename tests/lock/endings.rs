@@ -153,7 +153,7 @@ fn a_lock_granted_after_an_interrupt_is_released() {
     delay_hold_writes(&stage, "INSERT", "true", delay);
     assert_eq!(stage.database.query("SELECT pg_try_advisory_lock(7)::text"), ["true"]);
     let held = stage.start(&[], "touch happened");
-    let sleeps = "SELECT pid::text FROM pg_stat_activity WHERE wait_event = 'PgSleep' AND query LIKE '%cronlatch_hold_in_turn_v1%' \
+    let sleeps = "SELECT pid::text FROM pg_stat_activity WHERE wait_event = 'PgSleep' AND query LIKE '%cronlatch_hold_in_turn%' \
                   AND datname = current_database()";
     eventually("the grant is in progress", WAIT_TIMEOUT, || !stage.database.query(sleeps).is_empty());
     held.signal(Signal::TERM);

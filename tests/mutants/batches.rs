@@ -46,8 +46,8 @@ const POSTGRES: Guards = &[
                 "state IN ('waiting', 'claimed', 'running')",
                 "state IN ('waiting', 'claimed')",
             ),
-            ("active_for_the_fleet", "AND cronlatch_excludes_v1(", "AND target <> '' AND cronlatch_excludes_v1("),
-            ("active_for_one_host", "AND cronlatch_excludes_v1(", "AND p_targets[n] <> '' AND cronlatch_excludes_v1("),
+            ("active_for_the_fleet", "AND cronlatch_excludes(", "AND target <> '' AND cronlatch_excludes("),
+            ("active_for_one_host", "AND cronlatch_excludes(", "AND p_targets[n] <> '' AND cronlatch_excludes("),
             ("past_pause", "paused_until > p_scheduled_at[n]", "false"),
             ("planned_pause", "NOT is_applied", "false"),
             ("maintenance_window", "NOT is_applied", "NOT is_shared"),
@@ -64,8 +64,8 @@ const POSTGRES: Guards = &[
     (
         HOLDS,
         &[
-            ("waiting_command", "cronlatch_has_waiters_v1(p_resources[i])", "false"),
-            ("owed_cleanup", "cronlatch_has_cleanups_v1(p_resources[i])", "false"),
+            ("waiting_command", "cronlatch_has_waiters(p_resources[i])", "false"),
+            ("owed_cleanup", "cronlatch_has_cleanups(p_resources[i])", "false"),
         ],
     ),
     (
@@ -93,11 +93,11 @@ const POSTGRES: Guards = &[
     (
         WHOLE_BATCH,
         &[
-            ("drained_claims", "AND NOT cronlatch_is_drained_v1(p_hosts[1])", ""),
+            ("drained_claims", "AND NOT cronlatch_is_drained(p_hosts[1])", ""),
             ("claims_before_repair", "held_until IS NULL OR held_until > t", "held_until > t"),
             ("claims_after_repair", "OR held_until > t", ""),
             ("holds_before_repair", "held_until IS NULL OR held_until > cron", "held_until > cron"),
-            ("holds_after_repair", "OR held_until > cronlatch_now_v1()", ""),
+            ("holds_after_repair", "OR held_until > cronlatch_now()", ""),
         ],
     ),
     (
@@ -112,7 +112,7 @@ const POSTGRES: Guards = &[
         LATE,
         &[
             ("late_claims", "AND coalesce(p_give_up_at[n] >= t, true)", ""),
-            ("late_holds", "p_give_up_at[i] >= cronlatch_now_v1()", "true"),
+            ("late_holds", "p_give_up_at[i] >= cronlatch_now()", "true"),
         ],
     ),
     (
@@ -190,7 +190,7 @@ const SQLITE: Guards = &[
             ("wrong_token", "coalesce(i.token, l.token)", "l.token"),
             ("released_lock", "l.released_at IS NULL AND h.token", "h.token"),
             ("closed_hold", "AND +h.ended_at IS NULL", ""),
-            ("expired_lock", "AND l.expires_at > (SELECT now FROM cronlatch_now_v1)", ""),
+            ("expired_lock", "AND l.expires_at > (SELECT now FROM cronlatch_now)", ""),
         ],
     ),
     (

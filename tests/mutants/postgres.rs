@@ -12,7 +12,7 @@ pub const LOCKS_EXPIRE_EARLY: SqlMutant = mutant(&[(
     "is_final boolean := p_lock LIKE 'job:%';
      BEGIN
          UPDATE distributed_locks SET expires_at = renewed_at + interval '2 seconds'
-         WHERE resource = p_lock AND released_at IS NULL AND renewed_at < cronlatch_now_v1() - interval '2 seconds';",
+         WHERE resource = p_lock AND released_at IS NULL AND renewed_at < cronlatch_now() - interval '2 seconds';",
 )]);
 
 #[test]
@@ -107,11 +107,8 @@ fn a_batch_does_not_deduplicate_triggers() {
 #[test]
 #[ignore = "needs PostgreSQL and Python"]
 fn a_batch_ignores_an_active_run_of_the_job() {
-    mutant(&[(
-        "AND cronlatch_excludes_v1(job, p_targets[n],",
-        "AND false AND cronlatch_excludes_v1(job, p_targets[n],",
-    )])
-    .assert_fails("batch_equivalence::claims::a_batch_equals_single_claims");
+    mutant(&[("AND cronlatch_excludes(job, p_targets[n],", "AND false AND cronlatch_excludes(job, p_targets[n],")])
+        .assert_fails("batch_equivalence::claims::a_batch_equals_single_claims");
 }
 
 #[test]

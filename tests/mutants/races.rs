@@ -11,8 +11,8 @@ const LOCKS: &[(&str, Edits)] = &[
     (
         "a pause locks its job",
         &[(
-            "PERFORM pg_advisory_xact_lock(1668246382, hashtext(p_job));\n    t := cronlatch_now_v1();\n    IF p_until",
-            "t := cronlatch_now_v1(); IF p_until",
+            "PERFORM pg_advisory_xact_lock(1668246382, hashtext(p_job));\n    t := cronlatch_now();\n    IF p_until",
+            "t := cronlatch_now(); IF p_until",
         )],
     ),
     ("a cancellation locks its run", &[("FROM runs WHERE id = p_run FOR UPDATE;", "FROM runs WHERE id = p_run;")]),
@@ -22,7 +22,7 @@ const LOCKS: &[(&str, Edits)] = &[
     ),
     (
         "a result locks its run",
-        &[("FOR UPDATE;\n    t := cronlatch_now_v1();\n    recorded", "; t := cronlatch_now_v1(); recorded")],
+        &[("FOR UPDATE;\n    t := cronlatch_now();\n    recorded", "; t := cronlatch_now(); recorded")],
     ),
     (
         "recovery locks the run",

@@ -131,9 +131,11 @@ fn production_code(source: &str) -> String {
 /// Building is too slow for the short tests. Clippy rejects private code that is never called.
 #[test]
 fn each_mutant_edits_one_place_in_production_code() {
+    let is_stale = |file, rule| read(root(), file).matches(rule).count() != 1;
+    let stale = all().map(|mutant| (mutant.file, mutant.rule)).filter(|&(file, rule)| is_stale(file, rule));
+    assert_eq!(Vec::from_iter(stale), [], "each rule must occur once in its file");
     for mutant in all() {
         let source = read(root(), mutant.file);
-        assert_eq!(source.matches(mutant.rule).count(), 1, "{}: {}", mutant.file, mutant.rule);
         assert!(production_code(&mutant.apply(&source)).contains(&mutant.switch(0)), "{}", mutant.rule);
     }
 }

@@ -1,8 +1,7 @@
 //! Applies a mutant to the SQL that a built program contains, and runs a store case against it.
 //!
-//! A rule is looked up in the current sources, never in the migrations. The PostgreSQL functions are in
-//! `src/store/postgres/functions`. `store::postgres_functions` checks that each body there is the one that the
-//! migrations leave in the database, so the patch follows a function to whichever migration defines it last.
+//! A rule is looked up in the sources of the store, never in the migrations. The PostgreSQL functions are in
+//! `src/store/postgres/functions`.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -144,13 +143,6 @@ fn fit(sql: String, length: usize) -> String {
 const RELEASE_CASE: &str = "releasing::a_held_lock_is_free_once_released";
 
 #[test]
-fn a_rule_that_only_a_replaced_function_has_is_rejected() {
-    let rule = "CREATE FUNCTION cronlatch_claim_v1(";
-    assert!(statement_with(&["migrations/postgres"], rule).is_ok());
-    assert!(statement_with(Backend::Postgres.sources(), rule).unwrap_err().contains("found 0"));
-}
-
-#[test]
 #[ignore = "needs PostgreSQL and Python"]
 fn an_edit_that_the_case_does_not_execute_is_reported_on_both_databases() {
     let postgres = SqlMutant { backend: Backend::Postgres, edits: &[("RETURN 'superseded';", "RETURN 1 / 0;")] };
@@ -164,7 +156,7 @@ fn an_edit_that_the_case_does_not_execute_is_reported_on_both_databases() {
 #[test]
 #[ignore = "needs Python"]
 fn invalid_sql_does_not_count_as_detected() {
-    let edits = &[("AND expires_at > (SELECT now FROM cronlatch_now_v1)\nRETURNING token", "AND AND")];
+    let edits = &[("AND expires_at > (SELECT now FROM cronlatch_now)\nRETURNING token", "AND AND")];
     let (outcome, output) = SqlMutant { backend: Backend::Sqlite, edits }.run(RELEASE_CASE);
     assert!(outcome == Outcome::Inconclusive && output.contains("syntax error"), "{outcome:?}\n{output}");
 }

@@ -13,8 +13,8 @@ const fn mutant(edits: Edits) -> SqlMutant {
 pub const CLAIMS_IGNORE_THE_HOLDER: SqlMutant = mutant(&[
     ("ON l.released_at IS NULL AND l.resource IN (", "ON false AND l.resource IN ("),
     (
-        "has_waiters\nFROM distributed_locks l CROSS JOIN cronlatch_now_v1 c\nLEFT JOIN runs r ON r.resource",
-        "has_waiters FROM distributed_locks l JOIN cronlatch_now_v1 c ON false LEFT JOIN runs r ON r.resource",
+        "has_waiters\nFROM distributed_locks l CROSS JOIN cronlatch_now c\nLEFT JOIN runs r ON r.resource",
+        "has_waiters FROM distributed_locks l JOIN cronlatch_now c ON false LEFT JOIN runs r ON r.resource",
     ),
     ("WHERE distributed_locks.expires_at <= excluded.acquired_at OR distributed_locks.owner = excluded.owner", ""),
 ]);

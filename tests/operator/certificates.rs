@@ -95,7 +95,7 @@ fn verify_full_checks_the_host_name_and_trusts_only_the_configured_ca() {
     serve_with(&cluster, &database, &folder.path().join("server"));
     let schedule = Schedule::new(&fleet, &database).job("works", EVERY_SECOND, "true", &[]);
     let url = |host: &str, authority: Option<&Authority<'_>>| {
-        let root = authority.map(|one| format!("&sslrootcert={}", one.certificate().display())).unwrap_or_default();
+        let root = authority.map_or_default(|one| format!("&sslrootcert={}", one.certificate().display()));
         let url = database.url().replace("127.0.0.1", host);
         url.replace("sslmode=disable", &format!("sslmode=verify-full{root}"))
     };

@@ -71,7 +71,7 @@ fn check_severity_order(database: &Database, fleet: &mut Fleet) {
     database.wait_until_dead("b");
     assert_check(&check(&[]), 1, "WARNING - b is dead", "The daemon on b stopped sending heartbeats");
     eventually("the backup is overdue", WAIT_TIMEOUT, || {
-        !database.query("SELECT job FROM cronlatch_silences_v1 WHERE quiet_ms > alert_after_ms").is_empty()
+        !database.query("SELECT job FROM cronlatch_silences WHERE quiet_ms > alert_after_ms").is_empty()
     });
     let output = check(&[]);
     assert_check(

@@ -75,7 +75,7 @@ fn doctor_reports_which_cluster_owns_the_database() {
             let word = |key: &str| found[key].as_str().unwrap_or_default().to_owned();
             (word("status"), format!("{}; {}", word("found"), word("remedy")))
         };
-        (output.code, found.as_ref().map(words).unwrap_or_default())
+        (output.code, found.as_ref().map_or_default(words))
     };
     fleet.configure("a", &schedule.on("a"));
     assert_eq!(run_cli(&config, &["migrate"]).code, 0);

@@ -41,17 +41,17 @@ fn check_forecast(fleet: Fleet, database: Database) {
     let codes = [&["--check"][..], &["--check", "backup"], &["--check", "--for", "30m"], &["reprot"], &["--for", "2y"]];
     assert_eq!(codes.map(|arguments| run_cli(&config, &[&["forecast"], arguments].concat()).code), [1, 0, 0, 64, 64]);
 
-    let from_api = stage.door.ask("GET", "/api/v1/forecast?job=report", None).json();
+    let from_api = stage.listener.ask("GET", "/api/v1/forecast?job=report", None).json();
     for objects in [&run_cli(&config, &["forecast", "--json", "report"]).objects(), from_api.as_array().unwrap()] {
         let [run] = of_kind(objects, "run")[..] else { panic!("{objects:?}") };
         assert!(run["outcome"] == "skipped" && run["blocked_by"]["job"] == "backup", "{run}");
         assert_eq!((&objects[0]["skips"], &of_kind(objects, "shift")[0]["by_ms"]), (&1.into(), &60_000.into()));
     }
     for (query, status) in [("job=reprot", 404), ("for=2y", 422), ("for=soon", 422), ("slow=2", 422)] {
-        stage.door.ask("GET", &format!("/api/v1/forecast?{query}"), None).problem(status);
+        stage.listener.ask("GET", &format!("/api/v1/forecast?{query}"), None).problem(status);
     }
     let page =
-        |query: &str| String::from_utf8(stage.door.ask("GET", &format!("/timeline?{query}"), None).body).unwrap();
+        |query: &str| String::from_utf8(stage.listener.ask("GET", &format!("/timeline?{query}"), None).body).unwrap();
     let clash = "report is skipped once because of backup on lock db";
     assert!(!page("").contains(clash), "the span fits the short history");
     assert!(
@@ -117,11 +117,11 @@ fn a_long_response_is_complete_and_a_client_that_leaves_frees_the_worker() {
         schedule.job("tick", "* * * * *", "true", &[&later])
     });
     let path = "/api/v1/forecast?for=73h";
-    let mut leaver = stage.door.connect();
+    let mut leaver = stage.listener.connect();
     leaver.send("GET", path, &[], b"");
     assert_eq!(leaver.read("HEAD").unwrap().status, 200);
     drop(leaver);
-    let objects = stage.door.ask("GET", path, None).json();
+    let objects = stage.listener.ask("GET", path, None).json();
     let runs = of_kind(objects.as_array().unwrap(), "run").len();
     assert!(runs >= 72 * 60 && objects[0]["runs"] == runs, "{runs} runs, {}", objects[0]);
 }

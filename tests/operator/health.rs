@@ -137,10 +137,10 @@ fn status_pages_and_metrics_agree_about_starved_replaced_slow_and_fast_jobs() {
         "{check}"
     );
     assert!(monitor.run(&["status", "--json"], 0).contains("\"cluster_health\": \"warning\""));
-    let door = Endpoint::Unix(socket);
+    let listener = Endpoint::Unix(socket);
     let shows = |path: &str, text: &str| {
         eventually(format!("{path} shows {text}"), WAIT_TIMEOUT, || {
-            String::from_utf8_lossy(&door.ask("GET", path, None).body).contains(text)
+            String::from_utf8_lossy(&listener.ask("GET", path, None).body).contains(text)
         });
     };
     shows("/", "4 problems found");

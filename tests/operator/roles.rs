@@ -144,7 +144,7 @@ fn neither_role_can_change_the_schema_or_write_protected_data() {
         "TRUNCATE runs",
         "CREATE TABLE mine (a integer)",
         "CREATE INDEX mine ON runs (job)",
-        "CREATE OR REPLACE FUNCTION cronlatch_now_v1() RETURNS timestamptz LANGUAGE sql AS 'SELECT now()'",
+        "CREATE OR REPLACE FUNCTION cronlatch_now() RETURNS timestamptz LANGUAGE sql AS 'SELECT now()'",
         "UPDATE cronlatch_schema SET version = 99",
         "UPDATE database_identity SET identity = 'a'",
         "DELETE FROM restores",
@@ -160,7 +160,7 @@ fn neither_role_can_change_the_schema_or_write_protected_data() {
         "UPDATE distributed_locks SET owner = 'anna'",
         "DELETE FROM runs",
         "SELECT nextval('fencing_tokens')",
-        "SELECT cronlatch_acquire_v1('shared', 'anna', 1000, NULL)",
+        "SELECT cronlatch_acquire('shared', 'anna', 1000, NULL, 'infinity')",
     ] {
         refused("anna", statement);
     }

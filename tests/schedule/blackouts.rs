@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use chrono::{DateTime, TimeDelta, Utc};
-use chrono_tz::Tz;
+use cronlatch::job::Tz;
 use cronlatch::job::schedule::{Blackout, InvalidBlackout, InvalidSchedule, ParseOptions, Schedule};
 
 use super::{firings, instant, utc};
@@ -62,8 +62,9 @@ fn overlapping_and_adjacent_blackouts_are_merged() {
 #[test]
 fn blackout_length_is_elapsed_time_across_clock_changes() {
     // The clocks of Berlin go from 02:00 to 03:00 that night.
-    let night = recurring("0 22 * * *", 6 * HOUR, Tz::Europe__Berlin);
-    let hourly = Schedule::parse("0 * * * *", Tz::Europe__Berlin).and_then(|hourly| hourly.with_blackouts(vec![night]));
+    let night = recurring("0 22 * * *", 6 * HOUR, Tz::named("Europe/Berlin"));
+    let hourly =
+        Schedule::parse("0 * * * *", Tz::named("Europe/Berlin")).and_then(|hourly| hourly.with_blackouts(vec![night]));
     let next = hourly.expect("valid").next_after(instant("2027-03-27T20:00:00Z"));
     assert_eq!(next, Some(instant("2027-03-28T03:00:00Z")), "05:00 in summer time");
 }
@@ -146,7 +147,7 @@ fn an_invalid_blackout_is_rejected() {
 #[test]
 fn blackouts_are_part_of_the_canonical_form() {
     let blackouts = vec![
-        recurring("0  22 * * FRI", 58 * HOUR, Tz::Europe__Berlin),
+        recurring("0  22 * * FRI", 58 * HOUR, Tz::named("Europe/Berlin")),
         between("2027-01-01T00:00:00Z", "2027-01-02T00:00:00Z"),
     ];
     let canonical = utc("0 * * * *").with_blackouts(blackouts).expect("valid").canonical_form();

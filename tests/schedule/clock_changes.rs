@@ -1,13 +1,13 @@
 //! How `dst_gap` and `dst_fold` override the defaults that follow from an expression's form.
 
-use chrono_tz::Tz;
+use cronlatch::job::Tz;
 use cronlatch::job::schedule::{FoldRule, GapRule, ParseOptions, Schedule};
 
 use super::{firings, instant};
 
 /// Returns the UTC times in `from..to` at which the expression fires in Berlin.
 fn fired(expression: &str, gap: Option<GapRule>, fold: Option<FoldRule>, from: &str, to: &str) -> Vec<String> {
-    let options = ParseOptions { gap, fold, ..ParseOptions::in_zone(Tz::Europe__Berlin) };
+    let options = ParseOptions { gap, fold, ..ParseOptions::in_zone(Tz::named("Europe/Berlin")) };
     let schedule = Schedule::parse_with([expression], &options).expect(expression);
     let before = instant(from) - chrono::TimeDelta::seconds(1);
     let inside = firings(&schedule, before).take_while(|at| *at < instant(to));
@@ -45,7 +45,7 @@ fn dst_fold_overrides_the_default_for_the_expression() {
 
 #[test]
 fn the_second_occurrence_is_found_from_any_start() {
-    let options = ParseOptions { fold: Some(FoldRule::Second), ..ParseOptions::in_zone(Tz::Europe__Berlin) };
+    let options = ParseOptions { fold: Some(FoldRule::Second), ..ParseOptions::in_zone(Tz::named("Europe/Berlin")) };
     let schedule = Schedule::parse_with(["30 2 * * *"], &options).expect("valid");
     for start in ["2027-10-30T12:00:00Z", "2027-10-31T00:00:00Z", "2027-10-31T00:30:00Z", "2027-10-31T00:59:59Z"] {
         assert_eq!(schedule.next_after(instant(start)), Some(instant("2027-10-31T01:30:00Z")), "{start}");

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use chrono::{DateTime, TimeDelta, Utc};
-use chrono_tz::Tz;
+use cronlatch::job::Tz;
 use cronlatch::job::schedule::{Blackout, FoldRule, GapRule, ParseOptions, Schedule, TriggerCounts, TriggerSpan};
 use proptest::prelude::*;
 
@@ -41,7 +41,9 @@ fn counting_excludes_the_start_and_includes_the_end() {
 fn a_year_of_seconds_is_counted_exactly_and_quickly() {
     cpu::within(Duration::from_secs(30), || {
         let year = ("2026-06-15T12:34:56Z", "2027-06-15T12:34:56Z");
-        for zone in [Tz::UTC, Tz::Europe__Berlin, Tz::Australia__Lord_Howe, Tz::America__Santiago] {
+        for zone in
+            [Tz::UTC, Tz::named("Europe/Berlin"), Tz::named("Australia/Lord_Howe"), Tz::named("America/Santiago")]
+        {
             let seconds = Schedule::parse("* * * * * *", zone).expect("valid");
             assert_eq!(live(&seconds, year.0, year.1), span("2026-06-15T12:34:57Z", year.1, 31_536_000));
             let minutes = Schedule::parse("* * * * *", zone).expect("valid");
@@ -61,9 +63,9 @@ fn full_and_partial_folds_are_counted_according_to_the_fold_rule() {
     // The repeated hour is 02:00 to 03:00 in Berlin, 23:00 to midnight in Santiago and midnight to 01:00 in the Azores.
     // The second occurrence thus starts a 24-hour day in the Azores, and the first ends one in Santiago.
     for (zone, change) in [
-        (Tz::Europe__Berlin, "2027-10-31T01:00:00Z"),
-        (Tz::America__Santiago, "2027-04-04T03:00:00Z"),
-        (Tz::Atlantic__Azores, "2027-10-31T01:00:00Z"),
+        (Tz::named("Europe/Berlin"), "2027-10-31T01:00:00Z"),
+        (Tz::named("America/Santiago"), "2027-04-04T03:00:00Z"),
+        (Tz::named("Atlantic/Azores"), "2027-10-31T01:00:00Z"),
     ] {
         let change = instant(change);
         let count = |fold, from: i64, to: i64| {

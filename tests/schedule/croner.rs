@@ -8,15 +8,15 @@
 //! - `L-3`, which croner does not support, and `L` listed with a `W` day, which it reads as `LW`.
 
 use chrono::{DateTime, Datelike, Utc};
-use chrono_tz::Tz;
 use croner::Cron;
 use croner::parser::CronParser;
+use cronlatch::job::Tz;
 use cronlatch::job::schedule::Schedule;
 use proptest::prelude::*;
 use proptest::sample::select;
 
 use super::grammar::{field, start_anywhere, start_near_a_change};
-use super::{firings, instant};
+use super::{firings, instant, reference};
 
 fn parse_with_croner(expression: &str) -> Cron {
     // croner calls `5/15` a sloppy range. By default it numbers weekdays as crontab does, not as Quartz does, and
@@ -30,7 +30,7 @@ fn next_times(expression: &str, zone: Tz, start: DateTime<Utc>) -> Option<[Vec<D
     let ours = Schedule::parse(expression, zone).ok()?;
     let theirs = parse_with_croner(expression);
     let inside = |at: &DateTime<Utc>| at.year() < 2090;
-    let theirs = theirs.iter_after(start.with_timezone(&zone)).map(|at| at.with_timezone(&Utc));
+    let theirs = theirs.iter_after(start.with_timezone(&reference(zone))).map(|at| at.with_timezone(&Utc));
     let ours = firings(&ours, start).take_while(inside).take(5).collect();
     Some([ours, theirs.take_while(inside).take(5).collect()])
 }
@@ -46,7 +46,7 @@ fn relative_days_match_croner() {
     for expression in &expressions {
         for year in 2024..2029 {
             let start = instant(&format!("{year}-01-15T00:00:00Z"));
-            let [ours, theirs] = next_times(expression, Tz::Europe__Berlin, start).expect(expression);
+            let [ours, theirs] = next_times(expression, Tz::named("Europe/Berlin"), start).expect(expression);
             assert_eq!(ours, theirs, "{expression} from {start}");
             assert_eq!(ours.len(), 5, "{expression} from {start}");
         }
@@ -110,11 +110,11 @@ proptest! {
         second in prop::option::of(field(0, 59)),
         (minute, hour) in (field(0, 59), field(0, 23)),
         (day, month, weekday) in (days(), months(), weekdays()),
-        zone in select(&[Tz::UTC, Tz::Asia__Kolkata, Tz::Etc__GMTPlus12, Tz::Pacific__Kiritimati][..]),
+        zone in select(vec![Tz::UTC, Tz::named("Asia/Kolkata"), Tz::named("Etc/GMT+12"), Tz::named("Pacific/Kiritimati")]),
         (_, start) in start_anywhere(),
     ) {
         let start = start.max(instant("2000-01-01T00:00:00Z"));
-        let second = second.map(|second| second + " ").unwrap_or_default();
+        let second = second.map_or_default(|second| second + " ");
         let expression = format!("{second}{minute} {hour} {day} {month} {weekday}");
         if let Some([ours, theirs]) = next_times(&expression, zone, start) {
             prop_assert_eq!(ours, theirs, "{} in {} from {}", expression, zone, start);
@@ -127,7 +127,7 @@ proptest! {
         minutes in prop_oneof![Just("*".to_owned()), (1_u32..31).prop_map(|step| format!("*/{step}"))],
         (zone, start) in start_near_a_change(),
     ) {
-        if matches!(zone, Tz::Antarctica__Casey | Tz::Pacific__Apia) {
+        if matches!(zone.name(), "Antarctica/Casey" | "Pacific/Apia") {
             return Ok(());
         }
         for expression in [format!("{minute} {hour} * * *"), format!("{minutes} * * * *"), format!("{minutes} {hour} * * *")] {

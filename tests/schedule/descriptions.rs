@@ -2,9 +2,8 @@
 
 use std::time::Duration;
 
-use chrono_tz::Tz;
-use cronlatch::job::JobName;
 use cronlatch::job::schedule::{Blackout, ParseOptions, Schedule};
+use cronlatch::job::{JobName, Tz};
 
 use super::{firings, instant, utc};
 
@@ -130,7 +129,7 @@ fn days_months_and_years_are_described_by_name() {
 #[test]
 fn several_expressions_share_one_trailing_zone() {
     let texts = ["0 9 * * MON-FRI", "0 12 * * SAT"];
-    let schedule = Schedule::parse_all(texts, Tz::Europe__Berlin).expect("valid");
+    let schedule = Schedule::parse_all(texts, Tz::named("Europe/Berlin")).expect("valid");
     assert_eq!(schedule.describe(), "at 09:00 on Monday to Friday, and at 12:00 on Saturday, Europe/Berlin");
 }
 
@@ -155,7 +154,7 @@ fn schedules_without_an_expression_are_described() {
     assert_eq!(every(5_400, 1_800), "every 90 minutes from 00:30 UTC");
     assert_eq!(every(86_400, 7_200), "every day at 02:00 UTC");
     assert_eq!(every(7 * 86_400, 86_400), "every 7 days on Friday at 00:00 UTC");
-    let at = |text: &str| Schedule::at(instant(text), Tz::Europe__Berlin).describe();
+    let at = |text: &str| Schedule::at(instant(text), Tz::named("Europe/Berlin")).describe();
     assert_eq!(at("2027-01-01T02:00:00Z"), "once, at 2027-01-01 03:00 +01:00");
     assert_eq!(at("2027-07-01T02:00:05Z"), "once, at 2027-07-01 04:00:05 +02:00");
     assert_eq!(
@@ -166,7 +165,7 @@ fn schedules_without_an_expression_are_described() {
 
 #[test]
 fn active_periods_and_blackouts_are_described_in_the_schedule_zone() {
-    let daily = || Schedule::parse("15 2 * * *", Tz::Europe__Berlin).expect("valid");
+    let daily = || Schedule::parse("15 2 * * *", Tz::named("Europe/Berlin")).expect("valid");
     let [from, until] = ["2027-01-01T00:00:00Z", "2027-07-01T00:00:00Z"].map(instant);
     let describe = |from, until| {
         daily().with_active_period(from, until).describe().replace("at 02:15 every day, Europe/Berlin, ", "")
@@ -180,7 +179,7 @@ fn active_periods_and_blackouts_are_described_in_the_schedule_zone() {
     };
     let describe = |blackouts| daily().with_blackouts(blackouts).expect("valid").describe();
     assert_eq!(
-        describe(vec![blackout("0 22 * * FRI", 116, Tz::Europe__Berlin), Blackout::between(from, until)]),
+        describe(vec![blackout("0 22 * * FRI", 116, Tz::named("Europe/Berlin")), Blackout::between(from, until)]),
         "at 02:15 every day, Europe/Berlin, except for 58h from 22:00 on Friday, except from 2027-01-01 01:00 \
          +01:00 to 2027-07-01 02:00 +02:00"
     );

@@ -1,7 +1,7 @@
 //! Example-based tests of parsing and of the next scheduled time.
 
 use chrono::{DateTime, Utc};
-use chrono_tz::Tz;
+use cronlatch::job::Tz;
 use cronlatch::job::schedule::Schedule;
 
 use super::{firings, instant, utc};
@@ -24,9 +24,10 @@ fn a_schedule_without_expressions_is_rejected() {
 
 #[test]
 fn a_schedule_displays_its_original_text() {
-    let schedule = Schedule::parse_all([" 0 9  * * mon-fri ", "@daily"], Tz::Europe__Berlin).expect("both are valid");
+    let schedule =
+        Schedule::parse_all([" 0 9  * * mon-fri ", "@daily"], Tz::named("Europe/Berlin")).expect("both are valid");
     assert_eq!(schedule.expressions().collect::<Vec<_>>(), ["0 9  * * mon-fri", "@daily"]);
-    assert_eq!(schedule.zone(), Tz::Europe__Berlin);
+    assert_eq!(schedule.zone(), Tz::named("Europe/Berlin"));
     assert_eq!(schedule.to_string(), "0 9  * * mon-fri and @daily (Europe/Berlin)");
 }
 
@@ -45,15 +46,15 @@ fn expired_expressions_are_accepted_and_identified() {
 
 #[test]
 fn an_expression_that_matches_only_in_a_gap_fires_once_or_is_rejected() {
-    let fixed = Schedule::parse("0 30 2 28 3 * 2027", Tz::Europe__Berlin).expect("it fires at the gap's end");
+    let fixed = Schedule::parse("0 30 2 28 3 * 2027", Tz::named("Europe/Berlin")).expect("it fires at the gap's end");
     let all: Vec<_> = firings(&fixed, instant("2027-01-01T00:00:00Z")).collect();
     assert_eq!(all, [instant("2027-03-28T01:00:00Z")]);
-    assert!(Schedule::parse("0 * 2 28 3 * 2027", Tz::Europe__Berlin).is_err(), "a wildcard is never caught up");
+    assert!(Schedule::parse("0 * 2 28 3 * 2027", Tz::named("Europe/Berlin")).is_err(), "a wildcard is never caught up");
 }
 
 #[test]
 fn a_job_due_on_a_skipped_day_fires_once_at_the_start_of_the_next() {
-    let daily = Schedule::parse("0 9 * * *", Tz::Pacific__Apia).expect("valid");
+    let daily = Schedule::parse("0 9 * * *", Tz::named("Pacific/Apia")).expect("valid");
     let got: Vec<_> = firings(&daily, instant("2011-12-29T00:00:00Z")).take(3).collect();
     let expected = ["2011-12-29T19:00:00Z", "2011-12-30T10:00:00Z", "2011-12-30T19:00:00Z"].map(instant);
     assert_eq!(got, expected);
@@ -61,7 +62,7 @@ fn a_job_due_on_a_skipped_day_fires_once_at_the_start_of_the_next() {
 
 #[test]
 fn the_minimum_and_maximum_times_are_handled() {
-    let schedule = Schedule::parse("* * * * * *", Tz::Pacific__Kiritimati).expect("valid");
+    let schedule = Schedule::parse("* * * * * *", Tz::named("Pacific/Kiritimati")).expect("valid");
     assert!(schedule.next_after(DateTime::<Utc>::MIN_UTC).is_some());
     assert_eq!(schedule.next_after(DateTime::<Utc>::MAX_UTC), None);
     let last = utc("59 59 23 31 12 * 2100").next_after(instant("2100-12-31T23:59:58.999Z"));

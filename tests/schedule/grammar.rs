@@ -3,25 +3,25 @@
 use std::sync::LazyLock;
 
 use chrono::{DateTime, Datelike, Days, Offset, TimeDelta, TimeZone, Utc};
-use chrono_tz::{TZ_VARIANTS, Tz};
+use cronlatch::job::Tz;
 use cronlatch::job::schedule::{FoldRule, GapRule};
 use proptest::prelude::*;
 use proptest::sample::select;
 
-use super::instant;
+use super::{instant, reference};
 
 /// Zones with gaps and folds of all kinds: of 30 minutes, 1, 2, 3 and 24 hours, at midnight, at odd minutes.
 const CHANGING_ZONES: [Tz; 10] = [
-    Tz::Europe__Berlin,
-    Tz::America__New_York,
-    Tz::Australia__Lord_Howe,
-    Tz::America__Santiago,
-    Tz::Africa__Cairo,
-    Tz::Asia__Beirut,
-    Tz::Pacific__Chatham,
-    Tz::Pacific__Apia,
-    Tz::Antarctica__Troll,
-    Tz::Antarctica__Casey,
+    Tz::named("Europe/Berlin"),
+    Tz::named("America/New_York"),
+    Tz::named("Australia/Lord_Howe"),
+    Tz::named("America/Santiago"),
+    Tz::named("Africa/Cairo"),
+    Tz::named("Asia/Beirut"),
+    Tz::named("Pacific/Chatham"),
+    Tz::named("Pacific/Apia"),
+    Tz::named("Antarctica/Troll"),
+    Tz::named("Antarctica/Casey"),
 ];
 
 /// Whether `chrono_tz`, which the reference implementations use, agrees from 1970 on with both sets of rules that a
@@ -35,7 +35,8 @@ fn is_unchanged(zone: Tz) -> bool {
         let changes = rules.following(jiff::Timestamp::UNIX_EPOCH).map(|it| it.timestamp().as_second()).take(400);
         let changes = changes.take_while(|second| *second < end).flat_map(|second| [second - 1, second]);
         changes.chain((0..end).step_by(100 * 86_400)).all(|second| {
-            let old = zone.offset_from_utc_datetime(&DateTime::from_timestamp(second, 0).unwrap().naive_utc());
+            let old =
+                reference(zone).offset_from_utc_datetime(&DateTime::from_timestamp(second, 0).unwrap().naive_utc());
             old.fix().local_minus_utc() == rules.to_offset(jiff::Timestamp::from_second(second).unwrap()).seconds()
         })
     })
@@ -43,7 +44,7 @@ fn is_unchanged(zone: Tz) -> bool {
 
 /// Every clock change of these zones from 2007 to 2037, to the hour.
 static CHANGES: LazyLock<Vec<(Tz, DateTime<Utc>)>> = LazyLock::new(|| {
-    let offset = |zone: Tz, at: DateTime<Utc>| zone.offset_from_utc_datetime(&at.naive_utc()).fix();
+    let offset = |zone: Tz, at: DateTime<Utc>| reference(zone).offset_from_utc_datetime(&at.naive_utc()).fix();
     let mut changes = Vec::new();
     for zone in CHANGING_ZONES.into_iter().filter(|zone| is_unchanged(*zone)) {
         let mut day = instant("2007-01-01T00:00:00Z");
@@ -72,7 +73,11 @@ pub(super) fn start_near_a_change() -> impl Strategy<Value = (Tz, DateTime<Utc>)
 /// Any zone whose rules are unchanged, and any start time from 1970 to 2039.
 pub(super) fn start_anywhere() -> impl Strategy<Value = (Tz, DateTime<Utc>)> {
     let seconds = instant("1970-01-01T00:00:00Z").timestamp()..instant("2040-01-01T00:00:00Z").timestamp();
-    (select(&TZ_VARIANTS[..]).prop_filter("its rules have changed", |zone| is_unchanged(*zone)), seconds)
+    (
+        select(Vec::from_iter(chrono_tz::TZ_VARIANTS.iter().filter_map(|zone| zone.name().parse::<Tz>().ok())))
+            .prop_filter("its rules have changed", |zone| is_unchanged(*zone)),
+        seconds,
+    )
         .prop_map(|(zone, at)| (zone, DateTime::from_timestamp(at, 0).expect("a year with four digits")))
 }
 
@@ -134,7 +139,7 @@ pub(super) fn expression() -> impl Strategy<Value = String> {
     let second =
         prop::option::weighted(0.2, field(0, 59).prop_filter("few", |second| !second.contains(['*', '-', '/'])));
     (second, fields).prop_map(|(second, (minute, hour, day, month, weekday))| {
-        let second = second.map(|second| second + " ").unwrap_or_default();
+        let second = second.map_or_default(|second| second + " ");
         format!("{second}{minute} {hour} {day} {month} {weekday}")
     })
 }

@@ -16,7 +16,7 @@ mod systemd;
 mod warnings;
 
 use chrono::{DateTime, Utc};
-use chrono_tz::Tz;
+use cronlatch::job::Tz;
 use cronlatch::job::schedule::Schedule;
 
 fn instant(text: &str) -> DateTime<Utc> {
@@ -33,4 +33,9 @@ fn firings(schedule: &Schedule, start: DateTime<Utc>) -> impl Iterator<Item = Da
 
 fn utc(expression: &str) -> Schedule {
     Schedule::parse(expression, Tz::UTC).expect(expression)
+}
+
+/// The zone as the reference implementations know it.
+fn reference(zone: Tz) -> chrono_tz::Tz {
+    zone.name().parse().unwrap()
 }

@@ -3,8 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use chrono::{DateTime, Datelike, Days, NaiveDate, Offset, TimeDelta, TimeZone, Timelike, Utc};
-use chrono_tz::Tz;
+use cronlatch::job::Tz;
 use cronlatch::job::schedule::{FoldRule, GapRule};
+
+use super::reference;
 
 /// Stores a set of values for each field and finds scheduled times by testing every minute.
 pub(super) struct Naive {
@@ -69,7 +71,7 @@ impl Naive {
         let [begin, end] = [from.timestamp() / 60 - 2 * 24 * 60, to.timestamp() / 60 + 2 * 24 * 60];
         let local_minute = |minute: i64| {
             let now = DateTime::from_timestamp(minute * 60, 0).expect("in range");
-            minute + i64::from(zone.offset_from_utc_datetime(&now.naive_utc()).fix().local_minus_utc() / 60)
+            minute + i64::from(reference(zone).offset_from_utc_datetime(&now.naive_utc()).fix().local_minus_utc() / 60)
         };
         let last_occurrence: BTreeMap<_, _> = (begin..=end).map(|minute| (local_minute(minute), minute)).collect();
         let (mut fired, mut latest) = (BTreeSet::new(), None);

@@ -4,7 +4,7 @@
 //! scheduled times and, in unusual cases, a note. Fewer than four times mean that the schedule ends. The columns of
 //! `cron_invalid.tsv` are the expression and the reason why it must be rejected.
 
-use chrono_tz::Tz;
+use cronlatch::job::Tz;
 use cronlatch::job::schedule::{Schedule, parse_zone};
 
 use super::{firings, instant};

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use chrono::{DateTime, Utc};
-use chrono_tz::Tz;
+use cronlatch::job::Tz;
 use cronlatch::job::schedule::{FoldRule, GapRule, InvalidEvery, ParseOptions, Schedule};
 
 use super::{firings, instant, utc};
@@ -51,7 +51,7 @@ fn an_invalid_interval_is_rejected() {
 
 #[test]
 fn at_fires_once_and_a_manual_schedule_never_fires() {
-    let once = Schedule::at(instant("2027-01-01T02:00:00.75Z"), Tz::Europe__Berlin);
+    let once = Schedule::at(instant("2027-01-01T02:00:00.75Z"), Tz::named("Europe/Berlin"));
     assert_eq!(first(&once, 2, "2020-01-01T00:00:00Z"), [instant("2027-01-01T02:00:00Z")]);
     assert_eq!(once.next_after(instant("2027-01-01T02:00:00Z")), None);
     assert_eq!(once.next_after(DateTime::<Utc>::MIN_UTC), Some(instant("2027-01-01T02:00:00Z")));
@@ -85,7 +85,7 @@ fn the_canonical_form_contains_only_what_affects_scheduled_times() {
             schedule.canonical_form().into_iter().map(|(name, value)| format!("{name} = {value}")).collect();
         pairs.join(", ")
     };
-    let options = ParseOptions::in_zone(Tz::Europe__Berlin);
+    let options = ParseOptions::in_zone(Tz::named("Europe/Berlin"));
     let texts = [" 0 9\t * * mon-fri ", "@daily"];
     let plain = Schedule::parse_with(texts, &options).expect("both are valid");
     assert_eq!(canonical(plain), "timezone = Europe/Berlin, schedule = 0 9 * * mon-fri, schedule = @daily");
@@ -98,7 +98,7 @@ fn the_canonical_form_contains_only_what_affects_scheduled_times() {
          active_from = 2027-01-01T00:00:00Z, active_until = 2028-01-01T00:00:00.500Z"
     );
     assert_eq!(canonical(every(90, 30)), "every_s = 90, offset_s = 30");
-    let once = Schedule::at(instant("2027-01-01T02:00:00Z"), Tz::Europe__Berlin);
+    let once = Schedule::at(instant("2027-01-01T02:00:00Z"), Tz::named("Europe/Berlin"));
     assert_eq!(canonical(once), "at = 2027-01-01T02:00:00Z");
     assert_eq!(canonical(Schedule::manual(Tz::UTC)), "by_hand = true");
 }

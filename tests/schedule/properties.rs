@@ -1,13 +1,13 @@
 //! Property tests that apply to every expression.
 
 use chrono::{DateTime, TimeDelta, Utc};
-use chrono_tz::Tz;
+use cronlatch::job::Tz;
 use cronlatch::job::schedule::{GapRule, ParseOptions, Schedule, parse_zone};
 use proptest::prelude::*;
 
-use super::firings;
 use super::grammar::{expression, rules, start_anywhere, start_near_a_change};
 use super::naive::Naive;
+use super::{firings, reference};
 
 proptest! {
     #![proptest_config(ProptestConfig { cases: 192, failure_persistence: None, ..ProptestConfig::default() })]
@@ -63,7 +63,7 @@ proptest! {
         prop_assert!(schedule.describe().ends_with(zone.name()));
         prop_assert!(schedule.warnings(start).iter().all(|warning| warning.expression == 0));
         let naive = Naive::read(&expression, gap, fold);
-        let local = |at: DateTime<Utc>| at.with_timezone(&zone).naive_local().and_utc().timestamp();
+        let local = |at: DateTime<Utc>| at.with_timezone(&reference(zone)).naive_local().and_utc().timestamp();
         let mut last = start;
         for next in firings(&schedule, start).take(20) {
             prop_assert!(next > last, "{} is not later than {}", next, last);
@@ -76,7 +76,7 @@ proptest! {
     #[test]
     fn arbitrary_input_is_parsed_or_rejected_without_panic(text in "\\PC{0,40}", fields in "[-0-9*,/?#~@LWHA-Za-z() \t]{0,40}") {
         for text in [text, fields] {
-            match Schedule::parse(&text, Tz::Europe__Berlin) {
+            match Schedule::parse(&text, Tz::named("Europe/Berlin")) {
                 Err(error) => prop_assert!(!error.to_string().is_empty()),
                 Ok(schedule) => {
                     prop_assert!(schedule.describe().ends_with(", Europe/Berlin"));

@@ -1,8 +1,7 @@
 //! Relative days (`L`, `W` and `#`) combined with plain days, and `H`.
 
-use chrono_tz::Tz;
-use cronlatch::job::JobName;
 use cronlatch::job::schedule::{InvalidSchedule, ParseOptions, Schedule};
+use cronlatch::job::{JobName, Tz};
 
 use super::{firings, instant, utc};
 
@@ -32,9 +31,9 @@ fn a_schedule_whose_days_never_occur_is_rejected() {
 #[test]
 fn a_relative_day_that_starts_in_a_gap_fires_at_the_end_of_the_gap() {
     // Santiago's clocks went from midnight to 01:00 on Sunday, 2027-09-05.
-    let schedule = Schedule::parse("0 0 * * SUN#1", Tz::America__Santiago).expect("valid");
+    let schedule = Schedule::parse("0 0 * * SUN#1", Tz::named("America/Santiago")).expect("valid");
     assert_eq!(schedule.next_after(instant("2027-09-01T00:00:00Z")), Some(instant("2027-09-05T04:00:00Z")));
-    let wildcard = Schedule::parse("*/20 0 * * SUN#1", Tz::America__Santiago).expect("valid");
+    let wildcard = Schedule::parse("*/20 0 * * SUN#1", Tz::named("America/Santiago")).expect("valid");
     assert_eq!(wildcard.next_after(instant("2027-09-01T00:00:00Z")), Some(instant("2027-10-03T03:00:00Z")));
 }
 
@@ -51,7 +50,7 @@ fn hashed_times_are_derived_from_the_job_name() {
     assert_eq!(first("H/15 * * * *", &backup, Tz::UTC), "2027-03-28T00:06:00+00:00");
     assert_eq!(first("0 0 H * *", &backup, Tz::UTC), "2027-04-08T00:00:00+00:00");
     // Fixed-time jobs run at the end of the gap from 02:00 to 03:00, wildcards don't.
-    assert_eq!(first("H H * * *", &backup, Tz::Europe__Berlin), "2027-03-28T01:00:00+00:00");
-    assert_eq!(first("* H * * *", &backup, Tz::Europe__Berlin), "2027-03-29T00:00:00+00:00");
+    assert_eq!(first("H H * * *", &backup, Tz::named("Europe/Berlin")), "2027-03-28T01:00:00+00:00");
+    assert_eq!(first("* H * * *", &backup, Tz::named("Europe/Berlin")), "2027-03-29T00:00:00+00:00");
     assert!(Schedule::parse("H H * * *", Tz::UTC).is_err_and(|error| error.to_string().contains("job name")));
 }

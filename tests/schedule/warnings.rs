@@ -2,9 +2,8 @@
 
 use std::time::Duration;
 
-use chrono_tz::Tz;
-use cronlatch::job::JobName;
 use cronlatch::job::schedule::{Blackout, FoldRule, GapRule, ParseOptions, Schedule};
+use cronlatch::job::{JobName, Tz};
 
 use super::{instant, utc};
 
@@ -234,7 +233,7 @@ fn a_suggested_interval_keeps_the_other_fields() {
     for (expressions, zone, remedy) in [
         (&["30 */5 * * *"][..], Tz::UTC, "`every = \"5h\"` with `offset = \"30m\"`, which counts in UTC."),
         (&["15 3 */2 * *"], Tz::UTC, "`every = \"48h\"` with `offset = \"195m\"`, which counts in UTC."),
-        (&["0 3 */2 * *"], Tz::Asia__Tokyo, "`every = \"48h\"` with `offset = \"18h\"`, which counts in UTC."),
+        (&["0 3 */2 * *"], Tz::named("Asia/Tokyo"), "`every = \"48h\"` with `offset = \"18h\"`, which counts in UTC."),
         (&["20 */7 * * * *"], Tz::UTC, "`every = \"7m\"` with `offset = \"20s\"`."),
         (&["*/7 9-17 * * *"], Tz::UTC, list),
         (&["*/7 * * * MON-FRI"], Tz::UTC, list),
@@ -247,7 +246,7 @@ fn a_suggested_interval_keeps_the_other_fields() {
 }
 
 fn in_berlin(expression: &str, gap: Option<GapRule>, fold: Option<FoldRule>) -> Vec<String> {
-    let options = ParseOptions { gap, fold, ..ParseOptions::in_zone(Tz::Europe__Berlin) };
+    let options = ParseOptions { gap, fold, ..ParseOptions::in_zone(Tz::named("Europe/Berlin")) };
     warning_texts(&Schedule::parse_with([expression], &options).expect(expression))
 }
 
@@ -301,24 +300,24 @@ fn times_repeated_by_a_clock_change_warn_with_the_outcome() {
 fn midnight_and_half_hour_clock_changes_cause_warnings() {
     let warnings_in = |expression, zone| warning_texts(&Schedule::parse(expression, zone).expect("valid"));
     assert_eq!(warnings_in("15 0-2 * * *", Tz::UTC), [""; 0]);
-    assert_eq!(warnings_in("15 0-2 * * *", Tz::Asia__Kolkata), [""; 0]);
+    assert_eq!(warnings_in("15 0-2 * * *", Tz::named("Asia/Kolkata")), [""; 0]);
     let gap = "Set `dst_gap = \"skip\"` to skip that run.";
     let fold = "The job runs only at the first occurrence. To change this, set `dst_fold` to \"second\" or \"both\".";
     // From midnight to 01:00, and from midnight back to 23:00.
     let santiago = "On 2027-09-05, the clocks in America/Santiago skip 00:15. The job runs at 01:00 instead.";
-    assert_eq!(warnings_in("15 0,2 * * *", Tz::America__Santiago), [format!("{santiago} {gap}")]);
+    assert_eq!(warnings_in("15 0,2 * * *", Tz::named("America/Santiago")), [format!("{santiago} {gap}")]);
     let santiago = format!("On 2027-04-03, the clocks in America/Santiago repeat 23:15. {fold}");
-    assert_eq!(warnings_in("15 23 * * *", Tz::America__Santiago), [santiago]);
+    assert_eq!(warnings_in("15 23 * * *", Tz::named("America/Santiago")), [santiago]);
     // From 02:00 to 02:30, and from 02:00 back to 01:30.
     let lord_howe = "On 2027-10-03, the clocks in Australia/Lord_Howe skip 02:15. The job runs at 02:30 instead.";
-    assert_eq!(warnings_in("15 1,2 * * *", Tz::Australia__Lord_Howe), [format!("{lord_howe} {gap}")]);
+    assert_eq!(warnings_in("15 1,2 * * *", Tz::named("Australia/Lord_Howe")), [format!("{lord_howe} {gap}")]);
     let lord_howe = format!("On 2027-04-04, the clocks in Australia/Lord_Howe repeat 01:45. {fold}");
-    assert_eq!(warnings_in("45 1,2 * * *", Tz::Australia__Lord_Howe), [lord_howe]);
+    assert_eq!(warnings_in("45 1,2 * * *", Tz::named("Australia/Lord_Howe")), [lord_howe]);
 }
 
 #[test]
 fn clock_changes_that_affect_no_trigger_cause_no_warning() {
-    let daily = || Schedule::parse("30 2 * * *", Tz::Europe__Berlin).expect("valid");
+    let daily = || Schedule::parse("30 2 * * *", Tz::named("Europe/Berlin")).expect("valid");
     assert_eq!(warning_texts(&daily()).len(), 2);
     let spring = daily().with_active_period(None, Some(instant("2027-03-28T01:00:00Z")));
     assert_eq!(warning_texts(&spring), [""; 0]);
@@ -333,7 +332,7 @@ fn clock_changes_that_affect_no_trigger_cause_no_warning() {
     let late = daily().warnings(instant("2027-10-31T12:00:00Z"));
     assert!(late.iter().all(|warning| warning.to_string().starts_with("On 2028-")), "{late:?}");
     // The clocks change on 28 March in 2027, but not in 2026.
-    let yearly = Schedule::parse("30 2 28 3 *", Tz::Europe__Berlin).expect("valid");
+    let yearly = Schedule::parse("30 2 28 3 *", Tz::named("Europe/Berlin")).expect("valid");
     assert_eq!(yearly.warnings(instant("2026-03-27T01:00:00Z")).len(), 1, "366 days later to the second");
     assert_eq!(yearly.warnings(instant("2026-03-27T00:59:59Z")).len(), 0);
     assert!(daily().warnings(chrono::DateTime::<chrono::Utc>::MAX_UTC).is_empty());
@@ -342,7 +341,7 @@ fn clock_changes_that_affect_no_trigger_cause_no_warning() {
 #[test]
 fn each_expression_has_its_own_warnings() {
     let all = ["30 2 * * *", "0 12 * * *", "*/7 * 31 * *"];
-    let schedule = Schedule::parse_all(all, Tz::Europe__Berlin).expect("valid");
+    let schedule = Schedule::parse_all(all, Tz::named("Europe/Berlin")).expect("valid");
     let indexes: Vec<_> = schedule.warnings(instant(FROM)).iter().map(|warning| warning.expression).collect();
     assert_eq!(indexes, [0, 0, 2, 2]);
     assert!(Schedule::at(instant(FROM), Tz::UTC).warnings(instant(FROM)).is_empty());

@@ -6,7 +6,9 @@ use std::time::Duration;
 
 use cronlatch::clock::BootInstant;
 use cronlatch::job::ProcessSetup;
-use cronlatch::shim::{Child, ChildEvent, Ended, Executable, Program, SpawnError, SpawnRequest, Spawner, Survivors};
+use cronlatch::shim::{
+    Child, ChildEvent, Ended, Executable, Program, RunOptions, SpawnError, SpawnRequest, Spawner, Survivors,
+};
 use tokio::io::AsyncReadExt;
 
 use crate::support::daemon::binary;
@@ -70,6 +72,7 @@ impl Fixture {
             deadline: BootInstant::now() + 10 * WAIT_TIMEOUT,
             kill_grace: Duration::from_millis(300),
             start_within: WAIT_TIMEOUT,
+            options: RunOptions::default(),
         }
     }
 

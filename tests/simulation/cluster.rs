@@ -16,7 +16,7 @@ use super::scenario::{Action, Halt, SECOND, Scenario, Step, parse_time};
 use super::trace::{NEVER, Period, State, Trace};
 use crate::alert::test_support::RECEIVER;
 use crate::store::test_support::{Database, Link, LinkFault, PRUNING};
-use crate::store::{Location, OpenOptions, SharedStore};
+use crate::store::{Location, OpenOptions, Store};
 
 const INSPECTION_INTERVAL: Time = 17 * SECOND;
 
@@ -105,7 +105,7 @@ impl Cluster {
         Arc::new(Self { scenario, trace, hosts, location, database, steps, background })
     }
 
-    pub fn open(&self, link: Arc<Link>, heartbeat_timeout: Duration) -> SharedStore {
+    pub fn open(&self, link: Arc<Link>, heartbeat_timeout: Duration) -> Store {
         self.database.open(&OpenOptions { heartbeat_timeout, ..open_options(self.location.clone()) }, link)
     }
 

@@ -179,14 +179,14 @@ impl Host {
         let ((control, controls), (reloads, job_sets)) = (mpsc::channel(16), mpsc::channel(16));
         let (machine, own_link) = (machine.clone(), link.clone());
         self.state.lock().daemon = Some(Process { machine, link, control, reloads, validity, is_halting: false });
-        let exit = daemon.run(controls, job_sets).await.unwrap();
+        let exit = daemon.run(controls, job_sets, mpsc::channel(1).1).await.unwrap();
         // Tasks that outlive the daemon would have ended with its process.
         own_link.faults.lock().insert(0, LinkFault::Refused);
         let process = self.state.lock().daemon.take().unwrap();
         let (DaemonExit::Departs(upgrade), false) = (exit, process.is_halting) else { return None };
-        let InheritedState { told, descriptors } = upgrade.abort();
+        let InheritedState { state, descriptors } = upgrade.abort();
         Some(InheritedState {
-            told: serde_json::from_str(&serde_json::to_string(&told).unwrap()).unwrap(),
+            state: serde_json::from_str(&serde_json::to_string(&state).unwrap()).unwrap(),
             descriptors,
         })
     }

@@ -11,7 +11,7 @@ use super::search::{Template, block_on, enter_child};
 use crate::fleet::HostName;
 use crate::lock::{Owner, Resource, Ttl};
 use crate::store::test_support::{Database, Link, meter};
-use crate::store::{Acquire, Acquired, CommandHolder, Extensions, Location, SharedStore};
+use crate::store::{Acquire, Acquired, CommandHolder, Location, Store};
 
 /// The number of statements for each state of the lock.
 type Costs = BTreeMap<String, i64>;
@@ -43,7 +43,7 @@ fn child() {
     fs::write(directory.join("report.json"), serde_json::to_vec(&costs).unwrap()).unwrap();
 }
 
-async fn measure(store: &SharedStore, location: &Location, respects_queue: bool) -> Costs {
+async fn measure(store: &Store, location: &Location, respects_queue: bool) -> Costs {
     let resource = Resource::new(format!("lock-{respects_queue}")).unwrap();
     let host = HostName::new("a").unwrap();
     let holder = CommandHolder { host, user: "http".to_owned(), command: "client".to_owned(), pid: None };
@@ -53,7 +53,7 @@ async fn measure(store: &SharedStore, location: &Location, respects_queue: bool)
         let acquire = Acquire { resource: resource.clone(), owner, ttl, expected_now: None };
         meter::take();
         let acquired = match respects_queue {
-            true => Extensions::of(store).hold_unless_reserved(&acquire, &holder).await.unwrap().unwrap(),
+            true => store.hold_unless_reserved(&acquire, &holder).await.unwrap().unwrap(),
             false => store.hold(&acquire, &holder).await.unwrap(),
         };
         costs.insert(state.to_owned(), meter::take().values().map(|cost| cost.statements).sum());
@@ -62,7 +62,7 @@ async fn measure(store: &SharedStore, location: &Location, respects_queue: bool)
     assert_matches!(acquire("new", "a").await, Acquired::Granted(_));
     assert_matches!(acquire("own", "a").await, Acquired::Granted(_));
     assert_matches!(acquire("held", "b").await, Acquired::Held(_));
-    store.let_go(&resource, &Owner::new("a").unwrap(), None).await.unwrap();
+    store.release_hold(&resource, &Owner::new("a").unwrap(), None).await.unwrap();
     assert_matches!(acquire("released", "b").await, Acquired::Granted(_));
     execute(location, "UPDATE distributed_locks SET expires_at = '2000-01-01T00:00:00.000Z'").await;
     assert_matches!(acquire("expired", "a").await, Acquired::Granted(grant) if grant.taken_from.is_some());

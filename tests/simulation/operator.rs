@@ -29,16 +29,14 @@ use crate::operator::pause::Outcome::Done;
 use crate::operator::{ClusterStatus, cancel, held_locks, history, pause};
 use crate::store::activity::{ActivityFilter, Attribution};
 use crate::store::outbox::Mute;
-use crate::store::{
-    Attempt, Cancel, DrainRequest, Extensions, ForcedReleaseMode, MissedRow, PauseRequest, RunRow, SharedStore,
-};
+use crate::store::{Attempt, Cancel, DrainRequest, ForcedReleaseMode, MissedRow, PauseRequest, RunRow, Store};
 use crate::trigger::{ManualDetails, RunState, TriggerKind};
 
 const USER: &str = "operator";
 
 pub struct Operator {
     cluster: Arc<Cluster>,
-    store: SharedStore,
+    store: Store,
     /// The jobs that have their own pause, in effect or planned, and "" if there is a maintenance window.
     pausing: Mutex<BTreeSet<String>>,
     resumes: Mutex<Vec<(String, Time)>>,
@@ -57,7 +55,7 @@ fn name(job: &str) -> JobName {
 }
 
 impl Operator {
-    pub fn new(cluster: Arc<Cluster>, store: SharedStore) -> Self {
+    pub fn new(cluster: Arc<Cluster>, store: Store) -> Self {
         Self { cluster, store, pausing: Mutex::default(), resumes: Mutex::default() }
     }
 
@@ -106,13 +104,13 @@ impl Operator {
         self.store.drain(&request).await.unwrap();
         if let Some(expect) = expect {
             let expect = Duration::from_millis(expect.unsigned_abs());
-            Extensions::of(&self.store).members().expect_drain(&request.host, expect).await.unwrap();
+            self.store.expect_drain(&request.host, expect).await.unwrap();
         }
         self.cluster.begin(host, State::Drained);
         self.cluster.begin_until(host, State::DrainExpected, now() + expect.unwrap_or(3_600 * SECOND));
         work.await;
         self.cluster.end_all(host, |state| matches!(state, State::Drained | State::DrainExpected));
-        self.store.undrain_by(&request.host, &by()).await.unwrap();
+        self.store.undrain(&request.host, &by()).await.unwrap();
     }
 
     async fn forget(&self, host: &str) {
@@ -145,16 +143,16 @@ impl Operator {
             made: now(),
             at: trigger.at.timestamp_millis(),
             host: host.map(|host| host.to_string()),
-            day: request.particulars.parameters.get("day").cloned(),
+            day: request.manual.parameters.get("day").cloned(),
             even_if_paused: request.even_if_paused,
-            repeats: request.particulars.rerun_of.map(|of| of.scheduled_at.timestamp_millis()),
+            repeats: request.manual.rerun_of.map(|of| of.scheduled_at.timestamp_millis()),
             is_of_latest,
             is_backfill: false,
         }));
     }
 
-    async fn rerun(&self, Repetition { job, host, particulars, .. }: Repetition, is_of_latest: bool) {
-        self.submit(request(job, host, particulars), is_of_latest).await;
+    async fn rerun(&self, Repetition { job, host, manual, .. }: Repetition, is_of_latest: bool) {
+        self.submit(request(job, host, manual), is_of_latest).await;
     }
 
     async fn rerun_times(&self, job: &str, skip: usize, count: usize, host: Option<&str>) {
@@ -188,8 +186,7 @@ impl Operator {
         if is_cancelled {
             let request = Cancel { by: USER.to_owned(), reason: None };
             let open = unconstrained(history::open_runs(&self.store, Some(job))).await.unwrap();
-            let backfills = Extensions::of(&self.store).backfills().unwrap();
-            unconstrained(backfills.cancel_backfill(job, &[], &request)).await.unwrap();
+            unconstrained(self.store.cancel_backfill(job, &[], &request)).await.unwrap();
             let mut trace = self.cluster.trace.lock();
             let is_queued = |run: &&RunRow| {
                 let is_of_backfill = trace.requests.iter().any(|it| it.is_backfill && it.id == run.origin.as_str());
@@ -225,7 +222,7 @@ impl Operator {
         for run in history::open_runs(&self.store, Some(job)).await.unwrap() {
             let started_by = self.store.started_by(&run.origin).await.unwrap().filter(|it| it.by == backfill.by);
             let requests = &mut self.cluster.trace.lock().requests;
-            if let Some(of) = started_by.and_then(|it| it.particulars.rerun_of)
+            if let Some(of) = started_by.and_then(|it| it.manual.rerun_of)
                 && !requests.iter().any(|it| it.id == run.origin.as_str())
             {
                 let planned = plan.times.iter().find(|(it, _)| (it.at, &it.target) == (of.scheduled_at, &run.target));
@@ -273,7 +270,7 @@ impl Operator {
     pub async fn observe_ephemeral_hosts(self: Arc<Self>) {
         let mut known = BTreeSet::<String>::new();
         loop {
-            let hosts = Extensions::of(&self.store).members().ephemeral_hosts().await.unwrap();
+            let hosts = self.store.ephemeral_hosts().await.unwrap();
             let members = hosts.iter().map(|host| host.name.to_string()).collect();
             for host in known.difference(&members) {
                 if !self.cluster.is_in(host, State::Forgotten) {
@@ -399,7 +396,7 @@ impl Operator {
         let earlier_resumes = self.resumes.lock().len();
         sleep_until(from + cut_after.unwrap_or(lasts).min(lasts)).await;
         match job {
-            _ if now() < from => Extensions::of(&self.store).pause_windows().withdraw(job, &by()).await.unwrap(),
+            _ if now() < from => self.store.withdraw_windows(job, &by()).await.unwrap(),
             _ if now() >= from + lasts => {}
             Some(job) => self.resume(job).await,
             None => pause::end_window(&self.store, &by()).await.unwrap(),
@@ -444,16 +441,16 @@ impl Operator {
     }
 
     async fn clear(&self, job: &str) {
-        let cleanups = Extensions::of(&self.store).cleanups();
-        for owed in cleanups.owed().await.unwrap().iter().filter(|owed| owed.cleanup.job.as_str() == job) {
-            cleanups.clear(&owed.cleanup, &by()).await.unwrap();
+        let store = &self.store;
+        for owed in store.owed_cleanups().await.unwrap().iter().filter(|owed| owed.cleanup.job.as_str() == job) {
+            store.clear_cleanup(&owed.cleanup, &by()).await.unwrap();
             self.cluster.trace.lock().clears.push((now(), owed.cleanup.run.to_string()));
         }
     }
 
     /// Records a forecast, and waits until its period is over.
     pub async fn forecast(&self, jobs: &JobSet, lasts: Time) {
-        let (jobs, host) = (Vec::from_iter(jobs.typed_jobs().map(AsRef::as_ref)), HostName::new("a").unwrap());
+        let (jobs, host) = (Vec::from_iter(jobs.jobs().map(AsRef::as_ref)), HostName::new("a").unwrap());
         let situation = unconstrained(read_situation(&self.store, &jobs, &host, date(now()))).await.unwrap();
         let period = Duration::from_millis(lasts.unsigned_abs());
         let question = Question { period, jobs: &[], pace: Pace::Typical, with_advice: true };
@@ -494,8 +491,8 @@ impl Operator {
     }
 }
 
-fn request(job: JobName, host: Option<HostName>, particulars: ManualDetails) -> RunRequest {
-    RunRequest { job, host, by: USER.to_owned(), reason: None, even_if_paused: false, at: None, particulars }
+fn request(job: JobName, host: Option<HostName>, manual: ManualDetails) -> RunRequest {
+    RunRequest { job, host, by: USER.to_owned(), reason: None, even_if_paused: false, at: None, manual }
 }
 
 fn prediction(run: &ExpectedRun) -> Prediction {

@@ -251,7 +251,7 @@ impl Scenario {
             [("history", json!(history)), ("lock", json!(lock)), ("webhook", json!(webhook)), ("slots", json!(slots))];
         let tables = tables.iter().filter(|(_, table)| *table != json!({}));
         let tables: String = tables.map(|(name, table)| format!("\"{name}\": {table}, ")).collect();
-        let alerts = alerts.as_ref().map(|alerts| format!(",\n \"alerts\": {}", json!(alerts))).unwrap_or_default();
+        let alerts = alerts.as_ref().map_or_default(|alerts| format!(",\n \"alerts\": {}", json!(alerts)));
         let jobs: Vec<_> = jobs.iter().map(|(name, job)| format!("\n  {}: {}", json!(name), json!(job))).collect();
         let steps: Vec<_> = steps.iter().map(|step| format!("\n  {}", serde_json::to_string(step).unwrap())).collect();
         let (hosts, jobs, steps) = (json!(hosts), jobs.join(","), steps.join(","));

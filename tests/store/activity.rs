@@ -24,10 +24,10 @@ async fn an_action_that_cannot_be_recorded_has_no_effect(db: &TestDb) {
 
     db.sql("ALTER TABLE elsewhere RENAME TO activity").await;
     host.store.pause(&job, &pause_request()).await.unwrap();
-    host.store.resume(&job).await.unwrap();
+    host.store.resume(&job, &by_anna()).await.unwrap();
     assert_eq!(
         db.sql("SELECT action || ' by ' || made_by FROM activity ORDER BY id").await,
-        ["pause by anna", "resume by unknown"]
+        ["pause by anna", "resume by anna"]
     );
 }
 
@@ -40,7 +40,7 @@ async fn entries_are_pruned_with_the_history(db: &TestDb) {
     }
     for (number, left) in [(9, 2), (11, 1), (16, 0)] {
         db.freeze_clock(day(number)).await;
-        host.store.prune(&keep(10)).await.unwrap();
+        host.store.prune_all(&keep(10)).await.unwrap();
         assert_eq!(db.count("activity", "true").await, left, "on day {number}");
     }
 }

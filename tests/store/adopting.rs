@@ -28,7 +28,9 @@ async fn an_adopted_run_is_running_and_holds_its_lock_from_its_start(db: &TestDb
     assert_eq!(lock(&host.store, "job:rotate").await.holder.held, 60 * SECOND);
 
     let next = host.claim("rotate", noon() + 30 * SECOND);
-    let Claimed::Held { holder: Some(holder), .. } = host.store.claim(&next).await.unwrap() else { panic!("not held") };
+    let Claimed::Held { holder: Some(holder), .. } = host.store.claim_single(&next).await.unwrap() else {
+        panic!("not held")
+    };
     assert_eq!(holder.run, Some(claim.run), "an adopted run blocks other triggers");
 
     let key = key(&claim, &grant);
@@ -45,7 +47,7 @@ async fn adoption_ignores_pauses_and_the_watermark(db: &TestDb) {
     db.sql("UPDATE job_progress SET caught_up_through = '2031-05-01T12:00:00.000Z'").await;
     host.store.pause(&job("rotate"), &pause_request()).await.unwrap();
     let refused = host.claim("rotate", noon());
-    assert_matches!(host.store.claim(&refused).await, Ok(Claimed::Paused));
+    assert_matches!(host.store.claim_single(&refused).await, Ok(Claimed::Paused));
     host.store.adopt(&refused, noon()).await.unwrap().granted();
     assert_eq!(row(&host.store, refused.run).await.state, RunState::Running);
 }

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use chrono::TimeDelta;
+use cronlatch::job::Tz;
 use cronlatch::job::schedule::{Blackout, Schedule};
 use cronlatch::store::{
     JobRegistration, OutcomeSubject, PauseRequest, ProgressQuery, Retention, RunResult, WatchedJob,
@@ -45,20 +46,17 @@ async fn end(db: &TestDb, host: &Host, at: i64, repeats: Option<i64>, state: Run
     }
     let run = host.run(&claim).await;
     host.store.finish(&run, &RunResult { finished_at: minute(at), ..run_result(state) }, &[]).await.unwrap();
-    let records = host.store.alerts().unwrap();
-    let standing = records.standing_of(&OutcomeSubject::Trigger(claim.trigger)).await.unwrap().unwrap();
+    let standing = host.store.standing_of(&OutcomeSubject::Trigger(claim.trigger)).await.unwrap().unwrap();
     assert_eq!(standing.rerun_at, repeats.map(minute));
     if let Some(series) = standing.series {
-        records.keep_series(&job("backup"), &Target::fleet(), series).await.unwrap();
+        host.store.keep_series(&job("backup"), &Target::fleet(), series).await.unwrap();
     }
     (standing.outcome.failures, standing.is_outdated)
 }
 
 async fn a_rerun_counts_for_the_time_that_it_repeats(db: &TestDb) {
     let host = Host::new(db, "web-1");
-    let was_failing = async |at| {
-        host.store.alerts().unwrap().was_failing(&job("backup"), &Target::fleet(), minute(at)).await.unwrap()
-    };
+    let was_failing = async |at| host.store.was_failing(&job("backup"), &Target::fleet(), minute(at)).await.unwrap();
     assert_eq!(end(db, &host, 1, None, Failed).await, (1, false));
     record_notification(&host, minute(1), true).await;
     assert_eq!(end(db, &host, 2, None, Failed).await, (2, false));
@@ -80,7 +78,7 @@ async fn failures_still_count_when_their_runs_are_pruned(db: &TestDb) {
 }
 
 fn hourly() -> Schedule {
-    Schedule::parse("0 * * * *", chrono_tz::UTC).unwrap()
+    Schedule::parse("0 * * * *", Tz::UTC).unwrap()
 }
 
 fn scheduled(name: &str, schedule: &Schedule) -> JobRegistration {
@@ -110,7 +108,7 @@ async fn pause(db: &TestDb, host: &Host, name: &str, from: i64, until: i64) {
 async fn the_end_of_an_overdue_alert_is_queued_whichever_commits_second(db: &TestDb) {
     let host = Host::new(db, "web-1");
     load(db, &host, 0, &[scheduled("backup", &hourly())]).await;
-    host.store.outbox().unwrap().subscribe(&[("backup", "digest", false)]).await.unwrap();
+    host.store.subscribe(&[("backup", "digest", false)]).await.unwrap();
     let silence = async || host.store.silences().await.unwrap().remove(0);
     for (at, is_race) in [(20, false), (40, true)] {
         db.freeze_clock(minute(at)).await;
@@ -135,11 +133,11 @@ async fn the_end_of_an_overdue_alert_is_queued_whichever_commits_second(db: &Tes
 
 /// The backup follows `load`, which follows `extract`.
 async fn chain(db: &TestDb, extract: &Schedule) -> Host {
-    let (host, manual) = (Host::new(db, "web-1"), Schedule::manual(chrono_tz::UTC));
+    let (host, manual) = (Host::new(db, "web-1"), Schedule::manual(Tz::UTC));
     load(db, &host, 0, &[scheduled("backup", &manual), scheduled("load", &manual), scheduled("extract", extract)])
         .await;
     let upstreams = [(&job("backup"), &[job("load")][..]), (&job("load"), &[job("extract")][..])];
-    host.store.chains().unwrap().register_upstreams(&upstreams).await.unwrap();
+    host.store.register_upstreams(&upstreams).await.unwrap();
     host
 }
 
@@ -151,7 +149,7 @@ async fn blackouts_inactive_time_and_upstream_pauses_do_not_count(db: &TestDb) {
     pause(db, &host, "backup", 25, 35).await;
     assert_eq!(quiet_minutes(db, &host, 39).await, 9, "overlapping periods are deducted once");
     assert_eq!(quiet_minutes(db, &host, 200).await, 70);
-    let manual = Schedule::manual(chrono_tz::UTC);
+    let manual = Schedule::manual(Tz::UTC);
     load(db, &host, 200, &[scheduled("backup", &manual), scheduled("load", &manual), scheduled("extract", &hourly())])
         .await;
     assert_eq!(quiet_minutes(db, &host, 201).await, 71, "an edit does not change the past");
@@ -166,10 +164,10 @@ async fn a_pause_outlasts_pruning_while_it_excuses_a_job(db: &TestDb) {
     host.beat().await;
     // Catch-up has accounted for both pauses, so only the overdue check needs them.
     db.sql(format!("UPDATE job_progress SET caught_up_through = '{}'", text(minute(20)))).await;
-    host.store.prune(&retention).await.unwrap();
+    host.store.prune_all(&retention).await.unwrap();
     assert_eq!(quiet_minutes(db, &host, 20_000).await, 19_980);
     end(db, &host, 20_000, None, Succeeded).await;
-    host.store.prune(&retention).await.unwrap();
+    host.store.prune_all(&retention).await.unwrap();
     assert_eq!(db.count("pauses", "1 = 1").await, 0);
 }
 
@@ -194,17 +192,16 @@ async fn a_job_that_returns_within_a_week_counts_as_edited(db: &TestDb) {
     load(db, &host, 20_101, &[]).await;
     for (at, timers) in [(20_102, 1), (40_000, 0)] {
         db.freeze_clock(minute(at)).await;
-        host.store.outbox().unwrap().prune_outbox().await.unwrap();
+        host.store.prune_outbox().await.unwrap();
         assert_eq!(db.count("silences", "1 = 1").await, timers);
     }
 }
 
 async fn a_time_that_passed_before_its_job_was_loaded_is_recorded_once(db: &TestDb) {
     let host = Host::new(db, "web-1");
-    let records = host.store.alerts().unwrap();
     let load_once = async |now, at| {
-        load(db, &host, now, &[scheduled("backup", &Schedule::at(minute(at), chrono_tz::UTC))]).await;
-        records.record_passed(&job("backup"), &Target::fleet(), minute(at), Duration::ZERO, SECOND).await.unwrap()
+        load(db, &host, now, &[scheduled("backup", &Schedule::at(minute(at), Tz::UTC))]).await;
+        host.store.record_passed(&job("backup"), &Target::fleet(), minute(at), Duration::ZERO, SECOND).await.unwrap()
     };
     assert!(load_once(2, 1).await);
     assert!(!load_once(3, 1).await);
@@ -218,10 +215,9 @@ async fn a_time_that_passed_before_its_job_was_loaded_is_recorded_once(db: &Test
 
 async fn a_host_that_joins_after_a_time_has_run_elsewhere_records_no_miss(db: &TestDb) {
     let join = async |host: &Host, now| {
-        let (target, once) = (Target::of_host(&host.name), Schedule::at(minute(1), chrono_tz::UTC));
+        let (target, once) = (Target::of_host(&host.name), Schedule::at(minute(1), Tz::UTC));
         load(db, host, now, &[JobRegistration { target: target.clone(), ..scheduled("backup", &once) }]).await;
-        let records = host.store.alerts().unwrap();
-        records.record_passed(&job("backup"), &target, minute(1), Duration::ZERO, SECOND).await.unwrap()
+        host.store.record_passed(&job("backup"), &target, minute(1), Duration::ZERO, SECOND).await.unwrap()
     };
     let first = Host::new(db, "web-1");
     assert!(!join(&first, 0).await);

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use cronlatch::store::{Claim, RunKey, WhenHeld};
+use cronlatch::store::{BackfillRun, Claim, RunKey, WhenHeld};
 use cronlatch::trigger::{RerunOf, RunId, Target};
 
 use super::database::TestDb;
@@ -27,14 +27,15 @@ const MINUTE: Duration = Duration::from_secs(60);
 const UP: (&str, &str) = ("up", "schedule = '* * * * *'");
 const DOWN: (&str, &str) = ("down", "after = ['up']");
 
-fn rerun(age: u32, target: Target) -> (RerunOf, Target) {
-    (RerunOf { run: RunId::from_uuid(uuid::Uuid::nil()), scheduled_at: ago(age) }, target)
+fn rerun(age: u32, target: Target) -> BackfillRun {
+    let of = RerunOf { run: RunId::from_uuid(uuid::Uuid::nil()), scheduled_at: ago(age) };
+    BackfillRun { of, host: cronlatch::fleet::HostName::new(target.as_str()).ok(), target }
 }
 
 /// Queues the times of `up` that are this many minutes old, and returns the ages of those that were queued.
 async fn backfill(host: &Host, ages: &[u32], repeats_successes: bool) -> Vec<i64> {
     let reruns = Vec::from_iter(ages.iter().map(|age| rerun(*age, Target::fleet())));
-    let queued = host.store.backfills().unwrap().queue_backfill(&request(), &reruns, repeats_successes).await.unwrap();
+    let queued = host.store.queue_backfill(&request(), &reruns, repeats_successes).await.unwrap();
     let mut ages = Vec::from_iter(queued.iter().map(|(at, _)| (noon() - *at).num_minutes()));
     ages.sort_by(|a, b| b.cmp(a));
     ages
@@ -46,7 +47,7 @@ async fn take_next(host: &Host, job: &str, lock: &str) -> Option<(RunKey, i64)> 
     waiting.retain(|run| run.trigger.job.as_str() == job);
     let next = waiting.pop()?;
     assert_eq!(waiting, []);
-    let at = next.particulars.rerun_of.map_or(next.trigger.scheduled_at, |of| of.scheduled_at);
+    let at = next.manual.rerun_of.map_or(next.trigger.scheduled_at, |of| of.scheduled_at);
     Some((host.take(next.run, lock).await, (noon() - at).num_minutes()))
 }
 
@@ -100,7 +101,7 @@ async fn on_time_triggers_queue_behind_a_backfill_until_an_hour_after_it(db: &Te
     let claim_now = async |when_held| {
         let now = db.now().await + Duration::from_millis(1);
         db.freeze_clock(now).await;
-        host.store.claim(&Claim { when_held, ..host.claim("up", now) }).await.unwrap();
+        host.store.claim_single(&Claim { when_held, ..host.claim("up", now) }).await.unwrap();
         states(db, "up").await.pop().unwrap()
     };
     backfill(&host, &[30, 20], false).await;
@@ -131,7 +132,7 @@ async fn a_trigger_that_its_own_job_blocks_is_skipped_beside_a_backfill(db: &Tes
     let trigger = |at| Claim { claimant: host.claimant("db"), ..host.claim("slow", at) };
     host.run(&trigger(ago(1))).await;
     backfill(&host, &[30], false).await;
-    host.store.claim(&trigger(noon())).await.unwrap();
+    host.store.claim_single(&trigger(noon())).await.unwrap();
     assert_eq!(states(db, "slow").await, ["claimed|", "skipped|lock_held"]);
 }
 
@@ -140,11 +141,11 @@ async fn a_job_that_shares_the_lock_is_not_skipped(db: &TestDb) {
     let host = host_with(db, &[("up", shares), ("other", shares)]).await;
     backfill(&host, &[30], false).await;
     take_next(&host, "up", "db").await.unwrap();
-    host.store.claim(&Claim { claimant: host.claimant("db"), ..host.claim("other", noon()) }).await.unwrap();
+    host.store.claim_single(&Claim { claimant: host.claimant("db"), ..host.claim("other", noon()) }).await.unwrap();
     assert_eq!(states(db, "other").await, ["waiting|backfill"]);
 
     host.run(&host.claim("unrelated", ago(1))).await;
-    host.store.claim(&host.claim("unrelated", noon())).await.unwrap();
+    host.store.claim_single(&host.claim("unrelated", noon())).await.unwrap();
     assert_eq!(states(db, "unrelated").await[1], "skipped|lock_held");
 }
 
@@ -152,7 +153,7 @@ async fn a_trigger_is_not_skipped_after_run_on_changes(db: &TestDb) {
     let host = host_with(db, &[UP]).await;
     backfill(&host, &[30], false).await;
     take_next(&host, "up", "job:up").await.unwrap();
-    host.store.claim(&claim_for_own_host(&host, "up", ago(0))).await.unwrap();
+    host.store.claim_single(&claim_for_own_host(&host, "up", ago(0))).await.unwrap();
     assert_eq!(db.count("runs", "target <> '' AND state = 'waiting' AND reason = 'backfill'").await, 1);
 }
 
@@ -170,13 +171,12 @@ async fn an_on_time_downstream_run_outlasts_the_backfills_downstream_runs(db: &T
 
 async fn cancelling_leaves_started_runs_and_held_up_triggers(db: &TestDb) {
     let host = host_with(db, &[UP]).await;
-    let backfills = host.store.backfills().unwrap();
     backfill(&host, &[30, 20, 10], false).await;
     let (first, _) = take_next(&host, "up", "job:up").await.unwrap();
-    host.store.claim(&host.claim("up", noon())).await.unwrap();
-    assert_eq!(backfills.backfill_left(&job("up")).await.unwrap(), 2);
-    assert_eq!(backfills.cancel_backfill(&job("up"), &[], &cancel()).await.unwrap(), 2);
-    assert_eq!(backfills.cancel_backfill(&job("up"), &[], &cancel()).await.unwrap(), 0);
+    host.store.claim_single(&host.claim("up", noon())).await.unwrap();
+    assert_eq!(host.store.backfill_left(&job("up")).await.unwrap(), 2);
+    assert_eq!(host.store.cancel_backfill(&job("up"), &[], &cancel()).await.unwrap(), 2);
+    assert_eq!(host.store.cancel_backfill(&job("up"), &[], &cancel()).await.unwrap(), 0);
     succeed(&host, &first).await;
     assert_eq!(run_all(&host, "up").await, [0]);
     assert_eq!(backfill(&host, &[30, 20, 10], false).await, [20, 10]);
@@ -187,14 +187,14 @@ async fn cancelling_reaches_the_downstream_runs_of_a_backfill_only(db: &TestDb) 
     backfill(&host, &[30, 20], false).await;
     run_all(&host, "up").await;
     succeed(&host, &host.run(&host.claim("up", ago(1))).await).await;
-    assert_eq!(host.store.backfills().unwrap().cancel_backfill(&job("up"), &["down"], &cancel()).await.unwrap(), 2);
+    assert_eq!(host.store.cancel_backfill(&job("up"), &["down"], &cancel()).await.unwrap(), 2);
     assert_eq!(run_all(&host, "down").await, [1]);
 }
 
 async fn a_backfill_run_keeps_its_host_and_its_crash_reruns(db: &TestDb) {
     let host = host_with(db, &[("up", "schedule = '* * * * *'\nrun_on = 'every'\non_crash = 'rerun'")]).await;
     let reruns = ["web-1", "web-2"].map(|name| rerun(30, Target::from_column(name)));
-    host.store.backfills().unwrap().queue_backfill(&request(), &reruns, false).await.unwrap();
+    host.store.queue_backfill(&request(), &reruns, false).await.unwrap();
     take_next(&host, "up", "job:up@web-1").await.unwrap();
     assert_eq!(db.sql("SELECT resource FROM runs WHERE state = 'waiting'").await, ["job:up@web-2"]);
     db.freeze_clock(noon() + 60 * MINUTE).await;

@@ -26,7 +26,7 @@ mod stage;
 use std::assert_matches;
 use std::collections::BTreeSet;
 
-use cronlatch::store::{SharedStore, StoreError};
+use cronlatch::store::{Store, StoreError};
 
 use super::batches::{as_one_batch, cold_store};
 use super::database::TestDb;
@@ -56,7 +56,7 @@ SELECT job, 'silence', target, succeeded_at FROM silences";
 
 trait Request {
     /// Returns the answer as [`describe`] formats it.
-    async fn send(&self, store: &SharedStore) -> Result<String, StoreError>;
+    async fn send(&self, store: &Store) -> Result<String, StoreError>;
 }
 
 struct Case<R> {

@@ -2,7 +2,7 @@
 
 use std::pin::pin;
 
-use cronlatch::store::{Acquire, BlockedOutcome, Claim, Claimed, Recorded, Released, Server, SharedStore, WhenHeld};
+use cronlatch::store::{Acquire, BlockedOutcome, Claim, Claimed, Recorded, Released, Server, Store, WhenHeld};
 use cronlatch::trigger::SkipReason;
 use futures_util::FutureExt;
 use futures_util::future::join_all;
@@ -21,13 +21,13 @@ on_both_databases!(
 );
 
 /// A store with one work connection, which is not open yet.
-pub fn cold_store(db: &TestDb) -> SharedStore {
+pub fn cold_store(db: &TestDb) -> Store {
     db.store_with(|options| options.max_connections = 2)
 }
 
 /// Keeps all calls to a [`cold_store`] waiting for their turn until the result is dropped.
-async fn take_turn(db: &TestDb, store: &SharedStore) -> impl Sized {
-    let mut read = matches!(db, TestDb::Postgres(_)).then(|| store.locks());
+async fn take_turn(db: &TestDb, store: &Store) -> impl Sized {
+    let mut read = matches!(db, TestDb::Postgres(_)).then(|| Box::pin(store.locks()));
     // It occupies the connection, and is never polled again.
     assert!(read.as_mut().is_none_or(|read| read.now_or_never().is_none()));
     (read, store.between_writes().await)
@@ -36,7 +36,7 @@ async fn take_turn(db: &TestDb, store: &SharedStore) -> impl Sized {
 /// Runs calls to a [`cold_store`] so that they all join one batch.
 pub async fn as_one_batch<T>(
     db: &TestDb,
-    store: &SharedStore,
+    store: &Store,
     calls: impl IntoIterator<Item = impl Future<Output = T>>,
 ) -> Vec<T> {
     let (turn, mut calls) = (take_turn(db, store).await, pin!(join_all(calls)));
@@ -50,7 +50,7 @@ fn claims(host: &Host, claims: Vec<Claim>) -> impl IntoIterator<Item = impl Futu
     let store = host.store.clone();
     claims.into_iter().map(move |claim| {
         let store = store.clone();
-        async move { store.claim(&claim).await.unwrap() }
+        async move { store.claim_single(&claim).await.unwrap() }
     })
 }
 
@@ -111,7 +111,7 @@ async fn concurrent_batches_grant_each_trigger_exactly_once(db: &TestDb) {
 /// Runs calls that each write one lock, and asserts that they share one commit.
 async fn in_one_commit<T>(
     db: &TestDb,
-    store: &SharedStore,
+    store: &Store,
     calls: impl IntoIterator<Item = impl Future<Output = T>>,
 ) -> Vec<T> {
     let TestDb::Sqlite(sqlite) = db else {
@@ -132,7 +132,7 @@ async fn concurrent_calls_share_a_commit(db: &TestDb) {
     let (host, now) = (Host::new(db, "web-1"), db.now().await);
     let [claimer, finisher, holder, releaser] = [(); 4].map(|()| cold_store(db));
     let claims: Vec<_> = (0..40).map(|number| host.claim(&format!("job-{number}"), now)).collect();
-    let answers = in_one_commit(db, &claimer, claims.iter().map(|claim| claimer.claim(claim))).await;
+    let answers = in_one_commit(db, &claimer, claims.iter().map(|claim| claimer.claim_single(claim))).await;
     let keys: Vec<_> = claims.iter().zip(answers).map(|(claim, it)| key(claim, &it.unwrap().granted())).collect();
 
     let result = success();
@@ -146,7 +146,7 @@ async fn concurrent_calls_share_a_commit(db: &TestDb) {
     let answers = in_one_commit(db, &holder, requests.iter().map(|request| holder.hold(request, &command))).await;
     assert!(answers.into_iter().all(|answer| answer.unwrap().is_granted()));
 
-    let releases = requests.iter().map(|request| releaser.let_go(&request.resource, &request.owner, None));
+    let releases = requests.iter().map(|request| releaser.release_hold(&request.resource, &request.owner, None));
     assert!(
         in_one_commit(db, &releaser, releases).await.into_iter().all(|answer| answer.unwrap() == Released::Released)
     );
@@ -156,9 +156,9 @@ async fn a_cancelled_call_does_not_affect_the_rest_of_its_batch(db: &TestDb) {
     let (host, now) = (Host::with_store(cold_store(db), "web-1"), db.now().await);
     let claims: Vec<_> = (0..10).map(|number| host.claim(&format!("job-{number}"), now)).collect();
     let turn = take_turn(db, &host.store).await;
-    let mut leader = host.store.claim(&claims[0]);
-    let mut cancelled_early = host.store.claim(&claims[1]);
-    let mut others = pin!(join_all(claims[2..].iter().map(|claim| host.store.claim(claim))));
+    let mut leader = Box::pin(host.store.claim_single(&claims[0]));
+    let mut cancelled_early = Box::pin(host.store.claim_single(&claims[1]));
+    let mut others = pin!(join_all(claims[2..].iter().map(|claim| host.store.claim_single(claim))));
     assert!((&mut leader).now_or_never().is_none() && (&mut cancelled_early).now_or_never().is_none());
     assert!((&mut others).now_or_never().is_none());
     // The first call is next in turn, so another has to lead the batch.
@@ -168,9 +168,10 @@ async fn a_cancelled_call_does_not_affect_the_rest_of_its_batch(db: &TestDb) {
 }
 
 /// Starts a read that keeps one of the store's connections busy until it is awaited.
-fn occupy_connection(store: &SharedStore, proxy: &Proxy) -> impl Future<Output: Sized> {
+fn occupy_connection(store: &Store, proxy: &Proxy) -> impl Future<Output: Sized> {
     proxy.set(Mode::StallDown);
-    let mut read = store.locks();
+    let store = store.clone();
+    let mut read = Box::pin(async move { store.locks().await });
     assert!((&mut read).now_or_never().is_none());
     proxy.set(Mode::Ok);
     read.map(Result::unwrap)

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use chrono::TimeDelta;
 use cronlatch::contention::{BlockedTrigger, Window};
-use cronlatch::store::{Claim, RunResult, Taken, WhenHeld, tally};
+use cronlatch::store::{BackfillRun, Claim, RunResult, Taken, WhenHeld, tally};
 use cronlatch::trigger::{RerunOf, RunId, Target};
 
 use super::database::TestDb;
@@ -37,7 +37,7 @@ async fn next_waiting(host: &Host) -> RunId {
 
 /// Lets a client block a waiting run of `up` for five seconds, and then starts the run.
 async fn start_after_five_seconds(db: &TestDb, host: &Host, run: RunId) {
-    assert_matches!(host.store.take(run, &host.claimant("job:up")).await.unwrap(), Taken::Held(_));
+    assert_matches!(host.store.take_single(run, &host.claimant("job:up")).await.unwrap(), Taken::Held(_));
     advance(db, 5).await;
     host.store.release(&resource("job:up"), &owner("client"), None).await.unwrap();
     host.take(run, "job:up").await;
@@ -45,12 +45,16 @@ async fn start_after_five_seconds(db: &TestDb, host: &Host, run: RunId) {
 
 async fn a_backfill_is_blocked_by_others_but_not_by_itself(db: &TestDb) {
     let host = host_with(db, &[UP]).await;
-    let rerun = |age| (RerunOf { run: RunId::from_uuid(uuid::Uuid::nil()), scheduled_at: ago(age) }, Target::fleet());
-    host.store.backfills().unwrap().queue_backfill(&request(), &[30, 20, 10].map(rerun), false).await.unwrap();
+    let rerun = |age| BackfillRun {
+        of: RerunOf { run: RunId::from_uuid(uuid::Uuid::nil()), scheduled_at: ago(age) },
+        target: Target::fleet(),
+        host: None,
+    };
+    host.store.queue_backfill(&request(), &[30, 20, 10].map(rerun), false).await.unwrap();
     for _ in 0..2 {
         let running = host.take(next_waiting(&host).await, "job:up").await;
         let next = next_waiting(&host).await;
-        let (taken, _, earlier) = host.store.take_slot(next, &host.claimant("job:up"), 1).await.unwrap();
+        let (taken, _, earlier) = host.store.take(next, &host.claimant("job:up"), 1).await.unwrap();
         assert!(matches!(taken, Taken::Held(_)) && earlier.has_blocker, "the daemon would log contention");
         advance(db, 20).await;
         succeed(&host, &running).await;
@@ -60,7 +64,7 @@ async fn a_backfill_is_blocked_by_others_but_not_by_itself(db: &TestDb) {
     acquire(&host.store, "job:up", "client").await;
     start_after_five_seconds(db, &host, next_waiting(&host).await).await;
     advance(db, 1).await;
-    host.store.claim(&host.claim("up", noon())).await.unwrap();
+    host.store.claim_single(&host.claim("up", noon())).await.unwrap();
     let blocked = blocked(db, &host).await;
     assert_eq!(Vec::from_iter(blocked.iter().map(|it| it.by.describe())), ["client", "up on web-1"]);
     assert_eq!(blocked[0].waited, Duration::from_secs(5));
@@ -85,7 +89,7 @@ async fn an_exclusive_waiter_is_the_blocker_only_while_a_slot_is_free(db: &TestD
     let claim = async |job: &str, when_held, slots| {
         db.freeze_clock(db.now().await + TimeDelta::milliseconds(1)).await;
         let claim = Claim { claimant: host.claimant("db"), when_held, ..host.claim(job, noon()) };
-        host.store.claim_slot(&claim, slots).await.unwrap();
+        host.store.claim(&claim, slots).await.unwrap();
     };
     claim("backup", WhenHeld::Skip, 2).await;
     claim("prune", WhenHeld::Wait(TTL), EXCLUSIVE).await;
@@ -116,7 +120,7 @@ async fn a_wait_that_times_out_is_reported_with_its_first_holder(db: &TestDb) {
     let running = host.run(&first).await;
     for claim in [&last, &waiter] {
         advance(db, 1).await;
-        assert!(!host.store.claim(claim).await.unwrap().is_granted());
+        assert!(!host.store.claim_single(claim).await.unwrap().is_granted());
     }
     advance(db, 4).await;
     host.store.finish(&running, &RunResult { finished_at: db.now().await, ..success() }, &[]).await.unwrap();

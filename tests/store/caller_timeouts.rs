@@ -5,7 +5,7 @@ use std::assert_matches;
 use std::time::{Duration, Instant};
 
 use chrono::TimeDelta;
-use cronlatch::store::{Acquire, OpenOptions, SharedStore, StoreError};
+use cronlatch::store::{Acquire, OpenOptions, Store, StoreError};
 
 use super::database::{TestDb, cluster};
 use super::fixtures::*;
@@ -38,7 +38,7 @@ const MAX_ELAPSED: Duration = Duration::from_secs(10);
 /// Identifies the sessions that the tests suspend.
 const APPLICATION_NAME: &str = "giving-up";
 
-fn store_with_short_timeout(db: &TestDb) -> SharedStore {
+fn store_with_short_timeout(db: &TestDb) -> Store {
     db.store_with(|options: &mut OpenOptions| {
         options.call_timeout = TIMEOUT;
         options.heartbeat_timeout = TIMEOUT;
@@ -60,7 +60,7 @@ async fn attempt_with_expected_time(db: &TestDb, name: &str) -> Acquire {
 /// Suspends the backend during a call, resumes it after the caller has timed out, and checks that it granted nothing.
 async fn assert_timed_out_call_grants_nothing<T: std::fmt::Debug>(
     db: &TestDb,
-    call: impl AsyncFn(&SharedStore, &Acquire) -> Result<T, StoreError>,
+    call: impl AsyncFn(&Store, &Acquire) -> Result<T, StoreError>,
 ) {
     let store = store_with_short_timeout(db);
     // Prepare the statement first, so that the next call hangs in execution.

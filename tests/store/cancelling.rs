@@ -57,7 +57,7 @@ async fn a_waiting_run_is_cancelled_immediately(db: &TestDb) {
     db.freeze_clock(noon()).await;
     let run = running(&host, db).await;
     let waits = Claim { when_held: WhenHeld::Wait(TTL), ..host.claim("backup", noon() - SECOND) };
-    host.store.claim(&waits).await.unwrap();
+    host.store.claim_single(&waits).await.unwrap();
     db.freeze_clock(noon() + SECOND).await;
     let request_by_anna = Cancel { by: "anna".to_owned(), reason: None };
     assert_eq!(host.store.request_cancel(waits.run, &request_by_anna).await.unwrap(), CancelOutcome::Cancelled);
@@ -66,7 +66,7 @@ async fn a_waiting_run_is_cancelled_immediately(db: &TestDb) {
     assert_eq!(cancelled.reason.as_deref(), Some("cancelled by anna"));
     assert_eq!(request_cancel(&host, waits.run).await, CancelOutcome::Over(RunState::Cancelled));
     host.store.finish(&run, &success(), &[]).await.unwrap();
-    assert_eq!(host.store.take(waits.run, &host.claimant("job:backup")).await.unwrap(), Taken::Gone);
+    assert_eq!(host.store.take_single(waits.run, &host.claimant("job:backup")).await.unwrap(), Taken::Gone);
     assert_eq!(db.count("requests", "1 = 1").await, 0);
 }
 
@@ -165,7 +165,7 @@ async fn requeuing_a_run_with_a_cancel_request_cancels_it(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let run = running(&host, db).await;
     request_cancel(&host, run.run).await;
-    assert!(host.store.give_back(&run, "draining").await.unwrap());
+    assert!(host.store.requeue(&run, "draining").await.unwrap());
     let cancelled_row = row(&host.store, run.run).await;
     assert_eq!((cancelled_row.state, cancelled_row.reason.as_deref()), (RunState::Cancelled, Some("cancelled")));
     assert!(cancelled_row.finished_at.is_some());
@@ -197,10 +197,11 @@ async fn a_cancel_racing_with_a_take_is_never_lost(db: &TestDb) {
     let stores = warm_stores(db, 2).await;
     for _ in 0..10 {
         let run = running(&host, db).await;
-        host.store.give_back(&run, "draining").await.unwrap();
+        host.store.requeue(&run, "draining").await.unwrap();
         let (taker, canceller, claimant) = (stores[0].clone(), stores[1].clone(), host.claimant("job:backup"));
-        let (take, outcome) =
-            tokio::join!(taker.take(run.run, &claimant), async { canceller.request_cancel(run.run, &cancel()).await });
+        let (take, outcome) = tokio::join!(taker.take_single(run.run, &claimant), async {
+            canceller.request_cancel(run.run, &cancel()).await
+        });
         match (take.unwrap(), outcome.unwrap()) {
             (Taken::Granted(grant), CancelOutcome::Asked) => {
                 let key = RunKey { owner: claimant.owner, token: grant.token, ..run };

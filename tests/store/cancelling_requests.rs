@@ -35,7 +35,7 @@ async fn a_request_is_cancelled_once_and_never_claimed(db: &TestDb) {
     let seen = row(&host.store, cancelled.run).await;
     assert_eq!((seen.state, seen.kind, seen.scheduled_at), (RunState::Cancelled, TriggerKind::Manual, request.made_at));
     assert_eq!(seen.reason, Some(cancel().describe()));
-    let late = host.store.claim(&claim(&host, &request)).await.unwrap();
+    let late = host.store.claim_single(&claim(&host, &request)).await.unwrap();
     assert_matches!(late, Claimed::AlreadyClaimed { state: RunState::Cancelled, .. });
     let found = host.store.run_of_start(&job("backup"), request.made_at, request.request).await.unwrap();
     assert_eq!(found, Some(cancelled.run), "a waiting client finds the cancelled run");
@@ -56,7 +56,7 @@ async fn only_one_of_a_concurrent_claim_and_cancellation_succeeds(db: &TestDb) {
     for _ in 0..10 {
         let request = submit_request(&claimer, &manual_request("backup")).await;
         let (claim, cancelled) = (claim(&claimer, &request), cancellation(&request));
-        match tokio::join!(claimer.store.claim(&claim), other.cancel_start(&cancelled)) {
+        match tokio::join!(claimer.store.claim_single(&claim), other.cancel_start(&cancelled)) {
             (Ok(Claimed::Granted(grant)), Ok(false)) => {
                 claimer.store.finish(&key(&claim, &grant), &success(), &[]).await.unwrap();
             }

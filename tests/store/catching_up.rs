@@ -246,7 +246,7 @@ async fn a_trigger_settled_by_catch_up_cannot_be_claimed(db: &TestDb) {
     let only_missed = CatchUpPlan { late: vec![], ..plan(noon()) };
     assert!(host.store.catch_up(&only_missed).await.unwrap());
     for number in [1, 2, 3] {
-        assert_eq!(host.store.claim(&host.claim("backup", minute(number))).await.unwrap(), Claimed::Settled);
+        assert_eq!(host.store.claim_single(&host.claim("backup", minute(number))).await.unwrap(), Claimed::Settled);
     }
     assert_eq!(db.count("runs", "1 = 1").await, 0);
     host.run(&host.claim("backup", minute(4))).await;
@@ -281,7 +281,7 @@ async fn a_concurrent_claim_and_plan_have_one_winner(db: &TestDb) {
             let plan = CatchUpPlan { job: job(&name), late: vec![], ..plan(noon()) };
             async move {
                 if claims {
-                    return host.store.claim(&claim).await.unwrap().is_granted();
+                    return host.store.claim_single(&claim).await.unwrap().is_granted();
                 }
                 host.store.catch_up(&plan).await.unwrap()
             }
@@ -300,8 +300,8 @@ async fn claims_ignore_a_watermark_in_the_future(db: &TestDb) {
     host.store.finish(&host.run(&host.claim("backup", minute(2))).await, &success(), &[]).await.unwrap();
     // The watermark applies again once the clock reaches it.
     db.freeze_clock(minute(60)).await;
-    assert_eq!(host.store.claim(&host.claim("backup", minute(3))).await.unwrap(), Claimed::Settled);
-    assert_eq!(host.store.claim(&host.claim("backup", minute(60))).await.unwrap(), Claimed::Settled);
+    assert_eq!(host.store.claim_single(&host.claim("backup", minute(3))).await.unwrap(), Claimed::Settled);
+    assert_eq!(host.store.claim_single(&host.claim("backup", minute(60))).await.unwrap(), Claimed::Settled);
 }
 
 async fn a_watermark_in_the_future_is_corrected(db: &TestDb) {

@@ -4,8 +4,8 @@
 use std::time::Duration;
 
 use chrono::{DateTime, TimeDelta, Utc};
-use cronlatch::job::JobName;
 use cronlatch::job::schedule::Schedule;
+use cronlatch::job::{JobName, Tz};
 use cronlatch::operator::history::{Entry, StateFilter, entries};
 use cronlatch::store::{Claim, DownstreamJob, Finished, JobRegistration, ManualRequest, Retention, RunFilter, RunKey};
 use cronlatch::trigger::{ManualDetails, Origin, RerunOf, RunId, RunState, Target, Trigger, TriggerKind};
@@ -53,7 +53,7 @@ impl Pipeline {
     async fn new(db: &TestDb) -> Self {
         db.freeze_clock(noon()).await;
         let host = Host::new(db, "web-1");
-        let daily = Schedule::parse("0 12 * * *", chrono_tz::UTC).unwrap().to_stored();
+        let daily = Schedule::parse("0 12 * * *", Tz::UTC).unwrap().to_stored();
         let with_schedule =
             |name| JobRegistration { schedule: Some(daily.clone()), ..job_registration(name, "digest") };
         host.store.register(host.instance, &JOBS.map(|(name, _)| with_schedule(name)), 100 * DAY).await.unwrap();
@@ -66,7 +66,7 @@ impl Pipeline {
         let names = |names: &[&str]| names.iter().map(|name| job(name)).collect::<Vec<JobName>>();
         let owned: Vec<_> = jobs.iter().map(|(name, after)| (job(name), names(after))).collect();
         let jobs: Vec<_> = owned.iter().map(|(name, after)| (name, after.as_slice())).collect();
-        self.host.store.chains().unwrap().register_upstreams(&jobs).await.unwrap();
+        self.host.store.register_upstreams(&jobs).await.unwrap();
     }
 
     fn claim(&self, name: &str, at: DateTime<Utc>) -> Claim {
@@ -93,7 +93,7 @@ impl Pipeline {
             reason: None,
             even_if_paused: false,
             at: None,
-            particulars: ManualDetails { rerun_of, ..ManualDetails::default() },
+            manual: ManualDetails { rerun_of, ..ManualDetails::default() },
         };
         let mut claim = self.claim(name, self.host.store.request_start(&request).await.unwrap());
         claim.trigger.origin = Origin::from_column(request.request.to_string());
@@ -137,7 +137,7 @@ impl Pipeline {
         db.sql(format!("UPDATE job_progress SET caught_up_through = '{}'", text(noon()))).await;
         for keep in [100 * DAY, Duration::ZERO] {
             let retention = Retention { keep, keep_runs: 0, horizon: Duration::ZERO, after: None };
-            self.host.store.prune(&retention).await.unwrap();
+            self.host.store.prune_all(&retention).await.unwrap();
         }
     }
 

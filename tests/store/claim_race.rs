@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use chrono::{DateTime, Utc};
-use cronlatch::store::{Claimed, SharedStore, StoreError};
+use cronlatch::store::{Claimed, Store, StoreError};
 use cronlatch::trigger::RunId;
 
 use super::database::TestDb;
@@ -40,7 +40,7 @@ async fn each_trigger_is_won_by_one_of_50_claimants(db: &TestDb) {
 
 /// Spreads the claimants over the stores, has them all claim the same triggers concurrently, and checks the responses
 /// and the stored rows.
-pub async fn each_is_won_once(db: &TestDb, stores: &[SharedStore], claimants: usize, triggers: usize) {
+pub async fn each_is_won_once(db: &TestDb, stores: &[Store], claimants: usize, triggers: usize) {
     let due = db.now().await;
     let claimants = stores.iter().cycle().take(claimants).enumerate().map(|(number, store)| {
         let host = Host::with_store(store.clone(), &format!("host-{number}"));
@@ -77,7 +77,7 @@ pub async fn each_is_won_once(db: &TestDb, stores: &[SharedStore], claimants: us
 async fn claim(host: &Host, name: &str, due: DateTime<Utc>) -> (RunId, Claimed) {
     let claim = host.claim(name, due);
     loop {
-        match host.store.claim(&claim).await {
+        match host.store.claim_single(&claim).await {
             Ok(answer) => return (claim.run, answer),
             Err(StoreError::Busy { .. }) => {}
             Err(error) => panic!("{error}"),

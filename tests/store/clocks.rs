@@ -126,7 +126,7 @@ async fn a_backward_clock_step_does_not_revive_the_lock_of_an_ended_run(db: &Tes
     let finished = host.run(&host.claim("finished", noon())).await;
     host.store.finish(&finished, &success(), &[]).await.unwrap();
     let requeued = host.run(&host.claim("given back", noon())).await;
-    host.store.give_back(&requeued, "drain").await.unwrap();
+    host.store.requeue(&requeued, "drain").await.unwrap();
     host.run(&host.claim("lost", noon())).await;
     db.freeze_clock(noon() + 2 * TTL).await;
     assert_eq!(host.store.recover(None).await.unwrap().lost.len(), 1);

@@ -65,7 +65,7 @@ async fn work_after_crashes(db: &TestDb, order: Order) {
         let host = Host::new(db, "web-1");
         host.store.register(host.instance, &jobs, Duration::ZERO).await.unwrap();
         host.store.watch(&watched).await.unwrap();
-        host.store.health_records().unwrap().set_host_jobs(&host.name, "digest", &BTreeMap::new()).await.unwrap();
+        host.store.set_host_jobs(&host.name, "digest", &BTreeMap::new()).await.unwrap();
         host.beat().await;
         host
     };
@@ -90,7 +90,7 @@ async fn work_after_crashes(db: &TestDb, order: Order) {
     assert_eq!(db.sql("SELECT job FROM job_progress WHERE digest <> ''").await, ["job-0"]);
     assert_eq!(store.former_jobs().await.unwrap(), []);
 
-    store.prune(&Retention { keep: TTL, keep_runs: 100, horizon: TTL, after: None }).await.unwrap();
+    store.prune_all(&Retention { keep: TTL, keep_runs: 100, horizon: TTL, after: None }).await.unwrap();
     assert_eq!(db.sql("SELECT host FROM host_jobs WHERE NOT has_died").await, ["web-1"]);
-    assert_eq!(store.time_zones().unwrap().host_tzdata().await.unwrap().len(), 1);
+    assert_eq!(store.host_tzdata().await.unwrap().len(), 1);
 }

@@ -104,7 +104,7 @@ async fn all_upstreams_must_succeed_for_the_same_scheduled_time_and_target(db: &
     let failed = host.run(&Claim { attempt: 2, ..clean(noon()) }).await;
     host.store.finish(&failed, &run_result(RunState::Failed), &both()).await.unwrap();
     let open = host.run(&Claim { attempt: 3, ..clean(noon()) }).await;
-    host.store.give_back(&open, "drain").await.unwrap();
+    host.store.requeue(&open, "drain").await.unwrap();
     assert_eq!(succeed(&host, &host.claim("extract", noon()), &both()).await.followed, []);
     assert_eq!(runs_of(&host, "report").await, []);
 
@@ -262,7 +262,7 @@ async fn a_paused_downstream_job_is_missed(db: &TestDb) {
     assert_eq!((missed.state, missed.reason.as_deref()), (RunState::Missed, Some("paused")));
     assert_eq!((missed.kind, missed.finished_at, missed.wait_until), (TriggerKind::After, Some(noon()), None));
     // The miss is final, so resuming the job does not run it.
-    host.store.resume(&job("load")).await.unwrap();
+    host.store.resume(&job("load"), &by_anna()).await.unwrap();
     assert_eq!(host.store.waiting(&host.name).await.unwrap(), []);
     assert_eq!(
         succeed(&host, &host.claim("extract", noon() - SECOND), &[downstream_job("load", &["extract"])])

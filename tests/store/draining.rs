@@ -31,16 +31,16 @@ async fn two_hosts(db: &TestDb) -> (Host, Host) {
 async fn a_drained_host_cannot_claim_or_take_runs_but_others_can(db: &TestDb) {
     let (one, two) = two_hosts(db).await;
     let waits = two.claim("backup", noon() - SECOND);
-    two.store.give_back(&two.run(&waits).await, "drain").await.unwrap();
+    two.store.requeue(&two.run(&waits).await, "drain").await.unwrap();
     one.store.drain(&drain_request(&one, None)).await.unwrap();
     let claim = one.claim("backup", noon());
-    assert_eq!(one.store.claim(&claim).await.unwrap(), Claimed::Drained);
-    assert_eq!(one.store.take(waits.run, &one.claimant("job:backup")).await.unwrap(), Taken::NotNow);
+    assert_eq!(one.store.claim_single(&claim).await.unwrap(), Claimed::Drained);
+    assert_eq!(one.store.take_single(waits.run, &one.claimant("job:backup")).await.unwrap(), Taken::NotNow);
     assert_eq!(db.count("runs", "true").await, 1);
     let key = two.take(waits.run, "job:backup").await;
     two.store.finish(&key, &success(), &[]).await.unwrap();
     two.run(&two.claim("backup", noon())).await;
-    one.store.undrain(&one.name).await.unwrap().unwrap();
+    one.store.undrain(&one.name, &by_anna()).await.unwrap().unwrap();
     one.run(&one.claim("restore", noon())).await;
 }
 
@@ -49,10 +49,10 @@ async fn active_runs_on_a_drained_host_continue_and_are_counted(db: &TestDb) {
     let key = one.run(&one.claim("backup", noon())).await;
     two.run(&two.claim("restore", noon())).await;
     one.store.drain(&drain_request(&one, None)).await.unwrap();
-    let under_way = one.store.under_way().await.unwrap();
-    assert_eq!((under_way["web-1"], under_way["web-2"]), (1, 1));
+    let active_runs = one.store.active_runs().await.unwrap();
+    assert_eq!((active_runs["web-1"], active_runs["web-2"]), (1, 1));
     assert_eq!(one.store.finish(&key, &success(), &[]).await.unwrap().recorded, Recorded::Yes);
-    assert_eq!(one.store.under_way().await.unwrap().get("web-1"), None);
+    assert_eq!(one.store.active_runs().await.unwrap().get("web-1"), None);
     assert_eq!(row(&one.store, key.run).await.state, RunState::Succeeded);
 }
 
@@ -76,10 +76,10 @@ async fn a_repeated_drain_updates_the_requester_but_keeps_its_start_time(db: &Te
 
 async fn an_ended_drain_is_reported_for_its_interval(db: &TestDb) {
     let (one, _) = two_hosts(db).await;
-    assert_eq!(one.store.undrain(&one.name).await.unwrap(), None);
+    assert_eq!(one.store.undrain(&one.name, &by_anna()).await.unwrap(), None);
     one.store.drain(&drain_request(&one, None)).await.unwrap();
     db.freeze_clock(noon() + TTL).await;
-    let ended = one.store.undrain(&one.name).await.unwrap().unwrap();
+    let ended = one.store.undrain(&one.name, &by_anna()).await.unwrap().unwrap();
     assert_eq!((ended.from, ended.to), (noon(), Some(noon() + TTL)));
     let at = async |at| one.store.drains_at(at).await.unwrap().len();
     assert_eq!(at(noon() - MILLISECOND).await, 0);
@@ -98,14 +98,14 @@ async fn a_drain_waits_for_the_hosts_in_flight_claims(db: &TestDb) {
         let claims = (0..4).map(|n| {
             let claim = one.claim(&format!("job-{round}-{n}"), noon());
             let store = db.store();
-            async move { store.claim(&claim).await.unwrap() }
+            async move { store.claim_single(&claim).await.unwrap() }
         });
         db.freeze_clock(noon()).await;
         let store = db.store();
         let request = drain_request(&one, None);
         let drain = async move {
             store.drain(&request).await.unwrap();
-            store.under_way().await.unwrap().get(request.host.as_str()).copied().unwrap_or_default()
+            store.active_runs().await.unwrap().get(request.host.as_str()).copied().unwrap_or_default()
         };
         let (counted, answers) = tokio::join!(drain, run_concurrently(claims));
         let granted = answers.iter().filter(|answer| matches!(answer, Claimed::Granted(_))).count();
@@ -116,11 +116,11 @@ async fn a_drain_waits_for_the_hosts_in_flight_claims(db: &TestDb) {
 async fn a_repeated_claim_is_granted_after_its_host_was_drained(db: &TestDb) {
     let (one, _) = two_hosts(db).await;
     let claim = one.claim("backup", noon());
-    let Claimed::Granted(grant) = one.store.claim(&claim).await.unwrap() else {
+    let Claimed::Granted(grant) = one.store.claim_single(&claim).await.unwrap() else {
         panic!("the first claim was not granted")
     };
     one.store.drain(&drain_request(&one, None)).await.unwrap();
-    let Claimed::Granted(again) = one.store.claim(&claim).await.unwrap() else {
+    let Claimed::Granted(again) = one.store.claim_single(&claim).await.unwrap() else {
         panic!("the repeated claim was not granted")
     };
     assert_eq!(again.token, grant.token);
@@ -128,7 +128,7 @@ async fn a_repeated_claim_is_granted_after_its_host_was_drained(db: &TestDb) {
 
 async fn one_poll_returns_all_requests_and_skips_unreadable_ones(db: &TestDb) {
     let (one, two) = two_hosts(db).await;
-    let poll = async |host: &Host| host.store.asked_for(host.instance, false).await.unwrap();
+    let poll = async |host: &Host| host.store.requests(host.instance, false).await.unwrap();
     assert_eq!(poll(&one).await, PendingRequests::default());
     let key = one.run(&one.claim("backup", noon())).await;
     one.store.request_cancel(key.run, &cancel()).await.unwrap();

@@ -98,7 +98,7 @@ async fn no_token_is_granted_at_or_below_the_previous_one(db: &TestDb) {
     db.sql("UPDATE distributed_locks SET token = 1000").await;
     let refusal = host.store.acquire(&attempt(name, "b")).await.unwrap_err().to_string();
     assert!(refusal.contains("cronlatch migrate --after-restore"), "{refusal}");
-    assert!(host.store.claim(&claim).await.is_err());
+    assert!(host.store.claim_single(&claim).await.is_err());
     assert!(!is_held(&host.store, name).await);
 }
 

@@ -10,9 +10,10 @@ use cronlatch::fleet::{HostName, InstanceId};
 use cronlatch::job::JobName;
 use cronlatch::lock::{FencingToken, Owner, PublicOwner, Resource, Ttl};
 use cronlatch::store::{
-    Acquire, Acquired, Cancel, CatchUpPlan, Claim, Claimant, Claimed, DownstreamJob, Grant, Holder, HostHeartbeat,
-    JobRegistration, LockRow, PauseRequest, Renewal, RunFilter, RunKey, RunResult, RunRow, SharedStore, Taken,
-    WhenHeld,
+    Acquire, Acquired, Attribution, Cancel, CatchUpPlan, Claim, Claimant, Claimed, DownstreamJob, Grant, Holder,
+    HostHeartbeat, JobRegistration, LockRow, LostRun, OpenCancel, OutcomeSubject, OverdueRun, PauseRequest,
+    PendingRequests, Pruned, Renewal, Retention, RunFilter, RunKey, RunResult, RunRow, Store, StoreError, Taken,
+    TriggerOutcome, WhenHeld,
 };
 use cronlatch::trigger::{RunId, RunState, Target, Trigger, TriggerKind};
 use tokio::sync::Barrier;
@@ -120,22 +121,77 @@ macro_rules! may_be_granted {
 
 may_be_granted!(Acquired, Claimed, Taken);
 
+/// The store's operations with the arguments that most cases need, and only the part of the result that they check.
+pub trait Shorthands {
+    /// Claims a lock that has no slots.
+    fn claim_single(&self, claim: &Claim) -> impl Future<Output = Result<Claimed, StoreError>> + Send;
+    fn take_single(&self, run: RunId, claimant: &Claimant) -> impl Future<Output = Result<Taken, StoreError>> + Send;
+    fn prune_all(&self, retention: &Retention) -> impl Future<Output = Result<Pruned, StoreError>> + Send;
+    async fn requests(&self, instance: InstanceId, check_stuck: bool) -> Result<PendingRequests, StoreError>;
+    async fn open_cancels(&self, instance: InstanceId) -> Result<Vec<OpenCancel>, StoreError>;
+    async fn standing(&self, subject: &OutcomeSubject) -> Result<Option<TriggerOutcome>, StoreError>;
+    async fn last_outcomes(&self) -> Result<Vec<RunRow>, StoreError>;
+    /// Does what a daemon's recovery does in one poll.
+    fn recover(&self, expected: Option<Expected>) -> impl Future<Output = Result<Recovered, StoreError>> + Send;
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Recovered {
+    pub lost: Vec<LostRun>,
+    pub overdue: Vec<OverdueRun>,
+}
+
+impl Shorthands for Store {
+    async fn recover(&self, expected: Option<Expected>) -> Result<Recovered, StoreError> {
+        Ok(Recovered { lost: self.lose_runs(expected).await?, overdue: self.close_overdue().await? })
+    }
+
+    async fn claim_single(&self, claim: &Claim) -> Result<Claimed, StoreError> {
+        Ok(self.claim(claim, 1).await?.0)
+    }
+
+    async fn take_single(&self, run: RunId, claimant: &Claimant) -> Result<Taken, StoreError> {
+        Ok(self.take(run, claimant, 1).await?.0)
+    }
+
+    async fn prune_all(&self, retention: &Retention) -> Result<Pruned, StoreError> {
+        let step = self.prune(retention).await;
+        step.error.map_or(Ok(step.pruned), Err)
+    }
+
+    async fn requests(&self, instance: InstanceId, check_stuck: bool) -> Result<PendingRequests, StoreError> {
+        Ok(self.poll(instance, check_stuck).await?.0)
+    }
+
+    async fn open_cancels(&self, instance: InstanceId) -> Result<Vec<OpenCancel>, StoreError> {
+        Ok(self.requests(instance, false).await?.cancels)
+    }
+
+    async fn standing(&self, subject: &OutcomeSubject) -> Result<Option<TriggerOutcome>, StoreError> {
+        Ok(self.standing_of(subject).await?.map(|standing| standing.outcome))
+    }
+
+    async fn last_outcomes(&self) -> Result<Vec<RunRow>, StoreError> {
+        cronlatch::operator::latest_outcomes(self).await
+    }
+}
+
 /// Acquires a lock for [`TTL`]. Panics if it is not granted.
-pub async fn acquire(store: &SharedStore, resource: &str, owner: &str) -> Grant {
+pub async fn acquire(store: &Store, resource: &str, owner: &str) -> Grant {
     store.acquire(&attempt(resource, owner)).await.unwrap().granted()
 }
 
 /// Reads a lock's row. Panics if the lock is not held.
-pub async fn lock(store: &SharedStore, name: &str) -> LockRow {
+pub async fn lock(store: &Store, name: &str) -> LockRow {
     store.lock(&resource(name)).await.unwrap().unwrap_or_else(|| panic!("{name} is not held"))
 }
 
-pub async fn is_held(store: &SharedStore, name: &str) -> bool {
+pub async fn is_held(store: &Store, name: &str) -> bool {
     store.lock(&resource(name)).await.unwrap().is_some()
 }
 
 /// Reads a run's row from the history.
-pub async fn row(store: &SharedStore, run: RunId) -> RunRow {
+pub async fn row(store: &Store, run: RunId) -> RunRow {
     let rows = store.history(&everything()).await.unwrap();
     rows.into_iter().find(|row| row.run == run).unwrap_or_else(|| panic!("no row of {run}"))
 }
@@ -150,7 +206,7 @@ pub fn everything() -> RunFilter {
 pub struct Host {
     pub name: HostName,
     pub instance: InstanceId,
-    pub store: SharedStore,
+    pub store: Store,
 }
 
 impl Host {
@@ -159,7 +215,7 @@ impl Host {
         Self::with_store(db.store(), name)
     }
 
-    pub fn with_store(store: SharedStore, name: &str) -> Self {
+    pub fn with_store(store: Store, name: &str) -> Self {
         Self { name: HostName::new(name).unwrap(), instance: InstanceId::generate(), store }
     }
 
@@ -192,20 +248,20 @@ impl Host {
 
     /// Claims a trigger. Panics if it is not granted.
     pub async fn run(&self, claim: &Claim) -> RunKey {
-        let grant = self.store.claim(claim).await.unwrap().granted();
+        let grant = self.store.claim_single(claim).await.unwrap().granted();
         key(claim, &grant)
     }
 
     /// Requeues a run as an owed one.
     pub async fn requeue_as_owed(&self, db: &TestDb, key: &RunKey) {
         db.sql(format!("UPDATE runs SET owed = true WHERE id = '{}'", key.run)).await;
-        assert!(self.store.give_back(key, "draining").await.unwrap());
+        assert!(self.store.requeue(key, "draining").await.unwrap());
     }
 
     /// Takes a waiting run. Panics if it is not granted.
     pub async fn take(&self, run: RunId, resource: &str) -> RunKey {
         let claimant = self.claimant(resource);
-        let grant = self.store.take(run, &claimant).await.unwrap().granted();
+        let grant = self.store.take_single(run, &claimant).await.unwrap().granted();
         RunKey { run, owner: claimant.owner, resource: claimant.resource, token: grant.token }
     }
 
@@ -302,7 +358,7 @@ pub fn success() -> RunResult {
 }
 
 /// Opens one store per host and connects it in advance, so that concurrent calls really overlap.
-pub async fn warm_stores(db: &TestDb, hosts: usize) -> Vec<SharedStore> {
+pub async fn warm_stores(db: &TestDb, hosts: usize) -> Vec<Store> {
     db.wait_for_rows_at_length().await;
     let stores: Vec<_> = (0..hosts).map(|_| db.store()).collect();
     for store in &stores {
@@ -360,4 +416,8 @@ pub fn next_attempt(key: &RunKey) -> RunKey {
 /// A cancellation request.
 pub fn cancel() -> Cancel {
     Cancel { by: "anna@laptop".to_owned(), reason: Some("it hangs".to_owned()) }
+}
+
+pub fn by_anna() -> Attribution {
+    Attribution { by: "anna".to_owned(), reason: None }
 }

@@ -163,7 +163,7 @@ async fn requeuing_an_evicted_run_cancels_it_and_frees_the_lock(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let run = running(&host, db).await;
     force_release(&host, "job:backup").await;
-    assert!(host.store.give_back(&run, "draining").await.unwrap());
+    assert!(host.store.requeue(&run, "draining").await.unwrap());
     let cancelled = row(&host.store, run.run).await;
     assert_eq!(cancelled.state, RunState::Cancelled);
     assert!(!is_held(&host.store, "job:backup").await);
@@ -195,7 +195,7 @@ async fn an_evicted_run_still_blocks_its_job_under_another_lock(db: &TestDb) {
         claim
     };
     let now = db.now().await;
-    let answer = other.store.claim(&claim_with_new_lock(now - SECOND)).await.unwrap();
+    let answer = other.store.claim_single(&claim_with_new_lock(now - SECOND)).await.unwrap();
     let Claimed::Held { holder: Some(held), .. } = answer else { panic!("{answer:?}") };
     assert_eq!((held.resource, held.run), (resource("job:backup"), Some(run.run)));
     db.let_expire("job:backup").await;
@@ -208,7 +208,7 @@ async fn a_replacing_trigger_keeps_waiting_for_the_evicted_run(db: &TestDb) {
     let first = host.run(&replacing(&host, now - 2 * SECOND)).await;
     let second = wait_to_replace(&host, now - SECOND).await;
     force_release(&host, "job:backup").await;
-    let answer = host.store.take(second, &host.claimant("job:backup")).await.unwrap();
+    let answer = host.store.take_single(second, &host.claimant("job:backup")).await.unwrap();
     assert_matches!(answer, Taken::Held { .. });
     assert_eq!(state_of(&host, second).await, state_with_reason(RunState::Waiting, "replacing"));
     let third = wait_to_replace(&host, now).await;
@@ -282,13 +282,13 @@ async fn an_expired_tombstone_is_pruned(db: &TestDb) {
     db.let_expire("report").await;
     db.let_expire("foreign").await;
     let retention = cronlatch::store::Retention { keep: TTL, keep_runs: 10, horizon: TTL, after: None };
-    host.store.prune(&retention).await.unwrap();
+    host.store.prune_all(&retention).await.unwrap();
     let remaining = host.store.locks().await.unwrap();
     let remaining: Vec<_> = remaining.iter().map(|row| row.holder.resource.as_str()).collect();
     assert_eq!(remaining, ["foreign", "young"]);
     assert_eq!(db.count("forced_releases", "1 = 1").await, 2, "the record is kept for a week");
     db.sql("UPDATE forced_releases SET made_at = '2001-01-01T00:00:00.000Z' WHERE resource = 'report'").await;
-    host.store.prune(&retention).await.unwrap();
+    host.store.prune_all(&retention).await.unwrap();
     assert_eq!(db.count("forced_releases", "1 = 1").await, 1);
 }
 
@@ -363,8 +363,8 @@ async fn finishing_another_run_does_not_free_the_lock(db: &TestDb) {
     force_release(&host, "job:backup").await;
     for wrong in [RunKey { run: RunId::generate(), ..key.clone() }, RunKey { owner: owner("other"), ..key.clone() }] {
         assert_eq!(host.store.finish(&wrong, &success(), &[]).await.unwrap().recorded, Recorded::No);
-        assert!(!host.store.give_back(&wrong, "draining").await.unwrap());
-        let answer = host.store.let_go(&key.resource, &owner("other"), Some(key.token)).await.unwrap();
+        assert!(!host.store.requeue(&wrong, "draining").await.unwrap());
+        let answer = host.store.release_hold(&key.resource, &owner("other"), Some(key.token)).await.unwrap();
         assert_matches!(answer, Released::Forbidden(_));
         assert!(is_held(&host.store, "job:backup").await);
     }

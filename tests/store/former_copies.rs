@@ -48,7 +48,7 @@ fn copy(host: &Host, lock: &str, age: u32) -> Claim {
 
 async fn try_copy(host: &Host, lock: &str, slots: u32, age: u32) -> Option<RunKey> {
     let claim = copy(host, lock, age);
-    let (answer, resource) = host.store.claim_slot(&claim, slots).await.unwrap();
+    let (answer, resource) = host.store.claim(&claim, slots).await.unwrap();
     Some(RunKey { resource, ..key(&claim, &answer.grant()?) })
 }
 
@@ -127,11 +127,11 @@ async fn it_reserves_no_lock_while_another_copy_blocks_it(db: &TestDb) {
     try_copy(&outdated, "db@web-2", 1, 9).await.unwrap();
     reload(&reloaded, ONE).await;
     let waiting = Claim { when_held: WhenHeld::Wait(TTL), ..copy(&reloaded, "db", 9) };
-    assert!(!reloaded.store.claim(&waiting).await.unwrap().is_granted());
+    assert!(!reloaded.store.claim_single(&waiting).await.unwrap().is_granted());
     assert_eq!(db.count("lock_waiters", "lock = 'db'").await, 1);
 
     let other_job = Claim { claimant: outdated.claimant("db"), ..outdated.claim("other", noon()) };
-    assert!(outdated.store.claim(&other_job).await.unwrap().is_granted());
+    assert!(outdated.store.claim_single(&other_job).await.unwrap().is_granted());
 }
 
 async fn copies_run_together_while_lock_scope_changes(db: &TestDb) {

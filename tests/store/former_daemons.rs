@@ -32,8 +32,8 @@ async fn pruning_keeps_the_last_stop_before_the_history(db: &TestDb) {
         host.store.leave(host.instance).await.unwrap();
     }
     db.freeze_clock(day(10)).await;
-    db.store().prune(&keep(5)).await.unwrap();
+    db.store().prune_all(&keep(5)).await.unwrap();
     assert_eq!(db.sql("SELECT name FROM former_daemons ORDER BY name").await, ["b", "c"]);
-    db.store().prune(&keep(36_500)).await.unwrap();
+    db.store().prune_all(&keep(36_500)).await.unwrap();
     assert_eq!(db.count("former_daemons", "1 = 1").await, 2);
 }

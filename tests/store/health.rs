@@ -41,8 +41,7 @@ async fn insert_range(db: &TestDb, target: &str, at: i64, kind: &str, reason: &s
 
 /// The scheduled minutes of the latest runs, with a streak of two, and of the latest missed ranges.
 async fn latest(host: &Host) -> (Vec<i64>, Vec<i64>) {
-    let records = host.store.health_records().unwrap();
-    let (runs, ranges) = (records.latest_runs(2).await.unwrap(), records.latest_missed_ranges().await.unwrap());
+    let (runs, ranges) = (host.store.latest_runs(2).await.unwrap(), host.store.latest_missed_ranges().await.unwrap());
     let mut runs: Vec<_> = runs.iter().map(|run| (run.row.scheduled_at - minute(0)).num_minutes()).collect();
     runs.sort_unstable();
     (runs, ranges.iter().map(|range| (range.to - minute(0)).num_minutes()).collect())
@@ -108,20 +107,18 @@ async fn the_latest_loss_is_the_last_one_recorded_within_a_day(db: &TestDb) {
         insert_run(db, "", at, 1, state, "").await;
         db.sql(format!("UPDATE runs SET finished_at = '{}' WHERE finished_at IS NULL", text(minute(ended)))).await;
     }
-    let records = host.store.health_records().unwrap();
-    assert_eq!(records.latest_losses().await.unwrap(), [("backup".to_owned(), minute(30))]);
+    assert_eq!(host.store.latest_losses().await.unwrap(), [("backup".to_owned(), minute(30))]);
     db.freeze_clock(minute(30) + TimeDelta::days(1)).await;
-    assert_eq!(records.latest_losses().await.unwrap(), []);
+    assert_eq!(host.store.latest_losses().await.unwrap(), []);
 }
 
 async fn a_host_is_forgotten_only_if_it_is_not_alive(db: &TestDb) {
     db.freeze_clock(minute(10)).await;
     let (host, other) = (Host::new(db, "web-1"), Host::new(db, "web-2"));
-    let records = host.store.health_records().unwrap();
     host.register("backup", "digest").await;
     for host in [&host, &other] {
         host.beat().await;
-        records.set_host_jobs(&host.name, "digest", &BTreeMap::new()).await.unwrap();
+        host.store.set_host_jobs(&host.name, "digest", &BTreeMap::new()).await.unwrap();
         host.store.drain(&DrainRequest { host: host.name.clone(), by: "anna".to_owned(), reason: None }).await.unwrap();
     }
     insert_run(db, "web-1", 1, 1, "failed", "").await;
@@ -134,29 +131,28 @@ async fn a_host_is_forgotten_only_if_it_is_not_alive(db: &TestDb) {
             db.count("job_progress", "digest <> ''").await,
         ]
     };
-    assert!(!records.forget_host(&host.name, None).await.unwrap());
+    assert!(!host.store.forget_host(&host.name, None).await.unwrap());
     assert_eq!(counts().await, [2, 2, 2, 1, 1]);
     db.freeze_clock(minute(20)).await;
     for _ in 0..2 {
-        assert!(records.forget_host(&host.name, None).await.unwrap());
+        assert!(host.store.forget_host(&host.name, None).await.unwrap());
         assert_eq!(counts().await, [1, 1, 1, 1, 1]);
     }
-    records.set_host_jobs(&host.name, "digest", &BTreeMap::new()).await.unwrap();
+    host.store.set_host_jobs(&host.name, "digest", &BTreeMap::new()).await.unwrap();
     assert_eq!(db.count("host_jobs", "forgotten").await, 0);
 }
 
 async fn the_jobs_of_a_host_are_kept_for_a_week_after_its_last_daemon(db: &TestDb) {
     db.freeze_clock(minute(0)).await;
     let (live, stopped) = (Host::new(db, "live"), Host::new(db, "stopped"));
-    let records = live.store.health_records().unwrap();
     for host in [&live, &stopped] {
-        records.set_host_jobs(&host.name, "digest", &BTreeMap::new()).await.unwrap();
+        live.store.set_host_jobs(&host.name, "digest", &BTreeMap::new()).await.unwrap();
     }
     for (days, expected) in [(6, &["live", "stopped"][..]), (8, &["live"]), (30, &["live"])] {
         db.freeze_clock(minute(0) + TimeDelta::days(days)).await;
         live.beat().await;
-        live.store.prune(&Retention { keep: TTL, keep_runs: 1, horizon: TTL, after: None }).await.unwrap();
+        live.store.prune_all(&Retention { keep: TTL, keep_runs: 1, horizon: TTL, after: None }).await.unwrap();
         assert_eq!(db.sql("SELECT host FROM host_jobs ORDER BY host").await, expected);
-        assert_eq!(records.host_jobs().await.unwrap().0.len(), expected.len());
+        assert_eq!(live.store.host_jobs().await.unwrap().0.len(), expected.len());
     }
 }

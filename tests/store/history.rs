@@ -4,7 +4,7 @@ use std::cell::Cell;
 
 use chrono::TimeDelta;
 use cronlatch::operator::history::open_runs;
-use cronlatch::store::{Claim, Retried, RunFilter, RunKey, SharedStore};
+use cronlatch::store::{Claim, Retried, RunFilter, RunKey, Store};
 use cronlatch::trigger::{RunId, RunIdSuffix, RunState};
 
 use super::database::{TestDb, text};
@@ -162,7 +162,7 @@ async fn an_id_suffix_matches_runs_of_any_age(db: &TestDb) {
 }
 
 /// Lists the open runs again and again until `change` is done, and asserts that there is one each time.
-async fn listed_during<T>(reader: &SharedStore, change: impl Future<Output = T>) -> T {
+async fn listed_during<T>(reader: &Store, change: impl Future<Output = T>) -> T {
     let is_done = Cell::new(false);
     let write = async {
         let changed = change.await;
@@ -184,7 +184,7 @@ async fn an_open_run_is_listed_once_while_its_state_changes(db: &TestDb) {
     for round in 0..30 {
         let now = db.now().await;
         let first = host.run(&Claim { reruns_left: 1, ..host.claim(&format!("backup-{round}"), now) }).await;
-        assert!(listed_during(reader, host.store.give_back(&first, "draining")).await.unwrap());
+        assert!(listed_during(reader, host.store.requeue(&first, "draining")).await.unwrap());
         let taken = listed_during(reader, host.take(first.run, first.resource.as_str())).await;
         assert!(listed_during(reader, host.store.start(&taken, now)).await.unwrap());
         let retry = RunId::generate();
@@ -202,7 +202,7 @@ async fn open_runs_are_listed_by_state_and_then_oldest_first(db: &TestDb) {
         keys.push(host.run(&host.claim(&format!("job-{number}"), now)).await);
     }
     for (waiting, running) in [(0, 2), (3, 5)] {
-        assert!(host.store.give_back(&keys[waiting], "draining").await.unwrap());
+        assert!(host.store.requeue(&keys[waiting], "draining").await.unwrap());
         assert!(host.store.start(&keys[running], now).await.unwrap());
     }
     host.store.finish(&keys[6], &success(), &[]).await.unwrap();

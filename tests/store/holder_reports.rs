@@ -30,7 +30,7 @@ async fn a_blocking_command_is_reported_with_its_pid(db: &TestDb) {
     let noted = CommandHolder { pid: Some(4242), ..holding };
     db.freeze_clock(noon() + 10 * SECOND).await;
     let claim = report(&host);
-    host.store.claim(&claim).await.unwrap();
+    host.store.claim_single(&claim).await.unwrap();
     let within = noon()..noon() + TimeDelta::milliseconds(1);
     let held = host.store.attempts(&job("report"), &within).await.unwrap()[0].held.clone().unwrap();
     assert_eq!((held.holding, held.forced_by), (Some(noted.clone()), None));
@@ -49,7 +49,7 @@ async fn only_unexpired_locks_among_those_asked_for_are_held(db: &TestDb) {
     }
     store.release(&resource("released"), &owner("a"), None).await.unwrap();
     let asked = ["expired", "held", "released", "unknown"].map(resource);
-    assert_eq!(store.holders().unwrap().held_among(&asked.each_ref()).await.unwrap(), [resource("held")]);
+    assert_eq!(store.held_among(&asked.each_ref()).await.unwrap(), [resource("held")]);
 }
 
 async fn a_forced_release_is_reported_with_its_requester_and_no_host(db: &TestDb) {
@@ -57,7 +57,7 @@ async fn a_forced_release_is_reported_with_its_requester_and_no_host(db: &TestDb
     db.freeze_clock(noon()).await;
     acquire(&host.store, "shared", "a").await;
     force_release(&host, "shared").await;
-    host.store.claim(&report(&host)).await.unwrap();
+    host.store.claim_single(&report(&host)).await.unwrap();
     let within = noon()..noon() + TimeDelta::milliseconds(1);
     let held = host.store.attempts(&job("report"), &within).await.unwrap()[0].held.clone().unwrap();
     assert_eq!((held.forced_by.as_deref(), held.host, held.run), (Some("anna@laptop"), None, None));

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use chrono::TimeDelta;
 use cronlatch::fleet::HostName;
-use cronlatch::store::{ManualRequest, Retention, SharedStore};
+use cronlatch::store::{ManualRequest, Retention, Store};
 use cronlatch::trigger::{ManualDetails, RequestOutcome};
 use uuid::Uuid;
 
@@ -16,7 +16,7 @@ on_both_databases!(concurrent_repetitions_store_one_set_of_requests, a_key_outli
 const KEY: Uuid = Uuid::from_u128(7);
 
 /// Requests a run on two hosts, and returns whether anything was stored.
-async fn submit(store: &SharedStore) -> bool {
+async fn submit(store: &Store) -> bool {
     let first = ManualRequest {
         request: KEY,
         job: job("backup"),
@@ -25,10 +25,10 @@ async fn submit(store: &SharedStore) -> bool {
         reason: Some("once".to_owned()),
         even_if_paused: false,
         at: None,
-        particulars: ManualDetails::default(),
+        manual: ManualDetails::default(),
     };
     let others = [(Uuid::now_v7(), HostName::new("web-2").ok())];
-    store.submissions().unwrap().request_starts_once(&first, &others, "{}").await.unwrap().is_some()
+    store.request_starts_once(&first, &others, "{}").await.unwrap().is_some()
 }
 
 async fn concurrent_repetitions_store_one_set_of_requests(db: &TestDb) {
@@ -53,7 +53,7 @@ async fn a_key_outlives_a_short_retention_by_a_day(db: &TestDb) {
     let retention = Retention { keep: minute, keep_runs: 1, horizon: minute, after: None };
     for (hours, is_forgotten) in [(23, false), (25, true)] {
         db.freeze_clock(noon() + TimeDelta::hours(hours)).await;
-        host.store.prune(&retention).await.unwrap();
+        host.store.prune_all(&retention).await.unwrap();
         assert_eq!(db.count("requests", "true").await, u64::from(!is_forgotten));
         assert_eq!(submit(&host.store).await, is_forgotten);
     }

@@ -3,7 +3,7 @@
 use std::assert_matches;
 use std::time::{Duration, Instant};
 
-use cronlatch::store::{Cancel, DrainRequest, Listener, Location, Notified, SharedStore, Taken};
+use cronlatch::store::{Cancel, DrainRequest, Listener, Location, Notified, Store, Taken};
 
 use super::database::{TestDb, cluster};
 use super::fixtures::*;
@@ -28,15 +28,15 @@ const TIMEOUT: Duration = Duration::from_secs(20);
 /// A short wait is enough, because a call signals its wake-up before it returns.
 const SHORT_WAIT: Duration = Duration::from_millis(10);
 
-fn with_connections(db: &TestDb, max_connections: u32) -> SharedStore {
+fn with_connections(db: &TestDb, max_connections: u32) -> Store {
     db.store_with(|options| (options.listens, options.max_connections) = (true, max_connections))
 }
 
-async fn listener(db: &TestDb) -> Box<dyn Listener> {
+async fn listener(db: &TestDb) -> Listener {
     with_connections(db, 4).listen().await.unwrap().expect("a direct connection supports listening")
 }
 
-async fn next_notification(listener: &mut Box<dyn Listener>, event: &str) -> Notified {
+async fn next_notification(listener: &mut Listener, event: &str) -> Notified {
     let received = tokio::time::timeout(TIMEOUT, listener.notified()).await;
     received.unwrap_or_else(|_| panic!("no notification for {event}")).unwrap()
 }
@@ -54,7 +54,7 @@ async fn a_listener_is_notified_of_requests_and_departing_hosts(db: &TestDb) {
     assert_eq!(next_notification(&mut listener, "a cancellation").await, Notified::Asked);
     host.store.drain(&DrainRequest { host: host.name.clone(), by: by(), reason: None }).await.unwrap();
     assert_eq!(next_notification(&mut listener, "a drain").await, Notified::Asked);
-    host.store.undrain(&host.name).await.unwrap();
+    host.store.undrain(&host.name, &by_anna()).await.unwrap();
     assert_eq!(next_notification(&mut listener, "the end of a drain").await, Notified::Asked);
     host.store.force_release(&force("job:backup")).await.unwrap();
     assert_eq!(next_notification(&mut listener, "a forced release").await, Notified::Asked);
@@ -69,8 +69,8 @@ async fn a_listener_can_poll_over_the_same_connection(db: &TestDb) {
     host.register("backup", "digest").await;
     let mut listener = listener(db).await;
     host.store.request_start(&manual_request("backup")).await.unwrap();
-    let pending = listener.asked_for(host.instance, false).await.unwrap();
-    assert_eq!(pending, host.store.asked_for(host.instance, false).await.unwrap());
+    let pending = listener.poll(host.instance, false).await.unwrap().0;
+    assert_eq!(pending, host.store.requests(host.instance, false).await.unwrap());
     assert_eq!(pending.starts.len(), 1);
     assert_eq!(next_notification(&mut listener, "a request made before the poll").await, Notified::Asked);
 }
@@ -119,11 +119,11 @@ async fn calls_that_may_leave_a_run_waiting_wake_the_local_process(db: &TestDb) 
     let claim = host.claim("backup", noon());
     let run = host.run(&claim).await;
     stirred("a claim").await;
-    host.store.give_back(&run, "drain").await.unwrap();
+    host.store.requeue(&run, "drain").await.unwrap();
     stirred("a requeue").await;
     let run = host.take(claim.run, "job:backup").await;
     stirred("a take").await;
-    let second_take = host.store.take(claim.run, &host.claimant("job:backup")).await.unwrap();
+    let second_take = host.store.take_single(claim.run, &host.claimant("job:backup")).await.unwrap();
     assert_matches!(second_take, Taken::Gone);
     assert!(tokio::time::timeout(SHORT_WAIT, host.store.stirred()).await.is_err(), "a failed take causes no wake-up");
     host.store.finish(&run, &success(), &[]).await.unwrap();

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use chrono::TimeDelta;
 use cronlatch::lock::{FencingToken, Owner};
-use cronlatch::store::{Acquired, Forced, ForcedRelease, ForcedReleaseMode, Loss, Released, Renewed, SharedStore};
+use cronlatch::store::{Acquired, Forced, ForcedRelease, ForcedReleaseMode, Loss, Released, Renewed, Store};
 
 use super::database::TestDb;
 use super::fixtures::*;
@@ -87,7 +87,7 @@ impl Model {
         }
     }
 
-    async fn hold(&mut self, store: &SharedStore, caller: Caller) {
+    async fn hold(&mut self, store: &Store, caller: Caller) {
         let Caller { resource, owner, .. } = caller;
         let expires_at = self.now + TTL_SECONDS;
         let answer = store.hold(&attempt(resource, owner), &command_holder()).await.unwrap();
@@ -107,7 +107,7 @@ impl Model {
         }
     }
 
-    async fn renew(&mut self, store: &SharedStore, caller: Caller) {
+    async fn renew(&mut self, store: &Store, caller: Caller) {
         let expires_at = self.now + TTL_SECONDS;
         let answer =
             store.renew(&[renewal(caller.resource, caller.owner, caller.token)], RENEWAL_TIMEOUT).await.unwrap();
@@ -121,8 +121,8 @@ impl Model {
         }
     }
 
-    async fn let_go(&mut self, store: &SharedStore, caller: Caller) {
-        let answer = store.let_go(&resource(caller.resource), &owner(caller.owner), caller.token).await.unwrap();
+    async fn release_hold(&mut self, store: &Store, caller: Caller) {
+        let answer = store.release_hold(&resource(caller.resource), &owner(caller.owner), caller.token).await.unwrap();
         let is_repeated = caller.token.is_some() && self.grants.iter().any(|old| old.matches(caller) && old.confirmed);
         let released = match self.live(caller.resource).filter(|live| live.matches(caller)) {
             Some(own) => {
@@ -138,7 +138,7 @@ impl Model {
         }
     }
 
-    async fn force(&mut self, store: &SharedStore, resource: &str, when: ForcedReleaseMode) {
+    async fn force(&mut self, store: &Store, resource: &str, when: ForcedReleaseMode) {
         let release = ForcedRelease { when, tombstone: Owner::forced("operator"), ..force(resource) };
         match (self.live(resource), store.force_release(&release).await.unwrap()) {
             (None, Forced::Free) => {}
@@ -151,7 +151,7 @@ impl Model {
         }
     }
 
-    async fn compare(&mut self, store: &SharedStore) {
+    async fn compare(&mut self, store: &Store) {
         let rows = store.locks().await.unwrap().into_iter().filter(|row| row.is_live());
         let rows: BTreeMap<_, _> = rows.map(|row| (row.holder.resource.to_string(), row.holder)).collect();
         let open_holds = store.holdings().await.unwrap();
@@ -178,7 +178,7 @@ async fn lock_operations_match_the_reference_model(db: &TestDb) {
         match choice {
             0..12 => model.hold(&store, caller).await,
             12..17 => model.renew(&store, caller).await,
-            17..33 => model.let_go(&store, caller).await,
+            17..33 => model.release_hold(&store, caller).await,
             33..38 => model.force(&store, caller.resource, ForcedReleaseMode::AfterItsHolder).await,
             38 => model.force(&store, caller.resource, ForcedReleaseMode::Now).await,
             _ => {

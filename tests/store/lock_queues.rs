@@ -35,7 +35,7 @@ async fn queue<const N: usize>(db: &TestDb, host: &Host, jobs: [&str; N]) -> (Ru
     runs.reverse();
     for ((job, run), ms) in jobs.into_iter().zip(runs).zip(1..) {
         db.freeze_clock(noon() + TimeDelta::milliseconds(ms)).await;
-        let answer = host.store.claim(&Claim { run, ..shared(host, job, WhenHeld::Wait(TTL)) }).await.unwrap();
+        let answer = host.store.claim_single(&Claim { run, ..shared(host, job, WhenHeld::Wait(TTL)) }).await.unwrap();
         assert_matches!(answer, Claimed::Held { became: BlockedOutcome::Waiting { .. }, .. });
     }
     (holder, runs)
@@ -46,7 +46,7 @@ async fn finish(host: &Host, key: &RunKey) {
 }
 
 async fn try_take(host: &Host, run: RunId) -> Taken {
-    host.store.take(run, &host.claimant("db")).await.unwrap()
+    host.store.take_single(run, &host.claimant("db")).await.unwrap()
 }
 
 async fn waiters_are_served_in_order(db: &TestDb) {
@@ -73,19 +73,19 @@ async fn a_new_trigger_does_not_pass_a_waiter(db: &TestDb) {
     let second_of_a =
         Claim { trigger: host.claim("a", noon() + SECOND).trigger, ..shared(&host, "a", WhenHeld::Wait(TTL)) };
     for claim in [&skips, &second_of_a] {
-        let answer = host.store.claim(claim).await.unwrap();
+        let answer = host.store.claim_single(claim).await.unwrap();
         assert!(
             matches!(answer, Claimed::TooEarly { .. }),
             "it must not be skipped for a lock that is free: {answer:?}"
         );
     }
     let waits = shared(&host, "waits", WhenHeld::Wait(TTL));
-    let answer = host.store.claim(&waits).await.unwrap();
+    let answer = host.store.claim_single(&waits).await.unwrap();
     assert_matches!(answer, Claimed::Held { holder: None, became: BlockedOutcome::Waiting { .. } });
     assert_eq!(try_take(&host, waits.run).await, Taken::NotNow);
 
     host.take(first, "db").await;
-    let answer = host.store.claim(&skips).await.unwrap();
+    let answer = host.store.claim_single(&skips).await.unwrap();
     let Claimed::Held { holder: Some(holder), became: BlockedOutcome::Skipped(_) } = answer else {
         panic!("{answer:?}")
     };
@@ -99,7 +99,7 @@ async fn a_waiter_that_no_host_confirms_is_passed_over_and_keeps_its_place(db: &
     db.freeze_clock(noon() + 4 * SECOND).await;
     let passing = host.run(&shared(&host, "passing", WhenHeld::Skip)).await;
     let later = shared(&host, "later", WhenHeld::Wait(TTL));
-    assert!(!host.store.claim(&later).await.unwrap().is_granted());
+    assert!(!host.store.claim_single(&later).await.unwrap().is_granted());
     finish(&host, &passing).await;
     host.take(absent, "db").await;
 }
@@ -132,7 +132,7 @@ async fn a_plain_acquisition_ignores_the_queue(db: &TestDb) {
 }
 
 async fn try_hold(host: &Host, owner: &str) -> Option<Acquired> {
-    host.store.queues().unwrap().hold_unless_reserved(&attempt("db", owner), &command_holder()).await.unwrap()
+    host.store.hold_unless_reserved(&attempt("db", owner), &command_holder()).await.unwrap()
 }
 
 async fn a_client_is_answered_at_once_unless_the_lock_is_free_and_has_a_waiter(db: &TestDb) {
@@ -170,7 +170,7 @@ async fn a_replacing_run_waits_for_an_earlier_waiter(db: &TestDb) {
     db.freeze_clock(noon() + SECOND).await;
     let trigger = host.claim("holder", noon() + SECOND).trigger;
     let replaces = Claim { trigger, ..shared(&host, "holder", WhenHeld::Replace(TTL)) };
-    let answer = host.store.claim(&replaces).await.unwrap();
+    let answer = host.store.claim_single(&replaces).await.unwrap();
     assert_matches!(answer, Claimed::Held { became: BlockedOutcome::Replacing { .. }, .. });
     finish(&host, &holder).await;
     assert_eq!(try_take(&host, replaces.run).await, Taken::NotNow);
@@ -186,12 +186,11 @@ async fn pruning_keeps_the_places_of_waiting_runs(db: &TestDb) {
     let (_, [cancelled, waiting]) = queue(db, &host, ["a", "b"]).await;
     host.store.request_cancel(cancelled, &cancel()).await.unwrap();
     db.freeze_clock(noon() + 3_600 * SECOND).await;
-    let queues = host.store.queues().unwrap();
-    queues.set_limits(host.instance, &[(resource("db"), 2)].into()).await.unwrap();
-    queues.prune_queues().await.unwrap();
+    host.store.set_lock_limits(host.instance, &[(resource("db"), 2)].into()).await.unwrap();
+    host.store.prune_queues().await.unwrap();
     assert_eq!(db.sql("SELECT CAST(waiter AS text) FROM lock_waiters").await, [waiting.to_string()]);
     assert_eq!((db.count("lock_slots", "true").await, db.count("lock_limits", "true").await), (1, 0));
     db.sql("DELETE FROM distributed_locks").await;
-    queues.prune_queues().await.unwrap();
+    host.store.prune_queues().await.unwrap();
     assert_eq!(db.count("lock_slots", "true").await, 0);
 }

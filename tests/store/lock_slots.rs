@@ -32,7 +32,7 @@ fn shared(host: &Host, job: &str) -> Claim {
 }
 
 async fn try_claim(host: &Host, claim: &Claim, slots: u32) -> Option<RunKey> {
-    let (answer, resource) = host.store.claim_slot(claim, slots).await.unwrap();
+    let (answer, resource) = host.store.claim(claim, slots).await.unwrap();
     Some(RunKey { resource, ..key(claim, &answer.grant()?) })
 }
 
@@ -60,7 +60,7 @@ async fn each_slot_is_an_ordinary_lock(db: &TestDb) {
         let holder = lock(&host.store, key.resource.as_str()).await.holder;
         assert_eq!((holder.run, holder.token), (Some(key.run), key.token));
     }
-    let (answer, _) = host.store.claim_slot(&shared(&host, "fourth"), 3).await.unwrap();
+    let (answer, _) = host.store.claim(&shared(&host, "fourth"), 3).await.unwrap();
     assert_matches!(answer, Claimed::Held { holder: Some(_), became: BlockedOutcome::Skipped(_) });
 
     finish(&host, &keys[1]).await;
@@ -80,7 +80,7 @@ async fn concurrent_claims_fill_the_slots_and_no_more(db: &TestDb) {
         let host = Host::with_store(store, "web-2");
         let claim = shared(&host, &format!("job-{number}"));
         loop {
-            match host.store.claim_slot(&claim, 3).await {
+            match host.store.claim(&claim, 3).await {
                 Err(StoreError::Busy { .. }) => {}
                 answer => return answer.unwrap(),
             }
@@ -102,8 +102,8 @@ async fn a_repeated_claim_or_take_returns_the_same_slot(db: &TestDb) {
     let waits = Claim { when_held: WhenHeld::Wait(TTL), ..shared(&host, "taken") };
     assert!(try_claim(&host, &waits, 2).await.is_none());
     finish(&host, &first).await;
-    let (taken, turn, _) = host.store.take_slot(waits.run, &waits.claimant, 2).await.unwrap();
-    let (retaken, same_turn, _) = host.store.take_slot(waits.run, &waits.claimant, 2).await.unwrap();
+    let (taken, turn, _) = host.store.take(waits.run, &waits.claimant, 2).await.unwrap();
+    let (retaken, same_turn, _) = host.store.take(waits.run, &waits.claimant, 2).await.unwrap();
     assert_eq!((retaken.granted().token, same_turn), (taken.granted().token, turn));
     assert_eq!(lock(&host.store, "db#slot2").await.holder.run, Some(waits.run));
 }
@@ -114,11 +114,11 @@ async fn a_job_does_not_overlap_with_itself_or_hold_up_the_queue(db: &TestDb) {
     let trigger = host.claim("holder-0", noon() + SECOND).trigger;
     let next = Claim { trigger, when_held: WhenHeld::Wait(TTL), ..shared(&host, "holder-0") };
     assert!(try_claim(&host, &next, 2).await.is_none());
-    let (taken, ..) = host.store.take_slot(next.run, &next.claimant, 2).await.unwrap();
+    let (taken, ..) = host.store.take(next.run, &next.claimant, 2).await.unwrap();
     assert_matches!(&taken, Taken::Held(holder) if holder.run == Some(running.run));
     assert!(try_run(&host, "other", 2).await.is_some());
     finish(&host, &running).await;
-    assert!(host.store.take_slot(next.run, &next.claimant, 2).await.unwrap().0.is_granted());
+    assert!(host.store.take(next.run, &next.claimant, 2).await.unwrap().0.is_granted());
 }
 
 async fn a_lowered_limit_counts_the_slots_above_it(db: &TestDb) {
@@ -139,7 +139,7 @@ async fn the_lowest_limit_of_the_live_daemons_applies(db: &TestDb) {
     let other = Host::new(db, "web-2");
     other.beat().await;
     let set_limit = async |slots| {
-        other.store.queues().unwrap().set_limits(other.instance, &[(resource("db"), slots)].into()).await.unwrap();
+        other.store.set_lock_limits(other.instance, &[(resource("db"), slots)].into()).await.unwrap();
     };
     set_limit(2).await;
     assert!(try_run(&host, "a", 5).await.is_none());
@@ -162,7 +162,7 @@ async fn a_limit_raised_from_one_applies_while_its_holder_runs(db: &TestDb) {
     let (host, _) = fill::<1>(db, 1).await;
     let other = Host::new(db, "web-2");
     let reload = async |host: &Host, lock, slots| {
-        host.store.queues().unwrap().set_limits(host.instance, &[(resource(lock), slots)].into()).await.unwrap();
+        host.store.set_lock_limits(host.instance, &[(resource(lock), slots)].into()).await.unwrap();
     };
     reload(&other, "db", 2).await;
     reload(&host, "db", 1).await;
@@ -203,7 +203,7 @@ async fn free_slots_are_reserved_for_as_many_waiters(db: &TestDb) {
         finish(&host, key).await;
     }
     for (index, is_granted) in [(2, false), (1, true), (2, false), (0, true), (2, false)] {
-        let (taken, ..) = host.store.take_slot(waiters[index].run, &waiters[index].claimant, 2).await.unwrap();
+        let (taken, ..) = host.store.take(waiters[index].run, &waiters[index].claimant, 2).await.unwrap();
         assert_eq!(taken.is_granted(), is_granted, "{index}: {taken:?}");
     }
 }
@@ -215,7 +215,7 @@ async fn no_slot_is_granted_beside_one_that_a_clock_step_expired(db: &TestDb) {
     for (job, slots) in [("holder-1", 2), ("alone", 1)] {
         let mut claim = Claim { trigger: host.claim(job, noon() + SECOND).trigger, ..shared(&host, job) };
         claim.claimant.expected_now = Some(Expected::new(noon() + SECOND));
-        let (answer, _) = host.store.claim_slot(&claim, slots).await.unwrap();
+        let (answer, _) = host.store.claim(&claim, slots).await.unwrap();
         assert_matches!(answer, Claimed::Held { holder: None, became: BlockedOutcome::Waiting { .. } });
     }
 }
@@ -241,14 +241,14 @@ async fn an_exclusive_run_is_not_starved_and_stays_alone_through_a_reload(db: &T
     const EXCLUSIVE: u32 = 0;
     let (host, [first, second]) = fill(db, 3).await;
     let reload = async || {
-        host.store.queues().unwrap().set_limits(host.instance, &[(resource("db"), 3)].into()).await.unwrap();
+        host.store.set_lock_limits(host.instance, &[(resource("db"), 3)].into()).await.unwrap();
     };
     finish(&host, &first).await;
     let waits = Claim { when_held: WhenHeld::Wait(TTL), ..shared(&host, "prune") };
     assert!(try_claim(&host, &waits, EXCLUSIVE).await.is_none());
     assert!(try_run(&host, "later", 3).await.is_none());
     finish(&host, &second).await;
-    let (taken, _, earlier) = host.store.take_slot(waits.run, &waits.claimant, EXCLUSIVE).await.unwrap();
+    let (taken, _, earlier) = host.store.take(waits.run, &waits.claimant, EXCLUSIVE).await.unwrap();
     assert_eq!((earlier.queued_at, earlier.has_blocker), (Some(noon()), true));
     reload().await;
     assert!(try_run(&host, "beside-taken", 3).await.is_none());
@@ -257,10 +257,9 @@ async fn an_exclusive_run_is_not_starved_and_stays_alone_through_a_reload(db: &T
     let claimed = try_run(&host, "claimed", EXCLUSIVE).await.unwrap();
     reload().await;
     assert!(try_run(&host, "beside-claimed", 3).await.is_none());
-    let holders = host.store.holders().unwrap();
-    let holder = holders.holder_of(&claimed.resource, claimed.token).await.unwrap().unwrap();
+    let holder = host.store.holder_of(&claimed.resource, claimed.token).await.unwrap().unwrap();
     assert_eq!((holder.run, holder.job.as_deref()), (Some(claimed.run), Some("claimed")));
-    assert_eq!(holders.shared_uses(noon(), true).await.unwrap().len(), 2);
+    assert_eq!(host.store.shared_uses(noon(), true).await.unwrap().len(), 2);
     finish(&host, &claimed).await;
     assert!(try_run(&host, "a", 3).await.is_some() && try_run(&host, "b", 3).await.is_some());
 }

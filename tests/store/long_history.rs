@@ -69,7 +69,7 @@ async fn frequent_queries_do_not_scan_the_history(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let now = db.now().await;
     let held = host.run(&host.claim("backup", now)).await;
-    host.store.give_back(&host.run(&host.claim("restore", now)).await, "drain").await.unwrap();
+    host.store.requeue(&host.run(&host.claim("restore", now)).await, "drain").await.unwrap();
     // A query that scans the history is slow in every round, whereas machine load is intermittent.
     let mut slow = Vec::new();
     for _ in 0..ROUNDS {
@@ -89,9 +89,9 @@ async fn slow_queries(db: &TestDb, host: &Host, held: &Resource) -> Vec<String> 
         ("recovery", shortest(async || drop(host.store.recover(None).await.unwrap())).await),
         (
             "polling for requests",
-            shortest(async || drop(host.store.asked_for(host.instance, false).await.unwrap())).await,
+            shortest(async || drop(host.store.requests(host.instance, false).await.unwrap())).await,
         ),
-        ("counting active runs", shortest(async || drop(host.store.under_way().await.unwrap())).await),
+        ("counting active runs", shortest(async || drop(host.store.active_runs().await.unwrap())).await),
         ("listing open runs", shortest(async || drop(open_runs(&host.store, None).await.unwrap())).await),
         (
             "listing a job's open runs",

@@ -33,7 +33,7 @@ fn request() -> ManualRequest {
         reason: None,
         even_if_paused: false,
         at: None,
-        particulars: details(),
+        manual: details(),
     }
 }
 
@@ -45,12 +45,12 @@ async fn details_are_stored_with_the_request_and_its_trigger(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let request = request();
     host.store.request_start(&request).await.unwrap();
-    assert_eq!(open_starts(&host).await[0].particulars, request.particulars);
-    let plain = ManualRequest { request: Uuid::now_v7(), particulars: ManualDetails::default(), ..request.clone() };
+    assert_eq!(open_starts(&host).await[0].manual, request.manual);
+    let plain = ManualRequest { request: Uuid::now_v7(), manual: ManualDetails::default(), ..request.clone() };
     host.store.request_start(&plain).await.unwrap();
     for request in [request, plain] {
         let by = host.store.started_by(&Origin::from_column(request.request.to_string())).await.unwrap().unwrap();
-        assert_eq!(by.particulars, request.particulars);
+        assert_eq!(by.manual, request.manual);
     }
 }
 
@@ -66,14 +66,14 @@ async fn details_are_listed_with_a_waiting_run(db: &TestDb) {
         trigger: trigger.clone(),
         ..host.claim("backup", trigger.scheduled_at)
     };
-    host.store.claim(&claim).await.unwrap();
+    host.store.claim_single(&claim).await.unwrap();
     // A downstream run's origin is the upstream run's ID, which matches no request.
     let mut other = host.claim("other", db.now().await);
     other.trigger.origin = Origin::from_column(holder.run.to_string());
-    host.store.give_back(&host.run(&other).await, "drain").await.unwrap();
+    host.store.requeue(&host.run(&other).await, "drain").await.unwrap();
     let waiting = host.store.waiting(&host.name).await.unwrap();
-    let of = |run: RunId| waiting.iter().find(|waiting| waiting.run == run).unwrap().particulars.clone();
-    assert_eq!(of(claim.run), request.particulars);
+    let of = |run: RunId| waiting.iter().find(|waiting| waiting.run == run).unwrap().manual.clone();
+    assert_eq!(of(claim.run), request.manual);
     assert_eq!(of(other.run), ManualDetails::default());
 }
 
@@ -89,7 +89,7 @@ async fn a_future_request_keeps_its_time_and_is_listed_before_it_is_due(db: &Tes
     assert_eq!((seen.len(), seen[0].at, seen[0].made_at), (1, at, noon()));
     let trigger = seen[0].trigger(&job("backup"), Target::fleet());
     let claim = Claim { trigger, kind: TriggerKind::Manual, ..host.claim("backup", at) };
-    assert_matches!(host.store.claim(&claim).await.unwrap(), Claimed::TooEarly { .. });
+    assert_matches!(host.store.claim_single(&claim).await.unwrap(), Claimed::TooEarly { .. });
     db.freeze_clock(at).await;
     host.run(&claim).await;
     assert_eq!(host.store.run_of_start(&job("backup"), at, request.request).await.unwrap(), Some(claim.run));

@@ -39,7 +39,7 @@ pub fn manual_request(name: &str) -> ManualRequest {
         reason: Some("the table was empty".to_owned()),
         even_if_paused: false,
         at: None,
-        particulars: ManualDetails::default(),
+        manual: ManualDetails::default(),
     }
 }
 
@@ -102,7 +102,7 @@ async fn concurrent_claims_of_one_request_have_one_winner(db: &TestDb) {
     let claims = stores.into_iter().enumerate().map(|(number, store)| {
         let host = Host::with_store(store, &format!("web-{number}"));
         let claim = claim(&host, &open);
-        async move { host.store.claim(&claim).await.unwrap() }
+        async move { host.store.claim_single(&claim).await.unwrap() }
     });
     let answers = run_concurrently(claims).await;
     assert_eq!(answers.iter().filter(|answer| answer.is_granted()).count(), 1, "{answers:?}");
@@ -120,7 +120,7 @@ async fn simultaneous_requests_are_separate_triggers(db: &TestDb) {
     );
     assert_eq!(one.at, other.at);
     host.run(&claim(&host, &one)).await;
-    let held = host.store.claim(&claim(&host, &other)).await.unwrap();
+    let held = host.store.claim_single(&claim(&host, &other)).await.unwrap();
     assert_matches!(held, Claimed::Held { .. });
     assert_eq!(db.count("runs", "trigger = 'manual'").await, 2);
 }
@@ -131,7 +131,7 @@ async fn a_claimed_but_unanswered_request_is_not_run_again(db: &TestDb) {
     let run = dead.run(&claim(&dead, &open)).await;
     db.let_expire("job:backup").await;
     assert_eq!(other.store.recover(None).await.unwrap().lost.len(), 1);
-    let answer = other.store.claim(&claim(&other, &open)).await.unwrap();
+    let answer = other.store.claim_single(&claim(&other, &open)).await.unwrap();
     assert_matches!(answer, Claimed::AlreadyClaimed { run: found, state: RunState::Lost, .. } if found == run.run);
 }
 
@@ -145,7 +145,7 @@ async fn an_unclaimed_request_is_recorded_as_missed_once(db: &TestDb) {
     assert_eq!((seen.state, seen.kind, seen.scheduled_at), (RunState::Missed, TriggerKind::Manual, open.at));
     assert_eq!((seen.reason.as_deref(), &seen.origin), (Some("start_deadline"), &missed.trigger.origin));
     assert!(seen.finished_at.is_some());
-    let late = host.store.claim(&claim(&host, &open)).await.unwrap();
+    let late = host.store.claim_single(&claim(&host, &open)).await.unwrap();
     assert_matches!(late, Claimed::AlreadyClaimed { state: RunState::Missed, .. });
 }
 
@@ -156,7 +156,7 @@ async fn a_concurrent_claim_and_miss_have_one_winner(db: &TestDb) {
         let open = submit_request(&claimer, &manual_request("backup")).await;
         let (claim, missed) = (claim(&claimer, &open), miss(&open, MissedReason::StartDeadline));
         let (claimed, closed) =
-            tokio::join!(claimer.store.claim(&claim), closer.store.miss_start(&missed, closer.instance));
+            tokio::join!(claimer.store.claim_single(&claim), closer.store.miss_start(&missed, closer.instance));
         match (claimed.unwrap(), closed.unwrap()) {
             (Claimed::Granted(grant), false) => {
                 claimer.store.finish(&key(&claim, &grant), &success(), &[]).await.unwrap();
@@ -174,16 +174,16 @@ async fn a_pause_blocks_requests_without_even_if_paused(db: &TestDb) {
     host.register("backup", "one").await;
     host.store.pause(&job("backup"), &pause_request()).await.unwrap();
     let during = submit_request(&host, &manual_request("backup")).await;
-    assert_eq!(host.store.claim(&claim(&host, &during)).await.unwrap(), Claimed::Paused);
+    assert_eq!(host.store.claim_single(&claim(&host, &during)).await.unwrap(), Claimed::Paused);
     assert_eq!(db.count("runs", "1 = 1").await, 0);
     let overriding = submit_request(&host, &ManualRequest { even_if_paused: true, ..manual_request("backup") }).await;
     let run: RunKey = host.run(&claim(&host, &overriding)).await;
     let schedule = host.claim("backup", db.now().await);
-    assert_eq!(host.store.claim(&schedule).await.unwrap(), Claimed::Paused);
+    assert_eq!(host.store.claim_single(&schedule).await.unwrap(), Claimed::Paused);
     // An origin written by another program.
     let mut foreign = claim(&host, &overriding);
     foreign.trigger.origin = Origin::from_column("a request");
-    assert_eq!(host.store.claim(&foreign).await.unwrap(), Claimed::Paused);
+    assert_eq!(host.store.claim_single(&foreign).await.unwrap(), Claimed::Paused);
     host.store.finish(&run, &success(), &[]).await.unwrap();
 }
 
@@ -194,11 +194,11 @@ async fn a_request_with_even_if_paused_keeps_waiting_during_a_pause(db: &TestDb)
     host.store.pause(&job("backup"), &pause_request()).await.unwrap();
     let open = submit_request(&host, &ManualRequest { even_if_paused: true, ..manual_request("backup") }).await;
     let waits = Claim { when_held: WhenHeld::Wait(TTL), ..claim(&host, &open) };
-    assert_matches!(host.store.claim(&waits).await.unwrap(), Claimed::Held { .. });
+    assert_matches!(host.store.claim_single(&waits).await.unwrap(), Claimed::Held { .. });
     let again = host.store.pause(&job("backup"), &pause_request()).await.unwrap();
     assert_matches!(again, Paused::Paused { closed: 0, .. });
     host.store.finish(&holder, &success(), &[]).await.unwrap();
-    let taken = host.store.take(waits.run, &host.claimant("job:backup")).await.unwrap();
+    let taken = host.store.take_single(waits.run, &host.claimant("job:backup")).await.unwrap();
     assert_matches!(taken, Taken::Granted(_));
 }
 
@@ -228,17 +228,17 @@ async fn a_job_reports_its_live_hosts_and_its_pause(db: &TestDb) {
     let mut everywhere = job_registration("backup", "one");
     everywhere.target = Target::of_host(&other.name);
     other.store.register(other.instance, &[everywhere], Duration::ZERO).await.unwrap();
-    let under_way = host.run(&host.claim("backup", db.now().await)).await;
+    let active_runs = host.run(&host.claim("backup", db.now().await)).await;
     let known = host.store.job(&job("backup")).await.unwrap().unwrap();
     let of = |host: &Host, draining, own_triggers| JobHost { host: host.name.clone(), draining, own_triggers };
     assert_eq!(known.hosts, [of(&other, false, true), of(&host, true, false)]);
-    assert_eq!((known.under_way, known.pause), (1, None));
-    host.store.finish(&under_way, &success(), &[]).await.unwrap();
+    assert_eq!((known.active_runs, known.pause), (1, None));
+    host.store.finish(&active_runs, &success(), &[]).await.unwrap();
     host.store.pause(&job("backup"), &pause_request()).await.unwrap();
     let known = host.store.job(&job("backup")).await.unwrap().unwrap();
     let pause = known.pause.unwrap();
     assert_eq!((pause.by.as_deref(), pause.reason.as_deref(), pause.until), (Some("anna"), Some("a test"), None));
-    assert_eq!(known.under_way, 0);
+    assert_eq!(known.active_runs, 0);
     assert!(pause.from <= known.now);
 }
 
@@ -291,6 +291,6 @@ async fn paused_jobs_are_listed_while_they_are_paused(db: &TestDb) {
     assert_eq!(names().await, [("a".to_owned(), None), b.clone()]);
     db.freeze_clock(noon() + SECOND).await;
     assert_eq!(names().await, [b]);
-    host.store.resume(&job("b")).await.unwrap();
+    host.store.resume(&job("b"), &by_anna()).await.unwrap();
     assert_eq!(names().await, []);
 }

@@ -129,12 +129,11 @@ mod disagreeing;
 mod fleet;
 mod former_copies;
 mod former_daemons;
+mod older_daemons;
 mod registering;
 mod schema;
 mod upgrading;
-mod version_2_hosts;
 
-mod postgres_compatibility;
 mod postgres_functions;
 mod postgres_lock_order;
 mod postgres_locking;

@@ -46,8 +46,8 @@ async fn is_leased(host: &Host) -> bool {
 /// Takes the lease with the current state and records a notification.
 pub async fn record_notification(host: &Host, through: DateTime<Utc>, recovery_due: bool) {
     let lease = notification_lease();
-    assert!(host.store.start_telling(&lease, notified_state(host).await, TTL).await.unwrap());
-    assert!(host.store.stop_telling(&lease, Some(notified(through, recovery_due))).await.unwrap());
+    assert!(host.store.start_reporting(&lease, notified_state(host).await, TTL).await.unwrap());
+    assert!(host.store.stop_reporting(&lease, Some(notified(through, recovery_due))).await.unwrap());
 }
 
 /// A host on which the backup of minute 1 failed. The clock is at minute 60.
@@ -60,7 +60,7 @@ async fn host(db: &TestDb) -> Host {
 }
 
 async fn acquire_lease(host: &Host, lease: &NotificationLease, state: NotifiedState) -> bool {
-    host.store.start_telling(lease, state, TTL).await.unwrap()
+    host.store.start_reporting(lease, state, TTL).await.unwrap()
 }
 
 async fn each_job_and_target_has_one_notification_lease(db: &TestDb) {
@@ -79,7 +79,7 @@ async fn each_job_and_target_has_one_notification_lease(db: &TestDb) {
         )
         .await
     );
-    assert!(host.store.stop_telling(&first, None).await.unwrap());
+    assert!(host.store.stop_reporting(&first, None).await.unwrap());
     assert!(!is_leased(&host).await);
     assert!(acquire_lease(&host, &notification_lease(), NotifiedState::default()).await);
 }
@@ -87,7 +87,7 @@ async fn each_job_and_target_has_one_notification_lease(db: &TestDb) {
 async fn only_one_concurrent_host_gets_the_notification_lease(db: &TestDb) {
     let host = host(db).await;
     let contenders = warm_stores(db, 4).await.into_iter().map(|store| async move {
-        store.start_telling(&notification_lease(), NotifiedState::default(), TTL).await.unwrap()
+        store.start_reporting(&notification_lease(), NotifiedState::default(), TTL).await.unwrap()
     });
     assert_eq!(run_concurrently(contenders).await.into_iter().filter(|granted| *granted).count(), 1);
     drop(host);
@@ -98,13 +98,13 @@ async fn only_sent_notifications_are_recorded_and_all_hosts_see_them(db: &TestDb
     assert_eq!(notified_state(&host).await, NotifiedState::default());
     let failed = notification_lease();
     assert!(acquire_lease(&host, &failed, NotifiedState::default()).await);
-    assert!(host.store.stop_telling(&failed, None).await.unwrap());
+    assert!(host.store.stop_reporting(&failed, None).await.unwrap());
     assert_eq!(notified_state(&host).await, NotifiedState::default());
     record_notification(&host, minute(1), true).await;
     assert_eq!(notified_state(&Host::new(db, "web-2")).await, notified(minute(1), true));
     let failed = notification_lease();
     assert!(acquire_lease(&host, &failed, notified(minute(1), true)).await);
-    assert!(host.store.stop_telling(&failed, None).await.unwrap());
+    assert!(host.store.stop_reporting(&failed, None).await.unwrap());
     assert_eq!(notified_state(&host).await, notified(minute(1), true));
     record_notification(&host, minute(2), false).await;
     assert_eq!(notified_state(&host).await, notified(minute(2), false));
@@ -129,9 +129,9 @@ async fn a_dead_holders_notification_lease_expires(db: &TestDb) {
     let next = notification_lease();
     assert!(acquire_lease(&host, &next, NotifiedState::default()).await);
     // The first holder is still alive, but cannot record anything after losing the lease.
-    assert!(!host.store.stop_telling(&expired, Some(notified(minute(1), true))).await.unwrap());
+    assert!(!host.store.stop_reporting(&expired, Some(notified(minute(1), true))).await.unwrap());
     assert_eq!(notified_state(&host).await, NotifiedState::default());
-    assert!(host.store.stop_telling(&next, Some(notified(minute(1), true))).await.unwrap());
+    assert!(host.store.stop_reporting(&next, Some(notified(minute(1), true))).await.unwrap());
 }
 
 async fn acquiring_or_releasing_the_lease_twice_does_no_harm(db: &TestDb) {
@@ -140,8 +140,8 @@ async fn acquiring_or_releasing_the_lease_twice_does_no_harm(db: &TestDb) {
     for _ in 0..2 {
         assert!(acquire_lease(&host, &lease, NotifiedState::default()).await);
     }
-    assert!(host.store.stop_telling(&lease, Some(notified(minute(1), true))).await.unwrap());
-    assert!(!host.store.stop_telling(&lease, Some(notified(minute(1), true))).await.unwrap());
+    assert!(host.store.stop_reporting(&lease, Some(notified(minute(1), true))).await.unwrap());
+    assert!(!host.store.stop_reporting(&lease, Some(notified(minute(1), true))).await.unwrap());
     assert_eq!(notified_state(&host).await, notified(minute(1), true));
 }
 
@@ -166,7 +166,7 @@ async fn per_host_notification_state_is_pruned_when_the_host_lacks_the_job(db: &
     let of_host = NotificationLease { target: Target::of_host(&host.name), ..notification_lease() };
     assert!(acquire_lease(&host, &of_host, NotifiedState::default()).await);
     let retention = Retention { keep: TTL, keep_runs: 100, horizon: 100 * TTL, after: None };
-    host.store.prune(&retention).await.unwrap();
+    host.store.prune_all(&retention).await.unwrap();
     assert_eq!(notified_state(&host).await, notified(minute(1), true), "the fleet job's state is kept");
     let left = NotificationLease { teller: Uuid::now_v7(), ..of_host };
     assert!(acquire_lease(&host, &left, NotifiedState::default()).await, "the per-host state is pruned");
@@ -175,7 +175,7 @@ async fn per_host_notification_state_is_pruned_when_the_host_lacks_the_job(db: &
 async fn a_short_lease_does_not_displace_a_long_one(db: &TestDb) {
     let host = host(db).await;
     for (ttl, is_granted) in [(2 * TTL, true), (SECOND, false)] {
-        let granted = host.store.start_telling(&notification_lease(), NotifiedState::default(), ttl).await;
+        let granted = host.store.start_reporting(&notification_lease(), NotifiedState::default(), ttl).await;
         assert_eq!(granted.unwrap(), is_granted);
     }
 }

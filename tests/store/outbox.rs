@@ -24,7 +24,7 @@ async fn subscribed_host(db: &TestDb) -> Host {
     db.freeze_clock(noon()).await;
     let host = Host::new(db, "web-1");
     host.register("backup", "digest").await;
-    host.store.outbox().unwrap().subscribe(&[("backup", "digest", false)]).await.unwrap();
+    host.store.subscribe(&[("backup", "digest", false)]).await.unwrap();
     db.freeze_clock(minute(60)).await;
     host
 }
@@ -65,7 +65,7 @@ async fn a_success_is_queued_only_if_it_can_cause_a_notification(db: &TestDb) {
     assert_eq!(after_success(4).await, ["succeeded"], "a recovery is due");
     record_notification(&host, minute(4), false).await;
     assert_eq!(after_success(5).await, [""; 0]);
-    host.store.outbox().unwrap().subscribe(&[("backup", "digest", true)]).await.unwrap();
+    host.store.subscribe(&[("backup", "digest", true)]).await.unwrap();
     assert_eq!(after_success(6).await, ["succeeded"]);
 }
 
@@ -92,43 +92,41 @@ async fn a_queue_has_one_try_at_a_time_and_keeps_its_order(db: &TestDb) {
     let host = subscribed_host(db).await;
     end(&host, "backup", 1, RunState::Failed).await;
     end(&host, "backup", 2, RunState::Succeeded).await;
-    let outbox = host.store.outbox().unwrap();
     let head = async || {
-        let mut heads = outbox.queue_heads().await.unwrap();
+        let mut heads = host.store.poll_outbox().await.unwrap().0;
         assert_eq!(heads.len(), 1, "{heads:?}");
         heads.remove(0)
     };
     let first = head().await;
-    assert!(outbox.lease(&first, TTL).await.unwrap().unwrap().blocks_others);
-    assert!(outbox.lease(&first, TTL).await.unwrap().is_none(), "another host listed the same row");
+    assert!(host.store.lease_notification(&first, TTL).await.unwrap().unwrap().blocks_others);
+    assert!(host.store.lease_notification(&first, TTL).await.unwrap().is_none(), "another host listed the same row");
     assert_eq!((head().await.seq, head().await.due_in), (first.seq, TTL));
 
     db.freeze_clock(minute(62)).await;
     let expired = head().await;
     assert_eq!((expired.tries, expired.due_for), (1, 60 * SECOND));
-    outbox.lease(&expired, TTL).await.unwrap().unwrap();
-    outbox.postpone(&first, SECOND, Some("late answer")).await.unwrap();
+    host.store.lease_notification(&expired, TTL).await.unwrap().unwrap();
+    host.store.postpone_notification(&first, SECOND, Some("late answer")).await.unwrap();
     assert_eq!(head().await.due_in, TTL, "the earlier try no longer has the row");
-    outbox.postpone(&expired, PAUSE, Some("refused")).await.unwrap();
+    host.store.postpone_notification(&expired, PAUSE, Some("refused")).await.unwrap();
     assert_eq!(head().await.due_in, PAUSE);
-    outbox.delete(&expired).await.unwrap();
+    host.store.delete_notification(&expired).await.unwrap();
     let second = head().await;
     assert_eq!(second.event, "succeeded");
-    assert!(!outbox.lease(&second, TTL).await.unwrap().unwrap().blocks_others);
+    assert!(!host.store.lease_notification(&second, TTL).await.unwrap().unwrap().blocks_others);
 }
 
 async fn a_row_written_while_the_clock_was_ahead_is_due(db: &TestDb) {
     let host = subscribed_host(db).await;
     end(&host, "backup", 1, RunState::Failed).await;
     db.freeze_clock(minute(30)).await;
-    assert!(host.store.outbox().unwrap().queue_heads().await.unwrap()[0].due_in.is_zero());
+    assert!(host.store.poll_outbox().await.unwrap().0[0].due_in.is_zero());
 }
 
 async fn late_and_abandoned_rows_are_reported_and_can_be_discarded(db: &TestDb) {
     let host = subscribed_host(db).await;
-    let outbox = host.store.outbox().unwrap();
     let reported = async || {
-        let queues = outbox.undelivered().await.unwrap().into_iter();
+        let queues = host.store.undelivered().await.unwrap().into_iter();
         queues.map(|queue| (queue.is_abandoned, queue.count)).collect::<Vec<_>>()
     };
     for at in 1..=3 {
@@ -137,23 +135,23 @@ async fn late_and_abandoned_rows_are_reported_and_can_be_discarded(db: &TestDb) 
     assert_eq!(reported().await, []);
     db.freeze_clock(minute(64)).await;
     assert_eq!(reported().await, [(false, 3)]);
-    let head = outbox.queue_heads().await.unwrap().remove(0);
-    outbox.close(&head, Some("refused")).await.unwrap();
-    outbox.prune_outbox().await.unwrap();
+    let head = host.store.poll_outbox().await.unwrap().0.remove(0);
+    host.store.close_notification(&head, Some("refused")).await.unwrap();
+    host.store.prune_outbox().await.unwrap();
     assert_eq!(reported().await, [(false, 2), (true, 1)]);
 
     db.freeze_clock(minute(65) + TimeDelta::days(1)).await;
     assert_eq!(reported().await, [(false, 2)]);
-    outbox.prune_outbox().await.unwrap();
-    assert_eq!(outbox.discard("other", &head.destination, &Default::default()).await.unwrap(), 0);
-    assert_eq!(outbox.discard("backup", &head.destination, &Default::default()).await.unwrap(), 2);
+    host.store.prune_outbox().await.unwrap();
+    assert_eq!(host.store.discard_undelivered("other", &head.destination, &by_anna()).await.unwrap(), 0);
+    assert_eq!(host.store.discard_undelivered("backup", &head.destination, &by_anna()).await.unwrap(), 2);
     assert_eq!(queued(db).await, [""; 0]);
 }
 
 async fn a_subscription_lasts_as_long_as_its_definition(db: &TestDb) {
     let host = subscribed_host(db).await;
     let after_pruning = async || {
-        host.store.outbox().unwrap().prune_outbox().await.unwrap();
+        host.store.prune_outbox().await.unwrap();
         db.count("subscriptions", "job = 'backup'").await
     };
     assert_eq!(after_pruning().await, 1);
@@ -171,7 +169,7 @@ async fn a_mute_covers_the_cluster_incidents_about_its_job(db: &TestDb) {
     db.sql("UPDATE jobs SET muted_until = '2099-01-01T00:00:00.000Z'").await;
     for (name, is_muted) in [("replaced/backup", true), ("on_stop_pending/backup", true), ("host/backup", false)] {
         db.sql(&format!("INSERT INTO incidents (name, destination) VALUES ('{name}', 'notify.ops')")).await;
-        let rows = host.store.outbox().unwrap().incident_rows(Some(name)).await.unwrap();
+        let rows = host.store.incident_rows(Some(name)).await.unwrap();
         assert_eq!(rows[0].is_muted, is_muted, "{name}");
     }
 }

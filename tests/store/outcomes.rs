@@ -95,6 +95,7 @@ async fn outcomes_are_per_target_and_omit_removed_jobs(db: &TestDb) {
         claim.claimant.resource = resource(&format!("job:backup@{}", host.name));
         let run = host.run(&claim).await;
         host.store.finish(&run, &run_result(state), &[]).await.unwrap();
+        host.beat().await;
     }
     let reported: Vec<_> = outcomes(&hosts[0]).await.into_iter().map(|(_, target, _, state)| (target, state)).collect();
     assert_eq!(reported, [("web-1".to_owned(), RunState::Succeeded), ("web-2".to_owned(), RunState::Failed)]);

@@ -145,7 +145,7 @@ async fn a_resumed_job_leaves_the_window_and_a_new_job_joins_it(db: &TestDb) {
     stage.load(&["report-a"]).await;
     stage.load(&["backup", "new", "report-a", "report-b"]).await;
     assert_eq!(stage.paused().await, ["new 60 window", "report-a 60 window", "report-b 60 window"]);
-    assert_eq!(stage.host.store.claim(&stage.host.claim("new", minute(2))).await.unwrap(), Claimed::Paused);
+    assert_eq!(stage.host.store.claim_single(&stage.host.claim("new", minute(2))).await.unwrap(), Claimed::Paused);
     stage.host.run(&stage.host.claim("backup", minute(2))).await;
 }
 
@@ -159,15 +159,15 @@ async fn a_planned_pause_blocks_claims_from_its_start(db: &TestDb) {
     let waiting = host.run(&host.claim("backup", minute(2) - SECOND)).await;
     host.requeue_as_owed(db, &waiting).await;
     let first = host.claim("report-a", minute(2));
-    assert_matches!(store.claim(&first).await.unwrap(), Claimed::TooEarly { .. });
+    assert_matches!(store.claim_single(&first).await.unwrap(), Claimed::TooEarly { .. });
     stage.go_to(2).await;
-    assert_eq!(store.claim(&first).await.unwrap(), Claimed::Paused);
-    assert_eq!(store.take(waiting.run, &host.claimant("job:backup")).await.unwrap(), Taken::NotNow);
+    assert_eq!(store.claim_single(&first).await.unwrap(), Claimed::Paused);
+    assert_eq!(store.take_single(waiting.run, &host.claimant("job:backup")).await.unwrap(), Taken::NotNow);
     assert_eq!(stage.paused().await, ["backup 12 plan", "report-a 12 plan"]);
-    assert!(store.asked_for(host.instance, false).await.unwrap().runs_are_stuck, "a daemon is told to apply it");
+    assert!(store.requests(host.instance, false).await.unwrap().runs_are_stuck, "a daemon is told to apply it");
     stage.run("resume report-b");
     assert_eq!(row(store, waiting.run).await.state, RunState::Waiting, "an owed run is held");
-    assert!(!store.asked_for(host.instance, false).await.unwrap().runs_are_stuck);
+    assert!(!store.requests(host.instance, false).await.unwrap().runs_are_stuck);
     stage.go_to(12).await;
     host.take(waiting.run, "job:backup").await;
     host.run(&host.claim("report-a", minute(12))).await;
@@ -179,7 +179,7 @@ async fn planned_pauses_that_passed_unattended_are_recorded(db: &TestDb) {
     stage.run("pause backup --from 15m --until 30m");
     stage.run("pause --all --from 40m --until 50m");
     stage.go_to(60).await;
-    assert_eq!(stage.host.store.claim(&stage.host.claim("backup", minute(45))).await.unwrap(), Claimed::Paused);
+    assert_eq!(stage.host.store.claim_single(&stage.host.claim("backup", minute(45))).await.unwrap(), Claimed::Paused);
     assert_eq!(stage.run("resume backup"), "Job backup is not paused.\n");
     assert_eq!(stage.history("backup").await, [pause(10, 30), pause(40, 50)]);
 }

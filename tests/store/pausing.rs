@@ -47,7 +47,7 @@ async fn pause(host: &Host, request: &PauseRequest) -> Paused {
 }
 
 async fn resume(host: &Host) -> Resumed {
-    host.store.resume(&job("backup")).await.unwrap()
+    host.store.resume(&job("backup"), &by_anna()).await.unwrap()
 }
 
 async fn last_pause(host: &Host, target: Target) -> Option<Pause> {
@@ -65,7 +65,7 @@ async fn a_paused_job_is_not_claimed_until_it_is_resumed(db: &TestDb) {
     assert_eq!(pause(&host, &pause_request()).await, Paused::Paused { from: noon(), closed: 0 });
     db.freeze_clock(noon() + TTL).await;
     let claim = host.claim("backup", noon() + TTL);
-    assert_eq!(host.store.claim(&claim).await.unwrap(), Claimed::Paused);
+    assert_eq!(host.store.claim_single(&claim).await.unwrap(), Claimed::Paused);
     host.run(&host.claim("restore", noon())).await;
     assert_eq!(resume(&host).await, Resumed::Resumed { from: noon(), closed: 0 });
     host.run(&claim).await;
@@ -89,12 +89,12 @@ async fn a_pause_closes_waiting_runs_but_not_running_ones(db: &TestDb) {
     let mut on_host = host.claim("backup", noon());
     on_host.trigger.target = Target::from_column("web-1");
     on_host.claimant.resource = resource("job:backup@web-1");
-    host.store.give_back(&host.run(&on_host).await, "drain").await.unwrap();
+    host.store.requeue(&host.run(&on_host).await, "drain").await.unwrap();
     let running = host.run(&host.claim("backup", noon() - SECOND)).await;
     let waits = Claim { when_held: WhenHeld::Wait(TTL), ..host.claim("backup", noon() - 2 * SECOND) };
-    host.store.claim(&waits).await.unwrap();
+    host.store.claim_single(&waits).await.unwrap();
     let other = host.claim("restore", noon());
-    host.store.give_back(&host.run(&other).await, "drain").await.unwrap();
+    host.store.requeue(&host.run(&other).await, "drain").await.unwrap();
 
     db.freeze_clock(noon() + SECOND).await;
     assert_eq!(pause(&host, &pause_request()).await, Paused::Paused { from: noon() + SECOND, closed: 3 });
@@ -112,7 +112,7 @@ async fn a_timed_pause_ends_automatically(db: &TestDb) {
     pause(&host, &until(noon() + TTL)).await;
     let claim = host.claim("backup", noon());
     db.freeze_clock(noon() + TTL - MILLISECOND).await;
-    assert_eq!(host.store.claim(&claim).await.unwrap(), Claimed::Paused);
+    assert_eq!(host.store.claim_single(&claim).await.unwrap(), Claimed::Paused);
     assert_eq!(last_pause(&host, Target::fleet()).await, Some(Pause { from: noon(), until: Some(noon() + TTL) }));
     db.freeze_clock(noon() + TTL).await;
     assert_eq!(resume(&host).await, Resumed::NotPaused);
@@ -123,7 +123,7 @@ async fn a_timed_pause_ends_automatically(db: &TestDb) {
 async fn a_pause_that_ends_in_the_past_changes_nothing(db: &TestDb) {
     let host = registered(db).await;
     let waiting = host.claim("backup", noon());
-    host.store.give_back(&host.run(&waiting).await, "drain").await.unwrap();
+    host.store.requeue(&host.run(&waiting).await, "drain").await.unwrap();
     for at in [noon(), noon() - TTL] {
         assert_eq!(pause(&host, &until(at)).await, Paused::Over);
     }
@@ -142,7 +142,7 @@ async fn an_unregistered_job_cannot_be_paused_or_resumed(db: &TestDb) {
 async fn resuming_an_unpaused_job_changes_nothing(db: &TestDb) {
     let host = registered(db).await;
     let waiting = host.claim("backup", noon());
-    host.store.give_back(&host.run(&waiting).await, "drain").await.unwrap();
+    host.store.requeue(&host.run(&waiting).await, "drain").await.unwrap();
     assert_eq!(resume(&host).await, Resumed::NotPaused);
     assert_eq!(row(&host.store, waiting.run).await.state, RunState::Waiting);
     assert_eq!(last_pause(&host, Target::fleet()).await, None);
@@ -238,13 +238,13 @@ async fn old_pauses_are_pruned_but_an_active_one_is_kept(db: &TestDb) {
     db.freeze_clock(noon() + week).await;
     pause(&host, &pause_request()).await;
     let retention = Retention { keep: TTL, keep_runs: 1, horizon: TTL, after: None };
-    host.store.prune(&retention).await.unwrap();
+    host.store.prune_all(&retention).await.unwrap();
     assert_eq!(db.count("pauses", "1 = 1").await, 2, "catch-up may still need the old pause");
     db.freeze_clock(noon() + 3 * week).await;
-    host.store.prune(&retention).await.unwrap();
+    host.store.prune_all(&retention).await.unwrap();
     assert_eq!(db.count("pauses", "1 = 1").await, 2, "catch-up has not accounted for the old pause");
     assert!(host.store.catch_up(&watermark_plan(watermark(&host).await, noon() + SECOND)).await.unwrap());
-    host.store.prune(&retention).await.unwrap();
+    host.store.prune_all(&retention).await.unwrap();
     assert_eq!(db.count("pauses", "paused_until IS NULL").await, 1);
     assert_eq!(db.count("pauses", "1 = 1").await, 1);
 }
@@ -253,8 +253,8 @@ async fn a_run_requeued_during_a_pause_is_closed_at_once(db: &TestDb) {
     let host = registered(db).await;
     let requeued = host.run(&host.claim("backup", noon() - SECOND)).await;
     pause(&host, &pause_request()).await;
-    host.store.give_back(&requeued, "drain").await.unwrap();
-    assert_eq!(host.store.take(requeued.run, &host.claimant("job:backup")).await.unwrap(), Taken::Gone);
+    host.store.requeue(&requeued, "drain").await.unwrap();
+    assert_eq!(host.store.take_single(requeued.run, &host.claimant("job:backup")).await.unwrap(), Taken::Gone);
     let closed = row(&host.store, requeued.run).await;
     assert_eq!((closed.state, closed.reason.as_deref()), (RunState::Missed, Some("paused")));
 }
@@ -283,7 +283,7 @@ async fn no_run_is_left_waiting_when_a_pause_races_with_claims(db: &TestDb) {
                 loop {
                     let answer = match number {
                         0 => host.store.pause(&job(&name), &pause_request()).await.map(|_| None),
-                        _ => host.store.claim(&claim).await.map(Some),
+                        _ => host.store.claim_single(&claim).await.map(Some),
                     };
                     match answer {
                         Ok(answer) => return answer,
@@ -309,7 +309,7 @@ async fn a_waiting_run_is_either_taken_or_closed_when_a_pause_races_with_a_take(
         let name = format!("backup-{round}");
         register_long_ago(db, &hosts[0], &name, "digest").await;
         let waiting = hosts[0].run(&hosts[0].claim(&name, now)).await;
-        hosts[0].store.give_back(&waiting, "drain").await.unwrap();
+        hosts[0].store.requeue(&waiting, "drain").await.unwrap();
         let both = [true, false].into_iter().zip(&hosts).map(|(pauses, host)| {
             let (host, name, run) = (host.clone(), name.clone(), waiting.run);
             async move {
@@ -317,7 +317,7 @@ async fn a_waiting_run_is_either_taken_or_closed_when_a_pause_races_with_a_take(
                     let paused = host.store.pause(&job(&name), &pause_request()).await.unwrap();
                     return matches!(paused, Paused::Paused { closed: 1, .. });
                 }
-                host.store.take(run, &host.claimant(&format!("job:{name}"))).await.unwrap().is_granted()
+                host.store.take_single(run, &host.claimant(&format!("job:{name}"))).await.unwrap().is_granted()
             }
         });
         let answers = run_concurrently(both).await;

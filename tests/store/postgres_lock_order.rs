@@ -24,7 +24,7 @@ on_postgres!(
     a_finish_locks_its_downstream_jobs_before_its_run,
 );
 
-const PRUNE: &str = "SELECT cronlatch_prune_count_v3('backup', 1, 1000, '{}')";
+const PRUNE: &str = "SELECT cronlatch_prune_count('backup', 1, 1000, '{}')";
 
 async fn uncommitted(db: &TestDb, sql: &str) -> Blocker {
     Blocker::begin(db.as_postgres().connect().await, &format!("BEGIN; {sql}")).await
@@ -39,7 +39,7 @@ async fn a_claim_does_not_wait_for_a_run_that_is_finishing(db: &TestDb) {
     let now = db.now().await;
     let first = host.run(&host.claim("backup", now)).await;
     let finishing = uncommitted(db, "UPDATE runs SET state = 'succeeded', finished_at = now()").await;
-    let answer = host.store.claim(&host.claim("backup", now)).await;
+    let answer = host.store.claim_single(&host.claim("backup", now)).await;
     assert_matches!(answer, Ok(Claimed::AlreadyClaimed { run, .. }) if run == first.run);
     finishing.end().await;
 }
@@ -76,7 +76,7 @@ async fn a_trigger_is_not_granted_again_while_its_run_is_being_pruned(db: &TestD
     let host = Host::new(db, "web-1");
     let claim = host.claim("backup", prunable_run(db, &host).await);
     let pruning = uncommitted(db, PRUNE).await;
-    let answer = commit_during(db, pruning, host.store.claim(&claim)).await;
+    let answer = commit_during(db, pruning, host.store.claim_single(&claim)).await;
     assert_matches!(answer, Ok(Claimed::AlreadyClaimed { .. }));
     assert_eq!(db.count("runs", "true").await, 1);
 }
@@ -86,7 +86,7 @@ async fn a_claim_notices_pruning_that_commits_between_its_reads(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let claim = host.claim("backup", prunable_run(db, &host).await);
     let pruning = uncommitted(db, &format!("{PRUNE}; LOCK TABLE runs")).await;
-    let answer = commit_during(db, pruning, host.store.claim(&claim)).await;
+    let answer = commit_during(db, pruning, host.store.claim_single(&claim)).await;
     assert_matches!(answer, Ok(Claimed::Forgotten));
 }
 
@@ -96,7 +96,7 @@ async fn a_downstream_run_is_not_queued_again_when_pruning_commits_between_the_r
     let old = prunable_run(db, &host).await;
     db.sql("UPDATE runs SET trigger = 'after', origin = gen_random_uuid()").await;
     let follow = format!(
-        "BEGIN; SELECT cronlatch_follow_v1(gen_random_uuid(), '{}', '', gen_random_uuid(), 'backup', '{{}}', \
+        "BEGIN; SELECT cronlatch_follow(gen_random_uuid(), '{}', '', gen_random_uuid(), 'backup', '{{}}', \
          'job:backup', 60000, 0)",
         text(old)
     );
@@ -127,7 +127,7 @@ async fn a_finish_locks_its_downstream_jobs_before_its_run(db: &TestDb) {
     let host = Host::new(db, "web-1");
     host.register("load", "digest").await;
     let key = host.run(&host.claim("extract", db.now().await)).await;
-    let resuming = uncommitted(db, "SELECT cronlatch_resume_v1('load')").await;
+    let resuming = uncommitted(db, "SELECT cronlatch_resume('load')").await;
     let (success, downstream) = (success(), [downstream_job("load", &["extract"])]);
     let inspect = async {
         eventually_async("the finish waits", WAIT_TIMEOUT, async || is_a_session_waiting(db).await).await;

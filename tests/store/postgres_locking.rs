@@ -6,8 +6,8 @@ use std::time::{Duration, Instant};
 use chrono::{DateTime, TimeDelta, Utc};
 use cronlatch::lock::PublicOwner;
 use cronlatch::store::{
-    CatchUpPlan, Claim, Claimant, Claimed, DownstreamJob, Loss, ProgressQuery, Recorded, Recovered, Renewed, Retention,
-    RunKey, StoreError, Taken, WhenHeld,
+    CatchUpPlan, Claim, Claimant, Claimed, DownstreamJob, Loss, ProgressQuery, Recorded, Renewed, Retention, RunKey,
+    StoreError, Taken, WhenHeld,
 };
 use cronlatch::trigger::{RunId, RunState, Target};
 
@@ -76,13 +76,13 @@ async fn a_locked_run_row_returns_busy_in_time_and_is_not_changed(db: &TestDb) {
     let now = db.now().await;
     let run = host.run(&host.claim("backup", now)).await;
     let waiting = host.run(&host.claim("waiting", now)).await;
-    host.store.give_back(&waiting, "drain").await.unwrap();
+    host.store.requeue(&waiting, "drain").await.unwrap();
     let before = db.sql("SELECT * FROM runs ORDER BY id").await;
     let blocker = db.block("runs", "true").await;
     assert_busy("a start", async || host.store.start(&run, now).await).await;
     assert_busy("a finish", async || host.store.finish(&run, &success(), &[]).await).await;
-    assert_busy("a requeue", async || host.store.give_back(&run, "drain").await).await;
-    let answer = host.store.take(waiting.run, &host.claimant("job:waiting")).await.unwrap();
+    assert_busy("a requeue", async || host.store.requeue(&run, "drain").await).await;
+    let answer = host.store.take_single(waiting.run, &host.claimant("job:waiting")).await.unwrap();
     assert_matches!(answer, Taken::Gone | Taken::NotNow);
     blocker.end().await;
     assert_eq!(db.sql("SELECT * FROM runs ORDER BY id").await, before);
@@ -102,7 +102,7 @@ async fn an_uncommitted_claim_of_the_trigger_causes_busy_in_time(db: &TestDb) {
         text(now)
     );
     let blocker = Blocker::begin(db.as_postgres().connect().await, &insert).await;
-    assert_busy("a claim", async || host.store.claim(&claim).await).await;
+    assert_busy("a claim", async || host.store.claim_single(&claim).await).await;
     blocker.end().await;
     assert!(!is_held(&host.store, "job:backup").await);
     host.run(&claim).await;
@@ -111,8 +111,8 @@ async fn an_uncommitted_claim_of_the_trigger_causes_busy_in_time(db: &TestDb) {
 /// Another host's claim of a trigger of `backup`, not committed yet.
 async fn claiming(db: &TestDb, at: DateTime<Utc>) -> Blocker {
     let claiming = format!(
-        "BEGIN; SELECT cronlatch_claim_v2(gen_random_uuid(), 'backup', '{}', '', 'schedule', 1, 'schedule', 'web-2', \
-         gen_random_uuid(), 'owner', 'owner', 'storage', 60000, NULL, NULL, NULL, 60000, 0)",
+        "BEGIN; SELECT cronlatch_claim(gen_random_uuid(), 'backup', '{}', '', 'schedule', 1, 'schedule', 'web-2', \
+         gen_random_uuid(), 'owner', 'owner', 'storage', 60000, NULL, 'infinity', 'skip', NULL, 60000, 0, 1)",
         text(at)
     );
     Blocker::begin(db.as_postgres().connect().await, &claiming).await
@@ -122,8 +122,11 @@ async fn an_uncommitted_claim_of_the_job_under_another_lock_causes_busy_in_time(
     let host = Host::new(db, "web-1");
     let now = db.now().await;
     let blocker = claiming(db, now - SECOND).await;
-    assert_busy("a claim", async || host.store.claim(&host.claim("backup", now)).await).await;
-    assert!(host.store.claim(&host.claim("other", now)).await.unwrap().is_granted(), "other jobs are not blocked");
+    assert_busy("a claim", async || host.store.claim_single(&host.claim("backup", now)).await).await;
+    assert!(
+        host.store.claim_single(&host.claim("other", now)).await.unwrap().is_granted(),
+        "other jobs are not blocked"
+    );
     blocker.end().await;
     host.run(&host.claim("backup", now)).await;
 }
@@ -145,7 +148,7 @@ async fn blocked_claims_in_a_batch_do_not_delay_the_others(db: &TestDb) {
     let began = Instant::now();
     let answers = run_concurrently(wanted.into_iter().map(|claim| {
         let store = host.store.clone();
-        async move { (store.claim(&claim).await, began.elapsed()) }
+        async move { (store.claim_single(&claim).await, began.elapsed()) }
     }));
     let later_claim = async {
         let waiting = "datname = current_database() AND wait_event = 'transactionid'";
@@ -215,10 +218,10 @@ async fn run_mixed_operations(host: &Host, name: &str, which: usize, at: DateTim
     let jobs = ["report", "load", "extract", "clean"].map(|name| job_registration(name, &digest));
     host.store.register(host.instance, &jobs, Duration::ZERO).await?;
     let claim = Claim { when_held: WhenHeld::Wait(TTL), reruns_left: 1, ..host.claim(name, at) };
-    if let Claimed::Granted(grant) = host.store.claim(&claim).await? {
+    if let Claimed::Granted(grant) = host.store.claim_single(&claim).await? {
         let run = key(&claim, &grant);
         match which % 4 {
-            0 => drop(host.store.give_back(&run, "drain").await?),
+            0 => drop(host.store.requeue(&run, "drain").await?),
             1 => drop(host.store.finish(&run, &run_result(RunState::Lost), &[]).await?),
             _ => {
                 host.store.finish(&run, &success(), &downstream_jobs_of(name)).await?;
@@ -227,8 +230,8 @@ async fn run_mixed_operations(host: &Host, name: &str, which: usize, at: DateTim
     }
     match which % 5 {
         0 => drop(host.store.pause(&job(name), &pause_request()).await?),
-        1 | 2 => drop(host.store.resume(&job(name)).await?),
-        3 => drop(host.store.prune(&Retention { keep: TTL, keep_runs: 2, horizon: SECOND, after: None }).await?),
+        1 | 2 => drop(host.store.resume(&job(name), &by_anna()).await?),
+        3 => drop(host.store.prune_all(&Retention { keep: TTL, keep_runs: 2, horizon: SECOND, after: None }).await?),
         _ => drop(host.store.recover(None).await?),
     }
     let query = ProgressQuery { job: job(name), target: Target::fleet() };
@@ -239,7 +242,7 @@ async fn run_mixed_operations(host: &Host, name: &str, which: usize, at: DateTim
     }
     for waiting in host.store.waiting(&host.name).await?.into_iter().take(3) {
         let claimant = host.claimant(&format!("job:{}", waiting.trigger.job));
-        if let Taken::Granted(grant) = host.store.take(waiting.run, &claimant).await? {
+        if let Taken::Granted(grant) = host.store.take_single(waiting.run, &claimant).await? {
             let Claimant { owner, resource, .. } = claimant;
             let run = RunKey { run: waiting.run, owner, resource, token: grant.token };
             host.store.finish(&run, &success(), &downstream_jobs_of(waiting.trigger.job.as_str())).await?;
@@ -302,7 +305,7 @@ async fn recoverable_runs(db: &TestDb, host: &Host, names: [&str; 3]) -> Vec<Run
         db.let_expire(&format!("job:{name}")).await;
     }
     let requeued = host.run(&host.claim("overdue", now)).await;
-    host.store.give_back(&requeued, "drain").await.unwrap();
+    host.store.requeue(&requeued, "drain").await.unwrap();
     db.sql(format!("UPDATE runs SET wait_until = '{}' WHERE state = 'waiting'", text(now))).await;
     runs
 }

@@ -2,10 +2,10 @@
 //! not blocked for long. No session keeps waiting after its client has given up.
 
 use std::assert_matches;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use cronlatch::store::{Location, Migrated, RunFilter, SCHEMA_VERSION, StoreError};
+use cronlatch::store::{DatabaseFacts, Location, Migrated, RunFilter, SCHEMA_VERSION, StoreError};
 use cronlatch::trigger::RunIdSuffix;
 use regex::Regex;
 use sqlx::{AssertSqlSafe, Executor};
@@ -19,11 +19,10 @@ use crate::support::wait::{WAIT_TIMEOUT, eventually_async};
 on_postgres!(
     a_migration_waiting_for_a_long_reader_does_not_block_claims,
     a_migration_does_not_deadlock_with_sessions_that_lock_in_either_order,
-    a_claim_that_waited_for_the_migration_succeeds,
-    every_function_of_a_release_is_kept,
     the_migrator_knows_every_table_that_a_migration_changes,
     hosts_can_claim_while_the_history_is_indexed,
     an_invalid_index_is_rebuilt,
+    a_migration_extends_existing_privileges_to_new_tables,
     a_call_on_a_locked_table_returns_busy_before_the_client_times_out,
 );
 
@@ -97,60 +96,23 @@ async fn a_migration_does_not_deadlock_with_sessions_that_lock_in_either_order(d
     }
 }
 
-/// The claim continues with the function body of release 0.2.0, which takes this path if the lock is held.
-async fn a_claim_that_waited_for_the_migration_succeeds(db: &TestDb) {
-    let old = db.of_version(1).await;
-    let migrations = Vec::from_iter(read_files("migrations/postgres", "sql").into_values());
-    old.sql(migrations[1..16].join(";")).await;
-    let claim = |at| {
-        format!(
-            "SELECT outcome FROM cronlatch_claim_v5(gen_random_uuid(), 'backup', '{}', '', 'schedule', 1, 'schedule', \
-             'web-1', gen_random_uuid(), gen_random_uuid()::text, 'owner', 'job:backup', 3600000, NULL, NULL, 'skip', \
-             0, 60000, 0, 1)",
-            text(at)
-        )
-    };
-    old.freeze_clock(noon() + 2 * SECOND).await;
-    assert_eq!(old.sql(claim(noon())).await, ["granted"]);
-
-    let mut migrator = old.as_postgres().connect().await;
-    migrator.execute(AssertSqlSafe(format!("BEGIN; {}", migrations[16..].join(";")))).await.unwrap();
-    let commit = async {
-        eventually_async("the claim waits for a table", WAIT_TIMEOUT, async || waiting(&old).await > 0).await;
-        migrator.execute("COMMIT").await.unwrap();
-    };
-    let (outcome, ()) = tokio::join!(old.sql(claim(noon() + SECOND)), commit);
-    assert_eq!(outcome, ["held"]);
-    drop(migrator);
-    old.remove().await;
-}
-
-/// Replacing the callers of a function is not enough, because a call in progress keeps the old body.
-async fn every_function_of_a_release_is_kept(db: &TestDb) {
-    const FIRST_RELEASED_SCHEMA: i64 = 4;
-    const FUNCTIONS: &str = "SELECT oid::regprocedure::text FROM pg_proc WHERE pronamespace = 'public'::regnamespace";
-    let old = db.of_version(1).await;
-    let mut earlier = BTreeSet::new();
-    for (migration, version) in read_files("migrations/postgres", "sql").into_values().zip(1..).skip(1) {
-        old.sql(migration).await;
-        if version >= FIRST_RELEASED_SCHEMA {
-            earlier.extend(old.sql(FUNCTIONS).await);
-        }
-    }
-    let current = BTreeSet::from_iter(old.sql(FUNCTIONS).await);
-    assert_eq!(Vec::from_iter(earlier.difference(&current)), [""; 0], "these functions were dropped");
-    old.remove().await;
-}
-
 async fn the_migrator_knows_every_table_that_a_migration_changes(db: &TestDb) {
     const TABLES: &str = "CREATE TEMPORARY TABLE earlier ON COMMIT DROP AS SELECT oid, relname FROM pg_class \
                           WHERE relnamespace = 'public'::regnamespace AND relkind IN ('r', 'v')";
     const CHANGED: &str = "SELECT relname::text FROM pg_locks JOIN earlier ON oid = relation \
                            WHERE pid = pg_backend_pid() AND mode <> 'AccessShareLock'";
     let old = db.of_version(1).await;
+    // Every migration ends by installing these, and by writing to the tables that have schedules.
+    let functions = String::from_iter(read_files("src/store/postgres/functions", "sql").into_values())
+        + "LOCK TABLE job_progress, start_watches, time_zone_rules";
     let (mut session, mut changed_until) = (old.as_postgres().connect().await, BTreeMap::new());
     for (migration, version) in read_files("migrations/postgres", "sql").into_values().zip(1..).skip(1) {
-        session.execute(AssertSqlSafe(format!("BEGIN; {TABLES}; {migration}"))).await.unwrap();
+        if version == 47 {
+            // Release 0.5.0 built this index after its migrations.
+            session.execute("CREATE INDEX runs_ended_otherwise_by_job ON runs (job)").await.unwrap();
+        }
+        let ending = if version == SCHEMA_VERSION { functions.as_str() } else { "" };
+        session.execute(AssertSqlSafe(format!("BEGIN; {TABLES}; {migration}; {ending}"))).await.unwrap();
         let changed: Vec<String> = sqlx::query_scalar(CHANGED).persistent(false).fetch_all(&mut session).await.unwrap();
         changed_until.extend(changed.into_iter().map(|table| (table, version)));
         session.execute("COMMIT").await.unwrap();
@@ -164,7 +126,7 @@ async fn the_migrator_knows_every_table_that_a_migration_changes(db: &TestDb) {
 }
 
 async fn valid_indexes(db: &TestDb) -> Vec<String> {
-    let names = "('runs_by_creation', 'runs_by_id_end', 'runs_ended_otherwise', 'runs_ended_otherwise_by_job')";
+    let names = "('runs_by_creation', 'runs_by_id_end', 'runs_ended_otherwise')";
     db.sql(format!(
         "SELECT c.relname FROM pg_index i JOIN pg_class c ON c.oid = i.indexrelid WHERE c.relname IN {names} \
          AND i.indisvalid ORDER BY c.relname"
@@ -174,11 +136,12 @@ async fn valid_indexes(db: &TestDb) -> Vec<String> {
 
 /// A running dump delays the index build, as a large history would.
 async fn hosts_can_claim_while_the_history_is_indexed(db: &TestDb) {
-    assert_eq!(valid_indexes(db).await.len(), 4, "a new database has all the indexes");
+    assert_eq!(valid_indexes(db).await.len(), 3, "a new database has all the indexes");
     let old = db.of_version(3).await;
-    old.freeze_clock(noon() + TTL).await;
-    let (store, other) = (old.store(), old.store());
+    let store = old.store();
+    let other = old.store();
     store.migrate().await.unwrap();
+    old.freeze_clock(noon() + TTL).await;
     assert_eq!(valid_indexes(&old).await, [""; 0]);
     let reading = "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT count(*) FROM hosts";
     let dump = Blocker::begin(old.as_postgres().connect().await, reading).await;
@@ -188,7 +151,10 @@ async fn hosts_can_claim_while_the_history_is_indexed(db: &TestDb) {
         old.count("pg_stat_progress_create_index", "phase LIKE 'waiting%' AND datname = current_database()").await > 0
     };
     eventually_async("the index build waits for the dump", WAIT_TIMEOUT, waits).await;
-    let took = claim(&old, 0).await;
+    let began = Instant::now();
+    let host = Host::with_store(other.clone(), "web-1");
+    host.run(&host.claim("backup", noon())).await;
+    let took = began.elapsed();
     assert!(took < BOUND, "it took {took:?}");
     let claimed = other.history(&everything()).await.unwrap()[0].run;
     let id_end = RunIdSuffix::new(&claimed.short());
@@ -200,19 +166,16 @@ async fn hosts_can_claim_while_the_history_is_indexed(db: &TestDb) {
     assert!(!other.index_history().await.unwrap(), "only one host builds the indexes");
     dump.end().await;
     assert!(indexing.join_next().await.unwrap().unwrap());
-    assert_eq!(
-        valid_indexes(&old).await,
-        ["runs_by_creation", "runs_by_id_end", "runs_ended_otherwise", "runs_ended_otherwise_by_job"]
-    );
+    assert_eq!(valid_indexes(&old).await, ["runs_by_creation", "runs_by_id_end", "runs_ended_otherwise"]);
     assert!(other.index_history().await.unwrap());
     old.remove().await;
 }
 
 async fn an_invalid_index_is_rebuilt(db: &TestDb) {
     db.sql("UPDATE pg_index SET indisvalid = false WHERE indexrelid = 'runs_by_creation'::regclass").await;
-    assert_eq!(valid_indexes(db).await.len(), 3);
+    assert_eq!(valid_indexes(db).await.len(), 2);
     assert!(db.store().index_history().await.unwrap());
-    assert_eq!(valid_indexes(db).await.len(), 4);
+    assert_eq!(valid_indexes(db).await.len(), 3);
 }
 
 /// The call timeout is 20 seconds here. The lock timeout is set per transaction behind a pooler, otherwise per session.
@@ -225,10 +188,35 @@ async fn a_call_on_a_locked_table_returns_busy_before_the_client_times_out(db: &
         });
         let host = Host::with_store(store, "web-1");
         let began = Instant::now();
-        let answer = host.store.claim(&host.claim("backup", db.now().await)).await;
+        let answer = host.store.claim_single(&host.claim("backup", db.now().await)).await;
         assert_matches!(answer, Err(StoreError::Busy { .. }));
         assert!(began.elapsed() < BOUND, "after {:?}", began.elapsed());
     }
     assert_eq!(waiting(db).await, 0, "no session is still waiting");
     blocker.end().await;
+}
+
+/// A different role owns the tables and runs the migration.
+async fn a_migration_extends_existing_privileges_to_new_tables(db: &TestDb) {
+    let old = db.of_version(3).await;
+    let role = format!("{}_user", old.as_postgres().name());
+    old.sql(format!(
+        "CREATE ROLE {role} LOGIN; GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA public TO {role}; \
+         GRANT USAGE ON SEQUENCE fencing_tokens TO {role}"
+    ))
+    .await;
+    old.store().migrate().await.unwrap();
+    let url = old.as_postgres().url_as(&role);
+    let location = || Location::Postgres { url: url.clone(), password: None, pooler: false, direct_url: None };
+    let host = Host::with_store(old.store_with(|options| options.location = location()), "web-1");
+    let DatabaseFacts::Postgres(facts) = host.store.examine().await.unwrap() else { panic!("expected PostgreSQL") };
+    assert_eq!(facts.missing_rights, [""; 0]);
+    host.beat().await;
+    register_long_ago(&old, &host, "backup", "digest").await;
+    host.register("another", "digest").await;
+    host.store.pause(&job("another"), &pause_request()).await.unwrap();
+    host.run(&host.claim("backup", old.now().await)).await;
+    drop(host);
+    old.sql(format!("DROP OWNED BY {role}; DROP ROLE {role}")).await;
+    old.remove().await;
 }

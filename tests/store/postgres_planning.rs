@@ -89,7 +89,7 @@ async fn a_renewal_plan_cached_for_one_lease_scales_to_many(db: &TestDb) {
         format!(
             "INSERT INTO distributed_locks (resource, owner, token, acquired_at, renewed_at, expires_at) \
              SELECT 'lease-' || n, 'a', n, t, t, t + interval '1 hour' FROM generate_series({from}, {to}) n, \
-             LATERAL (SELECT cronlatch_now_v1() AS t) c"
+             LATERAL (SELECT cronlatch_now() AS t) c"
         )
     };
     db.sql(format!("{}; ANALYZE distributed_locks", hold(1, 1))).await;
@@ -193,7 +193,7 @@ async fn a_pruning_step_reads_little_more_than_it_deletes(db: &TestDb) {
     let retention = Retention { keep: HUNDRED_YEARS, keep_runs: 100, horizon: Duration::from_secs(3_600), after: None };
     let read = counter_increase(db, ROWS, async |host| {
         for _ in 0..REPEATS {
-            assert_eq!(host.store.prune(&retention).await.unwrap().runs, STEP as u64);
+            assert_eq!(host.store.prune_all(&retention).await.unwrap().runs, STEP as u64);
         }
     });
     let read = read.await;
@@ -244,13 +244,13 @@ async fn a_poll_does_not_read_the_finished_runs_that_an_old_snapshot_keeps(db: &
     eventually_async("the statistics include the updates", WAIT_TIMEOUT, is_counted).await;
     let read = counter_increase(db, PAGES, async |host| {
         for _ in 0..REPEATS {
-            assert!(!host.store.asked_for(host.instance, false).await.unwrap().runs_wait);
+            assert!(!host.store.requests(host.instance, false).await.unwrap().runs_wait);
         }
     });
     let read = read.await;
     assert!(read < 20 * REPEATS, "{read} pages");
     // The check for lost runs reads those row versions, but only until it has seen that no snapshot needs them.
-    let check = async |host: &Host| assert!(!host.store.asked_for(host.instance, true).await.unwrap().runs_are_stuck);
+    let check = async |host: &Host| assert!(!host.store.requests(host.instance, true).await.unwrap().runs_are_stuck);
     let read = counter_increase(db, PAGES, check).await;
     assert!(read < 500, "{read} pages");
     snapshot.end().await;
@@ -302,7 +302,7 @@ async fn claims_and_finishes_do_not_scan_a_growing_history(db: &TestDb) {
             assert!(host.store.start(&next, now).await.unwrap());
             host.store.finish(&next, &success(), &[]).await.unwrap();
             let other = host.run(&host.claim("import", now - second * SECOND)).await;
-            assert!(host.store.give_back(&other, "drain").await.unwrap());
+            assert!(host.store.requeue(&other, "drain").await.unwrap());
             assert_eq!(host.store.unclaimed(&[claim.trigger]).await.unwrap(), []);
         }
     };

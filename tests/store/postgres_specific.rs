@@ -6,9 +6,7 @@ use std::time::{Duration, Instant};
 
 use chrono::TimeDelta;
 use cronlatch::lock::PublicOwner;
-use cronlatch::store::{
-    Claim, DatabaseFacts, Location, OpenOptions, Recorded, Renewed, SharedStore, StoreError, WhenHeld,
-};
+use cronlatch::store::{Claim, DatabaseFacts, Location, OpenOptions, Recorded, Renewed, Store, StoreError, WhenHeld};
 use cronlatch::trigger::RunState;
 
 use super::claim_race::each_is_won_once;
@@ -55,7 +53,7 @@ async fn drop_role(db: &TestDb, role: &str) {
     db.sql(format!("DROP ROLE {role}")).await;
 }
 
-fn store_as(db: &TestDb, role: &str, pooler: bool) -> SharedStore {
+fn store_as(db: &TestDb, role: &str, pooler: bool) -> Store {
     let url = db.as_postgres().url_as(role);
     db.store_with(|options| options.location = Location::Postgres { url, password: None, pooler, direct_url: None })
 }
@@ -94,7 +92,7 @@ async fn behind_a_pooler_each_trigger_is_granted_once_under_serializable(db: &Te
         for number in 0..100 {
             let claim = host.claim(&format!("job-{number}"), due);
             loop {
-                match host.store.claim(&claim).await {
+                match host.store.claim_single(&claim).await {
                     Ok(answer) => break won.push(answer.is_granted()),
                     Err(StoreError::Busy { .. }) => {}
                     Err(error) => panic!("{error}"),
@@ -140,7 +138,7 @@ async fn sessions_in_different_time_zones_see_the_same_timestamps(db: &TestDb) {
         let run = here.run(&here.claim("backup", at)).await;
         let held = lock(&there.store, "job:backup").await.holder;
         assert_eq!((held.acquired_at, held.expires_at, held.remaining), (at, at + TTL, TTL));
-        assert!(!there.store.claim(&there.claim("backup", at)).await.unwrap().is_granted());
+        assert!(!there.store.claim_single(&there.claim("backup", at)).await.unwrap().is_granted());
         assert_eq!(row(&there.store, run.run).await.scheduled_at, at);
         assert_eq!(there.store.recover(Some(Expected::new(at))).await.unwrap().lost, []);
         db.freeze_clock(at + TTL).await;
@@ -180,7 +178,7 @@ async fn a_host_reconnects_after_its_sessions_are_terminated(db: &TestDb) {
 }
 
 /// A store with short timeouts and its own `application_name`, by which its sessions can be found.
-fn store_with_short_timeout(db: &TestDb, application: &str) -> SharedStore {
+fn store_with_short_timeout(db: &TestDb, application: &str) -> Store {
     db.store_with(|options: &mut OpenOptions| {
         options.call_timeout = TIMEOUT;
         options.heartbeat_timeout = TIMEOUT;
@@ -252,10 +250,10 @@ async fn a_refused_claim_logs_no_server_error(db: &TestDb) {
     host.run(&host.claim("backup", now - SECOND)).await;
     for _ in 0..3 {
         let skipped = host.claim("backup", now);
-        host.store.claim(&skipped).await.unwrap();
-        host.store.claim(&host.claim("backup", now + TimeDelta::hours(1))).await.unwrap();
+        host.store.claim_single(&skipped).await.unwrap();
+        host.store.claim_single(&host.claim("backup", now + TimeDelta::hours(1))).await.unwrap();
         host.store
-            .claim(&Claim { when_held: WhenHeld::Wait(TTL), ..host.claim("backup", now - 2 * SECOND) })
+            .claim_single(&Claim { when_held: WhenHeld::Wait(TTL), ..host.claim("backup", now - 2 * SECOND) })
             .await
             .unwrap();
         host.store.acquire(&attempt("job:backup", "b")).await.unwrap();
@@ -303,7 +301,7 @@ async fn identical_job_definitions_are_stored_once(db: &TestDb) {
     register(&one, "new").await;
     assert_eq!(written().await, (6, 6));
     register(&other, "new").await;
-    other.store.prune(&keep(10)).await.unwrap();
+    other.store.prune_all(&keep(10)).await.unwrap();
     assert_eq!(written().await, (3, 6), "unused definitions are pruned");
 }
 

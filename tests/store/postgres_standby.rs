@@ -52,7 +52,7 @@ async fn every_repeated_call_waits_for_the_standby() {
     let now = Utc::now().trunc_subsecs(0);
     let [claimed, taken, retried, requeued, finished, adopted, recorded] =
         ["a", "b", "c", "d", "e", "f", "g"].map(|job| host.claim(job, now));
-    host.store.give_back(&host.run(&taken).await, "no_room").await.unwrap();
+    host.store.requeue(&host.run(&taken).await, "no_room").await.unwrap();
     host.store.finish(&host.run(&recorded).await, &success(), &[]).await.unwrap();
     let retried = host.run(&retried).await;
     let requeued = host.run(&requeued).await;
@@ -71,16 +71,16 @@ async fn every_repeated_call_waits_for_the_standby() {
     let store = || connect(&cluster).store;
     let calls = || {
         [
-            named("claim", async { store().claim(&claimed).await }),
-            named("take", async { store().take(taken.run, &taken.claimant).await }),
+            named("claim", async { store().claim_single(&claimed).await }),
+            named("take", async { store().take_single(taken.run, &taken.claimant).await }),
             named("retry", async { store().retry(&retried, &failure(), next, PAUSE).await }),
-            named("give_back", async { store().give_back(&requeued, "no_room").await }),
+            named("give_back", async { store().requeue(&requeued, "no_room").await }),
             named("finish", async { store().finish(&finished, &success(), &[]).await }),
             named("adopt", async { store().adopt(&adopted, now).await }),
             named("adopt after the result", async { store().adopt(&recorded, now).await }),
             named("acquire", async { store().acquire(&attempt("acquired", "a")).await }),
             named("hold", async { store().hold(&attempt("held", "a"), &command_holder()).await }),
-            named("stored_start", async { store().submissions().unwrap().stored_start(request).await }),
+            named("stored_start", async { store().stored_start(request).await }),
             named("renew", async { store().renew(&renewals, WAIT_TIMEOUT).await }),
         ]
     };

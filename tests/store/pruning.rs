@@ -64,9 +64,9 @@ async fn runs_older_than_the_retention_are_pruned(db: &TestDb) {
         run_at(db, &host, day(number), RunState::Failed).await;
     }
     db.freeze_clock(day(5) + MILLISECOND).await;
-    assert_eq!(host.store.prune(&keep(3)).await.unwrap().runs, 3);
+    assert_eq!(host.store.prune_all(&keep(3)).await.unwrap().runs, 3);
     assert_eq!(remaining(&host, "backup").await, [3, 4]);
-    assert_eq!(host.store.prune(&keep(3)).await.unwrap(), Pruned::default());
+    assert_eq!(host.store.prune_all(&keep(3)).await.unwrap(), Pruned::default());
 }
 
 async fn open_runs_and_runs_within_the_horizon_are_never_pruned(db: &TestDb) {
@@ -82,7 +82,7 @@ async fn open_runs_and_runs_within_the_horizon_are_never_pruned(db: &TestDb) {
     run_at(db, &host, day(100) + SECOND, RunState::Succeeded).await;
     db.freeze_clock(day(101)).await;
     let nothing_kept = Retention { keep: Duration::ZERO, keep_runs: 0, horizon: 2 * DAY, after: None };
-    assert_eq!(host.store.prune(&nothing_kept).await.unwrap().runs, 0);
+    assert_eq!(host.store.prune_all(&nothing_kept).await.unwrap().runs, 0);
     assert_eq!(db.count("runs", "1 = 1").await, 5);
 }
 
@@ -94,12 +94,12 @@ async fn a_trigger_whose_run_was_pruned_cannot_be_claimed_again(db: &TestDb) {
         run_at(db, &host, day(number), RunState::Succeeded).await;
     }
     db.freeze_clock(day(4)).await;
-    assert_eq!(host.store.prune(&keep(2)).await.unwrap().runs, 2);
+    assert_eq!(host.store.prune_all(&keep(2)).await.unwrap().runs, 2);
     for number in [-1, 0, 1] {
-        let answer = host.store.claim(&host.claim("backup", day(number))).await.unwrap();
+        let answer = host.store.claim_single(&host.claim("backup", day(number))).await.unwrap();
         assert_eq!(answer, Claimed::Forgotten, "day {number}");
     }
-    let answer = host.store.claim(&host.claim("backup", day(2))).await.unwrap();
+    let answer = host.store.claim_single(&host.claim("backup", day(2))).await.unwrap();
     assert_matches!(answer, Claimed::AlreadyClaimed { .. });
     host.run(&host.claim("backup", day(3))).await;
 }
@@ -122,9 +122,9 @@ async fn pruning_by_count_keeps_failures_losses_and_the_last_success(db: &TestDb
     }
     db.freeze_clock(day(20)).await;
     let two = Retention { keep_runs: 2, ..keep(1000) };
-    assert_eq!(host.store.prune(&two).await.unwrap().runs, 2);
+    assert_eq!(host.store.prune_all(&two).await.unwrap().runs, 2);
     assert_eq!(remaining(&host, "backup").await, [1, 2, 3, 5, 6]);
-    assert_eq!(host.store.claim(&host.claim("backup", day(4))).await.unwrap(), Claimed::Forgotten);
+    assert_eq!(host.store.claim_single(&host.claim("backup", day(4))).await.unwrap(), Claimed::Forgotten);
 }
 
 /// Records a failed attempt and a retry that ends in `state`.
@@ -147,11 +147,11 @@ async fn a_failed_attempt_is_pruned_with_a_later_one_that_did_not_fail(db: &Test
     }
     db.freeze_clock(day(20)).await;
     let none = Retention { keep_runs: 0, ..keep(1000) };
-    assert_eq!(host.store.prune(&none).await.unwrap().runs, 4);
+    assert_eq!(host.store.prune_all(&none).await.unwrap().runs, 4);
     // Both failures of day 2, and both attempts of the latest trigger.
     assert_eq!(remaining(&host, "backup").await, [2, 2, 3, 3]);
-    assert_eq!(host.store.prune(&none).await.unwrap().runs, 0);
-    assert_eq!(host.store.claim(&host.claim("backup", day(0))).await.unwrap(), Claimed::Forgotten);
+    assert_eq!(host.store.prune_all(&none).await.unwrap().runs, 0);
+    assert_eq!(host.store.claim_single(&host.claim("backup", day(0))).await.unwrap(), Claimed::Forgotten);
 }
 
 async fn a_failure_that_is_still_the_triggers_outcome_is_kept(db: &TestDb) {
@@ -170,7 +170,7 @@ async fn a_failure_that_is_still_the_triggers_outcome_is_kept(db: &TestDb) {
     };
     assert_eq!(failure_streak().await, Some((RunState::Failed, 3)));
     let none = Retention { keep_runs: 0, ..keep(1000) };
-    assert_eq!(host.store.prune(&none).await.unwrap().runs, 2);
+    assert_eq!(host.store.prune_all(&none).await.unwrap().runs, 2);
     assert_eq!(remaining(&host, "backup").await, [0, 1, 2, 2], "the latest trigger is kept whole");
     assert_eq!(failure_streak().await, Some((RunState::Failed, 3)));
 }
@@ -190,10 +190,10 @@ async fn requests_are_closed_when_their_run_ends_and_pruned_with_the_history(db:
         .unwrap();
     db.sql(format!("UPDATE runs SET state = 'lost', finished_at = created_at WHERE id = '{}'", runs[2].run)).await;
     db.freeze_clock(day(1)).await;
-    host.store.prune(&keep(3)).await.unwrap();
+    host.store.prune_all(&keep(3)).await.unwrap();
     assert_eq!(db.count("requests", &format!("outcome = 'over' AND done_at = '{}'", text(day(1)))).await, 2);
     db.freeze_clock(day(4) + SECOND).await;
-    host.store.prune(&keep(3)).await.unwrap();
+    host.store.prune_all(&keep(3)).await.unwrap();
     let remaining = db.sql("SELECT run FROM requests").await;
     assert_eq!(remaining, [runs[1].run.to_string()], "the open request is kept");
 }
@@ -211,7 +211,7 @@ async fn the_run_limit_applies_per_job(db: &TestDb) {
         }
     }
     let three = Retention { keep_runs: 3, ..keep(1000) };
-    assert_eq!(host.store.prune(&three).await.unwrap(), Pruned { runs: 2, next: None });
+    assert_eq!(host.store.prune_all(&three).await.unwrap(), Pruned { runs: 2, next: None });
     assert_eq!(remaining(&host, "backup").await, [2, 3, 4]);
     assert_eq!(remaining(&host, "restore").await, [0, 1]);
 }
@@ -226,7 +226,7 @@ async fn old_released_locks_are_pruned_and_tokens_keep_rising(db: &TestDb) {
     acquire(&store, "released just now", "a").await;
     store.release(&resource("released just now"), &owner("a"), None).await.unwrap();
     acquire(&store, "held", "a").await;
-    store.prune(&keep(3)).await.unwrap();
+    store.prune_all(&keep(3)).await.unwrap();
     let remaining = db.sql("SELECT resource FROM distributed_locks ORDER BY resource").await;
     // An unreleased lock is kept so that a takeover can report the previous owner.
     assert_eq!(remaining, ["expired", "held", "released just now"]);
@@ -244,7 +244,7 @@ async fn old_ranges_are_pruned(db: &TestDb) {
         ))
         .await;
     }
-    store.prune(&keep(3)).await.unwrap();
+    store.prune_all(&keep(3)).await.unwrap();
     assert_eq!(db.count("trigger_ranges", &format!("recorded_at = '{}'", text(day(8)))).await, 1);
     assert_eq!(db.count("trigger_ranges", "1 = 1").await, 1);
 }
@@ -266,13 +266,13 @@ async fn the_latest_outcome_and_success_are_kept_however_old(db: &TestDb) {
         db.sql(format!("UPDATE runs SET reason = '{reason}' WHERE scheduled_at = '{at}'")).await;
         db.freeze_clock(day(400)).await;
         let outcomes = host.store.last_outcomes().await.unwrap();
-        host.store.prune(&Retention { keep_runs: 0, ..keep(90) }).await.unwrap();
+        host.store.prune_all(&Retention { keep_runs: 0, ..keep(90) }).await.unwrap();
         assert_eq!(host.store.last_outcomes().await.unwrap(), outcomes, "{state} {reason}");
         let outcome = (outcomes[0].scheduled_at - noon()).num_days();
         assert_eq!(remaining(&host, "backup").await, [1, outcome, 4], "{state} {reason}");
     }
     db.sql("UPDATE job_progress SET digest = ''").await;
-    assert_eq!(host.store.prune(&keep(90)).await.unwrap().runs, 3, "a removed job keeps nothing");
+    assert_eq!(host.store.prune_all(&keep(90)).await.unwrap().runs, 3, "a removed job keeps nothing");
 }
 
 async fn the_latest_missed_range_is_kept_until_the_job_runs_again(db: &TestDb) {
@@ -288,10 +288,10 @@ async fn the_latest_missed_range_is_kept_until_the_job_runs_again(db: &TestDb) {
         .await;
     }
     db.freeze_clock(day(400)).await;
-    host.store.prune(&keep(90)).await.unwrap();
+    host.store.prune_all(&keep(90)).await.unwrap();
     assert_eq!(db.sql("SELECT reason FROM trigger_ranges").await, ["no_host"]);
     run_at(db, &host, day(400), RunState::Succeeded).await;
-    host.store.prune(&keep(90)).await.unwrap();
+    host.store.prune_all(&keep(90)).await.unwrap();
     assert_eq!(db.count("trigger_ranges", "true").await, 0);
 }
 
@@ -302,10 +302,10 @@ async fn a_lost_run_replaces_an_earlier_failure_only_after_a_day(db: &TestDb) {
     register_long_ago(db, &host, "backup", "digest").await;
     run_at(db, &host, day(0), RunState::Failed).await;
     run_at(db, &host, day(400), RunState::Lost).await;
-    host.store.prune(&keep(90)).await.unwrap();
+    host.store.prune_all(&keep(90)).await.unwrap();
     assert_eq!(remaining(&host, "backup").await, [0, 400]);
     db.freeze_clock(day(401) + SECOND).await;
-    host.store.prune(&keep(90)).await.unwrap();
+    host.store.prune_all(&keep(90)).await.unwrap();
     assert_eq!(remaining(&host, "backup").await, [400]);
 }
 
@@ -320,7 +320,7 @@ async fn an_open_run_keeps_its_request_and_its_earlier_attempts(db: &TestDb) {
         reason: None,
         even_if_paused: false,
         at: None,
-        particulars: ManualDetails::default(),
+        manual: ManualDetails::default(),
     };
     let mut claim = host.claim("backup", host.store.request_start(&request).await.unwrap());
     claim.trigger.origin = Origin::from_column(request.request.to_string());
@@ -330,10 +330,10 @@ async fn an_open_run_keeps_its_request_and_its_earlier_attempts(db: &TestDb) {
     host.store.request_cancel(retry.run, &cancel()).await.unwrap();
     db.sql("UPDATE requests SET done_at = made_at").await;
     db.freeze_clock(day(6)).await;
-    host.store.prune(&keep(3)).await.unwrap();
+    host.store.prune_all(&keep(3)).await.unwrap();
     assert_eq!([db.count("runs", "true").await, db.count("requests", "true").await], [2, 2]);
     db.sql("UPDATE runs SET state = 'failed', finished_at = created_at").await;
-    host.store.prune(&keep(3)).await.unwrap();
+    host.store.prune_all(&keep(3)).await.unwrap();
     assert_eq!([db.count("runs", "true").await, db.count("requests", "true").await], [0, 0]);
 }
 
@@ -345,7 +345,7 @@ async fn a_pause_is_kept_until_catch_up_has_accounted_for_it(db: &TestDb) {
     db.sql(format!("INSERT INTO pauses (job, paused_from, paused_until) VALUES ('backup', '{from}', '{until}')")).await;
     db.freeze_clock(day(30)).await;
     for expected in [1, 0] {
-        host.store.prune(&keep(3)).await.unwrap();
+        host.store.prune_all(&keep(3)).await.unwrap();
         assert_eq!(db.count("pauses", "true").await, expected);
         db.sql(format!("UPDATE job_progress SET caught_up_through = '{until}'")).await;
     }
@@ -378,15 +378,15 @@ async fn a_pruning_step_is_bounded_and_returns_a_cursor(db: &TestDb) {
     db.freeze_clock(day(30)).await;
     let names = make_history(db, 60, 30).await;
     let ten = Retention { keep_runs: 10, ..keep(1000) };
-    let first = store.prune(&ten).await.unwrap();
+    let first = store.prune_all(&ten).await.unwrap();
     assert_eq!(first, Pruned { runs: 50 * 20, next: Some(names[49].clone()) });
-    let second = store.prune(&Retention { after: first.next, ..ten }).await.unwrap();
+    let second = store.prune_all(&Retention { after: first.next, ..ten }).await.unwrap();
     assert_eq!(second, Pruned { runs: 10 * 20, next: None });
     assert_eq!(db.count("runs", "1 = 1").await, 600);
     db.sql("DELETE FROM runs; DELETE FROM jobs").await;
     make_history(db, 100, 12).await;
-    assert_eq!(store.prune(&keep(3)).await.unwrap().runs, 1000);
-    assert_eq!(store.prune(&keep(3)).await.unwrap().runs, 200);
+    assert_eq!(store.prune_all(&keep(3)).await.unwrap().runs, 1000);
+    assert_eq!(store.prune_all(&keep(3)).await.unwrap().runs, 200);
 }
 
 async fn concurrent_pruning_causes_no_errors(db: &TestDb) {
@@ -396,7 +396,7 @@ async fn concurrent_pruning_causes_no_errors(db: &TestDb) {
     let pruning = stores.into_iter().map(|store| async move {
         let mut runs = 0;
         for _ in 0..4 {
-            runs += store.prune(&keep(3)).await.unwrap().runs;
+            runs += store.prune_all(&keep(3)).await.unwrap().runs;
         }
         runs
     });

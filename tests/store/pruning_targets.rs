@@ -40,7 +40,7 @@ async fn watermarks_of_long_absent_hosts_are_pruned(db: &TestDb) {
         for host in [&stays, &goes, &crashes] {
             host.beat().await;
         }
-        stays.store.prune(&keep(10)).await.unwrap();
+        stays.store.prune_all(&keep(10)).await.unwrap();
     }
     goes.store.leave(goes.instance).await.unwrap();
     let remaining = async || db.sql("SELECT job, target FROM job_progress ORDER BY job, target").await;
@@ -50,14 +50,14 @@ async fn watermarks_of_long_absent_hosts_are_pruned(db: &TestDb) {
     for (number, expected) in [(48, &all[..]), (49, &all[..]), (53, &of_stays[..]), (200, &of_stays[..])] {
         db.freeze_clock(day(number)).await;
         stays.beat().await;
-        stays.store.prune(&keep(10)).await.unwrap();
+        stays.store.prune_all(&keep(10)).await.unwrap();
         assert_eq!(remaining().await, expected, "day {number}");
     }
 }
 
 async fn stopped_and_dead_hosts_stay_until_they_are_forgotten(db: &TestDb) {
     let hosts = ["dies", "stops"].map(|name| Host::new(db, name));
-    let (store, records) = (&hosts[0].store, hosts[0].store.health_records().unwrap());
+    let (store, records) = (&hosts[0].store, &hosts[0].store);
     db.freeze_clock(day(0)).await;
     for host in &hosts {
         store.register(host.instance, &[per_host_job(host, "rotate")], Duration::ZERO).await.unwrap();
@@ -68,8 +68,8 @@ async fn stopped_and_dead_hosts_stay_until_they_are_forgotten(db: &TestDb) {
     let queries = [ProgressQuery { job: job("rotate"), target: Target::from_column("stops") }];
     for number in [100, 200] {
         db.freeze_clock(day(number)).await;
-        store.prune(&keep(10)).await.unwrap();
-        assert_eq!(records.members().unwrap().absent_hosts().await.unwrap().len(), 2);
+        store.prune_all(&keep(10)).await.unwrap();
+        assert_eq!(records.absent_hosts().await.unwrap().len(), 2);
         assert_eq!(
             db.count(
                 "job_progress",
@@ -86,7 +86,7 @@ async fn stopped_and_dead_hosts_stay_until_they_are_forgotten(db: &TestDb) {
         assert!(records.forget_host(&host.name, None).await.unwrap());
     }
     db.freeze_clock(day(300)).await;
-    store.prune(&keep(10)).await.unwrap();
+    store.prune_all(&keep(10)).await.unwrap();
     assert_eq!([db.count("host_jobs", "true").await, db.count("job_progress", "true").await], [0, 0]);
 }
 
@@ -99,7 +99,7 @@ async fn a_watermark_registered_by_a_returning_host_is_kept(db: &TestDb) {
     db.freeze_clock(day(365)).await;
     let again = Host::new(db, "web-1");
     again.store.register(again.instance, &jobs, Duration::ZERO).await.unwrap();
-    other.store.prune(&keep(10)).await.unwrap();
+    other.store.prune_all(&keep(10)).await.unwrap();
     let queries = [ProgressQuery { job: job("rotate"), target: jobs[0].target.clone() }];
     assert_eq!(host.store.progress(&queries).await.unwrap()[0].caught_up_through, day(0));
 }
@@ -110,7 +110,7 @@ async fn definitions_are_kept_for_a_starting_daemon_and_pruned_for_a_dead_one(db
     starting.register("backup", "digest").await;
     for (number, remaining) in [(0, 1), (1, 0)] {
         db.freeze_clock(day(number)).await;
-        other.store.prune(&keep(10)).await.unwrap();
+        other.store.prune_all(&keep(10)).await.unwrap();
         assert_eq!(db.count("job_definitions", "job = 'backup'").await, remaining, "day {number}");
     }
 }
@@ -133,9 +133,9 @@ async fn a_pruned_trigger_is_forgotten_for_every_target(db: &TestDb) {
         one.store.finish(&run, &RunResult { finished_at: day(number), ..success() }, &[]).await.unwrap();
     }
     db.freeze_clock(day(4)).await;
-    assert_eq!(one.store.prune(&keep(2)).await.unwrap().runs, 2);
+    assert_eq!(one.store.prune_all(&keep(2)).await.unwrap().runs, 2);
     for host in [&one, &other] {
-        assert_eq!(host.store.claim(&claim(host, day(1))).await.unwrap(), Claimed::Forgotten);
+        assert_eq!(host.store.claim_single(&claim(host, day(1))).await.unwrap(), Claimed::Forgotten);
         let queries = [ProgressQuery { job: job("backup"), target: Target::from_column(host.name.as_str()) }];
         let found = host.store.progress(&queries).await.unwrap().remove(0);
         assert_eq!((found.caught_up_through, found.settled_through), (day(-1), day(1)));

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use chrono::TimeDelta;
-use cronlatch::store::{Claim, LostRun, OverdueRun, Recovered, WhenHeld};
+use cronlatch::store::{Claim, LostRun, OverdueRun, WhenHeld};
 use cronlatch::trigger::{RunState, TriggerKind};
 
 use super::database::{TestDb, text};
@@ -136,7 +136,7 @@ async fn a_waiting_run_is_closed_at_the_end_of_its_wait(db: &TestDb) {
     let host = Host::new(db, "web-1");
     db.freeze_clock(noon()).await;
     let claim = host.claim("backup", noon());
-    host.store.give_back(&host.run(&claim).await, "drain").await.unwrap();
+    host.store.requeue(&host.run(&claim).await, "drain").await.unwrap();
     db.freeze_clock(noon() + Duration::from_millis(59_999)).await;
     assert_eq!(host.store.recover(None).await.unwrap(), Recovered::default());
     db.freeze_clock(noon() + TTL).await;
@@ -160,9 +160,9 @@ async fn overdue_runs_are_skipped_if_blocked_by_a_lock_and_otherwise_missed(db: 
     let now = db.now().await;
     acquire(&host.store, "job:held", "by hand").await;
     let held = Claim { when_held: WhenHeld::Wait(TTL), ..host.claim("held", now) };
-    host.store.claim(&held).await.unwrap();
+    host.store.claim_single(&held).await.unwrap();
     let requeued = host.claim("given back", now);
-    host.store.give_back(&host.run(&requeued).await, "drain").await.unwrap();
+    host.store.requeue(&host.run(&requeued).await, "drain").await.unwrap();
     let crashed = Claim { reruns_left: 1, ..host.claim("crashed", now) };
     host.run(&crashed).await;
     db.let_expire("job:crashed").await;
@@ -191,7 +191,7 @@ async fn concurrent_recovery_marks_each_run_once(db: &TestDb) {
         let claim = Claim { reruns_left: 1, ..host.claim(&format!("dead-{number}"), now) };
         dead.insert(host.run(&claim).await.run);
         let claim = host.claim(&format!("overdue-{number}"), now);
-        host.store.give_back(&host.run(&claim).await, "drain").await.unwrap();
+        host.store.requeue(&host.run(&claim).await, "drain").await.unwrap();
     }
     let past = text(now - SECOND);
     db.sql(format!("UPDATE distributed_locks SET expires_at = '{past}'; UPDATE runs SET wait_until = '{past}' WHERE state = 'waiting'"))
@@ -225,7 +225,7 @@ async fn overdue_runs_are_closed_even_after_a_clock_step(db: &TestDb) {
     let host = Host::new(db, "web-1");
     db.freeze_clock(noon()).await;
     let run = host.run(&host.claim("backup", noon())).await;
-    host.store.give_back(&run, "drain").await.unwrap();
+    host.store.requeue(&run, "drain").await.unwrap();
     db.freeze_clock(noon() + TTL).await;
     let recovered = host.store.recover(Some(Expected::new(noon()))).await.unwrap();
     assert_eq!((recovered.lost.len(), recovered.overdue.len()), (0, 1));

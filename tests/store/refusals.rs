@@ -11,7 +11,7 @@ on_both_databases!(a_count_only_rises_and_is_pruned_by_age);
 
 async fn a_count_only_rises_and_is_pruned_by_age(db: &TestDb) {
     let store = db.store();
-    let (refusals, at) = (store.holders().unwrap().refusals().unwrap(), "2000-01-01T00:00:00.000Z");
+    let (refusals, at) = (&store, "2000-01-01T00:00:00.000Z");
     let id = uuid::Uuid::now_v7();
     db.sql(format!("INSERT INTO lock_refusals VALUES ('{id}', 'db', 'billing', 5, '{at}', '{at}', 'web-1', 7)")).await;
     let stored = async || refusals.refusals_since(chrono::DateTime::UNIX_EPOCH).await.unwrap();
@@ -26,6 +26,6 @@ async fn a_count_only_rises_and_is_pruned_by_age(db: &TestDb) {
 
     db.freeze_clock(noon() + SECOND).await;
     let keep = Duration::from_secs(3_600);
-    store.prune(&Retention { keep, keep_runs: 10, horizon: keep, after: None }).await.unwrap();
+    store.prune_all(&Retention { keep, keep_runs: 10, horizon: keep, after: None }).await.unwrap();
     assert_eq!(stored().await, [recent]);
 }

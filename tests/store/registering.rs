@@ -286,7 +286,7 @@ async fn a_forgotten_job_keeps_its_watermark_and_the_others_stay_defined(db: &Te
     db.freeze_clock(noon()).await;
     host.beat().await;
     register(&host, &both).await;
-    host.store.policies().unwrap().forget_other_jobs(host.instance, &both[..1]).await.unwrap();
+    host.store.forget_other_jobs(host.instance, &both[..1]).await.unwrap();
     assert_eq!(db.count("job_definitions", "job = 'restore'").await, 1);
     assert_eq!(db.count("job_definitions", "job = 'backup'").await, 0);
     register(&host, &both[..1]).await;
@@ -432,8 +432,8 @@ async fn the_former_schedule_is_reported_for_triggers_before_an_edit(db: &TestDb
 
 async fn only_a_changed_schedule_counts_as_an_edit(db: &TestDb) {
     let host = Host::new(db, "web-1");
-    let (released, current) = (r#"[["at","1"]]"#, r#"[["at","1"],["local_times","x"]]"#);
-    for (digest, schedule, edits) in [("1", released, 0), ("2", current, 0), ("3", current, 0), ("4", "[]", 1)] {
+    let once = r#"[["at","1"]]"#;
+    for (digest, schedule, edits) in [("1", once, 0), ("2", once, 0), ("3", "[]", 1)] {
         let job = JobRegistration { schedule: Some(schedule.to_owned()), ..job_registration("backup", digest) };
         host.store.register(host.instance, &[job], Duration::ZERO).await.unwrap();
         assert_eq!(db.count("job_progress", "edited_at IS NOT NULL").await, edits, "digest {digest}");

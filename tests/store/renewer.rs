@@ -6,7 +6,7 @@ use std::time::Duration;
 use cronlatch::job::OnLeaseLost;
 use cronlatch::lease::{Lease, LeaseRenewer, LeaseState, LeaseTerms};
 use cronlatch::lock::LeaseTiming;
-use cronlatch::store::{Acquire, SharedStore};
+use cronlatch::store::{Acquire, Store};
 
 use super::database::{TestDb, cluster};
 use super::fixtures::*;
@@ -30,14 +30,14 @@ fn short() -> LeaseTiming {
 }
 
 /// Acquires a lock and hands it to the renewer as if it had been granted `age` ago.
-async fn lease(renewer: &LeaseRenewer, store: &SharedStore, name: &str, timing: LeaseTiming, age: Duration) -> Lease {
+async fn lease(renewer: &LeaseRenewer, store: &Store, name: &str, timing: LeaseTiming, age: Duration) -> Lease {
     let grant = store.acquire(&Acquire { ttl: timing.ttl(), ..attempt(name, "a") }).await.unwrap().granted();
     let terms = LeaseTerms { resource: resource(name), owner: owner("a"), timing, on_lost: OnLeaseLost::Kill };
     renewer.handle().start_renewing(grant.token, grant.valid_until - age, terms).await
 }
 
 /// Opens the renewal connection and suspends its server process, so that the next renewal gets no answer.
-async fn suspend_renewal_session(db: &TestDb, store: &SharedStore) -> Paused {
+async fn suspend_renewal_session(db: &TestDb, store: &Store) -> Paused {
     store.renew(&[renewal("unused", "a", None)], RENEWAL_TIMEOUT).await.unwrap();
     let session = "SELECT pid FROM pg_stat_activity \
                    WHERE datname = current_database() AND pid <> pg_backend_pid() AND query LIKE '%cronlatch_renew%'";

@@ -34,7 +34,7 @@ pub fn replacing(host: &Host, at: DateTime<Utc>) -> Claim {
 }
 
 async fn blocked_outcome(host: &Host, claim: &Claim) -> BlockedOutcome {
-    let answer = host.store.claim(claim).await.unwrap();
+    let answer = host.store.claim_single(claim).await.unwrap();
     let Claimed::Held { became, .. } = answer else { panic!("{answer:?}") };
     became
 }
@@ -91,13 +91,13 @@ async fn a_replaced_runs_lock_goes_to_the_waiting_trigger(db: &TestDb) {
     let second = wait_to_replace(&other, now).await;
     let claimant = other.claimant("job:backup");
     for _ in 0..2 {
-        let answer = other.store.take(second, &claimant).await.unwrap();
+        let answer = other.store.take_single(second, &claimant).await.unwrap();
         assert_matches!(answer, Taken::Held(_));
     }
     let cancels = open_cancels(&one).await;
     assert_eq!(cancels.len(), 1, "only one cancellation is requested");
     one.store.answer_request(cancels[0].request, one.instance, RequestOutcome::Told).await.unwrap();
-    other.store.take(second, &claimant).await.unwrap();
+    other.store.take_single(second, &claimant).await.unwrap();
     assert_eq!(open_cancels(&one).await, [], "an acknowledged cancellation is not requested again");
     stop(&one, &first).await;
     assert!(other.take(second, "job:backup").await.token > first.token);
@@ -156,7 +156,7 @@ async fn an_older_waiting_trigger_is_superseded(db: &TestDb) {
     assert_eq!((closed.blocked_by, closed.finished_at), (Some(newer), Some(noon())));
     assert_eq!(closed.host, None, "no host is recorded for a superseded run");
     assert_eq!(state_of(&host, newer).await, state_with_reason(RunState::Waiting, "replacing"));
-    assert_eq!(host.store.take(older, &host.claimant("job:backup")).await.unwrap(), Taken::Gone);
+    assert_eq!(host.store.take_single(older, &host.claimant("job:backup")).await.unwrap(), Taken::Gone);
     assert_eq!(open_cancels(&host).await.len(), 1);
 }
 
@@ -186,7 +186,7 @@ async fn a_granted_trigger_supersedes_waiting_runs(db: &TestDb) {
     stop(&host, &newest).await;
     // A requeued run is superseded too, by a trigger that waits to replace a run and is then taken.
     let requeued = host.run(&replacing(&host, now - 2 * SECOND)).await;
-    host.store.give_back(&requeued, "no_room").await.unwrap();
+    host.store.requeue(&requeued, "no_room").await.unwrap();
     let run = host.run(&Claim { kind: TriggerKind::Manual, ..manual(&host, now - SECOND) }).await;
     let waiting_run = wait_to_replace(&host, now).await;
     assert_eq!(state_of(&host, requeued.run).await, state_with_reason(RunState::Skipped, "superseded"));
@@ -210,7 +210,7 @@ async fn a_run_that_acquires_the_lock_in_between_is_asked_to_stop(db: &TestDb) {
     db.let_places_lapse().await;
     // A delayed claim of an older trigger gets the lock in between.
     let second = other.run(&replacing(&other, now - SECOND)).await;
-    let answer = one.store.take(waiting_run, &one.claimant("job:backup")).await.unwrap();
+    let answer = one.store.take_single(waiting_run, &one.claimant("job:backup")).await.unwrap();
     assert_matches!(answer, Taken::Held(_));
     assert_eq!(open_cancels(&other).await[0].run, second.run);
 }
@@ -223,7 +223,7 @@ async fn an_older_run_requeued_in_between_is_skipped(db: &TestDb) {
     stop(&host, &first).await;
     db.let_places_lapse().await;
     let second = host.run(&replacing(&host, now - SECOND)).await;
-    assert!(host.store.give_back(&second, "no_room").await.unwrap());
+    assert!(host.store.requeue(&second, "no_room").await.unwrap());
     assert_eq!(state_of(&host, second.run).await, state_with_reason(RunState::Skipped, "already_waiting"));
     host.take(waiting_run, "job:backup").await;
 }
@@ -236,7 +236,7 @@ async fn an_unrelated_holder_that_acquires_the_lock_in_between_is_waited_for(db:
     stop(&host, &first).await;
     let grant = acquire(&host.store, "job:backup", "by hand").await;
     let claimant = host.claimant("job:backup");
-    let answer = host.store.take(waiting_run, &claimant).await.unwrap();
+    let answer = host.store.take_single(waiting_run, &claimant).await.unwrap();
     assert_matches!(&answer, Taken::Held(holder) if holder.token == grant.token);
     assert_eq!(state_of(&host, waiting_run).await, state_with_reason(RunState::Waiting, "replacing"));
     host.store.release(&resource("job:backup"), &owner("by hand"), None).await.unwrap();
@@ -294,7 +294,7 @@ async fn of_ten_concurrent_triggers_the_newest_waits(db: &TestDb) {
     let claims: Vec<_> = (1..=10).map(|number: u32| replacing(&hosts[0], at + number * SECOND)).collect();
     let newest = claims[9].run;
     let claims = hosts.iter().cloned().zip(claims).map(|(host, claim)| async move {
-        host.store.claim(&claim).await.unwrap();
+        host.store.claim_single(&claim).await.unwrap();
     });
     run_concurrently(claims).await;
     assert_eq!(db.count("runs", "state = 'skipped' AND reason = 'superseded'").await, 9);
@@ -307,7 +307,7 @@ async fn a_replaced_run_that_is_requeued_is_cancelled(db: &TestDb) {
     let now = db.now().await;
     let run = host.run(&replacing(&host, now - SECOND)).await;
     let waiting_run = wait_to_replace(&host, now).await;
-    assert!(host.store.give_back(&run, "draining").await.unwrap());
+    assert!(host.store.requeue(&run, "draining").await.unwrap());
     assert_eq!(state_of(&host, run.run).await, state_with_reason(RunState::Cancelled, "replaced"));
     host.take(waiting_run, "job:backup").await;
 }

@@ -55,7 +55,7 @@ async fn a_blocked_trigger_records_the_holder_and_remaining_time_but_no_secret(d
     let holder = host.run(&shared(&host, "backup")).await;
     db.freeze_clock(noon() + 10 * SECOND).await;
     let claim = shared(&host, "report");
-    assert_matches!(host.store.claim(&claim).await.unwrap(), Claimed::Held { .. });
+    assert_matches!(host.store.claim_single(&claim).await.unwrap(), Claimed::Held { .. });
     let held = use_of(&host, claim.run).await.held.unwrap();
     assert_eq!(
         (held.run, held.job.as_deref(), held.host.as_deref()),
@@ -72,7 +72,7 @@ async fn a_trigger_that_waited_keeps_its_blocker_after_it_has_run(db: &TestDb) {
     let host = at_noon(db).await;
     let holder = host.run(&shared(&host, "backup")).await;
     let claim = Claim { when_held: WhenHeld::Wait(TTL), ..shared(&host, "report") };
-    host.store.claim(&claim).await.unwrap();
+    host.store.claim_single(&claim).await.unwrap();
     host.store.finish(&holder, &success(), &[]).await.unwrap();
     db.freeze_clock(noon() + 5 * SECOND).await;
     let key = host.take(claim.run, "shared").await;
@@ -86,7 +86,7 @@ async fn a_holder_without_a_run_is_identified_by_its_owner(db: &TestDb) {
     let host = at_noon(db).await;
     acquire(&host.store, "shared", "deploy/42").await;
     let claim = shared(&host, "report");
-    host.store.claim(&claim).await.unwrap();
+    host.store.claim_single(&claim).await.unwrap();
     let held = use_of(&host, claim.run).await.held.unwrap();
     assert_eq!((held.run, held.host.as_deref(), held.left), (None, Some("deploy/42"), Some(TTL)));
 }
@@ -157,7 +157,7 @@ async fn a_paused_range_records_who_paused_the_job(db: &TestDb) {
     let host = at_noon(db).await;
     register_long_ago(db, &host, "backup", "digest").await;
     host.store.pause(&job("backup"), &pause_request()).await.unwrap();
-    host.store.resume(&job("backup")).await.unwrap();
+    host.store.resume(&job("backup"), &by_anna()).await.unwrap();
     assert!(host.store.catch_up(&range(RangeKind::Paused, MissedReason::Paused)).await.unwrap());
     // A different user makes the next pause.
     let other = cronlatch::store::PauseRequest { by: "bert".to_owned(), ..pause_request() };
@@ -194,10 +194,10 @@ async fn an_outage_extends_only_the_start_deadline_of_a_downstream_run(db: &Test
     let host = at_noon(db).await;
     let held = host.run(&host.claim("held", noon() - SECOND)).await;
     let awaiting_lock = Claim { when_held: WhenHeld::Wait(90 * SECOND), ..host.claim("held", noon()) };
-    host.store.claim(&awaiting_lock).await.unwrap();
+    host.store.claim_single(&awaiting_lock).await.unwrap();
     let claim = Claim { start_deadline: 90 * SECOND, ..host.claim("backup", noon()) };
     let awaiting_start = host.run(&claim).await;
-    host.store.give_back(&awaiting_start, "drain").await.unwrap();
+    host.store.requeue(&awaiting_start, "drain").await.unwrap();
     let downstream = [downstream_job("load", &["extract"])];
     host.store.finish(&host.run(&host.claim("extract", noon())).await, &success(), &downstream).await.unwrap();
     // Two hosts record the outage a second apart, the second one twice.

@@ -26,7 +26,7 @@ async fn a_requeued_run_has_no_owner_and_its_lock_is_free(db: &TestDb) {
     let run = host.run(&claim).await;
     let now = noon() + SECOND;
     db.freeze_clock(now).await;
-    assert!(host.store.give_back(&run, "drain").await.unwrap());
+    assert!(host.store.requeue(&run, "drain").await.unwrap());
     let waiting = row(&host.store, run.run).await;
     assert_eq!((waiting.state, waiting.reason.as_deref()), (RunState::Waiting, Some("drain")));
     assert_eq!((waiting.host, waiting.token, waiting.claimed_at), (None, None, None));
@@ -42,13 +42,13 @@ async fn the_start_deadline_counts_from_the_first_grant_after_a_long_wait(db: &T
     let first = host.run(&host.claim("backup", noon() - SECOND)).await;
     let claim = host.claim("backup", noon());
     let waits = Claim { start_deadline: 90 * SECOND, when_held: WhenHeld::Wait(3_600 * SECOND), ..claim };
-    host.store.claim(&waits).await.unwrap();
+    host.store.claim_single(&waits).await.unwrap();
     host.store.finish(&first, &success(), &[]).await.unwrap();
     let taken_at = noon() + 1_800 * SECOND;
     for later in [0, 60] {
         db.freeze_clock(taken_at + later * SECOND).await;
         let run = host.take(waits.run, "job:backup").await;
-        assert!(host.store.give_back(&run, "drain").await.unwrap());
+        assert!(host.store.requeue(&run, "drain").await.unwrap());
         // The deadline counts from the first grant of the lock, however often the run is requeued.
         assert_eq!(row(&host.store, waits.run).await.wait_until, Some(taken_at + 90 * SECOND));
     }
@@ -57,7 +57,7 @@ async fn the_start_deadline_counts_from_the_first_grant_after_a_long_wait(db: &T
 async fn another_host_takes_a_requeued_run(db: &TestDb) {
     let (one, other) = (Host::new(db, "web-1"), Host::new(db, "web-2"));
     let mine = one.run(&one.claim("backup", db.now().await)).await;
-    assert!(one.store.give_back(&mine, "drain").await.unwrap());
+    assert!(one.store.requeue(&mine, "drain").await.unwrap());
     let theirs = other.take(mine.run, "job:backup").await;
     assert!(theirs.token > mine.token);
     let answer = one.store.finish(&mine, &success(), &[]).await.unwrap();
@@ -70,10 +70,10 @@ async fn another_host_takes_a_requeued_run(db: &TestDb) {
 async fn requeuing_twice_changes_nothing(db: &TestDb) {
     let (one, other) = (Host::new(db, "web-1"), Host::new(db, "web-2"));
     let mine = one.run(&one.claim("backup", db.now().await)).await;
-    assert!(one.store.give_back(&mine, "drain").await.unwrap());
-    assert!(!one.store.give_back(&mine, "drain").await.unwrap());
+    assert!(one.store.requeue(&mine, "drain").await.unwrap());
+    assert!(!one.store.requeue(&mine, "drain").await.unwrap());
     let theirs = other.take(mine.run, "job:backup").await;
-    assert!(!one.store.give_back(&mine, "drain").await.unwrap());
+    assert!(!one.store.requeue(&mine, "drain").await.unwrap());
     assert_eq!(lock(&one.store, "job:backup").await.holder.token, theirs.token);
     assert_eq!(row(&one.store, mine.run).await.state, RunState::Claimed);
 }
@@ -84,7 +84,7 @@ async fn a_run_is_not_requeued_with_the_wrong_token_or_owner(db: &TestDb) {
     let stale = RunKey { token: FencingToken::new(run.token.get() - 1), ..run.clone() };
     let foreign = RunKey { owner: other.claimant("job:backup").owner, ..run.clone() };
     for key in [stale, foreign] {
-        assert!(!host.store.give_back(&key, "drain").await.unwrap());
+        assert!(!host.store.requeue(&key, "drain").await.unwrap());
     }
     assert_eq!(row(&host.store, run.run).await.state, RunState::Claimed);
     assert!(is_held(&host.store, "job:backup").await);
@@ -96,7 +96,7 @@ async fn a_started_run_is_not_requeued_and_keeps_its_lock(db: &TestDb) {
     let now = db.now().await;
     let run = host.run(&host.claim("backup", now)).await;
     host.store.start(&run, now).await.unwrap();
-    assert!(!host.store.give_back(&run, "drain").await.unwrap());
+    assert!(!host.store.requeue(&run, "drain").await.unwrap());
     assert_eq!(row(&host.store, run.run).await.state, RunState::Running);
     assert_eq!(lock(&host.store, "job:backup").await.holder.run, Some(run.run));
 }
@@ -106,7 +106,7 @@ async fn requeuing_after_a_takeover_does_not_free_the_lock(db: &TestDb) {
     let run = host.run(&host.claim("backup", db.now().await)).await;
     db.let_expire("job:backup").await;
     let taker = acquire(&host.store, "job:backup", "b").await;
-    assert!(host.store.give_back(&run, "drain").await.unwrap());
+    assert!(host.store.requeue(&run, "drain").await.unwrap());
     assert_eq!(lock(&host.store, "job:backup").await.holder.token, taker.token);
     assert_eq!(row(&host.store, run.run).await.state, RunState::Waiting);
 }
@@ -117,7 +117,7 @@ async fn waiting_runs_are_listed_oldest_first(db: &TestDb) {
     let mut expected = Vec::new();
     for name in ["c", "a", "b"] {
         let claim = host.claim(name, noon());
-        host.store.give_back(&host.run(&claim).await, "drain").await.unwrap();
+        host.store.requeue(&host.run(&claim).await, "drain").await.unwrap();
         expected.push(WaitingRun {
             run: claim.run,
             trigger: claim.trigger,
@@ -126,7 +126,7 @@ async fn waiting_runs_are_listed_oldest_first(db: &TestDb) {
             since: noon(),
             wait_until: noon() + TTL,
             retries: 0,
-            particulars: ManualDetails::default(),
+            manual: ManualDetails::default(),
         });
     }
     host.run(&host.claim("running", noon())).await;
@@ -140,7 +140,7 @@ async fn a_requeued_retry_is_owed(db: &TestDb) {
         let key = host.run(&cronlatch::store::Claim { reruns_left, ..host.claim(name, noon()) }).await;
         let retry = next_attempt(&key);
         host.store.retry(&key, &failure(), retry.run, PAUSE).await.unwrap();
-        assert!(host.store.give_back(&retry, reason).await.unwrap());
+        assert!(host.store.requeue(&retry, reason).await.unwrap());
         assert_eq!(row(&host.store, retry.run).await.wait_until, Some(noon() + PAUSE + WEEK), "{name}");
     }
 }

@@ -7,8 +7,8 @@ use std::time::Duration;
 use chrono::DateTime;
 use cronlatch::lock::FencingToken;
 use cronlatch::store::{
-    Acquired, Claim, Claimed, HostHeartbeat, ManualRequest, PauseRequest, Restore, RestoreGap, Restored, Taken,
-    TriggerRange, WhenHeld,
+    Acquired, Attribution, Claim, Claimed, HostHeartbeat, ManualRequest, PauseRequest, Restore, RestoreGap, Restored,
+    Taken, TriggerRange, WhenHeld,
 };
 use cronlatch::trigger::{MissedReason, RangeKind, RunState, Target};
 
@@ -36,7 +36,7 @@ on_both_databases!(
 /// A restore as the command makes it, except that the judge reports no missed triggers.
 pub fn restore() -> Restore<'static> {
     Restore {
-        by: "anna@db-1".to_owned(),
+        attribution: Attribution { by: "anna@db-1".to_owned(), reason: None },
         above: None,
         hold: Duration::ZERO,
         hold_is_exact: true,
@@ -97,7 +97,7 @@ async fn open_runs_are_lost_unless_their_lock_is_live(db: &TestDb) {
     let held = host.run(&host.claim("report", noon())).await;
     let waits = Claim { when_held: WhenHeld::Wait(SECOND * 600), ..host.claim("report", noon() + SECOND) };
     db.freeze_clock(noon() + TTL / 2).await;
-    assert_matches!(host.store.claim(&waits).await.unwrap(), Claimed::Held { .. });
+    assert_matches!(host.store.claim_single(&waits).await.unwrap(), Claimed::Held { .. });
     let renewal = cronlatch::store::Renewal {
         resource: held.resource.clone(),
         owner: held.owner.clone(),
@@ -157,7 +157,7 @@ async fn the_restore_gap_is_recorded_as_a_missed_range(db: &TestDb) {
     assert!(gap.after < DateTime::UNIX_EPOCH + Duration::from_secs(1_000_000_000), "{}", gap.after);
     let ranges = host.store.ranges_at(&job("backup"), noon() + TTL * 2).await.unwrap();
     assert_eq!((ranges.len(), ranges[0].range.count, ranges[0].range.reason.as_str()), (1, 60, "restored"));
-    assert_eq!(host.store.claim(&host.claim("backup", now)).await.unwrap(), Claimed::Settled);
+    assert_eq!(host.store.claim_single(&host.claim("backup", now)).await.unwrap(), Claimed::Settled);
     db.freeze_clock(now + SECOND).await;
     host.run(&host.claim("backup", now + SECOND)).await;
 }
@@ -189,15 +189,15 @@ async fn triggers_in_a_pause_are_recorded_as_paused(db: &TestDb) {
 async fn nothing_is_granted_until_all_earlier_locks_have_expired(db: &TestDb) {
     let host = at_noon(db).await;
     let waits = host.claim("report", noon());
-    host.store.give_back(&host.run(&waits).await, "drain").await.unwrap();
+    host.store.requeue(&host.run(&waits).await, "drain").await.unwrap();
     let restored = host.store.restore(&Restore { hold: TTL, ..restore() }).await.unwrap();
     assert_eq!(restored.held_until, noon() + TTL);
     db.sql(format!("UPDATE runs SET state = 'waiting' WHERE id = '{}'", waits.run)).await;
     let almost = noon() + TTL - MILLISECOND;
     db.freeze_clock(almost).await;
     let claim = host.claim("backup", almost);
-    assert_eq!(host.store.claim(&claim).await.unwrap(), Claimed::Restored);
-    assert_eq!(host.store.take(waits.run, &host.claimant("job:report")).await.unwrap(), Taken::NotNow);
+    assert_eq!(host.store.claim_single(&claim).await.unwrap(), Claimed::Restored);
+    assert_eq!(host.store.take_single(waits.run, &host.claimant("job:report")).await.unwrap(), Taken::NotNow);
     let Acquired::Held(holder) = host.store.acquire(&attempt("tool", "anna")).await.unwrap() else { panic!("granted") };
     assert_eq!((holder.owner.as_str(), holder.expires_at), ("restored", noon() + TTL));
     assert_eq!(host.store.counter().await.unwrap().held_until, Some(noon() + TTL));
@@ -261,7 +261,7 @@ async fn a_database_detected_as_behind_grants_nothing_until_it_is_repaired(db: &
     let counter = host.store.counter().await.unwrap();
     assert_eq!((counter.noticed, counter.behind(FencingToken::new(0))), (Some(seen), Some(seen)));
     let claim = host.claim("backup", noon());
-    assert_eq!(host.store.claim(&claim).await.unwrap(), Claimed::Restored);
+    assert_eq!(host.store.claim_single(&claim).await.unwrap(), Claimed::Restored);
     assert!(!host.store.acquire(&attempt("tool", "anna")).await.unwrap().is_granted());
     let restored = repair(&host).await;
     assert!(restored.tokens.1 > seen.get() + (1 << 31), "{restored:?}");

@@ -1,6 +1,6 @@
 //! The delay before a retry: a run that is requeued or lost during it keeps the remaining delay.
 
-use cronlatch::store::{Claim, Recorded, Recovered, RunKey, Taken};
+use cronlatch::store::{Claim, Recorded, RunKey, Taken};
 use cronlatch::trigger::{RunState, TriggerKind};
 
 use super::database::TestDb;
@@ -32,7 +32,7 @@ async fn a_retry_requeued_during_its_delay_keeps_the_delay_and_start_deadline(db
     }
     db.freeze_clock(noon() + 20 * SECOND).await;
     for retry in &retries {
-        assert!(one.store.give_back(retry, "draining").await.unwrap());
+        assert!(one.store.requeue(retry, "draining").await.unwrap());
         let waiting = row(&one.store, retry.run).await;
         assert_eq!(waiting.state, RunState::Waiting);
         assert_eq!(
@@ -43,7 +43,7 @@ async fn a_retry_requeued_during_its_delay_keeps_the_delay_and_start_deadline(db
     db.freeze_clock(noon() + 40 * SECOND - MILLISECOND).await;
     assert_eq!(other.store.recover(None).await.unwrap(), Recovered::default());
     assert_eq!(other.store.waiting(&other.name).await.unwrap(), []);
-    assert_eq!(other.store.take(retries[0].run, &other.claimant("job:taken")).await.unwrap(), Taken::NotNow);
+    assert_eq!(other.store.take_single(retries[0].run, &other.claimant("job:taken")).await.unwrap(), Taken::NotNow);
     db.freeze_clock(noon() + 40 * SECOND).await;
     assert_eq!(other.store.waiting(&other.name).await.unwrap().len(), 2);
     let taken = other.take(retries[0].run, "job:taken").await;

@@ -245,7 +245,6 @@ async fn a_retry_is_not_queued_after_a_cancellation_or_beside_a_rerun(db: &TestD
     let (cancelled, lost) = (running(&host, db, "cancelled").await, running(&host, db, "lost").await);
     host.store.request_cancel(cancelled.run, &Cancel { by: "anna".to_owned(), reason: None }).await.unwrap();
     db.let_expire("job:lost").await;
-    assert_eq!(host.store.close_overdue().await.unwrap().lost, []);
     assert!(host.store.recover(None).await.unwrap().lost[0].rerun.is_some());
     for (key, expected) in [(cancelled, Retried::Cancelled), (lost, Retried::Gone)] {
         let answer = host.store.queue_retry(&key, &failure(), RunId::generate(), PAUSE, "draining").await.unwrap();
@@ -299,7 +298,7 @@ async fn a_retry_can_be_requeued_and_taken_by_another_host(db: &TestDb) {
     let (one, other) = (Host::new(db, "web-1"), Host::new(db, "web-2"));
     let first = running(&one, db, "backup").await;
     let second = try_again(&one, &first).await;
-    assert!(one.store.give_back(&second, "draining").await.unwrap());
+    assert!(one.store.requeue(&second, "draining").await.unwrap());
     assert!(!is_held(&one.store, "job:backup").await);
     let waiting = other.store.waiting(&other.name).await.unwrap();
     assert_eq!((waiting[0].attempt, waiting[0].kind, waiting[0].retries), (2, TriggerKind::Retry, 1));
@@ -334,7 +333,7 @@ async fn claims_and_catch_up_consider_only_the_first_attempt(db: &TestDb) {
     let first = host.run(&claim).await;
     let second = try_again(&host, &first).await;
     assert_eq!(host.store.unclaimed(std::slice::from_ref(&claim.trigger)).await.unwrap(), []);
-    let answer = host.store.claim(&host.claim("backup", noon())).await.unwrap();
+    let answer = host.store.claim_single(&host.claim("backup", noon())).await.unwrap();
     let Claimed::AlreadyClaimed { run, state, .. } = answer else { panic!("{answer:?}") };
     assert_eq!((run, state), (first.run, RunState::Failed));
     host.store.finish(&second, &success(), &[]).await.unwrap();

@@ -64,7 +64,7 @@ async fn listed(host: &Host) -> Vec<RunId> {
 }
 
 async fn try_to_take(host: &Host, run: RunId) -> Taken {
-    host.store.take(run, &host.claimant("job:backup")).await.unwrap()
+    host.store.take_single(run, &host.claimant("job:backup")).await.unwrap()
 }
 
 async fn each_late_run_has_its_own_start_window(db: &TestDb) {
@@ -184,7 +184,7 @@ async fn a_manual_run_does_not_block_a_late_run(db: &TestDb) {
         kind: TriggerKind::Manual,
         ..host.claim("backup", now)
     };
-    host.store.give_back(&host.run(&manual).await, "drain").await.unwrap();
+    host.store.requeue(&host.run(&manual).await, "drain").await.unwrap();
     assert_eq!(listed(&host).await, [run, manual.run]);
     let late = host.take(run, "job:backup").await;
     host.store.finish(&late, &success(), &[]).await.unwrap();
@@ -198,7 +198,7 @@ async fn a_requeued_late_run_is_first_again(db: &TestDb) {
     let (host, now) = with_late_runs(db, runs).await;
     db.freeze_clock(now + SECOND).await;
     let run = host.take(first, "job:backup").await;
-    host.store.give_back(&run, "drain").await.unwrap();
+    host.store.requeue(&run, "drain").await.unwrap();
     assert_eq!(listed(&host).await, [first]);
     assert_eq!(try_to_take(&host, second).await, Taken::NotNow);
     assert_eq!(row(&host.store, first).await.wait_until, Some(now + SECOND + WEEK));
@@ -211,7 +211,7 @@ async fn ten_hosts_racing_for_three_late_runs_take_only_the_oldest(db: &TestDb) 
     with_late_runs(db, runs).await;
     let takers = warm_stores(db, 10).await.into_iter().zip(ids.iter().cycle().copied()).map(|(store, run)| {
         let host = Host::with_store(store, "web");
-        async move { (run, host.store.take(run, &host.claimant("job:backup")).await.unwrap()) }
+        async move { (run, host.store.take_single(run, &host.claimant("job:backup")).await.unwrap()) }
     });
     let answers = run_concurrently(takers).await;
     let granted: Vec<_> = answers.iter().filter(|(_, answer)| answer.is_granted()).map(|(run, _)| *run).collect();
@@ -223,10 +223,10 @@ async fn a_run_for_one_host_is_listed_only_there(db: &TestDb) {
     let (one, other) = (Host::new(db, "web-1"), Host::new(db, "web-2"));
     let now = db.now().await;
     let for_all = one.claim("backup", now);
-    one.store.give_back(&one.run(&for_all).await, "drain").await.unwrap();
+    one.store.requeue(&one.run(&for_all).await, "drain").await.unwrap();
     let mut for_one = one.claim("rotate", now);
     for_one.trigger.target = Target::from_column("web-1");
-    one.store.give_back(&one.run(&for_one).await, "drain").await.unwrap();
+    one.store.requeue(&one.run(&for_one).await, "drain").await.unwrap();
     assert_eq!(listed(&one).await, [for_all.run, for_one.run]);
     assert_eq!(listed(&other).await, [for_all.run]);
 }
@@ -285,7 +285,7 @@ async fn a_late_run_taken_twice_shifts_later_runs_by_the_time_between(db: &TestD
         let run = host.take(first, "job:backup").await;
         assert_eq!(times(&host, second).await, (Some(now + late + TTL), Some(now + late + 6 * TTL)));
         assert_eq!(times(&host, third).await, (Some(now + late + 2 * TTL), Some(now + late + 7 * TTL)));
-        assert!(host.store.give_back(&run, "drain").await.unwrap());
+        assert!(host.store.requeue(&run, "drain").await.unwrap());
         assert_eq!(times(&host, first).await.1, Some(now + late + WEEK));
     }
 }
@@ -332,7 +332,7 @@ async fn a_regular_run_does_not_shift_late_runs(db: &TestDb) {
     let run = runs[0].run;
     let (host, now) = with_late_runs(db, runs).await;
     let claim = host.claim("backup", now);
-    host.store.give_back(&host.run(&claim).await, "drain").await.unwrap();
+    host.store.requeue(&host.run(&claim).await, "drain").await.unwrap();
     db.sql(format!("UPDATE runs SET scheduled_at = '{}' WHERE id = '{}'", text(minute(40)), claim.run)).await;
     db.freeze_clock(now + 30 * SECOND).await;
     host.take(claim.run, "job:backup").await;

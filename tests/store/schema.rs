@@ -8,7 +8,7 @@ use std::assert_matches;
 use std::collections::BTreeSet;
 
 use cronlatch::fleet::ClusterName;
-use cronlatch::store::{Migrated, SCHEMA_VERSION, SchemaError, SharedStore, StoreError};
+use cronlatch::store::{Migrated, SCHEMA_VERSION, SchemaError, Store, StoreError};
 
 use super::database::TestDb;
 use super::fixtures::*;
@@ -132,7 +132,7 @@ async fn a_migration_does_not_write_to_a_refused_schema(db: &TestDb) {
 }
 
 /// A store configured with the given cluster name.
-fn store_for_cluster(db: &TestDb, name: &str) -> SharedStore {
+fn store_for_cluster(db: &TestDb, name: &str) -> Store {
     db.store_with(|options| {
         options.location = db.owners_location();
         options.cluster = Some(ClusterName::new(name).unwrap());

@@ -127,7 +127,7 @@ async fn paused_time_does_not_count(db: &TestDb) {
     db.freeze_clock(minute(30)).await;
     let seen = silence(&host).await;
     assert!(seen.is_paused && seen.quiet.as_secs() == 4 * 60 && seen.due().is_none(), "{seen:?}");
-    assert_matches!(host.store.resume(&job("backup")).await.unwrap(), Resumed::Resumed { .. });
+    assert_matches!(host.store.resume(&job("backup"), &by_anna()).await.unwrap(), Resumed::Resumed { .. });
     assert_eq!(silent_seconds_at(db, &host, 35).await, 9 * 60);
     // A second pause with an end time, such as a nightly one.
     host.store
@@ -163,7 +163,7 @@ async fn only_one_concurrent_host_gets_the_alert_lease(db: &TestDb) {
     let host = host(db).await;
     db.freeze_clock(minute(11)).await;
     let seen = silence(&host).await;
-    let acquire_lease = |store: cronlatch::store::SharedStore| {
+    let acquire_lease = |store: cronlatch::store::Store| {
         let seen = seen.clone();
         async move { store.start_alert(&notification_lease(), &seen, TTL).await.unwrap() }
     };

@@ -72,7 +72,7 @@ async fn every_table_rejects_timestamps_in_other_formats(db: &TestDb) {
     host.register("backup", "digest").await;
     host.run(&host.claim("backup", db.now().await)).await;
     db.sql(format!(
-        "INSERT INTO hosts VALUES ('i', 'n', 'v', '[]', 'd', 0, 0, 0, '{now}', '{now}', NULL, NULL, NULL, NULL, 0);
+        "INSERT INTO hosts VALUES ('i', 'n', 'v', '[]', 'd', 0, 0, 0, '{now}', '{now}', NULL, NULL, NULL, 0);
          INSERT INTO former_daemons VALUES ('{now}', 'i', 'n', '[]', 0, '{now}', '{now}', 'd');
          INSERT INTO restores (noticed_at, restored_at, held_until) VALUES ('{now}', '{now}', '{now}');
          INSERT INTO trigger_ranges VALUES (1, 'j', 'missed', 'r', '{now}', '{now}', 1, '{now}', '', NULL, NULL);
@@ -144,7 +144,9 @@ async fn calls_wait_for_a_file_that_another_process_locks_briefly(db: &TestDb) {
     let other = OtherProcess::hold(db.as_sqlite().path());
     let mut calls = tokio::task::JoinSet::new();
     let (one, two, three) = (host.clone(), host.clone(), host.clone());
-    calls.spawn(async move { one.store.claim(&one.claim("backup", now)).await.map(|answer| answer.is_granted()) });
+    calls.spawn(
+        async move { one.store.claim_single(&one.claim("backup", now)).await.map(|answer| answer.is_granted()) },
+    );
     calls.spawn(async move { two.store.acquire(&attempt("other", "a")).await.map(|answer| answer.is_granted()) });
     calls.spawn(async move {
         three.store.renew(&[renewal("report", "a", None)], RENEWAL_TIMEOUT).await.map(|answers| answers.len() == 1)
@@ -176,7 +178,7 @@ async fn calls_time_out_on_a_file_that_another_process_keeps_locked(db: &TestDb)
         let began = Instant::now();
         let answer = match call {
             0 => host.store.acquire(&attempt("other", "a")).await.map(drop),
-            1 => host.store.claim(&host.claim("restore", now)).await.map(drop),
+            1 => host.store.claim_single(&host.claim("restore", now)).await.map(drop),
             2 => host.store.renew(&[renewal("job:backup", run.owner.reveal(), None)], RENEWAL_TIMEOUT).await.map(drop),
             3 => host.store.finish(&run, &success(), &[]).await.map(drop),
             _ => host.store.release(&run.resource, &run.owner, None).await.map(drop),
@@ -219,7 +221,7 @@ async fn a_renewal_does_not_wait_for_the_other_calls_of_its_host(db: &TestDb) {
         let host = host.clone();
         claims.spawn(async move {
             let claim = Claim { start_deadline: TTL, ..host.claim(&format!("job-{number}"), now) };
-            host.store.claim(&claim).await.unwrap()
+            host.store.claim_single(&claim).await.unwrap()
         });
     }
     let renewed = host.store.renew(&[renewal("report", "a", None)], RENEWAL_TIMEOUT).await.unwrap();
@@ -234,8 +236,9 @@ async fn a_quiesced_store_writes_nothing_and_blocks_no_other_writer(db: &TestDb)
     let quiesced = one.store.between_writes().await;
     let mut calls = tokio::task::JoinSet::new();
     let writer = one.clone();
-    calls
-        .spawn(async move { writer.store.claim(&writer.claim("backup", now)).await.map(|answer| answer.is_granted()) });
+    calls.spawn(async move {
+        writer.store.claim_single(&writer.claim("backup", now)).await.map(|answer| answer.is_granted())
+    });
     let writer = one.clone();
     calls.spawn(async move {
         writer.store.renew(&[renewal("report", "a", None)], RENEWAL_TIMEOUT).await.map(|answers| answers.len() == 1)

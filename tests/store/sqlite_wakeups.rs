@@ -25,30 +25,28 @@ async fn a_release_wakes_others_only_if_its_lock_has_waiters(db: &TestDb) {
     let (alone, blocker) = (host.run(&on("quiet", "a")).await, host.run(&on("busy", "b")).await);
     host.store.hold(&attempt("held", "me"), &command).await.unwrap();
     for (lock, job) in [("busy", "c"), ("held", "d")] {
-        host.store.claim(&Claim { when_held: WhenHeld::Wait(TTL), ..on(lock, job) }).await.unwrap();
+        host.store.claim_single(&Claim { when_held: WhenHeld::Wait(TTL), ..on(lock, job) }).await.unwrap();
     }
-    let queues = other.store.queues().unwrap();
-    queues.released().await;
+    other.store.until_released().await;
 
     host.store.finish(&alone, &success(), &[]).await.unwrap();
-    assert!(!is_woken(queues.released(), false).await);
+    assert!(!is_woken(other.store.until_released(), false).await);
     host.store.finish(&blocker, &success(), &[]).await.unwrap();
-    assert!(is_woken(queues.released(), true).await);
-    host.store.let_go(&resource("held"), &owner("me"), None).await.unwrap();
-    assert!(is_woken(queues.released(), true).await);
+    assert!(is_woken(other.store.until_released(), true).await);
+    host.store.release_hold(&resource("held"), &owner("me"), None).await.unwrap();
+    assert!(is_woken(other.store.until_released(), true).await);
 }
 
 async fn requests_wake_the_daemons(db: &TestDb) {
     db.freeze_clock(noon()).await;
     let (host, other) = (Host::new(db, "web-1"), Host::new(db, "web-2"));
     host.register("backup", "digest").await;
-    let daemon = other.store.submissions().unwrap();
-    daemon.requested().await;
+    other.store.requested().await;
 
     let run = host.run(&host.claim("other", noon())).await;
-    assert!(!is_woken(daemon.requested(), false).await);
+    assert!(!is_woken(other.store.requested(), false).await);
     host.store.request_start(&manual_request("backup")).await.unwrap();
-    assert!(is_woken(daemon.requested(), true).await);
+    assert!(is_woken(other.store.requested(), true).await);
     host.store.request_cancel(run.run, &cancel()).await.unwrap();
-    assert!(is_woken(daemon.requested(), true).await);
+    assert!(is_woken(other.store.requested(), true).await);
 }

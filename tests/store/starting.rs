@@ -52,7 +52,7 @@ async fn a_finished_or_requeued_run_is_not_started(db: &TestDb) {
     let finished = host.run(&host.claim("backup", now)).await;
     host.store.finish(&finished, &success(), &[]).await.unwrap();
     let requeued = host.run(&host.claim("restore", now)).await;
-    host.store.give_back(&requeued, "drain").await.unwrap();
+    host.store.requeue(&requeued, "drain").await.unwrap();
     for (run, state) in [(finished, RunState::Succeeded), (requeued, RunState::Waiting)] {
         assert!(!host.store.start(&run, now).await.unwrap());
         assert_eq!(row(&host.store, run.run).await.state, state);

@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use cronlatch::store::SharedStore;
+use cronlatch::store::Store;
 use cronlatch::trigger::RunId;
 
 use super::database::TestDb;
@@ -15,8 +15,8 @@ on_both_databases!(
 );
 
 /// Stores `chunks` of one byte each, whatever their ranges. The types are not exported, so they are inferred.
-async fn write(store: &SharedStore, run: RunId, is_complete: bool, omit: Range<u64>, chunks: &[Range<u64>]) {
-    let (store, mut writes) = (store.stored_output().unwrap(), Vec::new());
+async fn write(store: &Store, run: RunId, is_complete: bool, omit: Range<u64>, chunks: &[Range<u64>]) {
+    let (store, mut writes) = (&store, Vec::new());
     store.write_output(writes.as_slice()).await.unwrap();
     writes.push(Default::default());
     let write = &mut writes[0];
@@ -29,8 +29,8 @@ async fn write(store: &SharedStore, run: RunId, is_complete: bool, omit: Range<u
     store.write_output(&writes).await.unwrap();
 }
 
-async fn ranges(store: &SharedStore, run: RunId, from: u64) -> Vec<Range<u64>> {
-    let (_, chunks) = store.stored_output().unwrap().read_output(run, from).await.unwrap().unwrap();
+async fn ranges(store: &Store, run: RunId, from: u64) -> Vec<Range<u64>> {
+    let (_, chunks) = store.read_output(run, from).await.unwrap().unwrap();
     assert!(chunks.iter().all(|chunk| chunk.data == [0]));
     chunks.iter().map(|chunk| chunk.first_byte.unwrap()..chunk.end_byte).collect()
 }
@@ -44,9 +44,8 @@ async fn chunks_are_replaced_omitted_and_read_from_an_offset(db: &TestDb) {
     assert_eq!(ranges(&store, run, 25).await, [20..30, 30..40]);
     assert!(ranges(&store, run, 40).await.is_empty());
     assert_eq!(ranges(&store, other, 1).await, (1..65).map(|n| n..n + 1).collect::<Vec<_>>());
-    let output = store.stored_output().unwrap();
-    assert_eq!(output.oldest_outputs().await.unwrap().0, 73 * 129);
-    assert_eq!(output.read_output(RunId::generate(), 0).await.unwrap(), None);
+    assert_eq!(store.oldest_outputs().await.unwrap().0, 73 * 129);
+    assert_eq!(store.read_output(RunId::generate(), 0).await.unwrap(), None);
 }
 
 async fn a_repeated_or_late_write_changes_nothing(db: &TestDb) {
@@ -59,14 +58,14 @@ async fn a_repeated_or_late_write_changes_nothing(db: &TestDb) {
     for is_complete in [true, false] {
         write(&store, run, is_complete, 10..20, &[0..10, 20..30]).await;
     }
-    let (state, _) = store.stored_output().unwrap().read_output(run, 0).await.unwrap().unwrap();
+    let (state, _) = store.read_output(run, 0).await.unwrap().unwrap();
     assert_eq!((state.written, state.is_complete), (30, true));
 }
 
 async fn deleted_output_is_marked_as_pruned_as_long_as_its_run_exists(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let run = host.run(&host.claim("backup", db.now().await)).await.run;
-    let (orphan, kept, output) = (RunId::generate(), RunId::generate(), host.store.stored_output().unwrap());
+    let (orphan, kept, output) = (RunId::generate(), RunId::generate(), &host.store);
     for run in [run, orphan, kept] {
         write(&host.store, run, true, 0..0, &[0..10, 10..20]).await;
     }

@@ -14,7 +14,7 @@ async fn only_perishable_runs_are_superseded(db: &TestDb) {
     let now = db.now().await;
     let (owed, perishable) = (host.claim("backup", now - 9 * SECOND), manual(&host, now - 8 * SECOND));
     host.requeue_as_owed(db, &host.run(&owed).await).await;
-    host.store.give_back(&host.run(&perishable).await, "no_room").await.unwrap();
+    host.store.requeue(&host.run(&perishable).await, "no_room").await.unwrap();
     let run = host.run(&host.claim("backup", now - SECOND)).await;
     wait_to_replace(&host, now).await;
     stop(&host, &run).await;

@@ -31,7 +31,7 @@ async fn waiting_run(host: &Host, db: &TestDb) -> RunId {
     let now = db.now().await;
     let first = host.run(&host.claim("backup", now - SECOND)).await;
     let waits = Claim { when_held: WhenHeld::Wait(TTL), ..host.claim("backup", now) };
-    let answer = host.store.claim(&waits).await.unwrap();
+    let answer = host.store.claim_single(&waits).await.unwrap();
     assert_matches!(answer, Claimed::Held { .. });
     host.store.finish(&first, &success(), &[]).await.unwrap();
     waits.run
@@ -45,7 +45,7 @@ async fn a_waiting_run_whose_lock_is_free_is_granted(db: &TestDb) {
     db.freeze_clock(now).await;
     let claimant = other.claimant("job:backup");
     let before = BootInstant::now();
-    let grant = other.store.take(run, &claimant).await.unwrap().granted();
+    let grant = other.store.take_single(run, &claimant).await.unwrap().granted();
     assert_counted_from(before, grant.valid_until, TTL);
     assert_eq!((grant.acquired_at, grant.expires_at, grant.taken_from), (now, now + TTL, None));
     let taken = row(&one.store, run).await;
@@ -59,11 +59,11 @@ async fn a_waiting_run_whose_lock_is_free_is_granted(db: &TestDb) {
 
 async fn the_poll_reports_a_waiting_run_until_it_is_taken(db: &TestDb) {
     let host = Host::new(db, "web-1");
-    let runs_wait = async || host.store.asked_for(host.instance, false).await.unwrap().runs_wait;
+    let runs_wait = async || host.store.requests(host.instance, false).await.unwrap().runs_wait;
     assert!(!runs_wait().await);
     let run = waiting_run(&host, db).await;
     assert!(runs_wait().await);
-    host.store.take(run, &host.claimant("job:backup")).await.unwrap().granted();
+    host.store.take_single(run, &host.claimant("job:backup")).await.unwrap().granted();
     assert!(!runs_wait().await);
 }
 
@@ -72,7 +72,7 @@ async fn a_waiting_run_whose_lock_is_held_keeps_waiting(db: &TestDb) {
     let run = waiting_run(&host, db).await;
     let grant = acquire(&host.store, "job:backup", "by hand").await;
     let before = db.sql("SELECT * FROM runs ORDER BY id").await;
-    let answer = host.store.take(run, &host.claimant("job:backup")).await.unwrap();
+    let answer = host.store.take_single(run, &host.claimant("job:backup")).await.unwrap();
     let Taken::Held(held) = answer else { panic!("{answer:?}") };
     assert_eq!((held.resource, held.token, held.run), (resource("job:backup"), grant.token, None));
     assert_eq!(db.sql("SELECT * FROM runs ORDER BY id").await, before);
@@ -85,7 +85,7 @@ async fn a_waiting_run_whose_job_runs_under_another_lock_keeps_waiting(db: &Test
     let run = waiting_run(&host, db).await;
     db.let_places_lapse().await;
     let live = host.run(&host.claim("backup", db.now().await - 5 * SECOND)).await;
-    let answer = host.store.take(run, &host.claimant("storage")).await.unwrap();
+    let answer = host.store.take_single(run, &host.claimant("storage")).await.unwrap();
     let Taken::Held(held) = answer else { panic!("{answer:?}") };
     assert_eq!((held.resource, held.run), (resource("job:backup"), Some(live.run)));
     assert!(!is_held(&host.store, "storage").await);
@@ -98,7 +98,7 @@ async fn taking_a_run_that_is_not_waiting_returns_gone(db: &TestDb) {
     let ended = one.run(&one.claim("over", now)).await;
     one.store.finish(&ended, &success(), &[]).await.unwrap();
     for (run, name) in [(live.run, "job:live"), (ended.run, "job:over"), (RunId::generate(), "job:none")] {
-        assert_eq!(other.store.take(run, &other.claimant(name)).await.unwrap(), Taken::Gone, "{name}");
+        assert_eq!(other.store.take_single(run, &other.claimant(name)).await.unwrap(), Taken::Gone, "{name}");
     }
     assert_eq!(lock(&one.store, "job:live").await.holder.run, Some(live.run));
     assert!(!is_held(&one.store, "job:over").await);
@@ -109,7 +109,7 @@ async fn a_waiting_run_is_gone_at_the_end_of_its_wait(db: &TestDb) {
     db.freeze_clock(noon()).await;
     let run = waiting_run(&host, db).await;
     db.freeze_clock(noon() + TTL).await;
-    assert_eq!(host.store.take(run, &host.claimant("job:backup")).await.unwrap(), Taken::Gone);
+    assert_eq!(host.store.take_single(run, &host.claimant("job:backup")).await.unwrap(), Taken::Gone);
     assert!(!is_held(&host.store, "job:backup").await);
     db.freeze_clock(noon() + Duration::from_millis(59_999)).await;
     host.take(run, "job:backup").await;
@@ -120,7 +120,7 @@ async fn a_waiting_run_of_a_paused_job_is_not_taken_now(db: &TestDb) {
     register_long_ago(db, &host, "backup", "digest").await;
     let run = waiting_run(&host, db).await;
     db.sql("UPDATE jobs SET paused = true").await;
-    assert_eq!(host.store.take(run, &host.claimant("job:backup")).await.unwrap(), Taken::NotNow);
+    assert_eq!(host.store.take_single(run, &host.claimant("job:backup")).await.unwrap(), Taken::NotNow);
     assert!(!is_held(&host.store, "job:backup").await);
     let ended = text(db.now().await - TimeDelta::seconds(1));
     db.sql(format!("UPDATE jobs SET paused_until = '{ended}'")).await;
@@ -134,10 +134,10 @@ async fn an_expired_lock_is_not_taken_over_after_a_clock_step(db: &TestDb) {
     db.let_expire("job:backup").await;
     let mut claimant = host.claimant("job:backup");
     claimant.expected_now = Some(Expected::new(db.now().await - TimeDelta::hours(1)));
-    assert_eq!(host.store.take(run, &claimant).await.unwrap(), Taken::NotNow);
+    assert_eq!(host.store.take_single(run, &claimant).await.unwrap(), Taken::NotNow);
     assert_eq!(row(&host.store, run).await.state, RunState::Waiting);
     claimant.expected_now = Some(Expected::new(db.now().await));
-    let grant = host.store.take(run, &claimant).await.unwrap().granted();
+    let grant = host.store.take_single(run, &claimant).await.unwrap().granted();
     assert_eq!(grant.taken_from.map(|from| from.token), Some(dead.token));
 }
 
@@ -146,10 +146,10 @@ async fn one_of_ten_concurrent_takes_is_granted(db: &TestDb) {
     for round in 0..5 {
         let name = format!("backup-{round}");
         let first = hosts[0].run(&hosts[0].claim(&name, db.now().await)).await;
-        hosts[0].store.give_back(&first, "drain").await.unwrap();
+        hosts[0].store.requeue(&first, "drain").await.unwrap();
         let takers = hosts.iter().cloned().map(|host| {
             let claimant = host.claimant(&format!("job:{name}"));
-            async move { host.store.take(first.run, &claimant).await.unwrap() }
+            async move { host.store.take_single(first.run, &claimant).await.unwrap() }
         });
         let answers = run_concurrently(takers).await;
         let tokens: Vec<_> = answers.iter().filter_map(|answer| answer.clone().grant()).map(|g| g.token).collect();
@@ -165,11 +165,11 @@ async fn a_repeated_take_is_granted_with_the_same_token(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let run = waiting_run(&host, db).await;
     let claimant = host.claimant("job:backup");
-    let first = host.store.take(run, &claimant).await.unwrap().granted();
-    let again = host.store.take(run, &claimant).await.unwrap().granted();
+    let first = host.store.take_single(run, &claimant).await.unwrap().granted();
+    let again = host.store.take_single(run, &claimant).await.unwrap().granted();
     assert_eq!((again.token, again.acquired_at, again.expires_at), (first.token, first.acquired_at, first.expires_at));
     // A different owner on the same host is a different claimant.
-    assert_eq!(host.store.take(run, &host.claimant("job:backup")).await.unwrap(), Taken::Gone);
+    assert_eq!(host.store.take_single(run, &host.claimant("job:backup")).await.unwrap(), Taken::Gone);
 }
 
 /// A slow attempt may still be in progress when the next one arrives.
@@ -179,11 +179,11 @@ async fn concurrent_takes_by_one_claimant_get_the_same_token(db: &TestDb) {
     for round in 0..5 {
         let name = format!("backup-{round}");
         let first = host.run(&host.claim(&name, db.now().await)).await;
-        host.store.give_back(&first, "drain").await.unwrap();
+        host.store.requeue(&first, "drain").await.unwrap();
         let claimant = host.claimant(&format!("job:{name}"));
         let tries = stores.iter().cloned().map(|store| {
             let claimant = claimant.clone();
-            async move { store.take(first.run, &claimant).await.unwrap().granted().token }
+            async move { store.take_single(first.run, &claimant).await.unwrap().granted().token }
         });
         let tokens = run_concurrently(tries).await;
         assert!(tokens.iter().all(|token| *token == tokens[0]), "{tokens:?}");

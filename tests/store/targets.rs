@@ -83,7 +83,7 @@ async fn a_plan_for_one_target_leaves_the_others_alone(db: &TestDb) {
     assert!(one.store.catch_up(&plan).await.unwrap());
     assert_eq!(progress_for(&one, web(1)).await.caught_up_through, minute(3));
     assert_eq!(progress_for(&one, web(2)).await.caught_up_through, noon());
-    assert_eq!(one.store.claim(&own_claim(&one, minute(2))).await.unwrap(), Claimed::Settled);
+    assert_eq!(one.store.claim_single(&own_claim(&one, minute(2))).await.unwrap(), Claimed::Settled);
     one.run(&own_claim(&one, minute(4))).await;
     two.run(&own_claim(&two, minute(3))).await;
     let late = row(&one.store, plan.late[0].run).await;

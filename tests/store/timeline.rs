@@ -59,7 +59,7 @@ async fn the_most_contended_locks_come_first_and_short_holds_are_grouped(db: &Te
     let long = claim(db, &one, "backup", 80).await;
     let key = one.run(&long).await;
     let blocked = claim(db, &two, "report", 90).await;
-    two.store.claim(&blocked).await.unwrap();
+    two.store.claim_single(&blocked).await.unwrap();
     one.store.finish(&key, &RunResult { finished_at: at(100), ..success() }, &[]).await.unwrap();
     db.freeze_clock(at(110)).await;
     for name in ["idle", "other"] {

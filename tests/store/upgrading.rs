@@ -37,6 +37,7 @@ async fn migrate(old: &TestDb) -> Host {
     let host = Host::new(old, "web-1");
     assert_eq!(host.store.migrate().await.unwrap(), Migrated { from: 1, to: SCHEMA_VERSION });
     host.store.check_schema().await.unwrap();
+    old.freeze_clock(noon() + 5 * TTL).await;
     host
 }
 
@@ -77,7 +78,7 @@ async fn watermarks_and_missed_ranges_are_carried_over(db: &TestDb) {
     // Registering the same definition again changes nothing.
     host.register("backup", "digest").await;
     assert_eq!(host.store.progress(&queries).await.unwrap(), [expected]);
-    assert_eq!(host.store.claim(&host.claim("backup", noon() + TTL)).await.unwrap(), Claimed::Settled);
+    assert_eq!(host.store.claim_single(&host.claim("backup", noon() + TTL)).await.unwrap(), Claimed::Settled);
     host.run(&host.claim("backup", noon() + 2 * TTL)).await;
     let range = MissedRow {
         job: "backup".to_owned(),
@@ -97,7 +98,7 @@ async fn a_paused_job_stays_paused(db: &TestDb) {
     let old = first_version(db).await;
     old.sql(format!("UPDATE jobs SET paused = true, paused_by = 'anna', paused_at = '{}'", text(noon()))).await;
     let host = migrate(&old).await;
-    assert_eq!(host.store.claim(&host.claim("backup", noon() + 2 * TTL)).await.unwrap(), Claimed::Paused);
+    assert_eq!(host.store.claim_single(&host.claim("backup", noon() + 2 * TTL)).await.unwrap(), Claimed::Paused);
     assert_eq!(old.count("jobs", "paused_by = 'anna'").await, 1);
     old.remove().await;
 }
@@ -135,11 +136,11 @@ async fn open_runs_and_locks_are_carried_over(db: &TestDb) {
 async fn a_version_1_binary_is_refused_after_the_migration(db: &TestDb) {
     let old = first_version(db).await;
     migrate(&old).await;
-    assert_eq!(old.sql("SELECT version, min_reader FROM cronlatch_schema").await, [format!("{SCHEMA_VERSION}|2")]);
+    assert_eq!(old.sql("SELECT version, min_reader FROM cronlatch_schema").await, [format!("{SCHEMA_VERSION}|47")]);
     old.remove().await;
 }
 
-/// Uses each store trait to check that the schema is complete.
+/// Uses the main subjects of the store to check that the schema is complete.
 async fn every_released_version_migrates_to_the_current_one(db: &TestDb) {
     for version in 1..=RELEASED.len() {
         let old = db.of_version(version).await;
@@ -148,7 +149,7 @@ async fn every_released_version_migrates_to_the_current_one(db: &TestDb) {
         assert_eq!(host.store.migrate().await.unwrap(), Migrated { from, to: SCHEMA_VERSION });
         host.beat().await;
         register_long_ago(&old, &host, "backup", "digest").await;
-        host.store.asked_for(host.instance, false).await.unwrap();
+        host.store.requests(host.instance, false).await.unwrap();
         let now = old.now().await;
         let run = host.run(&host.claim("backup", now)).await;
         host.store.finish(&run, &success(), &[]).await.unwrap();
@@ -176,7 +177,7 @@ async fn a_slow_migration_does_not_time_out(db: &TestDb) {
         // SQLite has no sleep function.
         TestDb::Sqlite(_) => "CREATE VIEW many (n) AS WITH RECURSIVE number (n) AS (
                 SELECT 1 UNION ALL SELECT n + 1 FROM number WHERE n < 20000000) SELECT n FROM number;
-             CREATE TRIGGER slow BEFORE UPDATE ON cronlatch_schema WHEN NEW.version = 3
+             CREATE TRIGGER slow BEFORE UPDATE ON cronlatch_schema
              BEGIN SELECT count(*) FROM many; END"
             .to_owned(),
     };

@@ -14,7 +14,7 @@ use cronlatch::store::{
 use cronlatch::trigger::{ManualDetails, Origin, RerunOf, RunId, Target, TriggerKind};
 use uuid::Uuid;
 
-use super::database::{TestDb, text};
+use super::database::TestDb;
 use super::fixtures::*;
 
 on_both_databases!(
@@ -26,8 +26,6 @@ on_both_databases!(
     a_replacing_downstream_run_displaces_older_ones,
     a_crash_rerun_waits_behind_a_held_lock_for_seven_days,
     a_requested_host_outlasts_every_wait,
-    only_retries_become_owed_when_an_earlier_daemon_requeues_them,
-    runs_that_an_earlier_daemon_queues_are_owed,
     manual_reruns_queue_in_order,
     a_second_perishable_run_does_not_wait,
     a_run_past_its_deadline_is_not_skipped_for_another,
@@ -56,7 +54,7 @@ pub(super) async fn load_for(host: &Host, jobs: &[(&str, &str)], target: Target)
     assert_eq!(loaded.jobs.len(), jobs.len(), "{:?}", loaded.problems);
     let digest = |name: &str| jobs.iter().find(|it| it.0 == name).unwrap().1;
     let definitions: Vec<_> = loaded.jobs.iter().map(|job| (&**job, digest(job.name.as_str()))).collect();
-    host.store.policies().unwrap().register_policies(&definitions).await.unwrap();
+    host.store.register_policies(&definitions).await.unwrap();
     let registration = |name, keys| JobRegistration { target: target.clone(), ..job_registration(name, keys) };
     let registrations: Vec<_> = jobs.iter().map(|(name, keys)| registration(name, keys)).collect();
     host.store.register(host.instance, &registrations, 60 * MINUTE).await.unwrap();
@@ -125,13 +123,13 @@ pub(super) fn request() -> ManualRequest {
         reason: None,
         even_if_paused: false,
         at: None,
-        particulars: ManualDetails::default(),
+        manual: ManualDetails::default(),
     }
 }
 
 pub(super) fn rerun_request(scheduled_at: DateTime<Utc>) -> ManualRequest {
     let rerun_of = Some(RerunOf { run: RunId::generate(), scheduled_at });
-    ManualRequest { particulars: ManualDetails { rerun_of, ..ManualDetails::default() }, ..request() }
+    ManualRequest { manual: ManualDetails { rerun_of, ..ManualDetails::default() }, ..request() }
 }
 
 /// Stores a request and returns its claim.
@@ -142,7 +140,7 @@ pub(super) async fn submit(host: &Host, request: &ManualRequest) -> Claim {
 }
 
 async fn try_take(host: &Host, run: RunId, lock: &str) -> Taken {
-    host.store.take(run, &host.claimant(lock)).await.unwrap()
+    host.store.take_single(run, &host.claimant(lock)).await.unwrap()
 }
 
 async fn a_backlog_runs_in_order_through_a_chain(db: &TestDb) {
@@ -159,12 +157,12 @@ async fn on_time_triggers_queue_behind_a_backlog_up_to_its_limit(db: &TestDb) {
     let host = host_with(db, &[CATCHES_UP, DOWN]).await;
     queue_backlog(&host, &[13, 12, 11]).await;
     // The lock is free for the first trigger, and held by a retry of the backlog for the others.
-    host.store.claim(&host.claim("up", ago(3))).await.unwrap();
+    host.store.claim_single(&host.claim("up", ago(3))).await.unwrap();
     let first = host.take(host.store.waiting(&host.name).await.unwrap()[0].run, "job:up").await;
     let retry = next_attempt(&first);
     host.store.retry(&first, &failure(), retry.run, PAUSE).await.unwrap();
     for age in [2, 1] {
-        host.store.claim(&host.claim("up", ago(age))).await.unwrap();
+        host.store.claim_single(&host.claim("up", ago(age))).await.unwrap();
     }
     assert_eq!(states(db, "up").await[4..], ["waiting|catch_up", "waiting|catch_up", "skipped|lock_held"]);
     succeed(&host, &retry).await;
@@ -184,7 +182,7 @@ async fn a_trigger_queues_behind_the_active_backlog_run_after_run_on_changes(db:
     let host = host_with(db, &[CATCHES_UP]).await;
     queue_backlog(&host, &[13, 12]).await;
     host.take(host.store.waiting(&host.name).await.unwrap()[0].run, "job:up").await;
-    host.store.claim(&claim_for_own_host(&host, "up", ago(2))).await.unwrap();
+    host.store.claim_single(&claim_for_own_host(&host, "up", ago(2))).await.unwrap();
     assert_eq!(states(db, "up").await[2], "waiting|catch_up");
 }
 
@@ -205,7 +203,7 @@ async fn a_downstream_run_waits_for_its_lock_as_its_job_says(db: &TestDb) {
     assert_eq!(states(db, "down").await, ["missed|start_deadline"]);
     assert_eq!(states(db, "untaken").await, ["missed|start_deadline"]);
     succeed(&host, &holder).await;
-    host.store.give_back(&host.take(runs[1], "db").await, "no_room").await.unwrap();
+    host.store.requeue(&host.take(runs[1], "db").await, "no_room").await.unwrap();
     assert_eq!(row(&host.store, runs[1]).await.wait_until, Some(noon() + 64 * MINUTE), "a new start deadline");
 }
 
@@ -246,77 +244,21 @@ async fn a_requested_host_outlasts_every_wait(db: &TestDb) {
     };
     let holder = other.run(&other.claim("up", ago(1))).await;
     let claim = submit(&wanted, &ManualRequest { host: Some(wanted.name.clone()), ..request() }).await;
-    wanted.store.claim(&Claim { when_held: WhenHeld::Wait(TTL), reruns_left: 1, ..claim.clone() }).await.unwrap();
+    wanted
+        .store
+        .claim_single(&Claim { when_held: WhenHeld::Wait(TTL), reruns_left: 1, ..claim.clone() })
+        .await
+        .unwrap();
     succeed(&other, &holder).await;
-    wanted.store.give_back(&take(claim.run).await, "no_room").await.unwrap();
+    wanted.store.requeue(&take(claim.run).await, "no_room").await.unwrap();
     let first = take(claim.run).await;
     let retry = next_attempt(&first);
     wanted.store.retry(&first, &failure(), retry.run, Duration::ZERO).await.unwrap();
-    wanted.store.give_back(&retry, "draining").await.unwrap();
+    wanted.store.requeue(&retry, "draining").await.unwrap();
     take(retry.run).await;
     db.let_expire("job:up").await;
     let rerun = other.store.recover(None).await.unwrap().lost[0].rerun.unwrap();
     take(rerun).await;
-}
-
-/// Returns `OWED|BACKLOG|WAITS_FOR_A_WEEK` of a run that has been waiting since noon.
-async fn debt(db: &TestDb, run: RunId) -> String {
-    let week = format!("wait_until = '{}' AND start_by = wait_until", text(noon() + WEEK));
-    let columns = ["owed", "backlog", &week].map(|it| format!("CASE WHEN {it} THEN 'yes' ELSE 'no' END")).join(", ");
-    db.sql(format!("SELECT {columns} FROM runs WHERE id = '{run}' AND state = 'waiting'")).await.concat()
-}
-
-async fn only_retries_become_owed_when_an_earlier_daemon_requeues_them(db: &TestDb) {
-    let host = host_with(db, &[UP]).await;
-    for (name, version, is_retry, reason, expected) in [
-        ("a", 2, true, "no_room", "yes|no|yes"),
-        ("b", 3, true, "draining", "yes|no|yes"),
-        ("c", 3, false, "draining", "no|no|no"),
-        ("d", 2, false, "upgrading", "no|no|no"),
-        ("e", 3, false, "no_room", "no|no|no"),
-    ] {
-        let mut key = host.run(&host.claim(name, noon())).await;
-        if is_retry {
-            let retry = next_attempt(&key);
-            host.store.retry(&key, &failure(), retry.run, Duration::ZERO).await.unwrap();
-            key = retry;
-        }
-        let run = key.run;
-        db.sql(match db {
-            TestDb::Postgres(_) => format!(
-                "SELECT cronlatch_give_back_v{version}(r.id, l.owner, r.owner, r.resource, r.token, '{reason}')::text \
-                 FROM runs r JOIN distributed_locks l USING (resource) WHERE r.id = '{run}'"
-            ),
-            TestDb::Sqlite(_) => format!(
-                "UPDATE runs SET state = 'waiting', reason = '{reason}', owner = NULL, host = NULL, instance = NULL, \
-                 token = NULL, claimed_at = NULL, wait_until = start_by WHERE id = '{run}'"
-            ),
-        })
-        .await;
-        assert_eq!(debt(db, run).await, expected, "job {name}");
-    }
-}
-
-async fn runs_that_an_earlier_daemon_queues_are_owed(db: &TestDb) {
-    // On PostgreSQL, earlier daemons queue these runs through the same functions as this version.
-    let TestDb::Sqlite(_) = db else { return };
-    host_with(db, &[UP]).await;
-    for (age, attempt, trigger, reason, minutes, expected) in [
-        (1, 2, "rerun", "rerun", 1, "yes|no|yes"),
-        (2, 1, "after", "repair", 1, "yes|yes|yes"),
-        (3, 1, "catch_up", "catch_up", 60, "yes|yes|yes"),
-        (4, 1, "catch_up", "catch_up", 1, "no|no|no"),
-        (5, 1, "after", "after", 1, "no|no|no"),
-    ] {
-        let (run, at, now, until) = (RunId::generate(), text(ago(age)), text(noon()), text(noon() + minutes * MINUTE));
-        db.sql(format!(
-            "INSERT INTO runs (id, job, scheduled_at, attempt, trigger, state, reason, created_at, wait_until, resource, \
-             start_deadline_ms, start_by) VALUES ('{run}', 'up', '{at}', {attempt}, '{trigger}', 'waiting', '{reason}', \
-             '{now}', '{until}', 'job:up', 60000, '{until}')"
-        ))
-        .await;
-        assert_eq!(debt(db, run).await, expected, "{reason} for {minutes} minutes");
-    }
 }
 
 async fn manual_reruns_queue_in_order(db: &TestDb) {
@@ -327,10 +269,10 @@ async fn manual_reruns_queue_in_order(db: &TestDb) {
         claims.push(submit(&host, &rerun_request(ago(age))).await);
     }
     let first = host.run(&claims[0]).await;
-    host.store.claim(&claims[1]).await.unwrap();
+    host.store.claim_single(&claims[1]).await.unwrap();
     succeed(&host, &first).await;
     db.let_places_lapse().await;
-    host.store.claim(&claims[2]).await.unwrap();
+    host.store.claim_single(&claims[2]).await.unwrap();
     assert_eq!(states(db, "up").await, ["succeeded|", "waiting|rerun", "waiting|rerun"]);
     assert_eq!(try_take(&host, claims[2].run, "job:up").await, Taken::NotNow);
     db.freeze_clock(noon() + WEEK).await;
@@ -341,7 +283,7 @@ async fn manual_reruns_queue_in_order(db: &TestDb) {
 async fn a_second_perishable_run_does_not_wait(db: &TestDb) {
     let host = host_with(db, &[UP]).await;
     for (age, reason) in [(9, "no_room"), (8, "no_room"), (7, "draining"), (6, "upgrading")] {
-        host.store.give_back(&host.run(&host.claim("up", ago(age))).await, reason).await.unwrap();
+        host.store.requeue(&host.run(&host.claim("up", ago(age))).await, reason).await.unwrap();
     }
     let late = LateRun {
         run: RunId::generate(),
@@ -355,7 +297,7 @@ async fn a_second_perishable_run_does_not_wait(db: &TestDb) {
     let plan = CatchUpPlan { job: job("up"), rows_seen: 4, only_newest: true, ..watermark_plan(ago(60), ago(5)) };
     assert!(host.store.catch_up(&CatchUpPlan { late: vec![late], ..plan }).await.unwrap());
     host.run(&host.claim("up", ago(4))).await;
-    host.store.claim(&Claim { when_held: WhenHeld::Wait(TTL), ..host.claim("up", ago(3)) }).await.unwrap();
+    host.store.claim_single(&Claim { when_held: WhenHeld::Wait(TTL), ..host.claim("up", ago(3)) }).await.unwrap();
     let skipped = "skipped|already_waiting";
     let expected = ["waiting|no_room", skipped, skipped, skipped, skipped, "claimed|", skipped];
     assert_eq!(states(db, "up").await, expected);
@@ -373,7 +315,7 @@ async fn a_trigger_from_a_pause_does_not_start_after_it(db: &TestDb) {
     let (manual, forced) = (submit(&host, &manual).await, submit(&host, &forced).await);
     db.freeze_clock(noon() + 2 * SECOND).await;
     for claim in [host.claim("up", noon() - SECOND), host.claim("up", noon() + SECOND), manual] {
-        assert_eq!(host.store.claim(&claim).await.unwrap(), Claimed::Paused);
+        assert_eq!(host.store.claim_single(&claim).await.unwrap(), Claimed::Paused);
     }
     host.store.finish(&upstream, &RunResult { finished_at: noon() + SECOND, ..success() }, &[]).await.unwrap();
     assert_eq!(states(db, "down").await, ["missed|paused"]);
@@ -390,7 +332,7 @@ async fn a_pause_closes_runs_and_requests_but_not_retries(db: &TestDb) {
     let failed = host.run(&host.claim("up", ago(9))).await;
     let retry = next_attempt(&failed);
     host.store.retry(&failed, &failure(), retry.run, Duration::ZERO).await.unwrap();
-    host.store.give_back(&retry, "draining").await.unwrap();
+    host.store.requeue(&retry, "draining").await.unwrap();
     let rerun = rerun_request(ago(20));
     let later = ManualRequest { at: Some(noon() + MINUTE), ..request() };
     for request in [&rerun, &request(), &later, &ManualRequest { even_if_paused: true, ..request() }] {
@@ -400,7 +342,7 @@ async fn a_pause_closes_runs_and_requests_but_not_retries(db: &TestDb) {
     let closed = "missed|paused";
     assert_eq!(states(db, "up").await, ["failed|", "waiting|draining", closed, closed, closed]);
     assert_eq!(host.store.open_starts().await.unwrap().len(), 2);
-    let listed = host.store.policies().unwrap().closed_by_pause(&job("up"), noon()).await.unwrap();
+    let listed = host.store.closed_by_pause(&job("up"), noon()).await.unwrap();
     let closed_rerun = db.sql(format!("SELECT CAST(id AS text) FROM runs WHERE origin = '{}'", rerun.request)).await;
     assert_eq!(listed, [(RunId::from_uuid(closed_rerun[0].parse().unwrap()), ago(20)), (owed.run, ago(8))]);
     host.take(retry.run, "job:up").await;
@@ -450,7 +392,7 @@ async fn a_job_keeps_its_policy_while_one_host_has_disabled_it(db: &TestDb) {
     let (one, other) = (host_with(db, &[("former", UP.1), FORMER]).await, Host::new(db, "web-2"));
     load(&one, &[UP, ENABLED]).await;
     load(&other, &[UP, DISABLED]).await;
-    let upstream = one.store.policies().unwrap().same_host_upstream(&JobName::new("down").unwrap()).await;
+    let upstream = one.store.same_host_upstream(&JobName::new("down").unwrap()).await;
     assert_eq!(upstream.unwrap(), ["up"]);
 
     assert_eq!(succeed(&other, &other.run(&other.claim("up", ago(2))).await).await.len(), 1);
@@ -468,11 +410,11 @@ async fn a_change_of_run_on_does_not_let_a_job_overlap(db: &TestDb) {
         claim
     };
     let for_the_fleet = host.run(&host.claim("up", ago(4))).await;
-    assert!(!host.store.claim(&on("web-1", 3)).await.unwrap().is_granted());
+    assert!(!host.store.claim_single(&on("web-1", 3)).await.unwrap().is_granted());
     succeed(&host, &for_the_fleet).await;
     host.run(&on("web-1", 2)).await;
     host.run(&on("web-2", 2)).await;
-    assert!(!host.store.claim(&host.claim("up", ago(1))).await.unwrap().is_granted());
+    assert!(!host.store.claim_single(&host.claim("up", ago(1))).await.unwrap().is_granted());
 }
 
 async fn a_pause_is_compared_with_the_hosts_own_start_delay(db: &TestDb) {
@@ -483,8 +425,9 @@ async fn a_pause_is_compared_with_the_hosts_own_start_delay(db: &TestDb) {
     db.freeze_clock(noon() - MINUTE).await;
     let hosts = [("early", MINUTE), ("late", 5 * MINUTE)].map(|(name, delay)| (Host::new(db, name), delay));
     for (host, start_delay) in &hosts {
-        let job = cronlatch::job::Job { start_delay: *start_delay, ..(*job).clone() };
-        let (policies, mut registration) = (host.store.policies().unwrap(), job_registration("j", KEYS));
+        let mut job = (*job).clone();
+        job.start_delay = *start_delay;
+        let (policies, mut registration) = (&host.store, job_registration("j", KEYS));
         registration.target = Target::of_host(&host.name);
         policies.register_policies(&[(&job, KEYS)]).await.unwrap();
         host.store.register(host.instance, &[registration], MINUTE).await.unwrap();
@@ -496,15 +439,15 @@ async fn a_pause_is_compared_with_the_hosts_own_start_delay(db: &TestDb) {
     for ((host, _), is_paused) in hosts.iter().zip([true, false]) {
         let mut claim = host.claim("j", noon());
         claim.trigger.target = Target::of_host(&host.name);
-        assert_eq!(host.store.claim(&claim).await.unwrap() == Claimed::Paused, is_paused, "{}", host.name);
+        assert_eq!(host.store.claim_single(&claim).await.unwrap() == Claimed::Paused, is_paused, "{}", host.name);
     }
 }
 
 async fn a_run_past_its_deadline_is_not_skipped_for_another(db: &TestDb) {
     let host = host_with(db, &[UP]).await;
     let late = host.run(&host.claim("up", ago(9))).await;
-    host.store.claim(&Claim { when_held: WhenHeld::Wait(TTL), ..host.claim("up", noon()) }).await.unwrap();
-    host.store.give_back(&late, "start_deadline").await.unwrap();
+    host.store.claim_single(&Claim { when_held: WhenHeld::Wait(TTL), ..host.claim("up", noon()) }).await.unwrap();
+    host.store.requeue(&late, "start_deadline").await.unwrap();
     assert_eq!(states(db, "up").await, ["waiting|start_deadline", "waiting|lock_held"]);
     assert_eq!(row(&host.store, late.run).await.wait_until, Some(noon()));
 }
@@ -513,14 +456,14 @@ async fn waiting_retry(host: &Host) -> RunId {
     let failed = host.run(&host.claim("up", ago(9))).await;
     let retry = next_attempt(&failed);
     host.store.retry(&failed, &failure(), retry.run, PAUSE).await.unwrap();
-    host.store.give_back(&retry, "blackout").await.unwrap();
+    host.store.requeue(&retry, "blackout").await.unwrap();
     retry.run
 }
 
 async fn a_held_retry_does_not_block_its_job(db: &TestDb) {
     let host = host_with(db, &[UP]).await;
     waiting_retry(&host).await;
-    assert!(!host.store.claim(&host.claim("up", ago(2))).await.unwrap().is_granted());
+    assert!(!host.store.claim_single(&host.claim("up", ago(2))).await.unwrap().is_granted());
     db.sql("UPDATE runs SET is_held = true WHERE state = 'waiting'").await;
     host.run(&host.claim("up", ago(1))).await;
 }
@@ -530,8 +473,8 @@ async fn a_retry_delay_from_the_future_begins_again(db: &TestDb) {
     let retry = waiting_retry(&host).await;
     let corrected = noon() - 120 * MINUTE;
     db.freeze_clock(corrected).await;
-    host.store.queues().unwrap().waits().unwrap().restart_future().await.unwrap();
-    assert!(!host.store.take(retry, &host.claimant("job:up")).await.unwrap().is_granted());
+    host.store.restart_future_waits().await.unwrap();
+    assert!(!host.store.take_single(retry, &host.claimant("job:up")).await.unwrap().is_granted());
     db.freeze_clock(corrected + PAUSE).await;
     host.take(retry, "job:up").await;
 }

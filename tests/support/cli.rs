@@ -15,5 +15,5 @@ pub fn command(config: &Path, arguments: &[&str]) -> Command {
 
 /// Runs a command and returns its exit code and output.
 pub fn run_cli(config: &Path, arguments: &[&str]) -> CommandOutput {
-    command(config, arguments).output().expect("run the binary").into()
+    command(config, arguments).output().unwrap().into()
 }

@@ -30,7 +30,7 @@ UPDATE former_daemons SET removed_at = now(), started_at = now(), seen_at = now(
 const RENEW_SQLITE: &str = "
 PRAGMA synchronous = OFF;
 UPDATE database_identity SET identity = lower(hex(randomblob(16)));
-UPDATE former_daemons SET removed_at = now, started_at = now, seen_at = now FROM cronlatch_now_v1";
+UPDATE former_daemons SET removed_at = now, started_at = now, seen_at = now FROM cronlatch_now";
 
 /// Creates a migrated database in the shared cluster and returns its URL.
 pub async fn copy_postgres() -> String {

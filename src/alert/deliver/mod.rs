@@ -2,11 +2,10 @@
 //!
 //! For each first row of a queue in the [outbox](crate::store::outbox), `route` and `turn` decide what this host does with
 //! it and when, and `outbox` makes one try under a lease. A row leaves its queue only after it was handled, so a crash
-//! repeats it but cannot lose it. Without an outbox, `direct` runs commands from memory.
+//! repeats it but cannot lose it.
 //!
-//! `ping` also sends from memory. Services judge a ping by its time of arrival, so a late one would mislead.
+//! `ping` sends from memory. Services judge a ping by its time of arrival, so a late one would mislead.
 
-pub(super) mod direct;
 mod gates;
 pub(super) mod http;
 pub(super) mod job_queues;
@@ -24,7 +23,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use serde_json::Value;
 
-use crate::job::{Command, TypedJob};
+use crate::job::{Command, Job};
 pub(crate) use gates::Gates;
 
 /// The limit is per destination, and all commands count as one.
@@ -37,5 +36,5 @@ pub(crate) const COMMAND_TIMEOUT: Duration = Duration::from_secs(60);
 #[async_trait]
 pub(crate) trait CommandRunner: Debug + Send + Sync {
     /// Runs the command with the notification as its input, and describes its failure.
-    async fn run_command(&self, job: &TypedJob, command: &Command, payload: &Value) -> Result<(), String>;
+    async fn run_command(&self, job: &Job, command: &Command, payload: &Value) -> Result<(), String>;
 }

@@ -8,17 +8,16 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 
 use crate::alert::LoadedJobs;
-use crate::alert::detect::report::AlertSink;
 use crate::alert::incident::JobProblem;
 use crate::alert::incident::sink::OutboxSink;
 use crate::alert::message::Alert;
 use crate::job::{AlertEvent, CLUSTER, JobName};
-use crate::store::StoreError;
-use crate::store::outbox::{NewNotification, Outbox, QueueHead};
+use crate::store::outbox::{NewNotification, QueueHead};
+use crate::store::{Store, StoreError};
 
 /// Returns the orphans among `names`. It sends no statement if this host has all of them.
 pub(crate) async fn find_orphans(
-    outbox: &dyn Outbox,
+    outbox: &Store,
     jobs: &dyn LoadedJobs,
     mut names: Vec<&str>,
 ) -> Result<BTreeSet<String>, StoreError> {
@@ -45,7 +44,7 @@ pub(crate) async fn forward(
         let recovery =
             NewNotification { id: &id, job, target, destination, event: &head.event, payload: stored, host: None };
         let problem = JobProblem::new(payload["incident"].as_str().unwrap_or_default(), job, target.as_str());
-        return sink.outbox.adopt(&problem.row_name(), &recovery).await;
+        return sink.store.adopt_incident(&problem.row_name(), &recovery).await;
     }
     sink.accept(&Alert { id, event, target: target.clone(), host: None, payload }).await.map(drop)
 }

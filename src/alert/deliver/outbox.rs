@@ -43,18 +43,18 @@ enum Tried {
 impl Delivery<'_> {
     /// Makes one try, unless another host is faster. If the future is dropped, the row is due again after its lease.
     pub(crate) async fn try_once(&self, head: &QueueHead, action: &Action) -> Result<(), StoreError> {
-        let outbox = self.sender.outbox();
-        let Some(leased) = outbox.lease(head, lease_for(&head.destination)).await? else { return Ok(()) };
+        let outbox = self.sender.store;
+        let Some(leased) = outbox.lease_notification(head, lease_for(&head.destination)).await? else { return Ok(()) };
         let started_at = Instant::now();
         let error = match self.perform(head, action, &leased.payload).await? {
             // The row keeps these alerts from being queued again while their cause lasts.
             Tried::Done
                 if matches!(AlertEvent::parse(&head.event), Some(AlertEvent::TooLong | AlertEvent::OnStopFailed)) =>
             {
-                return write(|| outbox.close(head, None)).await;
+                return write(|| outbox.close_notification(head, None)).await;
             }
-            Tried::Done => return write(|| outbox.delete(head)).await,
-            Tried::Blocked => return outbox.postpone(head, DATABASE_RETRY, None).await,
+            Tried::Done => return write(|| outbox.delete_notification(head)).await,
+            Tried::Blocked => return outbox.postpone_notification(head, DATABASE_RETRY, None).await,
             Tried::Failed(error) => error,
         };
         let reason: String = error.message.replace(char::is_control, " ").chars().take(MAX_ERROR_CHARS).collect();
@@ -63,13 +63,15 @@ impl Delivery<'_> {
             Some(delay) => {
                 // A destination that keeps hanging then occupies a slot for at most half of the time.
                 let delay = if head.tries > 0 { delay.max(started_at.elapsed()) } else { delay };
-                write(|| outbox.postpone(head, delay, Some(&reason))).await
+                write(|| outbox.postpone_notification(head, delay, Some(&reason))).await
             }
             // A closed row would keep the next check from being queued.
-            None if [CHECK, ENDS_OVERDUE].contains(&leased.payload.as_str()) => write(|| outbox.delete(head)).await,
+            None if [CHECK, ENDS_OVERDUE].contains(&leased.payload.as_str()) => {
+                write(|| outbox.delete_notification(head)).await
+            }
             None => {
                 events::notice_abandoned(&head.job, &head.destination.to_column(), head.tries + 1, &reason);
-                write(|| outbox.close(head, Some(&reason))).await
+                write(|| outbox.close_notification(head, Some(&reason))).await
             }
         }
     }
@@ -82,7 +84,7 @@ impl Delivery<'_> {
                 _ => sender.jobs.job(&head.job),
             };
             let payload = payload_to_send(stored, &sender.host.name, sender.settings(), job.map(Arc::as_ref));
-            // An older daemon, or an older definition, may have queued the alert with the output.
+            // The alert may have been queued with the output, under an older definition.
             let is_withheld = matches!(action, Action::Post(_)) && job.is_some_and(|job| job.withholds_output());
             if is_withheld { without_output(payload) } else { payload }
         };

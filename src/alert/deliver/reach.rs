@@ -10,8 +10,8 @@ use crate::alert::incident::ClusterProblem;
 use crate::config::ReloadableSettings;
 use crate::job::{AlertEvent, CLUSTER};
 use crate::operator::health::Kind;
-use crate::store::StoreError;
-use crate::store::outbox::{Destination, Outbox};
+use crate::store::outbox::Destination;
+use crate::store::{Store, StoreError};
 
 /// The webhooks of `[daemon] notify` to which the outbox has long been unable to deliver.
 #[derive(Debug, Default)]
@@ -24,7 +24,7 @@ fn patience(settings: &ReloadableSettings) -> Duration {
 impl FailingWebhooks {
     /// Cancel safe.
     pub(crate) async fn read(
-        outbox: &dyn Outbox,
+        outbox: &Store,
         settings: &ReloadableSettings,
         now: DateTime<Utc>,
     ) -> Result<Self, StoreError> {

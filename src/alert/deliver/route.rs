@@ -10,7 +10,7 @@ use super::outbox::DATABASE_RETRY;
 use super::turn::{RETRY_PERIOD, Rank, wait_for_turn};
 use crate::alert::Sender;
 use crate::job::webhook::Webhook;
-use crate::job::{AlertEvent, CLUSTER, TypedJob};
+use crate::job::{AlertEvent, CLUSTER, Job};
 use crate::store::StoreError;
 use crate::store::outbox::{Destination, QueueHead};
 
@@ -19,12 +19,12 @@ const RESTART_GRACE: Duration = Duration::from_secs(60);
 
 /// What this host does with a row, according to its own configuration files.
 pub(crate) enum Action {
-    Decide(Arc<TypedJob>),
-    Log(Arc<TypedJob>),
-    Run(Arc<TypedJob>, AlertEvent),
+    Decide(Arc<Job>),
+    Log(Arc<Job>),
+    Run(Arc<Job>, AlertEvent),
     Post(Arc<Webhook>),
     /// Pass the notification to this stand-in, because no live daemon has its job.
-    Forward(Arc<TypedJob>, AlertEvent),
+    Forward(Arc<Job>, AlertEvent),
     /// The outcome of a job that no longer has notifications.
     Drop,
     /// The job or the destination is unknown here.
@@ -40,7 +40,7 @@ pub(crate) struct Router<'a> {
 impl<'a> Router<'a> {
     pub(crate) async fn new(sender: Sender<'a>, gates: &'a Gates, heads: &[QueueHead]) -> Result<Self, StoreError> {
         let names = heads.iter().map(|head| head.job.as_str()).collect();
-        let orphans = find_orphans(sender.outbox(), &*sender.jobs, names).await?;
+        let orphans = find_orphans(sender.store, &*sender.jobs, names).await?;
         Ok(Self { sender, gates, orphans })
     }
 
@@ -116,7 +116,7 @@ impl<'a> Router<'a> {
             (Destination::Undecided, _) => Action::Drop,
             (Destination::Log, _) => Action::Log(job),
             (Destination::Command, Some(event)) if job.command_for(event).is_some() => Action::Run(job, event),
-            (Destination::Webhook(webhook), _) if job.keys().notify.contains(webhook) => post(webhook),
+            (Destination::Webhook(webhook), _) if job.notify.contains(webhook) => post(webhook),
             _ => Action::Abandon,
         }
     }

@@ -67,7 +67,8 @@ impl ClusterCheck<'_> {
         let settings = self.sender.settings();
         let replacing = self.sender.jobs.enabled_jobs().filter(|job| matches!(job.overlap, Overlap::Replace(_)));
         let replacing = Vec::from_iter(replacing.map(|job| job.name.as_str()));
-        let (signs, now) = (self.sender.extensions().problems().signs(&replacing).await?, self.sender.clock.now());
+        let signs = self.sender.store.problem_signs(&replacing).await?;
+        let now = self.sender.clock.now();
         let quiet_for = quiet_for(&signs, settings.alerts.after, now);
         let mut has_changed = quiet_for.is_none() && self.check(false, watched_for).await?;
 
@@ -79,7 +80,7 @@ impl ClusterCheck<'_> {
             return Ok(Polled { has_changed, quiet_for });
         }
         let is_responsible = self.sender.is_responsible;
-        // The older daemon may have other destinations, or none.
+        // The responsible daemon may have other destinations, or none.
         let has_waited = |at| is_responsible || BootInstant::now().since(at) > settings.alerts.after * 5;
         memory.settled.take_if(|settled| *settled != evidence || memory.deferred_at.is_some_and(has_waited));
         // After an outage, a problem would seem to have ended until the other hosts have sent a heartbeat.
@@ -88,7 +89,7 @@ impl ClusterCheck<'_> {
             && memory.settled.is_none()
             && !self.sender.clock.is_untrusted()
         {
-            let open = self.sender.outbox().open_incidents().await?;
+            let open = self.sender.store.open_incidents().await?;
             let check = Check { store: self.sender.store, settings, open: &open, unobserved, watched_for };
             let decision = check.run(&mut memory.surveyor, &evidence).await?;
             for alert in &decision.alerts {
@@ -103,7 +104,7 @@ impl ClusterCheck<'_> {
     /// Returns whether it recorded a change.
     async fn check(&self, is_behind: bool, watched_for: Option<Duration>) -> Result<bool, StoreError> {
         // Incidents are read first, so that none is ended on evidence from before it began.
-        let open = self.sender.outbox().open_incidents().await?;
+        let open = self.sender.store.open_incidents().await?;
         let HostRoster { live, mut gone } = HostRoster::read(self.sender.store).await?;
         let is_live = |host: &str| live.iter().any(|row| row.name.as_str() == host);
         let mut alerts = Vec::new();
@@ -140,11 +141,11 @@ impl ClusterCheck<'_> {
 
     /// Returns the alerts about the hosts that are down.
     async fn judge_dead_hosts(&self, gone: &[HostRow], watched_for: Duration) -> Result<Vec<ClusterAlert>, StoreError> {
-        let extensions = self.sender.extensions();
+        let store = self.sender.store;
         let settings = &self.sender.settings().alerts;
         let dead = DeadHosts {
-            excuses: extensions.members().host_excuses().await?,
-            ephemeral: extensions.members().ephemeral_hosts().await?,
+            excuses: store.host_excuses().await?,
+            ephemeral: store.ephemeral_hosts().await?,
             alert_after: settings.after,
             watched_for,
             now: self.sender.clock.now(),
@@ -153,7 +154,7 @@ impl ClusterCheck<'_> {
         for row in gone {
             match dead.judge(row) {
                 Verdict::Down => alerts.push(host_down(row, dead.now)),
-                Verdict::Forget if extensions.health().forget_host(&row.name, None).await? => {
+                Verdict::Forget if store.forget_host(&row.name, None).await? => {
                     for webhook in &settings.notify {
                         self.resolve_outage(row.name.as_str(), webhook).await?;
                     }
@@ -186,7 +187,7 @@ impl ClusterCheck<'_> {
                 payload: &alert.payload.to_string(),
                 host: None,
             };
-            let outbox = self.sender.outbox();
+            let outbox = self.sender.store;
             let is_first = outbox.record_incident(&alert.incident, begins, &notification, is_sent).await?;
             let (true, Some(ClusterProblem::Host(host))) = (is_first, ClusterProblem::parse(&alert.incident)) else {
                 continue;
@@ -222,7 +223,7 @@ impl ClusterCheck<'_> {
             payload: &alert.payload.to_string(),
             host: None,
         };
-        self.sender.outbox().enqueue(&notification).await
+        self.sender.store.queue_notification(&notification).await
     }
 }
 

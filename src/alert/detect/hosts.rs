@@ -12,7 +12,7 @@ use crate::clock::human;
 use crate::fleet::HostRow;
 use crate::operator::health::Kind;
 use crate::store::members::{EphemeralHost, HostExcuse};
-use crate::store::{Extensions, StoreError};
+use crate::store::{Store, StoreError};
 
 pub(super) enum Verdict {
     Wait,
@@ -50,10 +50,10 @@ pub(crate) fn host_down(row: &HostRow, now: DateTime<Utc>) -> ClusterAlert {
 }
 
 /// Forgets the ephemeral hosts whose dead daemons were pruned first, as when an `on_stop` was owed for a day.
-pub(super) async fn forget_pruned_hosts(extensions: Extensions<'_>) -> Result<(), StoreError> {
-    for host in extensions.members().ephemeral_hosts().await? {
+pub(super) async fn forget_pruned_hosts(store: &Store) -> Result<(), StoreError> {
+    for host in store.ephemeral_hosts().await? {
         if host.is_pruned && !host.owes_cleanup {
-            extensions.health().forget_host(&host.name, None).await?;
+            store.forget_host(&host.name, None).await?;
         }
     }
     Ok(())

@@ -13,13 +13,12 @@ use crate::alert::incident::ClusterProblem;
 use crate::alert::message::ClusterAlert;
 use crate::clock::{Period, counted};
 use crate::config::ReloadableSettings;
-use crate::fleet::HostRow;
 use crate::job::AlertEvent;
 use crate::operator::health::{Kind, Problem, Survey, Surveyor};
 use crate::store::members::HostExcuse;
 use crate::store::outbox::OpenIncident;
 use crate::store::problems::Sign;
-use crate::store::{Extensions, SharedStore, StoreError};
+use crate::store::{Store, StoreError};
 
 /// Replaced runs can become a problem by age alone, up to this many hours after their scheduled time.
 const REPLACED_HOURS: i64 = 26;
@@ -50,7 +49,7 @@ impl Evidence {
 
 /// One check of the lasting problems.
 pub(crate) struct Check<'a> {
-    pub store: &'a SharedStore,
+    pub store: &'a Store,
     pub settings: &'a ReloadableSettings,
     pub open: &'a [OpenIncident],
     /// From this daemon's previous look at the signs until now. A problem without a timer began in this period.
@@ -68,9 +67,9 @@ pub(crate) struct Decision {
 impl Check<'_> {
     /// Cancel safe.
     pub(crate) async fn run(&self, surveyor: &mut Surveyor, evidence: &Evidence) -> Result<Decision, StoreError> {
-        let extensions = Extensions::of(self.store);
-        forget_pruned_hosts(extensions).await?;
-        let mut timers = extensions.problems().timers().await?;
+        let store = self.store;
+        forget_pruned_hosts(store).await?;
+        let mut timers = store.problem_timers().await?;
         // This host may lack a job that another has found to be replaced.
         let known = timers.keys().chain(self.open.iter().map(|row| &row.name));
         let known = known.filter_map(|name| match ClusterProblem::parse(name)? {
@@ -80,7 +79,7 @@ impl Check<'_> {
         let replaced = Vec::from_iter(BTreeSet::from_iter(known.chain(evidence.cancelled_jobs())));
         let survey = surveyor.survey(self.store, &replaced, self.unobserved.end).await?;
         self.update_timers(&mut timers, &survey).await?;
-        Ok(self.decide(&survey, &timers, &extensions.members().host_excuses().await?))
+        Ok(self.decide(&survey, &timers, &store.host_excuses().await?))
     }
 
     async fn update_timers(
@@ -88,7 +87,8 @@ impl Check<'_> {
         timers: &mut BTreeMap<String, DateTime<Utc>>,
         survey: &Survey,
     ) -> Result<(), StoreError> {
-        let (records, active) = (Extensions::of(self.store).problems(), by_incident(&survey.active));
+        let store = self.store;
+        let active = by_incident(&survey.active);
         let Period { start, end: now } = self.unobserved;
         // Migration 39 starts the timer of `endless_pause` a week ahead.
         let is_obsolete = |(name, since): &(&String, &DateTime<Utc>)| match ClusterProblem::parse(name) {
@@ -96,7 +96,7 @@ impl Check<'_> {
             known => known.is_some() && !active.contains_key(*name),
         };
         for (name, _) in timers.iter().filter(is_obsolete) {
-            records.delete_timer(name).await?;
+            store.delete_timer(name).await?;
         }
         for (name, problem) in active {
             let stopped_at = survey.absent.iter().find(|it| Some(&it.name) == problem.host.as_ref()).map(|it| it.since);
@@ -105,7 +105,7 @@ impl Check<'_> {
                 Some(since) => stopped_at.map_or(*since, |at| at.max(*since)),
                 None => {
                     let since = stopped_at.map_or(now, |at| at.max(start));
-                    records.start_timer(&name, since).await?;
+                    store.start_timer(&name, since).await?;
                     since
                 }
             };
@@ -116,10 +116,8 @@ impl Check<'_> {
 
     fn decide(&self, survey: &Survey, timers: &BTreeMap<String, DateTime<Utc>>, excuses: &[HostExcuse]) -> Decision {
         let (existing, active) = (by_incident(&survey.existing), by_incident(&survey.active));
-        // An older daemon would deliver `problem_ended` with the template for a problem, which pages.
-        let is_mixed = survey.live.iter().any(HostRow::predates_alert_rules);
-        // No sign shows the success that ends a series of replaced runs, or an upgrade.
-        let is_settled = !is_mixed && survey.existing.iter().all(|problem| problem.kind != Kind::Replaced);
+        // No sign shows the success that ends a series of replaced runs.
+        let is_settled = survey.existing.iter().all(|problem| problem.kind != Kind::Replaced);
         let mut decision = Decision { alerts: Vec::new(), is_settled };
         let is_wanted = |problem: &Problem| !self.settings.alerts.ignored.contains(problem.kind.as_str());
         for (name, _) in existing.iter().filter(|(_, problem)| is_wanted(problem)) {
@@ -133,7 +131,6 @@ impl Check<'_> {
         let open = BTreeSet::from_iter(self.open.iter().filter(|row| !row.is_dismissed).map(|row| &row.name));
         let ended = open.into_iter().filter(|name| !existing.contains_key(*name));
         decision.alerts.extend(ended.filter_map(|name| end_of(ClusterProblem::parse(name)?, survey)));
-        decision.alerts.retain(|alert| !is_mixed || matches!(alert.event, AlertEvent::HostDown | AlertEvent::HostUp));
         decision
     }
 
@@ -141,7 +138,7 @@ impl Check<'_> {
         let (alert_after, now) = (self.settings.alerts.after, self.unobserved.end);
         let absent_host =
             problem.host.as_ref().filter(|_| matches!(ClusterProblem::of(problem), ClusterProblem::Host(_)));
-        let excused = absent_host.map(|host| HostExcuse::periods(excuses, host)).unwrap_or_default();
+        let excused = absent_host.map_or_default(|host| HostExcuse::periods(excuses, host));
         let lasted = excused.time_outside(&(since..now));
         self.watched_for >= alert_after && problem.kind.alert_delay(alert_after).is_some_and(|delay| lasted >= delay)
     }

@@ -1,20 +1,17 @@
 //! Finds the problems that no outcome shows: overdue and late jobs, long runs, and an `on_stop` that has failed.
 //!
-//! The outbox normally ends an overdue alert sooner. This ends it if the job has no destinations, or if a daemon of an
-//! earlier release has dropped the row.
+//! The outbox normally ends an overdue alert sooner. This ends it if the job has no destinations.
 
 use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use super::outcome::{queue_check, queue_end};
-use super::report::AlertSink;
 use crate::alert::Sender;
 use crate::alert::deliver::orphans::find_orphans;
-use crate::alert::incident::sink::OutboxSink;
 use crate::alert::message::Alert;
 use crate::events;
-use crate::job::TypedJob;
+use crate::job::Job;
 use crate::lock::Resource;
 use crate::operator::lateness::{self, hung_runs};
 use crate::store::cleanups::OwedCleanup;
@@ -44,19 +41,20 @@ impl JobCheck<'_> {
             let is_unattended = is_host_gone || self.is_in_crash_loop(silence.target.as_str());
             let may_be_in_invalid_file = !self.sender.jobs.is_complete()
                 && ["", self.sender.host.name.as_str()].contains(&silence.target.as_str());
-            let is_watched_here = |job: &&Arc<TypedJob>| {
+            let is_watched_here = |job: &&Arc<Job>| {
                 job.alert_if_no_success.is_some() && (self.sender.host.target(job) == silence.target || is_unattended)
             };
             match self.sender.jobs.job(&silence.job) {
-                Some(job) if job.enabled && is_watched_here(&job) => match self.sink(job) {
-                    Some(sink) if due == SilenceAlert::End && job.has_alerts() => {
-                        queue_end(sink.outbox, &Subject::new(&silence.job, &silence.target)).await?;
+                Some(job) if job.enabled && is_watched_here(&job) => {
+                    if due == SilenceAlert::End && job.has_alerts() {
+                        queue_end(self.sender.store, &Subject::new(&silence.job, &silence.target)).await?;
+                    } else {
+                        let sink = self.sender.sink(job);
+                        self.sender.notifier.reporter().report_silence(job, &silence, due, &sink).await?;
                     }
-                    Some(sink) => self.sender.notifier.reporter().report_silence(job, &silence, due, &sink).await?,
-                    None => self.sender.notifier.notify_overdue_typed(job, silence, due),
-                },
+                }
                 None if (is_leader && is_unattended || may_be_in_invalid_file) && due == SilenceAlert::Alert => {
-                    queue_check(self.sender.outbox(), &Subject::new(&silence.job, &silence.target)).await?;
+                    queue_check(self.sender.store, &Subject::new(&silence.job, &silence.target)).await?;
                 }
                 _ => continue,
             }
@@ -76,8 +74,8 @@ impl JobCheck<'_> {
 
     /// The copies of a host that is about to be forgotten are not expected to run.
     async fn is_ephemeral(&self, target: &str) -> Result<bool, StoreError> {
-        let members = self.sender.extensions().members();
-        Ok(!target.is_empty() && members.ephemeral_hosts().await?.iter().any(|host| host.name.as_str() == target))
+        let store = self.sender.store;
+        Ok(!target.is_empty() && store.ephemeral_hosts().await?.iter().any(|host| host.name.as_str() == target))
     }
 
     /// `reported` only saves writes. The outbox ignores a notification that it already has.
@@ -95,12 +93,11 @@ impl JobCheck<'_> {
         for run in &running {
             if !reported.contains(&run.run)
                 && let Some(job) = self.sender.jobs.job(&run.job)
-                && let Some(expected) = job.keys().expect_duration
+                && let Some(expected) = job.expect_duration
                 && let Some(alert) = Alert::unexpected_duration(run, expected, self.sender.clock.now())
-                && let Some(sink) = self.sink(job)
                 && self.holds_its_lock(run).await?
             {
-                reported.extend(sink.accept(&alert).await?.then_some(run.run));
+                reported.extend(self.sender.sink(job).accept(&alert).await?.then_some(run.run));
                 self.sender.notifier.wake_outbox();
             }
         }
@@ -109,10 +106,9 @@ impl JobCheck<'_> {
         for hung in hung_runs(self.sender.store, &running, self.sender.clock.now()).await? {
             let name = &hung.run.job;
             if let Some(job) = self.sender.jobs.job(name).cloned().or_else(|| self.sender.stand_in(name))
-                && let Some(sink) = self.sink(&job)
                 && self.holds_its_lock(&hung.run).await?
             {
-                reported.extend(sink.accept(&Alert::hung(&hung)).await?.then_some(hung.run.run));
+                reported.extend(self.sender.sink(&job).accept(&Alert::hung(&hung)).await?.then_some(hung.run.run));
                 self.sender.notifier.wake_outbox();
             }
         }
@@ -133,8 +129,8 @@ impl JobCheck<'_> {
         for late in &checked.newly_late {
             events::job_late(&late.subject.job, &late.subject.target, late.due_at, &late.sentence());
         }
-        for (subject, _) in sender.extensions().watches().unreported(&checked.to_alert).await? {
-            queue_check(sender.outbox(), &subject).await?;
+        for (subject, _) in sender.store.unreported(&checked.to_alert).await? {
+            queue_check(sender.store, &subject).await?;
             sender.notifier.wake_outbox();
         }
         Ok(checked.count)
@@ -143,7 +139,7 @@ impl JobCheck<'_> {
     /// Reports an `on_stop` that has failed. Returns false if the call has to be repeated later.
     pub(crate) async fn failed_cleanup(&self, owed: &OwedCleanup) -> Result<bool, StoreError> {
         let name = owed.cleanup.job.as_str();
-        let is_orphan = !find_orphans(self.sender.outbox(), &*self.sender.jobs, vec![name]).await?.is_empty();
+        let is_orphan = !find_orphans(self.sender.store, &*self.sender.jobs, vec![name]).await?.is_empty();
         let job = match is_orphan {
             true => self.sender.stand_in(name).or_else(|| self.sender.definition(name)),
             false => self.sender.jobs.job(name).cloned(),
@@ -152,9 +148,5 @@ impl JobCheck<'_> {
         let is_accepted = self.sender.sink(job).accept(&Alert::on_stop_failed(owed)).await?;
         self.sender.notifier.wake_outbox();
         Ok(is_accepted)
-    }
-
-    fn sink<'a>(&'a self, job: &'a TypedJob) -> Option<OutboxSink<'a>> {
-        self.sender.notifier.outbox_signal().map(|_| self.sender.sink(job))
     }
 }

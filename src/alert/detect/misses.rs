@@ -7,18 +7,18 @@ use chrono::{DateTime, Utc};
 
 use crate::alert::NotificationEvent;
 use crate::fleet::{HostName, HostRow};
-use crate::job::{CatchUp, TypedJob};
+use crate::job::{CatchUp, Job};
 use crate::operator::downtime::Uptime;
 use crate::store::alerts::Standing;
 use crate::store::members::SHUTDOWN;
 use crate::store::watches::Subject;
-use crate::store::{Extensions, SharedStore, StoreError};
+use crate::store::{Store, StoreError};
 use crate::trigger::{MissedReason, RunState, Target, TriggerKind};
 
 /// Returns whether the outcome is such a miss. Safe to repeat.
 pub(super) async fn excuse_miss(
-    store: &SharedStore,
-    job: &TypedJob,
+    store: &Store,
+    job: &Job,
     target: &Target,
     event: &NotificationEvent,
     standing: &Standing,
@@ -28,10 +28,6 @@ pub(super) async fn excuse_miss(
         return Ok(true);
     }
     let daemons = store.hosts().await?;
-    // Beside an older daemon, no job becomes late.
-    if daemons.iter().any(HostRow::predates_alert_rules) {
-        return Ok(false);
-    }
     if miss.is_of_forgotten_host(store, &daemons).await? {
         return Ok(true);
     }
@@ -46,13 +42,13 @@ pub(super) async fn excuse_miss(
     }
     // Otherwise an outage that was longer than `alert_if_late` would make the job late just before it resumes.
     if miss.reason != Some(MissedReason::NoHost) {
-        Extensions::of(store).watches().restart_count(&miss.subject, miss.last - job.start_delay).await?;
+        store.restart_count(&miss.subject, miss.last - job.start_delay).await?;
     }
     Ok(true)
 }
 
 struct Miss<'a> {
-    job: &'a TypedJob,
+    job: &'a Job,
     subject: Subject,
     /// When the first and the last of its triggers were due.
     first: DateTime<Utc>,
@@ -63,7 +59,7 @@ struct Miss<'a> {
 }
 
 impl<'a> Miss<'a> {
-    fn of(job: &'a TypedJob, target: &Target, event: &NotificationEvent, standing: &Standing) -> Option<Self> {
+    fn of(job: &'a Job, target: &Target, event: &NotificationEvent, standing: &Standing) -> Option<Self> {
         let outcome = Some(&standing.outcome).filter(|outcome| outcome.state == RunState::Missed)?;
         let (first, last, reason) = match (event, &outcome.run) {
             (&NotificationEvent::Missed { from, to, reason, .. }, _) => {
@@ -100,25 +96,24 @@ impl<'a> Miss<'a> {
     }
 
     /// A run of a host's own copy can still be waiting when the host leaves the cluster.
-    async fn is_of_forgotten_host(&self, store: &SharedStore, live: &[HostRow]) -> Result<bool, StoreError> {
+    async fn is_of_forgotten_host(&self, store: &Store, live: &[HostRow]) -> Result<bool, StoreError> {
         let host = self.subject.target.as_str();
         if host.is_empty() || live.iter().any(|daemon| daemon.name.as_str() == host) {
             return Ok(false);
         }
-        Ok(!Extensions::of(store).watches().availability(self.last).await?.has_host(host))
+        Ok(!store.availability(self.last).await?.has_host(host))
     }
 
-    async fn is_in_expected_drain(&self, store: &SharedStore) -> Result<bool, StoreError> {
-        let records = Extensions::of(store).watches();
+    async fn is_in_expected_drain(&self, store: &Store) -> Result<bool, StoreError> {
         let since = self.queued_at.unwrap_or(self.first);
-        let mut times = records.drained_times(std::slice::from_ref(&self.subject), since).await?;
+        let mut times = store.drained_times(std::slice::from_ref(&self.subject), since).await?;
         let drains = times.remove(&self.subject).unwrap_or_default();
         let was_queued_in_drain = self.queued_at.is_some_and(|at| drains.containing(at).is_some());
         Ok(was_queued_in_drain || drains.containing(self.first).is_some_and(|drain| drain.contains(&self.last)))
     }
 
     /// An outage can also begin while a trigger waits for a run slot.
-    async fn is_in_outage(&self, store: &SharedStore) -> Result<bool, StoreError> {
+    async fn is_in_outage(&self, store: &Store) -> Result<bool, StoreError> {
         let uptime = Uptime::read(store).await?;
         for at in [self.last, self.last + self.job.start_deadline] {
             let Some(hosts) = uptime.eligible_at(self.job, self.subject.target.as_str(), at) else { continue };
@@ -132,11 +127,11 @@ impl<'a> Miss<'a> {
 
 /// Whether the running daemons of these hosts could not claim at this time. Each records its outage only after it has
 /// reconnected, so the first record speaks for all.
-async fn could_not_claim(store: &SharedStore, hosts: &[&HostName], at: DateTime<Utc>) -> Result<bool, StoreError> {
+async fn could_not_claim(store: &Store, hosts: &[&HostName], at: DateTime<Utc>) -> Result<bool, StoreError> {
     if store.outages_at(at).await?.iter().any(|outage| hosts.contains(&&outage.host)) {
         return Ok(true);
     }
     let drains = store.drains_at(at).await?;
     let is_stopping = |host: &&HostName| drains.iter().any(|drain| drain.host == **host && drain.by == SHUTDOWN);
-    Ok(hosts.iter().all(is_stopping) || Extensions::of(store).members().were_starts_held(at).await?)
+    Ok(hosts.iter().all(is_stopping) || store.were_starts_held(at).await?)
 }

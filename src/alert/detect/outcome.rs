@@ -6,9 +6,9 @@ use uuid::Uuid;
 
 use crate::alert::notifier::{NotificationEvent, OutboxSignal};
 use crate::job::JobName;
-use crate::store::StoreError;
-use crate::store::outbox::{Destination, NewNotification, Outbox, QueueHead};
+use crate::store::outbox::{Destination, NewNotification, QueueHead};
 use crate::store::watches::Subject;
+use crate::store::{Store, StoreError};
 use crate::trigger::{MissedReason, Origin, RunState, Trigger};
 
 /// The payload of the row that is queued when a job has succeeded since its overdue alert.
@@ -18,16 +18,26 @@ pub(crate) const ENDS_OVERDUE: &str = r#"{"ends_overdue":true}"#;
 pub(crate) const CHECK: &str = r#"{"check":true}"#;
 
 /// Queues a [`CHECK`] behind the job's outcomes, unless one is waiting.
-pub(crate) async fn queue_check(outbox: &dyn Outbox, Subject { job, target }: &Subject) -> Result<(), StoreError> {
+pub(crate) async fn queue_check(outbox: &Store, Subject { job, target }: &Subject) -> Result<(), StoreError> {
     let (id, destination) = (&format!("check/{job}/{}", target.as_str()), &Destination::Undecided);
-    outbox.enqueue(&NewNotification { id, job, target, destination, event: "check", payload: CHECK, host: None }).await
+    outbox
+        .queue_notification(&NewNotification {
+            id,
+            job,
+            target,
+            destination,
+            event: "check",
+            payload: CHECK,
+            host: None,
+        })
+        .await
 }
 
 /// Queues an [`ENDS_OVERDUE`] behind the job's outcomes, whose own recovery may make it redundant.
-pub(crate) async fn queue_end(outbox: &dyn Outbox, Subject { job, target }: &Subject) -> Result<(), StoreError> {
+pub(crate) async fn queue_end(outbox: &Store, Subject { job, target }: &Subject) -> Result<(), StoreError> {
     let (id, destination) = (&format!("end/{job}/{}", target.as_str()), &Destination::Undecided);
     let (event, payload) = (RunState::Succeeded.as_str(), ENDS_OVERDUE);
-    outbox.enqueue(&NewNotification { id, job, target, destination, event, payload, host: None }).await
+    outbox.queue_notification(&NewNotification { id, job, target, destination, event, payload, host: None }).await
 }
 
 /// A run has `origin`, and a missed range has `from` and `count`.
@@ -58,7 +68,7 @@ pub(crate) fn parse_outcome(job: &JobName, head: &QueueHead, stored: &str) -> Op
 }
 
 /// Queues the outcomes that the database may not have queued. Cancel safe.
-pub(crate) async fn queue_unqueued(outbox: &dyn Outbox, signal: &OutboxSignal) -> Result<(), StoreError> {
+pub(crate) async fn queue_unqueued(outbox: &Store, signal: &OutboxSignal) -> Result<(), StoreError> {
     loop {
         let Some((job, target, event)) = signal.unqueued.lock().first().cloned() else { return Ok(()) };
         let stored = match event {
@@ -80,7 +90,9 @@ pub(crate) async fn queue_unqueued(outbox: &dyn Outbox, signal: &OutboxSignal) -
         // The state `succeeded` would also cause a `success` notification, possibly a second one.
         let (job, target, event) = (job.as_str(), &target, RunState::Failed.as_str());
         let destination = &Destination::Undecided;
-        outbox.enqueue(&NewNotification { id, job, target, destination, event, payload, host: None }).await?;
+        outbox
+            .queue_notification(&NewNotification { id, job, target, destination, event, payload, host: None })
+            .await?;
         signal.unqueued.lock().remove(0);
     }
 }

@@ -6,8 +6,7 @@ use chrono::{DateTime, TimeDelta, Utc};
 
 use crate::alert::LoadedJobs;
 use crate::events;
-use crate::store::StoreError;
-use crate::store::alerts::AlertRecords;
+use crate::store::{Store, StoreError};
 use crate::trigger::MissedReason;
 use crate::trigger::host::Host;
 
@@ -17,7 +16,7 @@ const MAX_CLOCK_ERROR: TimeDelta = TimeDelta::minutes(1);
 /// Call it after the jobs are subscribed, so that the record causes an alert. A time that is older than
 /// `catch_up_max_age` belongs to a job that is done and was left in the files.
 pub(crate) async fn record_passed_times(
-    records: &dyn AlertRecords,
+    records: &Store,
     jobs: &dyn LoadedJobs,
     host: &Host,
     now: DateTime<Utc>,

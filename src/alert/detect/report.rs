@@ -1,7 +1,6 @@
 //! Turns outcomes, overdue jobs and late jobs into notifications, exactly one host at a time.
 //!
-//! What has been reported is stored for each job and target, and changed under a lease. Daemons of release 0.1.0 use
-//! the same lease and state, so an outcome is reported once during a rolling upgrade too.
+//! What has been reported is stored for each job and target, and changed under a lease.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,40 +12,20 @@ use super::decision::{Decision, decide};
 use super::misses::excuse_miss;
 use crate::alert::NotificationEvent;
 use crate::alert::deliver::ping::{PingKind, Pings};
+use crate::alert::incident::sink::OutboxSink;
 use crate::alert::message::{Alert, overdue_reason};
 use crate::events::{self, OverdueLabel};
-use crate::job::TypedJob;
+use crate::job::Job;
 use crate::operator::definition_change::DefinitionChange;
 use crate::operator::lateness::late_jobs;
 use crate::store::watches::Subject;
 use crate::store::{
-    Extensions, NotificationLease, NotifiedState, OutcomeSubject, RunRow, SharedStore, Silence, SilenceAlert,
-    StoreError,
+    NotificationLease, NotifiedState, OutcomeSubject, RunRow, Silence, SilenceAlert, Store, StoreError,
 };
 use crate::trigger::{RunState, Target};
 
-/// Takes over the notifications of one job.
-pub(crate) trait AlertSink: Sync {
-    /// Longer than [`Self::accept`] normally takes. If the caller dies, other hosts have to wait this long.
-    const LEASE: Duration;
-
-    /// Returns false if the notification has to be offered again later.
-    fn accept(&self, alert: &Alert) -> impl Future<Output = Result<bool, StoreError>> + Send;
-
-    /// Takes a failure of a series that has been reported. A sink that keeps no incidents ignores it.
-    fn accept_further_failure(&self, _: &Alert) -> impl Future<Output = Result<(), StoreError>> + Send {
-        async { Ok(()) }
-    }
-
-    /// Closes the incidents about earlier runs, except for the problems that this success has too.
-    fn close_run_incidents(
-        &self,
-        _success: &RunRow,
-        _its_own: &[Alert],
-    ) -> impl Future<Output = Result<(), StoreError>> + Send {
-        async { Ok(()) }
-    }
-}
+/// If the holder dies, other hosts have to wait this long. Queueing is idempotent, so it may end early.
+const LEASE: Duration = Duration::from_secs(10);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Reported {
@@ -57,18 +36,18 @@ pub(crate) enum Reported {
 
 #[derive(Clone, Debug)]
 pub(crate) struct Reporter {
-    pub(crate) store: SharedStore,
+    pub(crate) store: Store,
     pub(crate) pings: Arc<Pings>,
 }
 
 impl Reporter {
     /// Passes the notifications that an outcome calls for to `sink`. If the call fails, repeating it yields the same ones.
-    pub(crate) async fn report_outcome<S: AlertSink>(
+    pub(crate) async fn report_outcome(
         &self,
-        job: &TypedJob,
+        job: &Job,
         target: &Target,
         event: &NotificationEvent,
-        sink: &S,
+        sink: &OutboxSink<'_>,
     ) -> Result<Reported, StoreError> {
         let subject = match event {
             NotificationEvent::Ended { trigger, .. } => OutcomeSubject::Trigger(trigger.clone()),
@@ -76,10 +55,10 @@ impl Reporter {
                 OutcomeSubject::Range { job: job.name.clone(), target: target.clone(), from, to }
             }
         };
-        let records = Extensions::of(&self.store).alerts();
-        let Some(standing) = records.standing_of(&subject).await? else { return Ok(Reported::Done) };
+        let store = &self.store;
+        let Some(standing) = store.standing_of(&subject).await? else { return Ok(Reported::Done) };
         if let Some(series) = standing.series {
-            records.keep_series(&job.name, target, series).await?;
+            store.keep_series(&job.name, target, series).await?;
         }
         let history = &standing.outcome;
         let decision = decide(&standing, job.notices.as_ref().map_or(1, |notices| notices.failures_before_notice));
@@ -106,7 +85,7 @@ impl Reporter {
                     _ => None,
                 };
                 let lease = new_lease(job, target);
-                if !self.store.start_telling(&lease, history.told, S::LEASE).await? {
+                if !self.store.start_reporting(&lease, history.told, LEASE).await? {
                     return Ok(Reported::NotYet);
                 }
                 let is_accepted = match (decision, alert(change.as_ref())) {
@@ -114,10 +93,10 @@ impl Reporter {
                     _ => true,
                 };
                 if is_accepted && matches!(decision, Decision::Send(_)) && state.recovery_due {
-                    records.keep_told_state(&job.name, target, history.state).await?;
+                    store.keep_told_state(&job.name, target, history.state).await?;
                 }
                 // If another host has taken over the lease meanwhile, it records its own result.
-                self.store.stop_telling(&lease, is_accepted.then_some(state)).await?;
+                self.store.stop_reporting(&lease, is_accepted.then_some(state)).await?;
             }
         }
         // The event of an earlier attempt can find the same successful run.
@@ -130,44 +109,45 @@ impl Reporter {
     }
 
     /// Reports that the job is overdue or late, if it is and no open alert covers that.
-    pub(crate) async fn report_inactivity<S: AlertSink>(
+    pub(crate) async fn report_inactivity(
         &self,
-        job: &TypedJob,
+        job: &Job,
         target: &Target,
-        sink: &S,
+        sink: &OutboxSink<'_>,
     ) -> Result<Reported, StoreError> {
-        let (extensions, subject) = (Extensions::of(&self.store), Subject::new(job.name.as_str(), target));
-        let silence = extensions.alerts().silence_of(&job.name, target).await?;
+        let store = &self.store;
+        let subject = Subject::new(job.name.as_str(), target);
+        let silence = store.silence_of(&job.name, target).await?;
         if let Some(silence) = silence.filter(|silence| silence.due() == Some(SilenceAlert::Alert)) {
             return self.report_silence(job, &silence, SilenceAlert::Alert, sink).await.map(|()| Reported::Done);
         }
-        let Some((subject, told)) = extensions.watches().unreported(&[subject]).await?.pop() else {
+        let Some((subject, told)) = store.unreported(&[subject]).await?.pop() else {
             return Ok(Reported::Done);
         };
         // The lease comes before the check, because it makes the database queue any later success for the recovery.
         let lease = new_lease(job, target);
-        if !self.store.start_telling(&lease, told, S::LEASE).await? {
+        if !self.store.start_reporting(&lease, told, LEASE).await? {
             return Ok(Reported::NotYet);
         }
         let mut state = None;
         if let Some(late) = late_jobs(&self.store, Some(&subject)).await?.pop()
-            && sink.accept(&Alert::late(&late, extensions.watches().last_success(&subject).await?)).await?
+            && sink.accept(&Alert::late(&late, store.last_success(&subject).await?)).await?
         {
-            // No failure has this state, so the next one is still reported, by release 0.3.0 too.
-            extensions.alerts().keep_told_state(&job.name, target, RunState::Waiting).await?;
+            // No failure has this state, so the next one is still reported.
+            store.keep_told_state(&job.name, target, RunState::Waiting).await?;
             state = Some(NotifiedState { through: told.through.max(Some(late.due_at)), recovery_due: true });
         }
-        self.store.stop_telling(&lease, state).await.map(|_| Reported::Done)
+        self.store.stop_reporting(&lease, state).await.map(|_| Reported::Done)
     }
 
     /// Ends the job's overdue alert if it has succeeded since.
-    pub(crate) async fn report_end_of_silence<S: AlertSink>(
+    pub(crate) async fn report_end_of_silence(
         &self,
-        job: &TypedJob,
+        job: &Job,
         target: &Target,
-        sink: &S,
+        sink: &OutboxSink<'_>,
     ) -> Result<Reported, StoreError> {
-        let silence = Extensions::of(&self.store).alerts().silence_of(&job.name, target).await?;
+        let silence = self.store.silence_of(&job.name, target).await?;
         match silence.filter(|silence| silence.due() == Some(SilenceAlert::End)) {
             None => Ok(Reported::Done),
             Some(silence) if silence.is_being_told => Ok(Reported::NotYet),
@@ -177,23 +157,23 @@ impl Reporter {
 
     /// Logs, pings and passes on that a job is overdue or has succeeded again, unless another host does. After a failure
     /// the lease is left to expire, and the alert is due again.
-    pub(crate) async fn report_silence<S: AlertSink>(
+    pub(crate) async fn report_silence(
         &self,
-        job: &TypedJob,
+        job: &Job,
         silence: &Silence,
         mut due: SilenceAlert,
-        sink: &S,
+        sink: &OutboxSink<'_>,
     ) -> Result<(), StoreError> {
         // The repair of an older time restarts the timer, but is no recovery while the job is failing.
-        let records = Extensions::of(&self.store).alerts();
-        if due == SilenceAlert::End && records.was_failing(&job.name, &silence.target, silence.since).await? {
+        let store = &self.store;
+        if due == SilenceAlert::End && store.was_failing(&job.name, &silence.target, silence.since).await? {
             if !silence.is_overdue() {
                 return Ok(());
             }
             due = SilenceAlert::Alert;
         }
         let lease = new_lease(job, &silence.target);
-        if !self.store.start_alert(&lease, silence, S::LEASE).await? {
+        if !self.store.start_alert(&lease, silence, LEASE).await? {
             return Ok(());
         }
         let Silence { last_success, quiet, alert_after, .. } = *silence;
@@ -215,13 +195,13 @@ impl Reporter {
 }
 
 async fn report_success(
-    job: &TypedJob,
+    job: &Job,
     run: &RunRow,
     ended_at: DateTime<Utc>,
-    sink: &impl AlertSink,
+    sink: &OutboxSink<'_>,
 ) -> Result<(), StoreError> {
-    let output = Alert::output(run).filter(|_| job.keys().alert_on_output);
-    let duration = Alert::unexpected_duration(run, job.keys().expect_duration.unwrap_or_default(), ended_at);
+    let output = Alert::output(run).filter(|_| job.alert_on_output);
+    let duration = Alert::unexpected_duration(run, job.expect_duration.unwrap_or_default(), ended_at);
     let problems = Vec::from_iter(output.into_iter().chain(duration));
     sink.close_run_incidents(run, &problems).await?;
     sink.accept(&Alert::success(run)).await?;
@@ -231,6 +211,6 @@ async fn report_success(
     Ok(())
 }
 
-fn new_lease(job: &TypedJob, target: &Target) -> NotificationLease {
+fn new_lease(job: &Job, target: &Target) -> NotificationLease {
     NotificationLease { job: job.name.clone(), target: target.clone(), teller: Uuid::now_v7() }
 }

@@ -6,9 +6,9 @@ use chrono::{DateTime, Utc};
 
 use crate::alert::LoadedJobs;
 use crate::events;
-use crate::job::TypedJob;
+use crate::job::Job;
 use crate::store::watches::Subject;
-use crate::store::{Extensions, RunRow, StoreError};
+use crate::store::{RunRow, Store, StoreError};
 use crate::trigger::host::Host;
 use crate::trigger::{MissedReason, RunState, Target};
 
@@ -17,50 +17,46 @@ const MAX_TIMES: u32 = 1_000;
 
 /// A downstream job that no daemon has, and that is about to be registered again.
 pub(crate) struct ReturningJob<'a> {
-    job: &'a TypedJob,
+    job: &'a Job,
     target: Target,
     removed_at: DateTime<Utc>,
 }
 
 impl<'a> ReturningJob<'a> {
     /// Call it before the registration, which erases the time of the removal.
-    pub(crate) async fn find(
-        extensions: Extensions<'_>,
-        jobs: &'a dyn LoadedJobs,
-        host: &Host,
-    ) -> Result<Vec<Self>, StoreError> {
+    pub(crate) async fn find(store: &Store, jobs: &'a dyn LoadedJobs, host: &Host) -> Result<Vec<Self>, StoreError> {
         let downstream = jobs.enabled_jobs().filter(|job| !job.after.is_empty() && host.accounts_for(job));
         let mut names = Vec::from_iter(downstream.map(|job| job.name.as_str()));
         if names.is_empty() {
             return Ok(Vec::new());
         }
-        let (records, _) = extensions.health().host_jobs().await?;
+        let (records, _) = store.host_jobs().await?;
         if let Some(own) = records.iter().find(|record| record.host == host.name) {
             names.retain(|name| own.jobs.get(*name).is_none_or(|job| job.not_loaded));
         }
-        let elsewhere = BTreeSet::from_iter(extensions.outbox().loaded_among(&names).await?);
+        let elsewhere = BTreeSet::from_iter(store.loaded_among(&names).await?);
         let returning = |(Subject { job, target }, removed_at)| {
             let job = jobs.job(&job).filter(|job| host.target(job) == target)?;
             let was_missing = !target.as_str().is_empty() || !elsewhere.contains(job.name.as_str());
             was_missing.then_some(Self { job, target, removed_at })
         };
-        Ok(extensions.chains().recent_removals(&names).await?.into_iter().filter_map(returning).collect())
+        Ok(store.recent_removals(&names).await?.into_iter().filter_map(returning).collect())
     }
 
     /// Call it after the job is subscribed, so that the records cause an alert. Safe to repeat.
-    pub(crate) async fn record_missed_times(&self, extensions: Extensions<'_>) -> Result<(), StoreError> {
+    pub(crate) async fn record_missed_times(&self, store: &Store) -> Result<(), StoreError> {
         let name = self.job.name.as_str();
         let upstream = || self.job.after.iter().map(|job| job.as_str());
         let since = Vec::from_iter(upstream().map(|job| (Subject::new(job, &self.target), self.removed_at)));
-        let recent = extensions.watches().started_runs(&since, MAX_TIMES).await?;
+        let recent = store.started_runs(&since, MAX_TIMES).await?;
         let times =
             BTreeSet::from_iter(recent.values().flatten().filter(|run| run.has_succeeded).map(|run| run.counts_for));
         let mut recorded = Vec::new();
         for at in times {
             let triggers = Vec::from_iter(upstream().chain([name]).map(|job| (job, at)));
-            let runs = extensions.chains().runs_for(&triggers).await?;
+            let runs = store.runs_for(&triggers).await?;
             if let Some(success) = self.unanswered_success(&runs)
-                && extensions.chains().record_unqueued(name, at, success).await?
+                && store.record_unqueued(name, at, success).await?
             {
                 recorded.push(at);
             }

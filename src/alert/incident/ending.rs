@@ -4,7 +4,7 @@ use crate::fleet::HostRow;
 use crate::job::RunOn;
 use crate::job::outline::HostJobs;
 use crate::store::members::AbsentHost;
-use crate::store::{Extensions, SharedStore, StoreError};
+use crate::store::{Store, StoreError};
 use crate::trigger::Target;
 
 /// Why an incident is closed by something other than the report of a success. If hosts differ, the first applies.
@@ -43,14 +43,13 @@ pub(crate) struct ClusterJobs {
 }
 
 impl ClusterJobs {
-    pub(crate) async fn read(store: &SharedStore) -> Result<Self, StoreError> {
-        let extensions = Extensions::of(store);
+    pub(crate) async fn read(store: &Store) -> Result<Self, StoreError> {
         // Read before and after the jobs, because a host can break or repair its files in between.
-        let mut incomplete = extensions.outbox().incomplete_hosts().await?;
-        let (mut hosts, _) = extensions.health().host_jobs().await?;
-        incomplete.extend(extensions.outbox().incomplete_hosts().await?);
+        let mut incomplete = store.incomplete_hosts().await?;
+        let (mut hosts, _) = store.host_jobs().await?;
+        incomplete.extend(store.incomplete_hosts().await?);
         hosts.retain(|host| !host.is_forgotten);
-        let absent = extensions.members().absent_hosts().await?;
+        let absent = store.absent_hosts().await?;
         Ok(Self { hosts, daemons: store.known_hosts().await?, incomplete, absent })
     }
 

@@ -38,7 +38,7 @@ pub(super) async fn latest_facts(
         _ if !row.is_lasting => None,
         Some(AlertEvent::TooLong) => of_long_run(sender, run_of(stored)).await?,
         Some(AlertEvent::OnStopFailed) => {
-            let owed = sender.extensions().cleanups().owed().await?;
+            let owed = sender.store.owed_cleanups().await?;
             owed.iter().find(|owed| Some(owed.cleanup.run) == run_of(stored)).map(Alert::on_stop_failed)
         }
         _ => of_idle_job(sender, &Subject::new(&row.job, &row.target)).await?,
@@ -55,19 +55,17 @@ async fn of_long_run(sender: &Sender<'_>, run: Option<RunId>) -> Result<Option<A
     if let Some(hung) = hung_runs(sender.store, &runs, now).await?.first() {
         return Ok(Some(Alert::hung(hung)));
     }
-    Ok(runs
-        .first()
-        .and_then(|run| Alert::unexpected_duration(run, sender.jobs.job(&run.job)?.keys().expect_duration?, now)))
+    Ok(runs.first().and_then(|run| Alert::unexpected_duration(run, sender.jobs.job(&run.job)?.expect_duration?, now)))
 }
 
 async fn of_idle_job(sender: &Sender<'_>, subject: &Subject) -> Result<Option<Alert>, StoreError> {
     let Ok(job) = JobName::new(&subject.job) else { return Ok(None) };
-    let silence = sender.extensions().alerts().silence_of(&job, &subject.target).await?;
+    let silence = sender.store.silence_of(&job, &subject.target).await?;
     if let Some(silence) = silence.filter(Silence::is_overdue) {
         return Ok(Some(Alert::silence(&silence, SilenceAlert::Alert)));
     }
     let Some(late) = late_job_now(sender.store, subject, sender.clock.now()).await? else { return Ok(None) };
-    Ok(Some(Alert::late(&late, sender.extensions().watches().last_success(subject).await?)))
+    Ok(Some(Alert::late(&late, sender.store.last_success(subject).await?)))
 }
 
 async fn of_cluster(sender: &Sender<'_>, problem: ClusterProblem<'_>) -> Result<Facts, StoreError> {

@@ -25,7 +25,7 @@ use crate::events;
 use crate::fleet::HostName;
 use crate::job::CLUSTER;
 use crate::store::outbox::{Destination, OpenIncident};
-use crate::store::{Extensions, StoreError};
+use crate::store::{Store, StoreError};
 
 /// Other versions read the file, so the serialized names must not change.
 #[derive(Default, Serialize, Deserialize)]
@@ -188,17 +188,17 @@ impl LocalAlerts {
     }
 
     /// Records an open `config_invalid` in the database, so that the other hosts can end it if this one is forgotten.
-    pub(crate) async fn share(&self, extensions: Extensions<'_>, has_rejoined: bool) -> Result<(), StoreError> {
+    pub(crate) async fn share(&self, store: &Store, has_rejoined: bool) -> Result<(), StoreError> {
         let name = ClusterProblem::Config(self.host.as_str()).name();
         if !has_rejoined {
-            let recorded = extensions.outbox().open_incidents().await?;
+            let recorded = store.open_incidents().await?;
             self.state.lock().reconcile(&name, &recorded);
         }
         let shared = self.state.lock().shared.clone();
         let told = Vec::from_iter(self.state.lock().open.get(&name).into_iter().flat_map(BTreeMap::keys).cloned());
         if told != shared {
             let destinations = Vec::from_iter(told.iter().cloned().map(Destination::Webhook));
-            extensions.problems().share_incident(&name, &destinations).await?;
+            store.share_incident(&name, &destinations).await?;
             self.state.lock().shared = told;
             self.save().await;
         }

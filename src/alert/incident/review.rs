@@ -12,11 +12,11 @@ use crate::alert::Sender;
 use crate::alert::deliver::orphans::find_orphans;
 use crate::alert::deliver::turn::RETRY_PERIOD;
 use crate::alert::message::Message;
-use crate::fleet::{HostName, HostRow};
+use crate::fleet::HostName;
 use crate::job::AlertEvent;
 use crate::store::StoreError;
 use crate::store::members::HostExcuse;
-use crate::store::outbox::{Cause, Destination, IncidentRow, Outbox};
+use crate::store::outbox::{Cause, Destination, IncidentRow};
 
 /// Every method is cancel safe.
 pub(crate) struct Review<'a> {
@@ -24,20 +24,17 @@ pub(crate) struct Review<'a> {
 }
 
 impl Review<'_> {
-    fn outbox(&self) -> &dyn Outbox {
-        self.sender.outbox()
-    }
-
     /// Records the incidents that an earlier release has opened for this host's jobs.
     pub(crate) async fn adopt(&self) -> Result<(), StoreError> {
-        for problem in self.outbox().unrecorded_incidents().await? {
+        for problem in self.sender.store.unrecorded_incidents().await? {
             let job = self.sender.jobs.job(&problem.job).filter(|job| job.enabled);
             let Some(job) = job.filter(|job| self.sender.host.target(job) == problem.target) else { continue };
             let name = JobProblem::new(&problem.event, &problem.job, problem.target.as_str()).row_name();
             let message = Message::substitute(&problem);
             for destination in &destinations(job) {
-                self.outbox()
-                    .adopt_reported(&name, &message.addressed(&problem.job, &problem.target, destination))
+                self.sender
+                    .store
+                    .adopt_reported_incident(&name, &message.addressed(&problem.job, &problem.target, destination))
                     .await?;
             }
         }
@@ -45,7 +42,7 @@ impl Review<'_> {
     }
 
     pub(crate) async fn open_rows(&self) -> Result<Vec<IncidentRow>, StoreError> {
-        let mut rows = self.outbox().incident_rows(None).await?;
+        let mut rows = self.sender.store.incident_rows(None).await?;
         // Hosts that review at the same time then rarely compete for a row.
         fastrand::shuffle(&mut rows);
         self.excuse_hosts(&mut rows).await?;
@@ -61,7 +58,7 @@ impl Review<'_> {
         if rows.iter().all(|row| host_of(row).is_none()) {
             return Ok(());
         }
-        let excuses = self.sender.extensions().members().host_excuses().await?;
+        let excuses = self.sender.store.host_excuses().await?;
         let now = self.sender.clock.now();
         for row in rows {
             let Some(host) = host_of(row) else { continue };
@@ -76,10 +73,8 @@ impl Review<'_> {
     pub(crate) async fn plan<'r>(&self, rows: &'r [IncidentRow]) -> Result<Vec<(Step, &'r IncidentRow)>, StoreError> {
         let Sender { store, ref jobs, ref peers, is_responsible, .. } = self.sender;
         let names = rows.iter().map(|row| row.job.as_str()).collect();
-        let orphans = &find_orphans(self.outbox(), &**jobs, names).await?;
-        let has_older_daemon =
-            rows.iter().any(concerns_one_run) && store.hosts().await?.iter().any(HostRow::predates_run_incidents);
-        let view = View { jobs: &**jobs, peers, orphans, has_older_daemon };
+        let orphans = &find_orphans(self.sender.store, &**jobs, names).await?;
+        let view = View { jobs: &**jobs, peers, orphans };
         // An incident of a stopped host can last, so only one daemon keeps reading the cluster's jobs for it.
         let needs_cluster =
             rows.iter().any(|row| view.may_have_ended(row) && (is_responsible || row.cause != Cause::Persists));
@@ -111,14 +106,14 @@ impl Review<'_> {
 
     /// Deletes the row, and queues its stored alert if `is_wanted`.
     async fn settle(&self, row: &IncidentRow, is_wanted: bool) -> Result<(), StoreError> {
-        let payload = if is_wanted { self.outbox().incident_payload(row).await? } else { None };
+        let payload = if is_wanted { self.sender.store.incident_payload(row).await? } else { None };
         let is_wanted = payload.is_some();
-        self.outbox().settle(row, &Message::stored(row, payload).for_row(row), is_wanted).await.map(drop)
+        self.sender.store.settle_incident(row, &Message::stored(row, payload).for_row(row), is_wanted).await.map(drop)
     }
 
     /// A `late` opens no incident if the job has started meanwhile. The result of that run then closes or replaces it.
     async fn release(&self, row: &IncidentRow) -> Result<(), StoreError> {
-        let payload = self.outbox().incident_payload(row).await?;
+        let payload = self.sender.store.incident_payload(row).await?;
         let is_wanted = payload.is_some();
         let message = match AlertEvent::parse(&row.event) {
             Some(AlertEvent::Late) => match latest_facts(&self.sender, row, None).await? {
@@ -132,12 +127,12 @@ impl Review<'_> {
             },
             _ => Message::stored(row, payload),
         };
-        self.outbox().resend(row, &message.for_row(row), is_wanted).await
+        self.sender.store.resend_alert(row, &message.for_row(row), is_wanted).await
     }
 
     /// If there is nothing to repeat, this only restarts the interval.
     async fn remind(&self, row: &IncidentRow) -> Result<(), StoreError> {
-        let payload = self.outbox().incident_payload(row).await?;
+        let payload = self.sender.store.incident_payload(row).await?;
         let reminder = match latest_facts(&self.sender, row, payload.as_deref()).await? {
             Facts::New(event, fields) if self.selects(row, event) == Some(true) => Message::reminder_with(fields, ""),
             Facts::NoLongerLate => Message::reminder_of_past_lateness(row, payload.as_deref()),
@@ -148,19 +143,21 @@ impl Review<'_> {
         // The interval of a row from release 0.3.0 starts now.
         let is_wanted = row.since_sent.is_some() && event.and_then(|event| self.selects(row, event)) == Some(true);
         let message = reminder.unwrap_or_else(|| Message::stored(row, None));
-        self.outbox().resend(row, &message.for_row(row), is_wanted).await
+        self.sender.store.resend_alert(row, &message.for_row(row), is_wanted).await
     }
 
     async fn end(&self, row: &IncidentRow, ending: Ending, all: &[IncidentRow]) -> Result<(), StoreError> {
         let recovery = Message::ending(row, ending);
         if matches!(row.cause, Cause::Persists | Cause::Changing) && !concerns_one_run(row) {
-            self.outbox().reset_reported(&row.job, &row.target).await?;
+            self.sender.store.reset_reported(&row.job, &row.target).await?;
         }
         match row.since_sent.map_or(Some(false), |_| self.selects(row, AlertEvent::Recovery)) {
-            Some(is_wanted) => self.outbox().settle(row, &recovery.for_row(row), is_wanted).await.map(drop),
+            Some(is_wanted) => {
+                self.sender.store.settle_incident(row, &recovery.for_row(row), is_wanted).await.map(drop)
+            }
             None => {
                 self.send_to_new_webhooks(row, &recovery, all).await?;
-                self.outbox().defer_recovery(row, &recovery.for_row(row)).await
+                self.sender.store.defer_recovery(row, &recovery.for_row(row)).await
             }
         }
     }
@@ -175,11 +172,11 @@ impl Review<'_> {
     ) -> Result<(), StoreError> {
         let job = self.sender.definition(&row.job);
         let (Some(job), Destination::Webhook(_)) = (job, &row.destination) else { return Ok(()) };
-        for destination in job.keys().notify.iter().cloned().map(Destination::Webhook) {
+        for destination in job.notify.iter().cloned().map(Destination::Webhook) {
             let is_wanted =
                 selects(&destination, AlertEvent::Recovery, None, &self.sender.settings().webhooks) == Some(true);
             if is_wanted && !all.iter().any(|other| other.name == row.name && other.destination == destination) {
-                self.outbox().enqueue(&recovery.addressed(&row.job, &row.target, &destination)).await?;
+                self.sender.store.queue_notification(&recovery.addressed(&row.job, &row.target, &destination)).await?;
             }
         }
         Ok(())

@@ -3,21 +3,17 @@
 //! The problems of a muted job are only recorded. `review` sends those that outlast the mute.
 
 use serde_json::Value;
-use std::time::Duration;
 
 use super::{Incident, JobProblem};
-use crate::alert::detect::report::AlertSink;
 use crate::alert::message::{Alert, run_of};
-use crate::fleet::HostRow;
 use crate::job::webhook::{Reminders, Webhooks};
-use crate::job::{AlertEvent, TypedJob};
-use crate::store::outbox::{Destination, IncidentRow, NewNotification, Outbox};
-use crate::store::{RunRow, SharedStore, StoreError};
+use crate::job::{AlertEvent, Job};
+use crate::store::outbox::{Destination, IncidentRow, NewNotification};
+use crate::store::{RunRow, Store, StoreError};
 
 pub(crate) struct OutboxSink<'a> {
-    pub store: &'a SharedStore,
-    pub outbox: &'a dyn Outbox,
-    pub job: &'a TypedJob,
+    pub store: &'a Store,
+    pub job: &'a Job,
     pub webhooks: &'a Webhooks,
 }
 
@@ -29,16 +25,16 @@ pub(crate) fn without_output(mut payload: Value) -> Value {
 }
 
 /// Returns the job's destinations, whichever events they select.
-pub(crate) fn destinations(job: &TypedJob) -> Vec<Destination> {
+pub(crate) fn destinations(job: &Job) -> Vec<Destination> {
     let command = job.command_for(AlertEvent::Failure).or_else(|| job.command_for(AlertEvent::Recovery));
-    job.keys().notify.iter().cloned().map(Destination::Webhook).chain(command.map(|_| Destination::Command)).collect()
+    job.notify.iter().cloned().map(Destination::Webhook).chain(command.map(|_| Destination::Command)).collect()
 }
 
 /// Returns whether a destination selects an event, or `None` if this host does not know the destination.
 pub(crate) fn selects(
     destination: &Destination,
     event: AlertEvent,
-    job: Option<&TypedJob>,
+    job: Option<&Job>,
     webhooks: &Webhooks,
 ) -> Option<bool> {
     match destination {
@@ -77,7 +73,7 @@ impl OutboxSink<'_> {
         for destination in destinations {
             if self.selects(destination, event) == Some(true) {
                 let payload = &self.payload_for(destination, alert.payload);
-                self.outbox.enqueue(&NewNotification { destination, payload, ..*alert }).await?;
+                self.store.queue_notification(&NewNotification { destination, payload, ..*alert }).await?;
             }
         }
         Ok(())
@@ -85,14 +81,14 @@ impl OutboxSink<'_> {
 
     /// Opens an incident, or gives it a new alert. Returns whether a mute has held that back.
     async fn open(&self, event: AlertEvent, alert: &NewNotification<'_>) -> Result<bool, StoreError> {
-        let is_muted = self.outbox.is_muted(&self.job.name).await?;
+        let is_muted = self.store.is_muted(&self.job.name).await?;
         let mut destinations = destinations(self.job);
         destinations.retain(|it| !event.concerns_one_run() || self.selects(it, event) == Some(true));
         for destination in &destinations {
             self.raise(event, &NewNotification { destination, ..*alert }, is_muted).await?;
         }
         if event.concerns_one_run() && !destinations.is_empty() {
-            self.outbox.await_success(alert.job).await?;
+            self.store.await_success(alert.job).await?;
         }
         Ok(is_muted)
     }
@@ -100,13 +96,13 @@ impl OutboxSink<'_> {
     async fn raise(&self, event: AlertEvent, alert: &NewNotification<'_>, is_held: bool) -> Result<(), StoreError> {
         let is_wanted = self.selects(alert.destination, event) == Some(true);
         let payload = &self.payload_for(alert.destination, alert.payload);
-        self.outbox.raise(&row_name(alert), &NewNotification { payload, ..*alert }, is_wanted, is_held).await
+        self.store.raise_incident(&row_name(alert), &NewNotification { payload, ..*alert }, is_wanted, is_held).await
     }
 
     /// Sends a recovery to the destinations that got the problem and to the job's current ones, unless a mute has hidden
     /// the whole incident.
     async fn recover(&self, recovery: &NewNotification<'_>) -> Result<(), StoreError> {
-        let rows = self.outbox.incident_rows(Some(&row_name(recovery))).await?;
+        let rows = self.store.incident_rows(Some(&row_name(recovery))).await?;
         if rows.is_empty() || rows.iter().any(|row| row.since_sent.is_some()) {
             let mut others = destinations(self.job);
             others.retain(|destination| rows.iter().all(|row| row.destination != *destination));
@@ -123,12 +119,12 @@ impl OutboxSink<'_> {
             let is_wanted =
                 row.since_sent.map_or(Some(false), |_| self.selects(&row.destination, AlertEvent::Recovery));
             let Some(is_wanted) = is_wanted else {
-                self.outbox.defer_recovery(&row, &recovery).await?;
+                self.store.defer_recovery(&row, &recovery).await?;
                 continue;
             };
-            if !self.outbox.settle(&row, &recovery, is_wanted).await? {
+            if !self.store.settle_incident(&row, &recovery, is_wanted).await? {
                 // Another host has just sent a reminder or a held alert.
-                rows = self.outbox.incident_rows(Some(&row.name)).await?;
+                rows = self.store.incident_rows(Some(&row.name)).await?;
             }
         }
         Ok(())
@@ -136,10 +132,10 @@ impl OutboxSink<'_> {
 
     /// Whether a success ends the incident. That of the run which hung does not.
     async fn is_ended_by(&self, row: &IncidentRow, success: &RunRow) -> Result<bool, StoreError> {
-        if row.is_lasting || self.store.hosts().await?.iter().any(HostRow::predates_run_incidents) {
+        if row.is_lasting {
             return Ok(false);
         }
-        Ok(run_of(self.outbox.incident_payload(row).await?.as_deref()) != Some(success.run))
+        Ok(run_of(self.store.incident_payload(row).await?.as_deref()) != Some(success.run))
     }
 
     /// Addresses an alert to the log.
@@ -160,11 +156,9 @@ fn row_name(alert: &NewNotification<'_>) -> String {
     JobProblem::new(alert.event, alert.job, alert.target.as_str()).row_name()
 }
 
-impl AlertSink for OutboxSink<'_> {
-    /// Queueing is idempotent, so it does no harm if the lease ends early.
-    const LEASE: Duration = Duration::from_secs(10);
-
-    async fn accept(&self, alert: &Alert) -> Result<bool, StoreError> {
+impl OutboxSink<'_> {
+    /// Returns false if the notification has to be offered again later.
+    pub(crate) async fn accept(&self, alert: &Alert) -> Result<bool, StoreError> {
         let payload = alert.payload.to_string();
         let notification = self.notification(alert, &payload);
         let mut is_held = false;
@@ -175,22 +169,23 @@ impl AlertSink for OutboxSink<'_> {
         }
         // The other events already have their own log entries.
         if matches!(alert.event, AlertEvent::TooLong | AlertEvent::TooShort) {
-            self.outbox.enqueue(&notification).await?;
+            self.store.queue_notification(&notification).await?;
         }
-        // Release 0.4.0 deletes the incidents of runs, and a held alert with them.
+        // The caller offers a held alert about a run again for as long as its problem lasts.
         Ok(!(is_held && alert.event.concerns_one_run()))
     }
 
-    async fn accept_further_failure(&self, alert: &Alert) -> Result<(), StoreError> {
+    /// Takes a failure of a series that has been reported.
+    pub(crate) async fn accept_further_failure(&self, alert: &Alert) -> Result<(), StoreError> {
         let payload = alert.payload.to_string();
         let failure = self.notification(alert, &payload);
         let name = row_name(&failure);
-        let rows = self.outbox.incident_rows(Some(&name)).await?;
+        let rows = self.store.incident_rows(Some(&name)).await?;
         for destination in destinations(self.job).iter().filter(|it| self.selects(it, alert.event) == Some(true)) {
             let failure = NewNotification { destination, payload: &self.payload_for(destination, &payload), ..failure };
             let Some(&IncidentRow { is_muted, .. }) = rows.first() else {
                 // An earlier release has sent the first alert, unless a review has just closed the incident.
-                self.outbox.adopt_reported(&name, &failure).await?;
+                self.store.adopt_reported_incident(&name, &failure).await?;
                 continue;
             };
             let is_due = match rows.iter().find(|row| row.destination == *destination) {
@@ -203,18 +198,19 @@ impl AlertSink for OutboxSink<'_> {
                 self.raise(alert.event, &failure, is_muted).await?;
             } else {
                 // Only a rerun of the latest failure closes the incident, so a reminder has to name that one.
-                self.outbox.update_facts(&name, &failure).await?;
+                self.store.update_incident_facts(&name, &failure).await?;
             }
         }
         Ok(())
     }
 
-    async fn close_run_incidents(&self, success: &RunRow, its_own: &[Alert]) -> Result<(), StoreError> {
+    /// Closes the incidents about earlier runs, except for the problems that this success has too.
+    pub(crate) async fn close_run_incidents(&self, success: &RunRow, its_own: &[Alert]) -> Result<(), StoreError> {
         let is_absent = |event: &AlertEvent| event.concerns_one_run() && its_own.iter().all(|it| it.event != *event);
         let problem = |kind: &str| JobProblem::new(kind, &success.job, success.target.as_str());
         let names =
             Vec::from_iter(AlertEvent::ALL.into_iter().filter(is_absent).map(|it| problem(it.as_str()).row_name()));
-        let mut rows = self.outbox.rows_of_incidents(&Vec::from_iter(names.iter().map(String::as_str))).await?;
+        let mut rows = self.store.rows_of_incidents(&Vec::from_iter(names.iter().map(String::as_str))).await?;
         rows.retain(|row| row.event != AlertEvent::Recovery.as_str());
         rows.sort_by(|a, b| a.name.cmp(&b.name));
         for rows in rows.chunk_by(|a, b| a.name == b.name) {

@@ -6,7 +6,7 @@ use super::ending::Ending;
 use super::sink::{destinations, reminders};
 use super::{Incident, JobProblem};
 use crate::alert::LoadedJobs;
-use crate::job::{AlertEvent, CLUSTER, RunOn, TypedJob};
+use crate::job::{AlertEvent, CLUSTER, Job, RunOn};
 use crate::store::outbox::{Cause, Destination, IncidentRow};
 use crate::trigger::host::Peer;
 
@@ -27,12 +27,10 @@ pub(crate) struct View<'a> {
     pub jobs: &'a dyn LoadedJobs,
     pub peers: &'a [Peer],
     pub orphans: &'a BTreeSet<String>,
-    /// Whether a live daemon [predates the incidents of runs](crate::fleet::HostRow::predates_run_incidents).
-    pub has_older_daemon: bool,
 }
 
 impl View<'_> {
-    fn job(&self, row: &IncidentRow) -> Option<&TypedJob> {
+    fn job(&self, row: &IncidentRow) -> Option<&Job> {
         self.jobs.job(&row.job).map(AsRef::as_ref)
     }
 
@@ -48,7 +46,7 @@ impl View<'_> {
         {
             return false;
         }
-        let has_triggers = |job: &TypedJob| match job.placement.run_on {
+        let has_triggers = |job: &Job| match job.placement.run_on {
             RunOn::One => target.is_empty(),
             RunOn::Every => self.peers.iter().any(|peer| peer.host.name.as_str() == target && peer.host.may_run(job)),
         };
@@ -80,9 +78,6 @@ impl View<'_> {
 
     /// A run can hang, and its `on_stop` can block a lock, after its job was removed.
     fn step_for_run(&self, row: &IncidentRow, ending: Option<Ending>) -> Option<Step> {
-        if self.has_older_daemon {
-            return None;
-        }
         // Release 0.4.0 names a held alert after its run. If the problem lasts, this release finds it again.
         if row.name != JobProblem::new(&row.event, &row.job, row.target.as_str()).row_name() {
             return Some(Step::Discard);

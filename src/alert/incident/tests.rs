@@ -8,7 +8,7 @@ use super::step::{Step, View};
 use crate::alert::LoadedJobs;
 use crate::config::{self, ReloadableSettings};
 use crate::job::webhook::Reminders;
-use crate::job::{CLUSTER, TypedJob};
+use crate::job::{CLUSTER, Job};
 use crate::store::outbox::{Cause, Destination, IncidentRow};
 use crate::trigger::Target;
 
@@ -23,14 +23,14 @@ notify.former = { url = 'http://localhost/', remind_every = '1h' }
 jobs.job = { schedule = '0 * * * *', shell = 'true', user = '@daemon', notify = ['team'] }
 ";
 
-struct Jobs(ReloadableSettings, Vec<Arc<TypedJob>>);
+struct Jobs(ReloadableSettings, Vec<Arc<Job>>);
 
 impl LoadedJobs for Jobs {
-    fn job(&self, name: &str) -> Option<&Arc<TypedJob>> {
+    fn job(&self, name: &str) -> Option<&Arc<Job>> {
         self.1.iter().find(|job| job.name.as_str() == name)
     }
 
-    fn enabled_jobs(&self) -> Box<dyn Iterator<Item = &Arc<TypedJob>> + Send + '_> {
+    fn enabled_jobs(&self) -> Box<dyn Iterator<Item = &Arc<Job>> + Send + '_> {
         Box::new(self.1.iter())
     }
 
@@ -53,9 +53,9 @@ fn step(row: &IncidentRow) -> Option<Step> {
     std::fs::write(&path, CONFIG).unwrap();
     let loaded = config::load(&path);
     assert!(loaded.problems.is_empty(), "{:?}", loaded.problems);
-    let jobs = Jobs(loaded.reloadable.clone(), loaded.into_typed_jobs().map(|(job, _)| job).collect());
+    let jobs = Jobs(loaded.reloadable.clone(), loaded.into_jobs().map(|(job, _)| job).collect());
     let orphans = BTreeSet::from(["orphan".to_owned()]);
-    View { jobs: &jobs, peers: &[], orphans: &orphans, has_older_daemon: false }.step(row, None)
+    View { jobs: &jobs, peers: &[], orphans: &orphans }.step(row, None)
 }
 
 /// A failure that was sent an hour ago.

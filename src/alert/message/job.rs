@@ -238,8 +238,8 @@ pub(crate) fn run_of(stored: Option<&str>) -> Option<RunId> {
 
 /// `what` completes the sentence "Job NAME ...".
 fn run_sentence(run: &RunRow, what: &str, detail: Option<&str>) -> String {
-    let host = run.host.as_deref().map(|host| format!(" on {host}")).unwrap_or_default();
-    let detail = detail.map(|detail| format!(": {detail}")).unwrap_or_default();
+    let host = run.host.as_deref().map_or_default(|host| format!(" on {host}"));
+    let detail = detail.map_or_default(|detail| format!(": {detail}"));
     let (job, at, id) = (&run.job, timestamp(run.scheduled_at.trunc_subsecs(0)), run.run.short());
     format!("Job {job} {what}{host}{detail} (scheduled for {at}, run {id}).")
 }

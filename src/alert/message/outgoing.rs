@@ -6,7 +6,7 @@ use super::job::hashed_id;
 use crate::alert::incident::JobProblem;
 use crate::config::ReloadableSettings;
 use crate::fleet::HostName;
-use crate::job::{ALERT_FIELDS, TypedJob};
+use crate::job::{ALERT_FIELDS, Job};
 
 /// A description becomes an environment variable, and one that is too long would keep the command from starting.
 const MAX_DESCRIPTION_BYTES: usize = 4_096;
@@ -21,7 +21,7 @@ pub(crate) fn payload_to_send(
     stored: &str,
     host: &HostName,
     settings: &ReloadableSettings,
-    job: Option<&TypedJob>,
+    job: Option<&Job>,
 ) -> Value {
     let mut fields: Map<String, Value> = serde_json::from_str(stored).unwrap_or_default();
     fields.retain(|name, _| ALERT_FIELDS.contains(&name.as_str()) && !LOCAL_FIELDS.contains(&name.as_str()));

@@ -17,7 +17,7 @@ use crate::operator::health::argument;
 use crate::operator::history::{Found, find, matches_id, newest_run, open_runs, run_by_id};
 use crate::operator::run_details::state_reason;
 use crate::operator::{backfill, cancel, parse_reason, pause};
-use crate::store::{Cancel as Cancellation, CancelOutcome, Extensions, OpenStart, RunRow, SharedStore, StoreError};
+use crate::store::{Cancel as Cancellation, CancelOutcome, OpenStart, RunRow, Store, StoreError};
 use crate::trigger::reason::{Reason, Summary};
 use crate::trigger::{RunId, RunState};
 
@@ -91,7 +91,7 @@ impl Cancel {
 
     fn cancel_all(&self, db: &Database, cancellation: &Cancellation, path: &Path) -> Result<(), Failure> {
         let job = self.job(db, path)?;
-        let local = db.config().typed_job(&job);
+        let local = db.config().job(&job);
         let CancelledRuns { waiting, active } =
             db.query(async |store| cancel::cancel_all(store, (&job, local), cancellation).await)?;
         let slot_wait = describe_slot_wait(db, job.as_str())?;
@@ -170,7 +170,7 @@ enum CancelTarget {
 /// Explains a trigger that waits for a run slot, and so has no run to cancel.
 fn describe_slot_wait(db: &Database, job: &str) -> Result<Option<String>, Failure> {
     let Ok(job) = JobName::new(job) else { return Ok(None) };
-    let waits = db.query(async |store| SlotWait::read(store, db.config().typed_job(&job)).await)?;
+    let waits = db.query(async |store| SlotWait::read(store, db.config().job(&job)).await)?;
     Ok(waits.first().map(|wait| {
         let at = timestamp::display(wait.scheduled_at);
         format!("the trigger of job {job} at {at} has no run to cancel yet. It {}", wait.describe())
@@ -180,7 +180,7 @@ fn describe_slot_wait(db: &Database, job: &str) -> Result<Option<String>, Failur
 /// Says how to cancel the job's queued backfill runs, if it has any.
 fn rest_of_backfill(db: &Database, job: &str) -> Result<Option<String>, Failure> {
     let Ok(job) = JobName::new(job) else { return Ok(None) };
-    let left = db.query(async |store| Extensions::of(store).backfills()?.backfill_left(&job).await)?;
+    let left = db.query(async |store| store.backfill_left(&job).await)?;
     let runs = counted(left, "queued backfill run");
     Ok((left > 0).then(|| format!("job {job} has {runs}; to cancel them, use `cronlatch cancel {job} --backfill`")))
 }
@@ -199,7 +199,7 @@ enum JobRuns {
 }
 
 /// Finds the job's active runs or, if there are none, its waiting runs.
-async fn find_job_runs(store: &SharedStore, input: &str) -> Result<JobRuns, StoreError> {
+async fn find_job_runs(store: &Store, input: &str) -> Result<JobRuns, StoreError> {
     let Ok(job) = JobName::new(input) else { return Ok(JobRuns::Unknown) };
     let open = open_runs(store, Some(&job)).await?;
     let (waiting, active): (Vec<_>, Vec<_>) = open.into_iter().partition(|run| run.state == RunState::Waiting);
@@ -219,7 +219,7 @@ fn report_end(db: &Database, run: &RunRow) -> Result<(), Failure> {
 }
 
 /// Waits until the run has finished. Returns `None` if it was pruned in the meantime.
-async fn wait_until_finished(store: &SharedStore, run: &RunRow) -> Result<Option<RunRow>, StoreError> {
+async fn wait_until_finished(store: &Store, run: &RunRow) -> Result<Option<RunRow>, StoreError> {
     loop {
         match run_by_id(store, run.run).await? {
             Some(row) if !row.state.is_final() => tokio::time::sleep(POLL_INTERVAL).await,
@@ -261,6 +261,6 @@ fn find_request(mut pending: Vec<OpenStart>, input: &str) -> Result<Option<OpenS
 /// Withdraws a request. Returns the run if a host has claimed the request in the meantime.
 fn withdraw_request(db: &Database, request: &OpenStart, cancel: Cancellation) -> Result<Option<RunId>, Failure> {
     let name = JobName::new(request.job.as_str()).map_err(|error| Failure::usage(error.to_string()))?;
-    let job = db.config().typed_job(&name);
-    db.query(async |store| cancel::cancel_pending_typed(store, request, &name, job, cancel).await)
+    let job = db.config().job(&name);
+    db.query(async |store| cancel::cancel_pending(store, request, &name, job, cancel).await)
 }

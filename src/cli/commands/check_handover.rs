@@ -13,6 +13,7 @@ use crate::config::{self, Loaded, Settings};
 use crate::daemon::STATE_VERSION;
 use crate::http::Access;
 use crate::shim::WIRE_VERSION;
+use crate::store::UPGRADE_STEPS;
 
 /// The properties of the running daemon that this binary must match.
 #[derive(Debug, Args)]
@@ -36,7 +37,7 @@ impl CheckHandover {
         if (self.state, self.wire) != (STATE_VERSION, WIRE_VERSION) {
             return Err(Failure::host(format!(
                 "the new binary's handover format (state {STATE_VERSION}, shim protocol {WIRE_VERSION}) differs from \
-                 the running daemon's (state {}, shim protocol {}); restart the daemon instead",
+                 the running daemon's (state {}, shim protocol {}), so this upgrade needs a stop: {UPGRADE_STEPS}",
                 self.state, self.wire
             )));
         }
@@ -76,7 +77,7 @@ fn require_valid(loaded: &Loaded) -> Result<&Settings, Failure> {
     match &loaded.settings {
         Some(settings) if loaded.is_usable() && loaded.problems.is_empty() => Ok(settings),
         _ => {
-            let first = loaded.problems.first().map(ToString::to_string).unwrap_or_default();
+            let first = loaded.problems.first().map_or_default(ToString::to_string);
             let first = first.lines().next().unwrap_or_default();
             Err(Failure::config(format!("the configuration on disk is invalid (run `cronlatch check`): {first}")))
         }

@@ -15,9 +15,9 @@ use crate::config;
 use crate::env_file::EnvFile;
 use crate::env_file::exec_limits::Excess;
 use crate::job::secrets::{MASK, has_secret_name, secrets_in};
-use crate::job::{JobName, TypedJob};
+use crate::job::{Job, JobName};
 use crate::lock::FencingToken;
-use crate::run::{RunIdentity, spawn_request_typed, unpassed_variables};
+use crate::run::{RunIdentity, spawn_request, unpassed_variables};
 use crate::shim::{Variable, VariableSource, inspect_environment};
 use crate::trigger::{ManualDetails, RunId};
 
@@ -51,9 +51,9 @@ impl Env {
             host,
             // Lower than any granted token, so a system that checks fencing tokens rejects it.
             lock: Some((&resource, FencingToken::new(0))),
-            particulars: &ManualDetails::default(),
+            manual: &ManualDetails::default(),
         };
-        let (mut variables, file) = inspect_environment(&spawn_request_typed(job, &identity)).map_err(Failure::host)?;
+        let (mut variables, file) = inspect_environment(&spawn_request(&identity)).map_err(Failure::host)?;
         if let Some(path) = &job.process.env_file {
             warn_about_file(path, &file);
         }
@@ -65,12 +65,12 @@ impl Env {
         self.print(&variables, job)
     }
 
-    fn print(&self, variables: &[Variable], job: &TypedJob) -> Result<(), Failure> {
+    fn print(&self, variables: &[Variable], job: &Job) -> Result<(), Failure> {
         let passed: HashSet<_> = job.passed_names().collect();
         let is_passed =
             |variable: &Variable| variable.from == VariableSource::Request && passed.contains(variable.name.as_str());
         let is_masked =
-            |variable: &Variable| !secrets_in(job.keys().mask.as_ref(), &variable.name, &variable.value).is_empty();
+            |variable: &Variable| !secrets_in(job.mask.as_ref(), &variable.name, &variable.value).is_empty();
         let is_hidden = |variable: &Variable| {
             !self.reveal && (is_passed(variable) || may_be_secret(variable) || is_masked(variable))
         };
@@ -124,7 +124,7 @@ fn explain_hidden(masked: &[&Variable], in_clear: &[&Variable]) {
 }
 
 /// Warns about each variable in `pass_env` that the calling environment does not provide.
-pub(super) fn warn_about_unpassed_variables(job: &TypedJob) {
+pub(super) fn warn_about_unpassed_variables(job: &Job) {
     for (name, reason) in unpassed_variables(job) {
         print_notice(&format!("warning: `pass_env` skips {name}, which is {reason} in the calling environment"));
     }
@@ -175,7 +175,7 @@ fn is_run_variable(name: &str) -> bool {
     name.starts_with("CRONLATCH_")
 }
 
-fn source(variable: &Variable, job: &TypedJob) -> &'static str {
+fn source(variable: &Variable, job: &Job) -> &'static str {
     match variable.from {
         VariableSource::Base => "base",
         VariableSource::User => "user",

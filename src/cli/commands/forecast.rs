@@ -7,7 +7,6 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use chrono::{SubsecRound, Utc};
-use chrono_tz::Tz;
 use clap::Args;
 
 use crate::cli::args::parse_duration;
@@ -18,7 +17,7 @@ use crate::cli::{Database, Failure, print, print_json, print_notice, timestamp};
 use crate::clock::{counted, human};
 use crate::config::{self, DatabaseUrl, Loaded};
 use crate::contention::forecast::{self, ExpectedRun, JobTally, Pace, Question, Refused, Situation};
-use crate::job::{JobName, TypedJob};
+use crate::job::{Job, JobName, Tz};
 use crate::lock::Resource;
 use crate::operator::did_you_mean;
 use crate::operator::forecast::wording::{describe_clashes, describe_gaps, describe_run, describe_shift};
@@ -80,8 +79,9 @@ impl Forecast {
     }
 
     fn predict(&self, loaded: Loaded, path: &Path) -> Result<(forecast::Forecast, Tz), Failure> {
-        let (settings, enabled) = (require_settings(&loaded)?.clone(), loaded.typed_jobs().to_vec());
-        let jobs: Vec<&TypedJob> = enabled.iter().map(AsRef::as_ref).filter(|job| job.enabled).collect();
+        let settings = require_settings(&loaded)?.clone();
+        let enabled = loaded.jobs.to_vec();
+        let jobs: Vec<&Job> = enabled.iter().map(AsRef::as_ref).filter(|job| job.enabled).collect();
         if let Some(name) = self.jobs.iter().find(|name| jobs.iter().all(|job| job.name != **name)) {
             let suggestion = did_you_mean(name.as_str(), jobs.iter().map(|job| job.name.as_str()));
             return Err(Failure::usage(format!(
@@ -114,7 +114,7 @@ impl Forecast {
 
     fn play(
         &self,
-        jobs: &[&TypedJob],
+        jobs: &[&Job],
         situation: &Situation,
         question: Question<'_>,
     ) -> Result<forecast::Forecast, Refused> {
@@ -158,7 +158,7 @@ fn job_table(forecast: &forecast::Forecast, are_named: bool) -> String {
             runs.to_string(),
             waits.to_string(),
             skips.to_string(),
-            next_start.map(timestamp::display).unwrap_or_default(),
+            next_start.map_or_default(timestamp::display),
         ]
     };
     let mut jobs = Vec::from_iter(&forecast.jobs);

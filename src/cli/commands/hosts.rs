@@ -21,7 +21,7 @@ use crate::operator::pause::parse_duration;
 use crate::operator::same_host::runs_requiring;
 use crate::operator::{did_you_mean, parse_reason};
 use crate::store::activity::Attribution;
-use crate::store::{DrainRequest, Drained, Extensions};
+use crate::store::{DrainRequest, Drained};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
@@ -125,7 +125,7 @@ impl Drain {
         let draining = DrainRequest { host: self.host.clone(), by: requester(), reason: self.reason.clone() };
         let drained = db.query(async |store| store.drain(&draining).await)?;
         if let Some(time) = self.expect {
-            db.query(async |store| Extensions::of(store).members().expect_drain(&self.host, time).await)?;
+            db.query(async |store| store.expect_drain(&self.host, time).await)?;
         }
         print(&drained_message(&self.host, drained))?;
         self.report_excuse(db)?;
@@ -142,7 +142,7 @@ impl Drain {
     }
 
     fn report_excuse(&self, db: &Database) -> Result<(), Failure> {
-        let excuses = db.query(async |store| Extensions::of(store).members().host_excuses().await)?;
+        let excuses = db.query(async |store| store.host_excuses().await)?;
         let drains = excuses.iter().filter(|excuse| excuse.host.as_ref() == Some(&self.host));
         let Some(until) = drains.map(|drain| drain.period.end).max() else { return Ok(()) };
         print(&format!(
@@ -164,7 +164,7 @@ impl Drain {
     }
 
     fn count_active_runs(&self, db: &Database) -> Result<u64, Failure> {
-        let active = db.query(async |store| store.under_way().await)?;
+        let active = db.query(async |store| store.active_runs().await)?;
         Ok(active.get(self.host.as_str()).copied().unwrap_or_default())
     }
 }
@@ -175,7 +175,7 @@ fn parse_expected(text: &str) -> Result<Duration, String> {
 }
 
 fn undrain(db: &Database, host: &HostName, by: &Attribution) -> Result<(), Failure> {
-    match db.query_checked(async |store| store.undrain_by(host, by).await)? {
+    match db.query_checked(async |store| store.undrain(host, by).await)? {
         Some(drain) => {
             let (since, drained) = (timestamp::display(drain.from), drain.describe());
             print(&format!("Host {host} can claim runs again. At {since} it was {drained}.\n"))
@@ -193,10 +193,10 @@ fn undrain(db: &Database, host: &HostName, by: &Attribution) -> Result<(), Failu
 fn forget(db: &Database, host: &HostName, by: &Attribution) -> Result<(), Failure> {
     let known = db.query_checked(read_hosts)?;
     // A host that was stopped has no daemon, but its jobs are still recorded.
-    let (recorded, _) = db.query(async |store| Extensions::of(store).health().host_jobs().await)?;
+    let (recorded, _) = db.query(async |store| store.host_jobs().await)?;
     let state = known.iter().find(|known| known.name == *host);
     // The alert about a dead host outlasts its records.
-    let incidents = db.query(async |store| Extensions::of(store).outbox().open_incidents().await)?;
+    let incidents = db.query(async |store| store.open_incidents().await)?;
     let is_down = incidents.iter().any(|incident| incident.name.strip_prefix("host/") == Some(host.as_str()));
     if state.is_none() && !is_down && recorded.iter().all(|recorded| recorded.host != *host) {
         let stopped = recorded.iter().filter(|recorded| !recorded.is_forgotten).map(|recorded| &recorded.host);
@@ -238,7 +238,7 @@ impl HostState {
 
     fn cells(&self, now: DateTime<Utc>) -> Vec<String> {
         let drained = self.drain.as_ref().map(|drain| {
-            let reason = drain.reason.as_ref().map(|reason| format!(" because {reason:?}")).unwrap_or_default();
+            let reason = drain.reason.as_ref().map_or_default(|reason| format!(" because {reason:?}"));
             format!("{} by {}{reason}", timestamp::relative(drain.from.min(now), now), drain.by)
         });
         vec![
@@ -247,10 +247,10 @@ impl HostState {
                 Some(daemon) if daemon.is_lock_service() => format!("{}, lock service", self.state()),
                 _ => self.state().to_owned(),
             },
-            self.seen_at().map(|at| timestamp::relative(at.min(now), now)).unwrap_or_default(),
+            self.seen_at().map_or_default(|at| timestamp::relative(at.min(now), now)),
             self.running.to_string(),
             drained.unwrap_or_default(),
-            self.newest.as_ref().map(|host| host.version.clone()).unwrap_or_default(),
+            self.newest.as_ref().map_or_default(|host| host.version.clone()),
         ]
     }
 }

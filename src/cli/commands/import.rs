@@ -6,13 +6,13 @@ use std::ops::Range;
 use std::path::Path;
 
 use chrono::{DateTime, Datelike, TimeDelta, Utc};
-use chrono_tz::Tz;
 use clap::Args;
 
 use crate::cli::output::print_stderr;
 use crate::cli::table::{Column, Overflow, table, width_of};
 use crate::cli::{Failure, escape, print, print_notice};
 use crate::crontab::{self, Conversion, MAX_BYTES, Source, Span};
+use crate::job::Tz;
 use crate::job::instant::{TimeDirection, TimeInput, parse};
 use crate::job::schedule::parse_zone;
 use crate::job::tzdata::ZoneMismatch;

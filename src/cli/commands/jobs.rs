@@ -53,7 +53,7 @@ impl Jobs {
     pub(super) fn run(&self, path: &Path) -> Result<(), Failure> {
         let db = Database::open(path)?;
         let selector = self.job.as_ref().map(|job| select_jobs(&db, job)).transpose()?;
-        let all = || db.query_checked(async |store| current_names(store, db.config().typed_jobs()).await);
+        let all = || db.query_checked(async |store| current_names(store, &db.config().jobs).await);
         let names = match &selector {
             None => all()?,
             Some(JobSelector::Name(job)) if is_known_job(&db, job)? => vec![job.clone()],
@@ -94,7 +94,7 @@ fn cells(job: &ListedJob, times: &TimeColumn, now: DateTime<Utc>) -> Vec<String>
         job.name.to_string(),
         if job.mute.is_some() { format!("{}, muted", job.shown_state()) } else { job.shown_state().to_owned() },
         last_trigger(job, now).unwrap_or_default(),
-        job.next_start(now).map(|at| times.cell(at)).unwrap_or_default(),
+        job.next_start(now).map_or_default(|at| times.cell(at)),
         job.definition.as_ref().map_or_else(|| NOT_CONFIGURED.to_owned(), |job| job.describe_schedule()),
     ]
 }
@@ -126,14 +126,14 @@ fn details(db: &Database, job: &ListedJob, unloaded: Option<String>, now: DateTi
 }
 
 fn describe_pause(pause: &PausedJob) -> String {
-    let by = pause.by.as_ref().map(|by| format!(" by {by}")).unwrap_or_default();
-    let until = pause.until.map(|until| format!(" until {}", timestamp::display(until))).unwrap_or_default();
-    let reason = pause.reason.as_ref().map(|reason| format!(": {reason}")).unwrap_or_default();
+    let by = pause.by.as_ref().map_or_default(|by| format!(" by {by}"));
+    let until = pause.until.map_or_default(|until| format!(" until {}", timestamp::display(until)));
+    let reason = pause.reason.as_ref().map_or_default(|reason| format!(": {reason}"));
     format!("since {}{until}{by}{reason}", timestamp::display(pause.from))
 }
 
 fn unloaded(db: &Database, job: &JobName) -> Result<Option<String>, Failure> {
-    let Some((job, digest)) = db.config().typed_job(job).zip(db.config().digest_of(job)) else { return Ok(None) };
+    let Some((job, digest)) = db.config().job(job).zip(db.config().digest_of(job)) else { return Ok(None) };
     db.query(async |store| describe_unloaded(store, job, &digest.to_string()).await)
 }
 

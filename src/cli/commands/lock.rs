@@ -22,6 +22,7 @@ use crate::lock::{EXCLUSIVE, LeaseTiming, Resource, Ttl};
 const MAX_COMMAND_LENGTH: usize = 200;
 
 #[derive(Args, Debug)]
+#[allow(rustdoc::broken_intra_doc_links, reason = "the help text names the table [lock]")]
 #[command(after_help = "Examples:
   cronlatch lock production -- ./deploy --all
   cronlatch lock sync --wait 10m --ttl 1m -- rsync -a /srv/data/ /mnt/backup/

@@ -22,7 +22,7 @@ use crate::operator::parse_reason;
 use crate::store::activity::Attribution;
 use crate::store::cleanups::{Cleanup, OwedCleanup, RunNotes};
 use crate::store::queues::{Limits, Waiter, Waiting};
-use crate::store::{Extensions, Forced, ForcedRelease, ForcedReleaseMode, SharedStore, StoreError};
+use crate::store::{Forced, ForcedRelease, ForcedReleaseMode, Store, StoreError};
 
 const COLUMNS: [Column<'static>; 7] = [
     ("LOCK", Overflow::Keep),
@@ -116,14 +116,14 @@ fn blocks(OwedCleanup { cleanup: Cleanup { resource, .. }, .. }: &OwedCleanup, l
 
 /// One line for each owed cleanup that blocks `lock`, or any lock.
 fn describe_cleanups(db: &Database, lock: Option<&Resource>) -> Result<String, Failure> {
-    let mut owed = db.query(async |store| Extensions::of(store).cleanups().owed().await)?;
+    let mut owed = db.query(async |store| store.owed_cleanups().await)?;
     owed.retain(|it| lock.is_none_or(|lock| blocks(it, lock.as_str())));
     Ok(owed.iter().map(|owed| describe_cleanup(owed) + "\n").collect())
 }
 
 fn clear_cleanups(name: &str, by: &Attribution, path: &Path) -> Result<(), Failure> {
     let db = Database::open(path)?;
-    let mut owed = db.query_checked(async |store| Extensions::of(store).cleanups().owed().await)?;
+    let mut owed = db.query_checked(async |store| store.owed_cleanups().await)?;
     let is_named = |owed: &OwedCleanup| owed.cleanup.job.as_str() == name;
     let is_job = owed.iter().any(is_named);
     owed.retain(|owed| if is_job { is_named(owed) } else { blocks(owed, name) });
@@ -134,8 +134,8 @@ fn clear_cleanups(name: &str, by: &Attribution, path: &Path) -> Result<(), Failu
     let note = format!("cronlatch: on_stop was cleared by {}\n", by.by);
     let notes = RunNotes { cleanup_output: Some(note), host_choice: None };
     for cleanup @ Cleanup { run, job, host, .. } in owed.iter().map(|owed| &owed.cleanup) {
-        db.query(async |store| Extensions::of(store).cleanups().clear(cleanup, by).await)?;
-        db.query(async |store| Extensions::of(store).cleanups().add_notes(*run, &notes).await)?;
+        db.query(async |store| store.clear_cleanup(cleanup, by).await)?;
+        db.query(async |store| store.add_run_notes(*run, &notes).await)?;
         print(&format!("Cleared the `on_stop` of job {job} for run {} on {host}.\n", run.short()))?;
     }
     Ok(())
@@ -240,7 +240,7 @@ impl Release {
 }
 
 /// Waits until the tombstone, which blocks the lock while its previous holder stops, is gone.
-async fn wait_until_free(store: &SharedStore, release: &ForcedRelease) -> Result<(), StoreError> {
+async fn wait_until_free(store: &Store, release: &ForcedRelease) -> Result<(), StoreError> {
     while store.lock(&release.resource).await?.is_some_and(|row| row.holder.owner.forced_by().is_some()) {
         tokio::time::sleep(POLL_INTERVAL).await;
     }

@@ -18,7 +18,9 @@ use crate::job::{Job, JobName};
 use crate::lock::FencingToken;
 use crate::operator::time_zones::load_shared_rules;
 use crate::store::activity::{Action, Attribution, NewEntry, Object};
-use crate::store::{CopyProgress, Extensions, Restore, RestoreGap, Restored, TriggerRange, copy_from_sqlite};
+use crate::store::{
+    CopyProgress, Restore, RestoreGap, Restored, SchemaError, StoreError, TriggerRange, copy_from_sqlite,
+};
 use crate::trigger::{MissedReason, RangeKind, Target};
 
 /// The most jobs and runs that are listed. The database records all of them.
@@ -68,6 +70,10 @@ impl Migrate {
         }
         let db = Database::open_or_create(path)?;
         let migrated = db.query(async |store| {
+            if let Err(StoreError::Schema(SchemaError::OlderDaemons { hosts, .. })) = store.check_schema().await {
+                let hosts = hosts.join(", ");
+                print_notice(&format!("waiting up to three heartbeats, to see whether a daemon still runs on {hosts}"));
+            }
             let migrated = store.migrate().await?;
             store.name_cluster().await?;
             Ok(migrated)
@@ -88,7 +94,7 @@ impl Migrate {
 /// This follows the migration's transaction, before which the log may not exist. A failure does not undo the migration.
 fn record_migration(db: &Database, by: Attribution) {
     let entry = NewEntry::new(Action::Migrate, Object::Database, by);
-    if let Err(error) = db.query(async |store| Extensions::of(store).activity().record(&entry).await) {
+    if let Err(error) = db.query(async |store| store.record_activity(&entry).await) {
         print_notice(&format!("warning: the migration may be missing from `cronlatch activity`: {error}"));
     }
 }
@@ -138,21 +144,19 @@ fn parse_hold(text: &str) -> Result<Duration, String> {
 fn repair_after_restore(args: &Migrate, db: &Database) -> Result<(), Failure> {
     db.query(load_shared_rules)?;
     let loaded = db.config();
-    let job_ttl = loaded.longest_ttl().map(|ttl| ttl.get()).unwrap_or_default();
+    let job_ttl = loaded.longest_ttl().map_or_default(|ttl| ttl.get());
     let lock_ttl = require_settings(loaded)?.lock.ttl().get();
     let jobs: BTreeMap<&JobName, &Job> = loaded.jobs.iter().map(|job| (&job.name, &**job)).collect();
     let find_triggers = |unknown: &RestoreGap| unknown_range(unknown, &jobs);
-    let Attribution { by, reason } = args.reason.attribution();
     let restore = Restore {
-        by,
+        attribution: args.reason.attribution(),
         above: args.above.map(FencingToken::new),
         hold: args.hold.unwrap_or(job_ttl.max(lock_ttl)),
         hold_is_exact: args.hold.is_some(),
         dry_run: args.dry_run,
         judge: &find_triggers,
     };
-    let restored =
-        db.query(async |store| store.restore_recorded_as(&restore, &restore.entry(reason.as_deref())).await)?;
+    let restored = db.query(async |store| store.restore(&restore).await)?;
     print(&describe_repair(&restored, args.dry_run))
 }
 

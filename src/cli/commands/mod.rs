@@ -38,10 +38,10 @@ mod why;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-use chrono_tz::Tz;
 use clap::{Parser, Subcommand};
 
 use crate::cli::{Failure, escape, process, timestamp};
+use crate::job::Tz;
 
 const EXAMPLES: &str = "\
 Examples:

@@ -12,7 +12,7 @@ use crate::job::{JobName, JobSelector};
 use crate::operator::mute::{mute_job, unmute_job};
 use crate::operator::parse_reason;
 use crate::operator::pause::end_after;
-use crate::store::{Extensions, outbox};
+use crate::store::outbox;
 
 #[derive(Args, Debug)]
 #[command(after_help = "Examples:
@@ -34,7 +34,7 @@ impl Mute {
     pub(super) fn run(&self, path: &Path) -> Result<(), Failure> {
         let db = Database::open(path)?;
         let jobs = select_jobs(&db, &self.selectors, &[], path)?;
-        let now = db.query_checked(async |store| Extensions::of(store).pause_windows().now().await)?;
+        let now = db.query_checked(async |store| store.now().await)?;
         let until = end_after(&self.duration, now)
             .map_err(|error| Failure::usage(format!("invalid `--for` value: {error}")))?;
         for job in jobs {
@@ -60,7 +60,7 @@ pub(super) struct Unmute {
 impl Unmute {
     pub(super) fn run(&self, path: &Path) -> Result<(), Failure> {
         let db = Database::open(path)?;
-        let mutes = db.query_checked(async |store| Extensions::of(store).outbox().mutes().await)?;
+        let mutes = db.query_checked(async |store| store.mutes().await)?;
         // A pattern must find the mute of a job that was removed.
         let muted = Vec::from_iter(mutes.iter().filter_map(|mute| JobName::new(&mute.job).ok()));
         for job in select_jobs(&db, &self.selectors, &muted, path)? {

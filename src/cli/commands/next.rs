@@ -7,7 +7,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use chrono::{DateTime, Utc};
-use chrono_tz::Tz;
 use clap::Args;
 use serde_json::json;
 
@@ -18,7 +17,7 @@ use crate::cli::{Failure, print, print_json, timestamp};
 use crate::config;
 use crate::job::instant::{TimeDirection, TimeInput, parse};
 use crate::job::schedule::{FieldProblem, InvalidSchedule, ParseOptions, Schedule, Usage, parse_zone};
-use crate::job::{Job, JobName};
+use crate::job::{Job, JobName, Tz};
 use crate::operator::did_you_mean;
 
 #[derive(Args, Debug)]

@@ -17,7 +17,6 @@ use crate::config::{self, Destination, Loaded, is_webhook_problem};
 use crate::job::AlertEvent;
 use crate::operator::did_you_mean;
 use crate::run::TAIL_SIZE;
-use crate::store::Extensions;
 use crate::store::activity::Attribution;
 
 const SAMPLE_JOB: &str = "cronlatch-test";
@@ -71,7 +70,7 @@ fn send_test(path: &Path, name: &str, event: Option<AlertEvent>) -> Result<(), F
     let webhook = loaded.reloadable.webhooks.get(name).ok_or_else(|| unknown_webhook(&loaded, name, path))?;
     let Destination { url, .. } =
         Destination::of(webhook).map_err(|error| Failure::config(format!("webhook {name}: {error}")))?;
-    let port = url.port().map(|port| format!(":{port}")).unwrap_or_default();
+    let port = url.port().map_or_default(|port| format!(":{port}"));
     let target = format!("webhook {name} at {}{port}", url.host_str().unwrap_or_default());
     let host = match &loaded.settings {
         Some(settings) => settings.daemon.host.to_string(),
@@ -86,7 +85,7 @@ fn send_test(path: &Path, name: &str, event: Option<AlertEvent>) -> Result<(), F
     }
     let answer = block_on_workers(1, async {
         post_webhook(webhook, &sample).await.map_err(|error| {
-            let delay = error.retry_after.map(|delay| format!("; try again in {}", human(delay))).unwrap_or_default();
+            let delay = error.retry_after.map_or_default(|delay| format!("; try again in {}", human(delay)));
             Failure::unavailable(format!("cannot deliver the test to {target}: {}{delay}", error.message))
         })
     })?;
@@ -95,10 +94,9 @@ fn send_test(path: &Path, name: &str, event: Option<AlertEvent>) -> Result<(), F
 
 fn discard(path: &Path, by: &Attribution, is_selected: impl Fn(&String) -> bool) -> Result<(), Failure> {
     let count = Database::open(path)?.query_checked(async |store| {
-        let outbox = Extensions::of(store).outbox();
         let mut count = 0;
-        for queue in outbox.undelivered().await?.iter().filter(|queue| is_selected(&queue.job)) {
-            count += outbox.discard(&queue.job, &queue.destination, by).await?;
+        for queue in store.undelivered().await?.iter().filter(|queue| is_selected(&queue.job)) {
+            count += store.discard_undelivered(&queue.job, &queue.destination, by).await?;
         }
         Ok(count)
     })?;

@@ -18,7 +18,7 @@ use crate::operator::history::open_runs;
 use crate::operator::job_lookup::JobLookup;
 use crate::operator::pause::{self, Chosen, InvalidTime, Outcome, PauseTimes};
 use crate::operator::{self, parse_reason};
-use crate::store::{Extensions, PauseRequest};
+use crate::store::PauseRequest;
 use crate::trigger::RunState;
 
 /// For more owed runs than this, only the command for their period is printed.
@@ -105,7 +105,7 @@ impl Pause {
     }
 
     fn plan(&self, db: &Database) -> Result<Plan, Failure> {
-        let now = db.query_checked(async |store| Extensions::of(store).pause_windows().now().await)?;
+        let now = db.query_checked(async |store| store.now().await)?;
         let (from, until) = self
             .times()
             .resolve(db.timezone(), now)
@@ -122,11 +122,11 @@ fn wait_for_runs(db: &Database, jobs: &[JobName], until: Option<DateTime<Utc>>) 
     let jobs = Vec::from_iter(jobs.iter().map(JobName::as_str));
     let announce = |count| print_notice(&format!("waiting for {} to end", counted(count, "run")));
     db.query(async |store| pause::until_idle(store, &jobs, announce).await)?;
-    let now = db.query(async |store| Extensions::of(store).pause_windows().now().await)?;
+    let now = db.query(async |store| store.now().await)?;
     if let Some(until) = until.filter(|until| *until <= now) {
         warn(&format!("The pause ended at {}, so new runs may have started.", timestamp::display(until)));
     }
-    let cleanups = db.query(async |store| Extensions::of(store).cleanups().owed().await)?;
+    let cleanups = db.query(async |store| store.owed_cleanups().await)?;
     for owed in cleanups.iter().filter(|owed| jobs.contains(&owed.cleanup.job.as_str())) {
         warn(&describe_cleanup(owed));
     }
@@ -168,7 +168,7 @@ impl Plan {
 
     /// Returns the jobs that are paused now, and the removed ones that still have a run.
     fn pause_all(&self, db: &Database) -> Result<Vec<JobName>, Failure> {
-        let earlier = db.query(async |store| Extensions::of(store).pause_windows().windows().await)?;
+        let earlier = db.query(async |store| store.pause_windows().await)?;
         let outcome = db.query(async |store| pause::pause_all(store, self.from, &self.request).await)?;
         let Outcome::Done((window, closed)) = outcome else { return Err(self.over("the jobs")) };
         if window.until.is_some() && !db.config().reloadable.alerts.notify.is_empty() {
@@ -186,13 +186,13 @@ impl Plan {
         if jobs.is_empty() {
             print("No host has loaded any jobs. Those that are loaded during the window will be paused.\n")?;
         }
-        let windows = db.query(async |store| Extensions::of(store).pause_windows().windows().await)?;
+        let windows = db.query(async |store| store.pause_windows().await)?;
         let open = db.query(async |store| open_runs(store, None).await)?;
         let active = open.into_iter().filter(|run| run.state != RunState::Waiting);
         let mut removed = BTreeSet::from_iter(active.filter_map(|run| JobName::new(run.job).ok()));
         removed.retain(|job| !jobs.contains(job));
         let names = Vec::from_iter(jobs.iter().chain(&removed).map(JobName::as_str));
-        let in_progress = db.query(async |store| Extensions::of(store).waits().in_progress(&names).await)?;
+        let in_progress = db.query(async |store| store.in_progress(&names).await)?;
         for job in &jobs {
             let own = windows.iter().filter(|it| it.has_started && it.job.as_deref() == Some(job.as_str()));
             let lines = [
@@ -214,7 +214,7 @@ impl Plan {
     }
 
     fn owed_runs(&self, db: &Database, job: &JobName) -> Result<String, Failure> {
-        let owed = db.query(async |store| Extensions::of(store).policies().closed_by_pause(job, self.now).await)?;
+        let owed = db.query(async |store| store.closed_by_pause(job, self.now).await)?;
         let listed = if owed.len() <= MAX_LISTED_RUNS { pause::owed_runs(&owed) } else { String::new() };
         Ok(listed + &pause::owed_period(job, &owed))
     }
@@ -236,7 +236,7 @@ pub(super) fn select_jobs(
     path: &Path,
 ) -> Result<Vec<JobName>, Failure> {
     let is_registered = |name: &JobName| {
-        let local = db.config().typed_job(name);
+        let local = db.config().job(name);
         db.query_checked(async |store| JobLookup { store, name, local }.registered().await).map(|row| row.is_some())
     };
     let mut selected = Vec::new();

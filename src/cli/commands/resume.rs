@@ -9,9 +9,9 @@ use crate::cli::args::ReasonOption;
 use crate::cli::{Database, Failure, print, print_notice};
 use crate::job::{JobName, JobSelector};
 use crate::operator::pause;
+use crate::store::Resumed;
 use crate::store::activity::Attribution;
 use crate::store::pause_windows::PauseWindow;
-use crate::store::{Extensions, Resumed};
 
 #[derive(Args, Debug)]
 #[command(after_help = "Examples:
@@ -39,7 +39,7 @@ pub(super) struct Resume {
 impl Resume {
     pub(super) fn run(&self, path: &Path) -> Result<(), Failure> {
         let (db, by) = (Database::open(path)?, self.reason.attribution());
-        let windows = db.query_checked(async |store| Extensions::of(store).pause_windows().windows().await)?;
+        let windows = db.query_checked(async |store| store.pause_windows().await)?;
         // A pattern must find the pause of a job that was removed.
         let with_pause = Vec::from_iter(windows.iter().filter_map(|it| JobName::new(it.job.as_deref()?).ok()));
         let jobs = select_jobs(&db, &self.selectors, &with_pause, path)?;
@@ -78,20 +78,20 @@ fn withdraw(db: &Database, planned: &[&PauseWindow], by: &Attribution) -> Result
         return print("No such pause is planned.\n");
     }
     for window in planned {
-        db.query(async |store| Extensions::of(store).pause_windows().withdraw(window.job.as_deref(), by).await)?;
+        db.query(async |store| store.withdraw_windows(window.job.as_deref(), by).await)?;
         print(&format!("Withdrawn: {}", pause::describe_window(window)))?;
     }
     Ok(())
 }
 
 fn resume_all(db: &Database, current: &[PauseWindow], by: &Attribution) -> Result<(), Failure> {
-    db.query(async |store| Extensions::of(store).pause_windows().apply_due().await)?;
+    db.query(async |store| store.apply_due_windows().await)?;
     let paused = db.query(async |store| store.paused_jobs().await)?;
     if paused.is_empty() {
         print("No jobs are paused.\n")?;
     }
     for job in paused.into_iter().filter_map(|paused| JobName::new(paused.job).ok()) {
-        let Resumed::Resumed { from, closed } = db.query(async |store| store.resume_by(&job, by).await)? else {
+        let Resumed::Resumed { from, closed } = db.query(async |store| store.resume(&job, by).await)? else {
             continue;
         };
         let own = current.iter().filter(|window| window.job.as_deref() == Some(job.as_str()));

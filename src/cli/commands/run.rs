@@ -19,7 +19,7 @@ use crate::config;
 use crate::job::instant::{TimeDirection, TimeInput, parse};
 use crate::job::{Job, JobName, validate_parameters};
 use crate::lock::EXCLUSIVE;
-use crate::run::{RunIdentity, spawn_request_typed};
+use crate::run::{RunIdentity, spawn_request};
 use crate::shim::{delegated_cgroup, unenforced_limits};
 use crate::store::activity::{Action, NewEntry, Object};
 use crate::trigger::{ManualDetails, RunId};
@@ -67,7 +67,7 @@ impl Run {
         let parameters = self.parameters.iter().cloned().collect();
         validate_parameters(&job.parameters, &parameters)
             .map_err(|error| Failure::usage(format!("cannot run job {}: {error}", job.name)))?;
-        let particulars = ManualDetails { parameters, ..ManualDetails::default() };
+        let manual = ManualDetails { parameters, ..ManualDetails::default() };
         let as_now =
             resolve_time("--as-now", self.as_now.as_ref(), settings.daemon.timezone, Utc::now(), TimeDirection::Today)?;
         let identity = RunIdentity {
@@ -77,15 +77,15 @@ impl Run {
             attempt: 1,
             host: &settings.daemon.host,
             lock: None,
-            particulars: &particulars,
+            manual: &manual,
         };
         warn_about_unpassed_variables(job);
-        let request = spawn_request_typed(job, &identity);
-        if let Some(problem) = unenforced_limits(job.keys().group_limits, delegated_cgroup().as_deref()) {
+        let request = spawn_request(&identity);
+        if let Some(problem) = unenforced_limits(job.group_limits, delegated_cgroup().as_deref()) {
             print_notice(&problem);
         }
         if self.no_lock {
-            let Job { name, resource, .. } = &**job;
+            let Job { name, resource, .. } = job;
             print_notice(&format!("running job {name} without lock {resource}; it may overlap with other runs"));
             let on_event = |event| print_notice(&describe_event(resource, name.as_str(), &event));
             let start_error = "cannot start a process";

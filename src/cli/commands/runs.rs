@@ -30,7 +30,7 @@ use crate::operator::run_details::{RunContext, blocked_by, describe_holder, memo
 use crate::operator::run_details::{
     behind_retry, listed_reason, name_downtime, name_downtimes, run_duration, state_reason,
 };
-use crate::store::{Extensions, RunFilter, RunRow, StartedBy};
+use crate::store::{RunFilter, RunRow, StartedBy};
 use crate::trigger::{RerunOf, RunId, TerminationSignal};
 
 #[derive(Args, Debug)]
@@ -160,8 +160,8 @@ impl Runs {
 
 /// Returns the jobs that can have a history. A name may be repeated.
 fn all_jobs(db: &Database) -> Result<Vec<JobName>, Failure> {
-    let mut names = db.query(async |store| Extensions::of(store).pages()?.recorded_jobs().await)?;
-    names.extend(db.config().typed_jobs().iter().map(|job| job.name.clone()));
+    let mut names = db.query(async |store| store.recorded_jobs().await)?;
+    names.extend(db.config().jobs.iter().map(|job| job.name.clone()));
     Ok(names)
 }
 
@@ -198,7 +198,7 @@ pub(super) fn read_lines(db: &Database, entries: Vec<Entry>) -> Result<(Vec<Line
 /// A terminal gets the short run IDs, which every command accepts. A script gets the whole ones, which are never ambiguous.
 pub(super) fn history_table(db: &Database, lines: Vec<Line>, orphans: &Orphans) -> Result<String, Failure> {
     let lines = db.query(async |store| Line::name_blockers(store, lines).await)?;
-    let lines = db.query(async |store| name_downtimes(store, db.config().typed_jobs(), lines).await)?;
+    let lines = db.query(async |store| name_downtimes(store, &db.config().jobs, lines).await)?;
     let now = Utc::now();
     let width = width();
     let format_id = if width.is_some() { RunId::short } else { RunId::to_string };
@@ -269,8 +269,8 @@ impl Show {
         if self.json {
             return print_json(&[json!(DetailsJson::new(&row, &context, change.as_ref(), &orphans))]);
         }
-        db.query(async |store| deadlines::correct(store, [&mut row], |job| db.config().typed_job(job)).await)?;
-        name_downtime(&db.query(Uptime::read)?, db.config().typed_jobs(), &mut row);
+        db.query(async |store| deadlines::correct(store, [&mut row], |job| db.config().job(job)).await)?;
+        name_downtime(&db.query(Uptime::read)?, &db.config().jobs, &mut row);
         print(&run_details(&row, &context, &orphans, change.as_ref(), Utc::now()))
     }
 }
@@ -287,7 +287,7 @@ fn run_details(
     let started_by = context.started_by.as_ref();
     let reason = orphans.reason(row).or_else(|| behind_retry(row, held)).or_else(|| state_reason(row, now));
     let blocked_by = row.blocked_by.map(|run| blocked_by(run, context.blocker.as_ref())).or(held.map(describe_holder));
-    let rerun_of = started_by.and_then(|request| request.particulars.rerun_of);
+    let rerun_of = started_by.and_then(|request| request.manual.rerun_of);
     let original = |of: RerunOf| of.original().map_or("a trigger without a run".to_owned(), |run| run.to_string());
     let fields = [
         ("id", Some(row.run.to_string())),

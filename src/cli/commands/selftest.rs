@@ -25,7 +25,7 @@ use crate::clock::{BootInstant, counted, human};
 use crate::config;
 use crate::job::ProcessSetup;
 use crate::selftest::{Fault, Outcome, Plan, Rule, SelftestError, lease_timing, run};
-use crate::shim::{Executable, Program, SpawnRequest, VerbatimCommand};
+use crate::shim::{Executable, Program, RunOptions, SpawnRequest, VerbatimCommand};
 use crate::store::{self, OpenOptions, Sandbox};
 
 /// How long the daemons have to stop before they are killed.
@@ -139,6 +139,7 @@ impl Selftest {
             deadline: BootInstant::NEVER,
             kill_grace: GRACE,
             start_within: GRACE,
+            options: RunOptions::default(),
         };
         let executable = Executable::own().map_err(internal_error(START_ERROR))?;
         // Events are dropped: leftover processes are daemons that did not stop, which the child has reported.

@@ -16,8 +16,8 @@ use crate::config::Settings;
 use crate::fleet::InstanceId;
 use crate::lease::Deadline;
 use crate::lock::{LeaseTiming, Owner, Resource};
-use crate::store::queues::{CommandTurn, HeldInTurn, LockQueues, PRESENCE};
-use crate::store::{Acquire, Acquired, CommandHolder, Extensions, Grant, Holder, Listener, SharedStore, StoreError};
+use crate::store::queues::{CommandTurn, HeldInTurn, PRESENCE};
+use crate::store::{Acquire, Acquired, CommandHolder, Grant, Holder, Listener, Store, StoreError};
 
 /// The time between attempts, each of which confirms the place in the queue. A release ends the pause early.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
@@ -37,7 +37,7 @@ pub(in crate::cli) enum Wait {
 
 /// This process's request for a lock.
 pub(in crate::cli) struct LockRequest {
-    pub(super) store: SharedStore,
+    pub(super) store: Store,
     pub(super) resource: Resource,
     pub(super) owner: Owner,
     pub(super) timing: LeaseTiming,
@@ -93,15 +93,15 @@ impl LockRequest {
     /// Retries until the lock is granted, the wait ends, or a termination signal arrives. This process holds the lock
     /// only if the outcome is `Granted`.
     pub(super) async fn acquire(&self, signals: &mut mpsc::Receiver<ReceivedSignal>) -> AcquireOutcome {
-        let queues = Extensions::of(&self.store).queues();
-        let outcome = self.retry(queues, signals).await;
+        let store = &self.store;
+        let outcome = self.retry(store, signals).await;
         let may_be_granted = matches!(outcome, AcquireOutcome::Failed(_) | AcquireOutcome::Interrupted(_));
         let give_up = async {
             // If these fail, the lease and the place in the queue expire.
             if may_be_granted {
                 self.release_unanswered_grant().await?;
             }
-            if self.turn.waits { queues.leave_queue(&self.resource, self.turn.waiter).await } else { Ok(()) }
+            if self.turn.waits { store.leave_queue(&self.resource, self.turn.waiter).await } else { Ok(()) }
         };
         match outcome {
             AcquireOutcome::Granted(..) => {}
@@ -117,10 +117,10 @@ impl LockRequest {
             slot = self.store.locks().await?.into_iter().find(|row| row.holder.owner == self.owner.public());
         }
         let slot = slot.as_ref().map_or(&self.resource, |row| &row.holder.resource);
-        self.store.let_go(slot, &self.owner, None).await.map(drop)
+        self.store.release_hold(slot, &self.owner, None).await.map(drop)
     }
 
-    async fn retry(&self, queues: &dyn LockQueues, signals: &mut mpsc::Receiver<ReceivedSignal>) -> AcquireOutcome {
+    async fn retry(&self, queues: &Store, signals: &mut mpsc::Receiver<ReceivedSignal>) -> AcquireOutcome {
         let clock = DatabaseClock::new();
         let (mut interrupted, mut suspected) = (None, None);
         let mut releases = Releases { store: &self.store, queues, listener: None, has_tried: false };
@@ -158,7 +158,7 @@ impl LockRequest {
     /// Also returns whether this command is near the front of the queue. See [`Self::refusal`] for `suspected`.
     async fn try_once(
         &self,
-        queues: &dyn LockQueues,
+        queues: &Store,
         clock: &DatabaseClock,
         suspected: &mut Option<SlotStates>,
     ) -> (AcquireOutcome, bool) {
@@ -209,9 +209,9 @@ impl LockRequest {
 
 /// Learns of releases. That takes a second connection or an inotify instance, so only the first few waiters use it.
 struct Releases<'a> {
-    store: &'a SharedStore,
-    queues: &'a dyn LockQueues,
-    listener: Option<Box<dyn Listener>>,
+    store: &'a Store,
+    queues: &'a Store,
+    listener: Option<Listener>,
     /// Listening fails where notifications are not delivered, so it is tried again only after a lost connection.
     has_tried: bool,
 }
@@ -225,9 +225,9 @@ impl Releases<'_> {
             // The lock may have been released meanwhile.
             return;
         }
-        let Some(listener) = &mut self.listener else { return self.queues.released().await };
+        let Some(listener) = &mut self.listener else { return self.queues.until_released().await };
         tokio::select! {
-            () = self.queues.released() => {}
+            () = self.queues.until_released() => {}
             () = async { while listener.notified().await.is_ok() {} } => (self.listener, self.has_tried) = (None, false),
         }
     }

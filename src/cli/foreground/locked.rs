@@ -12,7 +12,7 @@ use super::signals::{ReceivedSignal, SuspendLimit, forward_signals};
 use super::{Caller, Termination, job_streams, kills_work};
 use crate::cli::{Failure, print_notice, timestamp};
 use crate::clock::human;
-use crate::job::{OnLeaseLost, TypedJob};
+use crate::job::{Job, OnLeaseLost};
 use crate::lease::LeaseRenewer;
 use crate::lock::{Resource, split_slot};
 use crate::operator::history::run_by_id;
@@ -20,9 +20,8 @@ use crate::operator::restored;
 use crate::operator::run_details::describe_command;
 use crate::run::{CommandEvent, CommandOutcome, CommandProgram, CommandSpec, LockRelease, LockedCommand, RunIdentity};
 use crate::shim::{CallersStreams, Executable, Exit, SpawnRequest, Spawner, Survivors};
-use crate::store::Extensions;
 use crate::store::activity::NewEntry;
-use crate::store::{Grant, Holder, SharedStore};
+use crate::store::{Grant, Holder, Store};
 
 /// How long to wait for the signal reader thread to deliver a signal that has already arrived.
 const SIGNAL_DELAY: Duration = Duration::from_secs(1);
@@ -44,7 +43,7 @@ pub(in crate::cli) enum Payload<'a> {
     /// A command line that runs in the caller's session, directory and environment.
     CommandLine { argv: &'a [OsString], linger: Option<Duration> },
     /// A job that runs as under the daemon, but with the caller's streams.
-    Job(Box<SpawnRequest>, &'a TypedJob, RunIdentity<'a>),
+    Job(Box<SpawnRequest>, &'a Job, RunIdentity<'a>),
 }
 
 impl Payload<'_> {
@@ -100,7 +99,7 @@ impl ForegroundCommand<'_> {
 
     async fn record(&self) {
         if let Some(entry) = &self.entry
-            && let Err(error) = Extensions::of(&self.lock.store).activity().record(entry).await
+            && let Err(error) = self.lock.store.record_activity(entry).await
         {
             print_notice(&format!("warning: this run may be missing from `cronlatch activity`: {error}"));
         }
@@ -121,13 +120,13 @@ impl ForegroundCommand<'_> {
         let (spawner, command) = match prepared {
             Ok(prepared) => prepared,
             Err(error) => {
-                store.let_go(resource, owner, Some(grant.token)).await.ok();
+                store.release_hold(resource, owner, Some(grant.token)).await.ok();
                 return Err(Failure::bug(format!("cannot start a process: {error}")));
             }
         };
         let locked = LockedCommand {
             store,
-            keeper: &handle,
+            renewer: &handle,
             spawner: &spawner,
             resource: resource.clone(),
             owner: owner.clone(),
@@ -150,7 +149,7 @@ impl ForegroundCommand<'_> {
         };
         let job = job.filter(|(job, _)| job.has_on_stop());
         let (end, after) = tokio::select! {
-            result = locked.run_with_cleanup(grant, command, job, &mut forwarded, on_event) => result,
+            result = locked.run(grant, command, job, &mut forwarded, on_event) => result,
             never = forward_signals(signals, &sender, has_terminal, &mut stop_signal) => match never {},
         };
         self.report_release(resource, &after);
@@ -170,7 +169,7 @@ impl ForegroundCommand<'_> {
             LockRelease::Free => return,
             LockRelease::Lost => format!("lock {resource} was lost before the command ended"),
             LockRelease::RunsOut(cause) => {
-                let cause = cause.as_ref().map(|error| format!(": {error}")).unwrap_or_default();
+                let cause = cause.as_ref().map_or_default(|error| format!(": {error}"));
                 let within = human(self.lock.timing.ttl().get());
                 format!("cannot release lock {resource}{cause}; it expires within {within}")
             }
@@ -180,7 +179,7 @@ impl ForegroundCommand<'_> {
 }
 
 fn describe_self_wait(LockRequest { resource, nesting, .. }: &LockRequest) -> String {
-    let place = nesting.run.as_ref().map(|it| format!(" (in job {}, run {})", it.job, it.run)).unwrap_or_default();
+    let place = nesting.run.as_ref().map_or_default(|it| format!(" (in job {}, run {})", it.job, it.run));
     format!(
         "lock {resource} is already held by this command's own run or by an enclosing `cronlatch lock`{place}, so the \
          command would wait for itself\n  run the command without taking the lock again, or use another lock; \
@@ -189,7 +188,7 @@ fn describe_self_wait(LockRequest { resource, nesting, .. }: &LockRequest) -> St
 }
 
 /// Describes the holder of a lock. Details that need another query are omitted if that query fails.
-async fn describe_holder(store: &SharedStore, resource: &Resource, holder: &Holder) -> String {
+async fn describe_holder(store: &Store, resource: &Resource, holder: &Holder) -> String {
     if let Some(reason) = restore_in_progress(store, holder).await {
         return format!("cannot acquire lock {resource}: {reason}");
     }
@@ -200,7 +199,7 @@ async fn describe_holder(store: &SharedStore, resource: &Resource, holder: &Hold
         }
     };
     let host = holder.owner.describe();
-    let by = by.map(|by| format!(" ({by})")).unwrap_or_default();
+    let by = by.map_or_default(|by| format!(" ({by})"));
     let subject = match count_holders(store, resource).await {
         ..=1 => format!("lock {} is", holder.resource),
         count => format!("lock {resource} has {count} holders and no free slot; {} is", holder.resource),
@@ -217,13 +216,13 @@ async fn describe_holder(store: &SharedStore, resource: &Resource, holder: &Hold
     )
 }
 
-async fn count_holders(store: &SharedStore, lock: &Resource) -> usize {
+async fn count_holders(store: &Store, lock: &Resource) -> usize {
     let rows = store.locks().await.unwrap_or_default();
     rows.iter().filter(|row| row.is_live() && split_slot(row.holder.resource.as_str()).0 == lock.as_str()).count()
 }
 
 /// A database that needs or has just had a repair refuses every lock, and reports a placeholder holder with token 0.
-async fn restore_in_progress(store: &SharedStore, holder: &Holder) -> Option<String> {
+async fn restore_in_progress(store: &Store, holder: &Holder) -> Option<String> {
     if holder.token.get() != 0 {
         return None;
     }

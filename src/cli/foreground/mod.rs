@@ -22,7 +22,7 @@ use tokio::sync::mpsc;
 use self::signals::{ReceivedSignal, SuspendLimit, exit_code_for, forward_signals};
 use crate::cli::process::block_on_workers;
 use crate::cli::{Failure, internal_error, print_notice};
-use crate::job::{Job, Stdin, TypedJob, Umask};
+use crate::job::{Job, Stdin, Umask};
 use crate::run::{CommandEvent, CommandOutcome, CommandProgram, run_unlocked};
 use crate::shim::{CallersStreams, Executable, Exit, SpawnError, SpawnRequest, Spawner, VerbatimCommand};
 
@@ -45,7 +45,7 @@ pub(super) fn run_to_exit(command: impl Future<Output = Result<Termination, Fail
 /// Runs `request` under a shim without a lock, forwarding signals to it. `start_error` prefixes a failure to start it.
 pub(super) async fn run_without_lock(
     request: &SpawnRequest,
-    job: Option<&TypedJob>,
+    job: Option<&Job>,
     caller: &Caller,
     executable: Executable,
     start_error: &'static str,
@@ -70,9 +70,9 @@ pub(super) async fn run_without_lock(
 }
 
 /// Whether the event would fail a run of `job` under the daemon.
-fn kills_work(event: &CommandEvent, job: Option<&TypedJob>) -> bool {
+fn kills_work(event: &CommandEvent, job: Option<&Job>) -> bool {
     let CommandEvent::LeftBehind(killed) = event else { return false };
-    job.is_some_and(|job| job.keys().on_background_kill.fails_run(killed.is_in_session))
+    job.is_some_and(|job| job.on_background_kill.fails_run(killed.is_in_session))
 }
 
 /// Returns the caller's streams, without standard input if the job configures its own.

@@ -7,7 +7,6 @@
 //! A signal that a program sends to the whole process group looks like one for this process alone, so the command gets
 //! it twice.
 
-use std::convert::Infallible;
 use std::time::Duration;
 use std::{fs, io};
 
@@ -20,7 +19,7 @@ use tokio::time::timeout;
 use crate::cli::print_notice;
 use crate::clock::human;
 use crate::shim::STOP_REQUESTED;
-use crate::store::SharedStore;
+use crate::store::Store;
 
 /// The signals that are forwarded, unless the caller ignores them.
 const FORWARDED: [Signal; 7] = [
@@ -71,7 +70,7 @@ pub(super) struct SuspendLimit {
     /// The longest suspension that the lease survives.
     pub(super) within: Duration,
     /// Shared with other processes, so this one should not be suspended in the middle of a write.
-    pub(super) store: SharedStore,
+    pub(super) store: Store,
 }
 
 /// Starts a thread that reads the blocked signals until the process exits. `limit` is `None` if no lock is held. Must
@@ -134,7 +133,7 @@ pub(super) async fn forward_signals(
     sender: &mpsc::Sender<i32>,
     has_terminal: bool,
     stop_signal: &mut Option<i32>,
-) -> Infallible {
+) -> ! {
     while let Some(signal) = signals.recv().await {
         if is_termination(signal.number) {
             *stop_signal = Some(signal.number);

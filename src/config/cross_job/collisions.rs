@@ -16,7 +16,7 @@ use crate::config::problem::Problem;
 use crate::contention::times;
 use crate::job::schedule::collisions::{Collisions, Frequency, Series, find};
 use crate::job::schedule::join_list;
-use crate::job::{JobName, Overlap, TypedJob};
+use crate::job::{Job, JobName, Overlap};
 
 /// The search steps that all locks share, and the most that one lock gets. A step takes about a microsecond.
 const SHARED_STEPS: usize = 400_000;
@@ -29,13 +29,13 @@ const STEPS_PER_JOB: usize = 32;
 struct Finding<'a> {
     collisions: Collisions,
     /// The jobs of each series that the collisions refer to.
-    jobs: Vec<Vec<&'a TypedJob>>,
+    jobs: Vec<Vec<&'a Job>>,
 }
 
 impl JobIndex {
     /// Returns at most one warning for each lock, and one for each job that collides with itself. `jobs` are the valid jobs.
-    pub fn collision_warnings<'a>(&self, jobs: impl Iterator<Item = &'a TypedJob>, now: DateTime<Utc>) -> Vec<Problem> {
-        let mut locks: BTreeMap<_, Vec<&TypedJob>> = BTreeMap::new();
+    pub fn collision_warnings<'a>(&self, jobs: impl Iterator<Item = &'a Job>, now: DateTime<Utc>) -> Vec<Problem> {
+        let mut locks: BTreeMap<_, Vec<&Job>> = BTreeMap::new();
         for job in jobs.filter(|job| job.enabled && !job.schedule.is_manual()) {
             locks.entry(&job.resource).or_default().push(job);
         }
@@ -43,7 +43,7 @@ impl JobIndex {
         let mut warnings: Vec<_> = fleets.collect();
         locks.retain(|_, jobs| jobs.len() > 1 && jobs.iter().any(|job| skips(job)));
         let share = (SHARED_STEPS / locks.len().max(1)).min(MAX_STEPS);
-        let warning = |jobs: Vec<&'a TypedJob>| {
+        let warning = |jobs: Vec<&'a Job>| {
             let steps = share + STEPS_PER_JOB * jobs.len();
             // `LOCK@HOST` is a different lock.
             let (per_host, shared): (Vec<_>, Vec<_>) = jobs.iter().partition(|job| job.has_host_lock());
@@ -55,9 +55,9 @@ impl JobIndex {
     }
 
     /// Warns about a job that does not wait, although all its hosts ask for one lock in the same second.
-    fn fleet_collision(&self, job: &TypedJob) -> Option<Problem> {
-        let (keys, limit) = (job.keys(), job.lock_limit());
-        (keys.cluster_lock && keys.host_splay.is_none() && skips(job)).then_some(())?;
+    fn fleet_collision(&self, job: &Job) -> Option<Problem> {
+        let limit = job.lock_limit();
+        (job.cluster_lock && !job.splay_by_host && skips(job)).then_some(())?;
         let message = format!(
             "Job {} is due on all its hosts at once and they share one lock, so it is skipped on all but {}.",
             job.name,
@@ -69,7 +69,7 @@ impl JobIndex {
 
     fn describe(&self, Finding { collisions, jobs }: &Finding<'_>) -> Option<Problem> {
         let jobs_of = |series: &BTreeSet<usize>| {
-            let mut jobs: Vec<&TypedJob> = series.iter().flat_map(|index| &jobs[*index]).copied().collect();
+            let mut jobs: Vec<&Job> = series.iter().flat_map(|index| &jobs[*index]).copied().collect();
             jobs.sort_by_key(|job| &job.name);
             jobs
         };
@@ -105,7 +105,7 @@ impl JobIndex {
 }
 
 /// Waiting is not suggested for a job with `replace`, because it would no longer stop its previous run.
-fn remedy<'a>(at_risk: impl Iterator<Item = &'a TypedJob>, on_lock: &TypedJob) -> String {
+fn remedy<'a>(at_risk: impl Iterator<Item = &'a Job>, on_lock: &Job) -> String {
     let (replacing, skipping): (Vec<_>, Vec<_>) = at_risk.partition(|job| matches!(job.overlap, Overlap::Replace(_)));
     let wait = || format!("Set `overlap = \"wait\"` for {}", list(&skipping));
     if replacing.is_empty() {
@@ -121,21 +121,21 @@ fn remedy<'a>(at_risk: impl Iterator<Item = &'a TypedJob>, on_lock: &TypedJob) -
 }
 
 /// `replace` stops only the job's own run, and skips the trigger if another job holds the lock.
-fn skips(job: &TypedJob) -> bool {
+fn skips(job: &Job) -> bool {
     !matches!(job.overlap, Overlap::Wait(_))
 }
 
 /// The number of slots that a run occupies.
-fn weight(job: &TypedJob) -> usize {
+fn weight(job: &Job) -> usize {
     (job.lock_slots() / job.lock_limit()) as usize
 }
 
-fn search<'a>(jobs: &[&'a TypedJob], now: DateTime<Utc>, steps: &mut usize) -> Option<Finding<'a>> {
+fn search<'a>(jobs: &[&'a Job], now: DateTime<Utc>, steps: &mut usize) -> Option<Finding<'a>> {
     let slots = jobs.first()?.lock_slots() as usize;
     if jobs.iter().map(|job| weight(job)).sum::<usize>() <= slots {
         return None;
     }
-    let mut groups: Vec<Vec<&TypedJob>> = Vec::new();
+    let mut groups: Vec<Vec<&Job>> = Vec::new();
     let mut first_with_form = HashMap::new();
     for job in jobs {
         let first = *first_with_form.entry((job.schedule.canonical_form(), job.start_delay)).or_insert(groups.len());
@@ -157,8 +157,8 @@ fn search<'a>(jobs: &[&'a TypedJob], now: DateTime<Utc>, steps: &mut usize) -> O
 
 /// Searches the jobs that certainly meet on a host. The real hosts are unknown, so each pattern of a job, together with
 /// the job's labels, stands for one.
-fn search_each_host<'a>(jobs: &[&'a TypedJob], now: DateTime<Utc>, mut steps: usize) -> Option<Finding<'a>> {
-    let mut by_pattern: BTreeMap<&str, Vec<&TypedJob>> = BTreeMap::new();
+fn search_each_host<'a>(jobs: &[&'a Job], now: DateTime<Utc>, mut steps: usize) -> Option<Finding<'a>> {
+    let mut by_pattern: BTreeMap<&str, Vec<&Job>> = BTreeMap::new();
     let mut hosts = BTreeSet::new();
     for &job in jobs {
         let patterns = job.placement.hosts.iter().map(|pattern| pattern.as_str());
@@ -171,7 +171,7 @@ fn search_each_host<'a>(jobs: &[&'a TypedJob], now: DateTime<Utc>, mut steps: us
     let wildcards: Vec<_> = wildcards.map(|(pattern, jobs)| (WildMatch::new(pattern), jobs)).collect();
     for (host, labels) in hosts {
         let matching = wildcards.iter().filter(|(pattern, _)| pattern.matches(host)).map(|(_, jobs)| *jobs);
-        let mut jobs: Vec<&TypedJob> = matching.chain(by_pattern.get(host)).flatten().copied().collect();
+        let mut jobs: Vec<&Job> = matching.chain(by_pattern.get(host)).flatten().copied().collect();
         steps = steps.checked_sub(wildcards.len() + jobs.len())?;
         jobs.retain(|job| job.placement.labels.is_subset(labels));
         jobs.sort_by_key(|job| &job.name);
@@ -193,7 +193,7 @@ fn describe_frequency(frequency: Frequency) -> String {
     format!(" Jobs collide on this lock {rate}.")
 }
 
-fn list(jobs: &[&TypedJob]) -> String {
+fn list(jobs: &[&Job]) -> String {
     let mut names: Vec<_> = jobs.iter().take(MAX_LISTED).map(|job| job.name.to_string()).collect();
     names.extend((jobs.len() > MAX_LISTED).then(|| format!("{} more", jobs.len() - MAX_LISTED)));
     join_list(&names)

@@ -10,7 +10,7 @@ use chrono::{DateTime, Utc};
 use super::{JobIndex, MAX_LISTED};
 use crate::config::problem::Problem;
 use crate::job::schedule::coincidence::{Coincidence, compare};
-use crate::job::{JobName, TypedJob};
+use crate::job::{Job, JobName};
 
 const REMEDY: &str = "Give them a common scheduled time, or make one of them run after the other.";
 
@@ -21,7 +21,7 @@ type Roots<'a> = BTreeSet<&'a JobName>;
 
 impl JobIndex {
     /// Returns a problem for each join that nothing starts after `from`. `jobs` are the valid jobs.
-    pub fn join_problems<'a>(&self, jobs: impl Iterator<Item = &'a TypedJob>, from: DateTime<Utc>) -> Vec<Problem> {
+    pub fn join_problems<'a>(&self, jobs: impl Iterator<Item = &'a Job>, from: DateTime<Utc>) -> Vec<Problem> {
         if self.jobs.values().all(|job| job.upstream.len() < 2) {
             return Vec::new();
         }
@@ -48,10 +48,10 @@ impl JobIndex {
 }
 
 /// Returns `None` if a job of the chain is disabled, invalid or unknown, which is reported elsewhere.
-fn roots<'a>(jobs: &BTreeMap<&'a JobName, &'a TypedJob>, name: &'a JobName) -> Option<Roots<'a>> {
+fn roots<'a>(jobs: &BTreeMap<&'a JobName, &'a Job>, name: &'a JobName) -> Option<Roots<'a>> {
     let (mut pending, mut seen, mut roots) = (vec![name], BTreeSet::new(), Roots::new());
     while let Some(name) = pending.pop() {
-        let job: &'a TypedJob = jobs.get(name)?;
+        let job: &'a Job = jobs.get(name)?;
         if job.after.is_empty() {
             roots.insert(name);
         } else if seen.insert(name) {
@@ -62,7 +62,7 @@ fn roots<'a>(jobs: &BTreeMap<&'a JobName, &'a TypedJob>, name: &'a JobName) -> O
 }
 
 /// Describes why the roots do not share a scheduled time. A schedule that has ended has its own warning.
-fn conflict(roots: &[&TypedJob], from: DateTime<Utc>) -> Option<String> {
+fn conflict(roots: &[&Job], from: DateTime<Utc>) -> Option<String> {
     let [others @ .., last] = roots else { return None };
     if others.is_empty() {
         return None;

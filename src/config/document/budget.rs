@@ -226,36 +226,38 @@ struct TreeEstimate<'a> {
 impl TreeEstimate<'_> {
     fn add(&mut self, token: Token, at: usize) {
         match token {
-            Token::Space | Token::Comment => {}
+            Token::Whitespace | Token::Comment | Token::Eof => {}
             Token::Newline => {
                 if std::mem::take(&mut self.in_header) {
                     (self.previous_header, self.previous_key, self.keys) = (self.start, None, 0);
                 }
                 self.start = None;
             }
-            Token::Word | Token::String => self.start = self.start.or(Some(at)),
-            Token::Punctuation(b'[') if self.depth == 0 && self.start.is_none() => {
+            Token::Atom | Token::BasicString | Token::LiteralString | Token::MlBasicString | Token::MlLiteralString => {
+                self.start = self.start.or(Some(at))
+            }
+            Token::LeftSquareBracket if self.depth == 0 && self.start.is_none() => {
                 (self.start, self.in_header) = (Some(at), true);
                 self.bytes += TABLE;
             }
-            Token::Punctuation(b'[') => {
+            Token::LeftSquareBracket => {
                 (self.depth, self.commas) = (self.depth + 1, 0);
                 self.bytes += LIST;
             }
-            Token::Punctuation(b'{') => {
+            Token::LeftCurlyBracket => {
                 (self.depth, self.start, self.previous_key) = (self.depth + 1, None, None);
                 self.bytes += TABLE;
             }
-            Token::Punctuation(b'.') => self.bytes += if self.repeats_prefix(at) { 0 } else { TABLE },
-            Token::Punctuation(b'=') => {
+            Token::Dot => self.bytes += if self.repeats_prefix(at) { 0 } else { TABLE },
+            Token::Equals => {
                 (self.previous_key, self.keys) = (self.start, self.keys + 1);
                 self.bytes += if self.keys > KEYS_PER_NODE { FURTHER_KEY } else { 0 };
             }
-            Token::Punctuation(b',') => {
+            Token::Comma => {
                 (self.start, self.commas) = (None, self.commas + 1);
                 self.bytes += if self.commas > 3 { FURTHER_VALUE } else { 0 };
             }
-            Token::Punctuation(_) => self.depth = self.depth.saturating_sub(1),
+            Token::RightSquareBracket | Token::RightCurlyBracket => self.depth = self.depth.saturating_sub(1),
         }
     }
 

@@ -134,7 +134,7 @@ impl<'a> Section<'a> {
     /// Returns the string at `path` in the subtable `table`, or the strings in the list or table there, whether or not
     /// they are valid. An empty `table` is this one.
     pub fn strings(&self, table: &[&'static str], path: &[&'static str]) -> Vec<Located<&'a str>> {
-        self.nested(table, path).map(|value| value.strings()).unwrap_or_default()
+        self.nested(table, path).map_or_default(|value| value.strings())
     }
 
     /// Returns the value at `path` in the subtable `table`.

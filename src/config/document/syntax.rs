@@ -119,12 +119,16 @@ fn explain_line(text: &str, at: usize) -> Option<(usize, (String, String))> {
         return Some((start, (message.to_owned(), "Remove it.".to_owned())));
     }
     let is_unterminated = |string: &str| string.len() == 1 || string.as_bytes().first() != string.as_bytes().last();
-    let lookalike = tokens(line).find_map(|(token, range)| {
+    // The lexer skips a byte order mark at the start of its input.
+    let mark = line.starts_with('\u{feff}').then(|| (Token::Atom, 0..'\u{feff}'.len_utf8()));
+    let lookalike = mark.into_iter().chain(tokens(line)).find_map(|(token, range)| {
         let part = &line[range.clone()];
         let (offset, c) = match token {
-            Token::Word => part.char_indices().find(|(_, c)| describe_lookalike(*c).is_some())?,
+            Token::Atom => part.char_indices().find(|(_, c)| describe_lookalike(*c).is_some())?,
             // Only the character that was meant to close it is a mistake.
-            Token::String if is_unterminated(part) => {
+            Token::BasicString | Token::LiteralString | Token::MlBasicString | Token::MlLiteralString
+                if is_unterminated(part) =>
+            {
                 part.trim_end_matches([']', ',', '}', ' ']).char_indices().next_back()?
             }
             _ => return None,

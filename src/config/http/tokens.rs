@@ -1,7 +1,4 @@
 //! Parses the token file.
-//!
-//! The released types know only `read` and `write`. They never contain a token with another scope, so a program that
-//! uses them cannot mistake it for one of those.
 
 use std::fmt;
 use std::path::Path;
@@ -21,25 +18,6 @@ pub enum HttpScope {
     /// Read and write access.
     Write,
 }
-
-/// A bearer token. Its `Debug` output omits the secret.
-#[derive(Clone, PartialEq, Eq)]
-pub struct HttpToken {
-    /// The access that it grants.
-    pub scope: HttpScope,
-    /// The value that follows `Bearer` in the `Authorization` header.
-    pub secret: String,
-}
-
-impl fmt::Debug for HttpToken {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("HttpToken").field("scope", &self.scope).finish_non_exhaustive()
-    }
-}
-
-/// The `read` and `write` tokens of a token file. Never empty.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct HttpTokens(Vec<HttpToken>);
 
 /// The reason a token file cannot be used. Messages never quote its contents.
 #[derive(Debug, thiserror::Error)]
@@ -73,24 +51,6 @@ impl InvalidTokenFile {
             }
             Self::Token(_) => "Generate one with `openssl rand -hex 32`.".to_owned(),
         }
-    }
-}
-
-impl HttpTokens {
-    /// Reads and validates a token file, and returns its `read` and `write` tokens.
-    pub fn read(path: &Path) -> Result<Self, InvalidTokenFile> {
-        Self::among(&read_tokens(path).map_err(|refusal| refusal.error)?)
-    }
-
-    fn among(tokens: &[Token]) -> Result<Self, InvalidTokenFile> {
-        let general = |token: &Token| Some(HttpToken { scope: token.scope.general()?, secret: token.secret.clone() });
-        let tokens = Vec::from_iter(tokens.iter().filter_map(general));
-        if tokens.is_empty() { Err(InvalidTokenFile::Empty) } else { Ok(Self(tokens)) }
-    }
-
-    /// Iterates over the tokens.
-    pub fn iter(&self) -> std::slice::Iter<'_, HttpToken> {
-        self.0.iter()
     }
 }
 
@@ -152,7 +112,7 @@ impl Token {
     }
 }
 
-/// An error, with a more exact remedy than the released type can give.
+/// An error, with a remedy for the line if there is one.
 #[derive(Debug)]
 pub(crate) struct RefusedTokenFile {
     pub error: InvalidTokenFile,
@@ -262,17 +222,16 @@ impl Token {
 
 #[cfg(test)]
 mod tests {
-    use std::assert_matches;
 
     use super::*;
 
     #[test]
     fn parses_tokens_with_their_scopes() {
         let text = "# for the dashboard\nread 0123456789abcdef # anna\n\n  write\tAB.~+/=_-0123456789  \n";
-        let tokens = HttpTokens::among(&parse(text).unwrap()).unwrap();
-        let read: Vec<_> = tokens.iter().map(|token| (token.scope, token.secret.as_str())).collect();
-        assert_eq!(read, [(HttpScope::Read, "0123456789abcdef"), (HttpScope::Write, "AB.~+/=_-0123456789")]);
-        assert!(!format!("{tokens:?} {:?}", parse(text)).contains("0123456789"));
+        let tokens = parse(text).unwrap();
+        let read: Vec<_> = tokens.iter().map(|token| (token.scope.as_str(), token.secret.as_str())).collect();
+        assert_eq!(read, [("read", "0123456789abcdef"), ("write", "AB.~+/=_-0123456789")]);
+        assert!(!format!("{tokens:?}").contains("0123456789"));
     }
 
     #[test]
@@ -284,14 +243,6 @@ mod tests {
             [true, true, false, false]
         );
         assert!(tokens[1].covers("anything"));
-    }
-
-    #[test]
-    fn the_released_types_omit_narrow_tokens() {
-        let narrow = "metrics 0123456789abcde0\nlocks 0123456789abcde1\ntrigger 0123456789abcde2\n";
-        assert_matches!(HttpTokens::among(&parse(narrow).unwrap()), Err(InvalidTokenFile::Empty));
-        let tokens = HttpTokens::among(&parse(&format!("{narrow}read 0123456789abcde3")).unwrap()).unwrap();
-        assert_eq!(Vec::from_iter(tokens.iter().map(|token| token.secret.as_str())), ["0123456789abcde3"]);
     }
 
     #[test]

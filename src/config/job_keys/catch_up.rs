@@ -100,6 +100,7 @@ fn clamped_half(period: Option<Duration>) -> Duration {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::job::Tz;
     use crate::job::schedule::ParseOptions;
 
     #[test]
@@ -115,7 +116,7 @@ mod tests {
     #[test]
     fn the_default_age_does_not_depend_on_the_load_time() {
         let age = |expression: &str, hour: u32| {
-            let schedule = Schedule::parse(expression, chrono_tz::UTC).expect("a good expression");
+            let schedule = Schedule::parse(expression, Tz::UTC).expect("a good expression");
             let from = chrono::NaiveDate::from_ymd_opt(2026, 6, 1).and_then(|day| day.and_hms_opt(hour, 30, 0));
             default_max_age(
                 CatchUp::Latest,
@@ -138,7 +139,7 @@ mod tests {
         let now = DateTime::UNIX_EPOCH + 500_000 * HOUR;
         let cache = ScheduleCache::default();
         let age = |schedule: &Schedule, policy| default_max_age(policy, schedule, now, &cache);
-        let daily = Schedule::parse("0 3 * * *", chrono_tz::UTC).expect("a good expression");
+        let daily = Schedule::parse("0 3 * * *", Tz::UTC).expect("a good expression");
         let once_more = daily.clone().with_active_period(None, Some(now + 30 * HOUR));
         for _ in 0..2 {
             assert_eq!(age(&daily, CatchUp::Latest), 12 * HOUR);
@@ -148,7 +149,7 @@ mod tests {
         // `H` resolves to 2 and 17 for these names.
         for (name, expected) in [("nightly-backup", HOUR / 2), ("reports", 5 * HOUR)] {
             let name = crate::job::JobName::new(name).expect("a name");
-            let reading = ParseOptions { job: Some(&name), ..ParseOptions::in_zone(chrono_tz::Asia::Shanghai) };
+            let reading = ParseOptions { job: Some(&name), ..ParseOptions::in_zone(Tz::named("Asia/Shanghai")) };
             let schedule = Schedule::parse_with(["0 H,3 * * *"], &reading).expect("a good expression");
             assert_eq!(age(&schedule, CatchUp::Latest), expected, "{name}");
         }

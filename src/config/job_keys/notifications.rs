@@ -123,6 +123,6 @@ pub fn read_ping_url(value: &Value<'_>) -> Result<PingUrl, InvalidValue> {
         let message = "The URL cannot contain a user name or password, because they would not be sent.";
         return Err(value.reject(message, "Use `ping_url = \"https://HOST/PATH\"`."));
     }
-    let query = url.query().filter(|query| !query.is_empty()).map(|query| format!("?{query}")).unwrap_or_default();
+    let query = url.query().filter(|query| !query.is_empty()).map_or_default(|query| format!("?{query}"));
     Ok(PingUrl::from_checked(format!("{}{query}", url[..url::Position::AfterPath].trim_end_matches('/'))))
 }

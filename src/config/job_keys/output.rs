@@ -47,7 +47,7 @@ impl RawOutput {
             Destination::Log => OutputTo::Log,
             Destination::Discard => OutputTo::Discard,
             Destination::Files(pattern) => {
-                let keep = self.keep.located().map(|keep| keep.value.resolve()).unwrap_or_default();
+                let keep = self.keep.located().map_or_default(|keep| keep.value.resolve());
                 OutputTo::File(Box::new(OutputFile { pattern, keep }))
             }
         }

@@ -81,7 +81,7 @@ impl RawProcess {
             env_file: self.env_file.value(),
             stdin: self.stdin.value_or(Stdin::Empty),
             nice: self.nice.value_or(0),
-            limits: self.limits.located().map(|limits| limits.value.resolve()).unwrap_or_default(),
+            limits: self.limits.located().map_or_default(|limits| limits.value.resolve()),
         }
     }
 }
@@ -154,7 +154,7 @@ fn read_umask(value: &Value<'_>) -> Result<Umask, InvalidValue> {
         return Err(value.reject("TOML reads a number as octal only if it starts with `0o`.", REMEDY));
     }
     let text = value.string()?;
-    let text = text.strip_prefix("0o").unwrap_or(&text);
+    let text = text.trim_prefix("0o");
     let digits = if text.len() == 4 { text.strip_prefix('0') } else { Some(text) };
     let digits = digits.filter(|digits| digits.len() == 3 && digits.bytes().all(|byte| (b'0'..=b'7').contains(&byte)));
     let mask = digits.and_then(|digits| u16::from_str_radix(digits, 8).ok());

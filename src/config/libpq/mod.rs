@@ -100,7 +100,7 @@ impl ConnectionSettings {
         // As in libpq, the minimum is two seconds.
         let connect_timeout = connect_timeout.map(|timeout| seconds(timeout.max(2)));
         parameters.positive("statement-cache-capacity")?;
-        let warnings = session.warning().into_iter().chain(tls.warning()).chain(parameters.warnings()).collect();
+        let warnings = session.warning().into_iter().chain(tls.warning()).chain(parameters.warning()).collect();
         Ok(Self {
             servers,
             session,

@@ -59,19 +59,8 @@ const PARAMETERS: [(&str, Option<&str>); 44] = [
     ("gssdelegation", None),
 ];
 
-/// Other spellings, from sqlx, JDBC and old versions of libpq. `ssl` and `requiressl` also have their own values.
-const ALIASES: [(&str, &str); 7] = [
-    ("ssl-mode", "sslmode"),
-    ("ssl", "sslmode"),
-    ("requiressl", "sslmode"),
-    ("ssl-root-cert", "sslrootcert"),
-    ("ssl-ca", "sslrootcert"),
-    ("ssl-cert", "sslcert"),
-    ("ssl-key", "sslkey"),
-];
-
-/// The parameters in which earlier releases read `+` as a space, which libpq does not.
-const PLUS_IS_SPACE: [&str; 4] = ["host", "dbname", "user", "password"];
+/// Older spellings that libpq accepts. They also have their own values.
+const ALIASES: [(&str, &str); 2] = [("ssl", "sslmode"), ("requiressl", "sslmode")];
 
 /// `options[NAME]` sets one server parameter.
 pub(super) fn is_known(name: &str) -> bool {
@@ -86,6 +75,7 @@ pub(in crate::config) fn unknown_parameter_remedy(name: &str) -> String {
         "pgbouncer" | "preparethreshold" | "preparedstatements" => "set `pooler = true` in [database]",
         "schema" | "currentschema" | "searchpath" => "set `schema = \"NAME\"` in [database]",
         "connectionlimit" | "pool" | "poolsize" | "poolmaxconns" => "set `max_connections` in [database]",
+        "sslca" => "use `sslrootcert`",
         "targetservertype" => "use `target_session_attrs=read-write`",
         "timeout" | "logintimeout" => "use `connect_timeout=SECONDS`",
         "statementtimeout" => "use `options=-cstatement_timeout%3DMILLISECONDS`",
@@ -102,17 +92,14 @@ pub(in crate::config) fn unknown_parameter_remedy(name: &str) -> String {
 /// A value and where it was set. Not `Debug`, because the value may be a password or a private key.
 #[derive(Clone)]
 pub(crate) struct Parameter {
-    /// The value as libpq reads it.
     pub(crate) value: String,
-    /// The value as earlier releases read it, if that differs.
-    pub(crate) plus_as_space: Option<String>,
     /// For example "`sslmode` in `database.url`" or "PGSSLMODE".
     pub(crate) origin: String,
 }
 
 impl Parameter {
     pub(crate) fn new(value: String, origin: String) -> Self {
-        Self { value, plus_as_space: None, origin }
+        Self { value, origin }
     }
 
     pub(super) fn invalid(&self, remedy: impl Into<String>) -> Diagnostic {
@@ -167,9 +154,6 @@ impl<'a> Parameters<'a> {
                 "ssl" | "requiressl" if sets_verification(&parts.query) => continue,
                 "ssl" => parameter.value = "require".to_owned(),
                 "requiressl" => parameter.value = if encoded == "1" { "require" } else { "prefer" }.to_owned(),
-                _ if encoded.contains('+') && PLUS_IS_SPACE.contains(&name) => {
-                    parameter.plus_as_space = Some(decode(&encoded.replace('+', " "), parameter.origin.clone())?.value);
-                }
                 _ => {}
             }
             in_url.push((name, parameter));
@@ -202,9 +186,8 @@ impl<'a> Parameters<'a> {
         self.get(name).filter(|parameter| !parameter.value.is_empty())
     }
 
-    /// Returns the value as earlier releases read it.
     pub(super) fn text(&self, name: &str) -> Option<String> {
-        self.non_empty(name).map(|parameter| parameter.plus_as_space.unwrap_or(parameter.value))
+        self.non_empty(name).map(|parameter| parameter.value)
     }
 
     pub(super) fn keyword<T: Copy>(&self, name: &str, choices: &[(&str, T)]) -> Result<Option<T>, Diagnostic> {
@@ -224,31 +207,29 @@ impl<'a> Parameters<'a> {
 
     pub(super) fn driver_query(&self) -> String {
         let pairs = self.query.iter().filter(|(name, _)| name.starts_with("options") || name.starts_with("statement"));
-        pairs.map(|(name, value)| format!("{name}={}", value.replace('#', "%23"))).collect::<Vec<_>>().join("&")
+        // The driver decodes the query as a form, in which `+` is a space.
+        pairs
+            .map(|(name, value)| format!("{name}={}", value.replace('#', "%23").replace('+', "%2B")))
+            .collect::<Vec<_>>()
+            .join("&")
     }
 
-    pub(super) fn warnings(&self) -> impl Iterator<Item = Diagnostic> {
-        let ambiguous = self.in_url.iter().filter(|(_, parameter)| parameter.plus_as_space.is_some());
-        let ambiguous = ambiguous.map(|(_, parameter)| {
-            let message = format!("a `+` in {} is ambiguous: it can mean a space", parameter.origin);
-            Diagnostic::new(message, "write a plus sign as %2B and a space as %20")
-        });
-        let jdbc = self.query.iter().find(|(name, _)| *name == "ssl" && !sets_verification(&self.query)).map(|_| {
+    pub(super) fn warning(&self) -> Option<Diagnostic> {
+        self.query.iter().find(|(name, _)| *name == "ssl" && !sets_verification(&self.query)).map(|_| {
             let message = "`ssl=true` encrypts the connection but, unlike in JDBC, need not verify the server";
             Diagnostic::new(
                 message,
                 "replace it with `sslmode=require`, which means the same, or `sslmode=verify-full`",
             )
-        });
-        ambiguous.chain(jdbc)
+        })
     }
 }
 
 fn sets_verification(query: &[(&str, &str)]) -> bool {
-    query.iter().any(|(name, value)| matches!(*name, "sslmode" | "ssl-mode") && value.starts_with("verify"))
+    query.iter().any(|(name, value)| *name == "sslmode" && value.starts_with("verify"))
 }
 
-/// Unlike in libpq, a `%` that starts no escape stands for itself, as it did in earlier releases.
+/// Unlike in libpq, a `%` that starts no escape stands for itself.
 fn decode(encoded: &str, origin: String) -> Result<Parameter, Diagnostic> {
     match percent_decode_str(encoded).decode_utf8() {
         Ok(value) if !value.contains('\0') => Ok(Parameter::new(value.into_owned(), origin)),

@@ -61,8 +61,7 @@ impl Server {
 
 pub(super) fn resolve(parameters: &Parameters<'_>) -> Result<Vec<Server>, Diagnostic> {
     let host = parameters.non_empty("host");
-    let host = host.map(|host| Parameter { value: parameters.text("host").unwrap_or_default(), ..host });
-    // Unlike libpq, earlier releases preferred the URL's host to PGHOSTADDR.
+    // Unlike in libpq, the URL's host is preferred to PGHOSTADDR.
     let uses_hostaddr = parameters.is_in_url("hostaddr") || !parameters.is_in_url("host");
     let hosts = list(host, parse_host, "use a host name, an IP address or an absolute socket directory")?;
     let addresses = parameters.non_empty("hostaddr").filter(|_| uses_hostaddr);

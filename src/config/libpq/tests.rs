@@ -62,13 +62,14 @@ fn rejects_what_can_never_connect() {
 }
 
 #[test]
-fn urls_keep_the_meaning_that_they_had_in_earlier_releases() {
-    let settings = resolve("u:100%@h//d?user=a+b&options=-c+x%3D1&options[y]=2", &[("PGHOSTADDR", "::1")]).unwrap();
-    assert_eq!((settings.user.as_deref(), settings.database.as_deref()), (Some("a b"), Some("d")));
+fn unusual_spellings_in_a_url_are_understood() {
+    let settings = resolve("u:100%@h//d?user=a+b&options=-c%20x%3Da+b&options[y]=2", &[("PGHOSTADDR", "::1")]).unwrap();
+    assert_eq!((settings.user.as_deref(), settings.database.as_deref()), (Some("a+b"), Some("d")));
     assert_eq!(settings.password.unwrap().value, "100%");
     assert_eq!(settings.servers[0].address(), Address::Tcp("h".to_owned()));
-    assert_eq!(settings.driver_query, "options=-c+x%3D1&options[y]=2");
-    assert_matches!(&settings.warnings[..], [only] if only.message.contains("`+` in `user`"));
+    let for_driver = Vec::from_iter(::url::form_urlencoded::parse(settings.driver_query.as_bytes()));
+    assert_eq!(for_driver, [("options".into(), "-c x=a+b".into()), ("options[y]".into(), "2".into())]);
+    assert!(settings.warnings.is_empty());
 }
 
 #[test]

@@ -4,8 +4,7 @@ use std::cell::RefCell;
 use std::collections::HashMap;
 use std::time::Duration;
 
-use chrono_tz::Tz;
-
+use crate::job::Tz;
 use crate::job::schedule::{FoldRule, GapRule, InvalidSchedule, ParseOptions, Schedule};
 
 #[derive(Debug, Default)]
@@ -63,7 +62,7 @@ mod tests {
         let names = ["backup", "import"].map(|name| JobName::new(name).expect("a name"));
         let [one, other] =
             names.each_ref().map(|job| ParseOptions { job: Some(job), ..ParseOptions::in_zone(Tz::UTC) });
-        let berlin = ParseOptions { zone: Tz::Europe__Berlin, ..one };
+        let berlin = ParseOptions { zone: Tz::named("Europe/Berlin"), ..one };
         let both = ParseOptions { fold: Some(FoldRule::Both), ..berlin };
         let read = |text: &str, reading: &ParseOptions<'_>| {
             cache.read([text].into_iter(), reading).expect("a valid expression")

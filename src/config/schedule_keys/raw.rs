@@ -4,13 +4,12 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use chrono::{Datelike, Timelike};
-use chrono_tz::Tz;
 
 use super::blackouts::{RawBlackout, read_blackouts};
 use crate::config::document::{Field, InvalidValue, Located, Section, Value, key, key_group};
 use crate::config::duration::SECOND;
 use crate::job::schedule::{FoldRule, GapRule, parse_zone};
-use crate::job::{JobName, Moment};
+use crate::job::{JobName, Moment, Tz};
 
 /// The range that schedule arithmetic supports.
 const YEARS: std::ops::RangeInclusive<i32> = 1970..=2100;

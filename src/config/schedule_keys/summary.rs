@@ -7,7 +7,7 @@ use super::raw::RawSchedule;
 use crate::clock::human;
 use crate::config::document::Location;
 use crate::config::problem::Position;
-use crate::job::{JobName, TypedJob};
+use crate::job::{Job, JobName};
 
 /// A description of when and where a job runs.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -27,7 +27,7 @@ pub struct ScheduleSummary {
 }
 
 impl ScheduleSummary {
-    pub(in crate::config) fn new(job: &TypedJob, location: &Location, keys: &RawSchedule) -> Self {
+    pub(in crate::config) fn new(job: &Job, location: &Location, keys: &RawSchedule) -> Self {
         let location = keys.trigger.located().map_or(location, |trigger| &trigger.location);
         let shown = location.problem_from("");
         Self {
@@ -41,7 +41,7 @@ impl ScheduleSummary {
     }
 }
 
-fn describe(job: &TypedJob, keys: &RawSchedule) -> String {
+fn describe(job: &Job, keys: &RawSchedule) -> String {
     let mut text = job.describe_schedule();
     let splay = keys.splay.value().filter(|splay| !splay.is_zero() && !job.schedule.is_manual());
     if let Some(splay) = splay {
@@ -49,7 +49,7 @@ fn describe(job: &TypedJob, keys: &RawSchedule) -> String {
             Duration::ZERO => "immediately".to_owned(),
             delay => format!("{} later", human(delay)),
         };
-        let here = if job.keys().host_splay.is_some() { " on this host" } else { "" };
+        let here = if job.splay_by_host { " on this host" } else { "" };
         text.push_str(&format!(" + up to {} splay: starts {start}{here}", human(splay)));
     }
     if let Some(hosts) = job.placement.describe() {

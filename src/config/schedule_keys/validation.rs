@@ -3,14 +3,13 @@
 use std::time::Duration;
 
 use chrono::{DateTime, Utc};
-use chrono_tz::Tz;
 
 use super::cache::ScheduleCache;
 use super::raw::{RawSchedule, TriggerKey};
 use crate::config::document::{InvalidValue, Located, all};
 use crate::config::problem::Problem;
-use crate::job::JobName;
 use crate::job::schedule::{Blackout, InvalidEvery, LocalTimes, ParseOptions, Schedule, Usage, ambiguous_weekdays};
+use crate::job::{JobName, Tz};
 
 /// How many periods are sampled. With just one, hosts that load an uneven schedule (`0 9,10 * * *`) at different times
 /// of day would disagree about its shortest period.

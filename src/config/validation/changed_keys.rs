@@ -93,7 +93,7 @@ fn hashes(lines: &[String]) -> KeyHashes {
     let loaded =
         load_jobs("jobs.toml".as_ref(), format!("[jobs.a]\n{schedule}\n{command}\n{}\n{upstream}", lines.join("\n")));
     assert!(loaded.problems.is_empty(), "{lines:?}: {}", loaded.problems[0]);
-    KeyHashes::of(&loaded.typed_jobs()[0])
+    KeyHashes::of(&loaded.jobs[0])
 }
 
 #[test]

@@ -180,10 +180,10 @@ impl Argument<'_> {
             ";" => joins_commands && !self.may_be_delimiter() && !self.in_exec,
             "&" => self.next.is_none() && !self.may_be_delimiter(),
             text => {
-                let Some(rest) = text.strip_prefix(['1', '2', '&']).unwrap_or(text).strip_prefix('>') else {
+                let Some(rest) = text.trim_prefix(['1', '2', '&']).strip_prefix('>') else {
                     return false;
                 };
-                let target = rest.strip_prefix('>').unwrap_or(rest).trim_start();
+                let target = rest.trim_prefix('>').trim_start();
                 let is_file = target.starts_with(['/', '~']) || target.ends_with(".log") || target.ends_with(".txt");
                 is_file || target.starts_with('&') || (target.is_empty() && joins_commands)
             }

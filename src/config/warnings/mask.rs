@@ -4,13 +4,13 @@ use std::collections::BTreeSet;
 
 use crate::config::problem::Problem;
 use crate::config::raw_job::RawJob;
-use crate::job::TypedJob;
+use crate::job::Job;
 use crate::job::secrets::{Masking, is_named};
 
 /// `in_file` has the names in the job's `env_file`, if that was read.
 ///
 /// A mistaken entry may be the secret itself, so the message does not show it.
-pub fn check_mask(job: &TypedJob, keys: &RawJob, in_file: Option<&BTreeSet<String>>) -> Option<Problem> {
+pub fn check_mask(job: &Job, keys: &RawJob, in_file: Option<&BTreeSet<String>>) -> Option<Problem> {
     let mask = keys.output.mask.located()?;
     let Some(Masking::Also(listed)) = &mask.value else { return None };
     let mut known: BTreeSet<String> = job.env.keys().chain(in_file.into_iter().flatten()).cloned().collect();

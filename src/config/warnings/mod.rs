@@ -50,7 +50,7 @@ impl JobChecker {
         let mut warnings = if examines_host { paths::warnings(keys) } else { Vec::new() };
         warnings.extend(self.check_commands(job, keys, examines_host));
         warnings.extend(missing_user_warning(table, keys));
-        warnings.extend(accounts.as_mut().map(|accounts| accounts.warnings(keys)).unwrap_or_default());
+        warnings.extend(accounts.as_mut().map_or_default(|accounts| accounts.warnings(keys)));
         warnings.extend(schedule::warnings(job, keys, now));
         warnings.extend(job::warnings(job, keys));
         warnings.extend(remote_work::warning(job, keys));

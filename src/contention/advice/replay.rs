@@ -200,7 +200,7 @@ pub(super) fn replay<'a>(requests: &[Request<'a>], slots: usize) -> BTreeMap<&'a
 fn allow_for_races(requests: &[Request<'_>], runs: &[Run], slots: usize, outcomes: &mut BTreeMap<&str, Outcome>) {
     // When each slot becomes free, after the requests so far.
     let mut free_at = BinaryHeap::from(vec![Reverse(DateTime::<Utc>::MIN_UTC); slots]);
-    let first_free = |free_at: &BinaryHeap<Reverse<DateTime<Utc>>>| free_at.peek().map(|at| at.0).unwrap_or_default();
+    let first_free = |free_at: &BinaryHeap<Reverse<DateTime<Utc>>>| free_at.peek().map_or_default(|at| at.0);
     let mut start = 0;
     while let Some(first) = requests.get(start) {
         let together = start..start + requests[start..].partition_point(|it| it.arrival < first.arrival + RACE);

@@ -23,7 +23,7 @@ use std::time::Duration;
 use chrono::{DateTime, Utc};
 
 use super::replay::Rank;
-use crate::job::{JobName, TypedJob};
+use crate::job::{Job, JobName};
 use crate::lock::Resource;
 use crate::trigger::{MissedReason, RunState, SkipReason};
 use expect::{Detail, Expectation, Expectations};
@@ -169,25 +169,16 @@ impl ExpectedRun {
 }
 
 /// Predicts and lists the runs of the enabled `jobs`. Time and memory grow linearly with the number of runs.
-pub(crate) fn forecast(jobs: &[&TypedJob], situation: &Situation, question: Question<'_>) -> Result<Forecast, Refused> {
+pub(crate) fn forecast(jobs: &[&Job], situation: &Situation, question: Question<'_>) -> Result<Forecast, Refused> {
     predict(jobs, situation, question, Detail::Runs)
 }
 
 /// Like [`forecast`], but only counts the runs, which allows for far more of them.
-pub(crate) fn summarize(
-    jobs: &[&TypedJob],
-    situation: &Situation,
-    question: Question<'_>,
-) -> Result<Forecast, Refused> {
+pub(crate) fn summarize(jobs: &[&Job], situation: &Situation, question: Question<'_>) -> Result<Forecast, Refused> {
     predict(jobs, situation, question, Detail::Counts)
 }
 
-fn predict(
-    jobs: &[&TypedJob],
-    situation: &Situation,
-    question: Question<'_>,
-    detail: Detail,
-) -> Result<Forecast, Refused> {
+fn predict(jobs: &[&Job], situation: &Situation, question: Question<'_>, detail: Detail) -> Result<Forecast, Refused> {
     if !(Duration::from_secs(1)..=MAX_PERIOD).contains(&question.period) {
         return Err(Refused::Period);
     }
@@ -211,7 +202,7 @@ fn predict(
     let durations = played.iter().filter(|job| involved.contains(job.name.as_str()));
     let reported = || played.iter().filter(|job| is_selected(job.name.as_str()));
     let paused = reported().filter_map(|job| Some((job.name.clone(), *situation.pauses.get(job.name.as_str())?)));
-    let is_automatic = |job: &TypedJob| !job.schedule.is_manual() || !job.after.is_empty();
+    let is_automatic = |job: &Job| !job.schedule.is_manual() || !job.after.is_empty();
     let without_host = reported().filter(|job| is_automatic(job) && situation.hosts_of(job).next().is_none());
     let jobs = reported().map(|job| (job.name.clone(), job.resource.clone(), situation.durations_of(job).at(pace)));
     Ok(Forecast {

@@ -11,7 +11,7 @@ use super::Subject;
 use super::situation::{Durations, HolderKind, OpenWork, Pace, Progress, Situation};
 use super::triggers::Trigger;
 use crate::contention::replay::{Actor, Entry, Request, Run, Stream, TooManyRuns};
-use crate::job::{Overlap, RunOn, TypedJob};
+use crate::job::{Job, Overlap, RunOn};
 use crate::lock::{MAX_SLOTS, split_slot};
 use crate::trigger::{TriggerKind, WaitPolicy};
 
@@ -23,7 +23,7 @@ pub(super) struct Plan<'a> {
     pub until: DateTime<Utc>,
     /// These four are indexed by actor. The jobs are `None` for holders that are not among the played jobs.
     pub subjects: Vec<Arc<Subject>>,
-    pub jobs: Vec<Option<(&'a TypedJob, Durations)>>,
+    pub jobs: Vec<Option<(&'a Job, Durations)>>,
     pub actors: Vec<Actor>,
     pub start_delays: Vec<Duration>,
     pub locks: Vec<String>,
@@ -39,7 +39,7 @@ pub(super) struct Plan<'a> {
 }
 
 /// Groups the jobs that can affect each other through locks and `after`.
-pub(super) fn related_jobs<'a>(jobs: &[&'a TypedJob]) -> Vec<Vec<&'a TypedJob>> {
+pub(super) fn related_jobs<'a>(jobs: &[&'a Job]) -> Vec<Vec<&'a Job>> {
     let numbers: HashMap<_, _> = jobs.iter().enumerate().map(|(number, job)| (&job.name, number)).collect();
     let (mut sets, mut first_user) = (UnionFind::new(jobs.len()), HashMap::new());
     for (number, job) in jobs.iter().enumerate() {
@@ -48,14 +48,14 @@ pub(super) fn related_jobs<'a>(jobs: &[&'a TypedJob]) -> Vec<Vec<&'a TypedJob>> 
             sets.union(number, *upstream);
         }
     }
-    let mut groups: BTreeMap<usize, Vec<&TypedJob>> = BTreeMap::new();
+    let mut groups: BTreeMap<usize, Vec<&Job>> = BTreeMap::new();
     jobs.iter().zip(sets.into_labeling()).for_each(|(job, label)| groups.entry(label).or_default().push(job));
     groups.into_values().collect()
 }
 
 impl<'a> Plan<'a> {
     /// Plans the time from now to `until`, without open work.
-    pub(super) fn new(jobs: &[&'a TypedJob], situation: &Situation, until: DateTime<Utc>) -> Self {
+    pub(super) fn new(jobs: &[&'a Job], situation: &Situation, until: DateTime<Utc>) -> Self {
         let mut plan = Self {
             now: situation.now,
             until,
@@ -110,7 +110,7 @@ impl<'a> Plan<'a> {
     fn add(
         &mut self,
         subject: Subject,
-        job: Option<(&'a TypedJob, Durations)>,
+        job: Option<(&'a Job, Durations)>,
         actor: Actor,
         start_delay: Duration,
     ) -> usize {

@@ -16,7 +16,7 @@ use super::situation::{Pace, Situation};
 use super::tally::Tally;
 use super::triggers::Trigger;
 use crate::contention::replay::Run;
-use crate::job::{JobName, TypedJob};
+use crate::job::{Job, JobName};
 
 /// The largest shift. The search also looks this far beyond the period, where a later start could meet another job.
 const MAX_SHIFT: TimeDelta = TimeDelta::hours(12);
@@ -52,7 +52,7 @@ type Clash<'a> = (&'a str, &'a str);
 
 /// Returns shifts for the clashes in `tallies`, beginning with those that skip the most. `groups` are related jobs.
 pub(super) fn suggest(
-    groups: &[Vec<&TypedJob>],
+    groups: &[Vec<&Job>],
     situation: &Situation,
     until: DateTime<Utc>,
     tallies: [&Tally; 2],
@@ -89,7 +89,7 @@ pub(super) fn suggest(
 
 /// Returns `None` if the jobs have too many triggers.
 fn plan_triggers<'j>(
-    jobs: &[&'j TypedJob],
+    jobs: &[&'j Job],
     situation: &Situation,
     until: DateTime<Utc>,
 ) -> Option<(Plan<'j>, Vec<Trigger>)> {

@@ -8,7 +8,7 @@ use chrono::{DateTime, Utc};
 
 use crate::contention::replay::Closures;
 use crate::fleet::{HostName, Label};
-use crate::job::TypedJob;
+use crate::job::Job;
 use crate::trigger::{Cause, TriggerKind};
 
 /// The duration of a job about which nothing is known. It is enough to show a collision in the same second.
@@ -115,21 +115,21 @@ pub(crate) struct Situation {
 
 impl Situation {
     /// A job without history is assumed to take as long as its `expect_duration` allows, if it has one.
-    pub(super) fn durations_of(&self, job: &TypedJob) -> Durations {
+    pub(super) fn durations_of(&self, job: &Job) -> Durations {
         self.durations.get(job.name.as_str()).copied().unwrap_or_else(|| {
-            let expected = job.keys().expect_duration.and_then(|it| it.max.or(it.min));
+            let expected = job.expect_duration.and_then(|it| it.max.or(it.min));
             let assumed = expected.unwrap_or(UNKNOWN_DURATION);
             Durations { typical: assumed, slow: assumed, samples: 0 }
         })
     }
 
-    pub(super) fn hosts_of(&self, job: &TypedJob) -> impl Iterator<Item = &HostName> {
+    pub(super) fn hosts_of(&self, job: &Job) -> impl Iterator<Item = &HostName> {
         let admits = |host: &&ForecastHost| host.labels.as_ref().is_none_or(|it| job.placement.admits(&host.name, it));
         self.hosts.iter().filter(admits).map(|host| &host.name)
     }
 
     /// Returns the job's pauses, and its blackouts that begin by `until`.
-    pub(super) fn closures_of(&self, job: &TypedJob, until: DateTime<Utc>) -> Closures {
+    pub(super) fn closures_of(&self, job: &Job, until: DateTime<Utc>) -> Closures {
         let (name, end) = (job.name.as_str(), job.schedule.blackout_end(until).unwrap_or(until));
         Closures {
             paused_until: self.pauses.get(name).map(|until| until.unwrap_or(DateTime::<Utc>::MAX_UTC)),

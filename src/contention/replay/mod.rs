@@ -1,6 +1,6 @@
 //! Plays requests for locks forward in time, for the advice of `contention` and for the forecast.
 //!
-//! Each request brings its [`Wait`] from the daemon's waiting policy, and this module applies it as the stores do: a job
+//! Each request brings its [`Wait`](crate::trigger::waiting::Wait) from the daemon's waiting policy, and this module applies it as the stores do: a job
 //! never overlaps with itself, waiters are served in order, and a slot is granted only below the lowest limit of the
 //! caller and the holders. Claims and releases take no time, and hosts are never full. A request that arrives exactly when
 //! a hold ends still finds it, unless an earlier request of its job is waiting for that.

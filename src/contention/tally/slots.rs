@@ -11,7 +11,7 @@ use crate::contention::advice::{self, Activity, Suggestion, Usage};
 use crate::contention::{BlockedTrigger, Blocker, LockReport, Refusals, RefusedClient};
 use crate::lock::split_slot;
 
-/// The report on a lock with all its slots. It extends [`LockReport`], whose fields are fixed by the released API.
+/// The report on a lock with all its slots.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct LockSummary {
     /// Its shares count the time in which any slot was held, and its holder is the longest current one.
@@ -92,8 +92,7 @@ impl Tally {
             now: window.to,
         });
         let lacks_logs = self.is_from_logs && activity.as_ref().is_some_and(advice::lacks_a_blocker);
-        let suggestions =
-            activity.filter(|_| !lacks_logs).map(|activity| advice::suggest(&activity)).unwrap_or_default();
+        let suggestions = activity.filter(|_| !lacks_logs).map_or_default(|activity| advice::suggest(&activity));
         let slot = |(number, name): (&u32, &&str)| (*number, self.report(name, &[*name], Vec::new(), window));
         let slots = slots.iter().filter(|_| highest > 1).map(slot).collect();
         let exclusive = holds.iter().filter(|hold| self.sharing.is_exclusive_hold(hold.token));

@@ -15,7 +15,8 @@ const MAX_INTERVAL: Duration = Duration::from_secs(30);
 impl AlertTasks {
     /// Checks until dropped. Cancel safe.
     pub(super) async fn watch_cluster(&self) {
-        let (Self { ctx, db, jobs, .. }, Some(signal)) = (self, self.notifier.outbox_signal()) else { return };
+        let Self { ctx, db, jobs, .. } = self;
+        let signal = self.notifier.outbox_signal();
         let (mut reloads, mut memory) = (jobs.watch(), ClusterMemory::default());
         let (mut awake_since, mut due_at) = (BootInstant::now(), BootInstant::now());
         loop {

@@ -11,9 +11,9 @@ use crate::alert::JobCheck;
 use crate::clock::BootInstant;
 use crate::daemon::jobs::JobSet;
 use crate::job::lateness::StartRule;
-use crate::job::{RunOn, TypedJob};
-use crate::store::StoreError;
-use crate::store::watches::{BATCH, Definition, Subject, Watches, lock_key};
+use crate::job::{Job, RunOn};
+use crate::store::watches::{BATCH, Definition, Subject, lock_key};
+use crate::store::{Store, StoreError};
 use crate::trigger::host::Host;
 
 /// The interval is a quarter of the shortest limit, up to this, but never less than the heartbeat.
@@ -24,14 +24,14 @@ const REFRESH_INTERVAL: Duration = Duration::from_secs(6 * 3_600);
 
 /// Registers those watches of the selected jobs that the database does not have yet, in batches.
 pub(crate) async fn register_watches(
-    records: &dyn Watches,
+    records: &Store,
     jobs: &JobSet,
     host: &Host,
     loaded_at: BootInstant,
-    is_selected: impl Fn(&TypedJob) -> bool,
+    is_selected: impl Fn(&Job) -> bool,
 ) -> Result<(), StoreError> {
-    let subject = |job: &TypedJob| Subject::new(job.name.as_str(), &host.target(job));
-    let mut jobs: Vec<_> = jobs.names().filter_map(|name| jobs.find_typed(name)).collect();
+    let subject = |job: &Job| Subject::new(job.name.as_str(), &host.target(job));
+    let mut jobs: Vec<_> = jobs.names().filter_map(|name| jobs.find(name)).collect();
     jobs.retain(|job| host.accounts_for(job) && is_selected(job));
     if jobs.iter().any(|job| !job.enabled) {
         // A job that is disabled here stays watched while another host may run it.
@@ -74,8 +74,7 @@ impl AlertTasks {
                 continue;
             }
             db.health.on_error(self.refresh_watches(&mut refreshed).await);
-            // An older daemon does not register its edits, so the watches may be wrong.
-            if membership.is_leader() && membership.all_register_watches() {
+            if membership.is_leader() {
                 while db.health.on_error(self.check_watches().await).is_some_and(|count| count >= BATCH) {}
             }
         }
@@ -87,7 +86,7 @@ impl AlertTasks {
         if jobs.complete_digest().is_none() {
             return self.ctx.options.heartbeat;
         }
-        let shortest = jobs.typed_jobs().filter_map(|job| Some(job.late_after()?.min(job.start_deadline))).min();
+        let shortest = jobs.jobs().filter_map(|job| Some(job.late_after()?.min(job.start_deadline))).min();
         shortest.map_or(MAX_INTERVAL, |limit| MAX_INTERVAL.min(limit / 4)).max(self.ctx.options.heartbeat)
     }
 
@@ -99,9 +98,9 @@ impl AlertTasks {
         let other_digests: BTreeSet<_> = different.map(|peer| peer.schedule_digest.clone()).collect();
         if !last.other_digests.is_subset(&other_digests) || now.since(last.at) > REFRESH_INTERVAL {
             let is_responsible = self.membership.acts_for(&jobs.digest);
-            let is_selected = |job: &TypedJob| is_responsible || job.placement.run_on == RunOn::Every;
+            let is_selected = |job: &Job| is_responsible || job.placement.run_on == RunOn::Every;
             let _work = self.ctx.handover.begin_work().await;
-            register_watches(self.db.extensions().watches(), &jobs, &self.ctx.host, now, is_selected).await?;
+            register_watches(&self.db.store, &jobs, &self.ctx.host, now, is_selected).await?;
             // This may have overwritten the registration of a reload, and then has to be repeated.
             if !std::sync::Arc::ptr_eq(&jobs, &self.jobs.current()) {
                 return Ok(());

@@ -37,7 +37,7 @@ async fn record_trouble(status: &StatusReporter, mut started: watch::Receiver<bo
         let claim_error = db.health.claim_error().map(|error| error.chars().take(MAX_ERROR_CHARS).collect());
         let trouble = DaemonTrouble { claim_error, has_invalid_config: config_validity.problem().is_some() };
         if recorded.as_ref() != Some(&trouble) {
-            let written = db.extensions().members().set_trouble(ctx.instance, &trouble).await;
+            let written = db.store.set_trouble(ctx.instance, &trouble).await;
             recorded = written.is_ok().then_some(trouble);
         }
         sleep(2 * INTERVAL).await;
@@ -61,7 +61,7 @@ async fn send_alerts(status: &StatusReporter, alerts: &LocalAlerts) {
             alerts.database_fails(now - lasted..now, &error, settings).await;
         } else if db.health.has_written() && !db.health.awaits_claim() {
             alerts.database_works(settings).await;
-            has_rejoined |= db.health.on_error(alerts.share(db.extensions(), has_rejoined).await).is_some();
+            has_rejoined |= db.health.on_error(alerts.share(&db.store, has_rejoined).await).is_some();
         }
         alerts.deliver_due(settings).await;
         // The ping needs the windows too.

@@ -12,9 +12,9 @@ use tokio::time::{Instant, sleep};
 use super::AlertTasks;
 use crate::alert::{Action, DATABASE_RETRY, Delivery, Gates, Router, lease_for, queue_unqueued};
 use crate::daemon::jobs::JobSet;
-use crate::job::{AlertEvent, TypedJob};
-use crate::store::StoreError;
-use crate::store::outbox::{Outbox, QueueHead};
+use crate::job::{AlertEvent, Job};
+use crate::store::outbox::QueueHead;
+use crate::store::{Store, StoreError};
 
 /// How long an upgrade waits for a try that it may interrupt.
 const UPGRADE_GRACE: Duration = Duration::from_secs(2);
@@ -29,13 +29,13 @@ const PRUNE_INTERVAL: Duration = Duration::from_secs(600);
 
 /// Has the database queue the outcomes of the jobs that have notifications.
 /// A crash can lose an alert between the reload that gives a job its first destination and this call.
-pub(crate) async fn subscribe(outbox: &dyn Outbox, jobs: &JobSet) -> Result<(), StoreError> {
-    let needs_successes = |job: &TypedJob| {
-        let (keys, webhooks) = (job.keys(), &jobs.settings.webhooks);
+pub(crate) async fn subscribe(outbox: &Store, jobs: &JobSet) -> Result<(), StoreError> {
+    let needs_successes = |job: &Job| {
+        let webhooks = &jobs.settings.webhooks;
         let wants_success = |name| webhooks.get(name).is_some_and(|webhook| webhook.wants(AlertEvent::Success));
-        keys.expect_duration.is_some() || keys.alert_on_output || keys.notify.iter().any(wants_success)
+        job.expect_duration.is_some() || job.alert_on_output || job.notify.iter().any(wants_success)
     };
-    let with_alerts = jobs.typed_jobs().filter(|job| job.has_alerts());
+    let with_alerts = jobs.jobs().filter(|job| job.has_alerts());
     let entries: Vec<_> = with_alerts
         .filter_map(|job| Some((job.name.as_str(), jobs.digest_of(&job.name)?.as_str(), needs_successes(job))))
         .collect();
@@ -88,7 +88,7 @@ impl OutboxWorker {
 
     async fn serve(&self) {
         let AlertTasks { db, jobs, notifier, .. } = &*self.alerts;
-        let (outbox, Some(signal)) = (db.extensions().outbox(), notifier.outbox_signal()) else { return };
+        let signal = notifier.outbox_signal();
         let (mut active, mut reloads, mut pruned_at) = (self.active.lock().await, jobs.watch(), Instant::now());
         let mut registered = None;
         loop {
@@ -97,15 +97,15 @@ impl OutboxWorker {
             if registered.replace(digest.clone()) != Some(digest) {
                 let registered = jobs.registered();
                 *signal.subscribed.lock() =
-                    registered.typed_jobs().filter(|job| job.has_alerts()).map(|job| job.name.clone()).collect();
+                    registered.jobs().filter(|job| job.has_alerts()).map(|job| job.name.clone()).collect();
             }
             let started_at = Instant::now();
-            let next_turn = self.start_due(outbox, &mut active).await;
+            let next_turn = self.start_due(&mut active).await;
             // A long listing is repeated less often.
             let pause = (started_at.elapsed() * 2).clamp(MIN_PAUSE, Duration::from_secs(1));
             if pruned_at.elapsed() > PRUNE_INTERVAL && self.alerts.membership.is_leader() {
                 pruned_at = Instant::now();
-                if let Err(error) = outbox.prune_outbox().await {
+                if let Err(error) = db.store.prune_outbox().await {
                     crate::events::pruning_failed(&error.to_string());
                 }
             }
@@ -129,14 +129,14 @@ impl OutboxWorker {
     /// Handles rows until none is due, for shutdown. What is left stays in the outbox. Cancel safe.
     pub(crate) async fn flush(&self) {
         let AlertTasks { db, jobs, notifier, .. } = &*self.alerts;
-        let (outbox, Some(signal)) = (db.extensions().outbox(), notifier.outbox_signal()) else { return };
+        let signal = notifier.outbox_signal();
         if !jobs.current().has_alerts() && signal.last_definitions.lock().is_empty() {
             return;
         }
         let mut active = self.active.lock().await;
         loop {
             if db.health.is_reachable() {
-                self.start_due(outbox, &mut active).await;
+                self.start_due(&mut active).await;
             }
             if active.next_end().await.is_none() {
                 return;
@@ -145,10 +145,10 @@ impl OutboxWorker {
     }
 
     /// Starts a task for each row whose turn has come, and returns the time until the next turn.
-    async fn start_due(&self, outbox: &dyn Outbox, active: &mut ActiveRows) -> Option<Duration> {
+    async fn start_due(&self, active: &mut ActiveRows) -> Option<Duration> {
         let AlertTasks { db, notifier, .. } = &*self.alerts;
-        db.health.on_error(queue_unqueued(outbox, notifier.outbox_signal()?).await)?;
-        let (mut heads, has_incidents) = db.health.on_error(outbox.poll_outbox().await)?;
+        db.health.on_error(queue_unqueued(&db.store, notifier.outbox_signal()).await)?;
+        let (mut heads, has_incidents) = db.health.on_error(db.store.poll_outbox().await)?;
         if has_incidents {
             self.incident_seen.notify_one();
         }

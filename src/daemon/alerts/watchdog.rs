@@ -9,7 +9,7 @@ use super::AlertTasks;
 use crate::alert::JobCheck;
 use crate::clock::BootInstant;
 use crate::daemon::slots::RunSlots;
-use crate::job::TypedJob;
+use crate::job::Job;
 use crate::job::lateness::HangLimit;
 
 /// The interval is a quarter of the shortest limit, within these bounds.
@@ -29,11 +29,10 @@ impl AlertTasks {
         let (mut reloads, mut reported, mut foreign_checked_at) = (jobs.watch(), HashSet::new(), Instant::now());
         let mut idle_at = None;
         loop {
-            let shortest = |limit: fn(&TypedJob) -> Option<Duration>| {
-                jobs.current().typed_jobs().filter_map(|job| limit(job)).min()
-            };
+            let shortest =
+                |limit: fn(&Job) -> Option<Duration>| jobs.current().jobs().filter_map(|job| limit(job)).min();
             let (silence, duration) =
-                (shortest(|job| job.alert_if_no_success), shortest(|job| job.keys().expect_duration?.max));
+                (shortest(|job| job.alert_if_no_success), shortest(|job| job.expect_duration?.max));
             let shortest = silence.into_iter().chain(duration).min();
             let interval = shortest.map_or(HANG_INTERVAL, |limit| (limit / 4).clamp(MIN_INTERVAL, MAX_INTERVAL));
             tokio::select! {

@@ -93,10 +93,10 @@ impl ClusterLog {
     }
 
     async fn log_period(&self, progress: &mut Option<Progress>, lag: TimeDelta) -> Result<bool, StoreError> {
-        let records = self.db.extensions().activity();
+        let store = &self.db.store;
         let host = &self.ctx.host.name;
         let own = progress.as_ref().map(|progress| progress.through);
-        let Some(signs) = records.event_signs(host, own.unwrap_or_default()).await? else { return Ok(false) };
+        let Some(signs) = store.event_signs(host, own.unwrap_or_default()).await? else { return Ok(false) };
         let known = own.or(signs.logged_here).max(signs.logged_elsewhere);
         let from = known.unwrap_or_else(|| self.started_at()).clamp(signs.now - MAX_AGE, signs.now);
         let through = from.max(signs.now - lag);
@@ -115,7 +115,7 @@ impl ClusterLog {
         // An upgrade must not come between the write and the lines.
         let _work = self.ctx.handover.begin_work().await;
         if !news.is_empty() || known.is_none() || is_busy && through - progress.stored_at > STORE_INTERVAL {
-            if !records.claim_events(host, from, news.unended()).await? {
+            if !store.claim_events(host, from, news.unended()).await? {
                 return Ok(true);
             }
             progress.stored_at = through;

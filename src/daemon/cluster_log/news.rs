@@ -15,7 +15,7 @@ use crate::operator::history::chain::Graph;
 use crate::operator::history::{blocked_triggers, failed_upstream};
 use crate::store::activity::{Action, ActivityEntry, ActivityFilter};
 use crate::store::cluster_events::{EventSigns, Unended, UpstreamRecord};
-use crate::store::{Extensions, HeldBy, HoldRow, MissedRow, PausedJob, SharedStore, StoreError};
+use crate::store::{HeldBy, HoldRow, MissedRow, PausedJob, Store, StoreError};
 use crate::trigger::RunId;
 
 /// The most actions, and the most blocked triggers, of one period.
@@ -66,24 +66,23 @@ pub(super) struct News {
 impl News {
     /// Cancel safe.
     pub(super) async fn read(
-        store: &SharedStore,
+        store: &Store,
         jobs: &JobSet,
         signs: EventSigns,
         (from, through): (DateTime<Utc>, DateTime<Utc>),
         memory: &Memory,
     ) -> Result<Self, StoreError> {
         let mut news = Self { from, through, open_since: through, ..Self::default() };
-        let records = Extensions::of(store).activity();
         let selected = Unended { after: from, began_after: memory.search_from.unwrap_or(from) };
         if signs.has_actions {
             let filter = ActivityFilter { since: Some(from), limit: MAX_ROWS, ..ActivityFilter::default() };
-            news.add_actions(records.entries(&filter).await?);
+            news.add_actions(store.activity(&filter).await?);
         }
         if signs.has_holds || memory.search_from.is_some() || !memory.tokens.is_empty() {
-            news.add_holds(records.notable_holds(selected, &memory.tokens).await?, jobs);
+            news.add_holds(store.notable_holds(selected, &memory.tokens).await?, jobs);
         }
         if signs.has_chains {
-            news.add_blocked(store, records.upstream_records(selected, &memory.runs).await?, memory).await?;
+            news.add_blocked(store, store.upstream_records(selected, &memory.runs).await?, memory).await?;
         }
         if signs.has_pauses {
             news.add_paused(store, jobs).await?;
@@ -124,7 +123,7 @@ impl News {
 
     async fn add_blocked(
         &mut self,
-        store: &SharedStore,
+        store: &Store,
         mut records: Vec<UpstreamRecord>,
         memory: &Memory,
     ) -> Result<(), StoreError> {
@@ -156,14 +155,13 @@ impl News {
         Ok(())
     }
 
-    async fn add_paused(&mut self, store: &SharedStore, jobs: &JobSet) -> Result<(), StoreError> {
-        let records = Extensions::of(store).activity();
+    async fn add_paused(&mut self, store: &Store, jobs: &JobSet) -> Result<(), StoreError> {
         // Read in this order, so that a pause that ends in between is seen, and with its end.
         let current = store.paused_jobs().await?;
-        let all = current.into_iter().chain(records.pauses_ended_after(self.from).await?);
+        let all = current.into_iter().chain(store.pauses_ended_after(self.from).await?);
         let pauses = Vec::from_iter(BTreeMap::from_iter(all.map(|it| ((it.job.clone(), it.from), it))).into_values());
         let mut found = self.scheduled_in_pauses(store, jobs, &pauses).await?;
-        for (job, at) in records.paused_downstream(self.from, self.through).await? {
+        for (job, at) in store.paused_downstream(self.from, self.through).await? {
             found.extend(pauses.iter().find(|pause| pause.job == job).map(|pause| (pause, UnrunTimes::one(at))));
         }
         let graph = if found.is_empty() { Graph::default() } else { Graph::read(store).await? };
@@ -178,21 +176,20 @@ impl News {
     /// A trigger is due after its `splay`, which is unknown for a job that only other hosts have.
     async fn scheduled_in_pauses<'a>(
         &self,
-        store: &SharedStore,
+        store: &Store,
         jobs: &JobSet,
         pauses: &'a [PausedJob],
     ) -> Result<Vec<(&'a PausedJob, UnrunTimes)>, StoreError> {
-        let local = |name: &str| jobs.find_typed(&JobName::new(name).ok()?);
+        let local = |name: &str| jobs.find(&JobName::new(name).ok()?);
         let others = Vec::from_iter(pauses.iter().map(|pause| pause.job.as_str()).filter(|job| local(job).is_none()));
-        let stored =
-            if others.is_empty() { Vec::new() } else { Extensions::of(store).policies().schedules(&others).await? };
+        let stored = if others.is_empty() { Vec::new() } else { store.schedules(&others).await? };
         let times = |pause: &PausedJob| {
             let job = local(&pause.job);
             let schedule = match job {
                 Some(job) => job.enabled.then_some(&job.schedule)?,
                 None => stored.iter().find(|row| row.is_active && row.job.as_str() == pause.job)?.history.current()?,
             };
-            let splay = job.map(|job| job.start_delay).unwrap_or_default();
+            let splay = job.map_or_default(|job| job.start_delay);
             let after = self.from.max(pause.from - MILLISECOND);
             let through = pause.until.map_or(self.through, |end| self.through.min(end - MILLISECOND));
             let span = schedule.count_between(after - splay, through.max(after) - splay).live?;

@@ -12,14 +12,14 @@ use tokio::sync::Mutex;
 use tokio::time::timeout;
 
 use super::token_record::TokenRecord;
-use crate::store::{Audit, Receipt, SharedStore, StoreError};
+use crate::store::{Audit, Receipt, Store, StoreError};
 
 /// How long a granted run waits for the audits of other runs. Equal to the timeout of one call.
 const LOCK_TIMEOUT: Duration = Duration::from_secs(5);
 
 #[derive(Debug)]
 pub(super) struct Auditor {
-    store: SharedStore,
+    store: Store,
     record: Arc<TokenRecord>,
     /// The store's connection epoch before the last audit that found every receipt.
     verified_epoch: AtomicU64,
@@ -28,7 +28,7 @@ pub(super) struct Auditor {
 }
 
 impl Auditor {
-    pub(super) fn new(store: SharedStore, record: Arc<TokenRecord>) -> Self {
+    pub(super) fn new(store: Store, record: Arc<TokenRecord>) -> Self {
         Self { store, record, verified_epoch: AtomicU64::new(0), mutex: Mutex::default() }
     }
 

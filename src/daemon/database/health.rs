@@ -1,6 +1,5 @@
 //! Tracks whether the database is reachable, from the results of all calls, and logs outages.
 
-use std::convert::Infallible;
 use std::time::Duration;
 
 use tokio::sync::watch;
@@ -273,7 +272,7 @@ impl DatabaseHealth {
     }
 
     /// Logs a reminder periodically while an outage lasts. Cancel safe.
-    pub(crate) async fn log_reminders(&self) -> Infallible {
+    pub(crate) async fn log_reminders(&self) -> ! {
         loop {
             self.until_unreachable().await;
             let is_logged = self.0.borrow().outage.as_ref().is_none_or(|outage| outage.is_logged);

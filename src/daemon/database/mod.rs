@@ -17,14 +17,14 @@ use parking_lot::Mutex;
 
 use super::context::Context;
 use crate::clock::{BootInstant, Expected, Period};
-use crate::store::{Extensions, Outage, SharedStore, StoreError};
+use crate::store::{Outage, Store, StoreError};
 pub(crate) use health::DatabaseHealth;
 use restore_guard::RestoreGuard;
 use token_record::TokenRecord;
 
 #[derive(Debug)]
 pub(crate) struct Database {
-    pub store: SharedStore,
+    pub store: Store,
     pub health: DatabaseHealth,
     pub restore: RestoreGuard,
     /// The maintenance windows with an end, as of the last poll for requests. They excuse an outage.
@@ -38,7 +38,7 @@ pub(crate) struct Database {
 }
 
 impl Database {
-    pub(crate) fn new(ctx: Arc<Context>, store: SharedStore) -> Self {
+    pub(crate) fn new(ctx: Arc<Context>, store: Store) -> Self {
         let health = DatabaseHealth::default();
         let record = TokenRecord::new(ctx.options.state_dir.clone(), ctx.options.database.clone());
         let restore = RestoreGuard::new(store.clone(), health.clone(), ctx.clock.clone(), record);
@@ -53,10 +53,6 @@ impl Database {
         }
     }
 
-    pub(crate) fn extensions(&self) -> Extensions<'_> {
-        Extensions::of(&self.store)
-    }
-
     /// Whether deadlines in the database may be treated as expired: not after a clock step, nor after lost commits.
     pub(crate) fn deadlines_are_reliable(&self) -> bool {
         !self.ctx.clock.is_untrusted() && !self.restore.is_behind()
@@ -66,9 +62,9 @@ impl Database {
     /// gone back since the last one.
     pub(crate) async fn correct_future_times(&self, now: DateTime<Utc>) -> Result<(), StoreError> {
         if self.checked_at.lock().is_none_or(|at| at > now) {
-            self.extensions().waits().restart_future().await?;
-            self.extensions().watches().recheck_future().await?;
-            self.extensions().alerts().redate_future().await?;
+            self.store.restart_future_waits().await?;
+            self.store.recheck_future().await?;
+            self.store.redate_future().await?;
         }
         *self.checked_at.lock() = Some(now);
         Ok(())

@@ -19,7 +19,7 @@ use super::token_record::TokenRecord;
 use crate::clock::DatabaseClock;
 use crate::events;
 use crate::lock::{FencingToken, Owner};
-use crate::store::{Receipt, SharedStore, StoreError, TokenCounter};
+use crate::store::{Receipt, Store, StoreError, TokenCounter};
 use crate::trigger::ReasonCode;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -33,7 +33,7 @@ enum Status {
 
 #[derive(Debug)]
 pub(crate) struct RestoreGuard {
-    store: SharedStore,
+    store: Store,
     health: DatabaseHealth,
     clock: Arc<DatabaseClock>,
     record: Arc<TokenRecord>,
@@ -45,12 +45,7 @@ pub(crate) struct RestoreGuard {
 }
 
 impl RestoreGuard {
-    pub(super) fn new(
-        store: SharedStore,
-        health: DatabaseHealth,
-        clock: Arc<DatabaseClock>,
-        record: TokenRecord,
-    ) -> Self {
+    pub(super) fn new(store: Store, health: DatabaseHealth, clock: Arc<DatabaseClock>, record: TokenRecord) -> Self {
         let record = Arc::new(record);
         let auditor = Auditor::new(store.clone(), record.clone());
         let (highest_token, status, restored_at) = Default::default();
@@ -108,7 +103,7 @@ impl RestoreGuard {
         let floor = floor.max(self.record.open(&counter.identity).await.unwrap_or(floor));
         self.raise(floor);
         let audit = self.auditor.audit_if_changed(counter.last != floor).await?;
-        // A record written by an older daemon may hold a token that never committed, so compare it with the sequence.
+        // A record left by an earlier release may hold a token that never committed, so compare it with the sequence.
         let drawn = TokenCounter { last: audit.map_or(counter.last, |audit| audit.drawn), ..counter.clone() };
         let has_lost = audit.is_some_and(|audit| audit.has_lost);
         let was_behind = self.is_behind();

@@ -5,7 +5,7 @@
 //! would mistake each crash for a restore, or hide one. A full or hanging disk costs the record, never a run.
 //!
 //! The first three lines are the token, the database's identity and its location. Receipts follow, aligned by blank
-//! lines. Older daemons neither read nor overwrite them.
+//! lines.
 
 use std::fs::{File, OpenOptions};
 use std::hash::Hasher;
@@ -296,7 +296,7 @@ mod tests {
             record.persist(receipt.token).await;
         }
         let text = std::fs::read_to_string(directory.path().join(file_name("here"))).unwrap();
-        assert!(text.starts_with("00000000000000000006\none\nhere\n"), "older daemons read these lines: {text}");
+        assert!(text.starts_with("00000000000000000006\none\nhere\n"), "{text}");
         assert_eq!(text.len() % LINE, 0);
         for location in ["here", "there"] {
             let restarted = record_at(location);

@@ -17,7 +17,7 @@ use crate::daemon::context::Context;
 use crate::daemon::database::DatabaseHealth;
 use crate::daemon::scheduler::{DueTrigger, MAX_SLEEP};
 use crate::daemon::slots::{RunSlots, Slot};
-use crate::job::{JobName, Overlap, TypedJob};
+use crate::job::{Job, JobName, Overlap};
 use crate::run::SpawnBackoff;
 
 /// How long a trigger that has waited for a slot also waits for an ended run of this host to release its lock.
@@ -132,12 +132,12 @@ impl Admission {
     }
 
     /// Whether any slot of the lock is held; `false` if the query fails. If another slot is granted, the run is requeued.
-    async fn is_lock_held(&self, job: &TypedJob) -> bool {
+    async fn is_lock_held(&self, job: &Job) -> bool {
         self.held_slots(job).await > 0
     }
 
     /// Calls that are made before the first is awaited usually share a query.
-    pub(super) fn held_slots(&self, job: &TypedJob) -> impl Future<Output = usize> + Send + use<> {
+    pub(super) fn held_slots(&self, job: &Job) -> impl Future<Output = usize> + Send + use<> {
         self.held_locks.ask(job)
     }
 }

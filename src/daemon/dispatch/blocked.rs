@@ -17,7 +17,7 @@ use crate::daemon::database::Database;
 use crate::daemon::holders::holder_name;
 use crate::events::{self, Contention, ContentionDetails, LockSettings, LockWait, RunLabel, WaitEnd};
 use crate::fleet::HostName;
-use crate::job::TypedJob;
+use crate::job::Job;
 use crate::lock::Resource;
 use crate::store::{Attempt, BlockedOutcome, Claim, Holder, StoreError};
 use crate::trigger::{MissedReason, RunId, RunState, SkipReason, Trigger};
@@ -38,8 +38,7 @@ struct BlockedRun {
     trigger: Trigger,
     attempt: u32,
     lock: Resource,
-    /// When it found the lock held. Releases up to 0.4.0 do not hand this over.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    /// When it found the lock held.
     since: Option<DateTime<Utc>>,
 }
 
@@ -57,7 +56,7 @@ impl BlockedRuns {
         &self,
         db: &Database,
         claim: &Claim,
-        job: &TypedJob,
+        job: &Job,
         holder: Option<&Holder>,
         outcome: BlockedOutcome,
     ) {
@@ -97,7 +96,7 @@ impl BlockedRuns {
             is_behind_retry,
             settings: LockSettings::of(job),
         };
-        events::lock_contended_by(label(claim), by, details);
+        events::lock_contended(label(claim), by, details);
         if let BlockedOutcome::Skipped(reason) = outcome {
             events::run_skipped_as_announced(label(claim), reason, &name, is_behind_retry);
         }
@@ -128,7 +127,7 @@ impl BlockedRuns {
         if unlisted.is_empty() {
             return Ok(());
         }
-        let rows = db.extensions().holders().with_blockers(&unlisted).await?;
+        let rows = db.store.with_blockers(&unlisted).await?;
         for run in unlisted {
             let row = rows.iter().find(|it| it.row.run == run);
             if row.is_some_and(|it| it.row.state == RunState::Waiting) {

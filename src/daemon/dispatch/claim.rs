@@ -10,6 +10,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 
 use super::blocked::BlockedRuns;
+use super::claim_calls::ClaimCalls;
 use super::claim_mutex::ClaimMutexes;
 use super::pending_results::{PendingResults, RECHECK};
 use crate::clock::{Backoff, BootInstant};
@@ -18,10 +19,10 @@ use crate::daemon::database::Database;
 use crate::daemon::jobs::{JobRegistry, ZoneRules};
 use crate::daemon::scheduler::{DueTrigger, MAX_DISPATCH_DELAY};
 use crate::events::{self, RunLabel};
-use crate::job::{Overlap, TypedJob};
+use crate::job::{Job, Overlap};
 use crate::lock::{FencingToken, Owner};
 use crate::run::{Assignment, StopLevel};
-use crate::store::{Claim, Claimant, Claimed, Grant, Runs, WhenHeld};
+use crate::store::{Claim, Claimant, Claimed, Grant, WhenHeld};
 use crate::trigger::{Cause, ManualDetails, RunId, Trigger, TriggerKind, WaitPolicy};
 
 /// How long after it was sent a claim can still begin to write. The database refuses one that arrives after the caller's
@@ -36,7 +37,7 @@ const REGISTRATION_POLL: Duration = Duration::from_millis(200);
 pub(crate) struct Claimer {
     pub ctx: Arc<Context>,
     pub db: Arc<Database>,
-    pub runs: Arc<dyn Runs>,
+    pub runs: Arc<dyn ClaimCalls>,
     pub jobs: Arc<JobRegistry>,
     pub zones: Arc<ZoneRules>,
     pub mutexes: Arc<ClaimMutexes>,
@@ -157,7 +158,7 @@ impl Claimer {
     }
 
     /// Whether the database is unreachable, or too stalled to answer the job's claim or registration.
-    fn is_without_database(&self, job: &TypedJob, waiting_since: BootInstant) -> bool {
+    fn is_without_database(&self, job: &Job, waiting_since: BootInstant) -> bool {
         let health = &self.db.health;
         // A registration can be slow on a database that works, so its duration proves nothing.
         let is_registration_stalled = || self.jobs.awaits_registration(&job.name) && health.trouble().is_some();
@@ -249,13 +250,13 @@ impl Claimer {
     }
 
     /// After a grant, the claim names the slot that was granted.
-    async fn send(&self, pending: &mut PendingClaim, job: &TypedJob) -> Option<Claimed> {
+    async fn send(&self, pending: &mut PendingClaim, job: &Job) -> Option<Claimed> {
         if !self.db.restore.may_claim() {
             return None;
         }
         pending.claim.claimant.expected_now = self.ctx.clock.expected();
         let sent = BootInstant::now();
-        let answer = self.runs.claim_slot(&pending.claim, job.requested_slots()).await;
+        let answer = self.runs.claim(&pending.claim, job.requested_slots()).await;
         if answer.as_ref().is_err_and(|error| error.may_have_committed()) {
             pending.in_doubt_since = Some(sent);
         }
@@ -308,7 +309,7 @@ impl Claimer {
 }
 
 /// Builds the claim for the first attempt of a trigger, with a new run ID and lock owner.
-pub(super) fn new_claim(ctx: &Context, job: &TypedJob, trigger: Trigger, kind: TriggerKind) -> Claim {
+pub(super) fn new_claim(ctx: &Context, job: &Job, trigger: Trigger, kind: TriggerKind) -> Claim {
     let claimant = Claimant {
         host: ctx.host.name.clone(),
         instance: ctx.instance,
@@ -322,7 +323,7 @@ pub(super) fn new_claim(ctx: &Context, job: &TypedJob, trigger: Trigger, kind: T
     Claim { run, trigger, attempt: 1, kind, claimant, when_held, start_deadline, reruns_left }
 }
 
-pub(super) fn when_held(job: &TypedJob, cause: Cause) -> WhenHeld {
+pub(super) fn when_held(job: &Job, cause: Cause) -> WhenHeld {
     match WaitPolicy::of(job).wait(cause).for_lock {
         Overlap::Skip => WhenHeld::Skip,
         Overlap::Wait(wait) => WhenHeld::Wait(wait),
@@ -330,18 +331,19 @@ pub(super) fn when_held(job: &TypedJob, cause: Cause) -> WhenHeld {
     }
 }
 
-pub(super) fn assignment(ctx: &Context, jobs: &JobRegistry, job: &Arc<TypedJob>, claim: &Claim) -> Assignment {
+pub(super) fn assignment(ctx: &Context, jobs: &JobRegistry, job: &Arc<Job>, claim: &Claim) -> Assignment {
     Assignment {
         run: claim.run,
-        job: job.encoded().clone(),
+        job: job.clone(),
         trigger: claim.trigger.clone(),
         attempt: claim.attempt,
         kind: claim.kind,
         owner: claim.claimant.owner.clone(),
         resource: claim.claimant.resource.clone(),
         retries: 0,
-        particulars: ManualDetails::default(),
-        followers: jobs.current().downstream_of(job, &ctx.host),
+        manual: ManualDetails::default(),
+        downstream: jobs.current().downstream_of(job, &ctx.host),
+        start_by: None,
     }
 }
 

@@ -19,7 +19,7 @@ use crate::daemon::database::Database;
 use crate::daemon::membership::{Membership, Peer};
 use crate::daemon::scheduler::{DueTrigger, MAX_DISPATCH_DELAY, MAX_SLEEP};
 use crate::job::RunOn;
-use crate::run::{GrantedTo, TypedAssignment};
+use crate::run::GrantedTo;
 use crate::store::Claimed;
 use crate::trigger::{claim_delay, is_standby};
 
@@ -69,7 +69,7 @@ impl Dispatcher {
             return self.ctx.wakeups.catch_up.request_all(triggers.iter().map(|due| &due.job.name));
         }
         triggers.iter().for_each(|due| self.claimer.mutexes.note_trigger(due));
-        let (mut balanced, others): (Vec<_>, _) = triggers.into_iter().partition(|due| due.job.keys().is_balanced);
+        let (mut balanced, others): (Vec<_>, _) = triggers.into_iter().partition(|due| due.job.is_balanced);
         self.dispatch_by_rank(others, Counts::new());
         if !balanced.is_empty() {
             let this = self.clone();
@@ -174,9 +174,7 @@ impl Dispatcher {
                     if let Some((assignment, grant)) = self.claimer.handle_answer(&due, &pending.claim, answer).await
                         && self.executor.verify(&assignment, &grant, pending.token_floor).await
                     {
-                        self.executor
-                            .run(TypedAssignment::of_trigger(assignment, &due.job), grant, admitted, GrantedTo::Claim)
-                            .await;
+                        self.executor.run(assignment.without_wait(), grant, admitted, GrantedTo::Claim).await;
                     }
                     return;
                 }

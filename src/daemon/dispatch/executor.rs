@@ -22,7 +22,6 @@ use crate::events::{self, LockWait, RunLabel, Takeover};
 use crate::lock::{FencingToken, Resource};
 use crate::run::{
     Assignment, DetachedRun, GrantedTo, NO_FREE_SLOT, OfflineStart, RunHost, Runner, StopLevel, SupervisionOutcome,
-    TypedAssignment,
 };
 use crate::store::{Claim, Grant, StoreError};
 use crate::trigger::{ReasonCode, Trigger, TriggerKind};
@@ -40,13 +39,7 @@ pub(crate) trait Execute: Send + Sync {
 
     /// Runs a job to its end. Requeues it if there is no slot or a reload has changed the job. A waiter brings the
     /// time at which it joined the queue of its lock.
-    async fn run(
-        &self,
-        assignment: TypedAssignment,
-        grant: Grant,
-        admitted: Admitted,
-        granted_to: GrantedTo<DateTime<Utc>>,
-    );
+    async fn run(&self, assignment: Assignment, grant: Grant, admitted: Admitted, granted_to: GrantedTo<DateTime<Utc>>);
 
     /// Runs a trigger under this host's file lock alone. Returns false if only the database can decide about the trigger.
     async fn run_offline(&self, due: &DueTrigger, claim: &Claim, admitted: Admitted) -> bool;
@@ -80,7 +73,7 @@ impl Execute for RunExecutor {
 
     async fn run(
         &self,
-        mut assignment: TypedAssignment,
+        mut assignment: Assignment,
         grant: Grant,
         admitted: Admitted,
         granted_to: GrantedTo<DateTime<Utc>>,
@@ -127,9 +120,8 @@ impl Execute for RunExecutor {
                 return self.runner.decline(&assignment, &grant, ReasonCode::ParametersUnread.as_str()).await;
             }
         }
-        let run = self.supervise(&assignment, active, |host| {
-            self.runner.supervise_in(Some(host), &assignment, &grant, granted_to)
-        });
+        let run = self
+            .supervise(&assignment, active, |host| self.runner.supervise(Some(host), &assignment, &grant, granted_to));
         tokio::join!(run, self.choice.record(assignment.run, &assignment.trigger));
     }
 
@@ -138,8 +130,8 @@ impl Execute for RunExecutor {
         if self.jobs.was_paused(&due.job.name, self.ctx.clock.now().max(due.scheduled_at)) {
             return false;
         }
-        let assignment = TypedAssignment::of_trigger(assignment(&self.ctx, &self.jobs, &due.job, claim), &due.job);
-        let host_lock = match self.runner.begin_offline(assignment.encoded(), claim).await {
+        let assignment = assignment(&self.ctx, &self.jobs, &due.job, claim).without_wait();
+        let host_lock = match self.runner.begin_offline(&assignment, claim).await {
             Ok(OfflineStart::Yes(host_lock)) => host_lock,
             Ok(OfflineStart::HeldOff | OfflineStart::RanBefore) => return true,
             // The holder is a run that the database knows.
@@ -149,13 +141,13 @@ impl Execute for RunExecutor {
                 return false;
             }
         };
-        let run = |_| self.runner.supervise_offline_typed(&assignment, host_lock);
+        let run = |_| self.runner.supervise_offline(&assignment, host_lock);
         let active = self.slots.track(&assignment.job, Some(slot));
         if self.supervise(&assignment, active, run).await == SupervisionOutcome::GivenBack {
             self.ctx.wakeups.catch_up.request(&due.job.name);
         }
         tokio::select! {
-            () = self.runner.alone.wait_until_recorded(assignment.run) => {}
+            () = self.runner.offline_runs.wait_until_recorded(assignment.run) => {}
             () = self.db.health.until_unreachable() => {}
             () = tokio::time::sleep(RECORD_TIMEOUT) => {}
             () = self.ctx.stop_level_reached(|level| level == StopLevel::Kill) => {}
@@ -164,11 +156,11 @@ impl Execute for RunExecutor {
     }
 
     fn has_run_offline(&self, trigger: &Trigger) -> bool {
-        self.runner.alone.has_run(trigger)
+        self.runner.offline_runs.has_run(trigger)
     }
 
     fn awaits_adoption(&self, lock: &Resource) -> bool {
-        self.runner.alone.awaits_adoption(lock)
+        self.runner.offline_runs.awaits_adoption(lock)
     }
 }
 
@@ -179,7 +171,7 @@ impl RunExecutor {
         let assignment = run.assignment().clone();
         let active = self.slots.track_inherited(&assignment.job);
         self.ctx.tasks.spawn(async move {
-            this.supervise(&assignment, active, |host| this.runner.resume_in(Some(host), run)).await;
+            this.supervise(&assignment, active, |host| this.runner.resume(Some(host), run)).await;
         });
     }
 
@@ -202,7 +194,7 @@ impl RunExecutor {
         if is_first {
             return Ok(false);
         }
-        self.db.extensions().waits().has_run_under_other_target(trigger, &self.ctx.host.name).await
+        self.db.store.has_run_under_other_target(trigger, &self.ctx.host.name).await
     }
 
     async fn supervise<F: Future<Output = SupervisionOutcome>>(
@@ -217,7 +209,7 @@ impl RunExecutor {
         if assignment.job.has_on_stop() {
             self.ctx.wakeups.cleanups.notify_one();
         }
-        let may_unblock = !assignment.followers.is_empty() || self.waiting_runs.load(Ordering::Relaxed) > 0;
+        let may_unblock = !assignment.downstream.is_empty() || self.waiting_runs.load(Ordering::Relaxed) > 0;
         // After a requeue, polling at once would only take the same run again.
         if outcome == SupervisionOutcome::Ended && may_unblock {
             self.ctx.wakeups.waiting_runs.notify_one();
@@ -234,6 +226,6 @@ impl RunExecutor {
         };
         let held = (previous.expired_at - previous.acquired_at).to_std().unwrap_or_default();
         let from = Takeover { holder: &previous.owner, holder_token: previous.token, held };
-        events::lock_taken_over_from(label, from, self.db.holder_of(resource, previous.token).await);
+        events::lock_taken_over(label, from, self.db.holder_of(resource, previous.token).await);
     }
 }

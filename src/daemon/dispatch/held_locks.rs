@@ -9,7 +9,7 @@ use tokio::sync::oneshot;
 
 use crate::daemon::context::Context;
 use crate::daemon::database::Database;
-use crate::job::TypedJob;
+use crate::job::Job;
 use crate::lock::Resource;
 use crate::store::StoreError;
 
@@ -26,11 +26,11 @@ impl LockLookup for Database {
         if !self.health.is_reachable() {
             return Vec::new();
         }
-        let holders = self.extensions().holders();
-        let mut held = holders.held_among(locks).await;
+        let store = &self.store;
+        let mut held = store.held_among(locks).await;
         // One name that the database's encoding cannot represent must not spoil the answers for the others.
         if held.as_ref().is_err_and(StoreError::is_untranslatable) {
-            held = holders.held_among(&Vec::from_iter(locks.iter().copied().filter(|it| it.as_str().is_ascii()))).await;
+            held = store.held_among(&Vec::from_iter(locks.iter().copied().filter(|it| it.as_str().is_ascii()))).await;
         }
         self.health.on_error(held).unwrap_or_default()
     }
@@ -52,7 +52,7 @@ impl HeldLocks {
     }
 
     /// Returns how many slots of the job's lock are held. The question is queued at once, and the future may be dropped.
-    pub(super) fn ask(self: &Arc<Self>, job: &TypedJob) -> impl Future<Output = usize> + Send + use<> {
+    pub(super) fn ask(self: &Arc<Self>, job: &Job) -> impl Future<Output = usize> + Send + use<> {
         let lock = job.resource_on(&self.ctx.host.name);
         let slots = (1..=job.lock_slots()).filter_map(|number| lock.slot(number)).collect();
         let (reply, answer) = oneshot::channel();

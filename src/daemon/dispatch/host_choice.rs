@@ -15,7 +15,7 @@ use crate::daemon::context::Context;
 use crate::daemon::database::Database;
 use crate::daemon::membership::{Membership, Peer};
 use crate::daemon::slots::RunSlots;
-use crate::job::{ExtraKeys, JobName, TypedJob};
+use crate::job::{Job, JobName};
 use crate::store::cleanups::RunNotes;
 use crate::trigger::{RunId, RunState, Trigger, rank};
 
@@ -72,13 +72,12 @@ impl HostChoice {
     }
 
     /// Whether the job has a preference for this attempt.
-    pub(super) fn applies(job: &TypedJob, attempt: u32) -> bool {
-        let keys = job.keys();
-        keys.is_balanced || !keys.prefer_hosts.is_empty() || Self::depends_on_earlier(keys, attempt)
+    pub(super) fn applies(job: &Job, attempt: u32) -> bool {
+        job.is_balanced || !job.prefer_hosts.is_empty() || Self::depends_on_earlier(job, attempt)
     }
 
-    fn depends_on_earlier(keys: &ExtraKeys, attempt: u32) -> bool {
-        attempt > 1 && (keys.retries_elsewhere || !keys.decline_codes.is_empty())
+    fn depends_on_earlier(job: &Job, attempt: u32) -> bool {
+        attempt > 1 && (job.retries_elsewhere || !job.decline_codes.is_empty())
     }
 
     /// Whether a run that must start by `deadline` cannot afford a delay.
@@ -89,12 +88,12 @@ impl HostChoice {
     /// Returns the active runs of each host. Leaving out the jobs that are being dispatched gives every host the same
     /// numbers, whichever reads first.
     pub(super) async fn loads(&self, except: Vec<&str>) -> Counts {
-        let loads = tokio::time::timeout(READ_TIMEOUT, self.db.extensions().cleanups().loads(except)).await;
+        let loads = tokio::time::timeout(READ_TIMEOUT, self.db.store.host_loads(except)).await;
         loads.ok().and_then(Result::ok).unwrap_or_default().into_iter().collect()
     }
 
     /// Returns this host's place among `rivals` for a scheduled trigger.
-    pub(super) fn place(&self, job: &TypedJob, trigger: &Trigger, rivals: &[&Peer], loads: &mut Counts) -> usize {
+    pub(super) fn place(&self, job: &Job, trigger: &Trigger, rivals: &[&Peer], loads: &mut Counts) -> usize {
         if !Self::applies(job, 1) {
             return rank(trigger, self.ctx.instance, &Vec::from_iter(rivals.iter().map(|peer| peer.instance)));
         }
@@ -102,24 +101,25 @@ impl HostChoice {
     }
 
     /// Returns how long this host leaves a waiting run or a request to others, once it could start.
-    pub(super) async fn delay(&self, job: &TypedJob, trigger: &Trigger, attempt: u32) -> Duration {
+    pub(super) async fn delay(&self, job: &Job, trigger: &Trigger, attempt: u32) -> Duration {
         if !Self::applies(job, attempt) {
             return Duration::ZERO;
         }
-        let (keys, key, mut burst) = (job.keys(), (trigger.clone(), attempt), self.burst.lock().await);
+        let key = (trigger.clone(), attempt);
+        let mut burst = self.burst.lock().await;
         if burst.began.is_none_or(|began| (began + BURST).has_passed()) {
             *burst = Burst { began: Some(BootInstant::now()), ..Burst::default() };
         }
         if !burst.delays.contains_key(&key) {
-            if keys.is_balanced && burst.loads.is_empty() {
+            if job.is_balanced && burst.loads.is_empty() {
                 burst.loads = self.loads(Vec::new()).await;
             }
-            let earlier = self.earlier_attempts(keys, trigger, attempt).await;
+            let earlier = self.earlier_attempts(job, trigger, attempt).await;
             let peers = self.membership.eligible_peers();
             let rivals: Vec<_> = peers.iter().filter(|peer| peer.host.may_run(job)).collect();
             let (place, better) = self.order(job, trigger, &rivals, &earlier, &mut burst.loads);
             let steps = |count: usize| STEP.saturating_mul(u32::try_from(count).unwrap_or(u32::MAX));
-            let delay = match (keys.is_balanced, better) {
+            let delay = match (job.is_balanced, better) {
                 // Hosts of equal standing can race.
                 (false, _) => steps(better).min(MAX_DELAY),
                 (true, 0) => steps(place).min(MAX_BALANCE_DELAY),
@@ -132,9 +132,9 @@ impl HostChoice {
         burst.delays[&key]
     }
 
-    async fn earlier_attempts(&self, keys: &ExtraKeys, trigger: &Trigger, attempt: u32) -> EarlierAttempts {
+    async fn earlier_attempts(&self, job: &Job, trigger: &Trigger, attempt: u32) -> EarlierAttempts {
         let mut earlier = EarlierAttempts::default();
-        if !Self::depends_on_earlier(keys, attempt) {
+        if !Self::depends_on_earlier(job, attempt) {
             return earlier;
         }
         let range = trigger.scheduled_at..trigger.scheduled_at + TimeDelta::milliseconds(1);
@@ -142,7 +142,7 @@ impl HostChoice {
         for row in rows.filter(|row| row.origin == trigger.origin) {
             if row.is_declined() {
                 earlier.declined_by.extend(row.host);
-            } else if keys.retries_elsewhere && matches!(row.state, RunState::Failed | RunState::Lost) {
+            } else if job.retries_elsewhere && matches!(row.state, RunState::Failed | RunState::Lost) {
                 *earlier.failures.entry(row.host.unwrap_or_default()).or_default() += 1;
             }
         }
@@ -155,24 +155,24 @@ impl HostChoice {
     /// way, if they consider its runs in the same order.
     fn order(
         &self,
-        job: &TypedJob,
+        job: &Job,
         trigger: &Trigger,
         rivals: &[&Peer],
         earlier: &EarlierAttempts,
         loads: &mut Counts,
     ) -> (usize, usize) {
-        let (keys, all) = (job.keys(), Vec::from_iter(rivals.iter().map(|peer| peer.instance)));
+        let all = Vec::from_iter(rivals.iter().map(|peer| peer.instance));
         // After a crash, this host's previous daemon looks live for a few heartbeats.
         let is_predecessor = |peer: &Peer| peer.host.name == self.ctx.host.name && peer.instance != self.ctx.instance;
         let rivals = rivals.iter().filter(|peer| !is_predecessor(peer));
         let standing = |peer: &Peer| {
             let count = |counts: &Counts| counts.get(peer.host.name.as_str()).copied().unwrap_or(0);
-            let preference = keys.prefer_hosts.iter().take_while(|pattern| !pattern.matches(&peer.host.name)).count();
+            let preference = job.prefer_hosts.iter().take_while(|pattern| !pattern.matches(&peer.host.name)).count();
             Standing {
                 has_declined: earlier.declined_by.contains(peer.host.name.as_str()),
                 failures: count(&earlier.failures),
                 preference,
-                load: if keys.is_balanced { count(loads) } else { 0 },
+                load: if job.is_balanced { count(loads) } else { 0 },
             }
         };
         let mut order: Vec<_> =
@@ -184,9 +184,9 @@ impl HostChoice {
         let (own, by_hash, _) = order[place];
         let better: Vec<_> = order.iter().filter(|(other, ..)| *other < own).collect();
         let names = Vec::from_iter(better.iter().map(|(.., peer)| peer.host.name.as_str()));
-        let sentence = format!("Host {} took the run: {}", self.ctx.host.name, explain(keys, own, earlier, &names));
+        let sentence = format!("Host {} took the run: {}", self.ctx.host.name, explain(job, own, earlier, &names));
         self.reasons.lock().insert(job.name.clone(), (trigger.clone(), sentence));
-        if keys.is_balanced {
+        if job.is_balanced {
             *loads.entry(order[0].2.host.name.to_string()).or_default() += 1;
             // A host that fails at once is always idle. It stays first for half of an even share at most, by which it
             // finds that it works again, and otherwise comes after all that are preferred as much.
@@ -205,13 +205,13 @@ impl HostChoice {
         let reason = self.reasons.lock().remove(&trigger.job).filter(|(considered, _)| considered == trigger);
         if let Some((_, sentence)) = reason {
             let notes = RunNotes { cleanup_output: None, host_choice: Some(sentence) };
-            self.db.extensions().cleanups().add_notes(run, &notes).await.ok();
+            self.db.store.add_run_notes(run, &notes).await.ok();
         }
     }
 }
 
 /// `better` are the hosts with a better standing than `own`.
-fn explain(keys: &ExtraKeys, own: Standing, earlier: &EarlierAttempts, better: &[&str]) -> String {
+fn explain(job: &Job, own: Standing, earlier: &EarlierAttempts, better: &[&str]) -> String {
     let reasons = [
         (!earlier.declined_by.is_empty()).then(|| match own.has_declined {
             false => "it had not declined this trigger (`decline_codes`)".to_owned(),
@@ -221,11 +221,11 @@ fn explain(keys: &ExtraKeys, own: Standing, earlier: &EarlierAttempts, better: &
             0 => "it had not failed this trigger (`retry_on`)".to_owned(),
             count => format!("it had failed this trigger {} (`retry_on`)", counted(count, "time")),
         }),
-        (!keys.prefer_hosts.is_empty()).then(|| match keys.prefer_hosts.get(own.preference) {
+        (!job.prefer_hosts.is_empty()).then(|| match job.prefer_hosts.get(own.preference) {
             Some(pattern) => format!("it matches {pattern} in `prefer_hosts`"),
             None => "it is a fallback for `prefer_hosts`".to_owned(),
         }),
-        keys.is_balanced.then(|| format!("it had {} (`balance`)", counted(own.load, "other run"))),
+        job.is_balanced.then(|| format!("it had {} (`balance`)", counted(own.load, "other run"))),
     ];
     let reasons = reasons.into_iter().flatten().collect::<Vec<_>>();
     let reasons = if reasons.is_empty() { "no host had failed it".to_owned() } else { reasons.join(", and ") };

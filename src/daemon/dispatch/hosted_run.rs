@@ -7,7 +7,7 @@ use async_trait::async_trait;
 use crate::daemon::database::Database;
 use crate::daemon::jobs::JobRegistry;
 use crate::daemon::slots::ActiveRun;
-use crate::job::{JobName, TypedJob};
+use crate::job::{Job, JobName};
 use crate::run::RunHost;
 use crate::store::RunResult;
 
@@ -35,8 +35,8 @@ impl RunHost for HostedRun {
         self.active.reacquire().await;
     }
 
-    fn definition(&self, job: &JobName) -> Option<Arc<TypedJob>> {
-        self.jobs.current().find_typed(job).cloned()
+    fn definition(&self, job: &JobName) -> Option<Arc<Job>> {
+        self.jobs.current().find(job).cloned()
     }
 
     fn may_claim(&self) -> bool {

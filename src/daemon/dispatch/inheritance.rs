@@ -9,9 +9,9 @@ use std::collections::BTreeSet;
 use chrono::{DateTime, Utc};
 
 use crate::daemon::jobs::JobSet;
-use crate::job::{Parameter, TypedJob};
-use crate::run::TypedAssignment;
-use crate::store::{Extensions, RunRow, SharedStore, StoreError};
+use crate::job::{Job, Parameter};
+use crate::run::Assignment;
+use crate::store::{RunRow, Store, StoreError};
 use crate::trigger::{Origin, RunState, Target, TriggerKind};
 
 /// Why a run has no value for a parameter.
@@ -37,14 +37,14 @@ enum Source {
 }
 
 /// Adds the inherited values to the parameters of a run. Reads nothing if the job inherits none. Cancel safe.
-pub(super) async fn inherit(store: &SharedStore, jobs: &JobSet, run: &mut TypedAssignment) -> Result<(), NotInherited> {
-    let (job, trigger, particulars) = run.parts_mut();
-    let at = particulars.rerun_of.map_or(trigger.scheduled_at, |of| of.scheduled_at);
+pub(super) async fn inherit(store: &Store, jobs: &JobSet, run: &mut Assignment) -> Result<(), NotInherited> {
+    let Assignment { job, trigger, manual, .. } = run;
+    let at = manual.rerun_of.map_or(trigger.scheduled_at, |of| of.scheduled_at);
     let chain = Chain { store, jobs, at, target: &trigger.target };
     for parameter in job.parameters.iter().filter(|parameter| job.inherits(&parameter.name)) {
-        if !particulars.parameters.contains_key(&parameter.name) {
+        if !manual.parameters.contains_key(&parameter.name) {
             let value = chain.value(job, &trigger.origin, parameter).await?;
-            particulars.parameters.insert(parameter.name.clone(), value);
+            manual.parameters.insert(parameter.name.clone(), value);
         }
     }
     Ok(())
@@ -52,7 +52,7 @@ pub(super) async fn inherit(store: &SharedStore, jobs: &JobSet, run: &mut TypedA
 
 /// The runs of all jobs for one scheduled time and target.
 struct Chain<'a> {
-    store: &'a SharedStore,
+    store: &'a Store,
     jobs: &'a JobSet,
     at: DateTime<Utc>,
     target: &'a Target,
@@ -60,11 +60,11 @@ struct Chain<'a> {
 
 impl Chain<'_> {
     /// Returns the value for the run of `job` that has this origin.
-    async fn value(&self, job: &TypedJob, origin: &Origin, parameter: &Parameter) -> Result<String, NotInherited> {
+    async fn value(&self, job: &Job, origin: &Origin, parameter: &Parameter) -> Result<String, NotInherited> {
         let name = &parameter.name;
         let refuse = |cause: String| NotInherited::Refused(format!("cannot inherit parameter {name}: {cause}"));
         let (mut pending, mut seen) = (vec![(job, parameter, Some(origin))], BTreeSet::new());
-        let mut found: Option<(&TypedJob, String)> = None;
+        let mut found: Option<(&Job, String)> = None;
         while let Some((job, declared, origin)) = pending.pop() {
             let value = match self.source(job, origin, name).await? {
                 Source::Request(value) => value,
@@ -75,7 +75,7 @@ impl Chain<'_> {
                 Source::Upstream => {
                     for upstream in job.after.iter().filter(|upstream| seen.insert(*upstream)) {
                         let missing = || refuse(format!("this host has not loaded job {upstream}"));
-                        let upstream = self.jobs.find_typed(upstream).ok_or_else(missing)?;
+                        let upstream = self.jobs.find(upstream).ok_or_else(missing)?;
                         pending.extend(upstream.parameter(name).map(|declared| (&**upstream, declared, None)));
                     }
                     continue;
@@ -93,8 +93,8 @@ impl Chain<'_> {
     }
 
     /// Looks at the run with this origin, or else at the job's first success, which is the one that the chain followed.
-    async fn source(&self, job: &TypedJob, origin: Option<&Origin>, name: &str) -> Result<Source, StoreError> {
-        let runs = Extensions::of(self.store).chains().runs_for(&[(job.name.as_str(), self.at)]).await?;
+    async fn source(&self, job: &Job, origin: Option<&Origin>, name: &str) -> Result<Source, StoreError> {
+        let runs = self.store.runs_for(&[(job.name.as_str(), self.at)]).await?;
         let runs: Vec<_> = runs.into_iter().map(|(_, run)| run).filter(|run| run.target == *self.target).collect();
         let success = runs.iter().filter(|run| run.state == RunState::Succeeded).min_by_key(|run| run.finished_at);
         let automatic = if job.inherits(name) { Source::Upstream } else { Source::Default };
@@ -102,7 +102,7 @@ impl Chain<'_> {
             let is_known = job.inherits(name) || job.schedule.has_trigger_at(self.at);
             return Ok(if is_known { automatic } else { Source::Pruned });
         };
-        let request = self.store.started_by(origin).await?.map(|by| by.particulars);
+        let request = self.store.started_by(origin).await?.map(|by| by.manual);
         if let Some(value) = request.as_ref().and_then(|request| request.parameters.get(name)) {
             return Ok(Source::Request(value.clone()));
         }

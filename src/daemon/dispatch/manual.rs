@@ -23,8 +23,8 @@ use crate::daemon::jobs::{JobRegistry, accepts_parameters};
 use crate::daemon::membership::Membership;
 use crate::daemon::scheduler::DueTrigger;
 use crate::events::{self, RunLabel};
-use crate::job::{JobName, TypedJob};
-use crate::run::{GrantedTo, NotificationEvent, Notifier, TypedAssignment};
+use crate::job::{Job, JobName};
+use crate::run::{GrantedTo, NotificationEvent, Notifier};
 use crate::store::{Claim, Claimed, MissedStart, OpenStart};
 use crate::trigger::{Cause, MissedReason, OWED_WAIT, RequestOutcome, RunId, RunState, TriggerKind, WaitPolicy};
 
@@ -87,7 +87,7 @@ impl ManualTriggers {
             return None;
         }
         let jobs = self.jobs.current();
-        let job = jobs.find_typed(&name).map(Arc::as_ref);
+        let job = jobs.find(&name).map(Arc::as_ref);
         if let Some(reason) = self.why_missed(request, job) {
             self.record_missed(request, &name, job, reason).await;
             return None;
@@ -97,13 +97,13 @@ impl ManualTriggers {
             && !self.ctx.is_stopping()
             && self.admission.can_spawn()
             && self.membership.may_take(job)
-            && accepts_parameters(job, &request.particulars);
+            && accepts_parameters(job, &request.manual);
         // A manual trigger has no splay, so subtract what `DueTrigger` will add.
         may_claim.then(|| DueTrigger { job: job.clone(), scheduled_at: request.at - job.start_delay })
     }
 
-    fn why_missed(&self, request: &OpenStart, job: Option<&TypedJob>) -> Option<MissedReason> {
-        let cause = Cause::of_request(&request.particulars);
+    fn why_missed(&self, request: &OpenStart, job: Option<&Job>) -> Option<MissedReason> {
+        let cause = Cause::of_request(&request.manual);
         let wait = job.map(|job| WaitPolicy::of(job).wait(cause));
         // Only the leader expires the requests for a job that it does not have.
         let unknown_job_deadline = if cause == Cause::Rerun { OWED_WAIT } else { UNKNOWN_JOB_DEADLINE };
@@ -111,7 +111,7 @@ impl ManualTriggers {
             wait.map(|wait| wait.for_host).or_else(|| self.membership.is_leader().then_some(unknown_job_deadline))?;
         let deadline = TimeDelta::from_std(deadline).unwrap_or(TimeDelta::MAX);
         if !self.ctx.clock.is_untrusted() && self.ctx.clock.now() - request.at > deadline {
-            let is_accepted = job.is_none_or(|job| accepts_parameters(job, &request.particulars));
+            let is_accepted = job.is_none_or(|job| accepts_parameters(job, &request.manual));
             return Some(if is_accepted { MissedReason::StartDeadline } else { MissedReason::Parameters });
         }
         let (job, host) = (job?, request.host.as_ref().filter(|host| **host == self.ctx.host.name)?);
@@ -156,7 +156,7 @@ impl ManualTriggers {
         };
         let Some(admitted) = admitted else { return };
         let trigger = request.trigger(&due.job.name, request.target(Some(&due.job)));
-        let when_held = when_held(&due.job, Cause::of_request(&request.particulars));
+        let when_held = when_held(&due.job, Cause::of_request(&request.manual));
         let claim = Claim { when_held, ..new_claim(&self.ctx, &due.job, trigger, TriggerKind::Manual) };
         let mut pending = self.claimer.begin(claim);
         let ClaimOutcome::Answered(answer) = self.claimer.send_until_answered(&mut pending, &mut due).await else {
@@ -179,11 +179,8 @@ impl ManualTriggers {
             return close.await;
         };
         if self.executor.verify(&assignment, &grant, pending.token_floor).await {
-            assignment.particulars = request.particulars;
-            tokio::join!(
-                self.executor.run(TypedAssignment::of_trigger(assignment, &due.job), grant, admitted, GrantedTo::Claim),
-                close
-            );
+            assignment.manual = request.manual;
+            tokio::join!(self.executor.run(assignment.without_wait(), grant, admitted, GrantedTo::Claim), close);
         }
     }
 
@@ -194,13 +191,13 @@ impl ManualTriggers {
             .on_error(self.db.store.answer_request(request, self.ctx.instance, RequestOutcome::Claimed).await);
     }
 
-    async fn record_missed(&self, request: &OpenStart, name: &JobName, job: Option<&TypedJob>, reason: MissedReason) {
+    async fn record_missed(&self, request: &OpenStart, name: &JobName, job: Option<&Job>, reason: MissedReason) {
         let missed = MissedStart {
             request: request.request,
-            trigger: request.trigger(name, request.target(job.map(|job| &**job))),
+            trigger: request.trigger(name, request.target(job)),
             run: RunId::generate(),
             reason,
-            resource: request.resource_typed(name, job),
+            resource: request.resource(name, job),
             start_deadline: job.map_or(UNKNOWN_JOB_DEADLINE, |job| job.start_deadline),
         };
         // False means that another host was faster, and reports it.
@@ -212,7 +209,7 @@ impl ManualTriggers {
         if let Some(job) = self.jobs.current().enabled(name) {
             let reason = Some(reason.as_str().to_owned());
             let event = NotificationEvent::Ended { trigger: trigger.clone(), state: RunState::Missed, reason };
-            self.notifier.notify_detected_failure_typed(job, &trigger.target, event);
+            self.notifier.notify_detected_failure(job, &trigger.target, event);
         }
     }
 }

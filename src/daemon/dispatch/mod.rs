@@ -9,6 +9,7 @@
 mod admission;
 mod blocked;
 mod claim;
+mod claim_calls;
 mod claim_mutex;
 mod dispatcher;
 mod executor;

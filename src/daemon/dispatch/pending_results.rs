@@ -9,13 +9,14 @@ use std::time::Duration;
 use tokio::sync::Mutex;
 use tokio::time::timeout;
 
+use super::claim_calls::ClaimCalls;
 use crate::clock::BootInstant;
 use crate::daemon::context::Context;
 use crate::daemon::database::Database;
 use crate::daemon::slots::RunSlots;
-use crate::job::TypedJob;
+use crate::job::Job;
 use crate::lock::split_slot;
-use crate::store::{RunFilter, RunRow, Runs, StoreError};
+use crate::store::{RunFilter, RunRow, StoreError};
 use crate::trigger::{RunId, RunState};
 
 /// How long one reading of the active runs is used, and so how often a claim that is held back asks again.
@@ -27,24 +28,24 @@ type Reading = Option<Vec<RunRow>>;
 pub(crate) struct PendingResults {
     ctx: Arc<Context>,
     db: Arc<Database>,
-    runs: Arc<dyn Runs>,
+    runs: Arc<dyn ClaimCalls>,
     slots: Arc<RunSlots>,
     latest: Mutex<Option<(BootInstant, Reading)>>,
 }
 
 impl PendingResults {
-    pub(crate) fn new(ctx: Arc<Context>, db: Arc<Database>, runs: Arc<dyn Runs>, slots: Arc<RunSlots>) -> Self {
+    pub(crate) fn new(ctx: Arc<Context>, db: Arc<Database>, runs: Arc<dyn ClaimCalls>, slots: Arc<RunSlots>) -> Self {
         Self { ctx, db, runs, slots, latest: Mutex::default() }
     }
 
     /// Whether this host has the result of a run under the job's lock, and cannot write it at once. Cancel safe.
-    pub(super) async fn is_own_in_way(&self, job: &TypedJob) -> bool {
+    pub(super) async fn is_own_in_way(&self, job: &Job) -> bool {
         timeout(RECHECK, self.slots.until_released(&job.resource)).await.is_err()
     }
 
     /// Whether an outage may have delayed the result of a run that blocks `run`; `None` if the database does not answer.
     /// Cancel safe.
-    pub(super) async fn may_be_in_way(&self, job: &TypedJob, run: RunId) -> Option<bool> {
+    pub(super) async fn may_be_in_way(&self, job: &Job, run: RunId) -> Option<bool> {
         let Some(since) = self.db.health.delays_results_since() else { return Some(false) };
         let mut latest = self.latest.lock().await;
         if latest.as_ref().is_none_or(|(at, _)| (*at + RECHECK).has_passed()) {

@@ -2,7 +2,7 @@
 //!
 //! A host needs only the first few runs of a queue that it could start. Usually those are the first of the queue. If they
 //! are not, the next poll reads further. A full list now and then finds what the heads cannot show: a run whose lock has
-//! changed, and one that a daemon of an earlier release has requeued.
+//! changed.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Weak};

@@ -26,7 +26,7 @@ use crate::daemon::database::Database;
 use crate::daemon::jobs::{JobRegistry, JobSet};
 use crate::daemon::membership::Membership;
 use crate::daemon::slots::{RunSlots, Slot};
-use crate::job::{JobName, Overlap, TypedJob};
+use crate::job::{Job, JobName, Overlap};
 use crate::lock::Resource;
 use crate::run::StopLevel;
 use crate::store::StoreError;
@@ -112,7 +112,7 @@ impl Round {
     }
 
     /// Whether the runs so far reserve every slot of the lock, so that a later one can neither get it nor be passed.
-    fn has_enough(&self, lock: &Resource, job: &TypedJob) -> bool {
+    fn has_enough(&self, lock: &Resource, job: &Job) -> bool {
         self.reserving.get(lock).is_some_and(|count| *count >= confirmed_places(job.lock_slots()))
     }
 }
@@ -158,14 +158,14 @@ impl WaitingRuns {
 
     /// Releases are not reported by lock, so the pause keeps the polls that they cause to a third of the time.
     async fn until_released(&self, poll_duration: Duration) {
-        tokio::join!(self.db.extensions().queues().released(), tokio::time::sleep(poll_duration * 2));
+        tokio::join!(self.db.store.until_released(), tokio::time::sleep(poll_duration * 2));
     }
 
     async fn keep_places(&self, places: &[Place]) -> Result<(), StoreError> {
         if places.is_empty() {
             return Ok(());
         }
-        self.db.extensions().queues().keep_places(places).await.or_else(|error| match error {
+        self.db.store.keep_places(places).await.or_else(|error| match error {
             StoreError::Busy { .. } => Ok(()),
             error => Err(error),
         })
@@ -184,7 +184,7 @@ impl WaitingRuns {
         }
         let jobs = self.jobs.current();
         let scope = state.heads.scope(&self.ctx.host.name, &jobs);
-        let listed = self.db.extensions().waits().list(scope).await?;
+        let listed = self.db.store.wait_facts(scope).await?;
         let mut survey = state.heads.begin(scope, &jobs);
         let ids: HashSet<RunId> = listed.iter().map(|run| run.run).collect();
         state.seen_blocked.retain(|run| ids.contains(run));
@@ -214,7 +214,7 @@ impl WaitingRuns {
     }
 
     /// Returns the job if this host may try to take the run. Requests any decision that has to be stored.
-    fn startable(&self, jobs: &JobSet, run: &WaitFacts, is_full_list: bool) -> Option<Arc<TypedJob>> {
+    fn startable(&self, jobs: &JobSet, run: &WaitFacts, is_full_list: bool) -> Option<Arc<Job>> {
         let (decision, requests) = (decide(run, self.jobs.definition(jobs, run), None), &self.ctx.wakeups.decisions);
         let is_downstream = || jobs.enabled(&run.trigger.job).is_some_and(|job| !job.after.is_empty());
         match decision {
@@ -240,7 +240,7 @@ impl WaitingRuns {
             return Ok(());
         }
         state.counted_at = Some(BootInstant::now());
-        let all = self.db.extensions().waits().waiting_ids(&self.ctx.host.name).await?;
+        let all = self.db.store.waiting_ids(&self.ctx.host.name).await?;
         let unqueued = listed.iter().filter(|run| !run.is_queued && run.is_next()).count();
         self.waiting_runs.store(unqueued + all.iter().filter(|(_, is_queued)| *is_queued).count(), Ordering::Relaxed);
         self.blocked.log_ended(&self.db, &self.ctx.host.name, &all.into_iter().map(|(run, _)| run).collect()).await
@@ -249,7 +249,7 @@ impl WaitingRuns {
     /// Tries the runs that come with a job, and confirms the places of the first ones that are refused.
     async fn take_in_order(
         &self,
-        runs: Vec<(&WaitFacts, Option<Arc<TypedJob>>)>,
+        runs: Vec<(&WaitFacts, Option<Arc<Job>>)>,
         earlier_places: &[Place],
         survey: &mut Survey,
         state: &mut PollState,
@@ -288,7 +288,7 @@ impl WaitingRuns {
     async fn consider(
         &self,
         run: &WaitFacts,
-        job: Arc<TypedJob>,
+        job: Arc<Job>,
         lock: &Resource,
         round: &mut Round,
         state: &mut PollState,
@@ -344,7 +344,7 @@ impl WaitingRuns {
 
     /// Whether this host still leaves a run to others. While the run keeps its place in the queue of a held lock or
     /// behind a retry, the time starts anew. An HTTP client waits less long for it, so it would pass the run each time.
-    async fn yields(&self, waiting: &WaitFacts, job: &TypedJob, state: &mut PollState) -> bool {
+    async fn yields(&self, waiting: &WaitFacts, job: &Job, state: &mut PollState) -> bool {
         if !HostChoice::applies(job, waiting.attempt) || state.passed.contains(&waiting.run) {
             return false;
         }
@@ -373,18 +373,18 @@ impl WaitingRuns {
     }
 
     /// An owed `on_stop` blocks a lock without holding a lease.
-    async fn awaits_cleanup(&self, job: &TypedJob) -> bool {
+    async fn awaits_cleanup(&self, job: &Job) -> bool {
         let lock = job.resource_on(&self.ctx.host.name);
-        job.lock_limit() == 1 && matches!(self.db.extensions().cleanups().holder(&lock).await, Ok(Some(_)))
+        job.lock_limit() == 1 && matches!(self.db.store.cleanup_holder(&lock).await, Ok(Some(_)))
     }
 
-    async fn is_held_without_run(&self, job: &TypedJob) -> bool {
+    async fn is_held_without_run(&self, job: &Job) -> bool {
         let lock = self.db.store.lock(&job.resource_on(&self.ctx.host.name)).await;
         lock.ok().flatten().is_some_and(|lock| lock.holder.run.is_none())
     }
 
     /// Asks for all listed jobs at once, because the poll considers their runs one after another.
-    async fn held_slots(&self, job: &TypedJob, state: &mut PollState) -> usize {
+    async fn held_slots(&self, job: &Job, state: &mut PollState) -> usize {
         let host = &self.ctx.host.name;
         if state.held.as_ref().is_none_or(|(read_at, _)| (*read_at + HELD_LIFETIME).has_passed()) {
             let jobs = self.jobs.current();
@@ -403,6 +403,6 @@ impl WaitingRuns {
 
 /// A full host keeps the place of such a run while its lock is held. The holders may be what fills the host, and each
 /// one that ends would otherwise be followed by another.
-fn is_exclusive(job: &TypedJob) -> bool {
+fn is_exclusive(job: &Job) -> bool {
     job.lock_limit() < job.lock_slots()
 }

@@ -10,7 +10,7 @@ use crate::job::outline::{HostJobs, JobOutline, JobOutlines};
 use crate::job::{JobName, RunOn};
 use crate::operator::HostRoster;
 use crate::store::members::AbsentHost;
-use crate::store::{Extensions, SharedStore, StoreError, WatchedJob};
+use crate::store::{Store, StoreError, WatchedJob};
 use crate::trigger::Target;
 
 /// One host's change of its jobs.
@@ -37,10 +37,9 @@ impl Deployment {
     }
 
     /// Returns the other hosts that have had no daemon since the deployment.
-    async fn absent_hosts(&self, store: &SharedStore, dead: Vec<HostRow>) -> Result<Vec<AbsentHost>, StoreError> {
-        let mut absent = Extensions::of(store).members().absent_hosts().await?;
-        // A daemon of an earlier release would not restore its record if it was only disconnected.
-        for row in dead.into_iter().filter(|row| !row.predates_alert_rules()) {
+    async fn absent_hosts(&self, store: &Store, dead: Vec<HostRow>) -> Result<Vec<AbsentHost>, StoreError> {
+        let mut absent = store.absent_hosts().await?;
+        for row in dead {
             absent.push(AbsentHost { name: row.name, since: row.seen_at, labels: row.labels, has_died: true });
         }
         absent.retain(|other| other.name != self.host && other.since <= self.at);
@@ -48,14 +47,13 @@ impl Deployment {
     }
 
     /// Applies the changes with which no other live host disagrees. `after` is what this host has now. Safe to repeat.
-    pub(super) async fn apply(&self, store: &SharedStore, after: &JobOutlines) -> Result<(), StoreError> {
+    pub(super) async fn apply(&self, store: &Store, after: &JobOutlines) -> Result<(), StoreError> {
         let HostRoster { live, gone } = HostRoster::read(store).await?;
         let absent = self.absent_hosts(store, gone).await?;
         if absent.is_empty() {
             return Ok(());
         }
-        let extensions = Extensions::of(store);
-        let (recorded, _) = extensions.health().host_jobs().await?;
+        let (recorded, _) = store.host_jobs().await?;
         let others = recorded.iter().filter(|it| it.host != self.host && live.iter().any(|row| row.name == it.host));
         let changes = agreed_changes(&self.before, after, &Vec::from_iter(others.map(|it| &*it.jobs)));
         for host in &absent {
@@ -68,7 +66,7 @@ impl Deployment {
                 };
                 timers.extend(overdue_timer(host, name, outline));
             }
-            if jobs != *record.jobs && extensions.members().edit_absent_host(record, &jobs).await? {
+            if jobs != *record.jobs && store.edit_absent_host(record, &jobs).await? {
                 store.watch(&timers).await?;
             }
         }

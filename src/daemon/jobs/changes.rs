@@ -12,17 +12,17 @@ use crate::events::JobChanges;
 use crate::fleet::HostName;
 use crate::job::key_hashes::{DefinitionVersion, KeyHashes};
 use crate::job::outline::HostJobs;
-use crate::job::{JobName, TypedJob};
+use crate::job::{Job, JobName};
 use crate::store::activity::Action;
 use crate::store::activity::definitions::DefinitionUpdate;
-use crate::store::{Extensions, SharedStore, StoreError};
+use crate::store::{Store, StoreError};
 
 /// Compares two sets of jobs, for the log line of a reload.
 pub(super) fn describe_reload(old: &JobSet, new: &JobSet) -> JobChanges {
     let missing_from = |set: &JobSet, names: &JobSet| {
         names.names().filter(|name| set.find(name).is_none()).map(JobName::to_string).collect()
     };
-    let edited = new.names().filter_map(|name| Some((old.find_typed(name)?, new.find_typed(name)?)));
+    let edited = new.names().filter_map(|name| Some((old.find(name)?, new.find(name)?)));
     let edited = edited.filter(|(job, _)| is_edited(&job.name, old, new));
     let changed = edited.enumerate().map(|(index, (old, new))| {
         let keys = (index < JobChanges::MAX_NAMED).then(|| KeyHashes::of(new).changed_keys(&KeyHashes::of(old)));
@@ -38,14 +38,14 @@ fn is_edited(name: &JobName, old: &JobSet, new: &JobSet) -> bool {
 
 /// Compares what one host registers with what the log has recorded.
 pub(crate) struct ChangeRecorder<'a> {
-    store: &'a SharedStore,
+    store: &'a Store,
     host: &'a HostName,
     recorded: BTreeMap<String, DefinitionVersion>,
 }
 
 impl<'a> ChangeRecorder<'a> {
-    pub(super) async fn read(store: &'a SharedStore, host: &'a HostName) -> Result<Self, StoreError> {
-        Ok(Self { store, host, recorded: Extensions::of(store).activity().versions().await? })
+    pub(super) async fn read(store: &'a Store, host: &'a HostName) -> Result<Self, StoreError> {
+        Ok(Self { store, host, recorded: store.definition_versions().await? })
     }
 
     /// Records the jobs that this host has changed. `old` is the set that a reload replaced; at startup, the host's former
@@ -71,7 +71,7 @@ impl<'a> ChangeRecorder<'a> {
 
     /// Records what has changed because other hosts have left.
     pub(crate) async fn record_departures(
-        store: &'a SharedStore,
+        store: &'a Store,
         host: &'a HostName,
         jobs: &JobRegistry,
     ) -> Result<(), StoreError> {
@@ -89,7 +89,7 @@ impl<'a> ChangeRecorder<'a> {
     async fn record_differences(
         &self,
         jobs: &JobSet,
-        is_own_edit: impl Fn(&TypedJob, bool) -> bool,
+        is_own_edit: impl Fn(&Job, bool) -> bool,
         ago: Duration,
     ) -> Result<(), StoreError> {
         let differing = Vec::from_iter(jobs.versions().filter_map(|(job, version)| {
@@ -100,15 +100,15 @@ impl<'a> ChangeRecorder<'a> {
             return Ok(());
         }
         let names = Vec::from_iter(differing.iter().map(|(job, ..)| job.name.as_str()));
-        let log = Extensions::of(self.store).activity();
-        let (hashes, loaded) = (log.hashes(&names).await?, log.loaded(&names).await?);
+        let store = self.store;
+        let (hashes, loaded) = (store.definition_hashes(&names).await?, store.loaded_definitions(&names).await?);
         let loaded = BTreeSet::from_iter(loaded.iter().map(|it| (it.job.as_str(), it.digest.as_str())));
         let mut updates = Vec::new();
         for (job, version, former) in differing {
             let has_same_digest = former.digest() == version.digest();
             let former_hashes = hashes.get(job.name.as_str()).and_then(|(_, hashes)| hashes.as_ref());
-            // A job from before the log began gets its hashes without an entry.
-            let is_unchanged = has_same_digest && former_hashes.is_none();
+            // A migrated job has no hashes, and gets them without an entry.
+            let is_unchanged = former_hashes.is_none();
             let is_abandoned = !has_same_digest && !loaded.contains(&(job.name.as_str(), former.digest()));
             if is_unchanged || is_abandoned || is_own_edit(job, has_same_digest) {
                 let current = KeyHashes::of(job);
@@ -116,12 +116,12 @@ impl<'a> ChangeRecorder<'a> {
                     job: job.name.as_str(),
                     former: Some(former),
                     action: (!is_unchanged).then_some(Action::Changed),
-                    changed_keys: former_hashes.map(|former| current.changed_keys(former)).unwrap_or_default(),
+                    changed_keys: former_hashes.map_or_default(|former| current.changed_keys(former)),
                     current: Some((version, current)),
                 });
             }
         }
-        log.update(self.host, ago, &updates).await
+        store.update_definitions(self.host, ago, &updates).await
     }
 
     /// Records the jobs that the cluster did not have. This must follow the write of the host's record, or another host
@@ -129,7 +129,7 @@ impl<'a> ChangeRecorder<'a> {
     pub(super) async fn record_additions(&self, jobs: &JobSet, ago: Duration) -> Result<(), StoreError> {
         let added = jobs.versions().filter(|(job, _)| !self.recorded.contains_key(job.name.as_str()));
         let updates = Vec::from_iter(added.map(|(job, version)| addition(job, version)));
-        Extensions::of(self.store).activity().update(self.host, ago, &updates).await
+        self.store.update_definitions(self.host, ago, &updates).await
     }
 
     /// Records the jobs that neither this host, which has `jobs`, nor any other is meant to have.
@@ -139,12 +139,12 @@ impl<'a> ChangeRecorder<'a> {
         if removed.is_empty() {
             return Ok(());
         }
-        let extensions = Extensions::of(self.store);
-        let (mut records, _) = extensions.health().host_jobs().await?;
+        let store = self.store;
+        let (mut records, _) = store.host_jobs().await?;
         records.retain(|record| !record.is_forgotten);
         removed.retain(|job| records.iter().all(|record| !record.jobs.contains_key(*job)));
-        // The daemons of old releases write no record.
-        let mut loaded = extensions.activity().loaded(&removed).await?;
+        // A daemon writes its record only after it has registered its jobs.
+        let mut loaded = store.loaded_definitions(&removed).await?;
         loaded.retain(|it| records.iter().all(|record| record.host.as_str() != it.host));
         let loaded = BTreeSet::from_iter(loaded.iter().map(|it| it.job.as_str()));
         let removal = |job| DefinitionUpdate {
@@ -155,11 +155,11 @@ impl<'a> ChangeRecorder<'a> {
             changed_keys: Vec::new(),
         };
         let updates = Vec::from_iter(removed.into_iter().filter(|job| !loaded.contains(job)).map(removal));
-        extensions.activity().update(self.host, Duration::ZERO, &updates).await
+        store.update_definitions(self.host, Duration::ZERO, &updates).await
     }
 }
 
-fn addition(job: &TypedJob, version: DefinitionVersion) -> DefinitionUpdate<'_> {
+fn addition(job: &Job, version: DefinitionVersion) -> DefinitionUpdate<'_> {
     let current = Some((version, KeyHashes::of(job)));
     DefinitionUpdate {
         job: job.name.as_str(),

@@ -67,7 +67,6 @@ pub(super) struct Definitions {
 /// The form that an upgrade hands over. It omits previous definitions.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct DefinitionsSnapshot {
-    #[serde(rename = "begun")]
     started_at: DateTime<Utc>,
     since: BTreeMap<JobName, DateTime<Utc>>,
     digests: BTreeMap<JobName, String>,
@@ -114,7 +113,7 @@ impl Definitions {
         for name in new.edited_since(old) {
             let DefinitionHistory { since, mut previous } = self.history(name);
             match old.enabled(name) {
-                Some(job) => previous.push(PreviousDefinition { job: job.encoded().clone(), since }),
+                Some(job) => previous.push(PreviousDefinition { job: job.clone(), since }),
                 None => previous.clear(),
             }
             previous.drain(..previous.len().saturating_sub(MAX_PREVIOUS));

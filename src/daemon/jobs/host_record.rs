@@ -15,7 +15,7 @@ use crate::clock::BootInstant;
 use crate::daemon::alerts::register_watches;
 use crate::fleet::HostRow;
 use crate::job::outline::{HostJobs, JobOutline, JobOutlines, amended_digest};
-use crate::job::{JobName, RunOn, TypedJob};
+use crate::job::{Job, JobName, RunOn};
 use crate::store::StoreError;
 
 /// What is left to do for [`Registrar::maintain_record`].
@@ -42,7 +42,8 @@ impl RecordUpkeep {
 impl Registrar {
     /// Writes the record, and logs the [changes](super::changes) that it reveals. At startup, `old` is `jobs` itself.
     pub(super) async fn record_jobs(&self, old: &JobSet, jobs: &JobSet, since: BootInstant) -> Result<(), StoreError> {
-        let (store, watches, host) = (&self.db.store, self.db.extensions().watches(), &self.ctx.host);
+        let store = &self.db.store;
+        let host = &self.ctx.host;
         let mut deployments = self.jobs.upkeep.deployments.lock().await;
         let (former, now) = self.read_record().await?;
         let outlines = outlines(jobs, former.as_ref());
@@ -60,8 +61,8 @@ impl Registrar {
         changes.record_additions(jobs, BootInstant::now().since(since)).await?;
         changes.record_removals(jobs).await?;
         store.watch(&jobs.watched(host)).await?;
-        watches.retire_watches().await?;
-        register_watches(watches, jobs, host, since, |_| true).await
+        store.retire_watches().await?;
+        register_watches(store, jobs, host, since, |_| true).await
     }
 
     /// Completes deployments and restores the record until dropped. It sends no statement otherwise. Cancel safe.
@@ -106,38 +107,36 @@ impl Registrar {
     /// be outdated, so the alerts of a job that the other hosts still run are left alone.
     async fn restore_record(&self, jobs: &JobSet) -> Result<(), StoreError> {
         let Some(record) = self.read_record().await?.0.filter(HostJobs::is_amended) else { return Ok(()) };
-        let is_own = |job: &TypedJob| {
+        let is_own = |job: &Job| {
             let is_retired = record.jobs.get(job.name.as_str()).is_none_or(|outline| outline.disabled);
             job.enabled && (is_retired || job.placement.run_on == RunOn::Every)
         };
         let mut timers = jobs.watched(&self.ctx.host);
-        timers.retain(|timer| jobs.find_typed(&timer.job).is_some_and(|job| is_own(job)));
+        timers.retain(|timer| jobs.find(&timer.job).is_some_and(|job| is_own(job)));
         self.db.store.watch(&timers).await?;
-        register_watches(self.db.extensions().watches(), jobs, &self.ctx.host, BootInstant::now(), is_own).await?;
+        register_watches(&self.db.store, jobs, &self.ctx.host, BootInstant::now(), is_own).await?;
         self.write_record(jobs, &outlines(jobs, Some(&record))).await
     }
 
     /// Also returns the database's time.
     async fn read_record(&self) -> Result<(Option<HostJobs>, DateTime<Utc>), StoreError> {
-        let (records, now) = self.db.extensions().health().host_jobs().await?;
+        let (records, now) = self.db.store.host_jobs().await?;
         Ok((records.into_iter().find(|record| record.host == self.ctx.host.name), now))
     }
 
     async fn write_record(&self, jobs: &JobSet, outlines: &JobOutlines) -> Result<(), StoreError> {
-        let (extensions, host) = (self.db.extensions(), &self.ctx.host.name);
+        let store = &self.db.store;
+        let host = &self.ctx.host.name;
         let digest = if outlines.len() > jobs.len() { amended_digest(outlines) } else { jobs.digest.clone() };
-        extensions.health().set_host_jobs(host, &digest, outlines).await?;
-        extensions
-            .members()
-            .set_settings(host, jobs.settings.alerts.is_ephemeral, self.ctx.options.max_running_jobs)
-            .await?;
-        extensions.outbox().set_complete_digest(host, jobs.complete_digest()).await
+        store.set_host_jobs(host, &digest, outlines).await?;
+        store.set_host_settings(host, jobs.settings.alerts.is_ephemeral, self.ctx.options.max_running_jobs).await?;
+        store.set_complete_digest(host, jobs.complete_digest()).await
     }
 }
 
 /// A job that is missing beside an invalid file was not removed, so it keeps its former outline.
 fn outlines(jobs: &JobSet, former: Option<&HostJobs>) -> JobOutlines {
-    let outline = |name: &JobName| Some((name.to_string(), JobOutline::of(jobs.find_typed(name)?)));
+    let outline = |name: &JobName| Some((name.to_string(), JobOutline::of(jobs.find(name)?)));
     let mut outlines: JobOutlines = jobs.names().filter_map(outline).collect();
     if let (None, Some(former)) = (jobs.complete_digest(), former) {
         for (name, job) in former.jobs.iter() {

@@ -6,9 +6,8 @@ use std::time::Duration;
 
 use crate::alert::LoadedJobs;
 use crate::config::{Loaded, ReloadableSettings};
-use crate::events;
 use crate::job::key_hashes::DefinitionVersion;
-use crate::job::{Job, JobName, RunOn, TypedJob, UndecodableJob};
+use crate::job::{Job, JobName, RunOn};
 use crate::store::{DownstreamJob, JobRegistration, WatchedJob};
 use crate::trigger::host::Host;
 use crate::trigger::{RunId, WaitPolicy};
@@ -18,53 +17,33 @@ use crate::trigger::{RunId, WaitPolicy};
 pub struct JobSet {
     jobs: BTreeMap<JobName, Entry>,
     /// For each job, the enabled jobs that name it in `after`.
-    downstream: BTreeMap<JobName, Vec<Arc<TypedJob>>>,
+    downstream: BTreeMap<JobName, Vec<Arc<Job>>>,
     /// The digest of all job definitions.
     pub digest: String,
     /// The settings that were loaded with the jobs.
     pub(crate) settings: ReloadableSettings,
-    /// Why [`Self::new`] left jobs out.
-    undecodable: Vec<UndecodableJob>,
     has_invalid_files: bool,
 }
 
 #[derive(Clone, Debug)]
 struct Entry {
-    job: Arc<TypedJob>,
+    job: Arc<Job>,
     digest: String,
 }
 
 impl JobSet {
-    /// Creates a set from jobs and the digests of their definitions.
-    ///
-    /// A job whose [`env`](Job::env) cannot be decoded is left out. A daemon treats it like an invalid job file: it logs
-    /// `schedule.problem`, and then starts with the other jobs or refuses the reload.
-    pub fn new(jobs: impl IntoIterator<Item = (Arc<Job>, String)>, mut digest: String) -> Self {
-        let (mut typed, mut undecodable) = (Vec::new(), Vec::new());
-        for (job, digest) in jobs {
-            match TypedJob::decode(job) {
-                Ok(job) => typed.push((Arc::new(job), digest)),
-                Err(error) => undecodable.push(error),
-            }
-        }
-        if !undecodable.is_empty() {
-            // Hosts with equal digests rely on each other to have the same jobs.
-            digest.push_str("-incomplete");
-        }
-        Self { undecodable, ..Self::new_typed(typed, digest) }
-    }
-
     pub(crate) fn from_loaded(loaded: Loaded) -> Self {
         let (digest, settings) = (loaded.schedule_digest().to_string(), loaded.reloadable.clone());
         let has_invalid_files = !loaded.problems.is_empty();
-        let jobs = loaded.into_typed_jobs().map(|(job, digest)| (job, digest.to_string()));
-        Self { settings, has_invalid_files, ..Self::new_typed(jobs, digest) }
+        let jobs = loaded.into_jobs().map(|(job, digest)| (job, digest.to_string()));
+        Self { settings, has_invalid_files, ..Self::new(jobs, digest) }
     }
 
-    fn new_typed(jobs: impl IntoIterator<Item = (Arc<TypedJob>, String)>, digest: String) -> Self {
-        let entry = |(job, digest): (Arc<TypedJob>, String)| (job.name.clone(), Entry { job, digest });
+    /// Creates a set from jobs and the digests of their definitions.
+    pub(crate) fn new(jobs: impl IntoIterator<Item = (Arc<Job>, String)>, digest: String) -> Self {
+        let entry = |(job, digest): (Arc<Job>, String)| (job.name.clone(), Entry { job, digest });
         let jobs: BTreeMap<_, _> = jobs.into_iter().map(entry).collect();
-        let mut downstream: BTreeMap<JobName, Vec<Arc<TypedJob>>> = BTreeMap::new();
+        let mut downstream: BTreeMap<JobName, Vec<Arc<Job>>> = BTreeMap::new();
         for job in jobs.values().map(|entry| &entry.job).filter(|job| job.enabled) {
             for upstream in &job.after {
                 downstream.entry(upstream.clone()).or_default().push(job.clone());
@@ -75,13 +54,7 @@ impl JobSet {
 
     /// Returns the digest, unless invalid definitions may have been left out.
     pub(crate) fn complete_digest(&self) -> Option<&str> {
-        (!self.has_invalid_files && self.undecodable.is_empty()).then_some(&self.digest)
-    }
-
-    /// Logs each job that was left out, and returns their number.
-    pub(crate) fn report_undecodable(&self) -> usize {
-        self.undecodable.iter().for_each(|error| events::schedule_problem(&error.to_string()));
-        self.undecodable.len()
+        (!self.has_invalid_files).then_some(&self.digest)
     }
 
     /// Returns the number of jobs, including disabled ones.
@@ -100,33 +73,25 @@ impl JobSet {
     }
 
     /// Returns a job, even if it is disabled.
-    pub fn find(&self, name: &JobName) -> Option<&Arc<Job>> {
-        self.find_typed(name).map(|job| job.encoded())
-    }
-
-    pub(crate) fn find_typed(&self, name: &JobName) -> Option<&Arc<TypedJob>> {
+    pub(crate) fn find(&self, name: &JobName) -> Option<&Arc<Job>> {
         self.jobs.get(name).map(|entry| &entry.job)
     }
 
     /// Returns the enabled jobs.
-    pub fn jobs(&self) -> impl Iterator<Item = &Arc<Job>> {
-        self.typed_jobs().map(|job| job.encoded())
-    }
-
-    pub(crate) fn typed_jobs(&self) -> impl Iterator<Item = &Arc<TypedJob>> {
+    pub(crate) fn jobs(&self) -> impl Iterator<Item = &Arc<Job>> {
         self.jobs.values().map(|entry| &entry.job).filter(|job| job.enabled)
     }
 
     pub(crate) fn has_alerts(&self) -> bool {
-        !self.settings.alerts.notify.is_empty() || self.typed_jobs().any(|job| job.has_alerts())
+        !self.settings.alerts.notify.is_empty() || self.jobs().any(|job| job.has_alerts())
     }
 
-    pub(crate) fn enabled(&self, name: &JobName) -> Option<&Arc<TypedJob>> {
-        self.find_typed(name).filter(|job| job.enabled)
+    pub(crate) fn enabled(&self, name: &JobName) -> Option<&Arc<Job>> {
+        self.find(name).filter(|job| job.enabled)
     }
 
     pub(crate) fn enabled_names(&self) -> impl Iterator<Item = &JobName> {
-        self.typed_jobs().map(|job| &job.name)
+        self.jobs().map(|job| &job.name)
     }
 
     pub(crate) fn digest_of(&self, name: &JobName) -> Option<&String> {
@@ -134,12 +99,12 @@ impl JobSet {
     }
 
     /// Returns all jobs, including disabled ones, each with its version.
-    pub(super) fn versions(&self) -> impl Iterator<Item = (&TypedJob, DefinitionVersion)> {
+    pub(super) fn versions(&self) -> impl Iterator<Item = (&Job, DefinitionVersion)> {
         self.jobs.values().map(|Entry { job, digest }| (&**job, DefinitionVersion::new(job, digest)))
     }
 
-    pub(crate) fn runnable_on(&self, host: &Host) -> Vec<Arc<TypedJob>> {
-        self.typed_jobs().filter(|job| host.may_run(job)).cloned().collect()
+    pub(crate) fn runnable_on(&self, host: &Host) -> Vec<Arc<Job>> {
+        self.jobs().filter(|job| host.may_run(job)).cloned().collect()
     }
 
     /// Returns the jobs that are new or differ from their definition in `old`.
@@ -149,9 +114,9 @@ impl JobSet {
 
     /// Moves the jobs to the cluster's time zone rules, and returns the names of those that it changed.
     pub(crate) fn follow_cluster_rules(set: &mut Arc<Self>) -> Vec<JobName> {
-        let moved = |job: &Arc<TypedJob>| Some(job.with_schedule(job.schedule.with_cluster_rules()?));
+        let moved = |job: &Arc<Job>| Some(job.with_schedule(job.schedule.with_cluster_rules()?));
         let mut changed = Vec::new();
-        for job in set.typed_jobs().filter_map(moved).collect::<Vec<_>>() {
+        for job in set.jobs().filter_map(moved).collect::<Vec<_>>() {
             changed.push(job.name.clone());
             if let Some(entry) = Arc::make_mut(set).jobs.get_mut(&job.name) {
                 entry.job = Arc::new(job);
@@ -161,8 +126,8 @@ impl JobSet {
     }
 
     /// Returns the runs to queue when `job` succeeds on `host`.
-    pub(crate) fn downstream_of(&self, job: &TypedJob, host: &Host) -> Vec<DownstreamJob> {
-        let downstream = |job: &Arc<TypedJob>| DownstreamJob {
+    pub(crate) fn downstream_of(&self, job: &Job, host: &Host) -> Vec<DownstreamJob> {
+        let downstream = |job: &Arc<Job>| DownstreamJob {
             run: RunId::generate(),
             job: job.name.clone(),
             upstreams: job.after.clone(),
@@ -215,7 +180,7 @@ impl JobSet {
 
     /// Returns all jobs, including disabled ones, with the digests of their definitions.
     pub(crate) fn all_definitions(&self) -> impl Iterator<Item = (&Job, &str)> {
-        self.jobs.values().map(|entry| (&**entry.job, entry.digest.as_str()))
+        self.jobs.values().map(|entry| (&*entry.job, entry.digest.as_str()))
     }
 
     /// Returns the enabled jobs with the digests of their definitions.
@@ -245,12 +210,12 @@ impl JobSet {
 }
 
 impl LoadedJobs for JobSet {
-    fn job(&self, name: &str) -> Option<&Arc<TypedJob>> {
-        self.find_typed(&JobName::new(name).ok()?)
+    fn job(&self, name: &str) -> Option<&Arc<Job>> {
+        self.find(&JobName::new(name).ok()?)
     }
 
-    fn enabled_jobs(&self) -> Box<dyn Iterator<Item = &Arc<TypedJob>> + Send + '_> {
-        Box::new(self.typed_jobs())
+    fn enabled_jobs(&self) -> Box<dyn Iterator<Item = &Arc<Job>> + Send + '_> {
+        Box::new(self.jobs())
     }
 
     fn settings(&self) -> &ReloadableSettings {

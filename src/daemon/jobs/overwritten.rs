@@ -71,7 +71,8 @@ impl Registrar {
     /// it does with the reloads of an outage. Only a registration on this host restores the watermark, so it stays retired
     /// while the host is down or has an outdated definition of any job. The times until then get no record unless they run.
     async fn until_own_copy_is_retired(&self) {
-        let (host, policies) = (&self.ctx.host, self.db.extensions().policies());
+        let host = &self.ctx.host;
+        let store = &self.db.store;
         let is_own_copy = |(job, _): &(&Job, &str)| job.placement.run_on == RunOn::Every && host.may_run(job);
         loop {
             tokio::time::sleep(self.ctx.options.heartbeat).await;
@@ -79,7 +80,7 @@ impl Registrar {
             let jobs = self.jobs.registered();
             let copies = Vec::from_iter(jobs.all_definitions().filter(is_own_copy));
             if !copies.is_empty()
-                && self.db.health.on_error(policies.has_retired_copy(&host.name, &copies).await) == Some(true)
+                && self.db.health.on_error(store.has_retired_copy(&host.name, &copies).await) == Some(true)
             {
                 return;
             }
@@ -89,15 +90,17 @@ impl Registrar {
     /// The [activity log](super::changes) knows the latest edit, because it ignores a restart with outdated files.
     /// Once the hosts with that edit have left, the log returns to this daemon's definitions.
     async fn check_registration(&self) -> Result<Registration, StoreError> {
-        let (jobs, extensions, host) = (self.jobs.current(), self.db.extensions(), &self.ctx.host);
+        let jobs = self.jobs.current();
+        let store = &self.db.store;
+        let host = &self.ctx.host;
         let registrations = jobs.registrations(host, &jobs);
-        if jobs.is_empty() || extensions.policies().are_registered(&host.name, &registrations).await? {
+        if jobs.is_empty() || store.are_registered(&host.name, &registrations).await? {
             return Ok(Registration::Intact);
         }
         if self.have_absent_hosts_left(jobs.settings.alerts.after).await? {
             ChangeRecorder::record_departures(&self.db.store, &host.name, &self.jobs).await?;
         }
-        let latest = extensions.activity().versions().await?;
+        let latest = store.definition_versions().await?;
         let is_outdated =
             |job: &JobRegistration| latest.get(job.job.as_str()).is_some_and(|it| it.digest() != job.digest);
         Ok(if registrations.iter().any(is_outdated) { Registration::Outdated } else { Registration::Overwritten })
@@ -109,7 +112,7 @@ impl Registrar {
         if !HostRoster::read(&self.db.store).await?.gone.is_empty() {
             return Ok(false);
         }
-        let records = self.db.extensions().health().daemon_records().await?;
+        let records = self.db.store.daemon_records().await?;
         Ok(records.daemons.iter().filter_map(|daemon| daemon.removed_at).all(|at| at + restart_time <= records.now))
     }
 }

@@ -41,20 +41,21 @@ impl Registrar {
     /// Registers the waiting policies. A job whose lock the database's encoding cannot represent never runs, so its policy
     /// is left out and does not keep the other jobs from being registered.
     async fn register_policies(&self, jobs: &JobSet) -> Result<(), StoreError> {
-        let (extensions, definitions) = (self.db.extensions(), Vec::from_iter(jobs.all_definitions()));
-        match extensions.policies().register_policies(&definitions).await {
+        let store = &self.db.store;
+        let definitions = Vec::from_iter(jobs.all_definitions());
+        match store.register_policies(&definitions).await {
             Err(error) if error.is_untranslatable() => {}
             result => return result,
         }
         let (ascii, others): (Vec<_>, Vec<_>) =
             definitions.into_iter().partition(|(job, _)| job.resource.as_str().is_ascii());
         for definition in others {
-            match extensions.policies().register_policies(&[definition]).await {
+            match store.register_policies(&[definition]).await {
                 Err(error) if error.is_untranslatable() => {}
                 result => result?,
             }
         }
-        extensions.policies().register_policies(&ascii).await
+        store.register_policies(&ascii).await
     }
 
     /// Registers `new`. The triggers of new jobs are accounted for from `since` on.
@@ -67,39 +68,39 @@ impl Registrar {
         let old = if let Occasion::Reload(old) = occasion { old } else { new };
         let Context { host, instance, .. } = &*self.ctx;
         self.zones.synchronize().await?;
-        let extensions = self.db.extensions();
+        let store = &self.db.store;
         if new.settings.alerts.is_ephemeral {
             // After a restart the host catches up, but a new machine with a former one's name has missed nothing.
-            extensions.members().retire_if_forgotten(&host.name, new.settings.alerts.after * 5).await?;
-            extensions.watches().retire_watches().await?;
+            store.retire_if_forgotten(&host.name, new.settings.alerts.after * 5).await?;
+            store.retire_watches().await?;
         }
         // This is done on both sides of the registration: a second try would not find the jobs, and until the first has
         // ended, further times can be missed.
-        let returning = ReturningJob::find(extensions, new, host).await?;
+        let returning = ReturningJob::find(store, new, host).await?;
         self.record_missed_times(new, &returning).await?;
         // These come first, so that a definition is never in force without its policy.
         self.register_policies(new).await?;
         let registrations = new.registrations(host, old);
         if matches!(occasion, Occasion::Start) && new.complete_digest().is_none() {
             // An upgrade keeps the instance, so the jobs of a file that broke after `check-handover` would look removed.
-            extensions.policies().forget_other_jobs(*instance, &registrations).await?;
+            store.forget_other_jobs(*instance, &registrations).await?;
         }
         let is_registered = matches!(occasion, Occasion::Start)
-            && extensions.policies().adopt_registered(*instance, &host.name, &registrations).await?;
+            && store.adopt_registered(*instance, &host.name, &registrations).await?;
         if !is_registered {
             let known_for = BootInstant::now().since(since);
-            extensions.policies().keep_schedules(&new.definitions(), &new.newly_per_host(old), known_for).await?;
+            store.keep_schedules(&new.definitions(), &new.newly_per_host(old), known_for).await?;
             self.db.store.register(*instance, &registrations, BootInstant::now().since(since)).await?;
         }
         drop(registrations);
         let added = new.enabled_names().filter(|name| old.enabled(name).is_none());
-        extensions.pause_windows().join_ended(&Vec::from_iter(added.map(JobName::as_str))).await?;
+        store.join_ended_windows(&Vec::from_iter(added.map(JobName::as_str))).await?;
         let known_for = BootInstant::now().since(since);
-        extensions.policies().register_host_delays(&host.name, &new.definitions()).await?;
-        extensions.chains().register_upstreams(&new.upstreams()).await?;
-        extensions.queues().set_limits(*instance, &new.settings.lock_slots).await?;
-        subscribe(extensions.outbox(), new).await?;
-        record_passed_times(extensions.alerts(), new, host, self.ctx.clock.now(), known_for).await?;
+        store.register_host_delays(&host.name, &new.definitions()).await?;
+        store.register_upstreams(&new.upstreams()).await?;
+        store.set_lock_limits(*instance, &new.settings.lock_slots).await?;
+        subscribe(store, new).await?;
+        record_passed_times(store, new, host, self.ctx.clock.now(), known_for).await?;
         self.record_missed_times(new, &returning).await?;
         self.record_jobs(old, new, since).await?;
         // The arguments above take megabytes for thousands of jobs.
@@ -109,10 +110,10 @@ impl Registrar {
 
     async fn record_missed_times(&self, jobs: &JobSet, returning: &[ReturningJob<'_>]) -> Result<(), StoreError> {
         if !returning.is_empty() {
-            subscribe(self.db.extensions().outbox(), jobs).await?;
+            subscribe(&self.db.store, jobs).await?;
         }
         for job in returning {
-            job.record_missed_times(self.db.extensions()).await?;
+            job.record_missed_times(&self.db.store).await?;
         }
         Ok(())
     }
@@ -132,9 +133,6 @@ impl Registrar {
     /// Applies a reload while the start waits for the database, as if the daemon had started with these jobs. Returns
     /// whether it has changed them.
     pub(crate) fn reload_before_start(&self, mut new: Arc<JobSet>) -> bool {
-        if is_refused(&new) {
-            return false;
-        }
         let old = self.make_current(&mut new);
         self.jobs.set_registered(new.clone());
         new.digest != old.digest
@@ -145,20 +143,16 @@ impl Registrar {
         JobSet::follow_cluster_rules(new);
         events::set_metric_jobs(new.names());
         let old = self.jobs.replace(new);
-        events::jobs_reloaded(new.len(), &new.digest, &describe_reload(&old, new));
+        events::daemon_reloaded(new.len(), &new.digest, &describe_reload(&old, new));
         old
     }
 
-    /// Applies or refuses reloads and calls `on_done` after each. A reload takes effect at once, even if the database is
+    /// Applies reloads and calls `on_done` after each. A reload takes effect at once, even if the database is
     /// unreachable and earlier ones are still waiting to be registered.
     pub(crate) async fn apply_reloads(&self, reloads: &mut mpsc::Receiver<Arc<JobSet>>, on_done: impl Fn()) {
         let (applied, mut unregistered) = mpsc::unbounded_channel();
         let apply = async {
             while let Some(mut new) = reloads.recv().await {
-                if is_refused(&new) {
-                    on_done();
-                    continue;
-                }
                 // An upgrade waits for this guard, so it cannot start before the reload is registered.
                 let work = self.ctx.handover.begin_work().await;
                 let old = self.make_current(&mut new);
@@ -198,13 +192,4 @@ impl Registrar {
             self.ctx.wakeups.catch_up.request_all(new.enabled_names());
         }
     }
-}
-
-/// Logs why the jobs of a reload cannot be used, if they cannot.
-fn is_refused(jobs: &JobSet) -> bool {
-    let problems = jobs.report_undecodable();
-    if problems > 0 {
-        events::daemon_reload_refused(problems);
-    }
-    problems > 0
 }

@@ -14,7 +14,7 @@ use super::host_record::RecordUpkeep;
 use super::job_set::JobSet;
 use super::overwritten::OtherJobSets;
 use crate::daemon::context::Context;
-use crate::job::{Job, JobName, TypedJob};
+use crate::job::{Job, JobName};
 use crate::operator::pause::planned_for;
 use crate::store::PausedJob;
 use crate::store::pause_windows::PauseWindow;
@@ -133,7 +133,7 @@ impl JobRegistry {
 
     /// Returns the current definition for a trigger of `job`, or `None` if this host must no longer run the trigger: the
     /// job was removed, disabled or moved, or its schedule no longer includes this time.
-    pub(crate) fn revalidate(&self, job: &Arc<TypedJob>, scheduled_at: DateTime<Utc>) -> Option<Arc<TypedJob>> {
+    pub(crate) fn revalidate(&self, job: &Arc<Job>, scheduled_at: DateTime<Utc>) -> Option<Arc<Job>> {
         let current = self.current().enabled(&job.name).cloned()?;
         let still_applies = || {
             self.ctx.host.may_run(&current)
@@ -144,7 +144,7 @@ impl JobRegistry {
     }
 
     /// Whether a job is still enabled and would be executed exactly as this definition says.
-    pub(crate) fn is_current(&self, job: &Arc<TypedJob>) -> bool {
+    pub(crate) fn is_current(&self, job: &Arc<Job>) -> bool {
         // The serialized form is what a running job needs: everything except the schedule.
         let execution = |job: &Job| serde_json::to_value(job).ok();
         self.current().enabled(&job.name).is_some_and(|now| Arc::ptr_eq(now, job) || execution(now) == execution(job))
@@ -161,7 +161,7 @@ impl JobRegistry {
 }
 
 /// Whether this definition accepts the parameters of a manual trigger. Another host may have a newer one that does.
-pub(crate) fn accepts_parameters(job: &TypedJob, details: &ManualDetails) -> bool {
+pub(crate) fn accepts_parameters(job: &Job, details: &ManualDetails) -> bool {
     job.validate_with_inherited(&details.parameters).is_ok()
 }
 
@@ -169,20 +169,12 @@ pub(crate) fn accepts_parameters(job: &TypedJob, details: &ManualDetails) -> boo
 #[derive(Clone, Debug)]
 pub struct ConfigValidity(Arc<Mutex<Option<String>>>);
 
-impl std::panic::UnwindSafe for ConfigValidity {}
-impl std::panic::RefUnwindSafe for ConfigValidity {}
-
 impl ConfigValidity {
     pub(crate) fn valid() -> Self {
         Self(Arc::default())
     }
 
-    /// Records the result of reading the files.
-    pub fn set(&self, is_valid: bool) {
-        self.set_problem((!is_valid).then(|| "run `cronlatch check` there".to_owned()));
-    }
-
-    /// Like [`Self::set`], with the words for an alert.
+    /// Records the result of reading the files, with the words for an alert.
     pub(crate) fn set_problem(&self, problem: Option<String>) {
         *self.0.lock() = problem;
     }

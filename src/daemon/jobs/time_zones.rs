@@ -5,7 +5,7 @@
 //! of the table therefore settles all triggers up to that long after the read, and no trigger is claimed or caught up
 //! before such a read. Polling only makes a host learn of a revision in good time; safety does not depend on it.
 //!
-//! Not covered: daemons of release 0.1.0, which ignore the table, and runs that start without the database.
+//! Not covered: runs that start without the database.
 //!
 //! `next`, `check` and `import` use only their own host's rules. An update of tzdata adds no names of zones, which are
 //! compiled in. Local times in `at`, active periods and blackouts move with the rules, and times with an offset do not.
@@ -17,7 +17,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use chrono::{DateTime, Utc};
-use chrono_tz::Tz;
 use tokio::sync::Mutex;
 
 use super::registry::JobRegistry;
@@ -25,18 +24,14 @@ use crate::clock::BootInstant;
 use crate::daemon::context::Context;
 use crate::daemon::database::Database;
 use crate::events;
-use crate::job::Job;
 use crate::job::schedule::Schedule;
 use crate::job::tzdata::{self, History, Rules};
-use crate::operator::time_zones::{Mismatch, mismatches};
-use crate::store::{HostTzdata, RulesRow, RulesStamp, StoreError, TimeZones, zone_histories};
+use crate::job::{Job, Tz};
+use crate::store::{HostTzdata, RulesRow, RulesStamp, Store, StoreError, zone_histories};
 use proposal::{Facts, propose};
 
 /// Longer than the one second by which a claim may precede its trigger.
 const MIN_DELAY: Duration = Duration::from_secs(2);
-
-/// How often the jobs affected by an old daemon are determined again if nothing has changed.
-const RECHECK: Duration = Duration::from_secs(3_600);
 
 #[derive(Debug)]
 pub(crate) struct ZoneRules {
@@ -64,23 +59,20 @@ impl ZoneRules {
     }
 
     /// Reads the host's tzdata and the cluster's rules, and adds the revisions that this host can offer.
-    ///
-    /// Must precede the registration of jobs: a schedule that is registered in a zone without a history is taken to
-    /// have run under release 0.1.0.
-    pub(super) async fn synchronize(&self) -> Result<Vec<HostTzdata>, StoreError> {
+    pub(super) async fn synchronize(&self) -> Result<(), StoreError> {
         let mut own = self.own.lock().await;
         // A panic was logged by the hook, and the rules read before stay in use.
         tokio::task::spawn_blocking(tzdata::refresh).await.unwrap_or_default();
-        let zones: HashSet<Tz> = self.jobs.current().jobs().filter_map(|job| self.shared_zone(job)).collect();
+        let zones: HashSet<Tz> = self.jobs.current().jobs().filter_map(|job| job.schedule.rules_zone()).collect();
         if zones.is_empty() {
-            return Ok(Vec::new());
+            return Ok(());
         }
-        let store = self.db.extensions().time_zones();
+        let store = &self.db.store;
         let mut others = store.host_tzdata().await?;
         others.retain(|host| host.instance != self.ctx.instance);
         self.read(store, &mut *self.known.lock().await).await?;
         for zone in zones {
-            // The first round may only record the rules of release 0.1.0, or lose to another host.
+            // An offer can lose to that of another host.
             for _ in 0..3 {
                 if !self.offer(store, zone, &others, own.entry(zone).or_default()).await? {
                     break;
@@ -88,12 +80,12 @@ impl ZoneRules {
                 self.read(store, &mut *self.known.lock().await).await?;
             }
         }
-        Ok(others)
+        Ok(())
     }
 
     /// Whether a trigger exists under the cluster's rules; `None` if that cannot be determined now.
     pub(crate) async fn confirm_trigger(&self, job: &Job, scheduled_at: DateTime<Utc>) -> Option<bool> {
-        let Some(zone) = self.shared_zone(job) else {
+        let Some(zone) = job.schedule.rules_zone() else {
             return Some(true);
         };
         self.settle(scheduled_at).await?;
@@ -105,17 +97,12 @@ impl ZoneRules {
 
     /// Whether the triggers of `job` up to `through` are certain to be those of the cluster.
     pub(crate) async fn has_final_triggers(&self, job: &Job, through: DateTime<Utc>) -> bool {
-        self.shared_zone(job).is_none()
+        job.schedule.rules_zone().is_none()
             || self.settle(through).await.is_some() && job.schedule.with_cluster_rules().is_none()
     }
 
-    /// The zone of a job whose triggers depend on the cluster's rules.
-    fn shared_zone(&self, job: &Job) -> Option<Tz> {
-        job.schedule.rules_zone().filter(|_| self.db.extensions().shares_time_zones())
-    }
-
     async fn settle(&self, through: DateTime<Utc>) -> Option<()> {
-        let store = self.db.extensions().time_zones();
+        let store = &self.db.store;
         let asked_at = BootInstant::now();
         let mut known = self.known.lock().await;
         // Callers that waited for a failed read do not each wait for another timeout.
@@ -129,7 +116,7 @@ impl ZoneRules {
         (known.settled_through >= Some(through)).then_some(())
     }
 
-    async fn read(&self, store: &dyn TimeZones, known: &mut Known) -> Result<(), StoreError> {
+    async fn read(&self, store: &Store, known: &mut Known) -> Result<(), StoreError> {
         let (stamp, now) = store.rules_stamp().await?;
         if stamp != known.stamp {
             let histories = zone_histories(store).await?;
@@ -146,7 +133,7 @@ impl ZoneRules {
     /// Returns whether it tried to add a revision.
     async fn offer(
         &self,
-        store: &dyn TimeZones,
+        store: &Store,
         zone: Tz,
         others: &[HostTzdata],
         own: &mut Vec<Rules>,
@@ -157,23 +144,12 @@ impl ZoneRules {
             *own = vec![installed];
             return Ok(false);
         }
-        let has_old_daemon = others.iter().any(|host| host.version.is_none());
         let agreed = own.iter().find(|rules| Some(*rules) == latest);
-        let facts = Facts { zone, latest, installed: &installed, agreed, has_old_daemon };
-        let Some(mut rules) = propose(&facts) else { return Ok(false) };
+        let facts = Facts { latest, installed: &installed, agreed };
+        let Some(rules) = propose(&facts) else { return Ok(false) };
         let registered = store.registered_schedules().await?;
         let mut schedules: BTreeSet<_> =
             registered.iter().filter_map(|it| Schedule::fingerprint_of_stored(it)).collect();
-        if history.is_none() {
-            let jobs = self.jobs.current();
-            let mut in_zone = jobs.jobs().filter(|job| job.schedule.rules_zone() == Some(zone));
-            // The stored form of an `at` job does not name its zone.
-            if registered.iter().any(|stored| stored.contains(zone.name()))
-                || in_zone.any(|job| schedules.contains(&job.schedule.fingerprint()))
-            {
-                rules = tzdata::released::rules(zone);
-            }
-        }
         if latest.is_none_or(|latest| latest.offsets == rules.offsets) {
             // No schedule has to switch.
             schedules.clear();
@@ -190,32 +166,15 @@ impl ZoneRules {
         if rules == installed && !own.contains(&installed) {
             own.push(installed);
         }
-        store.add_rules(&row, MIN_DELAY, slowest_poll).await?;
+        store.add_zone_rules(&row, MIN_DELAY, slowest_poll).await?;
         Ok(true)
     }
 
-    /// Looks for new rules once per heartbeat, and warns about daemons that cannot follow them. Cancel safe.
+    /// Looks for new rules once per heartbeat. Cancel safe.
     pub(crate) async fn poll(&self) {
-        let (mut checked, mut checked_at, mut warned) = (None, BootInstant::now(), Vec::new());
         loop {
             self.db.restore.until_behind_is(false).await;
-            match self.synchronize().await {
-                Ok(mut hosts) => {
-                    hosts.retain(|host| host.version.is_none());
-                    let jobs = self.jobs.current();
-                    let stamp = self.known.lock().await.stamp;
-                    let inputs = Some((hosts.clone(), jobs.digest.clone(), stamp, tzdata::host_data().version));
-                    if inputs != checked || BootInstant::now().since(checked_at) > RECHECK {
-                        (checked, checked_at) = (inputs, BootInstant::now());
-                        let now = self.ctx.clock.now();
-                        let find = move || mismatches(jobs.typed_jobs().map(|job| &**job), &hosts, now);
-                        let found = tokio::task::spawn_blocking(find).await.unwrap_or_default();
-                        found.iter().filter(|mismatch| !warned.contains(*mismatch)).for_each(warn);
-                        warned = found;
-                    }
-                }
-                Err(error) => self.db.health.record_failure(&error),
-            }
+            self.db.health.on_error(self.synchronize().await);
             tokio::time::sleep(self.ctx.options.heartbeat).await;
         }
     }
@@ -229,9 +188,4 @@ fn log_change(history: &History, now: DateTime<Utc>) {
         let versions = [old, new].map(|revision| revision.rules.version.to_string());
         events::tzdata_changed(history.zone().name(), &versions[0], &versions[1], new.switch_from);
     }
-}
-
-fn warn(mismatch: &Mismatch) {
-    let log = if mismatch.may_run_twice { events::tzdata_conflicted } else { events::tzdata_postponed };
-    log(mismatch.zone.name(), &mismatch.hosts.join(", "), &mismatch.jobs.join(", "), &mismatch.to_string());
 }

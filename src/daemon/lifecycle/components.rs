@@ -1,6 +1,5 @@
 //! Creates the long-lived components and connects them to each other.
 
-use std::convert::Infallible;
 use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
 
@@ -24,7 +23,7 @@ use crate::events;
 use crate::lease::RenewerHandle;
 use crate::run::{HostLocks, Notifier, OfflineRuns, Runner};
 use crate::shim::Spawner;
-use crate::store::{Extensions, SharedStore};
+use crate::store::Store;
 
 /// Only `lifecycle` sees this struct. Each component holds just the handles that it is given below.
 pub(super) struct Components {
@@ -57,7 +56,7 @@ macro_rules! wire {
 impl Components {
     pub(super) fn new(
         ctx: Context,
-        store: SharedStore,
+        store: Store,
         jobs: Arc<JobSet>,
         spawner: Spawner,
         renewer: RenewerHandle,
@@ -65,18 +64,11 @@ impl Components {
     ) -> Self {
         events::set_identity(&ctx.host.name, ctx.instance);
         events::set_metric_jobs(jobs.names());
-        jobs.report_undecodable();
-        let missing_features = Extensions::of(&store).missing_features();
-        if !missing_features.is_empty() {
-            events::database_limited(&missing_features);
-        }
         // These two loops start after the database has answered and is migrated, which can take any time.
         let (scheduler, heartbeat) = (LoopWatchdog::suspended(), LoopWatchdog::suspended());
         let watchdogs = Watchdogs { scheduler, heartbeat, renewer: renewer.watchdog().clone() };
         let runner = Arc::new(new_runner(&ctx, &store, spawner, renewer));
-        if Extensions::of(&store).stores_output() {
-            runner.outputs.recordings.configure(jobs.settings.output);
-        }
+        runner.outputs.recordings.configure(jobs.settings.output);
 
         let ctx = Arc::new(ctx);
         let db = Arc::new(Database::new(ctx.clone(), store.clone()));
@@ -88,7 +80,9 @@ impl Components {
         let heartbeat = Heartbeat::new(registrar.clone(), membership.clone(), slots.clone());
         let scheduler = Arc::new(Scheduler::new(ctx.clone(), jobs.watch()));
 
-        let (runs, mutexes, blocked) = (store.clone(), Arc::<ClaimMutexes>::default(), Arc::new(blocked));
+        let runs = Arc::new(store.clone());
+        let mutexes = Arc::<ClaimMutexes>::default();
+        let blocked = Arc::new(blocked);
         let (notifier, waiting_runs) = (&runner.notices, Arc::<AtomicUsize>::default());
         let admission =
             Admission::new(ctx.clone(), db.health.clone(), db.clone(), slots.clone(), runner.exhaustion.clone());
@@ -175,7 +169,7 @@ impl Components {
     }
 
     /// Queues and delivers the alerts that go through the database, until dropped. Cancel safe.
-    pub(super) async fn send_alerts(&self) -> Infallible {
+    pub(super) async fn send_alerts(&self) -> ! {
         tokio::join!(self.alerts.watch(&self.slots), self.outbox.run());
         std::future::pending().await
     }
@@ -186,14 +180,14 @@ impl Components {
     }
 }
 
-fn new_runner(ctx: &Context, store: &SharedStore, spawner: Spawner, renewer: RenewerHandle) -> Runner {
+fn new_runner(ctx: &Context, store: &Store, spawner: Spawner, renewer: RenewerHandle) -> Runner {
     let (spawner, state_dir) = (Arc::new(spawner), ctx.options.state_dir.as_deref());
     Runner {
         host: ctx.host.name.clone(),
         instance: ctx.instance,
         store: store.clone(),
-        keeper: renewer,
-        notices: Notifier::new(ctx.host.name.clone(), store.clone(), spawner.clone()).with_outbox(),
+        renewer,
+        notices: Notifier::new(store.clone(), spawner.clone()),
         spawner,
         exhaustion: Default::default(),
         stops: Default::default(),
@@ -202,6 +196,6 @@ fn new_runner(ctx: &Context, store: &SharedStore, spawner: Spawner, renewer: Ren
         stop: ctx.watch_stop_level(),
         handover: ctx.handover.clone(),
         host_locks: HostLocks::new(state_dir),
-        alone: OfflineRuns::new(state_dir),
+        offline_runs: OfflineRuns::new(state_dir),
     }
 }

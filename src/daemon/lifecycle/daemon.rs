@@ -26,7 +26,7 @@ use crate::fleet::InstanceId;
 use crate::lease::LeaseRenewer;
 use crate::run::{LiveOutputs, Runner, StopLevel};
 use crate::shim::{DaemonRecord, Executable, InheritedState, Spawner};
-use crate::store::{Extensions, SharedStore, StoreError};
+use crate::store::{Store, StoreError};
 
 /// How much longer a shutdown waits for output to be stored. It overlaps with the wait for notifications.
 const OUTPUT_WAIT: Duration = Duration::from_secs(3);
@@ -61,12 +61,7 @@ impl fmt::Debug for Daemon {
 impl Daemon {
     /// Creates a daemon without contacting the database. Fork servers are started from `executable`. Must be called
     /// inside a tokio runtime.
-    pub fn new(
-        options: Options,
-        store: SharedStore,
-        jobs: Arc<JobSet>,
-        executable: Executable,
-    ) -> Result<Self, DaemonError> {
+    pub fn new(options: Options, store: Store, jobs: Arc<JobSet>, executable: Executable) -> Result<Self, DaemonError> {
         let instance = InstanceId::generate();
         let record = DaemonRecord::open(options.state_dir.as_deref(), instance);
         let spawner = Spawner::start_recorded(executable, record).map_err(DaemonError::Spawner)?;
@@ -80,14 +75,14 @@ impl Daemon {
     /// unreachable.
     pub fn from_handover(
         options: Options,
-        store: SharedStore,
+        store: Store,
         jobs: Arc<JobSet>,
         executable: Executable,
         inherited: InheritedState<HandoverState>,
     ) -> Result<Self, DaemonError> {
-        let InheritedState { told: state, mut descriptors } = inherited;
+        let InheritedState { state, mut descriptors } = inherited;
         let record = DaemonRecord::open(options.state_dir.as_deref(), state.instance);
-        let spawner = Spawner::resume_recorded(executable, &state.spawner, &mut descriptors, record);
+        let spawner = Spawner::resume(executable, &state.spawner, &mut descriptors, record);
         let spawner = spawner.map_err(DaemonError::Spawner)?;
         let ctx = Context::new(options, state.instance, DatabaseClock::from_snapshot(state.clock));
         let renewer = LeaseRenewer::start(store.clone());
@@ -134,20 +129,11 @@ impl Daemon {
         self.parts.status.config_validity.clone()
     }
 
-    /// Runs until a `control` message has stopped the daemon or prepared an upgrade. `reloads` delivers new jobs.
+    /// Runs until a `control` message has stopped the daemon or prepared an upgrade, or it has granted one of the
+    /// `switches`. `reloads` delivers new jobs.
     ///
     /// If the future is dropped, leases are no longer renewed, and jobs are killed before their locks expire.
-    pub async fn run(
-        self,
-        control: mpsc::Receiver<ControlMessage>,
-        reloads: mpsc::Receiver<Arc<JobSet>>,
-    ) -> Result<DaemonExit, DaemonError> {
-        let (_, no_switches) = mpsc::channel(1);
-        self.run_with_switches(control, reloads, no_switches).await
-    }
-
-    /// Like [`Self::run`], but also ends when it has granted one of the `switches`.
-    pub(crate) async fn run_with_switches(
+    pub(crate) async fn run(
         self,
         mut control: mpsc::Receiver<ControlMessage>,
         mut reloads: mpsc::Receiver<Arc<JobSet>>,
@@ -174,6 +160,7 @@ impl Daemon {
                         tasks::Exit::Upgrade(upgrade) => return Ok(DaemonExit::Departs(upgrade)),
                     },
                     error = essential_task_exited(&parts, &mut renewer) => (shutdown.abort().await, Err(error)),
+                    error = parts.heartbeat.until_schema_is_too_new() => (shutdown.abort().await, Err(error.into())),
                 }
             }
             Ok(None) if parts.ctx.tasks.is_empty() => {
@@ -199,10 +186,8 @@ impl Daemon {
 
 /// Writes job output to the database, with the settings of the latest reload.
 async fn store_output(runner: Arc<Runner>, mut jobs: watch::Receiver<Arc<JobSet>>) {
-    let (extensions, recordings) = (Extensions::of(&runner.store), &runner.outputs.recordings);
-    if !extensions.stores_output() {
-        return;
-    }
+    let store = &runner.store;
+    let recordings = &runner.outputs.recordings;
     let apply_reloads = async {
         while jobs.changed().await.is_ok() {
             recordings.configure(jobs.borrow().settings.output);
@@ -210,7 +195,7 @@ async fn store_output(runner: Arc<Runner>, mut jobs: watch::Receiver<Arc<JobSet>
     };
     tokio::select! {
         () = apply_reloads => {}
-        never = recordings.upload(extensions.output(), &runner.handover) => match never {},
+        never = recordings.upload(store, &runner.handover) => match never {},
     }
 }
 
@@ -219,9 +204,9 @@ async fn leave_cluster(Components { ctx, db, jobs, runner, .. }: &Components, de
     let leave = async {
         db.store.leave(ctx.instance).await?;
         if jobs.current().settings.alerts.is_ephemeral {
-            db.extensions().health().forget_host(&ctx.host.name, None).await?;
+            db.store.forget_host(&ctx.host.name, None).await?;
         }
-        db.extensions().members().expect_shutdown(&ctx.host.name, Duration::ZERO).await
+        db.store.expect_shutdown(&ctx.host.name, Duration::ZERO).await
     };
     if let Err(error) = timeout_at(deadline, leave).await {
         tracing::debug!("Cannot record this daemon's shutdown in the database: {error}");

@@ -1,7 +1,6 @@
 //! The state that a daemon passes to its next version.
 //!
-//! The new binary is executed in the same process and keeps the instance ID, so no database row changes owner. The
-//! serialized names are a stored format that every release must read.
+//! The new binary is executed in the same process and keeps the instance ID, so no database row changes owner.
 
 use std::io;
 use std::os::fd::OwnedFd;
@@ -22,7 +21,7 @@ use crate::shim::{DescriptorNumber, Descriptors, InheritedState, SpawnerSnapshot
 
 /// The format version of [`HandoverState`]. Raise it whenever an older or a newer daemon could not read the state. Daemons
 /// with different versions refuse an in-place upgrade and must be restarted instead.
-pub const STATE_VERSION: u32 = 1;
+pub const STATE_VERSION: u32 = 2;
 
 /// Everything that a daemon knows and the database does not.
 #[derive(Debug, Serialize, Deserialize)]
@@ -32,15 +31,12 @@ pub struct HandoverState {
     pub(super) clock: ClockSnapshot,
     #[serde(flatten)]
     pub(super) scheduling: SchedulingState,
-    #[serde(rename = "held_off")]
     pub(super) blocked: BlockedRunsSnapshot,
     pub(super) spawner: SpawnerSnapshot,
     pub(super) runs: Vec<RunSnapshot>,
     /// The output that has not reached the database, including that of finished runs.
-    #[serde(default)]
     pub(super) recordings: RecordingsSnapshot,
     /// The HTTP listener's address and socket.
-    #[serde(default, rename = "door")]
     listener: Option<(String, DescriptorNumber)>,
 }
 
@@ -48,15 +44,10 @@ pub struct HandoverState {
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct SchedulingState {
     /// `None` if the same program continues, with new settings or because the new binary could not be executed.
-    #[serde(rename = "from")]
     previous_version: Option<String>,
-    #[serde(rename = "since")]
     upgrade_started_at: BootInstant,
-    #[serde(rename = "handed_out")]
     dispatched_through: DateTime<Utc>,
-    #[serde(rename = "put_by")]
     deferred: Vec<DeferredTrigger>,
-    #[serde(rename = "unsettled")]
     needs_catch_up: Vec<JobName>,
     definitions: DefinitionsSnapshot,
 }
@@ -65,7 +56,6 @@ pub(super) struct SchedulingState {
 struct DeferredTrigger {
     job: JobName,
     digest: String,
-    #[serde(rename = "at")]
     scheduled_at: DateTime<Utc>,
 }
 
@@ -126,7 +116,7 @@ impl PreparedUpgrade {
         let blocked = parts.claimer.blocked.snapshot();
         let state =
             HandoverState { host, instance, clock, scheduling, blocked, spawner, runs, recordings, listener: None };
-        Ok(Self { successor, state: InheritedState { told: state, descriptors } })
+        Ok(Self { successor, state: InheritedState { state, descriptors } })
     }
 
     pub(crate) fn has_successor(&self) -> bool {
@@ -135,12 +125,12 @@ impl PreparedUpgrade {
 
     /// Passes the HTTP listener on. Clients that connect during the upgrade wait, and no other program can take the address.
     pub fn pass_listener(&mut self, listen: String, socket: OwnedFd) {
-        self.state.told.listener = Some((listen, self.state.descriptors.keep(socket)));
+        self.state.state.listener = Some((listen, self.state.descriptors.keep(socket)));
     }
 
     /// Cancels the upgrade and returns the state for [`Daemon::from_handover`](crate::daemon::Daemon::from_handover).
     pub fn abort(mut self) -> InheritedState<HandoverState> {
-        self.state.told.scheduling.previous_version = None;
+        self.state.state.scheduling.previous_version = None;
         self.state
     }
 
@@ -154,7 +144,7 @@ impl PreparedUpgrade {
 impl InheritedState<HandoverState> {
     /// Takes the previous version's HTTP listener: its configured address and its socket.
     pub fn take_listener(&mut self) -> Option<(String, OwnedFd)> {
-        let (listen, number) = self.told.listener.take()?;
+        let (listen, number) = self.state.listener.take()?;
         Some((listen, self.descriptors.take(number).ok()?))
     }
 }

@@ -9,8 +9,6 @@ mod handover;
 mod shutdown;
 mod startup;
 mod tasks;
-#[cfg(test)]
-mod tests;
 mod upgrade;
 
 pub use daemon::{Daemon, DaemonError};

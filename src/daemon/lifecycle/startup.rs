@@ -1,7 +1,7 @@
 //! Connects to the database, migrates it, registers the jobs and sends the first heartbeat.
 
-use std::convert::Infallible;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use chrono::{DateTime, Utc};
@@ -19,7 +19,7 @@ use crate::daemon::monitoring::SystemdNotifier;
 use crate::events;
 use crate::job::JobName;
 use crate::run::RESULT_GRACE;
-use crate::store::StoreError;
+use crate::store::{SchemaError, StoreError};
 
 /// Jobs that may run offline start after this long, even if no call has failed yet.
 const OFFLINE_AFTER: Duration = Duration::from_secs(10);
@@ -57,9 +57,16 @@ pub(super) async fn connect(
     parts: &Components,
     reloads: &mut mpsc::Receiver<Arc<JobSet>>,
 ) -> Result<Connected, StoreError> {
+    // That wait is no outage: the database may have a pause or a drain, and an older daemon may run this host's jobs.
+    let awaits_older_daemons = AtomicBool::new(false);
     let run_offline = async {
         timeout(OFFLINE_AFTER, parts.db.health.until_unreachable()).await.ok();
-        parts.scheduler.run_offline(|due| parts.dispatcher.dispatch_offline(due)).await
+        let dispatch = |due| {
+            if !awaits_older_daemons.load(Ordering::Relaxed) {
+                parts.dispatcher.dispatch_offline(due);
+            }
+        };
+        parts.scheduler.run_offline(dispatch).await
     };
     // Startup does not finish while the database is missing commits.
     let alert_during_halt = async {
@@ -67,7 +74,7 @@ pub(super) async fn connect(
         parts.send_alerts().await
     };
     tokio::select! {
-        connected = connect_with_retries(parts, reloads) => connected,
+        connected = connect_with_retries(parts, reloads, &awaits_older_daemons) => connected,
         never = alert_during_halt => match never {},
         never = run_offline => match never {},
         never = parts.db.health.log_reminders() => match never {},
@@ -77,14 +84,15 @@ pub(super) async fn connect(
 async fn connect_with_retries(
     parts: &Components,
     reloads: &mut mpsc::Receiver<Arc<JobSet>>,
+    awaits_older_daemons: &AtomicBool,
 ) -> Result<Connected, StoreError> {
     let (status, systemd) = (&parts.status, &parts.status.systemd);
-    parts.runner.alone.load_run_files().await;
+    parts.runner.offline_runs.load_run_files().await;
     let mut backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(5));
     let (mut registered_at, mut early_reloads) = (None, Vec::new());
     loop {
         systemd.feed_watchdog();
-        match try_connect(parts, &mut registered_at, &early_reloads).await {
+        match try_connect(parts, &mut registered_at, &early_reloads, awaits_older_daemons).await {
             Ok(Some(connected)) => {
                 status.report_running();
                 systemd.ready();
@@ -119,15 +127,18 @@ async fn try_connect(
     parts: &Components,
     registered_at: &mut Option<BootInstant>,
     early_reloads: &[EarlyReload],
+    awaits_older_daemons: &AtomicBool,
 ) -> Result<Option<Connected>, StoreError> {
     let Components { ctx, db, registrar, .. } = parts;
-    if ctx.options.migrate {
-        tokio::select! {
-            migrated = db.store.migrate() => migrated.map(drop)?,
-            never = report_migration(&parts.status.systemd) => match never {},
-        }
+    let checked = db.store.check_schema().await;
+    if let Err(StoreError::Schema(SchemaError::OlderDaemons { .. })) = checked {
+        awaits_older_daemons.store(true, Ordering::Relaxed);
     }
-    db.store.check_schema().await?;
+    match checked {
+        Err(error) if ctx.options.migrate => migrate(parts, error).await?,
+        checked => checked?,
+    }
+    awaits_older_daemons.store(false, Ordering::Relaxed);
     db.store.name_cluster().await?;
     let token_floor = db.restore.highest_token();
     db.restore.check_counter(&db.store.counter().await?, token_floor, registrar.register_after_restore()).await?;
@@ -138,12 +149,12 @@ async fn try_connect(
         if !early_reloads.is_empty() {
             // The reload may have added a job during a maintenance window that has ended since.
             let names = Vec::from_iter(jobs.enabled_names().map(JobName::as_str));
-            db.extensions().pause_windows().join_ended(&names).await?;
+            db.store.join_ended_windows(&names).await?;
         }
     }
     parts.request_poller().apply_drains(db.store.drains().await?);
     let heartbeat = parts.heartbeat.beat().await?;
-    if parts.runner.alone.has_saved_results() && db.restore.may_claim() {
+    if parts.runner.offline_runs.has_saved_results() && db.restore.may_claim() {
         // The first claims and catch-up must find them recorded.
         OfflineRecorder { db, jobs: &parts.jobs, runner: &parts.runner }.flush(Instant::now() + RESULT_GRACE).await;
     }
@@ -154,11 +165,33 @@ async fn try_connect(
     }))
 }
 
+/// Migrates if that can cure `error`, from the check of the schema. The migration first watches any daemons of an earlier
+/// release, which is reported like an outage.
+async fn migrate(Components { db, status, .. }: &Components, error: StoreError) -> Result<(), StoreError> {
+    let progress = match error {
+        StoreError::Schema(SchemaError::OlderDaemons { .. }) => {
+            db.health.record_missed_heartbeat(&error);
+            let progress = format!("Waiting for the database: {error}");
+            status.systemd.status(&progress);
+            status.systemd.ready();
+            progress
+        }
+        StoreError::Schema(_) | StoreError::Busy { .. } | StoreError::Refused { .. } => {
+            "Migrating the database schema".to_owned()
+        }
+        error => return Err(error),
+    };
+    tokio::select! {
+        migrated = db.store.migrate() => migrated.map(drop),
+        never = report_migration(&status.systemd, &progress) => never,
+    }
+}
+
 /// Keeps systemd from interrupting a migration, which would have to start again. The migration has its own timeout.
-async fn report_migration(systemd: &SystemdNotifier) -> Infallible {
+async fn report_migration(systemd: &SystemdNotifier, progress: &str) -> ! {
     loop {
         sleep(EXTENSION_INTERVAL).await;
-        systemd.status("Migrating the database schema");
+        systemd.status(progress);
         systemd.extend_timeout(EXTENSION);
         systemd.feed_watchdog();
     }

@@ -132,10 +132,10 @@ async fn run_background_tasks(
     parts: &Components,
     first_heartbeat: HeartbeatReply,
     reloads: &mut mpsc::Receiver<Arc<JobSet>>,
-) -> Infallible {
+) -> ! {
     let Components { ctx, db, jobs, registrar, membership, runner, status, .. } = parts;
     let (zones, mutexes, offline_runs, notifier) =
-        (&registrar.zones, &parts.claimer.mutexes, &runner.alone, &runner.notices);
+        (&registrar.zones, &parts.claimer.mutexes, &runner.offline_runs, &runner.notices);
     let (requests, (manual_sender, manual_requests)) = (parts.request_poller(), watch::channel(Vec::new()));
     let recovery = Recovery {
         ctx,

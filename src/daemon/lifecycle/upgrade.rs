@@ -12,7 +12,7 @@ use super::handover::PreparedUpgrade;
 use crate::clock::{BootInstant, counted, human};
 use crate::job::ProcessSetup;
 use crate::run::{HandoverPhase, wait_for_success};
-use crate::shim::{Program, SpawnRequest, Successor, VerbatimCommand};
+use crate::shim::{Program, RunOptions, SpawnRequest, Successor, VerbatimCommand};
 
 /// How long the new binary's check may take, including a migration.
 const CHECK_TIMEOUT: Duration = Duration::from_secs(90);
@@ -82,6 +82,7 @@ async fn check(parts: &Components, successor: &Successor) -> Result<(), String> 
         deadline: BootInstant::now() + CHECK_TIMEOUT,
         kill_grace: CHECK_GRACE,
         start_within: CHECK_TIMEOUT - CHECK_GRACE,
+        options: RunOptions::default(),
     };
     let child = parts.runner.spawner.spawn(&request, request.deadline.reached()).await;
     wait_for_success(child.map_err(|error| error.to_string())?, CHECK_TIMEOUT).await
@@ -93,11 +94,7 @@ async fn wait_until_idle(parts: &Components, timeout: Duration, parked: impl Fn(
     let obstacle = loop {
         let busy_tasks = parts.ctx.tasks.len().saturating_sub(parked());
         let awaits_ping = notifier.has_pending_pings() && started_at.elapsed() < PING_TIMEOUT.min(timeout / 2);
-        if busy_tasks == 0
-            && parts.ctx.handover.counts().rounds == 0
-            && !notifier.has_pending_notifications()
-            && !awaits_ping
-        {
+        if busy_tasks == 0 && parts.ctx.handover.counts().rounds == 0 && !awaits_ping {
             return Ok(());
         }
         if started_at.elapsed() < timeout {
@@ -106,7 +103,7 @@ async fn wait_until_idle(parts: &Components, timeout: Duration, parked: impl Fn(
             break "the database is unreachable".to_owned();
         } else if busy_tasks > 0 {
             break format!("{} still starting, stopping or being recorded", counted(busy_tasks, "run"));
-        } else if notifier.has_pending_notifications() || parts.outbox.is_running_commands() {
+        } else if parts.outbox.is_running_commands() {
             break "an `on_failure` or `on_recovery` command is running".to_owned();
         } else {
             break "a database query is still running".to_owned();

@@ -20,7 +20,7 @@ use crate::daemon::database::Database;
 use crate::daemon::jobs::JobRegistry;
 use crate::daemon::membership::Membership;
 use crate::events;
-use crate::job::{OnLeaseLost, TypedJob};
+use crate::job::{Job, OnLeaseLost};
 use crate::lock::{Owner, Ttl};
 use crate::run::{Runner, StopLevel, retry_delay_after, run_owed_cleanup};
 use crate::store::cleanups::{Cleanup, OwedCleanup, RunNotes};
@@ -71,16 +71,16 @@ impl OwedCleanups {
     async fn check(&self, known: &mut HashMap<RunId, Progress>) -> Result<Option<Duration>, StoreError> {
         // Before the read, so that it shows what these tasks have written.
         known.values_mut().for_each(|progress| drop(progress.task.take_if(|task| task.is_finished())));
-        let mut all = self.db.extensions().cleanups().owed().await?;
+        let mut all = self.db.store.owed_cleanups().await?;
         known.retain(|run, progress| progress.task.is_some() || all.iter().any(|owed| owed.cleanup.run == *run));
         let mut next = Vec::new();
         for owed in &mut all {
             let new = || Progress { task: None, first_seen: BootInstant::now(), is_alerted: false };
             let (progress, jobs) = (known.entry(owed.cleanup.run).or_insert_with(new), self.jobs.current());
-            let job = jobs.find_typed(&owed.cleanup.job);
+            let job = jobs.find(&owed.cleanup.job);
             // `hosts forget` and the hosts that have not reloaded go by the record.
-            if !owed.cleanup.details.is_local && job.is_some_and(|job| job.keys().on_stop_local) {
-                self.db.extensions().cleanups().make_local(&owed.cleanup).await?;
+            if !owed.cleanup.details.is_local && job.is_some_and(|job| job.on_stop_local) {
+                self.db.store.make_cleanup_local(&owed.cleanup).await?;
                 owed.cleanup.details.is_local = true;
             }
             // The repetition on the run's own host starts without an error, and its failure is news.
@@ -102,7 +102,7 @@ impl OwedCleanups {
     async fn start(
         &self,
         owed: &OwedCleanup,
-        job: Option<&Arc<TypedJob>>,
+        job: Option<&Arc<Job>>,
         progress: &mut Progress,
     ) -> Result<(), StoreError> {
         let Cleanup { run, job: name, host, .. } = &owed.cleanup;
@@ -111,18 +111,17 @@ impl OwedCleanups {
         let are_results_in = self.db.health.results_due_at().is_some_and(|at| at.has_passed());
         // Nothing else waits for a lock that is per host, and a run that may outlive its lock may still be going.
         let is_left_to_host =
-            |job: &Arc<TypedJob>| job.has_host_lock() || owed.has_daemon && job.on_lease_lost == OnLeaseLost::Continue;
+            |job: &Arc<Job>| job.has_host_lock() || owed.has_daemon && job.on_lease_lost == OnLeaseLost::Continue;
         if if is_own { self.runner.stops.is_active(*run) } else { !are_results_in || job.is_some_and(is_left_to_host) }
         {
             return Ok(());
         }
         let is_local = owed.cleanup.details.is_local;
         let may_stand_in =
-            |job: &TypedJob| !is_local && !owed.has_daemon && !self.ctx.is_stopping() && self.membership.may_take(job);
+            |job: &Job| !is_local && !owed.has_daemon && !self.ctx.is_stopping() && self.membership.may_take(job);
         // The lost daemon counts as live for three heartbeats.
-        let patience = UNTRIED_AFTER
-            + self.ctx.options.heartbeat * 3
-            + job.map(|job| job.timing.stop_timeout()).unwrap_or_default();
+        let patience =
+            UNTRIED_AFTER + self.ctx.options.heartbeat * 3 + job.map_or_default(|job| job.timing.stop_timeout());
         let error = match job.filter(|job| job.has_on_stop() && (is_own || may_stand_in(job))) {
             Some(job) => {
                 let (this, owed, job) = (self.clone(), owed.clone(), job.clone());
@@ -145,12 +144,13 @@ impl OwedCleanups {
             None => return Ok(()),
         };
         events::on_stop_failed(name, *run, &error);
-        self.db.extensions().cleanups().fail(&owed.cleanup, &owed.reason, &error, retry_delay_after(owed.tries)).await
+        self.db.store.fail_cleanup(&owed.cleanup, &owed.reason, &error, retry_delay_after(owed.tries)).await
     }
 
-    async fn try_once(&self, owed: &OwedCleanup, job: &TypedJob, is_own: bool) -> Result<(), StoreError> {
-        let (Context { host, instance, clock, .. }, store) = (&*self.ctx, &self.db.store);
-        let (Cleanup { run, resource, token, .. }, cleanups) = (&owed.cleanup, self.db.extensions().cleanups());
+    async fn try_once(&self, owed: &OwedCleanup, job: &Job, is_own: bool) -> Result<(), StoreError> {
+        let Context { host, instance, clock, .. } = &*self.ctx;
+        let Cleanup { run, resource, token, .. } = &owed.cleanup;
+        let store = &self.db.store;
         let needed = job.timing.stop_timeout() + LOCK_MARGIN;
         let (owner, ttl) = (Owner::generate(&host.name, *instance), Ttl::new(needed).unwrap_or(job.timing.ttl()));
         let acquire = Acquire { resource: resource.clone(), owner, ttl, expected_now: clock.expected() };
@@ -165,7 +165,8 @@ impl OwedCleanups {
         let attempt = async {
             // Another host may have tried it before this one got the lock.
             let is_due = |it: &OwedCleanup| it.due_in.is_zero() && (is_own || !it.has_daemon);
-            let Some(current) = cleanups.owed().await?.into_iter().find(|it| it.cleanup.run == *run && is_due(it))
+            let Some(current) =
+                store.owed_cleanups().await?.into_iter().find(|it| it.cleanup.run == *run && is_due(it))
             else {
                 return Ok(());
             };
@@ -173,15 +174,17 @@ impl OwedCleanups {
             let from = latest.unwrap_or(BootInstant::NEVER).min(BootInstant::now());
             let (output, result) = run_owed_cleanup(&self.runner.spawner, job, owed, &host.name, from).await;
             match result {
-                Ok(()) if is_own => cleanups.settle(*run, *token).await?,
-                Ok(()) => cleanups.leave_to_own_host(&current.cleanup).await?,
-                Err(error) => cleanups.fail(&owed.cleanup, &owed.reason, &error, retry_delay_after(owed.tries)).await?,
+                Ok(()) if is_own => store.settle_cleanup(*run, *token).await?,
+                Ok(()) => store.leave_cleanup_to_own_host(&current.cleanup).await?,
+                Err(error) => {
+                    store.fail_cleanup(&owed.cleanup, &owed.reason, &error, retry_delay_after(owed.tries)).await?
+                }
             }
-            cleanups.add_notes(*run, &RunNotes { cleanup_output: Some(output), host_choice: None }).await
+            store.add_run_notes(*run, &RunNotes { cleanup_output: Some(output), host_choice: None }).await
         };
         let result = attempt.await;
         if let Some(grant) = grant {
-            store.let_go(resource, &acquire.owner, Some(grant.token)).await?;
+            store.release_hold(resource, &acquire.owner, Some(grant.token)).await?;
         }
         self.ctx.wakeups.waiting_runs.notify_one();
         result

@@ -22,7 +22,7 @@ pub(crate) struct OfflineRecorder<'a> {
 impl OfflineRecorder<'_> {
     /// Records runs until dropped. Cancel safe.
     pub(crate) async fn run(&self) {
-        let mut changes = self.runner.alone.watch();
+        let mut changes = self.runner.offline_runs.watch();
         loop {
             changes.borrow_and_update();
             self.db.health.until_reachable().await;
@@ -30,7 +30,7 @@ impl OfflineRecorder<'_> {
             match self.db.health.on_error(self.record().await) {
                 Some(true) => tokio::select! {
                     _ = changes.changed() => {}
-                    Some(()) = OptionFuture::from(self.runner.alone.next_expiry().map(BootInstant::reached)) => {}
+                    Some(()) = OptionFuture::from(self.runner.offline_runs.next_expiry().map(BootInstant::reached)) => {}
                 },
                 Some(false) | None => tokio::time::sleep(RETRY_DELAY).await,
             }
@@ -47,6 +47,6 @@ impl OfflineRecorder<'_> {
     /// Returns whether every run is recorded.
     async fn record(&self) -> Result<bool, StoreError> {
         let jobs = self.jobs.current();
-        self.runner.record_offline_runs_typed(|name| Ok(jobs.find_typed(name).cloned())).await
+        self.runner.record_offline_runs(|name| jobs.find(name).cloned()).await
     }
 }

@@ -53,7 +53,7 @@ impl Predecessors<'_> {
         for record in records {
             let row = hosts.iter().find(|row| row.instance == record.instance);
             let is_silent_for = |time: Duration| row.is_none_or(|row| silence(row) > time);
-            let stale_after = row.map(|row| row.stale_after).unwrap_or_default();
+            let stale_after = row.map_or_default(|row| row.stale_after);
             let is_gone = match record.proof {
                 Proof::Gone => true,
                 // The original of an exact clone would have sent a heartbeat.
@@ -61,20 +61,20 @@ impl Predecessors<'_> {
                 Proof::None => false,
             };
             let mut has_runs = false;
-            for run in self.db.extensions().cleanups().left_by(record.instance).await? {
+            for run in self.db.store.runs_of_daemon(record.instance).await? {
                 let stop = record.stopped.get(&run.key.run.to_string());
                 // The file of an offline run may have its result.
-                if !is_gone && stop.is_none() || self.runner.alone.has_run(&run.trigger) {
+                if !is_gone && stop.is_none() || self.runner.offline_runs.has_run(&run.trigger) {
                     has_runs = true;
                     continue;
                 }
-                let cleanups = self.db.extensions().cleanups();
+                let store = &self.db.store;
                 if let Some(stop) = stop.filter(|stop| !stop.output.is_empty()) {
                     let cleanup_output = Some(stop.output.replace('\0', " "));
-                    cleanups.add_notes(run.key.run, &RunNotes { cleanup_output, host_choice: None }).await.ok();
+                    store.add_run_notes(run.key.run, &RunNotes { cleanup_output, host_choice: None }).await.ok();
                 }
                 if stop.is_some_and(|stop| stop.is_cleaned_up) {
-                    cleanups.settle(run.key.run, run.key.token).await?;
+                    store.settle_cleanup(run.key.run, run.key.token).await?;
                 }
                 self.end(&run).await?;
             }
@@ -94,7 +94,7 @@ impl Predecessors<'_> {
             let label =
                 RunLabel { trigger, run: key.run, attempt: *attempt, lock: &key.resource, token: Some(key.token) };
             events::run_lost(label, host, None, REASON, AfterLoss::Undecided);
-            if let Some(job) = self.jobs.current().find_typed(&trigger.job) {
+            if let Some(job) = self.jobs.current().find(&trigger.job) {
                 self.runner.notices.ping_result(job, trigger, &result);
                 self.runner.notices.notify_result(job, trigger, &result);
             }

@@ -48,7 +48,7 @@ async fn prune_round(ctx: &Context, db: &Database, jobs: &JobRegistry, membershi
         let interrupted = PruningStep { is_unfinished: true, ..PruningStep::default() };
         let step = tokio::select! {
             biased;
-            step = db.store.prune_step(&retention) => step,
+            step = db.store.prune(&retention) => step,
             // Each remaining part would wait for its timeout.
             () = db.health.until_unreachable() => interrupted,
             () = ctx.handover.quiescing() => interrupted,
@@ -66,7 +66,7 @@ async fn prune_round(ctx: &Context, db: &Database, jobs: &JobRegistry, membershi
 
 /// A job can also change without a reload, when the last host that has one of its definitions leaves.
 async fn end_round(ctx: &Context, db: &Database, jobs: &JobRegistry) -> Result<(), StoreError> {
-    db.extensions().queues().prune_queues().await?;
+    db.store.prune_queues().await?;
     ChangeRecorder::record_departures(&db.store, &ctx.host.name, jobs).await
 }
 
@@ -79,7 +79,7 @@ pub(crate) async fn prune_stored_output(
     membership: &Membership,
     mut uploaded: watch::Receiver<u64>,
 ) {
-    let store = db.extensions().output();
+    let store = &db.store;
     let (mut last, mut uploaded_before, mut reloads) = (None::<OutputPruned>, 0, jobs.watch());
     let mut settings = jobs.current().settings.output;
     loop {

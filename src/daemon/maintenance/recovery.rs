@@ -23,7 +23,7 @@ use crate::events::{self, AfterLoss, Evicted, RunLabel};
 use crate::job::{JobName, OnCrash};
 use crate::run::{NotificationEvent, Notifier};
 use crate::store::waits::{Applied, Scope};
-use crate::store::{LostRun, OverdueRun, Recovered};
+use crate::store::{LostRun, OverdueRun};
 use crate::trigger::outcome::Verdict;
 use crate::trigger::waiting::DropCause;
 use crate::trigger::{ReasonCode, RunState, SkipReason, Trigger};
@@ -50,7 +50,7 @@ impl Recovery<'_> {
             let stuck = async {
                 ctx.wakeups.stuck_runs.notified().await;
                 // The poll reports a planned pause that has started in the same way. This is cancel safe.
-                db.health.on_error(db.extensions().pause_windows().apply_due().await);
+                db.health.on_error(db.store.apply_due_windows().await);
                 tokio::time::sleep(ctx.options.heartbeat.mul_f64(fastrand::f64() / 4.0)).await;
             };
             tokio::select! {
@@ -72,11 +72,8 @@ impl Recovery<'_> {
     }
 
     async fn recover_lost(&self) {
-        let recovered = self.db.extensions().waits().recover_lost(self.ctx.clock.expected()).await;
-        if let Some(Recovered { lost, overdue }) = self.db.health.observe(recovered) {
-            lost.iter().for_each(|lost| self.report_lost(lost));
-            self.report_overdue(&overdue).await;
-        }
+        let lost = self.db.store.lose_runs(self.ctx.clock.expected()).await;
+        self.db.health.observe(lost).iter().flatten().for_each(|lost| self.report_lost(lost));
     }
 
     /// A request that fails is not kept, because the next poll makes it again.
@@ -160,7 +157,7 @@ impl Recovery<'_> {
     fn notify(&self, trigger: &Trigger, state: RunState, reason: &str) {
         if let Some(job) = self.jobs.current().enabled(&trigger.job) {
             let event = NotificationEvent::Ended { trigger: trigger.clone(), state, reason: Some(reason.to_owned()) };
-            self.notifier.notify_detected_failure_typed(job, &trigger.target, event);
+            self.notifier.notify_detected_failure(job, &trigger.target, event);
         }
     }
 }

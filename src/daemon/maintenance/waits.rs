@@ -31,14 +31,15 @@ pub(super) struct WaitDecisions<'a> {
 impl WaitDecisions<'_> {
     /// Only [`Scope::Expired`] ends waits at their deadline, because that takes a query for each run.
     pub(super) async fn decide(&self, scope: Scope<'_>) -> Result<Applied, StoreError> {
-        let (waits, jobs) = (self.db.extensions().waits(), self.jobs.current());
+        let store = &self.db.store;
+        let jobs = self.jobs.current();
         // Until a reload is registered, the facts do not show its edits. The next poll asks again.
         let registered = self.jobs.registered();
         let is_registered = |job: &JobName| registered.digest_of(job) == jobs.digest_of(job);
-        let (runs, mut agreed, mut decided) = (waits.list(scope).await?, HashMap::new(), Vec::new());
+        let (runs, mut agreed, mut decided) = (store.wait_facts(scope).await?, HashMap::new(), Vec::new());
         for run in runs.iter().filter(|run| is_registered(&run.trigger.job)) {
             let definition = self.jobs.definition(&jobs, run);
-            let job = definition.map(|definition| &**definition.job);
+            let job = definition.map(|definition| definition.job);
             if !run.declined_by.is_empty()
                 && let Some(cause) = after_decline(run, job, self.remaining_hosts(&jobs, job, run).await?)
             {
@@ -54,13 +55,9 @@ impl WaitDecisions<'_> {
             let is_left = definition.is_none() && !is_agreed && run.now - run.wait_until < LEFT_TO_OTHERS;
             if decision == Decision::Hold(HoldCause::Deadline, None) && matches!(scope, Scope::Expired) && !is_left {
                 let switched_off = if definition.is_none() { self.switched_off(run).await? } else { None };
-                // A daemon of release 0.3.0 would alert about the reason `disabled`. It ends the wait by its own rule.
-                if switched_off.is_some() && !self.membership.all_register_watches() {
-                    continue;
-                }
                 let hosts = definition.map(|definition| self.available_hosts(definition.job, run));
                 let only_host = if let Some([host]) = hosts.as_deref() { Some(host) } else { None };
-                let blocked = waits.blocked(run, only_host).await?;
+                let blocked = store.blocker_of(run, only_host).await?;
                 let deadline = AtDeadline {
                     blocker: blocked.as_ref().map(|blocked| blocked.blocker),
                     has_host: hosts.is_none_or(|hosts| !hosts.is_empty()),
@@ -75,7 +72,7 @@ impl WaitDecisions<'_> {
         if !std::sync::Arc::ptr_eq(&jobs, &self.jobs.current()) {
             return Ok(Applied::default());
         }
-        waits.apply(&decided).await
+        store.apply_decisions(&decided).await
     }
 
     /// Whether no live daemon has another definition of the job than this one, or any if this one has none.
@@ -116,7 +113,7 @@ impl WaitDecisions<'_> {
             return Ok(RemainingHosts::Available);
         }
         self.membership.set_live(&self.db.store.hosts().await?);
-        let (hosts, peers) = (self.db.extensions().watches().availability(run.now).await?, self.membership.live());
+        let (hosts, peers) = (self.db.store.availability(run.now).await?, self.membership.live());
         let subject = Subject::new(run.trigger.job.as_str(), &run.trigger.target);
         let standing = |host: &HostName| {
             let is_live = peers.iter().any(|peer| peer.host.name == *host);
@@ -133,7 +130,7 @@ impl WaitDecisions<'_> {
 
     /// A job that is in an invalid file, or that a stopped host still has, is not switched off.
     async fn switched_off(&self, run: &WaitFacts) -> Result<Option<SwitchedOff>, StoreError> {
-        let hosts = self.db.extensions().watches().availability(run.now).await?;
+        let hosts = self.db.store.availability(run.now).await?;
         let subject = Subject::new(run.trigger.job.as_str(), &run.trigger.target);
         let how = if hosts.is_disabled_somewhere(&subject) { SwitchedOff::Disabled } else { SwitchedOff::Removed };
         Ok(hosts.is_removed(&subject).then_some(how))
@@ -142,7 +139,7 @@ impl WaitDecisions<'_> {
     /// See [`AtDeadline::drained_until`].
     async fn drained_until(&self, run: &WaitFacts) -> Result<Option<DateTime<Utc>>, StoreError> {
         let Some(host) = run.required_host.as_ref().filter(|_| run.kind == TriggerKind::After) else { return Ok(None) };
-        let hosts = self.db.extensions().watches().drain_history(run.created_at).await?;
+        let hosts = self.db.store.drain_history(run.created_at).await?;
         Ok(hosts.last_expected_drain(host, run.now))
     }
 }

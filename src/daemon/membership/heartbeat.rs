@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use chrono::{DateTime, Utc};
 use futures_util::FutureExt;
-use tokio::sync::Mutex;
+use tokio::sync::{Mutex, SetOnce};
 use tokio::time::sleep;
 
 use super::peers::Membership;
@@ -18,8 +18,7 @@ use crate::daemon::database::Database;
 use crate::daemon::jobs::{JobRegistry, Registrar};
 use crate::daemon::slots::RunSlots;
 use crate::fleet::HostRow;
-use crate::job::tzdata;
-use crate::store::{HostHeartbeat, StoreError};
+use crate::store::{HostHeartbeat, SchemaError, StoreError};
 use crate::{events, telemetry};
 
 /// How long a heartbeat may take: two calls of at most five seconds.
@@ -41,6 +40,7 @@ pub(crate) struct Heartbeat {
     warnings: Mutex<FleetWarnings>,
     /// When this daemon's row in `hosts` was created, as of the last heartbeat.
     row_created_at: parking_lot::Mutex<Option<DateTime<Utc>>>,
+    schema_error: SetOnce<SchemaError>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -53,7 +53,17 @@ pub(crate) struct HeartbeatReply {
 impl Heartbeat {
     pub(crate) fn new(registrar: Registrar, membership: Arc<Membership>, slots: Arc<RunSlots>) -> Self {
         let Registrar { ctx, db, jobs, .. } = registrar.clone();
-        Self { ctx, db, jobs, registrar, membership, slots, warnings: Mutex::default(), row_created_at: None.into() }
+        Self {
+            ctx,
+            db,
+            jobs,
+            registrar,
+            membership,
+            slots,
+            warnings: Mutex::default(),
+            row_created_at: None.into(),
+            schema_error: SetOnce::new(),
+        }
     }
 
     /// Sends heartbeats until dropped. Cancel safe.
@@ -67,6 +77,9 @@ impl Heartbeat {
             // Just after a reload, the other hosts are probably about to reload too, so a difference means nothing.
             let reply = self.send(!follows_reload).await;
             let reply = reply.inspect_err(|error| self.db.health.record_missed_heartbeat(error));
+            if let Err(StoreError::Schema(error)) = &reply {
+                self.schema_error.set(error.clone()).ok();
+            }
             let is_normal = reply.is_ok() && !self.db.restore.is_behind();
             // Notice soon when the database is reachable again or has been repaired.
             let soon = (interval / 4).min(Duration::from_secs(2));
@@ -113,7 +126,7 @@ impl Heartbeat {
         if !beat.draining || self.db.restore.is_behind() || live.iter().any(is_successor) {
             return Ok(());
         }
-        self.db.extensions().members().expect_shutdown(&beat.name, beat.stale_after).await
+        self.db.store.expect_shutdown(&beat.name, beat.stale_after).await
     }
 
     /// Waits for a reload that replaces `digest`, and then at most `limit` for its registration. If that takes longer, a
@@ -125,6 +138,11 @@ impl Heartbeat {
         while self.jobs.registered_digest() == digest && !deadline.has_passed() {
             sleep(REGISTRATION_POLL).await;
         }
+    }
+
+    /// Waits until a heartbeat finds a schema that this release cannot use. Cancel safe.
+    pub(crate) async fn until_schema_is_too_new(&self) -> StoreError {
+        self.schema_error.wait().await.clone().into()
     }
 
     /// Waits until no heartbeat is in progress. Shutdown does so, or a late one could mark a stopped host as alive.
@@ -152,7 +170,7 @@ impl Heartbeat {
             stale_after: ctx.options.heartbeat * 3,
             highest_token: token_floor,
         };
-        let fleet = db.extensions().beat(&beat, &tzdata::host_data().version_in_use().to_string()).await?;
+        let fleet = db.store.beat(&beat).await?;
         db.health.record_heartbeat();
         if let Some(own) = fleet.live.iter().find(|host| host.instance == ctx.instance) {
             self.jobs.upkeep.on_heartbeat(own);
@@ -168,7 +186,7 @@ impl Heartbeat {
         self.excuse_shutdown(&beat, &fleet.live).await?;
         db.correct_future_times(fleet.sample.at).await?;
         if self.jobs.current().jobs().any(|job| job.may_run_offline() && ctx.host.may_run(job)) {
-            self.jobs.set_pause_windows(db.extensions().pause_windows().windows().await?);
+            self.jobs.set_pause_windows(db.store.pause_windows().await?);
             self.jobs.set_pauses(db.store.paused_jobs().await?);
         }
         db.health.record_complete_heartbeat(beat.stale_after);
@@ -196,9 +214,9 @@ impl Heartbeat {
             if previous.is_some() {
                 self.registrar.register_after_restore().await?;
             }
-            self.db.extensions().members().join(self.ctx.instance).await?;
+            self.db.store.join(self.ctx.instance).await?;
             // The previous daemon may have been killed during its shutdown.
-            self.db.extensions().members().expect_shutdown(&self.ctx.host.name, Duration::ZERO).await?;
+            self.db.store.expect_shutdown(&self.ctx.host.name, Duration::ZERO).await?;
         }
         *self.row_created_at.lock() = created_at;
         Ok(())

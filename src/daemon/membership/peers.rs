@@ -23,8 +23,6 @@ pub(crate) struct Membership {
 #[derive(Debug, Default)]
 struct View {
     live: Vec<Peer>,
-    all_have_this_version: bool,
-    all_register_watches: bool,
     drains: BTreeMap<HostName, HostDrain>,
 }
 
@@ -44,8 +42,6 @@ impl Membership {
             }
         };
         let mut view = self.view.lock();
-        view.all_have_this_version = hosts.iter().all(|row| row.version == env!("CARGO_PKG_VERSION"));
-        view.all_register_watches = !hosts.iter().any(HostRow::predates_alert_rules);
         view.live = hosts.iter().filter(|row| !row.draining).map(peer).collect();
     }
 
@@ -101,29 +97,17 @@ impl Membership {
     /// Whether this is the oldest live daemon, which does the work that only one needs to do. The oldest is chosen because
     /// one that keeps restarting would never get to it. Two daemons can lead for a moment, so that must be harmless.
     ///
-    /// Some of that work uses the leader's jobs, so a daemon without any comes last. Earlier releases do not know that
-    /// rule, and beside them no daemon might lead.
+    /// Some of that work uses the leader's jobs, so a daemon without any comes last.
     pub(crate) fn is_leader(&self) -> bool {
-        let prefers_jobs = self.all_register_watches();
-        let leader = self.live().into_iter().min_by_key(|peer| (prefers_jobs && peer.is_lock_service(), peer.instance));
+        let leader = self.live().into_iter().min_by_key(|peer| (peer.is_lock_service(), peer.instance));
         leader.is_some_and(|leader| leader.instance == self.ctx.instance)
     }
 
     /// Whether this daemon does the recurring work for all that have the jobs with this digest. That is the oldest of
-    /// them or, while versions differ, each one.
+    /// them.
     pub(crate) fn acts_for(&self, digest: &str) -> bool {
         let is_older = |peer: &Peer| peer.schedule_digest == digest && peer.instance < self.ctx.instance;
-        !self.all_register_watches() || !self.live().iter().any(is_older)
-    }
-
-    /// A daemon of another version may not notify the others of waiting runs.
-    pub(crate) fn all_have_this_version(&self) -> bool {
-        self.view.lock().all_have_this_version
-    }
-
-    /// Whether every live daemon is of release 0.4.0 or later.
-    pub(crate) fn all_register_watches(&self) -> bool {
-        self.view.lock().all_register_watches
+        !self.live().iter().any(is_older)
     }
 
     pub(crate) fn is_drained(&self) -> bool {

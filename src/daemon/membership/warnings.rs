@@ -13,7 +13,7 @@ use crate::daemon::jobs::JobSet;
 use crate::events;
 use crate::fleet::{HostName, HostRow, InstanceId};
 use crate::job::{Job, JobName};
-use crate::store::{Disagreement, SharedStore};
+use crate::store::{Disagreement, Store};
 
 /// The difference between the host's clock and the database's at which to warn.
 const MAX_SKEW_MS: i64 = 1_000;
@@ -75,7 +75,7 @@ impl FleetWarnings {
     }
 
     /// Logs each job whose definition differs between hosts, once for each way in which it differs.
-    pub(super) async fn check_definitions(&mut self, store: &SharedStore, live: &[HostRow]) {
+    pub(super) async fn check_definitions(&mut self, store: &Store, live: &[HostRow]) {
         let digests: BTreeMap<_, _> = live.iter().map(|host| (host.instance, host.schedule_digest.clone())).collect();
         let differ = digests.values().any(|digest| Some(digest) != digests.values().next());
         let is_recent = self.compared_at.is_some_and(|at| BootInstant::now().since(at) < COMPARE_INTERVAL);

@@ -79,7 +79,7 @@ async fn watch_webhooks(status: &StatusReporter, every: Duration, failing: &Mute
         if settings.alerts.notify.is_empty() || !db.health.has_written() || !db.health.is_reachable() {
             continue;
         }
-        let found = FailingWebhooks::read(db.extensions().outbox(), settings, ctx.clock.now()).await;
+        let found = FailingWebhooks::read(&db.store, settings, ctx.clock.now()).await;
         if let Some(found) = db.health.on_error(found) {
             *failing.lock() = found;
         }

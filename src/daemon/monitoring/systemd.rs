@@ -4,7 +4,6 @@ use std::ffi::OsString;
 use std::os::linux::net::SocketAddrExt;
 use std::os::unix::ffi::OsStrExt;
 use std::os::unix::net::{SocketAddr, UnixDatagram};
-use std::panic::RefUnwindSafe;
 use std::time::{Duration, Instant};
 use std::{env, io};
 
@@ -26,9 +25,6 @@ pub struct SystemdNotifier {
     status: Mutex<String>,
     fed_at: Mutex<Option<Instant>>,
 }
-
-// The locked values are only caches of what was sent last.
-impl RefUnwindSafe for SystemdNotifier {}
 
 impl SystemdNotifier {
     /// Uses `NOTIFY_SOCKET`. If that is not set, all notifications are discarded.

@@ -31,9 +31,9 @@ pub(super) struct RequestListener<'a> {
     ctx: &'a Context,
     db: &'a Database,
     membership: &'a Membership,
-    connection: Option<Box<dyn Listener>>,
+    connection: Option<Listener>,
     /// Connecting can be slow, so it runs beside the polls.
-    connecting: JoinSet<Result<Option<Box<dyn Listener>>, StoreError>>,
+    connecting: JoinSet<Result<Option<Listener>, StoreError>>,
     reconnect_at: BootInstant,
     reconnect_backoff: Backoff,
     /// Whether this host may have queued runs since it last notified the others.
@@ -62,10 +62,7 @@ impl<'a> RequestListener<'a> {
     /// Waits until it is time to poll. Cancel safe.
     pub(super) async fn wait(&mut self, is_idle: impl Fn() -> bool) {
         tokio::time::sleep(MIN_INTERVAL).await;
-        let relies_on_notifications = is_idle()
-            && self.connection.is_some()
-            && !self.ctx.is_stopping()
-            && self.membership.all_have_this_version();
+        let relies_on_notifications = is_idle() && self.connection.is_some() && !self.ctx.is_stopping();
         let mut until = BootInstant::now() + INTERVAL;
         if relies_on_notifications {
             until = until.max(self.check_stuck_at.min(BootInstant::now() + IDLE_INTERVAL));
@@ -90,7 +87,7 @@ impl<'a> RequestListener<'a> {
                         return self.disconnect(&error);
                     }
                 },
-                () = self.db.extensions().submissions().requested() => return tokio::time::sleep(self.stagger()).await,
+                () = self.db.store.requested() => return tokio::time::sleep(self.stagger()).await,
                 () = self.db.store.stirred() => {
                     self.may_have_queued = true;
                     until = until.min(BootInstant::now() + INTERVAL);
@@ -117,15 +114,11 @@ impl<'a> RequestListener<'a> {
         let (instance, check_stuck) = (self.ctx.instance, self.check_stuck_at.has_passed());
         let mut pending = None;
         if let Some(connection) = &mut self.connection {
-            pending = connection
-                .poll_with_windows(instance, check_stuck)
-                .await
-                .inspect_err(|error| self.disconnect(error))
-                .ok();
+            pending = connection.poll(instance, check_stuck).await.inspect_err(|error| self.disconnect(error)).ok();
         }
         let (pending, windows) = match pending {
             Some(pending) => pending,
-            None => self.db.store.poll_with_windows(instance, check_stuck).await?,
+            None => self.db.store.poll(instance, check_stuck).await?,
         };
         *self.db.maintenance_windows.lock() = Some(windows);
         if check_stuck {
@@ -153,7 +146,7 @@ impl<'a> RequestListener<'a> {
         }
     }
 
-    fn finish_connecting(&mut self, result: Option<Result<Option<Box<dyn Listener>>, StoreError>>) {
+    fn finish_connecting(&mut self, result: Option<Result<Option<Listener>, StoreError>>) {
         match result {
             Some(Ok(Some(connection))) => {
                 self.connection = Some(connection);

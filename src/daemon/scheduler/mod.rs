@@ -6,7 +6,6 @@
 mod queue;
 mod ticker;
 
-use std::convert::Infallible;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
@@ -109,7 +108,7 @@ impl Scheduler {
     }
 
     /// Schedules only the jobs that may run offline, while a starting daemon cannot reach the database. Cancel safe.
-    pub(crate) async fn run_offline(&self, dispatch: impl Fn(DueTrigger)) -> Infallible {
+    pub(crate) async fn run_offline(&self, dispatch: impl Fn(DueTrigger)) -> ! {
         let Context { host, clock, .. } = &*self.ctx;
         let offline =
             |jobs: &JobSet| Vec::from_iter(jobs.runnable_on(host).into_iter().filter(|job| job.may_run_offline()));

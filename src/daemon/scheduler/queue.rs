@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use chrono::{DateTime, TimeDelta, Utc};
 
-use crate::job::{Job, JobName, TypedJob};
+use crate::job::{Job, JobName};
 
 /// A trigger that is found later than this is left to catch-up: the process was suspended or the clock jumped.
 pub(crate) const MAX_DISPATCH_DELAY: TimeDelta = TimeDelta::seconds(5);
@@ -22,7 +22,7 @@ const MAX_LEAD_CLAIMS: i32 = 800;
 /// A trigger that is ready to be claimed.
 #[derive(Clone, Debug)]
 pub(crate) struct DueTrigger {
-    pub job: Arc<TypedJob>,
+    pub job: Arc<Job>,
     pub scheduled_at: DateTime<Utc>,
 }
 
@@ -41,7 +41,7 @@ impl DueTrigger {
         self.time_until_due(now + MIN_LEAD)
     }
 
-    fn first_due_after(job: &Arc<TypedJob>, after: DateTime<Utc>) -> Option<Self> {
+    fn first_due_after(job: &Arc<Job>, after: DateTime<Utc>) -> Option<Self> {
         Some(Self { job: job.clone(), scheduled_at: job.schedule.next_after(after - start_delay(job))? })
     }
 }
@@ -56,7 +56,7 @@ pub(super) struct DueBatch {
     /// Oldest first.
     pub due: Vec<DueTrigger>,
     /// The jobs with triggers that were found too late to dispatch.
-    pub too_late: Vec<Arc<TypedJob>>,
+    pub too_late: Vec<Arc<Job>>,
 }
 
 #[derive(Debug, Default)]
@@ -64,13 +64,13 @@ pub(super) struct Queue(BTreeMap<(DateTime<Utc>, JobName), DueTrigger>);
 
 impl Queue {
     /// Queues each job's first trigger that is due later than `after`.
-    pub(super) fn new(jobs: impl IntoIterator<Item = Arc<TypedJob>>, after: DateTime<Utc>) -> Self {
+    pub(super) fn new(jobs: impl IntoIterator<Item = Arc<Job>>, after: DateTime<Utc>) -> Self {
         let mut queue = Self::default();
         jobs.into_iter().for_each(|job| queue.push_first_after(&job, after));
         queue
     }
 
-    pub(super) fn push_first_after(&mut self, job: &Arc<TypedJob>, after: DateTime<Utc>) {
+    pub(super) fn push_first_after(&mut self, job: &Arc<Job>, after: DateTime<Utc>) {
         if let Some(trigger) = DueTrigger::first_due_after(job, after) {
             self.0.insert((trigger.due_at(), job.name.clone()), trigger);
         }
@@ -78,7 +78,7 @@ impl Queue {
 
     /// Queues a reloaded job whose splay was `old_delay`. If a shorter splay moves pending triggers before `after`, the
     /// newest of them is due at once.
-    pub(super) fn push_reloaded(&mut self, job: &Arc<TypedJob>, old_delay: TimeDelta, after: DateTime<Utc>) {
+    pub(super) fn push_reloaded(&mut self, job: &Arc<Job>, old_delay: TimeDelta, after: DateTime<Utc>) {
         let delay = start_delay(job);
         match (delay < old_delay).then(|| job.schedule.count_between(after - old_delay, after - delay).live).flatten() {
             Some(overtaken) => {

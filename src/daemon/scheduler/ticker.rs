@@ -9,24 +9,24 @@ use std::sync::Arc;
 use chrono::{DateTime, Utc};
 
 use super::queue::{DueBatch, MAX_DISPATCH_DELAY, Queue, start_delay};
-use crate::job::TypedJob;
+use crate::job::Job;
 
 #[derive(Debug)]
 pub(super) struct Ticker {
-    jobs: Vec<Arc<TypedJob>>,
+    jobs: Vec<Arc<Job>>,
     queue: Queue,
     dispatched_through: DateTime<Utc>,
 }
 
 impl Ticker {
     /// Starts with the triggers that are due later than `from`.
-    pub(super) fn new(jobs: Vec<Arc<TypedJob>>, from: DateTime<Utc>) -> Self {
+    pub(super) fn new(jobs: Vec<Arc<Job>>, from: DateTime<Utc>) -> Self {
         Self { queue: Queue::new(jobs.clone(), from), jobs, dispatched_through: from }
     }
 
     /// Replaces the jobs without firing any. Dispatch runs ahead of `now`, so an unchanged schedule continues after
     /// what was dispatched, while a new one starts at `now`.
-    pub(super) fn reload(&mut self, jobs: Vec<Arc<TypedJob>>, now: DateTime<Utc>) {
+    pub(super) fn reload(&mut self, jobs: Vec<Arc<Job>>, now: DateTime<Utc>) {
         let old: HashMap<_, _> = self.jobs.iter().map(|job| (&job.name, job)).collect();
         let mut queue = Queue::default();
         for job in &jobs {

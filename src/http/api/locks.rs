@@ -20,7 +20,7 @@ use crate::http::auth::HTTP_USER;
 use crate::http::body;
 use crate::http::problem::Problem;
 use crate::lock::{FencingToken, InvalidOwner, Owner, PublicOwner, Resource, Ttl};
-use crate::store::{Acquire, Acquired, CommandHolder, Extensions, Holder, Loss, Released, Renewal, Renewed};
+use crate::store::{Acquire, Acquired, CommandHolder, Holder, Loss, Released, Renewal, Renewed};
 
 /// The prefix of the jobs' default lock names.
 const JOB_LOCK_PREFIX: &str = "job:";
@@ -62,7 +62,7 @@ pub async fn acquire(
     match hold_after_waiters(&api.store, &acquire, &holding).await? {
         Acquired::Granted(grant) => {
             let from = grant.taken_from.as_ref().map(|from| &from.owner);
-            events::hold_acquired_by(&acquire.resource, &client, grant.token, from);
+            events::hold_acquired(&acquire.resource, &client, grant.token, from);
             if grant.valid_until.has_passed() {
                 let detail = "The lock was granted but expired before the response was sent. Acquire it again.";
                 return Err(Problem::unavailable(detail));
@@ -97,7 +97,7 @@ pub async fn get(State(api): State<Arc<ApiState>>, resource: PathResult) -> Resu
 
 /// A lock without a lease is still held if its last run owes its `on_stop`.
 async fn cleanup_holder(api: &ApiState, resource: &Resource) -> Result<Holder, Problem> {
-    Extensions::of(&api.store).cleanups().holder(resource).await?.ok_or_else(|| not_held(resource))
+    api.store.cleanup_holder(resource).await?.ok_or_else(|| not_held(resource))
 }
 
 /// Release a lock.
@@ -114,7 +114,7 @@ pub async fn release(
 ) -> Result<Response, Problem> {
     let resource = parse_unreserved_name(resource)?;
     let (owner, token) = parse_release(request).await?;
-    let holder = match api.store.let_go(&resource, &owner, token).await? {
+    let holder = match api.store.release_hold(&resource, &owner, token).await? {
         Released::Released => return Ok(StatusCode::NO_CONTENT.into_response()),
         Released::NotFound => cleanup_holder(&api, &resource).await?,
         Released::Forbidden(holder) => holder,

@@ -11,12 +11,12 @@ use tokio_util::task::TaskTracker;
 
 use crate::daemon::{ConfigValidity, Daemon, JobSet};
 use crate::fleet::HostName;
-use crate::job::{JobName, TypedJob};
+use crate::job::{Job, JobName};
 use crate::lock::Resource;
 use crate::metrics::{ClusterState, HealthState, JobState};
 use crate::operator::ClusterStatus;
 use crate::operator::health::{self, HealthInputs, Kind, LocalFiles, Problem, Severity};
-use crate::store::{Extensions, SharedStore, StoreError};
+use crate::store::{Store, StoreError};
 
 /// How long a result is reused, regardless of the number of scrapes.
 const TTL: Duration = Duration::from_secs(10);
@@ -68,8 +68,8 @@ impl MetricsCache {
     }
 
     /// Returns the jobs that this host has loaded.
-    pub(in crate::http) fn local_jobs(&self) -> Vec<Arc<TypedJob>> {
-        self.local.as_ref().map_or_else(Vec::new, |(jobs, _)| jobs.borrow().typed_jobs().cloned().collect())
+    pub(in crate::http) fn local_jobs(&self) -> Vec<Arc<Job>> {
+        self.local.as_ref().map_or_else(Vec::new, |(jobs, _)| jobs.borrow().jobs().cloned().collect())
     }
 
     /// Explains why a client that takes `lock` would not exclude the jobs of this host that it seems to.
@@ -77,8 +77,8 @@ impl MetricsCache {
         self.local.as_ref()?.0.borrow().settings.lock_names.objection(lock)
     }
 
-    pub(in crate::http) fn local_job(&self, name: &JobName) -> Option<Arc<TypedJob>> {
-        self.local.as_ref()?.0.borrow().find_typed(name).cloned()
+    pub(in crate::http) fn local_job(&self, name: &JobName) -> Option<Arc<Job>> {
+        self.local.as_ref()?.0.borrow().find(name).cloned()
     }
 
     pub(in crate::http) fn local_files(&self) -> LocalFiles {
@@ -87,7 +87,7 @@ impl MetricsCache {
 
     /// Returns the cached values and refreshes them if they are stale. Waits briefly for the refresh unless the last one
     /// failed.
-    pub(in crate::http) async fn get(self: &Arc<Self>, store: &SharedStore, host: &HostName) -> Cached {
+    pub(in crate::http) async fn get(self: &Arc<Self>, store: &Store, host: &HostName) -> Cached {
         let mut updates = self.cached.subscribe();
         let cached = updates.borrow_and_update().clone();
         if cached.refreshed_at.is_some_and(|refreshed_at| refreshed_at.elapsed() < TTL) {
@@ -107,7 +107,7 @@ impl MetricsCache {
         self.cached.borrow().clone()
     }
 
-    async fn refresh(&self, store: &SharedStore, host: &HostName) {
+    async fn refresh(&self, store: &Store, host: &HostName) {
         let refreshed_at = Some(Instant::now());
         let result = self.read(store, host).await;
         self.cached.send_modify(|cached| match result {
@@ -119,16 +119,13 @@ impl MetricsCache {
         });
     }
 
-    async fn read(&self, store: &SharedStore, host: &HostName) -> Result<(ClusterState, HealthState), StoreError> {
+    async fn read(&self, store: &Store, host: &HostName) -> Result<(ClusterState, HealthState), StoreError> {
         let read_at = SystemTime::now();
         let (status, inputs) = (ClusterStatus::read(store).await?, HealthInputs::read(store).await?);
         let jobs = job_states(store, host, &status, &inputs).await?;
-        let local = self.local.as_ref().map(|(jobs, validity)| {
-            let (jobs, files) = (jobs.borrow().clone(), LocalFiles::Loaded { is_valid: validity.get() });
-            health::local_problems(files, jobs.typed_jobs().map(|job| &**job), &inputs, inputs.read_at)
-        });
-        let problems = health::with(health::problems(&status, &inputs, inputs.read_at), local.unwrap_or_default());
-        let losses = Extensions::of(store).health().latest_losses().await?;
+        let local = health::local_problems(self.local_files());
+        let problems = health::with(health::problems(&status, &inputs, inputs.read_at), local);
+        let losses = store.latest_losses().await?;
         Ok((ClusterState { read_at, jobs }, health_state(&problems, &inputs, losses)))
     }
 }
@@ -146,7 +143,7 @@ fn health_state(problems: &[Problem], inputs: &HealthInputs, losses: Vec<(String
 }
 
 async fn job_states(
-    store: &SharedStore,
+    store: &Store,
     host: &HostName,
     status: &ClusterStatus,
     inputs: &HealthInputs,

@@ -40,6 +40,9 @@ pub async fn readyz(State(api): State<Arc<ApiState>>) -> Response {
             Problem::unavailable("The database is not accepting writes. See the daemon's log.").into_response()
         }
         DatabaseStatus::Ready => ok(),
+        DatabaseStatus::NeedsMigration(error) => {
+            Problem::unavailable(format!("The daemon is waiting, because {error}.")).into_response()
+        }
         // The store's error can name the database, so it is withheld from this unauthenticated endpoint.
         DatabaseStatus::Unreachable => Problem::unavailable("The database is unreachable.").into_response(),
         DatabaseStatus::Unusable => {
@@ -59,7 +62,7 @@ pub async fn metrics(State(api): State<Arc<ApiState>>) -> Result<Response, Probl
     let guard = api.metrics.encoding.lock().await;
     let encode = move || {
         let health = cached.health(host.as_ref().is_none_or(|host| host.is_database_up));
-        crate::metrics::text_with_health(host.as_ref(), cached.cluster(), Some(&health))
+        crate::metrics::text(host.as_ref(), cached.cluster(), Some(&health))
     };
     let text = tokio::task::spawn_blocking(encode).await;
     drop(guard);

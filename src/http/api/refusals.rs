@@ -6,7 +6,6 @@
 
 mod folds;
 
-use std::convert::Infallible;
 use std::time::Duration;
 
 use chrono::{DateTime, Utc};
@@ -18,7 +17,7 @@ use tokio::time::{Instant, sleep, timeout};
 use self::folds::{Folds, Line};
 use crate::daemon::holder_name;
 use crate::events::{self, HolderName, HttpClient};
-use crate::store::{Extensions, Holder, SharedStore};
+use crate::store::{Holder, Store};
 
 /// The shortest time between two writes.
 const INTERVAL: Duration = Duration::from_secs(2);
@@ -35,13 +34,13 @@ pub struct RefusalRecorder {
 impl RefusalRecorder {
     /// Counts a request that was refused at the database time `at`.
     pub(super) fn record(&self, client: HttpClient, holder: &Holder, at: DateTime<Utc>) {
-        events::hold_contended_by(&holder.resource, &client, &holder.owner, holder.held, holder.remaining);
+        events::hold_contended(&holder.resource, &client, &holder.owner, holder.held, holder.remaining);
         self.folds.lock().add(client, holder, at, Instant::now());
         self.has_refusals.notify_one();
     }
 
     /// Logs and writes the counts. It is idle while there are none. Cancel safe.
-    pub(in crate::http) async fn run(&self, store: &SharedStore) -> Infallible {
+    pub(in crate::http) async fn run(&self, store: &Store) -> ! {
         loop {
             if self.folds.lock().is_empty() {
                 self.has_refusals.notified().await;
@@ -54,13 +53,13 @@ impl RefusalRecorder {
     }
 
     /// Logs all remaining counts, and tries for up to `within` to write them. Call it when the server has stopped.
-    pub(in crate::http) async fn flush(&self, store: &SharedStore, within: Duration) {
+    pub(in crate::http) async fn flush(&self, store: &Store, within: Duration) {
         let lines = self.folds.lock().unlogged(None);
         let write = async { timeout(within, self.write(store)).await.ok() };
         tokio::join!(self.log(store, lines, within.min(LOOKUP_TIMEOUT)), write);
     }
 
-    async fn log(&self, store: &SharedStore, lines: Vec<Line>, within: Duration) {
+    async fn log(&self, store: &Store, lines: Vec<Line>, within: Duration) {
         let names = join_all(lines.iter().map(|line| timeout(within, name_holder(store, line)))).await;
         for (line, name) in lines.iter().zip(names) {
             events::hold_contended_repeatedly(&line.refused, name.unwrap_or_default());
@@ -68,19 +67,19 @@ impl RefusalRecorder {
         }
     }
 
-    async fn write(&self, store: &SharedStore) {
+    async fn write(&self, store: &Store) {
         let rows = self.folds.lock().unwritten();
         if rows.is_empty() {
             return;
         }
-        match Extensions::of(store).refusals().record_refusals(&rows).await {
+        match store.record_refusals(&rows).await {
             Ok(()) => rows.iter().for_each(|row| self.folds.lock().mark_written(row)),
             Err(error) => tracing::debug!("The counts of refused lock requests are not stored yet: {error}"),
         }
     }
 }
 
-async fn name_holder(store: &SharedStore, line: &Line) -> HolderName {
-    let held = Extensions::of(store).holders().holder_of(&line.held_lock, line.refused.holder_token).await;
+async fn name_holder(store: &Store, line: &Line) -> HolderName {
+    let held = store.holder_of(&line.held_lock, line.refused.holder_token).await;
     holder_name(held.ok().flatten().as_ref())
 }

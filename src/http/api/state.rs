@@ -3,7 +3,6 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use chrono_tz::Tz;
 use tokio::sync::Mutex;
 
 use super::metrics_cache::MetricsCache;
@@ -13,7 +12,8 @@ use crate::clock::DatabaseClock;
 use crate::daemon::Vitals;
 use crate::fleet::HostName;
 use crate::http::auth::Access;
-use crate::store::SharedStore;
+use crate::job::Tz;
+use crate::store::{SchemaError, Store, StoreError};
 
 /// See [`App`](crate::http::App) for the fields.
 #[derive(Debug)]
@@ -21,7 +21,7 @@ pub struct ApiState {
     pub access: Arc<Access>,
     pub host: HostName,
     pub timezone: Tz,
-    pub store: SharedStore,
+    pub store: Store,
     pub clock: Arc<DatabaseClock>,
     pub vitals: Vitals,
     pub call_timeout: Duration,
@@ -38,27 +38,31 @@ const READINESS_TTL: Duration = Duration::from_secs(1);
 #[derive(Debug, Default)]
 pub struct Readiness(Mutex<Option<(Instant, DatabaseStatus)>>);
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum DatabaseStatus {
+    NeedsMigration(SchemaError),
     Ready,
     Unreachable,
     Unusable,
 }
 
 impl Readiness {
-    pub(in crate::http) async fn check(&self, store: &SharedStore) -> DatabaseStatus {
+    pub(in crate::http) async fn check(&self, store: &Store) -> DatabaseStatus {
         let mut cached = self.0.lock().await;
-        if let Some((at, status)) = *cached
+        if let Some((at, status)) = &*cached
             && at.elapsed() < READINESS_TTL
         {
-            return status;
+            return status.clone();
         }
         let status = match store.check_schema().await {
             Ok(()) => DatabaseStatus::Ready,
+            Err(StoreError::Schema(error @ (SchemaError::Older { .. } | SchemaError::OlderDaemons { .. }))) => {
+                DatabaseStatus::NeedsMigration(error)
+            }
             Err(error) if error.is_transient() => DatabaseStatus::Unreachable,
             Err(_) => DatabaseStatus::Unusable,
         };
-        *cached = Some((Instant::now(), status));
+        *cached = Some((Instant::now(), status.clone()));
         status
     }
 }

@@ -9,7 +9,7 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep_until};
 
 use crate::clock::Backoff;
-use crate::store::{Acquire, Acquired, CommandHolder, Extensions, SharedStore, StoreError};
+use crate::store::{Acquire, Acquired, CommandHolder, Store, StoreError};
 
 /// How long a free lock is left to its waiters. The API promises this limit.
 const PATIENCE: Duration = Duration::from_millis(500);
@@ -18,15 +18,15 @@ const PATIENCE: Duration = Duration::from_millis(500);
 const PAUSES: Backoff = Backoff::new(Duration::from_millis(10), Duration::from_millis(100));
 
 /// Acquires a lock or reports its holder. It never waits for a held lock. Like
-/// [`Holds::hold`](crate::store::Holds::hold), it may have been granted if it fails or is dropped.
+/// [`Store::hold`], it may have been granted if it fails or is dropped.
 pub(super) async fn hold_after_waiters(
-    store: &SharedStore,
+    store: &Store,
     acquire: &Acquire,
     holder: &CommandHolder,
 ) -> Result<Acquired, StoreError> {
     let (mut pauses, mut deadline) = (PAUSES, None);
     loop {
-        if let Some(acquired) = Extensions::of(store).hold_unless_reserved(acquire, holder).await? {
+        if let Some(acquired) = store.hold_unless_reserved(acquire, holder).await? {
             return Ok(acquired);
         }
         let deadline = *deadline.get_or_insert_with(|| Instant::now() + PATIENCE);

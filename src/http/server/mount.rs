@@ -36,7 +36,7 @@ impl Mount {
         let mut response = match self.access.public_url() {
             None => self.router.oneshot(request).await?,
             Some(url) => {
-                let query = request.uri().query().map(|query| format!("?{query}")).unwrap_or_default();
+                let query = request.uri().query().map_or_default(|query| format!("?{query}"));
                 let path = route_path(request.method(), request.uri().path(), &url.prefix);
                 if let Ok(uri) = format!("{path}{query}").parse() {
                     *request.uri_mut() = uri;

@@ -26,7 +26,7 @@ use crate::operator::pause::{self, Outcome, PauseTimes};
 use crate::operator::{Refusal, cancel, held_locks, mute, parse_reason, timestamp};
 use crate::store::activity::Attribution;
 use crate::store::outbox::Mute;
-use crate::store::{Cancel, Extensions, Forced, ForcedReleaseMode, PauseRequest, RunRow, StoreError};
+use crate::store::{Cancel, Forced, ForcedReleaseMode, PauseRequest, RunRow, StoreError};
 use crate::trigger::RunId;
 
 /// The message for an action that failed or whose outcome is unknown.
@@ -160,9 +160,7 @@ impl Submission<'_> {
         let open = open.ok_or_else(|| Refusal::not_applicable("the request has already been claimed or cancelled"))?;
         let name = JobName::new(open.job.as_str()).map_err(|error| Refusal::invalid(error.to_string()))?;
         let (plan, cancel) = (self.ui.data.plan(), Cancel { by: self.by.clone(), reason: self.reason()? });
-        match cancel::cancel_pending_typed(store, &open, &name, plan.find_typed(&name).map(AsRef::as_ref), cancel)
-            .await?
-        {
+        match cancel::cancel_pending(store, &open, &name, plan.find(&name).map(AsRef::as_ref), cancel).await? {
             Some(run) => self.cancel_run(run).await,
             None => Ok(format!("Cancelled the request for job {name} before any host claimed it.").into()),
         }
@@ -214,10 +212,7 @@ impl Submission<'_> {
     /// Withdraws a job's planned pauses or, without a job, the planned maintenance windows.
     async fn withdraw(&self) -> Result<Success, ActionError> {
         let job = self.fields.get("job").map(|_| self.job()).transpose()?;
-        Extensions::of(&self.ui.store)
-            .pause_windows()
-            .withdraw(job.as_ref().map(JobName::as_str), &self.attribution()?)
-            .await?;
+        self.ui.store.withdraw_windows(job.as_ref().map(JobName::as_str), &self.attribution()?).await?;
         Ok(match job {
             Some(job) => format!("Job {job} has no planned pause of its own now.").into(),
             None => "No maintenance window is planned now.".to_owned().into(),

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use super::fields::Fields;
-use super::sessions::key::{Key, from_hex, to_hex};
+use super::sessions::key::Key;
 
 /// Hex encoding doubles the size, and nginx accepts only 4 KiB of response headers by default.
 const MAX_BYTES: usize = 1_200;
@@ -54,11 +54,11 @@ impl FlashStore {
         let salt = Uuid::new_v4().into_bytes();
         let (cipher, nonce) = cipher(key, &salt);
         cipher.seal_in_place_append_tag(nonce, Aad::empty(), &mut bytes).expect("the message is short");
-        to_hex(&[&salt[..], &bytes].concat())
+        hex::encode([&salt[..], &bytes].concat())
     }
 
     pub fn open(&self, sealed: &str, key: &Key, now: DateTime<Utc>) -> Option<Flash> {
-        let mut bytes = from_hex(sealed)?;
+        let mut bytes = hex::decode(sealed).ok()?;
         let (salt, encrypted) = bytes.split_first_chunk_mut::<16>()?;
         let (cipher, nonce) = cipher(key, salt);
         let plain = cipher.open_in_place(nonce, Aad::empty(), encrypted).ok()?;

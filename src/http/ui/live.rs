@@ -113,8 +113,8 @@ impl Topic {
             situation.asked.iter().for_each(|open| open.request.hash(&mut hasher));
             situation.drains.iter().for_each(|drain| (&drain.host, drain.from).hash(&mut hasher));
             situation.disagreements.iter().for_each(|found| found.job.hash(&mut hasher));
-            situation.roll.live.iter().for_each(|host| (host.instance, host.draining).hash(&mut hasher));
-            situation.roll.gone.iter().for_each(|host| host.instance.hash(&mut hasher));
+            situation.hosts.live.iter().for_each(|host| (host.instance, host.draining).hash(&mut hasher));
+            situation.hosts.gone.iter().for_each(|host| host.instance.hash(&mut hasher));
             snapshot.jobs.absent.iter().for_each(|host| host.name.hash(&mut hasher));
             snapshot.locks.iter().for_each(|held| held.row.holder.token.get().hash(&mut hasher));
             snapshot.jobs.names.len().hash(&mut hasher);
@@ -252,7 +252,7 @@ impl EventSender {
         let runs: Vec<RunId> = match &self.topic {
             Topic::Run(_) if self.stored.size > 0 => Vec::new(),
             Topic::Run(run) => vec![*run],
-            Topic::All => snapshot.map(active_runs).unwrap_or_default(),
+            Topic::All => snapshot.map_or_default(active_runs),
             Topic::Job(_) => Vec::new(),
         };
         for run in runs {

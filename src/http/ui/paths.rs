@@ -1,6 +1,6 @@
 //! Builds and validates the URLs of pages.
 
-use std::fmt::Write;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, PercentEncode, utf8_percent_encode};
 
 use crate::http::prefix;
 use crate::trigger::RunId;
@@ -19,16 +19,9 @@ pub fn run_path(run: RunId) -> String {
 }
 
 /// Encodes a path segment or query value. Everything except letters, digits and `-._~` is escaped.
-fn percent_encode(text: &str) -> String {
-    let mut path = String::with_capacity(text.len());
-    for byte in text.bytes() {
-        if byte.is_ascii_alphanumeric() || b"-._~".contains(&byte) {
-            path.push(char::from(byte));
-        } else {
-            write!(path, "%{byte:02X}").expect("writing to a String cannot fail");
-        }
-    }
-    path
+fn percent_encode(text: &str) -> PercentEncode<'_> {
+    const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
+    utf8_percent_encode(text, ESCAPED)
 }
 
 /// Appends the fields that have a value to `path` as a query string.

@@ -10,7 +10,7 @@ use chrono::{DateTime, TimeDelta, Utc};
 use subtle::ConstantTimeEq;
 use uuid::Uuid;
 
-use key::{Key, from_hex, to_hex};
+use key::Key;
 
 const LIFETIME: TimeDelta = TimeDelta::days(7);
 
@@ -29,7 +29,7 @@ impl Session {
 
     /// Returns the cookie's value, `ID.EXPIRY.NAME.SIGNATURE`.
     pub fn to_cookie(&self, key: &Key) -> String {
-        let name = to_hex(self.name.as_deref().unwrap_or_default().as_bytes());
+        let name = hex::encode(self.name.as_deref().unwrap_or_default());
         let content = format!("{}.{}.{name}", self.id.simple(), self.expires_at.timestamp_millis());
         format!("{content}.{}", signature(key, &content))
     }
@@ -43,19 +43,19 @@ impl Session {
         let mut parts = content.split('.');
         let id = parts.next()?.parse().ok()?;
         let expires_at = DateTime::from_timestamp_millis(parts.next()?.parse().ok()?)?;
-        let name = String::from_utf8(from_hex(parts.next()?)?).ok().filter(|name| !name.is_empty());
+        let name = String::from_utf8(hex::decode(parts.next()?).ok()?).ok().filter(|name| !name.is_empty());
         (now < expires_at).then_some(Self { id, expires_at, name })
     }
 }
 
 fn signature(key: &Key, content: &str) -> String {
-    to_hex(&key.derive("session", content.as_bytes()))
+    hex::encode(key.derive("session", content.as_bytes()))
 }
 
 /// Each token has its own cookie, because browsers share cookies between all ports of a machine, and tunnels to several
 /// clusters can end on the same one.
 pub fn cookie_name(key: &Key) -> String {
-    format!("cronlatch-{}", to_hex(&key.derive("cookie name", &[])[..8]))
+    format!("cronlatch-{}", hex::encode(&key.derive("cookie name", &[])[..8]))
 }
 
 #[cfg(test)]

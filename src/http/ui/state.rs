@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use chrono::{DateTime, Utc};
-use chrono_tz::Tz;
 use tokio::sync::{Semaphore, watch};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
@@ -18,12 +17,12 @@ use super::flash::FlashStore;
 use crate::clock::DatabaseClock;
 use crate::daemon::{ConfigValidity, Daemon, JobSet};
 use crate::fleet::HostName;
-use crate::job::JobName;
+use crate::job::{JobName, Tz};
 use crate::operator::history::line::Line;
 use crate::run::LiveOutputs;
 use crate::store::activity::{ActivityEntry, ActivityFilter};
 use crate::store::alerts::FailureStreak;
-use crate::store::{RunRow, SharedStore};
+use crate::store::{RunRow, Store};
 
 /// Further pages are served without live updates.
 const MAX_STREAMS: usize = 64;
@@ -35,7 +34,7 @@ pub struct UiState {
     pub flashes: FlashStore,
     pub host: HostName,
     pub timezone: Tz,
-    pub store: SharedStore,
+    pub store: Store,
     pub clock: Arc<DatabaseClock>,
     pub data: PageData,
 }

@@ -3,9 +3,10 @@
 use std::collections::BTreeSet;
 
 use chrono::{FixedOffset, NaiveDateTime};
-use chrono_tz::{TZ_VARIANTS, Tz};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
+
+use crate::job::Tz;
 
 /// In seconds.
 const DAY: i64 = 86_400;
@@ -22,7 +23,7 @@ pub(super) fn offset(name: &str, zone: Tz, local: NaiveDateTime) -> Result<Fixed
             return Err(format!("{zone} is not on {name} at that time; omit {name}, or {FIX}"));
         }
         Some(offset) => BTreeSet::from([*offset]),
-        None => TZ_VARIANTS.into_iter().flat_map(|zone| offsets_named(name, zone, &samples)).collect(),
+        None => Tz::all().flat_map(|zone| offsets_named(name, zone, &samples)).collect(),
     };
     match Vec::from_iter(offsets.into_iter().filter_map(FixedOffset::east_opt)).as_slice() {
         [] => Err(format!("{name} is not a known time zone abbreviation; {FIX}")),

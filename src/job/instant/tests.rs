@@ -1,6 +1,6 @@
 use super::*;
 
-const ZONE: Tz = Tz::Europe__Berlin;
+const ZONE: Tz = Tz::named("Europe/Berlin");
 
 fn utc(text: &str) -> DateTime<Utc> {
     DateTime::parse_from_rfc3339(text).expect("an instant").to_utc()
@@ -107,7 +107,7 @@ fn an_abbreviation_selects_one_of_two_repeated_times() {
     assert_eq!(at("2026-10-25 02:30 CEST", TimeDirection::Past), Ok(utc("2026-10-25T00:30:00Z")));
     assert_eq!(at("2026-10-25 02:30 CET", TimeDirection::Past), Ok(utc("2026-10-25T01:30:00Z")));
     let in_zone = |text: &str, zone| parse(text)?.at(zone, now(), TimeDirection::Past);
-    assert_eq!(in_zone("2026-12-01 03:00 CST", Tz::America__Chicago), Ok(utc("2026-12-01T09:00:00Z")));
+    assert_eq!(in_zone("2026-12-01 03:00 CST", Tz::named("America/Chicago")), Ok(utc("2026-12-01T09:00:00Z")));
     assert_eq!(in_zone("2026-12-01 03:00 CET", Tz::UTC), Ok(utc("2026-12-01T02:00:00Z")));
 }
 

@@ -3,12 +3,11 @@
 //! The syntax is `[WEEKDAY] [DAY] [TIME] [ZONE]`, and the year may follow the time or the zone.
 
 use chrono::{DateTime, Datelike, FixedOffset, NaiveDate, NaiveDateTime, NaiveTime, TimeDelta, Utc, Weekday};
-use chrono_tz::Tz;
 use jiff::fmt::strtime::BrokenDownTime;
 
 use super::{OUT_OF_RANGE, TimeDirection, abbreviation, checked_add};
 use crate::job::schedule::parse_zone;
-use crate::job::{Moment, tzdata};
+use crate::job::{Moment, Tz, tzdata};
 
 const DATE_FORMATS: [&str; 9] =
     ["%Y-%m-%d", "%d %B %Y", "%d %b %Y", "%B %d %Y", "%b %d %Y", "%d %B", "%d %b", "%B %d", "%b %d"];

@@ -4,11 +4,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use chrono::{DateTime, TimeDelta, Utc};
-use chrono_tz::Tz;
 
 use super::interval::MIN_TIME;
 use super::source::CronSet;
 use super::{InvalidSchedule, ParseOptions, rfc3339};
+use crate::job::Tz;
 use crate::job::tzdata::Zone;
 
 const MAX_DURATION: Duration = Duration::from_secs(366 * 24 * 60 * 60);

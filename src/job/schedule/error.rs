@@ -1,9 +1,8 @@
 //! Errors for invalid schedules and expressions.
 
-use chrono_tz::Tz;
-
 use super::expression::Field;
 use crate::clock::counted;
+use crate::job::Tz;
 
 /// The reason why a schedule is invalid. The message names the location and the fix.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -14,7 +13,7 @@ pub enum InvalidSchedule {
     /// Empty, or spaces and tabs only.
     #[error("The expression is blank. Use five fields, as in \"0 3 * * *\".")]
     Blank,
-    /// Longer than [`MAX_BYTES`](super::MAX_BYTES).
+    /// Longer than any valid expression needs to be.
     #[error("The expression is {0} bytes long, but the limit is 512. Split it into a list of shorter expressions.")]
     TooLong(usize),
     /// A character other than printable ASCII, a space or a tab, such as a no-break space.

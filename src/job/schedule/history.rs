@@ -109,13 +109,14 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
+    use crate::job::Tz;
 
     fn at(minute: i64) -> DateTime<Utc> {
         DateTime::from_timestamp(1_800_000_000 + 60 * minute, 0).unwrap()
     }
 
     fn every(minutes: u64) -> Option<Schedule> {
-        Schedule::every(Duration::from_secs(60 * minutes), Duration::ZERO, chrono_tz::UTC).ok()
+        Schedule::every(Duration::from_secs(60 * minutes), Duration::ZERO, Tz::UTC).ok()
     }
 
     /// Every 10 minutes up to minute 25, every 4 up to minute 41, disabled up to minute 50, and then every minute.

@@ -56,36 +56,28 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use chrono::{DateTime, SecondsFormat, SubsecRound, TimeDelta, Utc};
-use chrono_tz::Tz;
 
 use super::tzdata::{self, Zone};
+use crate::job::Tz;
 use blackout::Blackouts;
 use interval::{ActivePeriod, Interval};
 use source::{CronSet, Every, Source};
 
-#[doc(hidden)]
-pub use ParseOptions as Reading;
-#[doc(hidden)]
-pub use ScheduleWarning as Caution;
-#[doc(hidden)]
-pub use TriggerCounts as Passed;
-#[doc(hidden)]
-pub use TriggerSpan as Span;
 pub(crate) use advice::{
     Usage, ambiguous_weekdays, interval_setting, quartz_weekday_warning, quartz_weekdays, translate_calendar,
 };
 pub use blackout::{Blackout, InvalidBlackout};
 pub use count::{TriggerCounts, TriggerSpan};
 pub(crate) use describe::join_list;
-pub use error::{FieldProblem, InvalidSchedule};
-pub use expression::{Field, MAX_BYTES};
+pub(crate) use error::FieldProblem;
+pub use error::InvalidSchedule;
 pub(crate) use history::{FormerPeriod, ScheduleHistory};
 pub(crate) use local_times::{LocalBounds, LocalTimes};
 pub use options::{FoldRule, GapRule, ParseOptions};
 pub use source::InvalidEvery;
-pub use warnings::ScheduleWarning;
+pub(crate) use warnings::ScheduleWarning;
+pub use zone::parse_zone;
 pub(crate) use zone::parse_zone_quickly;
-pub use zone::{InvalidZone, parse_zone};
 
 /// The times at which a job runs, with their time zone. Cheap to clone.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -286,12 +278,14 @@ impl Schedule {
     /// Returns the key-value pairs that determine the triggers, for use in digests. Schedules with equal pairs have the
     /// same triggers.
     ///
-    /// The result does not depend on the time zone rules in use. Local times in a configuration file are converted with
-    /// the fixed rules of tzdata 2025b, so the times in the result identify the schedule but may not be its triggers.
+    /// The result does not depend on any time zone rules: local times appear as if they were in UTC, and a last pair says
+    /// which those are.
     pub fn canonical_form(&self) -> Vec<(&'static str, String)> {
-        if self.local_times.is_some() {
-            let frozen = Zone { name: self.zone.name, offsets: tzdata::released::rules(self.zone.name).offsets };
-            return Self { local_times: None, ..self.with_rules(&frozen) }.canonical_form();
+        if let Some(times) = &self.local_times {
+            let as_utc = Zone { name: self.zone.name, offsets: tzdata::installed(Tz::UTC).offsets };
+            let mut pairs = Self { local_times: None, ..self.with_rules(&as_utc) }.canonical_form();
+            pairs.push((stored::LOCAL_TIMES, serde_json::json!([self.zone.name.name(), **times]).to_string()));
+            return pairs;
         }
         let mut pairs = self.source.canonical_form(self.zone.name);
         let bounds = [("active_from", self.active.from), ("active_until", self.active.until)];

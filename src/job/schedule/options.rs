@@ -2,9 +2,7 @@
 
 use std::fmt;
 
-use chrono_tz::Tz;
-
-use crate::job::JobName;
+use crate::job::{JobName, Tz};
 
 /// The settings that determine the meaning of an expression.
 #[derive(Clone, Copy, Debug)]

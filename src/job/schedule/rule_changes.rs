@@ -11,11 +11,10 @@
 use std::sync::Arc;
 
 use chrono::{DateTime, TimeDelta, Utc};
-use chrono_tz::Tz;
 
 use super::Schedule;
-use super::interval::from_unix;
 use super::source::Source;
+use crate::job::Tz;
 use crate::job::tzdata::{self, History, Offsets, Version, Zone};
 
 /// Exceeds the distance by which a change of rules can move a local time.
@@ -80,21 +79,6 @@ impl Schedule {
             let is_in_period = self.periods().partition_point(|period| period.through < moved) == index;
             let rules_differ = offsets.local_time(at).naive_local() != local;
             (rules_differ && is_in_period && self.has_trigger_at(moved)).then_some(moved)
-        })
-    }
-
-    /// Whether two sets of rules give different triggers in `from..to`.
-    pub(crate) fn differs_between(&self, rules: [&Zone; 2], from: DateTime<Utc>, to: DateTime<Utc>) -> bool {
-        let [one, other] = rules.map(|zone| &*zone.offsets);
-        let (from, to) = (from.timestamp(), to.timestamp());
-        let mut bounds: Vec<_> = one.changes(from, to).chain(other.changes(from, to)).chain([from, to]).collect();
-        bounds.sort_unstable();
-        bounds.windows(2).filter(|part| one.at(part[0]) != other.at(part[0])).any(|part| {
-            let [one, other] = rules.map(|zone| self.with_rules(zone));
-            // A shifted block of frequent triggers has the same count, first and last unless a bound cuts it unevenly.
-            let ends = (1..24).map(|hours| (part[0] + hours * HOUR).min(part[1])).chain([part[1]]);
-            let after = from_unix(part[0]);
-            ends.map(from_unix).any(|end| one.count_between(after, end).live != other.count_between(after, end).live)
         })
     }
 

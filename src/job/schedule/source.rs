@@ -4,11 +4,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use chrono::{DateTime, Utc};
-use chrono_tz::Tz;
 
 use super::expression::Expression;
 use super::interval::{MAX_TIME, MIN_TIME};
 use super::{FoldRule, GapRule, InvalidSchedule, ParseOptions, rfc3339};
+use crate::job::Tz;
 use crate::job::tzdata::Zone;
 
 /// The triggers of a schedule before the active period and blackouts are applied.

@@ -49,8 +49,8 @@ fn min_distance(seconds: BTreeSet<u16>, cycle: u16) -> Duration {
 
 #[cfg(test)]
 mod tests {
+    use crate::job::Tz;
     use chrono::TimeDelta;
-    use chrono_tz::Tz;
 
     use super::*;
 
@@ -60,10 +60,10 @@ mod tests {
             (&["* * * * *"][..], Tz::UTC, "2027-03-27", 60),
             (&["*/7 * * * *"], Tz::UTC, "2027-03-27", 240),
             (&["0 * * * *", "50 59 3 * * *"], Tz::UTC, "2027-03-27", 10),
-            (&["30 * * * * *"], Tz::Europe__Berlin, "2027-03-27", 60),
-            (&["5 10 2 * * *", "5 0 3 * * *"], Tz::Europe__Berlin, "2027-03-20", 600),
-            (&["5 10 2 * * *", "5 0 3 * * *"], Tz::Europe__Berlin, "2027-03-27", 5),
-            (&["40 * * * *"], Tz::Australia__Lord_Howe, "2027-04-02", 60),
+            (&["30 * * * * *"], Tz::named("Europe/Berlin"), "2027-03-27", 60),
+            (&["5 10 2 * * *", "5 0 3 * * *"], Tz::named("Europe/Berlin"), "2027-03-20", 600),
+            (&["5 10 2 * * *", "5 0 3 * * *"], Tz::named("Europe/Berlin"), "2027-03-27", 5),
+            (&["40 * * * *"], Tz::named("Australia/Lord_Howe"), "2027-04-02", 60),
         ] {
             let schedule = Schedule::parse_all(expressions, zone).unwrap();
             let from: DateTime<Utc> = format!("{day}T00:00:00Z").parse().unwrap();

@@ -7,26 +7,23 @@ use std::hash::Hasher;
 use std::time::Duration;
 
 use chrono::{DateTime, Utc};
-use chrono_tz::Tz;
 use siphasher::sip::SipHasher13;
 
+use super::blackout::Blackouts;
 use super::{Blackout, FoldRule, GapRule, LocalTimes, ParseOptions, Schedule};
-use crate::job::JobName;
 use crate::job::tzdata::Zone;
+use crate::job::{JobName, Tz};
 
 /// The pairs of [`Schedule::canonical_form`]: the source, then the active period, then the blackouts.
 type Pairs = [(String, String)];
 
 /// The name of an optional last pair. Its value is JSON: the zone and the schedule's [`LocalTimes`].
-const LOCAL_TIMES: &str = "local_times";
+pub(super) const LOCAL_TIMES: &str = "local_times";
 
 impl Schedule {
     /// Serializes the schedule for [`from_stored`](Self::from_stored).
     pub fn to_stored(&self) -> String {
-        let mut pairs = self.canonical_form();
-        let local_times = self.local_times.as_deref().map(|times| serde_json::json!([self.zone.name.name(), times]));
-        pairs.extend(local_times.map(|json| (LOCAL_TIMES, json.to_string())));
-        serde_json::to_string(&pairs).expect("strings can be serialized as JSON")
+        serde_json::to_string(&self.canonical_form()).expect("strings can be serialized as JSON")
     }
 
     /// Identifies the schedule in the history of a zone. The value is stored, so it must never change.
@@ -34,15 +31,21 @@ impl Schedule {
         fingerprint(self.canonical_form().iter().map(|(name, value)| (*name, value.as_str())))
     }
 
-    /// The [`fingerprint`](Self::fingerprint) of a stored schedule, including one that release 0.1.0 wrote.
+    /// The [`fingerprint`](Self::fingerprint) of a stored schedule.
     pub(crate) fn fingerprint_of_stored(stored: &str) -> Option<u64> {
+        let pairs: Vec<(String, String)> = serde_json::from_str(stored).ok()?;
+        Some(fingerprint(pairs.iter().map(|(name, value)| (name.as_str(), value.as_str()))))
+    }
+
+    /// The fingerprint that schema 46 has for a stored schedule. It omits which times are local.
+    pub(crate) fn fingerprint_in_schema_46(stored: &str) -> Option<u64> {
         let pairs: Vec<(String, String)> = serde_json::from_str(stored).ok()?;
         let pairs = pairs.iter().map(|(name, value)| (name.as_str(), value.as_str()));
         Some(fingerprint(pairs.filter(|(name, _)| *name != LOCAL_TIMES)))
     }
 
     /// Parses the stored schedule of `job`. Returns `None` for a form that this version does not understand.
-    pub fn from_stored(stored: &str, job: &JobName) -> Option<Self> {
+    pub(crate) fn from_stored(stored: &str, job: &JobName) -> Option<Self> {
         let mut pairs: Vec<(String, String)> = serde_json::from_str(stored).ok()?;
         let local_times = pairs.pop_if(|(name, _)| name == LOCAL_TIMES);
         let mut schedule = Self::from_canonical_form(&pairs, job)?;
@@ -65,11 +68,8 @@ impl Schedule {
             [] => schedule,
             _ => schedule.with_active_period(timestamp(bounds, "active_from"), timestamp(bounds, "active_until")),
         };
-        if blackouts.is_empty() {
-            Some(schedule)
-        } else {
-            schedule.with_blackouts(parse_blackouts(blackouts, job)?).ok()
-        }
+        // The schedule was validated before it was stored. That cannot be repeated while its local times are unresolved.
+        Some(Self { blackouts: Blackouts::new(parse_blackouts(blackouts, job)?), ..schedule })
     }
 }
 
@@ -163,7 +163,7 @@ mod tests {
     #[test]
     fn every_kind_of_schedule_round_trips() {
         let name = name();
-        let zone = Tz::Europe__Berlin;
+        let zone = Tz::named("Europe/Berlin");
         let custom = ParseOptions { zone, job: Some(&name), gap: Some(GapRule::Skip), fold: Some(FoldRule::Both) };
         let hashed = Schedule::parse_with(["H H * * *", "0 30 2 * * SUN"], &custom).expect("it ticks");
         let hourly = Schedule::parse("0 * * * *", zone).expect("it ticks");

@@ -2,8 +2,7 @@
 
 use std::str::FromStr;
 
-use chrono_tz::{TZ_VARIANTS, Tz};
-
+use crate::job::Tz;
 use crate::text::spelling::{closest_by, distance_within};
 
 /// The reason why a time zone name is invalid.
@@ -111,12 +110,12 @@ fn local_zone() -> Result<Tz, InvalidZone> {
 /// Matches `+01:00`, `UTC+1`, `GMT-5`, `EST5` and `CET-1CEST`, but not the zone name `Etc/GMT+5`.
 fn is_offset(name: &str) -> bool {
     let rest = name.trim_start_matches(|c: char| c.is_ascii_alphabetic());
-    let rest = rest.strip_prefix(['+', '-']).unwrap_or(rest);
+    let rest = rest.trim_prefix(['+', '-']);
     rest.starts_with(|c: char| c.is_ascii_digit())
 }
 
 fn suggest(name: &str) -> InvalidZone {
-    let known = || TZ_VARIANTS.iter().map(|zone| zone.name()).chain(["local"]);
+    let known = || Tz::all().map(|zone| zone.name()).chain(["local"]);
     let given = name.to_owned();
     if let Some(right) = known().find(|known| known.eq_ignore_ascii_case(name)) {
         return InvalidZone::Case { name: given, right };
@@ -144,10 +143,10 @@ mod tests {
 
     #[test]
     fn parses_iana_names_and_utc() {
-        assert_eq!(parse_zone("Europe/Berlin"), Ok(Tz::Europe__Berlin));
-        assert_eq!(parse_zone("America/Argentina/Buenos_Aires"), Ok(Tz::America__Argentina__Buenos_Aires));
+        assert_eq!(parse_zone("Europe/Berlin"), Ok(Tz::named("Europe/Berlin")));
+        assert_eq!(parse_zone("America/Argentina/Buenos_Aires"), Ok(Tz::named("America/Argentina/Buenos_Aires")));
         assert_eq!(parse_zone("UTC"), Ok(Tz::UTC));
-        assert_eq!(parse_zone("Etc/GMT+5"), Ok(Tz::Etc__GMTPlus5));
+        assert_eq!(parse_zone("Etc/GMT+5"), Ok(Tz::named("Etc/GMT+5")));
     }
 
     #[test]

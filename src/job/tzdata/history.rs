@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 
 use chrono::{DateTime, Utc};
-use chrono_tz::Tz;
 
 use super::Rules;
+use crate::job::Tz;
 
 /// The rules that a cluster has used for a zone, oldest first. Revisions are only ever appended.
 #[derive(Clone, Debug, PartialEq, Eq)]

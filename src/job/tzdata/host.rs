@@ -5,9 +5,8 @@ use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use chrono_tz::Tz;
-
 use super::{Offsets, Rules, Version};
+use crate::job::Tz;
 
 const DEFAULT_DIRECTORY: &str = "/usr/share/zoneinfo";
 

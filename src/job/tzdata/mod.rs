@@ -1,18 +1,17 @@
 //! Time zone rules: where they come from, and the conversion between UTC and local time.
 //!
-//! `chrono_tz::Tz` only names a zone. Its offsets come from one of these sources:
+//! [`Tz`] only names a zone. Its offsets come from one of these sources:
 //!
 //! - [`installed`]: the host's tzdata or the bundled copy, whichever is newer.
 //! - [`cluster_history`]: the [`History`] of the rules that the cluster has agreed on. Daemons schedule by it.
-//! - [`released`]: the rules compiled into release 0.1.0, which explain what its daemons have done.
 //!
-//! The rules are cached for the whole process, because public functions receive nothing but a `Tz`. The cache changes
+//! The rules are cached for the whole process, because most functions receive nothing but a `Tz`. The cache changes
 //! only in [`refresh`] and [`set_cluster_histories`].
 
 mod history;
 mod host;
+mod name;
 mod offsets;
-pub(crate) mod released;
 mod system;
 mod version;
 
@@ -20,11 +19,11 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, LazyLock};
 
 use chrono::{DateTime, FixedOffset, Utc};
-use chrono_tz::Tz;
 use parking_lot::{Mutex, MutexGuard};
 
 pub(crate) use history::{History, Revision};
 pub(crate) use host::HostData;
+pub use name::Tz;
 pub(crate) use offsets::{Occurrence, Offsets};
 pub(crate) use system::ZoneMismatch;
 pub(crate) use version::Version;

@@ -70,21 +70,15 @@ impl Webhook {
             UrlSource::File(path) => path.to_string_lossy(),
         };
         let headers_file = headers_file.as_ref().map(|path| path.to_string_lossy());
-        // A file that release 0.2.0 accepts keeps its text, so the events that were added since are left out if implied.
-        let is_implied = |event: AlertEvent| {
-            let selector = if event.is_recovery() { AlertEvent::Recovery } else { AlertEvent::Failure };
-            event > AlertEvent::Success && self.wants(selector)
+        let events = Vec::from_iter(events.iter().map(|event| event.as_str()));
+        let body = body.as_ref().map(BodyTemplate::as_secret);
+        let bodies = Vec::from_iter(bodies.iter().map(|(event, body)| (event.as_str(), body.as_secret())));
+        let reminders = match remind_every {
+            Reminders::Default => json!(null),
+            Reminders::Every(interval) => json!(interval),
+            Reminders::Never => json!("never"),
         };
-        let events: Vec<_> = events.iter().filter(|event| !is_implied(**event)).map(|event| event.as_str()).collect();
-        let mut text =
-            json!([name, url, headers, headers_file, events, body.as_ref().map(BodyTemplate::as_secret)]).to_string();
-        text.extend(bodies.iter().map(|(event, body)| json!([event.as_str(), body.as_secret()]).to_string()));
-        text.extend(match remind_every {
-            Reminders::Default => None,
-            Reminders::Every(interval) => Some(format!("remind_every={}", interval.as_millis())),
-            Reminders::Never => Some("remind_every=never".to_owned()),
-        });
-        text
+        json!([name, url, headers, headers_file, events, body, bodies, reminders]).to_string()
     }
 }
 

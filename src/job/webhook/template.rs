@@ -13,7 +13,7 @@ pub(crate) const CHAT_TEXT: &str = "chat_text";
 /// The same message for services that do not decode `&lt;`.
 pub(crate) const READABLE_CHAT_TEXT: &str = "readable_chat_text";
 
-/// Release 0.3.0 accepts these names in single braces, as text, because it does not know them.
+/// In single braces, these names are text, not a misspelled placeholder. Valid configurations contain them.
 const LATER_FIELDS: &[&str] = &["description", "cluster", READABLE_CHAT_TEXT];
 
 /// Not `Debug`, because some services expect their API key in the body.

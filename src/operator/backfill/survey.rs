@@ -10,7 +10,7 @@ use crate::job::JobName;
 use crate::operator::Refusal;
 use crate::operator::history::chain::{Graph, Outcome, Records};
 use crate::store::schedules::RegisteredSchedule;
-use crate::store::{Extensions, RunRow, SharedStore, StoreError};
+use crate::store::{RunRow, Store, StoreError};
 use crate::trigger::{MissedReason, RangeKind, ReasonCode, RunId, RunState, Target};
 
 /// Enough for a month of a job that runs every minute.
@@ -65,13 +65,13 @@ pub(crate) struct DueTime {
 /// Returns the job's scheduled times within `period`, oldest first. They are the recorded ones and those of the current
 /// schedule. A downstream job has the times of its upstream jobs. Cancel safe.
 pub(crate) async fn survey(
-    store: &SharedStore,
+    store: &Store,
     graph: &Graph,
     job: &JobName,
     period: &Range<DateTime<Utc>>,
 ) -> Result<Result<Vec<DueTime>, Refusal>, StoreError> {
     let jobs = Vec::from_iter(&graph.ancestors([job.as_str()]) | &BTreeSet::from([job.as_str()]));
-    let mut registered = Extensions::of(store).policies().schedules(&jobs).await?;
+    let mut registered = store.schedules(&jobs).await?;
     registered.retain(|row| row.is_active);
     let times = scheduled_times(store, &jobs, &registered, period).await?;
     if times.len() > MAX_TIMES {
@@ -81,7 +81,7 @@ pub(crate) async fn survey(
     }
 
     let targets = registered.iter().filter(|row| row.job == *job).map(|row| row.target.as_str()).collect();
-    let paused = Extensions::of(store).backfills()?.paused_times(job).await?;
+    let paused = store.paused_times(job).await?;
     let mut judge = Judge { job: job.as_str(), graph, targets, paused, schedules: &registered, pruned_through: None };
     let mut found = Vec::new();
     for batch in times.chunks(BATCH) {
@@ -98,13 +98,13 @@ pub(crate) async fn survey(
 
 /// Returns the sorted times of `jobs`. If there are more than [`MAX_TIMES`], it returns only enough to show that.
 async fn scheduled_times(
-    store: &SharedStore,
+    store: &Store,
     jobs: &[&str],
     schedules: &[RegisteredSchedule],
     period: &Range<DateTime<Utc>>,
 ) -> Result<Vec<DateTime<Utc>>, StoreError> {
     let limit = MAX_TIMES + 1;
-    let of_runs = Extensions::of(store).backfills()?.scheduled_runs(jobs, period, limit as u32).await?;
+    let of_runs = store.scheduled_runs(jobs, period, limit as u32).await?;
     let mut times = BTreeSet::from_iter(of_runs);
     let records = Records::read(store, jobs, period).await?;
     for at in records.unrun_times(period) {

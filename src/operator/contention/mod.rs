@@ -6,7 +6,7 @@ use chrono::{DateTime, Utc};
 
 use crate::contention::{LockSummary, Tally, Window};
 use crate::lock::{Resource, split_slot};
-use crate::store::{self, Extensions, SharedStore, StoreError};
+use crate::store::{self, Store, StoreError};
 pub(crate) use json::to_json;
 
 /// The number of bars in a sparkline.
@@ -14,7 +14,7 @@ pub(crate) const SPARKLINE_BARS: u32 = 24;
 
 /// Reads the activity of one lock with all its slots, or of all locks, from `from` until now. Cancel safe.
 pub(crate) async fn read(
-    store: &SharedStore,
+    store: &Store,
     from: DateTime<Utc>,
     lock: Option<&Resource>,
 ) -> Result<(Tally, Window), StoreError> {
@@ -32,13 +32,13 @@ pub(crate) async fn read(
         holds.retain(|row| is_selected(&row.resource));
     }
     let mut tally = store::tally(uses, holds);
-    Extensions::of(store).holders().shared_uses(from, true).await?.into_iter().for_each(|it| tally.sharing.add(it));
-    Extensions::of(store).refusals().refusals_since(from).await?.into_iter().for_each(|it| tally.refusals.add(it));
+    store.shared_uses(from, true).await?.into_iter().for_each(|it| tally.sharing.add(it));
+    store.refusals_since(from).await?.into_iter().for_each(|it| tally.refusals.add(it));
     Ok((tally, Window { from, to: Utc::now().max(from), parts: SPARKLINE_BARS }))
 }
 
 /// Returns whether a slot above the first has been held. The row of a lock is kept as long as the history.
-async fn has_slots(store: &SharedStore, lock: &Resource) -> Result<bool, StoreError> {
+async fn has_slots(store: &Store, lock: &Resource) -> Result<bool, StoreError> {
     let (name, number) = split_slot(lock.as_str());
     let Some(second) = lock.slot(2).filter(|_| number == 1) else { return Ok(number > 1) };
     let names = store.lock_names(&second).await?;

@@ -3,12 +3,11 @@
 use std::time::Duration;
 
 use chrono::{DateTime, Utc};
-use chrono_tz::Tz;
 use serde::Serialize;
 
 use super::wording::describe_shift;
 use crate::contention::forecast::{ExpectedRun, Forecast, Outcome, Stop};
-use crate::job::JobName;
+use crate::job::{JobName, Tz};
 use crate::operator::timestamp::json as time;
 
 #[derive(Debug, Serialize)]

@@ -13,12 +13,12 @@ use super::history::open_runs;
 use super::orphans::Orphans;
 use crate::contention::forecast::{Durations, ForecastHost, HolderKind, OpenWork, Progress, Situation};
 use crate::fleet::HostName;
-use crate::job::{JobName, TypedJob};
+use crate::job::{Job, JobName};
 use crate::lock::HTTP_USER;
 use crate::operator::pause::planned_for;
 use crate::store::queues::Waiting;
 use crate::store::waits::Scope;
-use crate::store::{Extensions, LockRow, OpenStart, RunRow, SharedStore, StoreError};
+use crate::store::{LockRow, OpenStart, RunRow, Store, StoreError};
 use crate::trigger::{Cause, ReasonCode, RunId, RunState, Target, TriggerKind, WaitPolicy};
 pub(crate) use json::to_json;
 
@@ -34,8 +34,8 @@ pub(crate) fn empty_situation(host: &HostName, now: DateTime<Utc>) -> Situation 
 
 /// Reads the situation of the enabled `jobs`. If no daemon is live, `host` stands in for all hosts. Cancel safe.
 pub(crate) async fn read_situation(
-    store: &SharedStore,
-    jobs: &[&TypedJob],
+    store: &Store,
+    jobs: &[&Job],
     host: &HostName,
     now: DateTime<Utc>,
 ) -> Result<Situation, StoreError> {
@@ -49,19 +49,19 @@ pub(crate) async fn read_situation(
         situation.hosts = live.into_iter().map(|it| ForecastHost { name: it.name, labels: Some(it.labels) }).collect();
     }
     situation.pauses = store.paused_jobs().await?.into_iter().map(|pause| (pause.job, pause.until)).collect();
-    let windows = Extensions::of(store).pause_windows().windows().await?;
+    let windows = store.pause_windows().await?;
     for job in jobs.iter().map(|job| job.name.as_str()) {
         let periods = planned_for(&windows, job).map(|it| it.from..it.until.unwrap_or(DateTime::<Utc>::MAX_UTC));
         situation.planned_pauses.insert(job.to_owned(), periods.collect());
     }
     let paused = Vec::from_iter(situation.pauses.keys().map(String::as_str));
-    for (job, pauses) in Extensions::of(store).waits().pauses(&paused, now).await? {
+    for (job, pauses) in store.pauses_since(&paused, now).await? {
         let holding = pauses.iter().filter_map(|pause| Some(pause.holds_from?..pause.period().end));
         situation.planned_pauses.entry(job).or_default().extend(holding);
     }
     read_history(store, jobs, &mut situation).await?;
     let has_pauses = !windows.is_empty() || !situation.pauses.is_empty();
-    let overrides = if has_pauses { Extensions::of(store).pause_windows().overrides().await? } else { HashSet::new() };
+    let overrides = if has_pauses { store.pause_overrides().await? } else { HashSet::new() };
     situation.open = open_work(store, jobs, &situation.hosts, &overrides, now).await?;
     let is_paused = |it: &OpenStart| {
         situation.pauses.get(&it.job).is_some_and(|end| end.is_none_or(|end| end > it.at))
@@ -77,13 +77,13 @@ pub(crate) async fn read_situation(
 }
 
 /// Uses each job's latest successes or, if it has none, its latest failures, or else its cancelled runs.
-async fn read_history(store: &SharedStore, jobs: &[&TypedJob], situation: &mut Situation) -> Result<(), StoreError> {
+async fn read_history(store: &Store, jobs: &[&Job], situation: &mut Situation) -> Result<(), StoreError> {
     let joined: HashSet<&str> =
         jobs.iter().filter(|job| job.after.len() > 1).flat_map(|job| &job.after).map(JobName::as_str).collect();
     for state in [RunState::Succeeded, RunState::Failed, RunState::Cancelled] {
         let names = jobs.iter().map(|job| &job.name).filter(|name| !situation.durations.contains_key(name.as_str()));
         let mut samples: HashMap<String, Vec<Duration>> = HashMap::new();
-        for run in Extensions::of(store).holders().latest_holds(&Vec::from_iter(names), state, SAMPLES).await? {
+        for run in store.latest_holds(&Vec::from_iter(names), state, SAMPLES).await? {
             if state == RunState::Succeeded && joined.contains(run.job.as_str()) {
                 situation.successes.push((run.job.clone(), host_of(&run.target), run.scheduled_at));
             }
@@ -98,9 +98,9 @@ fn host_of(target: &Target) -> Option<String> {
     Some(target.as_str().to_owned()).filter(|host| !host.is_empty())
 }
 
-fn requested(OpenStart { job, host, at, particulars, .. }: OpenStart, ignores_pauses: bool) -> OpenWork {
-    let scheduled_at = particulars.rerun_of.map_or(at, |of| of.scheduled_at);
-    let progress = Progress::Requested { at, cause: Cause::of_request(&particulars) };
+fn requested(OpenStart { job, host, at, manual, .. }: OpenStart, ignores_pauses: bool) -> OpenWork {
+    let scheduled_at = manual.rerun_of.map_or(at, |of| of.scheduled_at);
+    let progress = Progress::Requested { at, cause: Cause::of_request(&manual) };
     OpenWork {
         name: job,
         host: host.map(|host| host.to_string()),
@@ -113,20 +113,19 @@ fn requested(OpenStart { job, host, at, particulars, .. }: OpenStart, ignores_pa
 
 /// Returns the holders of locks, and then the waiting runs, except those that require a host outside `hosts`.
 async fn open_work(
-    store: &SharedStore,
-    jobs: &[&TypedJob],
+    store: &Store,
+    jobs: &[&Job],
     hosts: &[ForecastHost],
     overrides: &HashSet<String>,
     now: DateTime<Utc>,
 ) -> Result<Vec<OpenWork>, StoreError> {
-    let extensions = Extensions::of(store);
     let runs = open_runs(store, None).await?;
     let locks = HeldLock::read(store, store.locks().await?.into_iter().filter(LockRow::is_live).collect()).await?;
     let orphans = Orphans::read(store, &Vec::from_iter(&runs)).await?;
     let since = locks.iter().map(|lock| lock.row.holder.acquired_at).fold(now, Ord::min);
-    let exclusive = extensions.holders().shared_uses(since, false).await?;
+    let exclusive = store.shared_uses(since, false).await?;
     let exclusive: HashSet<i64> = exclusive.into_iter().filter_map(|it| it.token).collect();
-    let repeated = extensions.chains().repeated_times(&Vec::from_iter(&runs)).await?;
+    let repeated = store.repeated_times(&Vec::from_iter(&runs)).await?;
     let policies: HashMap<_, _> = jobs.iter().map(|job| (job.name.as_str(), WaitPolicy::of(job))).collect();
     let is_backlog = |run: &RunRow| {
         let is_late = run.kind == TriggerKind::CatchUp || run.reason_code() == Some(ReasonCode::CatchUp);
@@ -177,7 +176,7 @@ async fn open_work(
         }
     });
 
-    let places = extensions.queues().waiters().await?.into_iter().filter_map(|waiter| match waiter.who {
+    let places = store.waiters().await?.into_iter().filter_map(|waiter| match waiter.who {
         Waiting::Run { run, .. } => Some((run, waiter.since)),
         Waiting::Command(_) => None,
     });
@@ -185,7 +184,7 @@ async fn open_work(
     let mut waiting: Vec<_> = runs.iter().filter(|run| run.state == RunState::Waiting).collect();
     waiting.sort_by_key(|run| (places.get(&run.run).copied().unwrap_or(now), run.scheduled_at));
     let names = Vec::from_iter(BTreeSet::from_iter(waiting.iter().map(|run| run.job.as_str())));
-    let facts = extensions.waits().list(Scope::Jobs(&names)).await?;
+    let facts = store.wait_facts(Scope::Jobs(&names)).await?;
     let owed: HashSet<RunId> = facts.iter().filter(|run| run.is_owed).map(|run| run.run).collect();
     let stranded =
         facts.iter().filter(|run| run.required_host.is_some() && !hosts.iter().any(|it| run.is_for(&it.name)));

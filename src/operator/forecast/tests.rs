@@ -8,6 +8,7 @@ use super::*;
 use crate::contention::forecast::{
     ExpectedRun, Forecast, MAX_PERIOD, Outcome, Pace, Question, Refused, forecast, summarize,
 };
+use crate::job::Tz;
 
 /// Times are given as `HH:MM` on the first day.
 fn at(time: &str) -> DateTime<Utc> {
@@ -19,7 +20,7 @@ fn minutes(count: u64) -> Duration {
 }
 
 struct Case {
-    jobs: Vec<std::sync::Arc<TypedJob>>,
+    jobs: Vec<std::sync::Arc<Job>>,
     situation: Situation,
 }
 
@@ -40,7 +41,7 @@ fn case(slots: u32, jobs: &[(&str, &str, u64)]) -> Case {
         jobs.iter().filter(|job| job.2 > 0).map(|job| (job.0.to_owned(), Durations::of(vec![minutes(job.2)]).unwrap()));
     let (hosts, durations) = (["a", "b", "c"].map(host).into(), durations.collect());
     Case {
-        jobs: loaded.typed_jobs().to_vec(),
+        jobs: loaded.jobs.to_vec(),
         situation: Situation { now: at("01:00"), hosts, durations, ..Situation::default() },
     }
 }
@@ -177,7 +178,7 @@ fn a_planned_pause_ends_a_wait() {
     case.situation.planned_pauses.insert("j".to_owned(), vec![at("02:35")..at("03:00")]);
     let forecast = case.day();
     assert_eq!(lines(&forecast.runs)[1], "j paused 02:35 by backup");
-    let summary = wording::describe_clashes(&forecast.tally, chrono_tz::UTC);
+    let summary = wording::describe_clashes(&forecast.tally, Tz::UTC);
     assert!(summary[0].starts_with("j waits into a pause and does not run once because of backup"), "{summary:?}");
     assert!(!forecast.loses_runs());
 }
@@ -412,7 +413,7 @@ fn the_clashes_of_a_job_are_one_sentence() {
     let keys = Vec::from_iter((2..7).map(|hour| format!("schedule = '0 {hour},{} * * *'; lock = 'db'", hour.max(6))));
     let mut jobs = Vec::from_iter(["a", "b", "c", "d"].into_iter().zip(&keys).map(|(name, keys)| (name, &**keys, 40)));
     jobs.push(("report", "schedule = '30 * * * *'; lock = 'db'", 5));
-    let sentences = wording::describe_clashes(&case(1, &jobs).day().tally, chrono_tz::UTC);
+    let sentences = wording::describe_clashes(&case(1, &jobs).day().tally, Tz::UTC);
     let first = "report is skipped 5 times because of a, b, c and 1 more on lock db, first on 2027-03-01 02:30:00Z.";
     assert_eq!((sentences.len(), sentences[0].as_str()), (4, first));
 }

@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use chrono::{DateTime, Utc};
-use chrono_tz::Tz;
 
 use crate::clock::human;
 use crate::contention::forecast::{
     Clashes, ExpectedBlocker, ExpectedRun, Forecast, Outcome, Pace, Shift, Stop, Subject, Tally,
 };
 use crate::contention::times;
+use crate::job::Tz;
 use crate::job::schedule::join_list;
 use crate::job::tzdata::local_time;
 use crate::operator::timestamp::display_in;
@@ -36,7 +36,7 @@ impl Pace {
 /// Leaves out the day if it is that of `near`.
 fn time_near(at: DateTime<Utc>, near: DateTime<Utc>, zone: Tz) -> String {
     let (time, day) = (display_in(at, zone), format!("{} ", local_time(near, zone).date_naive()));
-    time.strip_prefix(&day).unwrap_or(&time).to_owned()
+    time.trim_prefix(&day).to_owned()
 }
 
 /// Says what becomes of a run, such as `skipped: lock db is held by backup until 02:40:00Z`.
@@ -80,7 +80,7 @@ pub(crate) fn describe_run(run: &ExpectedRun, zone: Tz) -> String {
 
 fn describe_blocker(run: &ExpectedRun, blocker: &ExpectedBlocker, zone: Tz) -> String {
     let (lock, other) = (&run.lock, &blocker.subject);
-    let until = blocker.until.map(|at| format!(" until {}", time_near(at, run.due_at, zone))).unwrap_or_default();
+    let until = blocker.until.map_or_default(|at| format!(" until {}", time_near(at, run.due_at, zone)));
     match blocker {
         _ if blocker.is_waiting => format!("{other} waits for all slots of lock {lock}"),
         _ if *other == run.subject => format!("the previous run of {other} holds lock {lock}{until}"),

@@ -15,7 +15,7 @@ use crate::job::JobName;
 use crate::operator::history::chain::Graph;
 use crate::operator::{ClusterStatus, HostRoster};
 use crate::store::members::AbsentHost;
-use crate::store::{Disagreement, Extensions, SharedStore, StoreError};
+use crate::store::{Disagreement, Store, StoreError};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Alerting {
@@ -59,7 +59,6 @@ pub(crate) struct Survey {
     pub existing: Vec<Problem>,
     /// Those that need attention, unless a drain or maintenance window excuses their host.
     pub active: Vec<Problem>,
-    pub live: Vec<HostRow>,
     pub absent: Vec<AbsentHost>,
 }
 
@@ -76,19 +75,18 @@ impl Surveyor {
     /// Only the runs of the jobs in `replaced` are read. Cancel safe.
     pub(crate) async fn survey(
         &mut self,
-        store: &SharedStore,
+        store: &Store,
         replaced: &[&str],
         now: DateTime<Utc>,
     ) -> Result<Survey, StoreError> {
-        let extensions = Extensions::of(store);
-        let (absent, live) = (extensions.members().absent_hosts().await?, store.hosts().await?);
+        let (absent, live) = (store.absent_hosts().await?, store.hosts().await?);
         self.refresh(store, &live, &absent).await?;
         let mut inputs = HealthInputs {
             absent,
-            token_errors: extensions.members().token_errors().await?,
-            cleanups: extensions.cleanups().owed().await?,
-            undelivered: extensions.outbox().undelivered().await?,
-            pause_windows: extensions.pause_windows().windows().await?,
+            token_errors: store.token_errors().await?,
+            cleanups: store.owed_cleanups().await?,
+            undelivered: store.undelivered().await?,
+            pause_windows: store.pause_windows().await?,
             ..self.definitions.clone()
         };
         if !replaced.is_empty() {
@@ -96,10 +94,10 @@ impl Surveyor {
             let current = replaced.iter().filter(|job| defined.iter().any(|jobs| jobs.contains_key(**job)));
             inputs.names = current.filter_map(|job| JobName::new(*job).ok()).collect();
             inputs.names.sort();
-            inputs = inputs.with_runs(store, extensions.problems().latest_runs_of(replaced, STREAK).await?).await?;
+            inputs = inputs.with_runs(store, store.latest_runs_of(replaced, STREAK).await?).await?;
         }
         let mut status = ClusterStatus {
-            roll: HostRoster { live, gone: Vec::new() },
+            hosts: HostRoster { live, gone: Vec::new() },
             open: Vec::new(),
             asked: Vec::new(),
             paused: Vec::new(),
@@ -112,29 +110,22 @@ impl Surveyor {
         let cleanups = inputs.cleanups.clone();
         inputs.cleanups.iter_mut().for_each(|owed| owed.error = None);
         let existing = delayed_problems(&status, &inputs, now);
-        (inputs.cleanups, inputs.mutes) = (cleanups, extensions.outbox().mutes().await?);
+        (inputs.cleanups, inputs.mutes) = (cleanups, store.mutes().await?);
         // In a maintenance window this lists every job, so it is read only for the kinds that a pause excuses.
         if existing.iter().any(|problem| matches!(problem.kind, Kind::StoppedHost | Kind::Replaced)) {
             status.paused = store.paused_jobs().await?;
         }
         let active = delayed_problems(&status, &inputs, now);
-        Ok(Survey { existing, active, live: status.roll.live, absent: inputs.absent })
+        Ok(Survey { existing, active, absent: inputs.absent })
     }
 
-    async fn refresh(
-        &mut self,
-        store: &SharedStore,
-        live: &[HostRow],
-        absent: &[AbsentHost],
-    ) -> Result<(), StoreError> {
+    async fn refresh(&mut self, store: &Store, live: &[HostRow], absent: &[AbsentHost]) -> Result<(), StoreError> {
         let live = Vec::from_iter(live.iter().map(|row| (row.name.clone(), row.schedule_digest.clone())));
         let absent = Vec::from_iter(absent.iter().map(|host| (host.name.clone(), host.since)));
         if live == self.live && absent == self.absent {
             return Ok(());
         }
-        let extensions = Extensions::of(store);
-        let mut definitions =
-            HealthInputs { host_jobs: extensions.health().host_jobs().await?.0, ..Default::default() };
+        let mut definitions = HealthInputs { host_jobs: store.host_jobs().await?.0, ..Default::default() };
         if !absent.is_empty() {
             definitions.dependencies.extend(Graph::read(store).await?.pairs());
         }

@@ -9,13 +9,13 @@ use crate::operator::history::chain::Graph;
 use crate::operator::history::{failed_upstream, latest_blocked};
 use crate::operator::timestamp;
 use crate::operator::why::rerun_command;
-use crate::store::{Extensions, MissedRow, SharedStore, StoreError};
+use crate::store::{MissedRow, Store, StoreError};
 use crate::trigger::outcome::Verdict;
 
 /// Returns the latest trigger of each job that a problem upstream blocks, unless both the job and the cause have
 /// succeeded for a later time. Cancel safe.
 pub(in crate::operator) async fn read_blocked(
-    store: &SharedStore,
+    store: &Store,
     graph: &Graph,
     now: DateTime<Utc>,
 ) -> Result<Vec<MissedRow>, StoreError> {
@@ -23,7 +23,7 @@ pub(in crate::operator) async fn read_blocked(
         return Ok(Vec::new());
     }
     let mut successes: BTreeMap<String, BTreeMap<String, DateTime<Utc>>> = BTreeMap::new();
-    for (job, target, at) in Extensions::of(store).chains().latest_successes().await? {
+    for (job, target, at) in store.latest_successes().await? {
         successes.entry(job).or_default().insert(target, at.unwrap_or(DateTime::UNIX_EPOCH));
     }
     let since = |job: &str| {

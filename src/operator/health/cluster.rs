@@ -9,7 +9,7 @@ use crate::operator::{ClusterStatus, describe_clock_offset, overdue, restored};
 pub(super) fn problems(status: &ClusterStatus, full_disk: Option<&str>, now: DateTime<Utc>) -> Vec<Problem> {
     // No heartbeat can be written to a full disk, so it is unknown which daemons are running. One that is
     // alive can still write, as root can to reserved blocks.
-    let mut problems = match full_disk.filter(|_| status.roll.live.is_empty()) {
+    let mut problems = match full_disk.filter(|_| status.hosts.live.is_empty()) {
         Some(cause) => {
             let cause = format!("Nothing can be claimed or recorded: {cause}");
             let problem = Problem::new(Kind::DiskFull, "the database's disk is full", "", cause);
@@ -45,11 +45,11 @@ pub(super) fn takes_runs(status: &ClusterStatus, host: &HostRow) -> bool {
 
 /// Whether daemons with jobs are alive, but none of them starts new runs.
 pub(super) fn are_all_drained(status: &ClusterStatus) -> bool {
-    status.roll.with_jobs().next().is_some() && !status.roll.with_jobs().any(|host| takes_runs(status, host))
+    status.hosts.with_jobs().next().is_some() && !status.hosts.with_jobs().any(|host| takes_runs(status, host))
 }
 
 fn host_problems(status: &ClusterStatus) -> Vec<Problem> {
-    let live = &status.roll.live;
+    let live = &status.hosts.live;
     let mut problems = Vec::new();
     if live.is_empty() {
         let problem =

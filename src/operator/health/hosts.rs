@@ -21,13 +21,13 @@ pub(super) fn problems(
     is_excused: impl Fn(&str) -> bool,
     now: DateTime<Utc>,
 ) -> Vec<Problem> {
-    let live = &status.roll.live;
+    let live = &status.hosts.live;
     // On a full disk, it is unknown which daemons are running.
     if live.is_empty() && inputs.full_disk.is_some() {
         return Vec::new();
     }
     let is_expected = |host: &HostName| HostExcuse::periods(&inputs.host_excuses, host).containing(now).is_none();
-    let gone = status.roll.gone.iter().filter(|row| is_expected(&row.name));
+    let gone = status.hosts.gone.iter().filter(|row| is_expected(&row.name));
     let mut problems = Vec::from_iter(gone.map(|row| dead(&row.name, row.seen_at, now)));
     let live_jobs = live_jobs(live, inputs);
     // The web UI reads the inputs less often than the daemons.

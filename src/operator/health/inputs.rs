@@ -15,13 +15,12 @@ use crate::operator::history::chain::Graph;
 use crate::operator::history::line::Line;
 use crate::operator::history::{Entry, open_runs};
 use crate::operator::lateness::{HungRun, LateJob, hung_runs, late_jobs};
-use crate::operator::time_zones::host_versions;
 use crate::store::cleanups::OwedCleanup;
 use crate::store::members::DaemonTrouble;
 use crate::store::members::{AbsentHost, HostExcuse};
 use crate::store::outbox::{Mute, Undelivered};
 use crate::store::pause_windows::PauseWindow;
-use crate::store::{Attempt, Extensions, HostTzdata, MissedRow, RunRow, SharedStore, StoreError};
+use crate::store::{Attempt, MissedRow, RunRow, Store, StoreError};
 use crate::trigger::RunState;
 use crate::trigger::outcome::{Verdict, latest_outcome};
 
@@ -54,7 +53,6 @@ pub(crate) struct HealthInputs {
     /// Why hosts refuse their token files.
     pub token_errors: Vec<(HostName, String)>,
     pub troubles: Vec<(InstanceId, DaemonTrouble)>,
-    pub tzdata: Vec<HostTzdata>,
     /// Pairs of a job and one of its upstream jobs.
     pub dependencies: Vec<(String, String)>,
     /// The blocked triggers that are still a problem, one for each job.
@@ -72,14 +70,14 @@ pub(crate) struct HealthInputs {
 
 impl HealthInputs {
     /// Cancel safe.
-    pub(crate) async fn read(store: &SharedStore) -> Result<Self, StoreError> {
+    pub(crate) async fn read(store: &Store) -> Result<Self, StoreError> {
         let runs = Self::read_runs(store).await?;
         Self::read_without_runs(store).await?.with_runs(store, runs).await
     }
 
     /// Also reads the status. The runs take as long as everything else together, so they get a connection of their own.
     /// Cancel safe.
-    pub(crate) async fn read_with_status(store: &SharedStore) -> Result<(Self, ClusterStatus), StoreError> {
+    pub(crate) async fn read_with_status(store: &Store) -> Result<(Self, ClusterStatus), StoreError> {
         let others = async { Ok((ClusterStatus::read(store).await?, Self::read_without_runs(store).await?)) };
         let (runs, (status, inputs)) = tokio::try_join!(Self::read_runs(store), others)?;
         Ok((inputs.with_runs(store, runs).await?, status))
@@ -90,16 +88,14 @@ impl HealthInputs {
         self.host_jobs.iter().any(|host| !host.is_forgotten && host.jobs.get(job).is_some_and(|job| !job.disabled))
     }
 
-    async fn read_runs(store: &SharedStore) -> Result<Vec<Attempt>, StoreError> {
-        Extensions::of(store).health().latest_runs(STREAK).await
+    async fn read_runs(store: &Store) -> Result<Vec<Attempt>, StoreError> {
+        store.latest_runs(STREAK).await
     }
 
     /// Until [`Self::with_runs`], `missed` has the latest range of each job and target.
-    async fn read_without_runs(store: &SharedStore) -> Result<Self, StoreError> {
-        let extensions = Extensions::of(store);
-        let records = extensions.health();
+    async fn read_without_runs(store: &Store) -> Result<Self, StoreError> {
         let (mut names, mut former) = (store.job_names().await?, store.former_jobs().await?);
-        let (host_jobs, read_at) = records.host_jobs().await?;
+        let (host_jobs, read_at) = store.host_jobs().await?;
         let known = store.known_hosts().await?;
         let not_loaded = jobs_not_loaded(&host_jobs, &known);
         former.retain(|name| !not_loaded.contains(name.as_str()));
@@ -107,11 +103,9 @@ impl HealthInputs {
         former.retain(|name| left_behind.binary_search_by(|(job, _)| job.cmp(name)).is_err());
         let is_current = |job: &str| former.binary_search_by(|name| name.as_str().cmp(job)).is_err();
         names.retain(|name| is_current(name.as_str()));
-        let ranges = records.latest_missed_ranges().await?.into_iter().filter(|range| is_current(&range.job));
+        let ranges = store.latest_missed_ranges().await?.into_iter().filter(|range| is_current(&range.job));
         let missed = ranges.map(|range| Line::from(Entry::Range(range))).collect();
-        let members = extensions.members();
-        let absent = members.absent_hosts().await?;
-        let tzdata = host_versions(store).await?.hosts;
+        let absent = store.absent_hosts().await?;
         let graph = Graph::read(store).await?;
         let dependencies = graph.pairs().filter(|(job, _)| is_current(job)).collect();
         let mut blocked = read_blocked(store, &graph, read_at).await?;
@@ -127,24 +121,23 @@ impl HealthInputs {
             host_jobs,
             left_behind,
             absent,
-            host_excuses: members.host_excuses().await?,
-            token_errors: members.token_errors().await?,
-            troubles: members.troubles().await?,
-            tzdata,
+            host_excuses: store.host_excuses().await?,
+            token_errors: store.token_errors().await?,
+            troubles: store.troubles().await?,
             dependencies,
             blocked,
             late,
             hung: hung_runs(store, &open_runs(store, None).await?, read_at).await?,
-            undelivered: extensions.outbox().undelivered().await?,
-            mutes: extensions.outbox().mutes().await?,
-            cleanups: extensions.cleanups().owed().await?,
-            pause_windows: extensions.pause_windows().windows().await?,
-            full_disk: records.full_disk(),
+            undelivered: store.undelivered().await?,
+            mutes: store.mutes().await?,
+            cleanups: store.owed_cleanups().await?,
+            pause_windows: store.pause_windows().await?,
+            full_disk: store.full_disk(),
             ..Self::default()
         })
     }
 
-    pub(super) async fn with_runs(mut self, store: &SharedStore, mut runs: Vec<Attempt>) -> Result<Self, StoreError> {
+    pub(super) async fn with_runs(mut self, store: &Store, mut runs: Vec<Attempt>) -> Result<Self, StoreError> {
         runs.retain(|run| self.has_job(&run.row.job));
         let outcomes: Vec<_>;
         (self.displaced, outcomes) = runs.into_iter().partition(|run| is_displaced(&run.row));

@@ -1,7 +1,7 @@
 //! Matches daemons with the jobs that they registered, and finds the jobs that no live host can run.
 //!
-//! A daemon of release 0.1.0 registers no outlines. Its jobs are known if a newer daemon has the same schedule digest.
-//! Otherwise it is assumed to run any job, so that an upgrade causes no false alarm.
+//! A daemon registers its outlines after its first heartbeat. Until then, its jobs are known if another daemon has the same
+//! schedule digest. Otherwise it is assumed to run any job, so that a start causes no false alarm.
 
 use std::collections::HashSet;
 
@@ -68,15 +68,15 @@ impl<'a> Definitions<'a> {
     pub(super) fn new(status: &'a ClusterStatus, inputs: &'a HealthInputs) -> Self {
         let jobs = |row| HostJobs::of_daemon(&inputs.host_jobs, row).map(|record| &*record.jobs);
         let daemon = |row: &'a HostRow, obstacle| Daemon { row, obstacle, jobs: jobs(row) };
-        let live = status.roll.live.iter().map(|row| match takes_runs(status, row) {
+        let live = status.hosts.live.iter().map(|row| match takes_runs(status, row) {
             true => daemon(row, None),
             false => daemon(row, Some(if row.draining { "stopping" } else { "drained" })),
         });
-        let dead = status.roll.gone.iter().map(|row| daemon(row, Some("dead")));
+        let dead = status.hosts.gone.iter().map(|row| daemon(row, Some("dead")));
         Self {
             daemons: live.chain(dead).collect(),
             inputs,
-            is_halted: status.roll.live.is_empty() || are_all_drained(status),
+            is_halted: status.hosts.live.is_empty() || are_all_drained(status),
         }
     }
 
@@ -96,7 +96,7 @@ impl<'a> Definitions<'a> {
     }
 
     pub(super) fn expected_duration(&self, run: &RunRow) -> ExpectedDuration {
-        self.outline_of(run).map(|outline| outline.expect_duration).unwrap_or_default()
+        self.outline_of(run).map_or_default(|outline| outline.expect_duration)
     }
 
     pub(super) fn ignores_background_kill(&self, run: &RunRow) -> bool {

@@ -153,5 +153,5 @@ pub(super) fn running_too_long(run: &RunRow, cause: String) -> Problem {
 }
 
 fn on_host(run: &RunRow) -> String {
-    run.host.as_deref().map(|host| format!(" on {host}")).unwrap_or_default()
+    run.host.as_deref().map_or_default(|host| format!(" on {host}"))
 }

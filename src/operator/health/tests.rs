@@ -12,12 +12,13 @@ use crate::job::{ExpectedDuration, JobName, Placement, RunOn};
 use crate::lock::FencingToken;
 use crate::operator::HostRoster;
 use crate::operator::history::Entry;
+use crate::operator::history::line::Line;
 use crate::operator::lateness::{HungRun, LateJob};
 use crate::store::members::AbsentHost;
 use crate::store::pause_windows::PauseWindow;
 use crate::store::watches::Subject;
 use crate::store::{Attempt, HeldBy, MissedRow, PausedJob, TokenCounter};
-use crate::trigger::{Origin, RangeKind, Target, TriggerKind};
+use crate::trigger::{Origin, RangeKind, RunState, Target, TriggerKind};
 
 const HOUR: i64 = 3_600;
 
@@ -88,7 +89,7 @@ struct Cluster {
 impl Cluster {
     fn with(outline: JobOutline) -> Self {
         let status = ClusterStatus {
-            roll: HostRoster { live: vec![host("a", "new")], gone: Vec::new() },
+            hosts: HostRoster { live: vec![host("a", "new")], gone: Vec::new() },
             open: Vec::new(),
             asked: Vec::new(),
             paused: Vec::new(),
@@ -144,7 +145,7 @@ fn a_job_needs_an_eligible_host_unless_it_is_suspended_or_an_older_daemon_may_ru
     let on_b = JobOutline { placement, ..JobOutline::default() };
     let with_host = |name, digest| {
         let mut cluster = Cluster::with(on_b.clone());
-        cluster.status.roll.live.push(host(name, digest));
+        cluster.status.hosts.live.push(host(name, digest));
         cluster
     };
     assert_eq!(with_host("b", "new").kinds(), []);
@@ -153,10 +154,10 @@ fn a_job_needs_an_eligible_host_unless_it_is_suspended_or_an_older_daemon_may_ru
     assert_eq!(Cluster::with(JobOutline { disabled: true, ..on_b.clone() }).kinds(), []);
 
     let mut cluster = with_host("b", "new");
-    cluster.status.roll.live[1].draining = true;
+    cluster.status.hosts.live[1].draining = true;
     assert_eq!(cluster.kinds(), [Kind::NoHost]);
     let mut cluster = Cluster::with(on_b.clone());
-    cluster.status.roll.gone.push(host("b", "new"));
+    cluster.status.hosts.gone.push(host("b", "new"));
     assert_eq!(cluster.kinds(), [Kind::DeadHost, Kind::NoHost]);
     cluster.status.paused.push(PausedJob { job: "job".to_owned(), from: ago(0), until: None, by: None, reason: None });
     assert_eq!(cluster.kinds(), [Kind::DeadHost]);
@@ -216,7 +217,7 @@ fn a_name_is_duplicated_only_by_daemons_that_run_side_by_side() {
     let beside = |seen, draining| {
         let mut cluster = Cluster::new();
         let older = HostRow { started_at: ago(HOUR), seen_at: ago(seen), draining, ..host("a", "new") };
-        cluster.status.roll.live = vec![older, HostRow { started_at: ago(5), seen_at: ago(0), ..host("a", "new") }];
+        cluster.status.hosts.live = vec![older, HostRow { started_at: ago(5), seen_at: ago(0), ..host("a", "new") }];
         cluster.kinds()
     };
     assert_eq!(beside(1, false), [Kind::DuplicateHost]);

@@ -9,7 +9,7 @@ use std::ops::Range;
 use chrono::{DateTime, TimeDelta, Utc};
 
 use super::chain::{Cause, Graph, Outcome, Records};
-use crate::store::{MissedRow, SharedStore, StoreError};
+use crate::store::{MissedRow, Store, StoreError};
 use crate::trigger::outcome::Verdict;
 use crate::trigger::{RangeKind, Reason, ReasonCode, Target};
 
@@ -34,7 +34,7 @@ pub(crate) fn failed_upstream(range: &MissedRow) -> Option<&str> {
 /// Returns the newest `limit` blocked triggers that both filters accept, newest first, and any others with the same
 /// scheduled time as the last. Cancel safe.
 pub(crate) async fn blocked_triggers(
-    store: &SharedStore,
+    store: &Store,
     accepts_job: impl Fn(&str) -> bool,
     accepts_line: impl Fn(&MissedRow) -> bool,
     within: &Range<DateTime<Utc>>,
@@ -48,7 +48,7 @@ pub(crate) async fn blocked_triggers(
 /// Returns the latest blocked trigger that `accepts` of each job for which `since` gives a time to search from. `accepts`
 /// also gets the verdict on the cause. A trigger counts as blocked even while the cause is being rerun. Cancel safe.
 pub(crate) async fn latest_blocked(
-    store: &SharedStore,
+    store: &Store,
     graph: &Graph,
     since: impl Fn(&str) -> Option<DateTime<Utc>>,
     accepts: impl Fn(&MissedRow, Verdict) -> bool,
@@ -75,7 +75,7 @@ enum Extent {
 
 /// `wanted` holds the downstream jobs, each with the earliest time to search.
 async fn search(
-    store: &SharedStore,
+    store: &Store,
     graph: &Graph,
     mut wanted: BTreeMap<&str, DateTime<Utc>>,
     accepts: impl Fn(&MissedRow, Verdict) -> bool,

@@ -10,7 +10,7 @@ use chrono::{DateTime, TimeDelta, Utc};
 
 use crate::job::Job;
 use crate::job::schedule::Schedule;
-use crate::store::{Extensions, MissedRow, OpenStart, RunRow, SharedStore, StoreError};
+use crate::store::{MissedRow, OpenStart, RunRow, Store, StoreError};
 use crate::trigger::outcome::{Verdict, last_ended};
 use crate::trigger::{MissedReason, RangeKind, RunState};
 
@@ -30,9 +30,9 @@ type Edges = BTreeMap<String, BTreeSet<String>>;
 
 impl Graph {
     /// Reads the dependencies that daemons have registered. Cancel safe.
-    pub(crate) async fn read(store: &SharedStore) -> Result<Self, StoreError> {
+    pub(crate) async fn read(store: &Store) -> Result<Self, StoreError> {
         let mut graph = Self::default();
-        for row in Extensions::of(store).chains().dependencies().await? {
+        for row in store.dependencies().await? {
             graph.add(&row.job, &row.upstream);
             let since = graph.since.entry(row.job.clone()).or_default();
             *since = row.since.max(*since);
@@ -209,19 +209,15 @@ pub(crate) struct Records {
 
 impl Records {
     /// Reads the ranges of `jobs` and the pending requests. [`Self::load_runs`] adds the runs. Cancel safe.
-    pub(crate) async fn read(
-        store: &SharedStore,
-        jobs: &[&str],
-        within: &Range<DateTime<Utc>>,
-    ) -> Result<Self, StoreError> {
-        let ranges = Extensions::of(store).chains().unrun_ranges(jobs, within).await?;
+    pub(crate) async fn read(store: &Store, jobs: &[&str], within: &Range<DateTime<Utc>>) -> Result<Self, StoreError> {
+        let ranges = store.unrun_ranges(jobs, within).await?;
         let ranges = ranges.into_iter().map(|(range, schedule)| UnrunRange { range, schedule }).collect();
         // Requests are read before runs, so that a rerun that is claimed in between is seen.
         Ok(Self { runs: BTreeMap::new(), ranges, requests: store.open_starts().await? })
     }
 
     /// Reads everything about `jobs` at one scheduled time. Cancel safe.
-    pub(crate) async fn read_at(store: &SharedStore, jobs: &[&str], at: DateTime<Utc>) -> Result<Self, StoreError> {
+    pub(crate) async fn read_at(store: &Store, jobs: &[&str], at: DateTime<Utc>) -> Result<Self, StoreError> {
         let mut records = Self::read(store, jobs, &(at..at + TimeDelta::milliseconds(1))).await?;
         let triggers: Vec<_> = jobs.iter().map(|job| (*job, at)).collect();
         records.load_runs(store, &triggers).await?;
@@ -231,10 +227,10 @@ impl Records {
     /// Replaces the runs with those for the given jobs and scheduled times. Cancel safe.
     pub(crate) async fn load_runs(
         &mut self,
-        store: &SharedStore,
+        store: &Store,
         triggers: &[(&str, DateTime<Utc>)],
     ) -> Result<(), StoreError> {
-        let mut runs = Extensions::of(store).chains().runs_for(triggers).await?;
+        let mut runs = store.runs_for(triggers).await?;
         runs.sort_by_key(|(_, run)| (run.scheduled_at, run.attempt));
         self.runs.clear();
         for (at, run) in runs.into_iter().filter(|(_, run)| !run.is_withdrawn()) {
@@ -256,13 +252,13 @@ impl Records {
     /// ones, up to `per_range` from one range. Cancel safe.
     pub(crate) async fn failures(
         &self,
-        store: &SharedStore,
+        store: &Store,
         jobs: &[(&str, DateTime<Utc>)],
         within: &Range<DateTime<Utc>>,
         (limit, per_range): (u32, usize),
     ) -> Result<BTreeMap<DateTime<Utc>, Vec<String>>, StoreError> {
         let mut failures: BTreeMap<_, Vec<_>> = BTreeMap::new();
-        let failed = Extensions::of(store).chains().failed_triggers(jobs, within.end, limit).await?;
+        let failed = store.failed_triggers(jobs, within.end, limit).await?;
         let missed = self.ranges.iter().filter(|it| is_failure(&it.range));
         let missed = missed.flat_map(|it| it.times(within).take(per_range).map(|at| (it.range.job.clone(), at)));
         for (job, at) in failed.into_iter().chain(missed.take(limit as usize)) {
@@ -312,6 +308,6 @@ impl Records {
 /// Whether the request is for a rerun of this trigger.
 pub(crate) fn repeats(request: &OpenStart, job: &str, at: DateTime<Utc>, target: &str) -> bool {
     request.job == job
-        && request.particulars.rerun_of.is_some_and(|of| of.scheduled_at == at)
+        && request.manual.rerun_of.is_some_and(|of| of.scheduled_at == at)
         && (target.is_empty() || request.host.as_ref().is_some_and(|host| host.as_str() == target))
 }

@@ -4,12 +4,12 @@ use chrono::TimeDelta;
 
 use super::run_by_id;
 use crate::job::JobName;
-use crate::store::{RunRow, SharedStore, StoreError};
+use crate::store::{RunRow, Store, StoreError};
 use crate::trigger::ReasonCode;
 
 /// If `last` follows a declined attempt and found no host, returns the trigger's latest attempt that did any work, or else
 /// the one that was declined last. The row has the end of its output. Cancel safe.
-pub(crate) async fn attempt_with_output(store: &SharedStore, last: &RunRow) -> Result<Option<RunRow>, StoreError> {
+pub(crate) async fn attempt_with_output(store: &Store, last: &RunRow) -> Result<Option<RunRow>, StoreError> {
     let found_no_host = matches!(last.reason_code(), Some(ReasonCode::AllDeclined | ReasonCode::NoHost));
     let (true, Ok(job)) = (found_no_host, JobName::new(&last.job)) else { return Ok(None) };
     let attempts = store.attempts(&job, &(last.scheduled_at..last.scheduled_at + TimeDelta::milliseconds(1))).await?;

@@ -198,7 +198,7 @@ impl DetailsJson {
     ) -> Self {
         let (request, held) = (context.started_by.as_ref(), context.held.as_ref());
         let holding = held.and_then(|held| held.holding.as_ref());
-        let rerun_of = request.and_then(|request| request.particulars.rerun_of);
+        let rerun_of = request.and_then(|request| request.manual.rerun_of);
         Self {
             run: row.into(),
             host_dead: orphans.includes(row),
@@ -208,7 +208,7 @@ impl DetailsJson {
             holder_user: holding.map(|holding| holding.user.clone()),
             holder_command: holding.map(|holding| holding.command.clone()),
             holder_pid: holding.and_then(|holding| holding.pid),
-            parameters: Some(request.map(|request| request.particulars.parameters.clone()).unwrap_or_default()),
+            parameters: Some(request.map_or_default(|request| request.manual.parameters.clone())),
             rerun_of: rerun_of.and_then(RerunOf::original).map(|run| run.to_string()),
             rerun_scheduled_at: rerun_of.map(|of| timestamp::json(of.scheduled_at)),
             definition_changed_at: change.map(|change| timestamp::json(change.at)),

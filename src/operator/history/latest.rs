@@ -10,7 +10,7 @@ use super::chain::Graph;
 use super::line::Line;
 use crate::fleet::HostName;
 use crate::job::JobName;
-use crate::store::{Extensions, RunRow, SharedStore, StoreError};
+use crate::store::{RunRow, Store, StoreError};
 use crate::trigger::Target;
 use crate::trigger::outcome::{Verdict, last_ended};
 
@@ -58,7 +58,7 @@ impl Latest {
 
 /// Returns an entry for each of `names`. Cancel safe.
 pub(crate) async fn read_latest(
-    store: &SharedStore,
+    store: &Store,
     names: &[JobName],
     now: DateTime<Utc>,
 ) -> Result<HashMap<String, Latest>, StoreError> {
@@ -67,7 +67,7 @@ pub(crate) async fn read_latest(
 
 /// Like [`read_latest`]. With a `host`, it leaves out the other hosts' own triggers.
 pub(crate) async fn read_latest_for(
-    store: &SharedStore,
+    store: &Store,
     names: &[JobName],
     host: Option<&HostName>,
     now: DateTime<Utc>,
@@ -75,7 +75,7 @@ pub(crate) async fn read_latest_for(
     let mut latest = read_latest_runs(store, names, host).await?;
     // A trigger without a run matters only if it is later than the job's last one with a run.
     let since = |job: &str| Some(latest.get(job)?.trigger.as_ref().map_or(DateTime::UNIX_EPOCH, Line::counts_for));
-    let mut ranges = Extensions::of(store).health().latest_missed_ranges().await?;
+    let mut ranges = store.latest_missed_ranges().await?;
     ranges.extend(latest_blocked(store, &Graph::read(store).await?, since, |_, _| true, now).await?);
     ranges.retain(|range| is_for(&range.target, host) && since(&range.job).is_some_and(|since| since < range.to));
     for line in Line::read(store, ranges.into_iter().map(Entry::Range)).await? {
@@ -86,7 +86,7 @@ pub(crate) async fn read_latest_for(
 
 /// Like [`read_latest_for`], without the triggers that have no run.
 pub(super) async fn read_latest_runs(
-    store: &SharedStore,
+    store: &Store,
     names: &[JobName],
     host: Option<&HostName>,
 ) -> Result<HashMap<String, Latest>, StoreError> {

@@ -7,7 +7,7 @@ use chrono::{DateTime, Utc};
 use super::{Entry, describe_range, failed_upstream};
 use crate::operator::orphans::Orphans;
 use crate::operator::timestamp;
-use crate::store::{Extensions, HeldBy, RunRow, SharedStore, StoreError};
+use crate::store::{HeldBy, RunRow, Store, StoreError};
 use crate::trigger::outcome::Record;
 use crate::trigger::{RunId, Target};
 
@@ -38,17 +38,16 @@ impl From<RunRow> for Line {
 impl Line {
     /// Completes the entries, in order, with at most two queries. Cancel safe.
     pub(crate) async fn read(
-        store: &SharedStore,
+        store: &Store,
         entries: impl IntoIterator<Item = impl Into<Self>>,
     ) -> Result<Vec<Self>, StoreError> {
         let mut lines: Vec<Self> = entries.into_iter().map(Into::into).collect();
-        let chains = Extensions::of(store).chains();
-        let repeated = chains.repeated_times(&Vec::from_iter(lines.iter().filter_map(Self::run))).await?;
+        let repeated = store.repeated_times(&Vec::from_iter(lines.iter().filter_map(Self::run))).await?;
         let ranges = lines.iter().filter_map(|line| match &line.entry {
             Entry::Range(range) if failed_upstream(range).is_none() => Some(range),
             _ => None,
         });
-        let made_up = chains.made_up_times(&Vec::from_iter(ranges)).await?;
+        let made_up = store.made_up_times(&Vec::from_iter(ranges)).await?;
         for line in &mut lines {
             match &line.entry {
                 Entry::Run(run) => line.repeats = repeated.get(run.origin.as_str()).copied(),
@@ -63,14 +62,14 @@ impl Line {
     }
 
     /// Adds the holders that blocked the runs. Cancel safe.
-    pub(crate) async fn name_blockers(store: &SharedStore, mut lines: Vec<Self>) -> Result<Vec<Self>, StoreError> {
+    pub(crate) async fn name_blockers(store: &Store, mut lines: Vec<Self>) -> Result<Vec<Self>, StoreError> {
         let mut blockers = read_blockers(store, lines.iter().filter_map(Self::run)).await?;
         lines.iter_mut().for_each(|line| line.blocker = line.run().and_then(|run| blockers.remove(&run.run)));
         Ok(lines)
     }
 
     /// Finds the runs whose daemon is dead. Cancel safe.
-    pub(crate) async fn orphans(store: &SharedStore, lines: &[Self]) -> Result<Orphans, StoreError> {
+    pub(crate) async fn orphans(store: &Store, lines: &[Self]) -> Result<Orphans, StoreError> {
         Orphans::read(store, &Vec::from_iter(lines.iter().filter_map(Self::run))).await
     }
 
@@ -133,11 +132,11 @@ impl Line {
 
 /// Returns the recorded blocker of each of the runs. Sends no query if none can have been blocked. Cancel safe.
 pub(crate) async fn read_blockers(
-    store: &SharedStore,
+    store: &Store,
     runs: impl Iterator<Item = &RunRow>,
 ) -> Result<HashMap<RunId, HeldBy>, StoreError> {
     let ids: Vec<_> =
         runs.filter(|run| run.blocked_by.is_some() || run.claimed_at.is_none()).map(|run| run.run).collect();
-    let attempts = Extensions::of(store).holders().with_blockers(&ids).await?;
+    let attempts = store.with_blockers(&ids).await?;
     Ok(attempts.into_iter().filter_map(|attempt| Some((attempt.row.run, attempt.held?))).collect())
 }

@@ -15,7 +15,7 @@ use super::blocked::blocked_triggers;
 use super::{END_OF_TIME, Entry, StateFilter};
 use crate::fleet::HostName;
 use crate::job::{JobName, RunOn};
-use crate::store::{Extensions, MissedRow, PageQuery, RunRow, SharedStore, StoreError};
+use crate::store::{MissedRow, PageQuery, RunRow, Store, StoreError};
 use crate::trigger::{RangeKind, RunState};
 
 /// Selects one page of the history.
@@ -104,13 +104,12 @@ impl FromStr for Position {
 
 impl PageFilter {
     /// Reads the page. Cancel safe.
-    pub(crate) async fn read(&self, store: &SharedStore) -> Result<Page, StoreError> {
+    pub(crate) async fn read(&self, store: &Store) -> Result<Page, StoreError> {
         self.read_jobs(store, &[self.job.as_ref()]).await
     }
 
     /// Reads the page for `jobs` instead of [`Self::job`]. `None` stands for all jobs. Cancel safe.
-    pub(crate) async fn read_jobs(&self, store: &SharedStore, jobs: &[Option<&JobName>]) -> Result<Page, StoreError> {
-        let pages = Extensions::of(store).pages()?;
+    pub(crate) async fn read_jobs(&self, store: &Store, jobs: &[Option<&JobName>]) -> Result<Page, StoreError> {
         let storable = |at: DateTime<Utc>| at.clamp(DateTime::UNIX_EPOCH, END_OF_TIME);
         let (cursor, until) = (self.cursor.unwrap_or(Position::TOP), self.until.map_or(END_OF_TIME, storable));
         let top = cursor.min(Position { at: until, ..Position::TOP });
@@ -126,12 +125,12 @@ impl PageFilter {
         let (states, kinds, mut lines) = (self.run_states(), self.range_kinds(), Vec::new());
         for job in jobs {
             query.job = *job;
-            for run in pages.run_page(query, &states, runs_before).await? {
+            for run in store.run_page(query, &states, runs_before).await? {
                 lines.push((Position::of_run(&run), Entry::Run(Box::new(run))));
             }
             narrow(&mut lines, &mut query);
             if !kinds.is_empty() {
-                for (id, range) in pages.range_page(query, &kinds, until, ranges_before).await? {
+                for (id, range) in store.range_page(query, &kinds, until, ranges_before).await? {
                     lines.push((Position { at: range.to, source: Source::Range, key: id.into() }, Entry::Range(range)));
                 }
                 narrow(&mut lines, &mut query);
@@ -179,14 +178,14 @@ fn narrow(lines: &mut Vec<(Position, Entry)>, query: &mut PageQuery<'_>) {
 
 /// Returns the blocked triggers below `top`.
 async fn read_blocked(
-    store: &SharedStore,
+    store: &Store,
     jobs: &[Option<&JobName>],
     query: PageQuery<'_>,
     top: Position,
 ) -> Result<Vec<MissedRow>, StoreError> {
     // Only a job that runs on every host has triggers that belong to one host.
     let outlines = match query.host {
-        Some(host) => Extensions::of(store).health().host_jobs().await?.0.into_iter().find(|jobs| jobs.host == *host),
+        Some(host) => store.host_jobs().await?.0.into_iter().find(|jobs| jobs.host == *host),
         None => None,
     };
     let runs_on_every_host = |job: &str| {

@@ -14,7 +14,7 @@ use crate::operator::run_details::describe_holder;
 use crate::operator::timestamp;
 use crate::operator::why::{describe_missed_reason, describe_reason};
 use crate::store::watches::{Availability, Watch};
-use crate::store::{Attempt, Extensions, HeldBy, SharedStore, StoreError};
+use crate::store::{Attempt, HeldBy, Store, StoreError};
 use crate::trigger::{MissedReason, RangeKind, RunState};
 
 const MAX_HOSTS: usize = 5;
@@ -29,7 +29,7 @@ pub(super) fn is_outdated(watch: &Watch, hosts: &Availability, now: DateTime<Utc
 
 /// Returns sentences without a final period. Cancel safe.
 pub(super) async fn explain(
-    store: &SharedStore,
+    store: &Store,
     watch: &Watch,
     hosts: &Availability,
     now: DateTime<Utc>,
@@ -60,7 +60,7 @@ pub(super) async fn explain(
         Some(missed) => format!(": {}", describe_missed_reason(missed)),
         None => format!(": {}", describe_reason(reason)),
     };
-    let reason = row.reason.as_deref().map(in_words).unwrap_or_default();
+    let reason = row.reason.as_deref().map_or_default(in_words);
     let blocker = holder.or_else(|| Some(format!("It was blocked by {}. ", name(held?)))).unwrap_or_default();
     Ok(format!("That run {state}{}. {blocker}{advice}", reason.trim_end_matches('.')))
 }
@@ -89,7 +89,7 @@ fn no_host(watch: &Watch, hosts: &Availability) -> String {
     format!("{NO_HOST}: {}. {advice}", Vec::from_iter(states).join(", "))
 }
 
-async fn due_attempt(store: &SharedStore, watch: &Watch) -> Result<Option<Attempt>, StoreError> {
+async fn due_attempt(store: &Store, watch: &Watch) -> Result<Option<Attempt>, StoreError> {
     let (Some(due), Ok(job)) = (watch.due, JobName::new(&watch.subject.job)) else { return Ok(None) };
     let attempts = store.attempts(&job, &(due.scheduled_at..due.scheduled_at + TimeDelta::milliseconds(1))).await?;
     let is_unstarted =
@@ -98,17 +98,17 @@ async fn due_attempt(store: &SharedStore, watch: &Watch) -> Result<Option<Attemp
 }
 
 /// Catch-up records the times that it leaves out as ranges, which have no attempts.
-async fn missed_reason(store: &SharedStore, watch: &Watch) -> Result<Option<MissedReason>, StoreError> {
+async fn missed_reason(store: &Store, watch: &Watch) -> Result<Option<MissedReason>, StoreError> {
     let (Some(due), Ok(job)) = (watch.due, JobName::new(&watch.subject.job)) else { return Ok(None) };
     let mut ranges = store.ranges_at(&job, due.scheduled_at).await?.into_iter().map(|it| it.range);
     let missed = ranges.find(|range| range.target == watch.subject.target && range.kind == RangeKind::Missed);
     Ok(missed.and_then(|range| MissedReason::from_column(&range.reason)))
 }
 
-async fn current_holder(store: &SharedStore, lock: &str) -> Result<Option<String>, StoreError> {
+async fn current_holder(store: &Store, lock: &str) -> Result<Option<String>, StoreError> {
     let Ok(lock) = Resource::new(split_slot(lock).0) else { return Ok(None) };
     let Some(row) = store.lock(&lock).await?.filter(|row| row.is_live()) else { return Ok(None) };
-    let held = Extensions::of(store).holders().holder_of(&lock, row.holder.token).await?;
+    let held = store.holder_of(&lock, row.holder.token).await?;
     let since = timestamp::display(row.holder.acquired_at);
     Ok(held.map(|held| format!("Lock {lock} was taken at {since} by {}. ", name(held))))
 }
@@ -117,7 +117,7 @@ fn name(held: HeldBy) -> String {
     match (&held.holding, &held.host) {
         (Some(client), Some(label)) if client.user == HTTP_USER && client.command == *label => describe_holder(&held),
         (Some(command), Some(host)) => {
-            let pid = command.pid.map(|pid| format!(" (pid {pid})")).unwrap_or_default();
+            let pid = command.pid.map_or_default(|pid| format!(" (pid {pid})"));
             format!("{} on {host}{pid}", command.user)
         }
         _ => describe_holder(&HeldBy { holding: None, ..held }),

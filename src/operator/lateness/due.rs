@@ -11,8 +11,8 @@ use crate::clock::Periods;
 use crate::job::JobName;
 use crate::job::lateness::StartRule;
 use crate::job::schedule::Schedule;
-use crate::store::StoreError;
-use crate::store::watches::{Due, ExcusesByJob, Progress, ProgressByTime, StartedRuns, Subject, Watch, Watches};
+use crate::store::watches::{Due, ExcusesByJob, Progress, ProgressByTime, StartedRuns, Subject, Watch};
+use crate::store::{Store, StoreError};
 
 /// A late run can start after a few newer ones.
 const NEWEST_STARTS: u32 = 3;
@@ -33,7 +33,7 @@ const DECLINE_WITHIN: Duration = Duration::from_secs(60);
 /// Updates `due` in each watch, and plans a check for when it can first be late. Returns the excuses of those that are
 /// due. Cancel safe.
 pub(super) async fn update(
-    records: &dyn Watches,
+    records: &Store,
     watches: &mut [Watch],
     now: DateTime<Utc>,
 ) -> Result<ExcusesByJob, StoreError> {
@@ -63,7 +63,7 @@ pub(super) async fn update(
 /// Settles the due times that a start has followed. Without `now`, a run that may yet decline is left to the next check.
 /// Cancel safe.
 pub(super) async fn settle_started(
-    records: &dyn Watches,
+    records: &Store,
     watches: &mut [Watch],
     now: Option<DateTime<Utc>>,
 ) -> Result<(), StoreError> {
@@ -86,7 +86,7 @@ pub(super) async fn settle_started(
 }
 
 /// The attempt that follows a decline is due like a retry. It can end within moments, so the poll of open runs misses it.
-async fn note_attempts_after_declines(records: &dyn Watches, watches: &mut [Watch]) -> Result<(), StoreError> {
+async fn note_attempts_after_declines(records: &Store, watches: &mut [Watch]) -> Result<(), StoreError> {
     let mut watches = Vec::from_iter(watches.iter_mut().filter(|watch| watch.due.is_none() && is_handed_on(watch)));
     let since = Vec::from_iter(watches.iter().map(|watch| (watch.subject.clone(), watch.settled_through)));
     let attempts = records.attempts_after_declines(&since, NEWEST_ATTEMPTS).await?;

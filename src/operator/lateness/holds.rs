@@ -11,7 +11,7 @@ use crate::job::JobName;
 use crate::job::lateness::HangLimit;
 use crate::operator::history::open_runs;
 use crate::store::watches::{Definition, Subject, Watch, lock_key};
-use crate::store::{Extensions, RunRow, SharedStore, StoreError};
+use crate::store::{RunRow, Store, StoreError};
 use crate::trigger::RunState;
 
 /// This many successes show how long a job usually takes. They cover a daily job's long run at the end of a month.
@@ -42,17 +42,12 @@ impl HungRun {
 }
 
 /// Returns those of the `open` runs that exceed [`HangLimit::Usual`]. Cancel safe.
-pub(crate) async fn hung_runs(
-    store: &SharedStore,
-    open: &[RunRow],
-    now: DateTime<Utc>,
-) -> Result<Vec<HungRun>, StoreError> {
+pub(crate) async fn hung_runs(store: &Store, open: &[RunRow], now: DateTime<Utc>) -> Result<Vec<HungRun>, StoreError> {
     let elapsed = |run: &RunRow| (now - run.started_at.unwrap_or(now)).to_std().unwrap_or_default();
     let is_long = |run: &&RunRow| run.state == RunState::Running && elapsed(run) > HangLimit::MIN_USUAL;
     let long: Vec<_> = open.iter().filter(is_long).collect();
     let jobs: Vec<_> = long.iter().map(|run| run.job.as_str()).collect();
-    let limits =
-        HangLimits::read(store, &Extensions::of(store).watches().definitions(&jobs, &[]).await?, &jobs).await?;
+    let limits = HangLimits::read(store, &store.definitions(&jobs, &[]).await?, &jobs).await?;
     let is_hung = |run: &&RunRow| {
         limits.setting(&run.job) == HangLimit::Usual && limits.of(&run.job).is_some_and(|limit| elapsed(run) > limit)
     };
@@ -70,14 +65,13 @@ struct HangLimits {
 }
 
 impl HangLimits {
-    async fn read(store: &SharedStore, definitions: &[Definition], jobs: &[&str]) -> Result<Self, StoreError> {
+    async fn read(store: &Store, definitions: &[Definition], jobs: &[&str]) -> Result<Self, StoreError> {
         let settings = definitions.iter().map(|it| (it.subject.job.clone(), it.rule.hang_limit)).collect();
         let mut limits = Self { settings, longest_successes: HashMap::new() };
         let usual = jobs.iter().filter(|job| limits.setting(job) == HangLimit::Usual);
         let usual: BTreeSet<_> = usual.filter_map(|job| JobName::new(*job).ok()).collect();
         if !usual.is_empty() {
-            let holders = Extensions::of(store).holders();
-            for success in holders.latest_holds(&Vec::from_iter(&usual), RunState::Succeeded, RECENT_SUCCESSES).await? {
+            for success in store.latest_holds(&Vec::from_iter(&usual), RunState::Succeeded, RECENT_SUCCESSES).await? {
                 let longest = limits.longest_successes.entry(success.job).or_default();
                 *longest = success.held.max(*longest);
             }
@@ -125,11 +119,10 @@ pub(super) struct Holds {
 
 impl Holds {
     /// Reads the holds of the watches' locks since they were due. Cancel safe.
-    pub(super) async fn read(store: &SharedStore, watches: &[&Watch], now: DateTime<Utc>) -> Result<Self, StoreError> {
+    pub(super) async fn read(store: &Store, watches: &[&Watch], now: DateTime<Utc>) -> Result<Self, StoreError> {
         let Some(since) = watches.iter().filter_map(|watch| Some(watch.due?.at)).min() else {
             return Ok(Self::default());
         };
-        let records = Extensions::of(store).watches();
         let recent_locks = |watch| locks_of(watch).filter(|(_, period)| period.end > since).map(|(lock, _)| lock);
         let locks: Vec<_> = watches.iter().copied().flat_map(recent_locks).collect();
         let watched_jobs: Vec<_> = watches.iter().map(|watch| watch.subject.job.as_str()).collect();
@@ -139,15 +132,15 @@ impl Holds {
             .filter_map(|run| Hold::of_active(run, now))
             .filter(|hold| locks.contains(&hold.lock.as_str()) || watched_jobs.contains(&hold.subject.job.as_str()))
             .collect();
-        let mut former_users = records.edited_watches().await?;
+        let mut former_users = store.edited_watches().await?;
         former_users.retain(|it| it.former_rules.iter().any(|former| locks.contains(&former.lock.as_str())));
         let users = holds.iter().map(|hold| &hold.subject).chain(former_users.iter().map(|it| &it.subject));
         let users = Vec::from_iter(users.map(|it| it.job.as_str()).chain(watched_jobs.iter().copied()));
-        let definitions = records.definitions(&users, &locks).await?;
-        let mut sharing = records.former_holders(&watched_jobs, &locks, since).await?;
+        let definitions = store.definitions(&users, &locks).await?;
+        let mut sharing = store.former_holders(&watched_jobs, &locks, since).await?;
         sharing.extend(definitions.iter().map(|it| it.subject.clone()));
         let sharing = Vec::from_iter(sharing.into_iter().map(|subject| (subject, since)));
-        for (subject, runs) in records.started_runs(&sharing, RECENT_HOLDS).await? {
+        for (subject, runs) in store.started_runs(&sharing, RECENT_HOLDS).await? {
             for run in runs {
                 let end = if run.has_timed_out { run.started_at } else { run.finished_at.unwrap_or(now) };
                 holds.push(Hold {

@@ -9,7 +9,7 @@ use crate::operator::health::chains::read_blocked;
 use crate::operator::history::chain::Graph;
 use crate::operator::history::open_runs;
 use crate::store::watches::{Due, Subject, Watch};
-use crate::store::{Extensions, MissedRow, RunRow, SharedStore, StoreError};
+use crate::store::{MissedRow, RunRow, Store, StoreError};
 
 #[derive(Default)]
 pub(super) struct BlockedJoins {
@@ -23,7 +23,7 @@ fn is_join(watch: &Watch) -> bool {
 
 impl BlockedJoins {
     /// Sends no statement unless one of the watches is of a join. Cancel safe.
-    pub(super) async fn read(store: &SharedStore, watches: &[Watch], now: DateTime<Utc>) -> Result<Self, StoreError> {
+    pub(super) async fn read(store: &Store, watches: &[Watch], now: DateTime<Utc>) -> Result<Self, StoreError> {
         if !watches.iter().any(is_join) {
             return Ok(Self::default());
         }
@@ -38,7 +38,7 @@ impl BlockedJoins {
 
     /// The job is due from the end of the last incident upstream. It is not while an upstream job is working on a later
     /// time or a rerun, which may start it. Cancel safe.
-    pub(super) async fn due_time(&self, store: &SharedStore, watch: &Watch) -> Result<Option<Due>, StoreError> {
+    pub(super) async fn due_time(&self, store: &Store, watch: &Watch) -> Result<Option<Due>, StoreError> {
         let Some(blocked) = self.trigger_of(watch) else { return Ok(None) };
         let upstream = self.graph.ancestors([blocked.job.as_str()]);
         let is_under_repair = |run: &RunRow| {
@@ -48,7 +48,7 @@ impl BlockedJoins {
             return Ok(None);
         }
         let upstream = Vec::from_iter(upstream.into_iter().map(|job| Subject::new(job, &blocked.target)));
-        let mut quiet = Extensions::of(store).watches().unreported(&upstream).await?;
+        let mut quiet = store.unreported(&upstream).await?;
         quiet.retain(|(_, told)| !told.recovery_due);
         let at = quiet.iter().filter_map(|(_, told)| told.through).fold(blocked.recorded_at, DateTime::max);
         Ok((quiet.len() == upstream.len()).then_some(Due { at, scheduled_at: blocked.to }))

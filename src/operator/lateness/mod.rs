@@ -30,7 +30,7 @@ use self::verdict::{Circumstances, Verdict};
 use super::timestamp;
 use crate::clock::Periods;
 use crate::store::watches::{Availability, ExcusesByJob, Subject, Watch};
-use crate::store::{Extensions, SharedStore, StoreError};
+use crate::store::{Store, StoreError};
 
 /// A run's start is recorded after a second, so a job that has just reached its limit may have started in time.
 const START_RECORDED_WITHIN: TimeDelta = TimeDelta::seconds(2);
@@ -69,28 +69,26 @@ impl LateJob {
 }
 
 /// Returns the jobs that were late at their last check and have not started since. Cancel safe.
-pub(crate) async fn late_jobs(store: &SharedStore, only: Option<&Subject>) -> Result<Vec<LateJob>, StoreError> {
+pub(crate) async fn late_jobs(store: &Store, only: Option<&Subject>) -> Result<Vec<LateJob>, StoreError> {
     Ok(still_late(store, only).await?.iter().filter_map(LateJob::of).collect())
 }
 
-async fn still_late(store: &SharedStore, only: Option<&Subject>) -> Result<Vec<Watch>, StoreError> {
-    let records = Extensions::of(store).watches();
-    let mut watches = records.late_watches(only).await?;
+async fn still_late(store: &Store, only: Option<&Subject>) -> Result<Vec<Watch>, StoreError> {
+    let mut watches = store.late_watches(only).await?;
     watches.retain(|watch| watch.rule.late_after.is_some());
-    due::settle_started(records, &mut watches, None).await?;
+    due::settle_started(store, &mut watches, None).await?;
     watches.retain(|watch| watch.late_since.is_some());
     Ok(watches)
 }
 
 /// Returns the job if it is among the [`late_jobs`], with the cause as it is now. Cancel safe.
 pub(crate) async fn late_job_now(
-    store: &SharedStore,
+    store: &Store,
     subject: &Subject,
     now: DateTime<Utc>,
 ) -> Result<Option<LateJob>, StoreError> {
-    let records = Extensions::of(store).watches();
     let Some(mut watch) = still_late(store, Some(subject)).await?.pop() else { return Ok(None) };
-    watch.cause = cause::explain(store, &watch, &records.availability(now).await?, now).await?;
+    watch.cause = cause::explain(store, &watch, &store.availability(now).await?, now).await?;
     Ok(LateJob::of(&watch))
 }
 
@@ -105,38 +103,33 @@ pub(crate) struct Checked {
 
 /// Checks one batch of watches, which takes a single statement if none is due. `has_host_alerts` says whether
 /// `host_down` reaches anyone, and so can replace the alerts for the own copies of an absent host. Cancel safe.
-pub(crate) async fn check(
-    store: &SharedStore,
-    now: DateTime<Utc>,
-    has_host_alerts: bool,
-) -> Result<Checked, StoreError> {
-    let records = Extensions::of(store).watches();
-    let mut watches = records.watches_to_check().await?;
+pub(crate) async fn check(store: &Store, now: DateTime<Utc>, has_host_alerts: bool) -> Result<Checked, StoreError> {
+    let mut watches = store.watches_to_check().await?;
     let joins = BlockedJoins::read(store, &watches, now).await?;
     for watch in watches.iter_mut().filter(|watch| watch.due.is_none() && watch.repeat.is_none()) {
         watch.repeat = joins.due_time(store, watch).await?;
     }
-    let excuses = due::update(records, &mut watches, now).await?;
+    let excuses = due::update(store, &mut watches, now).await?;
     let (suspects, mut watches): (Vec<_>, Vec<_>) =
         watches.into_iter().partition(|watch| verdict::may_be_late(watch, now));
     let mut checked = Checked::default();
     if let Some(since) = suspects.iter().filter_map(|watch| Some(watch.due?.at)).min() {
-        let hosts = records.availability(since).await?;
+        let hosts = store.availability(since).await?;
         let (removed, mut suspects): (Vec<_>, Vec<_>) =
             suspects.into_iter().partition(|watch| hosts.is_removed(&watch.subject));
-        records.delete_watches(&removed).await?;
+        store.delete_watches(&removed).await?;
         let judge = Judge { store, hosts, excuses, now, has_host_alerts };
         checked = Checked { count: removed.len(), ..judge.judge_all(&mut suspects).await? };
         watches.append(&mut suspects);
     }
-    let saved: HashSet<_> = records.save_watches(&watches).await?.into_iter().collect();
+    let saved: HashSet<_> = store.save_watches(&watches).await?.into_iter().collect();
     checked.count += saved.len();
     checked.newly_late.retain(|late| saved.contains(&late.subject));
     Ok(checked)
 }
 
 struct Judge<'a> {
-    store: &'a SharedStore,
+    store: &'a Store,
     hosts: Availability,
     excuses: ExcusesByJob,
     now: DateTime<Utc>,
@@ -191,7 +184,7 @@ impl Judge<'_> {
 
     /// If an outage has caused the miss, the job gets more time to resume.
     async fn with_undecided_miss(&self) -> Result<HashSet<Subject>, StoreError> {
-        let heads = Extensions::of(self.store).outbox().queue_heads().await?;
+        let heads = self.store.poll_outbox().await?.0;
         Ok(heads
             .iter()
             .filter(|head| head.is_recent_miss())

@@ -8,7 +8,7 @@ use crate::job::JobName;
 use crate::operator::history::newest;
 use crate::operator::same_host::upstream_hosts;
 use crate::store::watches::{Availability, Subject, Watch};
-use crate::store::{RunFilter, RunRow, SharedStore, StoreError};
+use crate::store::{RunFilter, RunRow, Store, StoreError};
 use crate::trigger::Target;
 
 /// This many of a job's newest runs are searched for those of another target.
@@ -16,7 +16,7 @@ const RECENT_RUNS: u32 = 200;
 
 /// Adds the excuses to `circumstances`. Returns the latest start for another target since the job was due. Cancel safe.
 pub(super) async fn consider(
-    store: &SharedStore,
+    store: &Store,
     hosts: &Availability,
     watch: &Watch,
     circumstances: &mut Circumstances,

@@ -8,6 +8,7 @@ use chrono::{DateTime, TimeDelta, Utc};
 
 use super::verdict::{Circumstances, Verdict, apply, judge, may_be_late};
 use crate::clock::Periods;
+use crate::job::Tz;
 use crate::job::lateness::{HangLimit, StartRule};
 use crate::job::schedule::Schedule;
 use crate::store::watches::{Due, Subject, Watch};
@@ -27,7 +28,7 @@ pub(super) fn period(minutes: Range<i64>) -> Periods {
 
 pub(super) fn rule(schedule: &str) -> StartRule {
     StartRule {
-        schedule: Schedule::parse(schedule, chrono_tz::UTC).unwrap().to_stored(),
+        schedule: Schedule::parse(schedule, Tz::UTC).unwrap().to_stored(),
         start_deadline: minutes(5),
         late_after: Some(minutes(60)),
         ..StartRule::default()
@@ -129,7 +130,7 @@ fn the_limits_follow_from_the_keys() {
         let text = format!("[database]\nurl = 'sqlite:///db'\n[jobs.job]\nschedule = '@daily'\nshell = 'true'\n{keys}");
         std::fs::write(&path, text).unwrap();
         let loaded = crate::config::load(&path);
-        let limits = Vec::from_iter(loaded.typed_jobs().iter().map(|job| (job.late_after(), job.hang_limit())));
+        let limits = Vec::from_iter(loaded.jobs.iter().map(|job| (job.late_after(), job.hang_limit())));
         assert_eq!(limits, [(late_after.map(minutes), hang_limit)], "{keys}: {:?}", loaded.problems);
     }
     let usual = [None, Some(1), Some(45)].map(|longest| HangLimit::Usual.resolve(longest.map(minutes)));

@@ -11,7 +11,7 @@ use uuid::{Builder, Uuid};
 
 use super::RunRequest;
 use crate::fleet::HostName;
-use crate::store::{Extensions, SharedStore, StoreError, StoredStart};
+use crate::store::{Store, StoreError, StoredStart};
 
 /// The identity of one call.
 #[derive(Clone, Copy, Debug)]
@@ -54,7 +54,7 @@ impl Submission {
     /// Stores a trigger for each of `targets`. If the key has been used, stores nothing and returns `None`. Safe to repeat.
     pub(crate) async fn store(
         self,
-        store: &SharedStore,
+        store: &Store,
         request: &RunRequest,
         targets: Vec<Option<HostName>>,
         warnings: Vec<String>,
@@ -67,13 +67,12 @@ impl Submission {
         let [(id, host), others @ ..] = all.as_slice() else {
             return Err(StoreError::Unusable("the request has no target".to_owned()));
         };
-        let submissions = Extensions::of(store).submissions();
-        let at = submissions.request_starts_once(&request.record(*id, host.clone()), others, &text).await?;
+        let at = store.request_starts_once(&request.record(*id, host.clone()), others, &text).await?;
         Ok(at.map(|at| Accepted { request: self.request, job: request.job.to_string(), at, receipt }))
     }
 
     /// Returns what the call that used the key has stored, if anything. Cancel safe.
-    pub(crate) async fn find(self, store: &SharedStore) -> Result<Option<Accepted>, StoreError> {
+    pub(crate) async fn find(self, store: &Store) -> Result<Option<Accepted>, StoreError> {
         let Some(stored) = stored_request(store, self.request).await? else { return Ok(None) };
         let receipt = serde_json::from_str(stored.receipt.as_deref().unwrap_or_default())
             .map_err(|error| StoreError::Malformed { operation: "decode a request", what: error.to_string() })?;
@@ -87,8 +86,8 @@ impl Submission {
 }
 
 /// Reads a request, open or closed. Cancel safe.
-pub(crate) async fn stored_request(store: &SharedStore, request: Uuid) -> Result<Option<StoredStart>, StoreError> {
-    Extensions::of(store).submissions().stored_start(request).await
+pub(crate) async fn stored_request(store: &Store, request: Uuid) -> Result<Option<StoredStart>, StoreError> {
+    store.stored_start(request).await
 }
 
 /// Returns a version 8 UUID, which cannot equal a generated ID. Every release must compute the same value.

@@ -4,12 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::RunRequest;
-use crate::job::{JobName, TypedJob};
+use crate::job::{Job, JobName};
 
 impl RunRequest {
     /// Returns a sentence for each downstream job in `jobs` that has one of the given parameters without inheriting it.
-    pub(crate) fn uninherited<'a>(&self, jobs: impl IntoIterator<Item = &'a Arc<TypedJob>>) -> Vec<String> {
-        let mut downstream: BTreeMap<&JobName, Vec<&TypedJob>> = BTreeMap::new();
+    pub(crate) fn uninherited<'a>(&self, jobs: impl IntoIterator<Item = &'a Arc<Job>>) -> Vec<String> {
+        let mut downstream: BTreeMap<&JobName, Vec<&Job>> = BTreeMap::new();
         for job in jobs.into_iter().filter(|job| job.enabled) {
             job.after.iter().for_each(|upstream| downstream.entry(upstream).or_default().push(job));
         }
@@ -17,7 +17,7 @@ impl RunRequest {
         while let Some(upstream) = pending.pop() {
             for job in downstream.remove(upstream).unwrap_or_default() {
                 pending.push(&job.name);
-                let given = self.particulars.parameters.keys();
+                let given = self.manual.parameters.keys();
                 warnings.extend(given.filter(|name| job.parameter(name).is_some() && !job.inherits(name)).map(
                     |name| {
                         format!(
@@ -48,12 +48,12 @@ mod tests {
             last = { shell = "true", after = ["heir", "plain"], parameters.day.default = "1" }
             off = { shell = "true", after = ["up"], parameters.day.default = "1", enabled = false }"#;
         let loaded = crate::config::load_jobs("jobs.toml".as_ref(), text.to_owned());
-        assert_eq!(loaded.typed_jobs().len(), 6, "{:?}", loaded.problems);
-        let particulars = ManualDetails { parameters: [("day".to_owned(), "5".to_owned())].into(), rerun_of: None };
+        assert_eq!(loaded.jobs.len(), 6, "{:?}", loaded.problems);
+        let manual = ManualDetails { parameters: [("day".to_owned(), "5".to_owned())].into(), rerun_of: None };
         let (job, by) = (JobName::new("up").unwrap(), String::new());
-        let request = RunRequest { job, host: None, by, reason: None, even_if_paused: false, at: None, particulars };
+        let request = RunRequest { job, host: None, by, reason: None, even_if_paused: false, at: None, manual };
         let expected = "Downstream job last will use its default for parameter day. To pass the value on, set \
                         `parameters.day.inherit = true` in that job.";
-        assert_eq!(request.uninherited(loaded.typed_jobs()), [expected]);
+        assert_eq!(request.uninherited(&loaded.jobs), [expected]);
     }
 }

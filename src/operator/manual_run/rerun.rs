@@ -14,7 +14,7 @@ use crate::operator::history::line::Line;
 use crate::operator::same_host::upstream_hosts;
 use crate::operator::why::{blocked_finding, rerun_command, rerun_with};
 use crate::operator::{Refusal, timestamp};
-use crate::store::{RunRow, SharedStore, StoreError};
+use crate::store::{RunRow, Store, StoreError};
 use crate::trigger::{ManualDetails, RerunOf, Target};
 
 /// The inputs of a manual trigger that repeats an earlier one.
@@ -24,7 +24,7 @@ pub(crate) struct Repetition {
     /// The only host that may take it: that of a per-host trigger, the one that was chosen, or with `same_host` that of the
     /// upstream run.
     pub host: Option<HostName>,
-    pub particulars: ManualDetails,
+    pub manual: ManualDetails,
     target: Target,
     scheduled_at: DateTime<Utc>,
 }
@@ -33,7 +33,7 @@ type Planned = Result<Result<Repetition, Refusal>, StoreError>;
 
 impl Repetition {
     /// Repeats a finished run with the same target, scheduled time and parameters. Cancel safe.
-    pub(crate) async fn of_run(store: &SharedStore, row: &RunRow) -> Planned {
+    pub(crate) async fn of_run(store: &Store, row: &RunRow) -> Planned {
         let job = match JobName::new(row.job.as_str()) {
             Ok(job) => job,
             Err(error) => return Ok(Err(Refusal::invalid(error.to_string()))),
@@ -44,14 +44,14 @@ impl Repetition {
         if let Some(unfinished) = attempts.iter().map(|attempt| &attempt.row).find(is_unfinished) {
             return Ok(Err(Refusal::invalid(unfinished_message(row, unfinished))));
         }
-        let original = store.started_by(&row.origin).await?.map(|by| by.particulars).unwrap_or_default();
+        let original = store.started_by(&row.origin).await?.map_or_default(|by| by.manual);
         let scheduled_at = original.rerun_of.map_or(row.scheduled_at, |of| of.scheduled_at);
         Self::new(store, job, row.target.as_str(), RerunOf { run: row.run, scheduled_at }, original).await
     }
 
     /// Repeats the job's latest trigger, even if it was missed or blocked. Returns `None` if it has none. Cancel safe.
     pub(crate) async fn of_latest_trigger(
-        store: &SharedStore,
+        store: &Store,
         job: &JobName,
     ) -> Result<Option<Result<Self, Refusal>>, StoreError> {
         let Some(line) = latest_line(store, job, None).await? else { return Ok(None) };
@@ -63,7 +63,7 @@ impl Repetition {
 
     /// Repeats the job's trigger for a scheduled time, even if it was missed, paused or pruned and has no run. `host`
     /// selects the trigger if the job had one on each host, and otherwise where it runs. Cancel safe.
-    pub(crate) async fn of_time(store: &SharedStore, job: &JobName, at: DateTime<Utc>, host: Option<&str>) -> Planned {
+    pub(crate) async fn of_time(store: &Store, job: &JobName, at: DateTime<Utc>, host: Option<&str>) -> Planned {
         let Some(chosen) = host.and_then(|host| HostName::new(host).ok()) else {
             return Self::of_target(store, job, at, host).await;
         };
@@ -92,7 +92,7 @@ impl Repetition {
     /// Repeats the job's latest trigger on this host or, if each host has its own, the latest of this host. Returns `None`
     /// if the job has none. Cancel safe.
     pub(crate) async fn of_latest_on(
-        store: &SharedStore,
+        store: &Store,
         job: &JobName,
         host: &HostName,
     ) -> Result<Option<Result<Self, Refusal>>, StoreError> {
@@ -111,7 +111,7 @@ impl Repetition {
         ["", host.as_str()].contains(&self.target.as_str())
     }
 
-    async fn of_target(store: &SharedStore, job: &JobName, at: DateTime<Utc>, target: Option<&str>) -> Planned {
+    async fn of_target(store: &Store, job: &JobName, at: DateTime<Utc>, target: Option<&str>) -> Planned {
         let (name, graph) = (job.as_str(), Graph::read(store).await?);
         let jobs = Vec::from_iter(&graph.ancestors([name]) | &BTreeSet::from([name]));
         let records = Records::read_at(store, &jobs, at).await?;
@@ -153,8 +153,7 @@ impl Repetition {
                     }
                     _ => {}
                 }
-                let host =
-                    target.filter(|it| !it.is_empty()).map(|host| format!(" on host {host}")).unwrap_or_default();
+                let host = target.filter(|it| !it.is_empty()).map_or_default(|host| format!(" on host {host}"));
                 refuse(&format!(
                     "no trigger is recorded for this time{host}; `cronlatch runs` lists the scheduled times"
                 ))
@@ -162,18 +161,18 @@ impl Repetition {
         }
     }
 
-    async fn new(store: &SharedStore, job: JobName, target: &str, of: RerunOf, original: ManualDetails) -> Planned {
+    async fn new(store: &Store, job: JobName, target: &str, of: RerunOf, original: ManualDetails) -> Planned {
         let host = match (!target.is_empty()).then(|| HostName::new(target)) {
             Some(Ok(host)) => Some(host),
             Some(Err(error)) => return Ok(Err(Refusal::invalid(error.to_string()))),
             None => upstream_hosts(store, &job, &[of.scheduled_at]).await?.remove(&of.scheduled_at),
         };
-        let (particulars, target) = (ManualDetails { rerun_of: Some(of), ..original }, Target::from_column(target));
-        Ok(Ok(Self { job, host, particulars, target, scheduled_at: of.scheduled_at }))
+        let (manual, target) = (ManualDetails { rerun_of: Some(of), ..original }, Target::from_column(target));
+        Ok(Ok(Self { job, host, manual, target, scheduled_at: of.scheduled_at }))
     }
 
     /// Returns a sentence for each downstream job that a success of the rerun will not start. Cancel safe.
-    pub(crate) async fn warnings(&self, store: &SharedStore) -> Result<Vec<String>, StoreError> {
+    pub(crate) async fn warnings(&self, store: &Store) -> Result<Vec<String>, StoreError> {
         let graph = Graph::read(store).await?;
         let downstream = Vec::from_iter(graph.descendants([self.job.as_str()]));
         if downstream.is_empty() {
@@ -199,7 +198,7 @@ impl Repetition {
 }
 
 /// Returns the job's latest trigger. An open run is chosen, and later refused, unless a later trigger has ended.
-async fn latest_line(store: &SharedStore, job: &JobName, host: Option<&HostName>) -> Result<Option<Line>, StoreError> {
+async fn latest_line(store: &Store, job: &JobName, host: Option<&HostName>) -> Result<Option<Line>, StoreError> {
     let Some(state) = store.job_standing(job).await? else { return Ok(None) };
     let latest = read_latest_for(store, std::slice::from_ref(job), host, state.now).await?.remove(job.as_str());
     let Latest { run, trigger } = latest.unwrap_or_default();

@@ -8,7 +8,7 @@ use crate::operator::health::HealthInputs;
 use crate::operator::history::chain::repeats;
 use crate::operator::history::line::Line;
 use crate::operator::history::open_runs;
-use crate::store::{SharedStore, StoreError};
+use crate::store::{Store, StoreError};
 use crate::trigger::outcome::Verdict;
 
 /// The latest outcome of a job, or of one host's copy of it, which failed or was lost, interrupted or missed.
@@ -18,7 +18,7 @@ impl Unrepaired {
     /// Returns those that `status` reports for `jobs`, ordered by job, unless a run that would repair them is open or
     /// requested. A blocked trigger is not among them, because the rerun of its cause starts it. Cancel safe.
     pub(crate) async fn find(
-        store: &SharedStore,
+        store: &Store,
         jobs: &[JobName],
         host: Option<&HostName>,
     ) -> Result<Vec<Self>, StoreError> {
@@ -45,7 +45,7 @@ impl Unrepaired {
     /// With a `host`, the rerun runs there. Cancel safe.
     pub(crate) async fn repetition(
         &self,
-        store: &SharedStore,
+        store: &Store,
         host: Option<&HostName>,
     ) -> Result<Result<Repetition, Refusal>, StoreError> {
         let Self(line) = self;

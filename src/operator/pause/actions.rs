@@ -12,7 +12,7 @@ use crate::job::JobName;
 use crate::operator::history::{open_runs, run_by_id};
 use crate::store::activity::Attribution;
 use crate::store::pause_windows::PauseWindow;
-use crate::store::{Extensions, PauseRequest, Paused, Resumed, SharedStore, StoreError};
+use crate::store::{PauseRequest, Paused, Resumed, Store, StoreError};
 use crate::trigger::{MissedReason, RunId, RunState};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
@@ -38,7 +38,7 @@ pub(crate) enum Chosen {
 /// Gives a job its own pause, or plans one that starts at `from`. Returns the message, in which `resume_hint` follows
 /// "until" if the pause has no end. `now` is the time from which the request's end was computed.
 pub(crate) async fn pause_job(
-    store: &SharedStore,
+    store: &Store,
     job: &JobName,
     chosen: Chosen,
     from: Option<DateTime<Utc>>,
@@ -46,20 +46,19 @@ pub(crate) async fn pause_job(
     now: DateTime<Utc>,
     resume_hint: &str,
 ) -> Result<Outcome<String>, StoreError> {
-    let windows = Extensions::of(store).pause_windows();
-    windows.apply_due().await?;
+    store.apply_due_windows().await?;
     if store.job(job).await?.is_none() {
         return Ok(Outcome::Unknown);
     }
     if asked.until.is_some_and(|until| until <= now) {
         return Ok(Outcome::Over);
     }
-    let mut replaced = windows.own(job).await?;
+    let mut replaced = store.own_windows(job).await?;
     replaced.retain(|pause| from.map_or(pause.has_started, |from| pause.from == from));
     let request = &repeated(asked, &replaced, chosen);
     let kept = if request.until == asked.until { "" } else { "It keeps the later end of its earlier pause.\n" };
     if let Some(from) = from {
-        windows.plan(Some(job), from, request).await?;
+        store.plan_window(Some(job), from, request).await?;
         return Ok(Outcome::Done(describe_window(&planned(Some(job), from, request)) + kept));
     }
     let (from, closed) = match store.pause(job, request).await? {
@@ -67,10 +66,10 @@ pub(crate) async fn pause_job(
         Paused::Over => return Ok(Outcome::Over),
         Paused::Unknown => return Ok(Outcome::Unknown),
     };
-    windows.apply_due().await?;
+    store.apply_due_windows().await?;
     let mut text = paused(job, from, request.until, now, resume_hint) + kept;
     let outlasts = |window: &&PauseWindow| request.until.is_some_and(|until| window.contains(until));
-    for window in windows.holding(job).await?.iter().filter(outlasts) {
+    for window in store.windows_holding(job).await?.iter().filter(outlasts) {
         text += &format!("A maintenance window keeps it paused {}.\n", terms(window));
     }
     Ok(Outcome::Done(text + &continuing(store, job).await? + &recorded_as_missed(closed)))
@@ -89,26 +88,25 @@ fn repeated(asked: &PauseRequest, replaced: &[PauseWindow], chosen: Chosen) -> P
 /// Plans a maintenance window, or starts one in place of the one in effect. Returns the window, and how many waiting
 /// runs of each job it closed.
 pub(crate) async fn pause_all(
-    store: &SharedStore,
+    store: &Store,
     from: Option<DateTime<Utc>>,
     request: &PauseRequest,
 ) -> Result<Outcome<(PauseWindow, BTreeMap<String, u64>)>, StoreError> {
-    let windows = Extensions::of(store).pause_windows();
-    let now = windows.now().await?;
+    let now = store.now().await?;
     if request.until.is_some_and(|until| until <= now) {
         return Ok(Outcome::Over);
     }
-    let mut replaced = windows.windows().await?;
+    let mut replaced = store.pause_windows().await?;
     replaced.retain(|window| window.job.is_none() && from.map_or(window.has_started, |from| window.from == from));
     let request = &repeated(request, &replaced, Chosen::ByName);
     let window = PauseWindow { has_started: from.is_none(), ..planned(None, from.unwrap_or(now), request) };
     let waiting = waiting_runs(store).await?;
-    windows.plan(None, window.from, request).await?;
-    let mut closed = windows.apply_due().await?;
+    store.plan_window(None, window.from, request).await?;
+    let mut closed = store.apply_due_windows().await?;
     if window.has_started {
-        // Only now, so that no job is unpaused in between, which an older daemon would see.
-        windows.replace_shared(now).await?;
-        windows.apply_due().await?;
+        // Only now, so that no job is unpaused in between.
+        store.replace_shared_windows(now).await?;
+        store.apply_due_windows().await?;
         // A daemon may have applied the window first.
         for (job, count) in closed_among(store, &waiting).await? {
             let known = closed.entry(job).or_default();
@@ -118,13 +116,13 @@ pub(crate) async fn pause_all(
     Ok(Outcome::Done((window, closed)))
 }
 
-async fn waiting_runs(store: &SharedStore) -> Result<HashSet<RunId>, StoreError> {
+async fn waiting_runs(store: &Store) -> Result<HashSet<RunId>, StoreError> {
     let open = open_runs(store, None).await?;
     Ok(open.iter().filter(|run| run.state == RunState::Waiting).map(|run| run.run).collect())
 }
 
 /// Counts, for each job, those of these runs that a pause has closed.
-async fn closed_among(store: &SharedStore, runs: &HashSet<RunId>) -> Result<BTreeMap<String, u64>, StoreError> {
+async fn closed_among(store: &Store, runs: &HashSet<RunId>) -> Result<BTreeMap<String, u64>, StoreError> {
     let mut closed = BTreeMap::new();
     for run in runs.difference(&waiting_runs(store).await?) {
         if let Some(row) = run_by_id(store, *run).await?
@@ -138,15 +136,14 @@ async fn closed_among(store: &SharedStore, runs: &HashSet<RunId>) -> Result<BTre
 
 /// Waits for the triggers of these jobs that are in progress now, and calls `announce` with their number if there are any.
 /// Later ones do not count, because the pause may end meanwhile. Cancel safe.
-pub(crate) async fn until_idle(store: &SharedStore, jobs: &[&str], announce: impl Fn(usize)) -> Result<(), StoreError> {
-    let waits = Extensions::of(store).waits();
-    let mut left = waits.in_progress(jobs).await?;
+pub(crate) async fn until_idle(store: &Store, jobs: &[&str], announce: impl Fn(usize)) -> Result<(), StoreError> {
+    let mut left = store.in_progress(jobs).await?;
     if !left.is_empty() {
         announce(left.len());
     }
     while !left.is_empty() {
         tokio::time::sleep(POLL_INTERVAL).await;
-        let current = waits.in_progress(jobs).await?;
+        let current = store.in_progress(jobs).await?;
         left.retain(|run| current.iter().any(|it| it.trigger == run.trigger));
     }
     Ok(())
@@ -158,23 +155,17 @@ fn planned(job: Option<&JobName>, from: DateTime<Utc>, request: &PauseRequest) -
 }
 
 /// Ends the maintenance window in effect. The jobs' own pauses stay.
-pub(crate) async fn end_window(store: &SharedStore, by: &Attribution) -> Result<(), StoreError> {
-    let windows = Extensions::of(store).pause_windows();
-    windows.end_shared(by).await?;
-    windows.apply_due().await.map(drop)
+pub(crate) async fn end_window(store: &Store, by: &Attribution) -> Result<(), StoreError> {
+    store.end_shared_windows(by).await?;
+    store.apply_due_windows().await.map(drop)
 }
 
 /// Ends a job's own pause and releases it from the maintenance window. Planned pauses stay. Returns the message, or
 /// `None` if no host has ever registered the job.
-pub(crate) async fn resume_job(
-    store: &SharedStore,
-    job: &JobName,
-    by: &Attribution,
-) -> Result<Option<String>, StoreError> {
-    let windows = Extensions::of(store).pause_windows();
-    windows.apply_due().await?;
-    let was_in_window = !windows.holding(job).await?.is_empty();
-    let mut text = match store.resume_by(job, by).await? {
+pub(crate) async fn resume_job(store: &Store, job: &JobName, by: &Attribution) -> Result<Option<String>, StoreError> {
+    store.apply_due_windows().await?;
+    let was_in_window = !store.windows_holding(job).await?.is_empty();
+    let mut text = match store.resume(job, by).await? {
         Resumed::Resumed { from, closed } => resumed(job, from) + &recorded_as_missed(closed),
         Resumed::NotPaused => format!("Job {job} is not paused.\n"),
         Resumed::Unknown => return Ok(None),
@@ -182,6 +173,6 @@ pub(crate) async fn resume_job(
     if was_in_window {
         text += "It runs again now, although the maintenance window continues for the other jobs.\n";
     }
-    text.extend(planned_for(&windows.windows().await?, job.as_str()).map(describe_window));
+    text.extend(planned_for(&store.pause_windows().await?, job.as_str()).map(describe_window));
     Ok(Some(text))
 }

@@ -1,9 +1,9 @@
 //! Resolves the start and end of a pause as people type them.
 
 use chrono::{DateTime, TimeDelta, Utc};
-use chrono_tz::Tz;
 
 use super::parse_duration;
+use crate::job::Tz;
 use crate::job::instant::{self, TimeDirection, checked_add};
 use crate::job::tzdata::local_time;
 use crate::operator::timestamp;
@@ -108,7 +108,7 @@ mod tests {
     fn resolve(from: &str, until: Option<&str>, duration: Option<&str>) -> Result<[String; 2], &'static str> {
         let now = "2026-12-01T12:00:00Z".parse().unwrap();
         let times = PauseTimes { from: Some(from), until, duration }.resolve(Tz::UTC, now);
-        let text = |at: Option<Time>| at.map(|at| at.format("%-d %H:%M").to_string()).unwrap_or_default();
+        let text = |at: Option<Time>| at.map_or_default(|at| at.format("%-d %H:%M").to_string());
         times.map(|(from, until)| [text(from), text(until)]).map_err(|invalid| invalid.field)
     }
 
@@ -133,7 +133,7 @@ mod tests {
         let passed = |now: &str, from, until, duration| {
             let now = format!("2026-12-01T{now}:00Z").parse().unwrap();
             let passed = PauseTimes { from: Some(from), until, duration }.passed_start(Tz::UTC, now)?;
-            Some(passed.until.map(|at| at.format("%-d %H:%M").to_string()).unwrap_or_default())
+            Some(passed.until.map_or_default(|at| at.format("%-d %H:%M").to_string()))
         };
         assert_eq!(passed("22:03", "22:00", None, Some("2h")).unwrap(), "2 00:00");
         assert_eq!(passed("22:03", "22:00", Some("23:00"), None).unwrap(), "1 23:00");

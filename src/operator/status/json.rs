@@ -16,8 +16,8 @@ use crate::store::{Disagreement, HostDrain, OpenStart, PausedJob, RunRow, Silenc
 pub(crate) fn render(report: &Report) -> Vec<Value> {
     let Report { status, tzdata, drift, .. } = report;
     let health = Severity::of(&report.problems);
-    let live = status.roll.live.iter().map(|host| host_json("host", host, tzdata, drift.as_ref(), health));
-    live.chain(status.roll.gone.iter().map(|host| host_json("dead_host", host, tzdata, None, health)))
+    let live = status.hosts.live.iter().map(|host| host_json("host", host, tzdata, drift.as_ref(), health));
+    live.chain(status.hosts.gone.iter().map(|host| host_json("dead_host", host, tzdata, None, health)))
         .chain(status.open.iter().map(|run| run_json(run, report.orphans.includes(run))))
         .chain(status.asked.iter().map(request_json))
         .chain(status.overdue().map(overdue_json))
@@ -184,7 +184,7 @@ fn restore_json(counter: &TokenCounter) -> Option<Value> {
 }
 
 fn time_zones_json(report: &TzdataReport) -> impl Iterator<Item = Value> {
-    let zones = report.zones.iter().map(|history| {
+    report.zones.iter().map(|history| {
         let latest = history.latest();
         json!({
             "kind": "time_zone",
@@ -192,14 +192,5 @@ fn time_zones_json(report: &TzdataReport) -> impl Iterator<Item = Value> {
             "tzdata": latest.rules.version.to_string(),
             "since": timestamp::json(latest.switch_from),
         })
-    });
-    zones.chain(report.mismatches.iter().map(|mismatch| {
-        json!({
-            "kind": "tzdata_mismatch",
-            "zone": mismatch.zone.name(),
-            "hosts": mismatch.hosts,
-            "jobs": mismatch.jobs,
-            "may_run_twice": mismatch.may_run_twice,
-        })
-    }))
+    })
 }

@@ -7,7 +7,7 @@ use chrono::{DateTime, Utc};
 
 use super::ClusterStatus;
 use crate::fleet::HostName;
-use crate::job::TypedJob;
+use crate::job::Job;
 use crate::operator::drift::Drift;
 use crate::operator::failure_streaks;
 use crate::operator::health::{self, HealthInputs, LocalFiles, Problem};
@@ -15,7 +15,7 @@ use crate::operator::history::line::read_blockers;
 use crate::operator::orphans::Orphans;
 use crate::operator::redaction::redact_health;
 use crate::operator::time_zones::TzdataReport;
-use crate::store::{Extensions, HeldBy, RunRow, SharedStore, StoreError};
+use crate::store::{HeldBy, RunRow, Store, StoreError};
 use crate::trigger::RunId;
 
 /// What every form of `status` shows.
@@ -36,7 +36,7 @@ pub(crate) struct Report {
 /// What the reporting host knows, and what the reader wants and may see.
 #[derive(Clone, Copy)]
 pub(crate) struct Viewpoint<'a> {
-    pub local_jobs: &'a [Arc<TypedJob>],
+    pub local_jobs: &'a [Arc<Job>],
     pub files: LocalFiles,
     /// Unless this is empty, the problems, runs and pauses of other jobs are left out.
     pub selected_jobs: &'a [String],
@@ -46,7 +46,7 @@ pub(crate) struct Viewpoint<'a> {
 impl Report {
     /// Reads what `status` and `inputs` lack. Cancel safe.
     pub(crate) async fn read(
-        store: &SharedStore,
+        store: &Store,
         mut status: ClusterStatus,
         mut inputs: HealthInputs,
         viewpoint: Viewpoint<'_>,
@@ -58,8 +58,7 @@ impl Report {
         }
         let tzdata = TzdataReport::read_with_loaded_rules(store, local_jobs).await?;
         let is_selected = |job: &str| selected_jobs.is_empty() || selected_jobs.iter().any(|name| name == job);
-        let local_jobs = local_jobs.iter().map(|job| &**job).filter(|job| is_selected(job.name.as_str()));
-        let local = health::local_problems(files, local_jobs, &inputs, inputs.read_at);
+        let local = health::local_problems(files);
         let mut problems = health::with(health::problems(&status, &inputs, inputs.read_at), local);
         problems.retain(|problem| problem.job.as_deref().is_none_or(is_selected));
         inputs.names.retain(|job| is_selected(job.as_str()));
@@ -67,7 +66,7 @@ impl Report {
         inputs.pause_windows.retain(|window| window.job.as_deref().is_none_or(is_selected));
         inputs.mutes.retain(|mute| is_selected(&mute.job));
         status.paused.retain(|paused| is_selected(&paused.job));
-        let repeats = Extensions::of(store).chains().repeated_times(&Vec::from_iter(&status.open)).await?;
+        let repeats = store.repeated_times(&Vec::from_iter(&status.open)).await?;
         let orphans = Orphans::read(store, &Vec::from_iter(&status.open)).await?;
         let blockers = read_blockers(store, status.open.iter().filter(|run| run.blocked_by.is_some())).await?;
         Ok(Self { status, inputs, problems, orphans, blockers, tzdata, repeats, drift: None })

@@ -6,7 +6,7 @@ use super::unclaimed::{describe_missed_reason, pause_details};
 use super::{Evidence, Finding};
 use crate::clock::human;
 use crate::fleet::HostRow;
-use crate::job::TypedJob;
+use crate::job::Job;
 use crate::operator::orphans::Orphans;
 use crate::operator::run_details::{abnormal_exit, describe_holder, run_duration};
 use crate::operator::timestamp::{self, elapsed};
@@ -15,7 +15,7 @@ use crate::trigger::{
     MissedReason, Origin, Reason, ReasonCode, RunState, SkipReason, Target, Trigger, TriggerKind, rank,
 };
 
-pub(super) fn finding(evidence: &Evidence, attempt: &Attempt, job: Option<&TypedJob>, orphans: &Orphans) -> Finding {
+pub(super) fn finding(evidence: &Evidence, attempt: &Attempt, job: Option<&Job>, orphans: &Orphans) -> Finding {
     let row = &attempt.row;
     let (kind, sentence) = match row.state {
         RunState::Waiting => ("waiting", describe_waiting(attempt)),
@@ -77,7 +77,7 @@ fn describe_unclaimed(attempt: &Attempt) -> String {
     format!("Never started (run {}). It {}.", attempt.row.run, describe_end(attempt))
 }
 
-fn describe_run(evidence: &Evidence, attempt: &Attempt, job: Option<&TypedJob>, orphans: &Orphans) -> String {
+fn describe_run(evidence: &Evidence, attempt: &Attempt, job: Option<&Job>, orphans: &Orphans) -> String {
     let row = &attempt.row;
     let host = row.host.as_deref().unwrap_or("an unknown host");
     let cause = match row.kind {
@@ -115,9 +115,9 @@ fn describe_run(evidence: &Evidence, attempt: &Attempt, job: Option<&TypedJob>, 
 /// Describes how an attempt ended, as a phrase to follow "It".
 fn describe_end(attempt: &Attempt) -> String {
     let row = &attempt.row;
-    let took = run_duration(row).map(|duration| format!(" after {duration}")).unwrap_or_default();
+    let took = run_duration(row).map_or_default(|duration| format!(" after {duration}"));
     let reason = row.reason.as_deref().map(describe_reason).or_else(|| abnormal_exit(row));
-    let why = reason.map(|reason| format!(": {reason}")).unwrap_or_default();
+    let why = reason.map_or_default(|reason| format!(": {reason}"));
     match row.state {
         RunState::Claimed | RunState::Running => "has not finished".to_owned(),
         state @ (RunState::Cancelled | RunState::Lost) => format!("was {state}{took}{why}"),
@@ -163,7 +163,7 @@ fn phrase_for(code: ReasonCode) -> Option<&'static str> {
 
 /// Returns whether the attempt started during an outage that its host later reported, and its job now allows offline
 /// runs. No record marks such a run, so one that was claimed in the last half second of the outage counts too.
-fn ran_offline(evidence: &Evidence, attempt: &Attempt, job: Option<&TypedJob>) -> bool {
+fn ran_offline(evidence: &Evidence, attempt: &Attempt, job: Option<&Job>) -> bool {
     if job.is_some_and(|job| !job.may_run_offline()) {
         return false;
     }
@@ -173,13 +173,13 @@ fn ran_offline(evidence: &Evidence, attempt: &Attempt, job: Option<&TypedJob>) -
 }
 
 /// Describes the host's rank in the claim order, among the hosts that are still on record.
-fn describe_rank(evidence: &Evidence, attempt: &Attempt, job: Option<&TypedJob>) -> Option<String> {
+fn describe_rank(evidence: &Evidence, attempt: &Attempt, job: Option<&Job>) -> Option<String> {
     let (row, instance) = (&attempt.row, attempt.instance?);
     if row.origin != Origin::schedule() || !row.target.as_str().is_empty() || row.attempt > 1 {
         return None;
     }
     // The finding `host_choice` explains these.
-    if job.map(TypedJob::keys).is_some_and(|keys| keys.is_balanced || !keys.prefer_hosts.is_empty()) {
+    if job.is_some_and(|job| job.is_balanced || !job.prefer_hosts.is_empty()) {
         return None;
     }
     let may_run = |host: &HostRow| {
@@ -210,7 +210,7 @@ fn describe_rank(evidence: &Evidence, attempt: &Attempt, job: Option<&TypedJob>)
 fn describe_lock(held: &HeldBy, at: DateTime<Utc>) -> String {
     let lock = held.resource.as_deref().map_or_else(|| "the lock".to_owned(), |lock| format!("lock {lock}"));
     if let Some(by) = &held.forced_by {
-        let left = held.left.map(|left| format!(" (for up to {} more)", human(left))).unwrap_or_default();
+        let left = held.left.map_or_default(|left| format!(" (for up to {} more)", human(left)));
         return format!("{lock} had been force-released by {by} and was not free yet{left}");
     }
     if held.is_waiter() {
@@ -259,7 +259,7 @@ fn describe_skipped(attempt: &Attempt) -> String {
     let waited = row.finished_at.map(|at| elapsed(attempt.created_at, at));
     match row.reason.as_deref().and_then(SkipReason::from_column) {
         Some(SkipReason::WaitTimedOut) => {
-            let waited = waited.map(|waited| format!(" {waited}")).unwrap_or_default();
+            let waited = waited.map_or_default(|waited| format!(" {waited}"));
             format!("Skipped: it timed out after waiting{waited} for its lock.{}", describe_blocker(attempt))
         }
         Some(SkipReason::AlreadyWaiting) if attempt.held.is_none() => {
@@ -269,7 +269,7 @@ fn describe_skipped(attempt: &Attempt) -> String {
             format!("Skipped: an earlier trigger of the job was already waiting, and {holder}.")
         }
         Some(SkipReason::Superseded) => {
-            let by = row.blocked_by.map(|run| format!(" (run {run})")).unwrap_or_default();
+            let by = row.blocked_by.map_or_default(|run| format!(" (run {run})"));
             format!("Skipped: it was superseded by a later trigger of the job{by}.")
         }
         Some(SkipReason::LockHeld) | None => format!("Skipped: {holder}."),
@@ -290,9 +290,9 @@ fn describe_waiting(attempt: &Attempt) -> String {
     }
 }
 
-fn describe_missed(evidence: &Evidence, attempt: &Attempt, job: Option<&TypedJob>) -> String {
-    let follows_host = attempt.row.kind == TriggerKind::After && job.is_some_and(|job| job.keys().same_host);
-    let waited = attempt.row.finished_at.map(|at| at - attempt.created_at).unwrap_or_default();
+fn describe_missed(evidence: &Evidence, attempt: &Attempt, job: Option<&Job>) -> String {
+    let follows_host = attempt.row.kind == TriggerKind::After && job.is_some_and(|job| job.same_host);
+    let waited = attempt.row.finished_at.map_or_default(|at| at - attempt.created_at);
     match attempt.row.reason.as_deref().and_then(MissedReason::from_column) {
         Some(MissedReason::Paused) => {
             let pause = evidence.standing.as_ref().and_then(|standing| standing.pause.as_ref());

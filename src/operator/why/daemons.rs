@@ -1,12 +1,12 @@
 //! Explains a trigger by the daemons that were not running when it was due.
 
 use super::{Evidence, Finding};
-use crate::job::{RunOn, TypedJob};
+use crate::job::{Job, RunOn};
 use crate::operator::downtime::{Beginning, Downtime, Uptime, splay};
 use crate::operator::timestamp;
 
 /// Returns a finding for each downtime that concerns the trigger.
-pub(super) fn downtime_findings(evidence: &Evidence, job: Option<&TypedJob>, uptime: &Uptime) -> Vec<Finding> {
+pub(super) fn downtime_findings(evidence: &Evidence, job: Option<&Job>, uptime: &Uptime) -> Vec<Finding> {
     let mut targets = recorded_targets(evidence);
     if targets.is_empty() {
         targets.push("");
@@ -28,7 +28,7 @@ fn recorded_targets(evidence: &Evidence) -> Vec<&str> {
 }
 
 /// Returns the hosts that have yet to account for a per-host trigger. They record nothing until their daemons return.
-pub(super) fn unaccounted_hosts<'a>(evidence: &'a Evidence, job: Option<&TypedJob>) -> Vec<&'a str> {
+pub(super) fn unaccounted_hosts<'a>(evidence: &'a Evidence, job: Option<&Job>) -> Vec<&'a str> {
     let runs_on_every_host = job.is_some_and(|job| job.placement.run_on == RunOn::Every);
     let watermarks = evidence.standing.iter().filter(|_| runs_on_every_host).flat_map(|it| &it.caught_up_through);
     let behind = watermarks.filter(|(_, through)| *through < evidence.at).map(|(target, _)| target.as_str());

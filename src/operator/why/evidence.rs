@@ -4,11 +4,11 @@ use chrono::{DateTime, Utc};
 
 use super::{Finding, attempts, daemons, unclaimed};
 use crate::fleet::HostRow;
-use crate::job::{Job, JobName, RunOn, TypedJob};
+use crate::job::{Job, JobName, RunOn};
 use crate::operator::downtime::Uptime;
 use crate::operator::orphans::Orphans;
 use crate::operator::timestamp;
-use crate::store::{Attempt, HostDrain, Outage, RangeAt, SharedStore, Silence, StoreError, StoredJobState};
+use crate::store::{Attempt, HostDrain, Outage, RangeAt, Silence, Store, StoreError, StoredJobState};
 use crate::trigger::{RangeKind, RunState, TriggerKind};
 
 /// The state of a job and the hosts that could have run it.
@@ -26,7 +26,7 @@ pub struct JobContext {
 
 impl JobContext {
     /// Reads the context of a job. Cancel safe.
-    pub async fn gather(store: &SharedStore, name: &JobName) -> Result<Self, StoreError> {
+    pub async fn gather(store: &Store, name: &JobName) -> Result<Self, StoreError> {
         let job = store.job_standing(name).await?;
         let is_relevant = |silence: &Silence| silence.job == name.as_str() && silence.is_overdue();
         let overdue = store.silences().await?.into_iter().filter(is_relevant).collect();
@@ -58,7 +58,7 @@ pub struct Evidence {
 impl Evidence {
     /// Reads the ranges, outages and drains at the scheduled time `at`. Cancel safe.
     pub async fn gather(
-        store: &SharedStore,
+        store: &Store,
         job: &JobName,
         at: DateTime<Utc>,
         attempts: Vec<Attempt>,
@@ -69,26 +69,11 @@ impl Evidence {
         Ok(Self { at, now, attempts, ranges, standing, hosts, outages, drains })
     }
 
-    /// Returns whether the database has no record of the job.
-    pub fn is_empty(&self) -> bool {
-        self.attempts.is_empty() && self.ranges.is_empty() && self.standing.is_none()
-    }
-
-    /// Explains the trigger. Returns at least one finding. A job that cannot be decoded is logged and not used.
-    pub fn findings(&self, job: Option<&Job>) -> Vec<Finding> {
-        self.explain(
-            job.and_then(TypedJob::decode_or_log).as_ref(),
-            Vec::new(),
-            &Uptime::default(),
-            &Orphans::default(),
-        )
-    }
-
-    /// Like [`Self::findings`], with the findings about upstream jobs that keep the job from running, and with the
-    /// times at which daemons ran.
+    /// Explains the trigger with at least one finding. It is also given the findings about upstream jobs that keep the job
+    /// from running, and the times at which daemons ran.
     pub(crate) fn explain(
         &self,
-        job: Option<&TypedJob>,
+        job: Option<&Job>,
         upstream: Vec<Finding>,
         uptime: &Uptime,
         orphans: &Orphans,
@@ -144,7 +129,7 @@ fn outage_finding(outage: &Outage) -> Finding {
 
 /// Returns a finding for each drained host that may have been eligible. For a per-host trigger, only its own host is
 /// relevant.
-fn drain_findings(evidence: &Evidence, job: Option<&TypedJob>) -> Vec<Finding> {
+fn drain_findings(evidence: &Evidence, job: Option<&Job>) -> Vec<Finding> {
     let mut targets: Vec<&str> = evidence.attempts.iter().map(|attempt| attempt.row.target.as_str()).collect();
     targets.extend(evidence.ranges.iter().map(|range| range.range.target.as_str()));
     let is_any_host = targets.iter().all(|target| target.is_empty());
@@ -161,7 +146,7 @@ fn drain_findings(evidence: &Evidence, job: Option<&TypedJob>) -> Vec<Finding> {
 
 fn drain_finding(drain: &HostDrain) -> Finding {
     let (host, since) = (&drain.host, timestamp::display(drain.from));
-    let until = drain.to.map(|to| format!(" until {}", timestamp::display(to))).unwrap_or_default();
+    let until = drain.to.map_or_default(|to| format!(" until {}", timestamp::display(to)));
     Finding::new("drained", format!("Host {host} was not available from {since}{until}: it was {}.", drain.describe()))
         .with("host", host.as_str())
         .with("drained_by", drain.by.clone())

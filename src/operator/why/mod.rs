@@ -14,11 +14,10 @@ mod upstream;
 mod waits;
 
 use chrono::{DateTime, Utc};
-use chrono_tz::Tz;
 use serde_json::{Map, Value, json};
 
 use super::timestamp;
-use crate::job::{JobName, tzdata};
+use crate::job::{JobName, Tz, tzdata};
 pub use attempts::describe_reason;
 pub use evidence::{Evidence, JobContext};
 pub(crate) use outcome::Outcome;
@@ -78,10 +77,3 @@ pub fn local(at: DateTime<Utc>, zone: Tz) -> String {
     let is_same = tzdata::local_time(at, zone).offset() == tzdata::local_time(at, timestamp::display_zone()).offset();
     if is_same { listed } else { format!("{}, {listed}", timestamp::local(at, zone)) }
 }
-
-#[doc(hidden)]
-pub use JobContext as Standing;
-#[doc(hidden)]
-pub use describe_missed_reason as reason_in_words;
-#[doc(hidden)]
-pub use describe_reason as in_words;

@@ -12,15 +12,15 @@ use super::outcome::{Cause, ON_TIME_WITHIN, Outcome};
 use super::unclaimed::pause_at;
 use super::{ChainEvidence, Finding, JobContext, daemons};
 use crate::job::schedule::ScheduleHistory;
-use crate::job::{JobName, RunOn, TypedJob};
+use crate::job::{Job, JobName, RunOn};
 use crate::operator::downtime::{Uptime, splay};
 use crate::operator::full_hosts::SlotWait;
 use crate::operator::history::chain::Graph;
 use crate::operator::orphans::Orphans;
-use crate::store::{Attempt, Extensions, PauseDetails, PausedJob, SharedStore, StoreError};
+use crate::store::{Attempt, PauseDetails, PausedJob, Store, StoreError};
 use crate::trigger::RunState;
 
-/// The most attempts that [`Reports::attempts`](crate::store::Reports::attempts) returns.
+/// The most attempts that [`Store::attempts`] returns.
 const PAGE: usize = 1_000;
 
 /// More than the triggers of a day.
@@ -36,7 +36,7 @@ const MILLISECOND: TimeDelta = TimeDelta::milliseconds(1);
 pub(crate) struct Subject<'a> {
     pub name: &'a JobName,
     /// The definition on this host.
-    pub job: Option<&'a TypedJob>,
+    pub job: Option<&'a Job>,
     pub context: JobContext,
     pub graph: Graph,
     pub uptime: Uptime,
@@ -70,15 +70,15 @@ pub(crate) struct Streak {
 }
 
 /// Reads the schedules of a job. With `run_on = "every"`, those of the host that registered an edit last. Cancel safe.
-pub(crate) async fn read_schedules(store: &SharedStore, job: &JobName) -> Result<ScheduleHistory, StoreError> {
-    let targets = Extensions::of(store).policies().schedules(&[job.as_str()]).await?;
+pub(crate) async fn read_schedules(store: &Store, job: &JobName) -> Result<ScheduleHistory, StoreError> {
+    let targets = store.schedules(&[job.as_str()]).await?;
     let latest = targets.into_iter().max_by_key(|row| (row.is_active, row.history.edited_at()));
-    Ok(latest.map(|row| row.history).unwrap_or_default())
+    Ok(latest.map_or_default(|row| row.history))
 }
 
 impl Subject<'_> {
     /// Returns the job with the schedule that it had at a time before the last edit. Otherwise returns `None`.
-    pub(crate) fn before_edit(&self, at: DateTime<Utc>) -> Option<TypedJob> {
+    pub(crate) fn before_edit(&self, at: DateTime<Utc>) -> Option<Job> {
         let job = self.job.filter(|_| self.schedules.edited_at().is_some_and(|edited_at| at <= edited_at))?;
         Some(job.with_schedule(self.schedules.at(at)?.clone()))
     }
@@ -99,11 +99,7 @@ impl Subject<'_> {
     }
 
     /// Classifies the triggers of the schedule and those on record. Cancel safe.
-    pub(crate) async fn survey(
-        &self,
-        store: &SharedStore,
-        within: &Range<DateTime<Utc>>,
-    ) -> Result<Period, StoreError> {
+    pub(crate) async fn survey(&self, store: &Store, within: &Range<DateTime<Utc>>) -> Result<Period, StoreError> {
         let mut period = Period::default();
         let schedule = self.job.filter(|job| job.enabled).map(|job| &job.schedule);
         let since_edit = self.schedules.edited_at().map_or(within.start, |at| within.start.max(at + MILLISECOND));
@@ -133,7 +129,7 @@ impl Subject<'_> {
 
     /// Surveys ever earlier periods until one has a trigger that did not run on time. Returns the start of the last one,
     /// and the triggers since then that are on record or should be. Cancel safe.
-    pub(crate) async fn search(&self, store: &SharedStore) -> Result<(DateTime<Utc>, Period), StoreError> {
+    pub(crate) async fn search(&self, store: &Store) -> Result<(DateTime<Utc>, Period), StoreError> {
         let now = self.context.now;
         let (mut since, mut length) = (now, TimeDelta::minutes(10));
         let (mut all, mut searched) = (Period::default(), 0);
@@ -161,7 +157,7 @@ impl Subject<'_> {
 
     async fn add_runs(
         &self,
-        store: &SharedStore,
+        store: &Store,
         within: &Range<DateTime<Utc>>,
         period: &mut Period,
     ) -> Result<(), StoreError> {
@@ -191,11 +187,11 @@ impl Subject<'_> {
 
     async fn add_ranges(
         &self,
-        store: &SharedStore,
+        store: &Store,
         within: &Range<DateTime<Utc>>,
         period: &mut Period,
     ) -> Result<(), StoreError> {
-        for (range, stored) in Extensions::of(store).chains().unrun_ranges(&[self.name.as_str()], within).await? {
+        for (range, stored) in store.unrun_ranges(&[self.name.as_str()], within).await? {
             let overlap = range.from.max(within.start)..(range.to + MILLISECOND).min(within.end);
             let is_current = self.schedules.edited_at().is_none_or(|at| at < range.from);
             let schedule = self.job.filter(|_| is_current).map(|job| &job.schedule).or(stored.as_ref());
@@ -215,7 +211,7 @@ impl Subject<'_> {
 
     async fn add_blocked(
         &self,
-        store: &SharedStore,
+        store: &Store,
         within: &Range<DateTime<Utc>>,
         period: &mut Period,
     ) -> Result<(), StoreError> {
@@ -249,11 +245,11 @@ impl Subject<'_> {
         }
     }
 
-    async fn mark_made_up(&self, store: &SharedStore, period: &mut Period) -> Result<(), StoreError> {
+    async fn mark_made_up(&self, store: &Store, period: &mut Period) -> Result<(), StoreError> {
         let unsuccessful = period.0.iter().filter(|(_, causes)| outcome(causes).can_be_made_up());
         let triggers = Vec::from_iter(unsuccessful.map(|(at, _)| (self.name.as_str(), *at)));
         for triggers in triggers.chunks(PAGE) {
-            let runs = Extensions::of(store).chains().runs_for(triggers).await?;
+            let runs = store.runs_for(triggers).await?;
             for (at, run) in runs.into_iter().filter(|(_, run)| run.state == RunState::Succeeded) {
                 let of_target =
                     period.0.get_mut(&at).into_iter().flatten().filter(|it| it.target == run.target.as_str());

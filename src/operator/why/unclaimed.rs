@@ -4,7 +4,7 @@ use chrono::{DateTime, TimeDelta, Utc};
 
 use super::{Evidence, Finding, local, upstream};
 use crate::fleet::{HostPattern, Label};
-use crate::job::TypedJob;
+use crate::job::Job;
 use crate::job::schedule::Schedule;
 use crate::operator::timestamp;
 use crate::store::{PauseDetails, RangeAt, StoredJobState};
@@ -12,7 +12,7 @@ use crate::trigger::{MissedReason, RangeKind};
 
 /// Returns the user and reason of a pause, as a phrase to follow "paused".
 pub(super) fn pause_details(by: Option<&str>, reason: Option<&str>) -> String {
-    let by = by.map(|by| format!(" by {by}")).unwrap_or_default();
+    let by = by.map_or_default(|by| format!(" by {by}"));
     let because = reason.filter(|reason| !reason.is_empty()).map(|reason| format!(" because {reason:?}"));
     format!("{by}{}", because.unwrap_or_default())
 }
@@ -41,7 +41,7 @@ pub fn describe_missed_reason(reason: MissedReason) -> &'static str {
 }
 
 /// Explains a trigger that is part of a recorded range.
-pub(super) fn range_finding(at: &RangeAt, job: Option<&TypedJob>) -> Finding {
+pub(super) fn range_finding(at: &RangeAt, job: Option<&Job>) -> Finding {
     let range = &at.range;
     let target = for_target(range.target.as_str());
     let (kind, why) = match range.kind {
@@ -77,7 +77,7 @@ pub(super) fn range_finding(at: &RangeAt, job: Option<&TypedJob>) -> Finding {
 }
 
 /// Returns a sentence about the job's placement requirements, if it has any.
-fn placement_requirements(job: Option<&TypedJob>) -> Option<String> {
+fn placement_requirements(job: Option<&Job>) -> Option<String> {
     let placement = &job?.placement;
     let labels: Vec<_> = placement.labels.iter().map(Label::as_str).collect();
     let hosts: Vec<_> = placement.hosts.iter().map(HostPattern::as_str).collect();
@@ -88,7 +88,7 @@ fn placement_requirements(job: Option<&TypedJob>) -> Option<String> {
 }
 
 /// Explains a trigger for which the database has neither a run nor a range.
-pub(super) fn findings(evidence: &Evidence, job: Option<&TypedJob>) -> Vec<Finding> {
+pub(super) fn findings(evidence: &Evidence, job: Option<&Job>) -> Vec<Finding> {
     let standing = evidence.standing.as_ref();
     let pruned_through =
         standing.and_then(|standing| standing.pruned_through).filter(|through| *through >= evidence.at);
@@ -98,7 +98,7 @@ pub(super) fn findings(evidence: &Evidence, job: Option<&TypedJob>) -> Vec<Findi
         return vec![finding];
     }
     if evidence.at > evidence.now {
-        let pause = pause_finding(evidence).map(|pause| format!(" {}", pause.sentence)).unwrap_or_default();
+        let pause = pause_finding(evidence).map_or_default(|pause| format!(" {}", pause.sentence));
         return vec![Finding::new("not_due", format!("Not due yet.{pause}"))];
     }
     if let Some(through) = pruned_through {
@@ -135,7 +135,7 @@ pub(super) fn findings(evidence: &Evidence, job: Option<&TypedJob>) -> Vec<Findi
 }
 
 /// Returns a finding if the job is not scheduled to run at `at`.
-fn unscheduled_finding(at: DateTime<Utc>, job: &TypedJob) -> Option<Finding> {
+fn unscheduled_finding(at: DateTime<Utc>, job: &Job) -> Option<Finding> {
     let schedule = &job.schedule;
     if !job.enabled {
         return Some(Finding::new("disabled", "The job is disabled (`enabled = false`)."));
@@ -183,8 +183,8 @@ fn previous_time(schedule: &Schedule, at: DateTime<Utc>) -> Option<DateTime<Utc>
 fn pause_finding(evidence: &Evidence) -> Option<Finding> {
     let standing = evidence.standing.as_ref()?;
     let pause = pause_at(standing, evidence.at)?;
-    let until = pause.until.map(|until| format!(" until {}", timestamp::display(until))).unwrap_or_default();
-    let since = pause.from.map(|from| format!(" from {}", timestamp::display(from))).unwrap_or_default();
+    let until = pause.until.map_or_default(|until| format!(" until {}", timestamp::display(until)));
+    let since = pause.from.map_or_default(|from| format!(" from {}", timestamp::display(from)));
     let details = pause_details(pause.by.as_deref(), pause.reason.as_deref());
     let is = if standing.is_paused { "is" } else { "was" };
     Some(
@@ -203,7 +203,7 @@ pub(super) fn pause_at(standing: &StoredJobState, at: DateTime<Utc>) -> Option<&
 }
 
 /// Returns a finding if no known host meets the job's placement requirements.
-fn no_eligible_host_finding(evidence: &Evidence, job: Option<&TypedJob>) -> Option<Finding> {
+fn no_eligible_host_finding(evidence: &Evidence, job: Option<&Job>) -> Option<Finding> {
     let requirements = placement_requirements(job)?;
     let placement = &job?.placement;
     let none = !evidence.hosts.iter().any(|host| !host.is_lock_service() && placement.admits(&host.name, &host.labels));

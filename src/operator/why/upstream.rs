@@ -10,7 +10,7 @@ use super::unclaimed::for_target;
 use crate::job::JobName;
 use crate::operator::history::chain::{Cause, Graph, Outcome, Records};
 use crate::operator::timestamp;
-use crate::store::{Attempt, RunRow, SharedStore, StoreError};
+use crate::store::{Attempt, RunRow, Store, StoreError};
 use crate::trigger::RunState;
 
 /// The records of a job and of all jobs upstream of it, within a range of scheduled times.
@@ -27,7 +27,7 @@ pub(crate) struct ChainEvidence<'a> {
 impl<'a> ChainEvidence<'a> {
     /// Finds up to about `limit` failure times. [`Self::load`] then reads the runs. Cancel safe.
     pub(crate) async fn gather(
-        store: &SharedStore,
+        store: &Store,
         graph: &'a Graph,
         job: &'a JobName,
         within: &Range<DateTime<Utc>>,
@@ -41,7 +41,7 @@ impl<'a> ChainEvidence<'a> {
     }
 
     /// Reads the runs for the times that are to be explained. Cancel safe.
-    pub(crate) async fn load(&mut self, store: &SharedStore, times: &[DateTime<Utc>]) -> Result<(), StoreError> {
+    pub(crate) async fn load(&mut self, store: &Store, times: &[DateTime<Utc>]) -> Result<(), StoreError> {
         let job = self.job.as_str();
         let mut jobs: BTreeSet<&str> = self.graph.ancestors([job]);
         jobs.insert(job);

@@ -8,7 +8,7 @@ use super::Finding;
 use super::attempts::with_run;
 use crate::clock::counted;
 use crate::fleet::{HostName, HostRow};
-use crate::job::{JobName, TypedJob};
+use crate::job::{Job, JobName};
 use crate::lock::split_slot;
 use crate::operator::deadlines;
 use crate::operator::full_hosts::FullHosts;
@@ -18,7 +18,7 @@ use crate::operator::run_details::describe_holder;
 use crate::operator::timestamp;
 use crate::store::cleanups::{Cleanup, OwedCleanup};
 use crate::store::waits::Scope;
-use crate::store::{Extensions, HeldBy, HostDrain, RunRow, SharedStore, StoreError};
+use crate::store::{HeldBy, HostDrain, RunRow, Store, StoreError};
 use crate::trigger::waiting::{Decision, Definition, HoldCause, WaitFacts, decide};
 use crate::trigger::{RunId, RunState, Trigger, TriggerKind};
 
@@ -27,7 +27,7 @@ const MAX_EXPLAINED: usize = 3;
 
 /// The waiting runs of one job, and what is in their way.
 pub(crate) struct WaitEvidence<'a> {
-    job: Option<&'a TypedJob>,
+    job: Option<&'a Job>,
     hosts: &'a [HostRow],
     /// Oldest first.
     runs: Vec<WaitFacts>,
@@ -50,12 +50,12 @@ pub(crate) struct WaitEvidence<'a> {
 impl<'a> WaitEvidence<'a> {
     /// Cancel safe.
     pub(crate) async fn read(
-        store: &SharedStore,
+        store: &Store,
         name: &JobName,
-        job: Option<&'a TypedJob>,
+        job: Option<&'a Job>,
         hosts: &'a [HostRow],
     ) -> Result<Self, StoreError> {
-        let mut runs = Extensions::of(store).waits().list(Scope::Jobs(&[name.as_str()])).await?;
+        let mut runs = store.wait_facts(Scope::Jobs(&[name.as_str()])).await?;
         runs.sort_by_key(|run| (run.trigger.scheduled_at, run.attempt));
         let mut open = open_runs(store, Some(name)).await?;
         // That list omits the oldest runs of a very long queue, which are the ones to explain.
@@ -69,7 +69,7 @@ impl<'a> WaitEvidence<'a> {
         if let Some(first) = runs.first() {
             drains = store.drains_at(first.now).await?;
             drains.retain(|drain| drain.to.is_none());
-            cleanups = Extensions::of(store).cleanups().owed().await?;
+            cleanups = store.owed_cleanups().await?;
             let is_wanted = |slot: &str| {
                 runs.iter().any(|run| is_same_lock(run.lock().0.as_str(), slot))
                     || open.iter().any(|run| run.resource == slot)
@@ -78,7 +78,7 @@ impl<'a> WaitEvidence<'a> {
                 store.locks().await?.iter().filter(|lock| lock.is_live() && is_wanted(lock.holder.resource.as_str()))
             {
                 let (slot, token) = (&lock.holder.resource, lock.holder.token);
-                let held = Extensions::of(store).holders().holder_of(slot, token).await?.unwrap_or_default();
+                let held = store.holder_of(slot, token).await?.unwrap_or_default();
                 holders.push(HeldBy { resource: Some(slot.to_string()), since: Some(lock.holder.acquired_at), ..held });
             }
         }
@@ -139,7 +139,7 @@ impl<'a> WaitEvidence<'a> {
     fn finding(&self, run: &WaitFacts) -> Option<Finding> {
         let ((cause, sentence), time) = (self.explain(run), counts_for(run));
         let kind = match run.kind {
-            TriggerKind::Manual if run.particulars.rerun_of.is_some() => "manual rerun",
+            TriggerKind::Manual if run.manual.rerun_of.is_some() => "manual rerun",
             TriggerKind::Manual => "manual run",
             TriggerKind::CatchUp => "late run",
             TriggerKind::Retry if !run.declined_by.is_empty() => "next attempt",
@@ -242,7 +242,7 @@ impl<'a> WaitEvidence<'a> {
             }
             None => {
                 let hosts = Vec::from_iter(self.live_hosts(run).filter(|host| !self.is_drained(host)));
-                let cause = self.full_hosts.describe(&hosts).map(|cause| format!(": {cause}")).unwrap_or_default();
+                let cause = self.full_hosts.describe(&hosts).map_or_default(|cause| format!(": {cause}"));
                 ("turn", format!("Waiting for a host with a free run slot to take it ({details}){cause}."))
             }
         }
@@ -325,22 +325,22 @@ impl Redact for WaitEvidence<'_> {
 }
 
 /// Looks only at the first runs that could start if they had one of several slots.
-async fn read_exclusive_waiters(store: &SharedStore, runs: &[WaitFacts]) -> Result<HashMap<RunId, HeldBy>, StoreError> {
+async fn read_exclusive_waiters(store: &Store, runs: &[WaitFacts]) -> Result<HashMap<RunId, HeldBy>, StoreError> {
     let shares_lock = |run: &&WaitFacts| run.queues.last().is_some_and(|entry| entry.slots > 1 && entry.is_ready);
     let mut waiters = HashMap::new();
     for run in runs.iter().filter(shares_lock).take(2 * MAX_EXPLAINED) {
-        let waiter = Extensions::of(store).holders().exclusive_waiter(run.lock().0, run.run).await?;
+        let waiter = store.exclusive_waiter(run.lock().0, run.run).await?;
         waiters.extend(waiter.map(|waiter| (run.run, waiter.into_waiter())));
     }
     Ok(waiters)
 }
 
 async fn read_claimed_retries(
-    store: &SharedStore,
+    store: &Store,
     job: &JobName,
     open: &[RunRow],
 ) -> Result<Vec<(RunRow, DateTime<Utc>)>, StoreError> {
-    let in_progress = Extensions::of(store).waits().in_progress(&[job.as_str()]).await?;
+    let in_progress = store.in_progress(&[job.as_str()]).await?;
     let with_delay = |row: &RunRow| {
         let trigger = Trigger {
             job: job.clone(),
@@ -380,7 +380,7 @@ fn is_same_lock(slot: &str, other: &str) -> bool {
 }
 
 fn counts_for(run: &WaitFacts) -> DateTime<Utc> {
-    run.particulars.rerun_of.map_or(run.trigger.scheduled_at, |of| of.scheduled_at)
+    run.manual.rerun_of.map_or(run.trigger.scheduled_at, |of| of.scheduled_at)
 }
 
 fn prefix(run: &WaitFacts) -> String {

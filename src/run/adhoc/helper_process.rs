@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::job::TypedJob;
+use crate::job::Job;
 use crate::run::output::Masker;
 use crate::run::output::Pump;
 use crate::shim::{Child, ChildEvent, Output};
@@ -21,7 +21,7 @@ pub async fn wait_for_success(child: Child, timeout: Duration) -> Result<(), Str
 /// `job` is the job that the command belongs to.
 pub(in crate::run) async fn wait_with_output(
     mut child: Child,
-    job: Option<&TypedJob>,
+    job: Option<&Job>,
     timeout: Duration,
 ) -> (String, Result<(), String>) {
     let streams = child.take_output().map(|Output { stdout, stderr }| [stderr, stdout]);
@@ -40,7 +40,7 @@ pub(in crate::run) async fn wait_with_output(
     let lines: Vec<_> = stdout.iter().chain(&stderr).flat_map(|tail| tail.lines()).collect();
     let failure = ended.failure(timeout).map(|failure| match lines.last() {
         // The error is quoted in alerts.
-        Some(line) if !line.is_empty() && !job.is_some_and(TypedJob::withholds_output) => format!("{failure}: {line}"),
+        Some(line) if !line.is_empty() && !job.is_some_and(Job::withholds_output) => format!("{failure}: {line}"),
         _ => failure,
     });
     (lines.iter().flat_map(|line| [line, "\n"]).collect(), failure.map_or(Ok(()), Err))

@@ -7,17 +7,17 @@ use tokio::sync::mpsc;
 
 use super::{CommandEvent, CommandOutcome};
 use crate::clock::BootInstant;
-use crate::job::{OnLeaseLost, ProcessSetup, TypedJob, Umask};
+use crate::job::{Job, OnLeaseLost, ProcessSetup, Umask};
 use crate::lease::{Lease, LeaseTerms, RenewerHandle, StoppedLease};
 use crate::lock::{FencingToken, LeaseTiming, Owner, Resource};
 use crate::run::environment::{START_TIMEOUT, lock_variables};
 use crate::run::supervisor::{LeasedTree, ORPHAN_CLEANUP_TIME, StopCause, TreeEvent, limit_to_lease, sleep_until};
 use crate::run::{RunIdentity, cleanup};
 use crate::shim::{
-    CallersStreams, Child, ChildEvent, Program, ShimStopCause, SpawnError, SpawnRequest, Spawner, StopReason,
-    VerbatimCommand,
+    CallersStreams, Child, ChildEvent, Program, RunOptions, ShimStopCause, SpawnError, SpawnRequest, Spawner,
+    StopReason, VerbatimCommand,
 };
-use crate::store::{Grant, Released, SharedStore, StoreError};
+use crate::store::{Grant, Released, Store, StoreError};
 
 /// How long a failed release is retried. Short, because the caller is waiting.
 const RELEASE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -27,9 +27,9 @@ const RELEASE_RETRY_DELAY: Duration = Duration::from_millis(200);
 #[derive(Debug)]
 pub struct LockedCommand<'a> {
     /// The database.
-    pub store: &'a SharedStore,
+    pub store: &'a Store,
     /// Renews the lease.
-    pub keeper: &'a RenewerHandle,
+    pub renewer: &'a RenewerHandle,
     /// Starts the command.
     pub spawner: &'a Spawner,
     /// The name of the lock.
@@ -85,28 +85,17 @@ impl LockedCommand<'_> {
     ///
     /// # Cancel safety
     /// Dropping the future kills the processes and leaves the lock to expire.
-    pub async fn run(
+    pub(crate) async fn run(
         self,
         grant: &Grant,
         command: CommandSpec,
-        signals: &mut mpsc::Receiver<i32>,
-        on_event: impl FnMut(CommandEvent),
-    ) -> (CommandOutcome, LockRelease) {
-        self.run_with_cleanup(grant, command, None, signals, on_event).await
-    }
-
-    /// Like [`Self::run`]. `job` identifies the run of a job that has `on_stop`, whose cleanup is then recorded.
-    pub(crate) async fn run_with_cleanup(
-        self,
-        grant: &Grant,
-        command: CommandSpec,
-        job: Option<(&TypedJob, RunIdentity<'_>)>,
+        job: Option<(&Job, RunIdentity<'_>)>,
         signals: &mut mpsc::Receiver<i32>,
         mut on_event: impl FnMut(CommandEvent),
     ) -> (CommandOutcome, LockRelease) {
         let (resource, owner) = (self.resource.clone(), self.owner.clone());
         let terms = LeaseTerms { resource, owner, timing: self.timing, on_lost: self.on_lease_lost };
-        let lease = self.keeper.start_renewing(grant.token, grant.valid_until, terms).await;
+        let lease = self.renewer.start_renewing(grant.token, grant.valid_until, terms).await;
         let cleanup = job.map(|(job, identity)| (job, identity.cleanup(&self.resource, grant.token)));
         let spawned = async {
             // A daemon could not tell whether a command that outlives its lock is still running.
@@ -213,6 +202,7 @@ impl LockedCommand<'_> {
                     deadline: BootInstant::NEVER,
                     kill_grace: self.timing.kill_grace(),
                     start_within: START_TIMEOUT,
+                    options: RunOptions::default(),
                 }
             }
             CommandProgram::Job(mut request) => {
@@ -225,7 +215,7 @@ impl LockedCommand<'_> {
     async fn release(&self, lease: &StoppedLease) -> LockRelease {
         let give_up_at = BootInstant::now() + RELEASE_TIMEOUT;
         loop {
-            match self.store.let_go(&lease.resource, &lease.owner, Some(lease.token)).await {
+            match self.store.release_hold(&lease.resource, &lease.owner, Some(lease.token)).await {
                 Ok(Released::Released) => return LockRelease::Free,
                 Ok(Released::NotFound | Released::Forbidden(_)) => return LockRelease::Lost,
                 Err(error) if give_up_at.has_passed() || !error.is_transient() => {

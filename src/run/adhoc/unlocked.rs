@@ -44,7 +44,7 @@ pub async fn run_unlocked(
                 ChildEvent::Unkillable(survivors) => on_event(CommandEvent::Unkillable(survivors)),
             },
             () = sleep_until(timeout_at), if !is_timed_out => {
-                request.options().on_stop.inspect(|_| child.explain_stop(StopReason::Timeout));
+                request.options.on_stop.as_ref().inspect(|_| child.explain_stop(StopReason::Timeout));
                 child.terminate(BootInstant::now() + request.kill_grace);
                 is_timed_out = true;
                 timeout.map(CommandEvent::TimedOut).into_iter().for_each(&mut on_event);

@@ -11,14 +11,14 @@ use crate::lock::FencingToken;
 use crate::run::output::Masker;
 use crate::run::output::{FileWriter, OutputSource, Pump, ReaderSnapshot, WriterSnapshot};
 use crate::run::supervisor::{JobProcess, RunContext};
-use crate::run::{Assignment, HostLockGuard, RunHost, Runner, SupervisionOutcome, TypedAssignment};
+use crate::run::{Assignment, HostLockGuard, RunHost, Runner, SupervisionOutcome};
 use crate::shim::{ChildSnapshot, DescriptorNumber, Descriptors};
 
 /// A running job that no task supervises. Its lease is not renewed and its output is not read, but its shim still
 /// enforces the deadline. Dropping it kills the job.
 #[derive(Debug)]
 pub struct DetachedRun {
-    assignment: TypedAssignment,
+    assignment: Assignment,
     token: FencingToken,
     /// The lock is certainly held until this time.
     valid_until: BootInstant,
@@ -31,15 +31,13 @@ pub struct DetachedRun {
     host_lock: Option<HostLockGuard>,
 }
 
-/// The serialized form of a [`DetachedRun`]. Other versions read it, so the serialized names must not change, here or
-/// in any nested type.
+/// The serialized form of a [`DetachedRun`].
 #[derive(Debug, Serialize, Deserialize)]
 pub struct RunSnapshot {
     assignment: Assignment,
     token: FencingToken,
     valid_until: BootInstant,
     held_since: BootInstant,
-    #[serde(rename = "is_start_said")]
     start_ping_sent: bool,
     began: BootInstant,
     child: ChildSnapshot,
@@ -47,17 +45,15 @@ pub struct RunSnapshot {
     reader: Option<ReaderSnapshot>,
     started_at: DateTime<Utc>,
     started: BootInstant,
-    #[serde(rename = "is_marked")]
     start_recorded: bool,
     writer: Option<WriterSnapshot>,
-    #[serde(default, rename = "hold")]
     host_lock: Option<DescriptorNumber>,
 }
 
 impl DetachedRun {
     /// Returns the run's assignment.
-    pub fn assignment(&self) -> &Arc<Assignment> {
-        self.assignment.encoded()
+    pub fn assignment(&self) -> &Assignment {
+        &self.assignment
     }
 
     /// Converts the run for the next version and moves its file descriptors into `to`. Returns `None` if the shim is
@@ -69,7 +65,7 @@ impl DetachedRun {
         let JobProcess { child, pump, started_at, started, start_recorded } = self.process;
         let Some(child) = child.into_snapshot(to) else { return Ok(None) };
         Ok(Some(RunSnapshot {
-            assignment: Assignment::clone(&self.assignment),
+            assignment: self.assignment,
             token: self.token,
             valid_until: self.valid_until,
             held_since: self.held_since,
@@ -97,7 +93,7 @@ impl Runner {
     /// Detaches a run whose output is paused. If the upgrade is aborted meanwhile, resumes the run instead.
     pub(in crate::run) async fn detach(
         &self,
-        assignment: TypedAssignment,
+        assignment: Assignment,
         context: RunContext,
         process: JobProcess,
         began: BootInstant,
@@ -120,24 +116,21 @@ impl Runner {
         };
         match self.handover.deposit(run) {
             None => SupervisionOutcome::LetGo,
-            Some(run) => Box::pin(self.resume_in(host, *run)).await,
+            Some(run) => Box::pin(self.resume(host, *run)).await,
         }
     }
 
     /// Rebuilds a run from the snapshot and descriptors that the previous version left.
     ///
     /// # Errors
-    /// Fails if a descriptor was not inherited, or if the job's [`env`](crate::job::Job::env) cannot be decoded. The
-    /// shim then stops the job by itself, at the latest when `from` is dropped.
+    /// Fails if a descriptor was not inherited. The shim then stops the job by itself, at the latest when `from` is
+    /// dropped.
     pub fn restore(&self, run: RunSnapshot, from: &mut Descriptors) -> io::Result<DetachedRun> {
         let RunSnapshot { token, started_at, started, start_recorded, .. } = run;
-        let assignment = TypedAssignment::decode(Arc::new(run.assignment)).map_err(io::Error::other)?;
+        let assignment = run.assignment;
         let source = || OutputSource::new(&assignment, token);
         let child = self.spawner.adopt(&run.child, from)?;
         let masker = Masker::new(Some(&assignment.job), &child);
-        if run.reader.as_ref().is_some_and(|reader| !reader.has_secrets()) {
-            masker.recover_variables(&assignment.job, child.pid());
-        }
         let pump = run.reader.map(|reader| Pump::restore(reader, source(), &self.outputs, masker, from)).transpose()?;
         let writer = run
             .writer
@@ -156,16 +149,11 @@ impl Runner {
         })
     }
 
-    /// Supervises a detached run until it ends. Not cancel safe; see [`Self::supervise`].
-    pub async fn resume(&self, run: DetachedRun) -> SupervisionOutcome {
-        self.resume_in(None, run).await
-    }
-
-    /// Like [`Self::resume`], for a run of the daemon `host`.
-    pub(crate) async fn resume_in(&self, host: Option<Arc<dyn RunHost>>, run: DetachedRun) -> SupervisionOutcome {
+    /// Supervises a detached run of the daemon `host` until it ends. Not cancel safe; see [`Self::supervise`].
+    pub(crate) async fn resume(&self, host: Option<Arc<dyn RunHost>>, run: DetachedRun) -> SupervisionOutcome {
         let DetachedRun { assignment, token, held_since, start_ping_sent, process, mut writer, host_lock, .. } = run;
         let cancel = self.stops.register(assignment.run);
-        let lease = assignment.start_renewing(&self.keeper, token, run.valid_until).await;
+        let lease = assignment.start_renewing(&self.renewer, token, run.valid_until).await;
         if let Some(writer) = &mut writer {
             writer.resume();
         }

@@ -27,9 +27,6 @@ pub struct Handover {
     detached: Arc<Mutex<Detached>>,
 }
 
-impl std::panic::UnwindSafe for Handover {}
-impl std::panic::RefUnwindSafe for Handover {}
-
 /// What has to be restarted if the upgrade is aborted.
 #[derive(Debug, Default)]
 struct Detached {
@@ -171,7 +168,7 @@ impl Handover {
 
     async fn wait_for_phase(&self, condition: impl FnMut(&HandoverPhase) -> bool) {
         // `self` owns the sender, so the wait cannot fail.
-        self.watch().wait_for(condition).await.map(drop).unwrap_or_default();
+        self.watch().wait_for(condition).await.map_or_default(drop);
     }
 }
 

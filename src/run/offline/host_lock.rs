@@ -43,9 +43,6 @@ pub struct HostLocks {
     unsaved: Arc<Unsaved>,
 }
 
-impl std::panic::UnwindSafe for HostLocks {}
-impl std::panic::RefUnwindSafe for HostLocks {}
-
 /// A held host lock, which is released when the last copy of its descriptor is closed. The run's shim keeps a copy, so
 /// the lock lasts as long as the job's processes even if the daemon is killed.
 #[derive(Debug)]

@@ -54,14 +54,11 @@ pub struct OfflineRuns {
     changed: watch::Sender<()>,
 }
 
-impl std::panic::UnwindSafe for OfflineRuns {}
-impl std::panic::RefUnwindSafe for OfflineRuns {}
-
 #[derive(Debug)]
 struct Entry {
     start: StartRecord,
     /// `None` if an earlier daemon started the run.
-    assignment: Option<Arc<Assignment>>,
+    assignment: Option<Assignment>,
     file: Arc<RunFile>,
     /// The triggers that were skipped because this run held the host lock.
     skipped: Vec<Claim>,
@@ -178,13 +175,7 @@ impl OfflineRuns {
         self.update(run, |entry| entry.result = Some(result));
     }
 
-    fn insert(
-        &self,
-        start: StartRecord,
-        assignment: Option<Arc<Assignment>>,
-        file: RunFile,
-        result: Option<RunResult>,
-    ) {
+    fn insert(&self, start: StartRecord, assignment: Option<Assignment>, file: RunFile, result: Option<RunResult>) {
         let (run, file) = (start.claim.run, Arc::new(file));
         let adoption = start.granted.as_ref().map_or(Adoption::Pending, |granted| Adoption::Finishing(granted.token));
         let entry = Entry { start, assignment, file, skipped: Vec::new(), result, adoption };

@@ -5,11 +5,11 @@ use std::sync::Arc;
 use super::{Adoption, OfflineRuns, StartRecord, label};
 use crate::clock::BootInstant;
 use crate::events::{self, AfterLoss};
-use crate::job::{Job, JobName, TypedJob, UndecodableJob};
+use crate::job::{Job, JobName};
 use crate::lock::FencingToken;
 use crate::run::supervisor::result_without_process;
 use crate::run::{HostLockOutcome, RunIdentity, Runner, cleanup};
-use crate::store::{Claim, Claimant, Extensions, Recorded, Retried, RunKey, RunResult, StoreError, Taken};
+use crate::store::{Claim, Claimant, Recorded, Retried, RunKey, RunResult, StoreError, Taken};
 use crate::trigger::{Reason, ReasonCode, RunId, RunState};
 
 /// The next step in recording an offline run.
@@ -27,38 +27,23 @@ impl Runner {
     ///
     /// Returns false if the caller should try again soon, for example because a run's lock is held by another run whose
     /// result is still being written. Cancel safe, because every write can be repeated.
-    ///
-    /// A job that cannot be decoded is logged, and its runs are recorded without notifications. A run that may owe its
-    /// `on_stop` needs the definition, so it is kept for a later call.
-    pub async fn record_offline_runs(
+    pub(crate) async fn record_offline_runs(
         &self,
         find_job: impl Fn(&JobName) -> Option<Arc<Job>>,
     ) -> Result<bool, StoreError> {
-        let decode = |job| TypedJob::decode(job).map(Arc::new);
-        self.record_offline_runs_typed(move |name| find_job(name).map(decode).transpose()).await
-    }
-
-    pub(crate) async fn record_offline_runs_typed(
-        &self,
-        find_job: impl Fn(&JobName) -> Result<Option<Arc<TypedJob>>, UndecodableJob>,
-    ) -> Result<bool, StoreError> {
-        let runs: Vec<RunId> = self.alone.entries.lock().keys().copied().collect();
+        let runs: Vec<RunId> = self.offline_runs.entries.lock().keys().copied().collect();
         let mut is_complete = true;
         for run in runs {
-            while let Some(start) = self.alone.read(run, |entry| entry.start.clone()) {
-                let made_progress = match self.alone.next_step(run).await {
+            while let Some(start) = self.offline_runs.read(run, |entry| entry.start.clone()) {
+                let made_progress = match self.offline_runs.next_step(run).await {
                     Step::Done => break,
                     Step::MarkLost => self.mark_lost_if_exited(&start.claim).await,
                     Step::Adopt => self.adopt(run, &start).await?,
                     Step::Finish(token, result) => {
-                        match find_job(&start.claim.trigger.job).inspect_err(UndecodableJob::log) {
-                            Err(_) if needs_cleanup(&result) => false,
-                            job => {
-                                self.record_offline_result(&start, token, &result, job.ok().flatten()).await?;
-                                self.alone.remove(run).await;
-                                true
-                            }
-                        }
+                        let job = find_job(&start.claim.trigger.job);
+                        self.record_offline_result(&start, token, &result, job).await?;
+                        self.offline_runs.remove(run).await;
+                        true
                     }
                 };
                 if !made_progress {
@@ -85,7 +70,7 @@ impl Runner {
             AfterLoss::Undecided,
         );
         let result = result_without_process(RunState::Lost, ReasonCode::ExitNotObserved.to_string(), self.clock.now());
-        self.alone.save_result(claim.run, result).await;
+        self.offline_runs.save_result(claim.run, result).await;
         true
     }
 
@@ -96,22 +81,22 @@ impl Runner {
         let grant = match self.store.adopt(&Claim { claimant, ..start.claim.clone() }, start.since).await? {
             Taken::Granted(grant) => grant,
             Taken::Gone => {
-                self.alone.remove(run).await;
+                self.offline_runs.remove(run).await;
                 return Ok(true);
             }
             Taken::Held(_) | Taken::NotNow | Taken::Skipped(..) => return Ok(false),
         };
         // If one of these fails, the next call adopts the run again, which has no effect.
-        for claim in self.alone.read(run, |entry| entry.skipped.clone()).unwrap_or_default() {
-            self.store.claim(&claim).await?;
+        for claim in self.offline_runs.read(run, |entry| entry.skipped.clone()).unwrap_or_default() {
+            self.store.claim(&claim, 1).await?;
         }
-        let adoption = match self.alone.read(run, |entry| entry.assignment.clone()).flatten() {
+        let adoption = match self.offline_runs.read(run, |entry| entry.assignment.clone()).flatten() {
             Some(assignment) => {
-                Adoption::Renewing(assignment.start_renewing(&self.keeper, grant.token, grant.valid_until).await)
+                Adoption::Renewing(assignment.start_renewing(&self.renewer, grant.token, grant.valid_until).await)
             }
             None => Adoption::Finishing(grant.token),
         };
-        self.alone.update(run, |entry| entry.adoption = adoption);
+        self.offline_runs.update(run, |entry| entry.adoption = adoption);
         Ok(true)
     }
 
@@ -120,7 +105,7 @@ impl Runner {
         start: &StartRecord,
         token: FencingToken,
         result: &RunResult,
-        job: Option<Arc<TypedJob>>,
+        job: Option<Arc<Job>>,
     ) -> Result<(), StoreError> {
         let Claim { run, trigger, claimant, .. } = &start.claim;
         let key = RunKey { run: *run, owner: claimant.owner.clone(), resource: claimant.resource.clone(), token };
@@ -129,18 +114,17 @@ impl Runner {
         if let Some(job) = job.as_deref().filter(|job| job.has_on_stop())
             && needs_cleanup(result)
         {
-            let (scheduled_at, attempt, particulars) = (trigger.scheduled_at, start.claim.attempt, &Default::default());
-            let identity =
-                RunIdentity { job, run: *run, scheduled_at, attempt, host: &self.host, lock: None, particulars };
+            let (scheduled_at, attempt, manual) = (trigger.scheduled_at, start.claim.attempt, &Default::default());
+            let identity = RunIdentity { job, run: *run, scheduled_at, attempt, host: &self.host, lock: None, manual };
             cleanup::expect(&self.store, job, &identity.cleanup(&key.resource, token)).await?;
         }
         if start.granted.is_some() && !needs_cleanup(result) {
-            Extensions::of(&self.store).cleanups().settle(*run, token).await?;
+            self.store.settle_cleanup(*run, token).await?;
         }
         let result = &RunResult { reason: reason.map(str::to_owned), ..result.clone() };
         let label = label(&start.claim, Some(token));
         if result.state == RunState::Waiting {
-            return self.store.give_back(&key, reason.unwrap_or_default()).await.map(drop);
+            return self.store.requeue(&key, reason.unwrap_or_default()).await.map(drop);
         }
         if let Some(next) = start.granted.as_ref().and_then(|granted| granted.next.as_ref())
             && let Retried::Claimed { .. } =
@@ -149,7 +133,7 @@ impl Runner {
             events::run_recorded(label, result.state.as_str());
             return Ok(());
         }
-        let finished = self.store.finish(&key, result, &start.followers).await?;
+        let finished = self.store.finish(&key, result, &start.downstream).await?;
         events::run_recorded(label, result.state.as_str());
         for (job, run) in &finished.followed {
             events::run_followed(label, job, *run);

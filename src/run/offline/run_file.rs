@@ -24,7 +24,8 @@ use crate::store::{Claim, DownstreamJob, RunResult};
 pub(super) struct StartRecord {
     pub(super) claim: Claim,
     pub(super) since: DateTime<Utc>,
-    pub(super) followers: Vec<DownstreamJob>,
+    #[serde(rename = "followers")]
+    pub(super) downstream: Vec<DownstreamJob>,
     /// `None` for an offline run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) granted: Option<Granted>,

@@ -8,7 +8,7 @@ use super::run_file::{Granted, RunFile, StartRecord};
 use crate::events;
 use crate::lock::FencingToken;
 use crate::run::supervisor::NextAttempt;
-use crate::run::{Runner, TypedAssignment};
+use crate::run::{Assignment, Runner};
 use crate::store::RunResult;
 use crate::trigger::{Reason, ReasonCode};
 
@@ -19,7 +19,7 @@ const SAVE_AFTER: Duration = Duration::from_secs(1);
 /// How an attempt ended, until the database knows that.
 pub(in crate::run) struct UnrecordedResult<'a> {
     pub runner: &'a Runner,
-    pub assignment: &'a TypedAssignment,
+    pub assignment: &'a Assignment,
     pub token: FencingToken,
     /// The state `Waiting` stands for a run that has to be requeued.
     pub result: &'a RunResult,
@@ -54,10 +54,10 @@ impl UnrecordedResult<'_> {
         let start = StartRecord {
             claim: runner.claim_of(assignment),
             since: result.started_at.unwrap_or(result.finished_at),
-            followers: assignment.new_downstream_runs(),
+            downstream: assignment.new_downstream_runs(),
             granted: Some(Granted { token: self.token, next: self.next.cloned() }),
         };
-        let created = RunFile::create(runner.alone.directory.clone()?, &start, Some(&result)).await;
+        let created = RunFile::create(runner.offline_runs.directory.clone()?, &start, Some(&result)).await;
         let problem = "Cannot save the result of a run in the state directory. It is lost if the daemon stops before the \
                        database is reachable.";
         created.inspect_err(|error| events::offline_file_failed(problem, &error.to_string())).ok().map(Arc::new)

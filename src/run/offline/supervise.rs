@@ -2,7 +2,6 @@
 
 use std::io;
 use std::panic::AssertUnwindSafe;
-use std::sync::Arc;
 
 use futures_util::FutureExt;
 
@@ -13,7 +12,7 @@ use crate::lease::Lease;
 use crate::lock::FencingToken;
 use crate::run::output::finish_writing;
 use crate::run::supervisor::{AttemptOutcome, RunContext, log_result, result_without_process};
-use crate::run::{Assignment, HandoverPhase, Runner, SupervisionOutcome, TypedAssignment};
+use crate::run::{Assignment, HandoverPhase, Runner, SupervisionOutcome};
 use crate::store::Claim;
 use crate::trigger::{Reason, ReasonCode, RunId, RunState};
 
@@ -38,45 +37,31 @@ impl Runner {
     ///
     /// # Cancel safety
     /// If the future is dropped, the host may remember the trigger as having run.
-    pub async fn begin_offline(&self, assignment: &Arc<Assignment>, claim: &Claim) -> io::Result<OfflineStart> {
+    pub async fn begin_offline(&self, assignment: &Assignment, claim: &Claim) -> io::Result<OfflineStart> {
         let guard = match self.host_locks.take(&assignment.resource, &assignment.trigger, false).await? {
             HostLockOutcome::Ours(guard) => guard,
             HostLockOutcome::RanBefore => return Ok(OfflineStart::RanBefore),
-            HostLockOutcome::Held if self.alone.skip_if_blocked(claim) => return Ok(OfflineStart::HeldOff),
+            HostLockOutcome::Held if self.offline_runs.skip_if_blocked(claim) => return Ok(OfflineStart::HeldOff),
             HostLockOutcome::Held => return Ok(OfflineStart::Held),
         };
         let directory =
-            self.alone.directory.clone().ok_or_else(|| io::Error::other("no state directory is configured"))?;
+            self.offline_runs.directory.clone().ok_or_else(|| io::Error::other("no state directory is configured"))?;
         // The trigger may have been dispatched before its scheduled time.
         let since = self.clock.now().max(assignment.due_at());
-        let start = StartRecord { claim: claim.clone(), since, followers: assignment.followers.clone(), granted: None };
+        let start =
+            StartRecord { claim: claim.clone(), since, downstream: assignment.downstream.clone(), granted: None };
         let file = RunFile::create(directory, &start, None).await?;
-        self.alone.insert(start, Some(assignment.clone()), file, None);
+        self.offline_runs.insert(start, Some(assignment.clone()), file, None);
         Ok(OfflineStart::Yes(guard))
     }
 
     /// Runs the job once, without retries, and saves the result for [`Self::record_offline_runs`]. Not cancel safe; see
-    /// [`Self::supervise`], also for a job that cannot be decoded.
-    pub async fn supervise_offline(&self, assignment: &Arc<Assignment>, guard: HostLockGuard) -> SupervisionOutcome {
-        match TypedAssignment::decode(assignment.clone()) {
-            Ok(assignment) => self.supervise_offline_typed(&assignment, guard).await,
-            Err(error) => {
-                drop(guard);
-                self.alone.save_result(assignment.run, self.fail_undecodable(assignment, None, &error)).await;
-                SupervisionOutcome::Ended
-            }
-        }
-    }
-
-    pub(crate) async fn supervise_offline_typed(
-        &self,
-        assignment: &TypedAssignment,
-        guard: HostLockGuard,
-    ) -> SupervisionOutcome {
+    /// [`Self::supervise`].
+    pub(crate) async fn supervise_offline(&self, assignment: &Assignment, guard: HostLockGuard) -> SupervisionOutcome {
         let token = FencingToken::offline(self.clock.now().timestamp_millis());
         let mut cancel = self.stops.register(assignment.run);
         // The host lock protects the run, so this lease never expires.
-        let lease = self.keeper.unexpiring_lease(token, assignment.resource.clone(), assignment.owner.clone());
+        let lease = self.renewer.unexpiring_lease(token, assignment.resource.clone(), assignment.owner.clone());
         let (held_since, host_lock) = (self.earliest_start(assignment), Some(guard));
         let mut context = RunContext {
             lease,
@@ -105,7 +90,7 @@ impl Runner {
                 }
                 AttemptOutcome::NotStarted(reason) => {
                     events::run_given_back(assignment.label(None), &reason);
-                    self.alone.remove(assignment.run).await;
+                    self.offline_runs.remove(assignment.run).await;
                     return SupervisionOutcome::GivenBack;
                 }
                 AttemptOutcome::Vanished => {
@@ -132,7 +117,7 @@ impl Runner {
             }
         };
         drop(context.host_lock.take());
-        self.alone.save_result(assignment.run, result).await;
+        self.offline_runs.save_result(assignment.run, result).await;
         finish_writing(&mut context.writer).await;
         SupervisionOutcome::Ended
     }
@@ -140,10 +125,10 @@ impl Runner {
     /// Waits until the run is adopted and takes its database lease, so that it can be handed over as an ordinary run.
     /// Returns `None` if the upgrade is aborted first.
     async fn take_adopted_lease(&self, run: RunId) -> Option<Lease> {
-        let (mut phase, mut changed) = (self.handover.watch(), self.alone.watch());
+        let (mut phase, mut changed) = (self.handover.watch(), self.offline_runs.watch());
         loop {
-            if self.alone.read(run, |entry| matches!(entry.adoption, Adoption::Renewing(_))) == Some(true)
-                && let Some(Entry { adoption: Adoption::Renewing(lease), .. }) = self.alone.remove(run).await
+            if self.offline_runs.read(run, |entry| matches!(entry.adoption, Adoption::Renewing(_))) == Some(true)
+                && let Some(Entry { adoption: Adoption::Renewing(lease), .. }) = self.offline_runs.remove(run).await
             {
                 return Some(lease);
             }

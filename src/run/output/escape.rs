@@ -7,7 +7,7 @@ use crate::text::escape::{self, needs_escaping};
 /// Replaces invalid UTF-8, drops the carriage return of CRLF, and escapes characters that could move the cursor, forge
 /// a log line or change the text direction.
 pub(super) fn escape_line(line: &[u8]) -> Cow<'_, str> {
-    let line = line.strip_suffix(b"\r").unwrap_or(line);
+    let line = line.trim_suffix(b"\r");
     let text = String::from_utf8_lossy(line);
     // Fast path: nearly all lines are printable ASCII, and a job may write many.
     if line.iter().all(|byte| matches!(byte, b' '..=b'~' | b'\t')) || !text.contains(needs_escaping) {
@@ -45,9 +45,9 @@ pub(crate) fn take_plain_text(output: &mut String, has_more: bool) -> String {
 /// Returns the text after a leading SGR sequence. This includes the character set reset that `tput sgr0` puts before
 /// one, and the erasure that GCC and grep put after one.
 fn after_colour_sequence(text: &str) -> Option<&str> {
-    let arguments = text.strip_prefix("\x1b(B").unwrap_or(text).strip_prefix("\x1b[")?;
+    let arguments = text.trim_prefix("\x1b(B").strip_prefix("\x1b[")?;
     let rest = arguments.trim_start_matches(|c| matches!(c, '0'..='9' | ';' | ':')).strip_prefix('m')?;
-    Some(rest.strip_prefix("\x1b[K").unwrap_or(rest))
+    Some(rest.trim_prefix("\x1b[K"))
 }
 
 #[cfg(test)]

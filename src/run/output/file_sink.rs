@@ -37,7 +37,6 @@ pub(super) struct FileSink {
 pub(super) struct FileSinkSnapshot {
     stdin: Option<DescriptorNumber>,
     is_stuck: bool,
-    #[serde(rename = "in_line_of")]
     partial_line_of: Option<String>,
 }
 

@@ -12,7 +12,9 @@ use crate::clock::BootInstant;
 use crate::events;
 use crate::fleet::HostName;
 use crate::job::{OutputTo, ProcessSetup};
-use crate::shim::{Child, ChildEvent, ChildSnapshot, Descriptors, Program, SpawnRequest, Spawner, WRITER_RUN_VARIABLE};
+use crate::shim::{
+    Child, ChildEvent, ChildSnapshot, Descriptors, Program, RunOptions, SpawnRequest, Spawner, WRITER_RUN_VARIABLE,
+};
 
 const START_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -39,7 +41,6 @@ pub(in crate::run) struct FileOutput {
 #[derive(Debug, Serialize, Deserialize)]
 pub(in crate::run) struct WriterSnapshot {
     child: ChildSnapshot,
-    #[serde(rename = "complaints")]
     errors: Option<ReaderSnapshot>,
 }
 
@@ -64,6 +65,7 @@ impl FileWriter {
             deadline: BootInstant::NEVER,
             kill_grace: FLUSH_TIMEOUT,
             start_within: START_TIMEOUT,
+            options: RunOptions::default(),
         };
         let spawned = spawner.spawn(&request, (BootInstant::now() + START_TIMEOUT).reached()).await;
         let mut child =

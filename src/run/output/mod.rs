@@ -30,7 +30,7 @@ mod stored;
 mod stream;
 mod tail;
 
-use super::TypedAssignment;
+use super::Assignment;
 use crate::events::RunLabel;
 use crate::lock::FencingToken;
 pub(crate) use crate::text::styled::{Style, StyledText, Styler};
@@ -51,12 +51,12 @@ const STDERR: &str = "stderr";
 /// The run that some output belongs to.
 #[derive(Clone, Debug)]
 pub(super) struct OutputSource {
-    assignment: TypedAssignment,
+    assignment: Assignment,
     token: FencingToken,
 }
 
 impl OutputSource {
-    pub(super) fn new(assignment: &TypedAssignment, token: FencingToken) -> Self {
+    pub(super) fn new(assignment: &Assignment, token: FencingToken) -> Self {
         Self { assignment: assignment.clone(), token }
     }
 

@@ -58,18 +58,9 @@ pub(in crate::run) struct ReaderSnapshot {
     stderr: StreamSnapshot,
     sink: SinkSnapshot,
     tail: Tail,
-    /// Missing if the previous version masked nothing.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    secrets: Option<Secrets>,
-    /// Whether this reader makes the run's recording. If that is missing, it is the job's own reader that does.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    is_recording: Option<bool>,
-}
-
-impl ReaderSnapshot {
-    pub(in crate::run) fn has_secrets(&self) -> bool {
-        self.secrets.is_some()
-    }
+    secrets: Secrets,
+    /// Whether this reader makes the run's recording.
+    is_recording: bool,
 }
 
 impl Reader {
@@ -92,12 +83,13 @@ impl Reader {
         mut masker: Masker,
         from: &mut Descriptors,
     ) -> io::Result<Self> {
-        masker.restore(snapshot.secrets.unwrap_or_default());
-        let is_writer = matches!(snapshot.sink, SinkSnapshot::Writer);
-        let is_recording = snapshot.is_recording.unwrap_or(!is_writer);
+        masker.restore(snapshot.secrets);
         Ok(Self {
             masker,
-            recorder: is_recording.then(|| outputs.recordings.resume(&source.assignment, &snapshot.tail)).flatten(),
+            recorder: snapshot
+                .is_recording
+                .then(|| outputs.recordings.resume(&source.assignment, &snapshot.tail))
+                .flatten(),
             stdout: Stream::restore(STDOUT, snapshot.stdout, from)?,
             stderr: Stream::restore(STDERR, snapshot.stderr, from)?,
             sink: Sink::restore(snapshot.sink, source, from)?,
@@ -108,8 +100,8 @@ impl Reader {
     pub(super) fn into_snapshot(mut self, to: &mut Descriptors) -> io::Result<ReaderSnapshot> {
         let (stdout, stderr) = (self.stdout.into_snapshot(to)?, self.stderr.into_snapshot(to)?);
         let sink = self.sink.into_snapshot(to)?;
-        let secrets = Some(self.masker.secrets().clone());
-        let is_recording = Some(self.recorder.is_some());
+        let secrets = self.masker.secrets().clone();
+        let is_recording = self.recorder.is_some();
         Ok(ReaderSnapshot { stdout, stderr, sink, secrets, is_recording, tail: std::mem::take(&mut self.tail.lock()) })
     }
 

@@ -19,7 +19,7 @@ pub(super) enum Sink {
     File(FileSink),
     Discard,
     /// Takes the streams of the run's file writer: the output that it could not write, and its own error messages.
-    Writer(OutputSource, LogSink),
+    Writer(Box<OutputSource>, LogSink),
 }
 
 /// The handover state of a [`Sink`]. It is taken between two blocks, after dropped output has been reported.
@@ -28,7 +28,6 @@ pub(super) enum SinkSnapshot {
     Log,
     File(FileSinkSnapshot),
     Discard,
-    #[serde(rename = "Complaints")]
     Writer,
 }
 
@@ -46,7 +45,7 @@ impl Sink {
     }
 
     pub(super) fn for_writer(source: OutputSource) -> Self {
-        Self::Writer(source.clone(), LogSink::new(source))
+        Self::Writer(Box::new(source.clone()), LogSink::new(source))
     }
 
     pub(super) fn restore(snapshot: SinkSnapshot, source: OutputSource, from: &mut Descriptors) -> io::Result<Self> {

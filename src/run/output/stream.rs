@@ -39,9 +39,7 @@ struct MaskingState {
 pub(super) struct StreamSnapshot {
     pipe: Option<DescriptorNumber>,
     buffer: LineBuffer,
-    #[serde(default)]
     recorded: usize,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     masking: Option<MaskingState>,
 }
 

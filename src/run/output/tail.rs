@@ -32,9 +32,7 @@ pub(in crate::run) struct Tail {
     /// Whether the beginning of the first line has been discarded.
     starts_in_line: bool,
     /// The number of bytes that came before `bytes`.
-    #[serde(default)]
     discarded: u64,
-    #[serde(default)]
     stderr: StderrEnd,
     /// The number of non-empty blocks so far, which lets a viewer detect new output.
     #[serde(skip)]
@@ -90,7 +88,7 @@ impl Tail {
         &self.bytes
     }
 
-    /// Returns whether output may have come before [`Self::bytes`]. Earlier releases do not hand over `discarded`.
+    /// Returns whether output may have come before [`Self::bytes`].
     pub(super) fn may_lack_start(&self) -> bool {
         self.bytes.len() >= TAIL_SIZE
     }
@@ -105,7 +103,7 @@ impl Tail {
 fn last_lines(bytes: &[u8], starts_in_line: bool, limit: usize, format: LineFormat) -> (String, usize) {
     let (mut lines, mut room, mut size) = (Vec::new(), limit, 0);
     for line in bytes.split_inclusive(|byte| *byte == b'\n').rev() {
-        let mut text = format(line.strip_suffix(b"\n").unwrap_or(line)).into_owned() + "\n";
+        let mut text = format(line.trim_suffix(b"\n")).into_owned() + "\n";
         let is_cut = text.len() > room || (starts_in_line && size + line.len() == bytes.len());
         if is_cut && room <= limit / 2 {
             break;
@@ -128,9 +126,6 @@ pub struct LiveOutputs {
     /// The output that is on its way to the database.
     pub(crate) recordings: Arc<Recordings>,
 }
-
-impl std::panic::UnwindSafe for LiveOutputs {}
-impl std::panic::RefUnwindSafe for LiveOutputs {}
 
 /// Removes a run from [`LiveOutputs`] when it is dropped.
 pub(in crate::run) struct LiveOutputGuard<'a>(&'a LiveOutputs, RunId);

@@ -15,9 +15,6 @@ pub struct Cancellations {
     runs: Arc<Mutex<HashMap<RunId, watch::Sender<Option<CancelCause>>>>>,
 }
 
-impl std::panic::UnwindSafe for Cancellations {}
-impl std::panic::RefUnwindSafe for Cancellations {}
-
 /// Receives the cancellation of one run. Dropping it unregisters the run.
 #[derive(Debug)]
 pub struct CancelListener {

@@ -3,7 +3,7 @@
 use super::record::WriteRetries;
 use super::{AttemptOutcome, CancelListener, RunContext, Runner, result_without_process};
 use crate::lock::FencingToken;
-use crate::run::{TypedAssignment, cleanup};
+use crate::run::{Assignment, cleanup};
 use crate::shim::OnStopFailure;
 use crate::store::StoreError;
 use crate::trigger::{ReasonCode, RunState};
@@ -12,7 +12,7 @@ impl Runner {
     /// Returns the outcome of the attempt if it must not start.
     pub(in crate::run) async fn expect_cleanup(
         &self,
-        assignment: &TypedAssignment,
+        assignment: &Assignment,
         context: &RunContext,
         cancel: &mut CancelListener,
     ) -> Option<AttemptOutcome> {
@@ -39,7 +39,7 @@ impl Runner {
     /// If the write fails, the cleanup stays owed.
     pub(super) async fn settle_cleanup(
         &self,
-        assignment: &TypedAssignment,
+        assignment: &Assignment,
         token: FencingToken,
         failure: Option<&OnStopFailure>,
     ) {
@@ -48,7 +48,7 @@ impl Runner {
 
     pub(super) async fn try_settle_cleanup(
         &self,
-        assignment: &TypedAssignment,
+        assignment: &Assignment,
         token: FencingToken,
         failure: Option<&OnStopFailure>,
     ) -> Result<(), StoreError> {

@@ -14,12 +14,11 @@ use super::{
 };
 use crate::clock::BootInstant;
 use crate::events::{self, LockWait};
-use crate::job::UndecodableJob;
 use crate::lease::Deadline;
 use crate::lock::FencingToken;
 use crate::run::offline::UnrecordedResult;
 use crate::run::output::{FileWriter, finish_writing};
-use crate::run::{Assignment, HostLockOutcome, TypedAssignment};
+use crate::run::{Assignment, HostLockOutcome};
 use crate::shim::OnStopFailure;
 use crate::store::{Grant, Recorded, RunResult};
 use crate::trigger::waiting::later;
@@ -28,49 +27,22 @@ use crate::trigger::{ReasonCode, RunState, TriggerKind, WaitPolicy};
 /// What follows the recording of an attempt.
 enum AfterAttempt {
     /// The next attempt starts on this host after the delay.
-    Retry(TypedAssignment, Duration, Box<RunContext>),
+    Retry(Box<Assignment>, Duration, Box<RunContext>),
     /// The output file may still have to be completed.
     Over(SupervisionOutcome, Box<Option<FileWriter>>),
 }
 
 impl Runner {
-    /// Runs a granted job, including its retries. Returns when the result is recorded or cannot be recorded.
-    ///
-    /// If the job's [`env`](crate::job::Job::env) cannot be decoded, the run fails with that reason and nothing starts.
+    /// Runs a granted job of the daemon `host`, including its retries. Returns when the result is recorded or cannot be
+    /// recorded.
     ///
     /// # Cancel safety
     /// Dropping the future kills the job and leaves the lock to expire, so the run is recorded as lost. Stop a run
-    /// through [`Runner::stop`] or [`Runner::stops`] instead.
-    pub async fn supervise(&self, assignment: &Arc<Assignment>, grant: &Grant) -> SupervisionOutcome {
-        match TypedAssignment::decode(assignment.clone()) {
-            Ok(assignment) => self.supervise_in(None, &assignment, grant, GrantedTo::Claim).await,
-            Err(error) => {
-                let result = self.fail_undecodable(assignment, Some(grant.token), &error);
-                self.record_result(assignment, grant.token, &result, BootInstant::now()).await;
-                SupervisionOutcome::Ended
-            }
-        }
-    }
-
-    /// Logs and pings the failure of a run whose job cannot be decoded, and returns the result to record. The job's
-    /// notification commands do not run, because their environment depends on the same keys.
-    pub(in crate::run) fn fail_undecodable(
-        &self,
-        assignment: &Assignment,
-        token: Option<FencingToken>,
-        error: &UndecodableJob,
-    ) -> RunResult {
-        let result = result_without_process(RunState::Failed, error.to_string(), self.clock.now());
-        log_result(assignment.label(token), self.host.as_str(), &result, Duration::ZERO);
-        self.notices.ping_with_output(&assignment.job, &assignment.trigger, &result, None);
-        result
-    }
-
-    /// Like [`Self::supervise`], for a run of the daemon `host`, which may have been waiting.
-    pub(crate) async fn supervise_in(
+    /// through [`Runner::stops`] instead.
+    pub(crate) async fn supervise(
         &self,
         host: Option<Arc<dyn RunHost>>,
-        assignment: &TypedAssignment,
+        assignment: &Assignment,
         grant: &Grant,
         granted_to: GrantedTo<LockWait>,
     ) -> SupervisionOutcome {
@@ -93,7 +65,7 @@ impl Runner {
         };
         let cancel = self.stops.register(assignment.run);
         let held_since = BootInstant::now();
-        let lease = assignment.start_renewing(&self.keeper, token, grant.valid_until).await;
+        let lease = assignment.start_renewing(&self.renewer, token, grant.valid_until).await;
         let wait = granted_to.into_wait();
         let context = RunContext {
             lease,
@@ -109,11 +81,11 @@ impl Runner {
         // If the database's clock was just set back, only the grant shows that.
         let ahead = later(self.clock.now(), grant.valid_until.remaining()) - grant.expires_at;
         let start_by = assignment.start_by.map(|deadline| deadline + ahead.max(TimeDelta::zero()));
-        self.run_attempts(assignment.clone().starting_by(start_by), context, cancel, None).await
+        self.run_attempts(Assignment { start_by, ..assignment.clone() }, context, cancel, None).await
     }
 
     /// Takes the host lock if the job may run offline. On an error, the run relies on the database lock only.
-    async fn take_host_lock(&self, assignment: &TypedAssignment) -> Option<HostLockOutcome> {
+    async fn take_host_lock(&self, assignment: &Assignment) -> Option<HostLockOutcome> {
         if !assignment.job.may_run_offline() {
             return None;
         }
@@ -127,7 +99,7 @@ impl Runner {
     /// the current attempt and the time at which that attempt began.
     pub(in crate::run) async fn run_attempts(
         &self,
-        mut assignment: TypedAssignment,
+        mut assignment: Assignment,
         mut context: RunContext,
         mut cancel: CancelListener,
         mut resumed: Option<(JobProcess, BootInstant)>,
@@ -160,7 +132,7 @@ impl Runner {
             let (retry, delay) = match unrecorded.keep_until(Box::pin(record)).await {
                 AfterAttempt::Retry(retry, delay, kept) => {
                     context = *kept;
-                    (retry, delay)
+                    (*retry, delay)
                 }
                 AfterAttempt::Over(outcome, mut writer) => {
                     finish_writing(&mut writer).await;
@@ -177,7 +149,7 @@ impl Runner {
 
     fn unrecorded<'a>(
         &'a self,
-        assignment: &'a TypedAssignment,
+        assignment: &'a Assignment,
         context: &RunContext,
         result: &'a RunResult,
         next: Option<&'a NextAttempt>,
@@ -198,7 +170,7 @@ impl Runner {
     /// Records a result, and claims or queues the `next` attempt. Also returns whether the database has the result.
     async fn record_attempt(
         &self,
-        assignment: &TypedAssignment,
+        assignment: &Assignment,
         mut context: RunContext,
         result: &RunResult,
         on_stop_failure: Option<OnStopFailure>,
@@ -221,7 +193,7 @@ impl Runner {
     /// Finishes, requeues, abandons or detaches the run, as the outcome of its last attempt requires.
     async fn conclude(
         &self,
-        assignment: TypedAssignment,
+        assignment: Assignment,
         mut context: RunContext,
         outcome: AttemptOutcome,
         began: BootInstant,
@@ -256,7 +228,7 @@ impl Runner {
     }
 
     /// Leaves the lock to expire, because it is unknown whether processes remain. Recovery then marks the run as lost.
-    async fn abandon(&self, assignment: &TypedAssignment, mut context: RunContext) -> SupervisionOutcome {
+    async fn abandon(&self, assignment: &Assignment, mut context: RunContext) -> SupervisionOutcome {
         context.lease.stop().await;
         events::run_abandoned(assignment.label(Some(context.token)));
         if let Some(host_lock) = context.host_lock {
@@ -271,7 +243,7 @@ impl Runner {
     /// whether the database has the result.
     async fn finish(
         &self,
-        assignment: &TypedAssignment,
+        assignment: &Assignment,
         context: RunContext,
         result: &RunResult,
         on_stop_failure: Option<OnStopFailure>,
@@ -300,14 +272,14 @@ impl Runner {
     }
 
     /// Fails a granted run without starting it. It is not retried, because the cause would be the same.
-    pub(crate) async fn refuse(&self, assignment: &TypedAssignment, grant: &Grant, reason: String) {
+    pub(crate) async fn refuse(&self, assignment: &Assignment, grant: &Grant, reason: String) {
         let result = result_without_process(RunState::Failed, reason, self.clock.now());
         log_result(assignment.label(Some(grant.token)), self.host.as_str(), &result, Duration::ZERO);
         self.record_and_notify(assignment, grant.token, &result, BootInstant::now()).await;
     }
 
     /// Ends a granted run as missed, without starting it.
-    pub(crate) async fn miss(&self, assignment: &TypedAssignment, grant: &Grant, reason: ReasonCode) {
+    pub(crate) async fn miss(&self, assignment: &Assignment, grant: &Grant, reason: ReasonCode) {
         let result = result_without_process(RunState::Missed, reason.as_str().to_owned(), self.clock.now());
         events::run_missed(assignment.label(Some(grant.token)), reason.as_str());
         self.record_result(assignment, grant.token, &result, BootInstant::now()).await;
@@ -317,7 +289,7 @@ impl Runner {
     /// Returns whether the database has answered.
     async fn record_and_notify(
         &self,
-        assignment: &TypedAssignment,
+        assignment: &Assignment,
         token: FencingToken,
         result: &RunResult,
         held_since: BootInstant,
@@ -327,7 +299,7 @@ impl Runner {
         recorded.is_some()
     }
 
-    fn notify_of(&self, assignment: &TypedAssignment, result: &RunResult, recorded: Recorded) {
+    fn notify_of(&self, assignment: &Assignment, result: &RunResult, recorded: Recorded) {
         // If recovery has already reported the run as lost, ping again only for a different result, and notify again
         // only for a success.
         let reported_lost = recorded == Recorded::AfterLoss;

@@ -22,11 +22,11 @@ use super::{Handover, HostLockGuard, HostLocks, LiveOutputs, Notifier, OfflineRu
 use crate::clock::{BootInstant, DatabaseClock};
 use crate::events::LockWait;
 use crate::fleet::{HostName, InstanceId};
-use crate::job::{JobName, TypedJob};
+use crate::job::{Job, JobName};
 use crate::lease::{Lease, RenewerHandle};
 use crate::lock::FencingToken;
 use crate::shim::{OnStopFailure, Spawner};
-use crate::store::{RunResult, SharedStore};
+use crate::store::{RunResult, Store};
 pub use cancellation::{CancelListener, Cancellations};
 use leased_tree::lease_limits;
 pub(super) use leased_tree::{LeasedTree, ORPHAN_CLEANUP_TIME, TreeEvent, limit_to_lease, sleep_until};
@@ -46,9 +46,9 @@ pub struct Runner {
     /// Identifies this start of the daemon.
     pub instance: InstanceId,
     /// The database.
-    pub store: SharedStore,
+    pub store: Store,
     /// Renews leases.
-    pub keeper: RenewerHandle,
+    pub renewer: RenewerHandle,
     /// Starts processes.
     pub spawner: Arc<Spawner>,
     /// Sends notifications and pings.
@@ -68,7 +68,7 @@ pub struct Runner {
     /// The file locks for jobs that may run offline.
     pub host_locks: HostLocks,
     /// The offline runs that are not fully recorded in the database yet.
-    pub alone: OfflineRuns,
+    pub offline_runs: OfflineRuns,
 }
 
 /// How far the daemon's shutdown has progressed, in order of severity.
@@ -128,7 +128,7 @@ pub(crate) trait RunHost: Send + Sync {
     async fn reacquire(&self);
 
     /// Returns the present definition of a job.
-    fn definition(&self, job: &JobName) -> Option<Arc<TypedJob>>;
+    fn definition(&self, job: &JobName) -> Option<Arc<Job>>;
 
     /// Whether the database is reachable and has lost no commits.
     fn may_claim(&self) -> bool;

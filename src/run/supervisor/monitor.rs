@@ -15,7 +15,7 @@ use super::{
 use crate::clock::{Backoff, BootInstant};
 use crate::events::{self, RunLabel};
 use crate::run::output::{Pump, is_whole_tail};
-use crate::run::{HandoverPhase, TypedAssignment};
+use crate::run::{Assignment, HandoverPhase};
 use crate::shim::{Child, ChildEvent, Ended, Exit, ShimStopCause};
 use crate::store::{RunKey, RunResult};
 use crate::trigger::{ReasonCode, RunState};
@@ -39,7 +39,7 @@ pub(in crate::run) struct JobProcess {
 
 struct Monitor<'a> {
     runner: &'a Runner,
-    assignment: &'a TypedAssignment,
+    assignment: &'a Assignment,
     context: &'a RunContext,
     key: &'a RunKey,
     cancel: &'a mut CancelListener,
@@ -63,7 +63,7 @@ impl Runner {
     /// being stopped is never detached.
     pub(in crate::run) async fn monitor(
         &self,
-        assignment: &TypedAssignment,
+        assignment: &Assignment,
         context: &RunContext,
         cancel: &mut CancelListener,
         process: JobProcess,
@@ -240,11 +240,9 @@ impl Monitor<'_> {
         if stop_of_main.is_none() && self.tree.remarks().script_failure.is_some() {
             return (RunState::Failed, None);
         }
-        let outcome = classify_exit(ended.exit, stop_of_main, &job.success_codes, &job.keys().decline_codes);
+        let outcome = classify_exit(ended.exit, stop_of_main, &job.success_codes, &job.decline_codes);
         match (outcome, self.tree.left_behind()) {
-            ((RunState::Succeeded, _), Some(killed)) => {
-                classify_background_kill(killed, stop, job.keys().on_background_kill)
-            }
+            ((RunState::Succeeded, _), Some(killed)) => classify_background_kill(killed, stop, job.on_background_kill),
             (outcome, _) => outcome,
         }
     }

@@ -14,7 +14,7 @@ use crate::clock::{Backoff, BootInstant};
 use crate::events;
 use crate::lease::Lease;
 use crate::lock::FencingToken;
-use crate::run::{Assignment, TypedAssignment};
+use crate::run::Assignment;
 use crate::store::{Claim, Claimant, Grant, StoreError, Taken, WhenHeld};
 
 /// Leaves several tries within [`RESULT_GRACE`](super::RESULT_GRACE), after which the run would be marked as lost.
@@ -24,7 +24,7 @@ impl Runner {
     /// Like [`Self::monitor`]. If the lock is acquired again meanwhile, `context` gets the new lease and token.
     pub(super) async fn monitor_and_keep_lock(
         &self,
-        assignment: &TypedAssignment,
+        assignment: &Assignment,
         context: &mut RunContext,
         cancel: &mut CancelListener,
         process: JobProcess,
@@ -34,7 +34,7 @@ impl Runner {
         };
         // The processes of such a run do not depend on its lease.
         let unexpiring =
-            self.keeper.unexpiring_lease(context.token, assignment.resource.clone(), assignment.owner.clone());
+            self.renewer.unexpiring_lease(context.token, assignment.resource.clone(), assignment.owner.clone());
         let mut lease = std::mem::replace(&mut context.lease, unexpiring);
         let started_at = process.started_at;
         let ended = CancellationToken::new();
@@ -73,11 +73,7 @@ impl Runner {
         outcome
     }
 
-    async fn adopt_running(
-        &self,
-        assignment: &TypedAssignment,
-        started_at: DateTime<Utc>,
-    ) -> Result<Taken, StoreError> {
+    async fn adopt_running(&self, assignment: &Assignment, started_at: DateTime<Utc>) -> Result<Taken, StoreError> {
         self.store.adopt(&self.claim_of(assignment), started_at).await
     }
 
@@ -102,10 +98,10 @@ impl Runner {
         }
     }
 
-    async fn replace_lease(&self, assignment: &TypedAssignment, old: Lease, grant: &Grant) -> Lease {
+    async fn replace_lease(&self, assignment: &Assignment, old: Lease, grant: &Grant) -> Lease {
         old.stop().await;
         events::lock_acquired(assignment.label(Some(grant.token)), grant.valid_until.remaining());
-        assignment.start_renewing(&self.keeper, grant.token, grant.valid_until).await
+        assignment.start_renewing(&self.renewer, grant.token, grant.valid_until).await
     }
 
     /// Stops renewing the lease of a run that has ended, and returns the token under which the database has the run. An
@@ -113,7 +109,7 @@ impl Runner {
     /// if one may commit yet.
     pub(super) async fn end_lease(
         &self,
-        assignment: &TypedAssignment,
+        assignment: &Assignment,
         lease: Lease,
         in_doubt_since: Option<DateTime<Utc>>,
     ) -> FencingToken {
@@ -131,6 +127,6 @@ impl Runner {
     }
 }
 
-fn has_expired(assignment: &TypedAssignment, lease: &Lease) -> bool {
+fn has_expired(assignment: &Assignment, lease: &Lease) -> bool {
     lease.valid_until(&assignment.job.timing).has_passed()
 }

@@ -53,7 +53,7 @@ impl Runner {
     pub(super) async fn try_requeue(&self, assignment: &Assignment, token: FencingToken, reason: &str) -> bool {
         let (key, label) = (assignment.key(token), assignment.label(Some(token)));
         events::run_given_back(label, reason);
-        self.write_with_retries(label, || self.store.give_back(&key, reason)).await.is_some()
+        self.write_with_retries(label, || self.store.requeue(&key, reason)).await.is_some()
     }
 
     /// Skips a granted run because its host lock is held by a run that the database does not know to be active.

@@ -11,14 +11,14 @@ use crate::events;
 use crate::job::Retries;
 use crate::lease::LeaseState;
 use crate::lock::FencingToken;
-use crate::run::TypedAssignment;
+use crate::run::Assignment;
 use crate::store::{Retried, RunResult, StoreError};
 use crate::trigger::waiting::{holding_blackout, later};
 use crate::trigger::{Reason, ReasonCode, RunId, RunState, TriggerKind};
 
 pub(super) enum RetryDecision {
     /// The failure is recorded and the next attempt is claimed. It starts after the delay.
-    Retry(TypedAssignment, Duration),
+    Retry(Box<Assignment>, Duration),
     /// This host cannot run the next attempt, which has to be queued together with the result.
     Queue(NextAttempt),
     /// There is no further attempt. The result still has to be recorded.
@@ -37,7 +37,7 @@ pub(in crate::run) struct NextAttempt {
 
 impl NextAttempt {
     /// Returns the attempt that the job's keys ask for after `result`, if any.
-    pub(super) fn after(current: &TypedAssignment, result: &RunResult) -> Option<Self> {
+    pub(super) fn after(current: &Assignment, result: &RunResult) -> Option<Self> {
         // A host's own copy of a job has nowhere else to go.
         if result.state == RunState::Skipped && current.trigger.target.as_str().is_empty() {
             return Some(Self {
@@ -49,15 +49,15 @@ impl NextAttempt {
         if result.state != RunState::Failed || current.retries >= current.job.retries.most {
             return None;
         }
-        let keys = current.job.keys();
         // After a stop, the exit code is only the job's reaction to the signal.
         let is_own_code = |reason: &str| Reason::parse(reason).code() == Some(ReasonCode::CommandFailed);
         let code = result.exit_code.filter(|_| result.reason.as_deref().is_none_or(is_own_code));
-        if code.and_then(|code| u8::try_from(code).ok()).is_some_and(|code| keys.no_retry_codes.contains(&code)) {
+        if code.and_then(|code| u8::try_from(code).ok()).is_some_and(|code| current.job.no_retry_codes.contains(&code))
+        {
             return None;
         }
         let delay = retry_delay(&current.job.retries, current.retries + 1, fastrand::f64());
-        let reason = if keys.retries_elsewhere { ReasonCode::OtherHost } else { ReasonCode::Draining };
+        let reason = if current.job.retries_elsewhere { ReasonCode::OtherHost } else { ReasonCode::Draining };
         Some(Self { run: RunId::generate(), delay, reason: reason.to_string() })
     }
 }
@@ -76,7 +76,7 @@ impl Runner {
     /// attempt's cleanup or a blackout, is queued instead. So is the attempt that follows a declined one.
     pub(super) async fn claim_retry(
         &self,
-        current: &TypedAssignment,
+        current: &Assignment,
         result: &RunResult,
         context: &RunContext,
         next: Option<&NextAttempt>,
@@ -87,7 +87,6 @@ impl Runner {
             return RetryDecision::Queue(next.clone());
         }
         let NextAttempt { run, delay, .. } = *next;
-        let keys = current.job.keys();
         let key = current.key(context.token);
         let (lease, mut stop, mut writes) = (context.lease.watch(), self.stop.clone(), WriteRetries::new());
         let reason = loop {
@@ -97,7 +96,7 @@ impl Runner {
             if self.is_blacked_out(current, context, delay) {
                 break ReasonCode::Blackout;
             }
-            if keys.retries_elsewhere {
+            if current.job.retries_elsewhere {
                 break ReasonCode::OtherHost;
             }
             if *stop.borrow_and_update() != StopLevel::No {
@@ -112,7 +111,7 @@ impl Runner {
             };
             match claim.await {
                 Ok(Retried::Claimed { attempt }) => {
-                    return RetryDecision::Retry(current.retry(run, attempt), delay);
+                    return RetryDecision::Retry(Box::new(current.retry(run, attempt)), delay);
                 }
                 Ok(Retried::Cancelled) => return RetryDecision::Finish,
                 Err(error) if writes.should_retry(&error, StopLevel::No) => {
@@ -131,7 +130,7 @@ impl Runner {
     /// Records a failure, queues the next attempt and releases the lock, all in one transaction.
     pub(super) async fn queue_retry(
         &self,
-        current: &TypedAssignment,
+        current: &Assignment,
         token: FencingToken,
         result: &RunResult,
         NextAttempt { run, delay, reason }: NextAttempt,
@@ -167,7 +166,7 @@ impl Runner {
     /// must no longer start.
     pub(super) async fn wait_before_retry(
         &self,
-        next: &TypedAssignment,
+        next: &Assignment,
         delay: Duration,
         context: &RunContext,
         cancel: &mut CancelListener,
@@ -194,7 +193,7 @@ impl Runner {
     }
 
     /// Whether a blackout holds a retry that is due after `delay`. A reload may have added it since the run began.
-    fn is_blacked_out(&self, run: &TypedAssignment, context: &RunContext, delay: Duration) -> bool {
+    fn is_blacked_out(&self, run: &Assignment, context: &RunContext, delay: Duration) -> bool {
         let reloaded = context.host.as_ref().and_then(|host| host.definition(&run.job.name));
         let job = reloaded.as_ref().unwrap_or(&run.job);
         holding_blackout(job, &run.trigger, TriggerKind::Retry, later(self.clock.now(), delay)).is_some()

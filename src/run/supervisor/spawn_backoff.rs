@@ -17,9 +17,6 @@ pub struct SpawnBackoff {
     state: Arc<Mutex<Option<(BootInstant, Backoff)>>>,
 }
 
-impl std::panic::UnwindSafe for SpawnBackoff {}
-impl std::panic::RefUnwindSafe for SpawnBackoff {}
-
 impl SpawnBackoff {
     /// Returns the time until runs may be started again, or zero if they may start now.
     pub fn remaining(&self) -> Duration {

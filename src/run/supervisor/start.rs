@@ -18,7 +18,7 @@ use crate::events;
 use crate::lease::{Deadline, LeaseState};
 use crate::run::output::Masker;
 use crate::run::output::{FileOutput, FileWriter, OutputSource, Pump, finish_writing};
-use crate::run::{PreciseTimer, TypedAssignment, spawn_request_typed, unpassed_variables};
+use crate::run::{Assignment, PreciseTimer, spawn_request, unpassed_variables};
 use crate::shim::{PreparedStart, SpawnError, delegated_cgroup, unenforced_limits};
 use crate::store::CancelCause;
 use crate::trigger::{ReasonCode, RunState};
@@ -27,8 +27,8 @@ use crate::trigger::{ReasonCode, RunState};
 const MAX_EARLY_CLAIM: Duration = Duration::from_secs(1);
 
 impl Runner {
-    fn prepare_start(&self, assignment: &TypedAssignment, context: &RunContext) -> PreparedStart {
-        let request = spawn_request_typed(&assignment.job, &assignment.identity(&self.host, context.token));
+    fn prepare_start(&self, assignment: &Assignment, context: &RunContext) -> PreparedStart {
+        let request = spawn_request(&assignment.identity(&self.host, context.token));
         let deadline = context.lease.watch().borrow().deadline();
         PreparedStart::new(limit_to_lease(request, deadline, assignment.job.on_lease_lost))
     }
@@ -36,7 +36,7 @@ impl Runner {
     /// Starts the job and monitors it until it exits. Does not wait for the output file to be completed.
     pub(in crate::run) async fn run_attempt(
         &self,
-        assignment: &TypedAssignment,
+        assignment: &Assignment,
         context: &mut RunContext,
         cancel: &mut CancelListener,
     ) -> AttemptOutcome {
@@ -52,7 +52,7 @@ impl Runner {
     #[expect(clippy::result_large_err, reason = "it is returned once per attempt, and the caller returns it too")]
     async fn prepare(
         &self,
-        assignment: &TypedAssignment,
+        assignment: &Assignment,
         context: &mut RunContext,
         cancel: &mut CancelListener,
     ) -> Result<(PreparedStart, Option<FileOutput>), AttemptOutcome> {
@@ -89,7 +89,7 @@ impl Runner {
     }
 
     /// Waits for the scheduled time of a run that was claimed early. Cancel safe.
-    async fn wait_until_due(&self, assignment: &TypedAssignment) {
+    async fn wait_until_due(&self, assignment: &Assignment) {
         // Bounds the wait if a clock steps back: one allowance for the early claim, one for a host clock that lags.
         let latest = BootInstant::now() + 2 * MAX_EARLY_CLAIM;
         let mut precise_timer = None;
@@ -106,7 +106,7 @@ impl Runner {
     ///
     /// The run must also be due by the host's clock, which may lag by a few milliseconds, so that a midnight job sees
     /// the new date. A host clock that is further behind is ignored.
-    pub(in crate::run) fn earliest_start(&self, assignment: &TypedAssignment) -> BootInstant {
+    pub(in crate::run) fn earliest_start(&self, assignment: &Assignment) -> BootInstant {
         let remaining = |now: DateTime<Utc>| (assignment.due_at() - now).to_std().unwrap_or_default();
         let by_host = Some(remaining(Utc::now())).filter(|wait| *wait < MAX_EARLY_CLAIM).unwrap_or_default();
         let wait = remaining(self.clock.now()).max(by_host).min(MAX_EARLY_CLAIM);
@@ -153,7 +153,7 @@ impl Runner {
 
     async fn spawn_and_monitor(
         &self,
-        assignment: &TypedAssignment,
+        assignment: &Assignment,
         context: &mut RunContext,
         cancel: &mut CancelListener,
         mut start: PreparedStart,
@@ -173,7 +173,7 @@ impl Runner {
         for (variable, reason) in unpassed_variables(&assignment.job) {
             events::run_variable_skipped(assignment.label(Some(context.token)), variable, reason);
         }
-        let limits = start.into_request().options().limits;
+        let limits = start.into_request().options.limits;
         if !limits.is_empty()
             && let Some(problem) = unenforced_limits(limits, delegated_cgroup().as_deref())
         {
@@ -181,14 +181,7 @@ impl Runner {
         }
         let lateness = assignment.lateness(started_at);
         let (label, settings) = (assignment.label(Some(context.token)), events::LockSettings::of(&assignment.job));
-        events::run_started_after(
-            label,
-            lateness,
-            assignment.kind.as_str(),
-            child.pid(),
-            context.wait.take(),
-            settings,
-        );
+        events::run_started(label, lateness, assignment.kind.as_str(), child.pid(), context.wait.take(), settings);
         inject_panic("at the start");
         // Retries do not repeat the start ping.
         if !context.start_ping_sent {

@@ -106,7 +106,7 @@ impl RunCgroup {
 
     /// For a cgroup with limits, returns its peak memory in KiB, and whether the kernel has killed in it for memory.
     pub(super) fn memory_use(&self) -> (Option<u64>, bool) {
-        self.limited_path.as_deref().map(limits::memory_use).unwrap_or_default()
+        self.limited_path.as_deref().map_or_default(limits::memory_use)
     }
 }
 

@@ -39,7 +39,7 @@ impl Account {
             return Ok(Self { name, home, ids: None });
         }
         if !getuid().is_root() {
-            let group = group.map(|group| format!(", group {group}")).unwrap_or_default();
+            let group = group.map_or_default(|group| format!(", group {group}"));
             let action = format!("run as user {name}{group}");
             return Err(setup_error(action, "the daemon must run as root to run jobs as another user or group"));
         }

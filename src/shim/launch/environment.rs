@@ -7,7 +7,6 @@ use std::fs::File;
 use super::account::Account;
 use super::{Context, SetupError, setup_error};
 use crate::env_file::EnvFile;
-use crate::shim::options::OPTIONS_ENTRY;
 use crate::shim::wire::SpawnRequest;
 
 /// An environment variable that a job would get.
@@ -59,7 +58,7 @@ pub(super) fn variables(request: &SpawnRequest, account: &Account, file: &EnvFil
         .chain(user.map(|(name, value)| (name, value, VariableSource::User)))
         .chain(file.assignments.iter().map(|one| (one.name.as_str(), one.value.as_str(), VariableSource::EnvFile)))
         .chain(request.env.iter().map(|(name, value)| (name.as_str(), value.as_str(), VariableSource::Request)));
-    let mut seen = HashSet::from([OPTIONS_ENTRY]);
+    let mut seen = HashSet::new();
     let effective = all.rev().filter(|(name, ..)| seen.insert(*name));
     let mut variables: Vec<_> = effective
         .map(|(name, value, from)| Variable { name: name.to_owned(), value: value.to_owned(), from })

@@ -62,17 +62,10 @@ struct SetupError {
     source: io::Error,
 }
 
-/// Returns the environment that the request's program would get, in the order in which it is set.
+/// Returns the environment that the request's program would get, in the order in which it is set, or why it could not be
+/// started on this host. It also returns the parsed `env_file`, because a pipe can be read only once.
 ///
 /// The calling process reads `env_file` with its own permissions, and may block in the name service.
-///
-/// # Errors
-/// Returns a message that explains why the program could not be started on this host.
-pub fn environment_of(request: &SpawnRequest) -> Result<Vec<Variable>, String> {
-    inspect_environment(request).map(|(variables, _)| variables)
-}
-
-/// Like [`environment_of`], but also returns the parsed `env_file`, because a pipe can be read only once.
 pub(crate) fn inspect_environment(request: &SpawnRequest) -> Result<(Vec<Variable>, EnvFile), String> {
     let setup = &request.setup;
     let describe = |error: SetupError| classify(request, &error).message;
@@ -300,6 +293,7 @@ fn setup_error(action: String, reason: &str) -> SetupError {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::shim::RunOptions;
 
     #[test]
     fn hitting_a_job_limit_is_not_host_exhaustion() {
@@ -312,6 +306,7 @@ mod tests {
             deadline: crate::clock::BootInstant::NEVER,
             kill_grace: std::time::Duration::ZERO,
             start_within: std::time::Duration::ZERO,
+            options: RunOptions::default(),
         };
         let eagain = || SetupError { action: "execute".to_owned(), source: Errno::AGAIN.into() };
         assert_eq!(classify(&request, &eagain()).cause, Cause::Exhausted);

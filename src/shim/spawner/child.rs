@@ -43,9 +43,7 @@ pub struct ChildSnapshot {
     pub(super) pid: i32,
     pub(super) shim: i32,
     pub(super) channel: DescriptorNumber,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) left_behind: Option<Survivors>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) on_stop_memfd: Option<DescriptorNumber>,
 }
 
@@ -85,7 +83,7 @@ impl Child {
     /// Returns the variables that the request and `env_file` have set. They are unknown after the run. An adopted
     /// child has only those of its `on_stop`.
     pub(crate) fn variables(&self) -> ChildVariables {
-        self.shim.channel.as_ref().map(|channel| channel.variables.clone()).unwrap_or_default()
+        self.shim.channel.as_ref().map_or_default(|channel| channel.variables.clone())
     }
 
     /// Takes the output pipes. Returns `None` if they were already taken or the child uses the caller's streams.
@@ -183,7 +181,7 @@ impl Child {
 
     /// Detaches the child for an upgrade, without affecting its processes. Unread reports stay in the channel for the
     /// new daemon. Returns `None` if the shim is gone.
-    pub fn into_snapshot(mut self, to: &mut Descriptors) -> Option<ChildSnapshot> {
+    pub(crate) fn into_snapshot(mut self, to: &mut Descriptors) -> Option<ChildSnapshot> {
         #[cfg(test)]
         if self.shim.stand_in.take().is_some() {
             return Some(super::test_support::snapshot(self.pid(), to));

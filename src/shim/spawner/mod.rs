@@ -86,19 +86,13 @@ pub struct Spawner {
     machine: Option<Arc<test_support::Machine>>,
 }
 
-// Part of the released API. A panic cannot leave the collections behind its mutexes inconsistent.
-impl std::panic::UnwindSafe for Spawner {}
-impl std::panic::RefUnwindSafe for Spawner {}
-
 /// The state that a [`Spawner`] passes on during an upgrade.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct SpawnerSnapshot {
-    #[serde(rename = "kin")]
     reaper_state: ReaperSnapshot,
     /// The PID and pidfd of each live shim.
     shims: Vec<(i32, DescriptorNumber)>,
     /// Whether the daemon has a [`DaemonRecord`].
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     is_recorded: bool,
 }
 
@@ -110,7 +104,7 @@ impl Spawner {
 
     /// Like [`Self::start`], but makes this process a subreaper, so that it can kill jobs whose shim and fork server
     /// were both killed. Children that it starts by other means may be killed too. Requires a multi-threaded runtime.
-    pub fn start_as_reaper(executable: Executable) -> io::Result<Self> {
+    pub(crate) fn start_as_reaper(executable: Executable) -> io::Result<Self> {
         Self::start_recorded(executable, DaemonRecord::default())
     }
 
@@ -121,18 +115,13 @@ impl Spawner {
 
     /// Like [`Self::start_as_reaper`], but shims stay in this process's session, so that a
     /// [`Program::AsCalled`](super::Program::AsCalled) can share its terminal.
-    pub fn start_in_session(executable: Executable) -> io::Result<Self> {
+    pub(crate) fn start_in_session(executable: Executable) -> io::Result<Self> {
         Self::start_with(executable, Session::Callers, Some(Reaper::new()?), DaemonRecord::default())
     }
 
-    /// Like [`Self::start_as_reaper`], after an upgrade. The old fork servers stay until their shims have exited, and
-    /// new runs use a new one. Also fails if a descriptor is missing from `from`.
-    pub fn resume(executable: Executable, snapshot: &SpawnerSnapshot, from: &mut Descriptors) -> io::Result<Self> {
-        Self::resume_recorded(executable, snapshot, from, DaemonRecord::default())
-    }
-
-    /// Like [`Self::resume`], and continues `record`.
-    pub(crate) fn resume_recorded(
+    /// Becomes the reaper again after an upgrade, and continues `record`. The old fork servers stay until their shims have
+    /// exited, and new runs use a new one. Also fails if a descriptor is missing from `from`.
+    pub(crate) fn resume(
         executable: Executable,
         snapshot: &SpawnerSnapshot,
         from: &mut Descriptors,
@@ -151,8 +140,8 @@ impl Spawner {
     }
 
     /// Returns the state for [`Self::resume`]. Call it only when no start is in progress.
-    pub fn snapshot(&self, to: &mut Descriptors) -> io::Result<SpawnerSnapshot> {
-        let reaper_state = self.reaper_state.as_ref().map(|state| state.borrow().clone()).unwrap_or_default();
+    pub(crate) fn snapshot(&self, to: &mut Descriptors) -> io::Result<SpawnerSnapshot> {
+        let reaper_state = self.reaper_state.as_ref().map_or_default(|state| state.borrow().clone());
         let pidfds = self.shims.duplicate_pidfds()?.into_iter();
         let shims = pidfds.map(|(pid, pidfd)| (pid.as_raw_pid(), to.keep(pidfd))).collect();
         Ok(SpawnerSnapshot { reaper_state, shims, is_recorded: self.record.begin_upgrade() })
@@ -191,7 +180,7 @@ impl Spawner {
             return Ok(machine.spawner());
         }
         let (pool, record) = (ShimPool::default(), Arc::new(record));
-        let shims = reaper.as_ref().map(|reaper| reaper.shims.clone()).unwrap_or_default();
+        let shims = reaper.as_ref().map_or_default(|reaper| reaper.shims.clone());
         let reaper_state = reaper.as_ref().map(Reaper::subscribe);
         let server = MonitorTask {
             executable,
@@ -216,7 +205,7 @@ impl Spawner {
 
     /// Waits until the task that restarts the fork server has exited, which is a bug. No job can be started after that.
     /// Cancel safe.
-    pub async fn exited(&self) {
+    pub(crate) async fn exited(&self) {
         self.server.exited().await;
     }
 
@@ -234,7 +223,7 @@ impl Spawner {
 
     /// Like [`Self::spawn`], but the shim keeps a copy of `kept` open until the process tree is gone, even if this
     /// process dies. A file lock on it therefore lasts as long as the job.
-    pub async fn spawn_keeping(
+    pub(crate) async fn spawn_keeping(
         &self,
         request: &SpawnRequest,
         kept: Option<BorrowedFd<'_>>,
@@ -244,7 +233,7 @@ impl Spawner {
     }
 
     /// Like [`Self::spawn`], but uses `streams`, if given, instead of pipes.
-    pub async fn spawn_with_streams(
+    pub(crate) async fn spawn_with_streams(
         &self,
         request: &SpawnRequest,
         streams: Option<&CallersStreams>,

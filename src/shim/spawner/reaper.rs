@@ -41,10 +41,8 @@ pub(super) struct Reaper {
 /// The state of a [`Reaper`] that is passed on during an upgrade.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(super) struct ReaperSnapshot {
-    #[serde(rename = "others")]
     foreign_children: Vec<i32>,
     servers: Vec<i32>,
-    #[serde(rename = "inherits")]
     has_server_died: bool,
 }
 

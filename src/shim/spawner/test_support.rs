@@ -167,7 +167,7 @@ impl Machine {
         }
         let run = request.variable("CRONLATCH_FENCING_TOKEN").and(request.variable("CRONLATCH_RUN_ID"));
         if let Some(run) = run.filter(|_| self.daemon.is_cancelled()) {
-            let is_cleaned_up = request.options().on_stop.is_some() && on_stop_failure.is_none();
+            let is_cleaned_up = request.options.on_stop.is_some() && on_stop_failure.is_none();
             self.stopped.lock().push((run.to_owned(), is_cleaned_up));
         }
         Some((ended, Remarks { on_stop_failure, script_failure, ..Remarks::default() }))

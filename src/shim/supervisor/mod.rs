@@ -108,7 +108,7 @@ impl Shim<'_> {
         let read_ends = if spawn.private_pipes { vec![next()?, next()?] } else { Vec::new() };
         let (stdout, stderr) = (next()?, next()?);
         let streams = Streams { stdin: next().ok(), stdout, stderr };
-        let options = spawn.request.options();
+        let options = spawn.request.options.clone();
         let for_on_stop = options.on_stop.as_ref().map(|_| streams.stderr_only()).transpose();
         let for_on_stop = for_on_stop.map_err(|error| NotStarted::exhausted("keep the output for `on_stop`", &error));
         let script = options.script.map(ScriptWatch::new).transpose();
@@ -130,7 +130,7 @@ impl Shim<'_> {
         // A stop makes commands fail.
         let has_ended_by_itself = lifetime.exited_before_stop() || !lifetime.is_stopping();
         let script_failure = script.filter(|_| has_ended_by_itself).and_then(|script| script.apply(&mut ended.exit));
-        let (peak_kib, is_out_of_memory) = self.cgroup.as_ref().map(RunCgroup::memory_use).unwrap_or_default();
+        let (peak_kib, is_out_of_memory) = self.cgroup.as_ref().map_or_default(RunCgroup::memory_use);
         ended.memory_peak_kib = peak_kib.unwrap_or(ended.memory_peak_kib);
         let reason = (lifetime.stop_reason()).or(is_out_of_memory.then_some(StopReason::OutOfMemory)).or(matches!(
             ended.exit,

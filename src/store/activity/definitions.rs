@@ -6,15 +6,14 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use async_trait::async_trait;
 use uuid::Uuid;
 
 use super::Action;
 use crate::fleet::HostName;
 use crate::job::key_hashes::{DefinitionVersion, KeyHashes};
-use crate::store::StoreError;
 use crate::store::backend::{Backend, Dialect, List, Sql};
 use crate::store::rows::column;
+use crate::store::{Store, StoreError};
 
 /// Keeps a statement short, because SQLite renews no lease meanwhile.
 const UPDATES_PER_STATEMENT: usize = 500;
@@ -41,32 +40,18 @@ pub struct LoadedDefinition {
     pub digest: String,
 }
 
-#[async_trait]
-pub trait DefinitionRecords: Send + Sync {
-    /// Returns the recorded version of each job.
-    async fn versions(&self) -> Result<BTreeMap<String, DefinitionVersion>, StoreError>;
-
-    /// Returns the recorded version and hashes of these jobs. The hashes are missing for a job from before the log began.
-    async fn hashes(&self, jobs: &[&str]) -> Result<RecordedHashes, StoreError>;
-
-    /// Returns the definitions that live daemons have of these jobs, ordered by host.
-    async fn loaded(&self, jobs: &[&str]) -> Result<Vec<LoadedDefinition>, StoreError>;
-
-    /// Applies the updates whose former version is still the recorded one. `host` loaded them `ago`. Safe to repeat.
-    async fn update(&self, host: &HostName, ago: Duration, updates: &[DefinitionUpdate<'_>]) -> Result<(), StoreError>;
-}
-
 pub type RecordedHashes = BTreeMap<String, (DefinitionVersion, Option<KeyHashes>)>;
 
-#[async_trait]
-impl<B: Backend> DefinitionRecords for B {
-    async fn versions(&self) -> Result<BTreeMap<String, DefinitionVersion>, StoreError> {
+impl Store {
+    /// Returns the recorded version of each job.
+    pub(crate) async fn definition_versions(&self) -> Result<BTreeMap<String, DefinitionVersion>, StoreError> {
         let query = self.read(OPERATION, Sql::Same("SELECT job, version FROM definition_hashes"));
         let versions = query.map(|row| Ok((column(row, "job")?, column::<String>(row, "version")?.into()))).await?;
         Ok(versions.into_iter().collect())
     }
 
-    async fn hashes(&self, jobs: &[&str]) -> Result<RecordedHashes, StoreError> {
+    /// Returns the recorded version and hashes of these jobs. The hashes are missing for a job from before the log began.
+    pub(crate) async fn definition_hashes(&self, jobs: &[&str]) -> Result<RecordedHashes, StoreError> {
         let rows = self.read("read the recorded definitions", HASHES).bind(jobs).map(|row| {
             let hashes = column::<Option<String>>(row, "key_hashes")?.and_then(|text| KeyHashes::from_stored(&text));
             Ok((column(row, "job")?, (column::<String>(row, "version")?.into(), hashes)))
@@ -74,7 +59,8 @@ impl<B: Backend> DefinitionRecords for B {
         Ok(rows.await?.into_iter().collect())
     }
 
-    async fn loaded(&self, jobs: &[&str]) -> Result<Vec<LoadedDefinition>, StoreError> {
+    /// Returns the definitions that live daemons have of these jobs, ordered by host.
+    pub(crate) async fn loaded_definitions(&self, jobs: &[&str]) -> Result<Vec<LoadedDefinition>, StoreError> {
         let query = self.read("read the daemons' definitions", LOADED).bind(jobs);
         let loaded = query.map(|row| {
             Ok(LoadedDefinition {
@@ -86,7 +72,13 @@ impl<B: Backend> DefinitionRecords for B {
         loaded.await
     }
 
-    async fn update(&self, host: &HostName, ago: Duration, updates: &[DefinitionUpdate<'_>]) -> Result<(), StoreError> {
+    /// Applies the updates whose former version is still the recorded one. `host` loaded them `ago`. Safe to repeat.
+    pub(crate) async fn update_definitions(
+        &self,
+        host: &HostName,
+        ago: Duration,
+        updates: &[DefinitionUpdate<'_>],
+    ) -> Result<(), StoreError> {
         for updates in updates.chunks(UPDATES_PER_STATEMENT) {
             let current = || updates.iter().map(|update| update.current.as_ref());
             let hashes = Vec::from_iter(current().map(|it| it.map(|(_, hashes)| hashes.to_stored())));
@@ -124,7 +116,7 @@ WHERE d.job {} AND {} AND NOT {} ORDER BY h.name",
 const UPDATE: Sql = Sql::Composed(|dialect| {
     let texts = ["job", "former", "version", "key_hashes", "action", "changed_keys"].map(|name| (name, "text"));
     let updates = dialect.table(3, &[&[("entry", "uuid")], &texts[..]].concat());
-    let at = dialect.plus_millis("(SELECT cronlatch_now_v1())", "(0 - $2)");
+    let at = dialect.plus_millis("(SELECT cronlatch_now())", "(0 - $2)");
     let add_entries = format!(
         "INSERT INTO activity (id, made_at, made_by, action, object_type, object, job, changed_keys)
 SELECT i.entry, {at}, $1, i.action, 'job', i.job, i.job, nullif(i.changed_keys, '') FROM {updates} WHERE i.action <> ''"

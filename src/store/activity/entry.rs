@@ -12,20 +12,15 @@ use crate::trigger::RunId;
 /// Who acts, and why.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Attribution {
+    /// The user, such as `anna@laptop`.
     pub by: String,
+    /// The reason that the user gave.
     pub reason: Option<String>,
 }
 
 impl Attribution {
     pub(crate) fn new(by: &str, reason: Option<&str>) -> Self {
         Self { by: by.to_owned(), reason: reason.map(str::to_owned) }
-    }
-}
-
-/// For a library user who calls a released method that takes no author.
-impl Default for Attribution {
-    fn default() -> Self {
-        Self::new("unknown", None)
     }
 }
 
@@ -152,7 +147,7 @@ impl NewEntry {
 
     /// Describes a trigger or a rerun. It has the request's ID, because a request can be sent again.
     pub(in crate::store) fn of_request(request: &ManualRequest) -> Self {
-        let (action, at) = match request.particulars.rerun_of {
+        let (action, at) = match request.manual.rerun_of {
             Some(original) => (Action::Rerun, Some(original.scheduled_at)),
             None => (Action::Trigger, request.at),
         };
@@ -203,6 +198,6 @@ impl NewEntry {
 
 const INSERT: Sql = Sql::Same(
     "INSERT INTO activity (id, made_at, made_by, action, object_type, object, job, host, starts_at, ends_at, reason)
-VALUES ($1, cronlatch_now_v1(), $2, $3, $4, $5, coalesce($6, (SELECT job FROM runs WHERE id = $7)), $8, $9, $10, $11)
+VALUES ($1, cronlatch_now(), $2, $3, $4, $5, coalesce($6, (SELECT job FROM runs WHERE id = $7)), $8, $9, $10, $11)
 ON CONFLICT (id) DO NOTHING",
 );

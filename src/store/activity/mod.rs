@@ -2,28 +2,25 @@
 //!
 //! Each store method that carries out an operator's action inserts its own [`NewEntry`], in the action's transaction
 //! and only if the action took effect. A plain query does so with [`Query::recorded_as`](super::backend::Query). The
-//! daemons record [changes of definition](definitions). Commands and daemons of older releases record nothing.
-//!
-//! The types are `pub` only because hidden trait methods mention them. They are not exported.
+//! daemons record [changes of definition](definitions).
 
 pub(crate) mod definitions;
 mod entry;
 
 use std::time::Duration;
 
-use async_trait::async_trait;
 use chrono::{DateTime, Utc};
 use uuid::Uuid;
 
-use self::definitions::DefinitionRecords;
-pub(crate) use self::entry::{Action, Attribution, NewEntry, Object};
+pub use self::entry::Attribution;
+pub(crate) use self::entry::{Action, NewEntry, Object};
 use super::StoreError;
 use super::backend::{Backend, Dialect, Sql};
-use super::cluster_events::ClusterEvents;
 use super::outcomes::ended_as;
 use super::pruning::{BATCH, OPERATION as PRUNING};
 use super::rows::{Row, column};
 use crate::job::JobName;
+use crate::store::Store;
 
 /// A stored entry. Its words are not parsed, because a later version may write others.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -52,31 +49,14 @@ pub struct ActivityFilter {
     pub limit: u32,
 }
 
-#[async_trait]
-pub trait ActivityLog: DefinitionRecords + ClusterEvents {
+impl Store {
     /// Records an action that has no transaction of its own. Idempotent.
-    async fn record(&self, entry: &NewEntry) -> Result<(), StoreError>;
-
-    /// Returns entries, latest first.
-    async fn entries(&self, filter: &ActivityFilter) -> Result<Vec<ActivityEntry>, StoreError>;
-
-    /// Returns the changes of a job's definition up to `until` that followed its last success before the scheduled time
-    /// `before`, latest first. There are none if the history has no such success.
-    async fn changes_since_success(
-        &self,
-        job: &str,
-        before: DateTime<Utc>,
-        until: DateTime<Utc>,
-    ) -> Result<Vec<ActivityEntry>, StoreError>;
-}
-
-#[async_trait]
-impl<B: Backend> ActivityLog for B {
-    async fn record(&self, entry: &NewEntry) -> Result<(), StoreError> {
+    pub(crate) async fn record_activity(&self, entry: &NewEntry) -> Result<(), StoreError> {
         self.fetch(entry.insert()).await.map(drop)
     }
 
-    async fn entries(&self, filter: &ActivityFilter) -> Result<Vec<ActivityEntry>, StoreError> {
+    /// Returns entries, latest first.
+    pub async fn activity(&self, filter: &ActivityFilter) -> Result<Vec<ActivityEntry>, StoreError> {
         const OPERATION: &str = "read the activity log";
         let (end, id) = match filter.before {
             None => (END_OF_TIME, Uuid::max()),
@@ -93,7 +73,9 @@ impl<B: Backend> ActivityLog for B {
         }
     }
 
-    async fn changes_since_success(
+    /// Returns the changes of a job's definition up to `until` that followed its last success before the scheduled time
+    /// `before`, latest first. There are none if the history has no such success.
+    pub(crate) async fn changes_since_success(
         &self,
         job: &str,
         before: DateTime<Utc>,
@@ -105,7 +87,7 @@ impl<B: Backend> ActivityLog for B {
 }
 
 /// Deletes a batch of the entries that are older than `keep`, and returns their number.
-pub(super) async fn prune(db: &impl Backend, keep: Duration) -> Result<u64, StoreError> {
+pub(super) async fn prune(db: &Store, keep: Duration) -> Result<u64, StoreError> {
     Ok(db.write(PRUNING, PRUNE).unprepared().bind(keep).rows().await?.len() as u64)
 }
 
@@ -163,7 +145,7 @@ ORDER BY made_at DESC LIMIT 100",
 });
 
 const PRUNE: Sql = Sql::Composed(|dialect| {
-    let oldest = dialect.plus_millis("(SELECT cronlatch_now_v1())", "(0 - $1)");
+    let oldest = dialect.plus_millis("(SELECT cronlatch_now())", "(0 - $1)");
     let old = format!("SELECT id FROM activity WHERE made_at < {oldest} ORDER BY made_at LIMIT {BATCH}");
     let is_old = dialect.pick(format!("= ANY(ARRAY({old}))"), format!("IN ({old})"));
     format!("DELETE FROM activity WHERE id {is_old} RETURNING id")

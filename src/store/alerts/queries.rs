@@ -1,23 +1,30 @@
-//! Implements [`AlertRecords`] for both databases.
+//! The queries on what has been alerted, for both databases.
 
 use std::time::Duration;
 
-use async_trait::async_trait;
 use chrono::{DateTime, Utc};
 
 use super::series::{Entry, Outcomes, Place};
-use super::{AlertRecords, FailureSeries, FailureStreak, Standing, streak};
+use super::{FailureSeries, FailureStreak, Standing, streak};
 use crate::job::JobName;
 use crate::store::backend::{Backend, Dialect, Sql};
 use crate::store::outcomes::{ended_as, is_original, latest_time, repeats};
 use crate::store::rows::{self, RUN_COLUMNS, Row, column};
-use crate::store::{NotifiedState, OutcomeSubject, Silence, StoreError, TriggerOutcome, silences};
+use crate::store::{NotifiedState, OutcomeSubject, Silence, Store, StoreError, TriggerOutcome, silences};
 use crate::trigger::outcome::{Verdict, latest_outcome};
 use crate::trigger::{RunId, RunState, Target};
 
-#[async_trait]
-impl<B: Backend> AlertRecords for B {
-    async fn standing_of(&self, subject: &OutcomeSubject) -> Result<Option<Standing>, StoreError> {
+/// Every method is safe to repeat.
+impl Store {
+    /// Returns the outcome of a trigger or range. Returns `None` if it has none: another attempt is pending, it was
+    /// cancelled or skipped, or it was missed for a reason that is not a
+    /// [failure](crate::trigger::MissedReason::is_failure). A run that a shutdown cancelled counts as a failure.
+    ///
+    /// The last attempt determines a trigger's outcome, ignoring attempts that were cancelled, skipped or missed
+    /// without a failure. Outcomes are ordered by scheduled time, and a manual rerun counts for the time that it
+    /// repeats. Only the job's newest 10,000 runs, in any state, are examined. A notification time in the database's
+    /// future came from a wrong clock and is ignored.
+    pub async fn standing_of(&self, subject: &OutcomeSubject) -> Result<Option<Standing>, StoreError> {
         let (at, origin, from) = match subject {
             OutcomeSubject::Trigger(trigger) => (trigger.scheduled_at, Some(trigger.origin.as_str()), None),
             OutcomeSubject::Range { from, to, .. } => (*to, None, Some(*from)),
@@ -45,27 +52,37 @@ impl<B: Backend> AlertRecords for B {
         }))
     }
 
-    async fn keep_series(&self, job: &JobName, target: &Target, series: FailureSeries) -> Result<(), StoreError> {
+    /// Stores a job's series, unless it has a later one, so that its failures still count when they have been pruned.
+    pub async fn keep_series(&self, job: &JobName, target: &Target, series: FailureSeries) -> Result<(), StoreError> {
         let query = self.write("count a failure", KEEP_SERIES).bind(job).bind(target).bind(series.from);
         query.bind(series.through).bind(i64::try_from(series.failures).unwrap_or(i64::MAX)).execute().await
     }
 
-    async fn keep_told_state(&self, job: &JobName, target: &Target, state: RunState) -> Result<(), StoreError> {
+    /// Sets [`Standing::told_state`]. The caller holds the notification lease.
+    pub(crate) async fn keep_told_state(
+        &self,
+        job: &JobName,
+        target: &Target,
+        state: RunState,
+    ) -> Result<(), StoreError> {
         self.write("record a notification", KEEP_TOLD_STATE).bind(job).bind(target).bind(state.as_str()).execute().await
     }
 
-    async fn redate_future(&self) -> Result<(), StoreError> {
+    /// Dates the state that was stored under a clock that was ahead to the present, so that open alerts can recover.
+    pub(crate) async fn redate_future(&self) -> Result<(), StoreError> {
         for sql in [REDATE_NOTICES, REDATE_SILENCES] {
             self.write("record a notification", sql).unprepared().execute().await?;
         }
         Ok(())
     }
 
-    async fn was_failing(&self, job: &JobName, target: &Target, at: DateTime<Utc>) -> Result<bool, StoreError> {
+    /// Whether the job's latest outcome is a failure that had ended by `at`.
+    pub async fn was_failing(&self, job: &JobName, target: &Target, at: DateTime<Utc>) -> Result<bool, StoreError> {
         Ok(outcomes(self, job, target, at, at).await?.was_failing(at))
     }
 
-    async fn failure_streak(
+    /// Returns the streak if the latest outcomes are two or more failures. It reads a bounded part of the history.
+    pub async fn failure_streak(
         &self,
         job: &JobName,
         target: &Target,
@@ -74,15 +91,19 @@ impl<B: Backend> AlertRecords for B {
         streak::read(self, job, target, now).await
     }
 
-    async fn least_successful_targets(&self, job: &JobName, limit: u32) -> Result<Vec<Target>, StoreError> {
+    /// Returns up to `limit` of the job's targets, beginning with those that have gone longest without a success.
+    pub(crate) async fn least_successful_targets(&self, job: &JobName, limit: u32) -> Result<Vec<Target>, StoreError> {
         streak::least_successful_targets(self, job, limit).await
     }
 
-    async fn silence_of(&self, job: &JobName, target: &Target) -> Result<Option<Silence>, StoreError> {
+    /// Returns one of [`Store::silences`].
+    pub(crate) async fn silence_of(&self, job: &JobName, target: &Target) -> Result<Option<Silence>, StoreError> {
         Ok(silences::read(self, Some(job)).await?.into_iter().find(|silence| silence.target == *target))
     }
 
-    async fn record_passed(
+    /// Records an `at` time as missed if it has no record and was due before the job was added or edited, because
+    /// catch-up does not cover it. This daemon loaded the job `known_for` ago. Returns whether this call recorded it.
+    pub async fn record_passed(
         &self,
         job: &JobName,
         target: &Target,
@@ -97,13 +118,13 @@ impl<B: Backend> AlertRecords for B {
 
 /// Reads the outcomes back to the last success that precedes both times.
 async fn outcomes(
-    backend: &impl Backend,
+    store: &Store,
     job: &JobName,
     target: &Target,
     scheduled_before: DateTime<Utc>,
     ended_before: DateTime<Utc>,
 ) -> Result<Outcomes, StoreError> {
-    let query = backend.read("read a job's outcomes", RECENT).unprepared().bind(job).bind(target);
+    let query = store.read("read a job's outcomes", RECENT).unprepared().bind(job).bind(target);
     query.bind(scheduled_before).bind(ended_before).bind(DateTime::UNIX_EPOCH).map(entry).await.map(Outcomes::of)
 }
 
@@ -157,8 +178,8 @@ fn run_columns(dialect: Dialect) -> String {
 const SUBJECT: Sql = Sql::Composed(|dialect| {
     let (run_columns, latest_time) = (run_columns(dialect), latest_time(dialect));
     let is_leased = format!(
-        "job = $1 AND target = $2 AND telling_until > cronlatch_now_v1() AND telling_until <= {}",
-        dialect.plus("cronlatch_now_v1()", "5 minutes")
+        "job = $1 AND target = $2 AND telling_until > cronlatch_now() AND telling_until <= {}",
+        dialect.plus("cronlatch_now()", "5 minutes")
     );
     format!(
         "WITH own AS (
@@ -174,7 +195,7 @@ SELECT own.*, told.told_through AS through, coalesce(told.recovery_due, false) A
            AS is_being_told,
        {RUN_COLUMNS}, r.output_tail
 FROM own LEFT JOIN runs r ON r.id = own.run
-LEFT JOIN notices told ON told.job = $1 AND told.target = $2 AND told.told_through <= cronlatch_now_v1()
+LEFT JOIN notices told ON told.job = $1 AND told.target = $2 AND told.told_through <= cronlatch_now()
 LEFT JOIN notices series ON series.job = $1 AND series.target = $2 AND series.failed_through <= {latest_time}"
     )
 });
@@ -261,7 +282,7 @@ const RECORD_PASSED: Sql = Sql::Composed(|dialect| {
         format!(
             "INSERT INTO trigger_ranges (job, target, kind, reason, range_from, range_to, count, recorded_at)
 SELECT $1, $2, CASE WHEN is_paused THEN 'paused' ELSE 'missed' END, CASE WHEN is_paused THEN 'paused' ELSE 'edited' END,
-       $3, $3, 1, cronlatch_now_v1()
+       $3, $3, 1, cronlatch_now()
 FROM (SELECT EXISTS (
     SELECT 1 FROM pauses WHERE job = $1 AND paused_from <= $3 AND (paused_until IS NULL OR paused_until > $3)
 ) AS is_paused FROM {source}) i

@@ -6,23 +6,23 @@ use super::FailureStreak;
 use super::queries::{MAX_RECENT, RECENT, entry};
 use super::series::{Entry, Outcomes};
 use crate::job::JobName;
-use crate::store::StoreError;
 use crate::store::backend::{Backend, Dialect, Sql};
 use crate::store::health::IS_COVERED;
 use crate::store::outcomes::{ended_as, latest_time};
 use crate::store::rows::{Row, column};
+use crate::store::{Store, StoreError};
 use crate::trigger::{RunState, Target};
 
 /// How many of a job's newest successes are searched for those of one target.
 const MAX_SUCCESSES: u32 = 2_000;
 
 pub(super) async fn read(
-    backend: &impl Backend,
+    store: &Store,
     job: &JobName,
     target: &Target,
     now: DateTime<Utc>,
 ) -> Result<Option<FailureStreak>, StoreError> {
-    let query = backend.read("count a job's failures", RECENT).unprepared().bind(job).bind(target);
+    let query = store.read("count a job's failures", RECENT).unprepared().bind(job).bind(target);
     let rows = query.bind(now).bind(now).bind(DateTime::UNIX_EPOCH).map(entry_and_state).await?;
     let misses = rows.iter().filter(|(entry, state)| entry.has_failed() && *state == RunState::Missed);
     let last_miss = misses.map(|(entry, _)| entry.counts_for).max();
@@ -34,13 +34,13 @@ pub(super) async fn read(
 
     let mut since = first.counts_for;
     if first.count > 1 {
-        let query = backend.read("read a missed range", RANGE_START).bind(job).bind(target);
+        let query = store.read("read a missed range", RANGE_START).bind(job).bind(target);
         since = query.bind(since).optional(time).await?.unwrap_or(since);
     }
     let last_success = match success {
         Some(success) => Some(success.ended_at),
         None => {
-            let query = backend.read("find a job's last success", LAST_SUCCESS).unprepared();
+            let query = store.read("find a job's last success", LAST_SUCCESS).unprepared();
             query.bind(job).bind(target).optional(time).await?
         }
     };
@@ -55,11 +55,11 @@ pub(super) async fn read(
 }
 
 pub(super) async fn least_successful_targets(
-    backend: &impl Backend,
+    store: &Store,
     job: &JobName,
     limit: u32,
 ) -> Result<Vec<Target>, StoreError> {
-    backend
+    store
         .read("list a job's targets", TARGETS)
         .unprepared()
         .bind(job)

@@ -2,7 +2,7 @@
 
 /// A statement for both databases. No variant can capture a value, so data reaches the database only as a parameter.
 ///
-/// Statements read the database's clock with `cronlatch_now_v1()`. SQLite has no stored functions, so there each call is
+/// Statements read the database's clock with `cronlatch_now()`. SQLite has no stored functions, so there each call is
 /// replaced by a read of the view with that name.
 ///
 /// A write for SQLite can be several statements. They share the parameters, and return their rows one after another.
@@ -27,7 +27,7 @@ impl Sql {
         };
         match dialect {
             Dialect::Postgres => text,
-            Dialect::Sqlite => text.replace("cronlatch_now_v1()", "(SELECT now FROM cronlatch_now_v1)"),
+            Dialect::Sqlite => text.replace("cronlatch_now()", "(SELECT now FROM cronlatch_now)"),
         }
     }
 }
@@ -48,7 +48,7 @@ impl Dialect {
 
     /// A table `c` with one row, whose column `now` is one reading of the clock.
     pub fn clock(self) -> &'static str {
-        self.pick("cronlatch_now_v1() AS c (now)", "cronlatch_now_v1 c")
+        self.pick("cronlatch_now() AS c (now)", "cronlatch_now c")
     }
 
     /// A time moved by a fixed interval, such as `5 minutes` or `-1 day`.

@@ -1,4 +1,4 @@
-//! Implements the methods of [`Runs`](crate::store::Runs) that list the history, with one statement for each index.
+//! Lists the history, with one statement for each index.
 //!
 //! PostgreSQL plans those for their actual parameters, so it drops unused filters. Avoid two bounds on one column where
 //! one is unknown at planning time: it would expect almost no rows, and read all runs of a job in order to sort them.
@@ -6,52 +6,63 @@
 
 use super::{HistoryIndex, MissedRow, RunFilter, RunRow};
 use crate::job::JobName;
-use crate::store::StoreError;
 use crate::store::backend::{Backend, Dialect, Sql};
 use crate::store::outcomes::ended_as;
 use crate::store::outcomes::latest_time;
 use crate::store::pages::{all_ranges, ranges_of_job};
 use crate::store::rows::{self, RUN_COLUMNS, SELECT_RUNS};
+use crate::store::{Store, StoreError};
 use crate::trigger::{RunId, RunState};
 
-pub async fn missed(db: &impl Backend, filter: &RunFilter) -> Result<Vec<MissedRow>, StoreError> {
-    if filter.state.is_some_and(|state| state != RunState::Missed) {
-        return Ok(Vec::new());
+impl Store {
+    /// Returns the ranges of triggers that did not run, newest first. Uses the filter's `job`, `state`, `since`,
+    /// `before` and `limit`. The state `missed` excludes ranges caused by a pause or blackout; other states match
+    /// nothing.
+    pub async fn missed(&self, filter: &RunFilter) -> Result<Vec<MissedRow>, StoreError> {
+        if filter.state.is_some_and(|state| state != RunState::Missed) {
+            return Ok(Vec::new());
+        }
+        let sql = if filter.job.is_some() { MISSED_OF_JOB } else { MISSED };
+        let query = self.read("list missed triggers", sql).unprepared().bind(filter.job.as_ref()).bind(filter.since);
+        query.bind(filter.state).bind(filter.limit).bind(filter.before).map(rows::missed_row).await
     }
-    let sql = if filter.job.is_some() { MISSED_OF_JOB } else { MISSED };
-    let query = db.read("list missed triggers", sql).unprepared().bind(filter.job.as_ref()).bind(filter.since);
-    query.bind(filter.state).bind(filter.limit).bind(filter.before).map(rows::missed_row).await
-}
 
-pub async fn rows_of(db: &impl Backend, runs: &[RunId]) -> Result<Vec<RunRow>, StoreError> {
-    db.read("read runs", RUNS_BY_ID).bind(runs).map(rows::run_row).await
-}
-
-pub async fn newest_of_each(db: &impl Backend, jobs: &[JobName], limit: u32) -> Result<Vec<RunRow>, StoreError> {
-    let names: Vec<_> = jobs.iter().map(JobName::as_str).collect();
-    db.read("list the latest runs", NEWEST_OF_EACH).bind(names).bind(limit).stream(rows::run_row).await
-}
-
-pub async fn open_runs(db: &impl Backend, job: Option<&JobName>, limit: u32) -> Result<Vec<RunRow>, StoreError> {
-    db.read("list open runs", OPEN_RUNS).unprepared().bind(job).bind(limit).map(rows::run_row).await
-}
-
-pub async fn history(db: &impl Backend, filter: &RunFilter) -> Result<Vec<RunRow>, StoreError> {
-    let sql = match filter.index() {
-        HistoryIndex::Newest => HISTORY,
-        HistoryIndex::Since => HISTORY_SINCE,
-        HistoryIndex::OfJob => HISTORY_OF_JOB,
-        HistoryIndex::OfJobInState => HISTORY_OF_JOB_IN_STATE,
-        HistoryIndex::EndedOtherwise => HISTORY_UNSUCCESSFUL,
-        HistoryIndex::Open => HISTORY_OPEN,
-        HistoryIndex::IdEnd => HISTORY_BY_ID_SUFFIX,
-    };
-    let query = db.read("list runs", sql).unprepared().bind(filter.job.as_ref()).bind(filter.state);
-    let mut query = query.bind(filter.since).bind(filter.before).bind(filter.limit);
-    if let Some(end) = &filter.id_end {
-        query = query.bind(end.as_str()).bind(end.reversed());
+    /// Returns those of `runs` that exist, in no particular order.
+    pub async fn rows_of(&self, runs: &[RunId]) -> Result<Vec<RunRow>, StoreError> {
+        self.read("read runs", RUNS_BY_ID).bind(runs).map(rows::run_row).await
     }
-    query.map(rows::run_row).await
+
+    /// Returns up to `limit` runs of each job, without output, ordered by job and then by descending scheduled time.
+    /// Runs whose time has not come, such as those recorded under a wrong clock, are left out.
+    pub async fn newest_of_each(&self, jobs: &[JobName], limit: u32) -> Result<Vec<RunRow>, StoreError> {
+        let names: Vec<_> = jobs.iter().map(JobName::as_str).collect();
+        self.read("list the latest runs", NEWEST_OF_EACH).bind(names).bind(limit).stream(rows::run_row).await
+    }
+
+    /// Returns the newest `limit` waiting, claimed and running runs each, of one job or all, in no order. They are read
+    /// at one moment, so a run that starts, is requeued or is retried meanwhile is there exactly once.
+    pub async fn open_runs(&self, job: Option<&JobName>, limit: u32) -> Result<Vec<RunRow>, StoreError> {
+        self.read("list open runs", OPEN_RUNS).unprepared().bind(job).bind(limit).map(rows::run_row).await
+    }
+
+    /// Returns the runs that match the filter, newest first.
+    pub async fn history(&self, filter: &RunFilter) -> Result<Vec<RunRow>, StoreError> {
+        let sql = match filter.index() {
+            HistoryIndex::Newest => HISTORY,
+            HistoryIndex::Since => HISTORY_SINCE,
+            HistoryIndex::OfJob => HISTORY_OF_JOB,
+            HistoryIndex::OfJobInState => HISTORY_OF_JOB_IN_STATE,
+            HistoryIndex::EndedOtherwise => HISTORY_UNSUCCESSFUL,
+            HistoryIndex::Open => HISTORY_OPEN,
+            HistoryIndex::IdEnd => HISTORY_BY_ID_SUFFIX,
+        };
+        let query = self.read("list runs", sql).unprepared().bind(filter.job.as_ref()).bind(filter.state);
+        let mut query = query.bind(filter.since).bind(filter.before).bind(filter.limit);
+        if let Some(end) = &filter.id_end {
+            query = query.bind(end.as_str()).bind(end.reversed());
+        }
+        query.map(rows::run_row).await
+    }
 }
 
 /// Ranges of triggers without runs. `$5` is the last run of the previous page, which showed the ranges that end later.

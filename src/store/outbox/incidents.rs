@@ -1,7 +1,7 @@
 //! The latest alert of each open incident, for each of its destinations.
 //!
 //! The rows tell what to repeat, what a mute has held back, and who needs the recovery. They do not decide whether a job
-//! has a problem: `notices` and `silences` do, because earlier releases maintain only those.
+//! has a problem: `notices` and `silences` do.
 //!
 //! A row is changed in the transaction that queues its notification, and only if it still has the alert that the caller
 //! read. So one host sends each reminder, and none follows the recovery.
@@ -10,11 +10,7 @@ mod queries;
 
 use std::time::Duration;
 
-use async_trait::async_trait;
-
-use super::{Destination, NewNotification};
-use crate::fleet::HostName;
-use crate::store::StoreError;
+use super::Destination;
 use crate::trigger::Target;
 
 /// A row of `incidents`, without its payload.
@@ -64,62 +60,4 @@ pub struct Unrecorded {
     pub job: String,
     pub target: Target,
     pub event: String,
-}
-
-/// Every method is safe to repeat. `is_wanted` is false for a destination that does not select the alert's event. It has
-/// a row nevertheless, because it may select the recovery.
-#[async_trait]
-pub trait Incidents: Send + Sync {
-    /// Records a job's alert, and queues it unless `is_held`.
-    async fn raise(
-        &self,
-        name: &str,
-        alert: &NewNotification<'_>,
-        is_wanted: bool,
-        is_held: bool,
-    ) -> Result<(), StoreError>;
-
-    /// Like [`Self::adopt`], unless the problem is no longer reported because another host has closed its incident.
-    async fn adopt_reported(&self, name: &str, alert: &NewNotification<'_>) -> Result<(), StoreError>;
-
-    /// Records an alert without queueing it, unless the destination has a row.
-    async fn adopt(&self, name: &str, alert: &NewNotification<'_>) -> Result<(), StoreError>;
-
-    /// Replaces the payload that a reminder would repeat, if the row has an alert of the same event.
-    async fn update_facts(&self, name: &str, alert: &NewNotification<'_>) -> Result<(), StoreError>;
-
-    /// Queues a reminder or a held alert. A reminder is left out while the previous alert is undelivered.
-    async fn resend(&self, row: &IncidentRow, alert: &NewNotification<'_>, is_wanted: bool) -> Result<(), StoreError>;
-
-    /// Replaces the alert with its recovery, for a host that has the destination to queue.
-    async fn defer_recovery(&self, row: &IncidentRow, recovery: &NewNotification<'_>) -> Result<(), StoreError>;
-
-    /// Deletes the row and queues a last notification. Returns `false` if the row has changed.
-    async fn settle(&self, row: &IncidentRow, last: &NewNotification<'_>, is_wanted: bool) -> Result<bool, StoreError>;
-
-    /// Returns the rows of one incident, or of all.
-    async fn incident_rows(&self, name: Option<&str>) -> Result<Vec<IncidentRow>, StoreError>;
-
-    /// Returns the rows of several incidents.
-    async fn rows_of_incidents(&self, names: &[&str]) -> Result<Vec<IncidentRow>, StoreError>;
-
-    /// Has every success of the job queued for as long as it has an incident.
-    async fn await_success(&self, job: &str) -> Result<(), StoreError>;
-
-    /// Returns `None` if the destination does not select the alert, or the row has changed.
-    async fn incident_payload(&self, row: &IncidentRow) -> Result<Option<String>, StoreError>;
-
-    async fn unrecorded_incidents(&self) -> Result<Vec<Unrecorded>, StoreError>;
-
-    /// Forgets that a job's problem was reported, so that the next one is reported again.
-    async fn reset_reported(&self, job: &str, target: &Target) -> Result<(), StoreError>;
-
-    /// Returns those of the jobs that a live daemon has.
-    async fn loaded_among(&self, jobs: &[&str]) -> Result<Vec<String>, StoreError>;
-
-    /// Records the digest of the host's jobs, or `None` if an invalid file may hide some.
-    async fn set_complete_digest(&self, host: &HostName, digest: Option<&str>) -> Result<(), StoreError>;
-
-    /// Returns the hosts whose files may have more jobs than they registered. That includes those of earlier releases.
-    async fn incomplete_hosts(&self) -> Result<Vec<String>, StoreError>;
 }

@@ -1,13 +1,12 @@
 //! The periods in which the problems of a job are not alerted.
 
-use async_trait::async_trait;
 use chrono::{DateTime, Utc};
 
 use crate::job::JobName;
-use crate::store::StoreError;
 use crate::store::activity::{Action, Attribution, NewEntry, Object};
 use crate::store::backend::{Backend, Sql};
 use crate::store::rows::{Row, column};
+use crate::store::{Store, StoreError};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Mute {
@@ -18,39 +17,27 @@ pub struct Mute {
 }
 
 /// Every method is safe to repeat.
-#[async_trait]
-pub trait Mutes: Send + Sync {
+impl Store {
     /// Replaces the job's mute. Returns `false` if no daemon has ever registered the job.
-    async fn mute(&self, mute: &Mute) -> Result<bool, StoreError>;
-
-    /// Returns whether the job was muted.
-    async fn unmute(&self, job: &JobName, by: &Attribution) -> Result<bool, StoreError>;
-
-    async fn is_muted(&self, job: &JobName) -> Result<bool, StoreError>;
-
-    /// Returns the mutes in effect, ordered by job.
-    async fn mutes(&self) -> Result<Vec<Mute>, StoreError>;
-}
-
-#[async_trait]
-impl<B: Backend> Mutes for B {
-    async fn mute(&self, mute: &Mute) -> Result<bool, StoreError> {
+    pub async fn mute(&self, mute: &Mute) -> Result<bool, StoreError> {
         let Mute { job, until, by, reason } = mute;
         let entry = NewEntry::new(Action::Mute, Object::Job(job), Attribution::new(by, reason.as_deref()));
         let query = self.write("mute a job", MUTE).bind(job).bind(*until).bind(by).bind(reason.as_deref());
         query.recorded_as(entry.during(None, Some(*until))).has_row().await
     }
 
-    async fn unmute(&self, job: &JobName, by: &Attribution) -> Result<bool, StoreError> {
+    /// Returns whether the job was muted.
+    pub(crate) async fn unmute(&self, job: &JobName, by: &Attribution) -> Result<bool, StoreError> {
         let entry = NewEntry::new(Action::Unmute, Object::Job(job.as_str()), by.clone());
         self.write("unmute a job", UNMUTE).bind(job).recorded_as(entry).has_row().await
     }
 
-    async fn is_muted(&self, job: &JobName) -> Result<bool, StoreError> {
+    pub(crate) async fn is_muted(&self, job: &JobName) -> Result<bool, StoreError> {
         self.read("check whether a job is muted", IS_MUTED).bind(job).has_row().await
     }
 
-    async fn mutes(&self) -> Result<Vec<Mute>, StoreError> {
+    /// Returns the mutes in effect, ordered by job.
+    pub async fn mutes(&self) -> Result<Vec<Mute>, StoreError> {
         self.read("list the muted jobs", MUTES).map(mute).await
     }
 }
@@ -69,12 +56,12 @@ const MUTE: Sql =
 
 /// The time stays, so that the incidents that are still open are repeated.
 const UNMUTE: Sql = Sql::Same(
-    "UPDATE jobs SET muted_until = cronlatch_now_v1() WHERE name = $1 AND muted_until > cronlatch_now_v1() RETURNING name",
+    "UPDATE jobs SET muted_until = cronlatch_now() WHERE name = $1 AND muted_until > cronlatch_now() RETURNING name",
 );
 
-const IS_MUTED: Sql = Sql::Same("SELECT name FROM jobs WHERE name = $1 AND muted_until > cronlatch_now_v1()");
+const IS_MUTED: Sql = Sql::Same("SELECT name FROM jobs WHERE name = $1 AND muted_until > cronlatch_now()");
 
 const MUTES: Sql = Sql::Same(
     "SELECT name, muted_until, muted_by, muted_reason FROM jobs
-WHERE muted_until > (SELECT cronlatch_now_v1()) ORDER BY name",
+WHERE muted_until > (SELECT cronlatch_now()) ORDER BY name",
 );

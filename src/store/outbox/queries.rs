@@ -1,35 +1,40 @@
-//! Implements [`Outbox`] for both databases.
+//! The queries on the outbox, for both databases.
 
 use std::time::Duration;
 
-use async_trait::async_trait;
 use chrono::{DateTime, Utc};
 
-use super::{Destination, Leased, NewNotification, OpenIncident, Outbox, QueueHead, Undelivered};
+use super::{Destination, Leased, NewNotification, OpenIncident, QueueHead, Undelivered};
 use crate::job::CLUSTER;
-use crate::store::StoreError;
 use crate::store::activity::{Action, Attribution, NewEntry, Object};
 use crate::store::backend::{Backend, Dialect, List, Query, Sql};
 use crate::store::rows::{Row, between, column};
+use crate::store::{Store, StoreError};
 
-#[async_trait]
-impl<B: Backend> Outbox for B {
-    async fn subscribe(&self, jobs: &[(&str, &str, bool)]) -> Result<(), StoreError> {
+/// Every method is safe to repeat.
+impl Store {
+    /// Has the outcomes of these jobs queued from now on. Each entry has the job's name, the digest of its definition
+    /// and whether every success is needed.
+    pub async fn subscribe(&self, jobs: &[(&str, &str, bool)]) -> Result<(), StoreError> {
         let (names, digests, successes) = jobs.iter().copied().collect();
         let table =
             [("job", List::Texts(names)), ("digest", List::Texts(digests)), ("successes", List::Booleans(successes))];
         self.write("register the jobs with notifications", SUBSCRIBE).bind(table).execute().await
     }
 
-    async fn enqueue(&self, notification: &NewNotification<'_>) -> Result<(), StoreError> {
+    /// Appends a notification to its queue, unless the table has one with the same ID and destination.
+    pub(crate) async fn queue_notification(&self, notification: &NewNotification<'_>) -> Result<(), StoreError> {
         notification.bind(self.write("queue a notification", ENQUEUE)).execute().await
     }
 
-    async fn open_incidents(&self) -> Result<Vec<OpenIncident>, StoreError> {
+    /// Returns the open incidents of the cluster, ordered by name.
+    pub(crate) async fn open_incidents(&self) -> Result<Vec<OpenIncident>, StoreError> {
         self.read("list the open incidents", OPEN_INCIDENTS).map(open_incident).await
     }
 
-    async fn record_incident(
+    /// Opens or closes an incident for the notification's destination, and returns whether this call did. Only then,
+    /// and if `is_sent`, the same transaction queues the notification.
+    pub(crate) async fn record_incident(
         &self,
         name: &str,
         opens: bool,
@@ -40,7 +45,9 @@ impl<B: Backend> Outbox for B {
         notification.bind(query).bind(name).bind(is_sent).has_row().await
     }
 
-    async fn poll_outbox(&self) -> Result<(Vec<QueueHead>, bool), StoreError> {
+    /// Returns the first row of every queue, and whether any incident is open. A row that was written while the clock was
+    /// ahead is due.
+    pub async fn poll_outbox(&self) -> Result<(Vec<QueueHead>, bool), StoreError> {
         let (mut heads, mut has_incidents) = (Vec::new(), false);
         for row in &self.read("list the queued notifications", QUEUE_HEADS).unprepared().rows().await? {
             has_incidents = column(row, "has_incidents")?;
@@ -51,34 +58,51 @@ impl<B: Backend> Outbox for B {
         Ok((heads, has_incidents))
     }
 
-    async fn lease(&self, head: &QueueHead, lease: Duration) -> Result<Option<Leased>, StoreError> {
+    /// Begins the next try. Returns `None` if another host has begun it. The row is due again when the lease ends.
+    pub async fn lease_notification(&self, head: &QueueHead, lease: Duration) -> Result<Option<Leased>, StoreError> {
         self.write("claim a notification", LEASE).bind(head.seq).bind(head.tries).bind(lease).optional(leased).await
     }
 
-    async fn postpone(&self, head: &QueueHead, delay: Duration, error: Option<&str>) -> Result<(), StoreError> {
+    /// Ends the try that was leased with `head`, and schedules another.
+    pub async fn postpone_notification(
+        &self,
+        head: &QueueHead,
+        delay: Duration,
+        error: Option<&str>,
+    ) -> Result<(), StoreError> {
         let query = self.write("postpone a notification", POSTPONE);
         query.bind(head.seq).bind(head.tries).bind(delay).bind(error).execute().await
     }
 
-    async fn close(&self, head: &QueueHead, error: Option<&str>) -> Result<(), StoreError> {
+    /// Removes a row from its queue but keeps it for a day: as abandoned with an error, and otherwise as delivered.
+    pub async fn close_notification(&self, head: &QueueHead, error: Option<&str>) -> Result<(), StoreError> {
         self.write("close a notification", CLOSE).bind(head.seq).bind(error).execute().await
     }
 
-    async fn delete(&self, head: &QueueHead) -> Result<(), StoreError> {
+    /// Removes a notification from its queue.
+    pub async fn delete_notification(&self, head: &QueueHead) -> Result<(), StoreError> {
         self.write("record a notification", DELETE).bind(head.seq).execute().await
     }
 
-    async fn undelivered(&self) -> Result<Vec<Undelivered>, StoreError> {
+    /// Returns the queues in which a try has failed or that have waited for minutes, ordered by job.
+    pub async fn undelivered(&self) -> Result<Vec<Undelivered>, StoreError> {
         self.read("list the undelivered notifications", UNDELIVERED).map(undelivered).await
     }
 
-    async fn discard(&self, job: &str, destination: &Destination, by: &Attribution) -> Result<usize, StoreError> {
+    /// Deletes what [`Self::undelivered`] reports for one job and destination, and returns the number of rows.
+    pub async fn discard_undelivered(
+        &self,
+        job: &str,
+        destination: &Destination,
+        by: &Attribution,
+    ) -> Result<usize, StoreError> {
         let object = if job == CLUSTER { Object::Database } else { Object::Job(job) };
         let query = self.write("discard notifications", DISCARD).bind(job).bind(destination.to_column());
         Ok(query.recorded_as(NewEntry::new(Action::Discard, object, by.clone())).rows().await?.len())
     }
 
-    async fn prune_outbox(&self) -> Result<(), StoreError> {
+    /// Deletes old closed rows, and the subscriptions and overdue timers of jobs that no daemon has any more.
+    pub async fn prune_outbox(&self) -> Result<(), StoreError> {
         for sql in [PRUNE_CLOSED, PRUNE_SUBSCRIPTIONS, PRUNE_SILENCES] {
             self.write("prune the notifications", sql).execute().await?;
         }
@@ -88,7 +112,7 @@ impl<B: Backend> Outbox for B {
 
 impl<'a> NewNotification<'a> {
     /// Binds `$1` to `$7`.
-    pub(super) fn bind<B: Backend>(&self, query: Query<'a, B>) -> Query<'a, B> {
+    pub(super) fn bind(&self, query: Query<'a, Store>) -> Query<'a, Store> {
         let Self { id, job, target, destination, event, payload, host } = *self;
         query.bind(id).bind(job).bind(target).bind(destination.to_column()).bind(event).bind(payload).bind(host)
     }
@@ -167,7 +191,7 @@ const OPEN_INCIDENTS: Sql =
 
 pub(super) const INSERT_INCIDENT: &str =
     "INSERT INTO incidents (name, destination, job, target, alert_id, event, payload, raised_at, sent_at)
-VALUES ($8, $4, $2, $3, $1, $5, $6, cronlatch_now_v1(), cronlatch_now_v1()) ON CONFLICT DO NOTHING";
+VALUES ($8, $4, $2, $3, $1, $5, $6, cronlatch_now(), cronlatch_now()) ON CONFLICT DO NOTHING";
 
 const OPEN_INCIDENT: Sql = Sql::Composed(|dialect| change_incident(dialect, INSERT_INCIDENT));
 
@@ -212,16 +236,16 @@ const QUEUE_HEADS: Sql = Sql::Composed(|dialect| {
     format!(
         "WITH RECURSIVE {heads}
 SELECT seq, job, target, destination, event, host, tries, created_at, due_at,
-       coalesce(tried_at, created_at) AS written_at, cronlatch_now_v1() AS now, i.has_incidents
+       coalesce(tried_at, created_at) AS written_at, cronlatch_now() AS now, i.has_incidents
 FROM (SELECT EXISTS (SELECT 1 FROM incidents WHERE destination <> 'log') AS has_incidents) i
 LEFT JOIN notifications ON seq {in_heads}"
     )
 });
 
 const LEASE: Sql = Sql::Composed(|dialect| {
-    let due_at = dialect.plus_millis("cronlatch_now_v1()", "$3");
+    let due_at = dialect.plus_millis("cronlatch_now()", "$3");
     format!(
-        "UPDATE notifications SET tries = tries + 1, tried_at = cronlatch_now_v1(), due_at = {due_at}
+        "UPDATE notifications SET tries = tries + 1, tried_at = cronlatch_now(), due_at = {due_at}
 WHERE seq = $1 AND tries = $2 AND ended_at IS NULL
 RETURNING payload, EXISTS (
     SELECT 1 FROM notifications later
@@ -231,14 +255,14 @@ RETURNING payload, EXISTS (
 });
 
 const POSTPONE: Sql = Sql::Composed(|dialect| {
-    let due_at = dialect.plus_millis("cronlatch_now_v1()", "$3");
+    let due_at = dialect.plus_millis("cronlatch_now()", "$3");
     format!(
         "UPDATE notifications SET error = $4, due_at = {due_at} WHERE seq = $1 AND tries = $2 + 1 AND ended_at IS NULL"
     )
 });
 
 const CLOSE: Sql =
-    Sql::Same("UPDATE notifications SET ended_at = cronlatch_now_v1(), error = $2 WHERE seq = $1 AND ended_at IS NULL");
+    Sql::Same("UPDATE notifications SET ended_at = cronlatch_now(), error = $2 WHERE seq = $1 AND ended_at IS NULL");
 
 const DELETE: Sql = Sql::Same("DELETE FROM notifications WHERE seq = $1");
 
@@ -299,6 +323,6 @@ const PRUNE_SILENCES: Sql = Sql::Composed(|dialect| {
         "DELETE FROM silences
 WHERE (job, target) IN (SELECT job, target FROM job_progress p WHERE {} AND removed_at < {})",
         watermark_is_retired!("p"),
-        dialect.plus("cronlatch_now_v1()", "-168 hours")
+        dialect.plus("cronlatch_now()", "-168 hours")
     )
 });

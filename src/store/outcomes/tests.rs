@@ -7,7 +7,7 @@ use crate::store::backend::{Backend, Sql};
 use crate::store::postgres::PostgresStore;
 use crate::store::rows::column;
 use crate::store::sqlite::SqliteStore;
-use crate::store::{Location, OpenOptions, Schema};
+use crate::store::{Location, OpenOptions, Store};
 use crate::trigger::ReasonCode;
 
 const SUBSCRIBE: Sql = Sql::Same("INSERT INTO subscriptions (job, digest, successes) VALUES ('job', 'digest', true)");
@@ -26,7 +26,7 @@ const JUDGE: Sql = Sql::Composed(|dialect| {
 FROM runs r",
         is_decisive("r"),
         is_unexcused("r"),
-        dialect.pick("cronlatch_rank_v1(r.state, r.reason)", sqlite_rank!("r.state", "r.reason")),
+        dialect.pick("cronlatch_rank(r.state, r.reason)", sqlite_rank!("r.state", "r.reason")),
     )
 });
 
@@ -45,18 +45,18 @@ fn reasons() -> Vec<Option<String>> {
 }
 
 /// Each run has its own target, which identifies the notification that it queues.
-async fn store_a_run_for_each_state_and_reason(backend: &impl Backend) {
-    backend.write("subscribe", SUBSCRIBE).execute().await.unwrap();
+async fn store_a_run_for_each_state_and_reason(store: &Store) {
+    store.write("subscribe", SUBSCRIBE).execute().await.unwrap();
     for state in RunState::ALL {
         for reason in reasons() {
             let id = uuid::Uuid::now_v7();
-            backend.write("start", START_RUN).bind(id).bind(id.to_string()).bind(Utc::now()).execute().await.unwrap();
-            backend.write("end", SET_STATE).bind(id).bind(*state).bind(reason).execute().await.unwrap();
+            store.write("start", START_RUN).bind(id).bind(id.to_string()).bind(Utc::now()).execute().await.unwrap();
+            store.write("end", SET_STATE).bind(id).bind(*state).bind(reason).execute().await.unwrap();
         }
     }
 }
 
-async fn assert_copies_agree(store: impl Backend + Schema) {
+async fn assert_copies_agree(store: Store) {
     store.migrate().await.unwrap();
     store_a_run_for_each_state_and_reason(&store).await;
     let rows = store.read("judge", JUDGE).rows().await.unwrap();
@@ -104,7 +104,8 @@ fn options(location: Location) -> OpenOptions {
 async fn the_copies_of_the_rule_agree_on_sqlite() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("cronlatch.db");
-    assert_copies_agree(SqliteStore::new(&path, &options(Location::Sqlite { path: path.clone() })).unwrap()).await;
+    assert_copies_agree(SqliteStore::new(&path, &options(Location::Sqlite { path: path.clone() })).unwrap().into())
+        .await;
 }
 
 /// `tests/store/outcomes.rs` runs this, because only the integration tests can start a server.
@@ -113,5 +114,5 @@ async fn the_copies_of_the_rule_agree_on_sqlite() {
 async fn the_copies_of_the_rule_agree_on_postgres() {
     let url = std::env::var("CRONLATCH_TEST_OUTCOMES_URL").unwrap();
     let location = Location::Postgres { url, password: None, pooler: false, direct_url: None };
-    assert_copies_agree(PostgresStore::new(&options(location), &Default::default()).unwrap()).await;
+    assert_copies_agree(PostgresStore::new(&options(location), &Default::default()).unwrap().into()).await;
 }

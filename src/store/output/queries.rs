@@ -1,37 +1,42 @@
-//! Implements [`StoredOutput`] for both databases.
+//! The queries on stored output, for both databases.
 
-use async_trait::async_trait;
 use chrono::{DateTime, Utc};
 use uuid::Uuid;
 
-use super::{CHUNKS_PER_READ, Chunk, OutputState, OutputUsage, OutputWrite, RUNS_PER_LISTING, StoredOutput, bigint};
-use crate::store::StoreError;
+use super::{CHUNKS_PER_READ, Chunk, OutputState, OutputUsage, OutputWrite, RUNS_PER_LISTING, bigint};
 use crate::store::backend::{Backend, Dialect, Sql};
 use crate::store::rows::{Row, between, column};
+use crate::store::{Store, StoreError};
 use crate::trigger::RunId;
 
-#[async_trait]
-impl<B: Backend> StoredOutput for B {
-    async fn write_output(&self, writes: &[OutputWrite]) -> Result<(), StoreError> {
-        self.store_output(writes).await
+impl Store {
+    /// Applies the writes, which must be sorted by run, in one transaction. A write is ignored if the output is already
+    /// complete or longer, so a call can be repeated, and one that arrives late does no harm.
+    pub async fn write_output(&self, writes: &[OutputWrite]) -> Result<(), StoreError> {
+        on_database!(self.write_output(writes))
     }
 
-    async fn read_output(&self, run: RunId, from: u64) -> Result<Option<(OutputState, Vec<Chunk>)>, StoreError> {
+    /// Returns a run's state and the first 64 chunks that end after offset `from`, as one snapshot. The chunk of
+    /// standard error comes first. Returns `None` if nothing was ever stored for the run.
+    pub async fn read_output(&self, run: RunId, from: u64) -> Result<Option<(OutputState, Vec<Chunk>)>, StoreError> {
         output(&self.read("read job output", READ).unprepared().bind(run).bind(bigint(from)).rows().await?)
     }
 
-    async fn oldest_outputs(&self) -> Result<(u64, Vec<OutputUsage>), StoreError> {
+    /// Returns the size of all stored output, and the 1,000 runs with chunks that were written longest ago.
+    pub async fn oldest_outputs(&self) -> Result<(u64, Vec<OutputUsage>), StoreError> {
         let rows = self.read("prune job output", OLDEST).unprepared().rows().await?;
         let total = rows.first().map_or(Ok(0), |row| column(row, "total"))?;
         Ok((total, rows.iter().map(usage).collect::<Result<_, _>>()?))
     }
 
-    async fn outputs_after(&self, after: Option<RunId>) -> Result<Vec<OutputUsage>, StoreError> {
+    /// Returns the next 1,000 runs with stored or pruned output, in the order of their IDs.
+    pub async fn outputs_after(&self, after: Option<RunId>) -> Result<Vec<OutputUsage>, StoreError> {
         let after = after.unwrap_or(RunId::from_uuid(Uuid::nil()));
         self.read("prune job output", AFTER).unprepared().bind(after).map(usage).await
     }
 
-    async fn delete_output(&self, runs: &[RunId]) -> Result<(), StoreError> {
+    /// Deletes the chunks of `runs`, and marks their output as pruned if the run still exists. Safe to repeat.
+    pub async fn delete_output(&self, runs: &[RunId]) -> Result<(), StoreError> {
         self.write("prune job output", DELETE).bind(runs).execute().await
     }
 }
@@ -80,7 +85,8 @@ FROM run_outputs o LEFT JOIN {chunks} WHERE o.run = $1 ORDER BY c.first_byte LIM
     )
 });
 
-const USAGE_COLUMNS: &str = "o.run, o.size, o.updated_at, (SELECT state FROM runs WHERE id = o.run) AS state, (SELECT cronlatch_now_v1()) AS now";
+const USAGE_COLUMNS: &str =
+    "o.run, o.size, o.updated_at, (SELECT state FROM runs WHERE id = o.run) AS state, (SELECT cronlatch_now()) AS now";
 
 const OLDEST: Sql = Sql::Composed(|_| {
     format!(
@@ -94,7 +100,7 @@ const AFTER: Sql = Sql::Composed(|_| {
 });
 
 const DELETE: Sql = Sql::Separate {
-    postgres: "SELECT cronlatch_prune_output_v1($1)",
+    postgres: "SELECT cronlatch_prune_output($1)",
     sqlite: "
 DELETE FROM run_output_chunks WHERE run IN (SELECT value FROM json_each($1));
 DELETE FROM run_outputs

@@ -1,49 +1,42 @@
-//! Implements [`Backend`]: binds and sends the queries that are written once for both databases.
+//! Binds and sends the queries that are written once for both databases.
 
 use sqlx::AssertSqlSafe;
-use sqlx::postgres::PgRow;
 use tokio_stream::StreamExt;
 
-use super::jobs::closed;
-use super::{PostgresStore, Statement, sql};
-use crate::clock::Expected;
-use crate::fleet::HostName;
-use crate::store::LostRun;
+use super::{PostgresStore, Statement};
+use crate::store::StoreError;
 use crate::store::backend::{self, Access, Backend, Decoder, Dialect, List, Parameter};
-use crate::store::output::OutputWrite;
-use crate::store::waits::Blocked;
-use crate::store::{Fleet, HostHeartbeat, StoreError};
-use crate::trigger::waiting::WaitFacts;
+use crate::store::rows::AnyRow;
 
 impl Backend for PostgresStore {
-    type Row = PgRow;
-
-    async fn fetch(&self, mut statement: backend::Statement<'_>) -> Result<Vec<PgRow>, StoreError> {
+    async fn fetch(&self, mut statement: backend::Statement<'_>) -> Result<Vec<AnyRow>, StoreError> {
         let (operation, access, entry) = (statement.operation, statement.access, statement.entry.take());
         let query = bound(statement, self.pooler);
-        match access {
+        let rows = match access {
             _ if entry.is_some() => {
                 self.fetch_and_record(operation, access, query, |rows| Ok(entry.filter(|_| !rows.is_empty()))).await
             }
             Access::Read | Access::Write => self.fetch_all(operation, query).await,
             Access::WriteAndNotify => self.fetch_and_notify(operation, query).await,
-        }
+        };
+        Ok(rows?.into_iter().map(AnyRow::Postgres).collect())
     }
 
     async fn stream<T: Send>(
         &self,
         statement: backend::Statement<'_>,
-        decode: Decoder<PgRow, T>,
+        decode: Decoder<T>,
     ) -> Result<Vec<T>, StoreError> {
-        let (operation, query) = (statement.operation, bound(statement, self.pooler));
         if self.pooler {
-            return self.fetch_map(operation, query, decode).await;
+            return self.fetch(statement).await?.iter().map(decode).collect();
         }
+        let operation = statement.operation;
+        let query = bound(statement, self.pooler);
         let mut call = self.work.call(operation).await?;
         let decoded = call.run(|connection| async move {
             let (mut rows, mut decoded) = (query.fetch(connection), Vec::new());
             while let Some(row) = rows.next().await {
-                decoded.push(decode(&row?));
+                decoded.push(decode(&AnyRow::Postgres(row?)));
             }
             Ok(decoded)
         });
@@ -54,30 +47,6 @@ impl Backend for PostgresStore {
             }
             Err(error) => Err(call.failed(error)),
         }
-    }
-
-    async fn record_heartbeat(&self, beat: &HostHeartbeat, tzdata_version: Option<&str>) -> Result<Fleet, StoreError> {
-        self.send_heartbeat(beat, tzdata_version).await
-    }
-
-    async fn store_output(&self, writes: &[OutputWrite]) -> Result<(), StoreError> {
-        self.send_output(writes).await
-    }
-
-    async fn mark_lost_runs(&self, expected_now: Option<Expected>) -> Result<Vec<LostRun>, StoreError> {
-        self.lose_runs(expected_now).await
-    }
-
-    async fn find_blocker(&self, run: &WaitFacts, host: Option<&HostName>) -> Result<Option<Blocked>, StoreError> {
-        self.ask_for_turn(run, host.map_or("", HostName::as_str)).await
-    }
-
-    async fn apply_pause_window(&self, job: &str) -> Result<u64, StoreError> {
-        closed(&self.fetch_one("apply a pause", self.query(sql::APPLY_PAUSE_WINDOW).bind(job)).await?)
-    }
-
-    async fn close_listener(&self) {
-        self.close_listener_pool().await;
     }
 }
 

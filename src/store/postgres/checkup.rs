@@ -1,6 +1,5 @@
-//! Implements [`Checkup`]: inspects the database for `cronlatch doctor`.
+//! Inspects the database for `cronlatch doctor`.
 
-use async_trait::async_trait;
 use sqlx::postgres::PgRow;
 use sqlx::{AssertSqlSafe, Executor, PgConnection};
 
@@ -8,18 +7,18 @@ use super::schema::MIGRATION_TIMEOUT;
 use super::{PostgresStore, sequences, sql};
 use crate::store::pool::Call;
 use crate::store::rows::column;
-use crate::store::{ActivityFacts, Checkup, DatabaseFacts, PostgresFacts, SchemaFacts, SnapshotHolder, StoreError};
+use crate::store::{ActivityFacts, DatabaseFacts, PostgresFacts, SchemaFacts, SnapshotHolder, StoreError};
 
 /// The privileges that the daemon and the CLI need on each table and view. `config/postgresql-roles.sql` grants them.
 pub(super) const PRIVILEGES: [(&str, &str); 48] = [
     ("activity", "SELECT INSERT DELETE"),
     ("cleanups", "SELECT INSERT UPDATE DELETE"),
-    ("cronlatch_hold_ends_v1", "SELECT"),
-    ("cronlatch_job_pauses_v1", "SELECT"),
-    ("cronlatch_owed_cleanups_v1", "SELECT"),
-    ("cronlatch_queue_v1", "SELECT"),
+    ("cronlatch_hold_ends", "SELECT"),
+    ("cronlatch_job_pauses", "SELECT"),
+    ("cronlatch_owed_cleanups", "SELECT"),
+    ("cronlatch_queue", "SELECT"),
     ("cronlatch_schema", "SELECT"),
-    ("cronlatch_silences_v1", "SELECT"),
+    ("cronlatch_silences", "SELECT"),
     ("database_identity", "SELECT"),
     ("definition_hashes", "SELECT INSERT UPDATE DELETE"),
     ("distributed_locks", "SELECT INSERT UPDATE DELETE"),
@@ -62,9 +61,8 @@ pub(super) const PRIVILEGES: [(&str, &str); 48] = [
     ("trigger_ranges", "SELECT INSERT DELETE"),
 ];
 
-#[async_trait]
-impl Checkup for PostgresStore {
-    async fn examine(&self) -> Result<DatabaseFacts, StoreError> {
+impl PostgresStore {
+    pub async fn examine(&self) -> Result<DatabaseFacts, StoreError> {
         const OPERATION: &str = "inspect the database server";
         let keeps_sessions = self.pooler || self.keeps_sessions().await?;
         // Unnamed statements: behind an undeclared pooler, the next statement may run in another session.

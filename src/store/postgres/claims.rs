@@ -12,7 +12,7 @@ use crate::store::rows::{self, Row, column, millis};
 use crate::store::{Claim, Claimed, StoreError, WhenHeld};
 
 impl PostgresStore {
-    /// See [`Runs::claim_slot`](crate::store::Runs::claim_slot).
+    /// See [`Store::claim`](crate::store::Store::claim).
     pub(super) async fn send_claim(&self, claim: &Claim, slots: u32) -> Result<(Claimed, Resource), StoreError> {
         let (row, sent) = match self.batched(&self.batches.claims, (claim.clone(), slots)).await? {
             Batched::Settled(row, sent) => (row, sent),

@@ -1,8 +1,7 @@
-//! Implements [`Holds`]: locks held by commands and API clients instead of runs.
+//! Locks held by commands and API clients instead of runs.
 
 use std::collections::BTreeMap;
 
-use async_trait::async_trait;
 use sqlx::postgres::PgRow;
 
 use super::batches::Batched;
@@ -11,21 +10,20 @@ use super::{PostgresStore, Statement, Timing, sql};
 use crate::clock::BootInstant;
 use crate::lock::{FencingToken, Owner, Resource};
 use crate::store::rows::{self, column};
-use crate::store::{Acquire, Acquired, CommandHolder, Holds, Locks, Released, StoreError};
+use crate::store::{Acquire, Acquired, CommandHolder, Released, StoreError};
 
-#[async_trait]
-impl Holds for PostgresStore {
-    async fn hold(&self, acquire: &Acquire, holding: &CommandHolder) -> Result<Acquired, StoreError> {
+impl PostgresStore {
+    pub async fn hold(&self, acquire: &Acquire, holding: &CommandHolder) -> Result<Acquired, StoreError> {
         let (row, sent) = self.send_hold(sql::HOLD, acquire, holding).await?;
         acquired(&row, sent)
     }
 
-    async fn note_process(&self, token: FencingToken, pid: i32) -> Result<(), StoreError> {
+    pub async fn note_process(&self, token: FencingToken, pid: i32) -> Result<(), StoreError> {
         let query = self.query(sql::SET_HOLD_PID).bind(token.get()).bind(pid);
         self.fetch_all("record a process ID", query).await.map(drop)
     }
 
-    async fn let_go(
+    pub async fn release_hold(
         &self,
         resource: &Resource,
         owner: &Owner,
@@ -48,7 +46,7 @@ impl Holds for PostgresStore {
         Ok(rows::release_refusal(self.lock(resource).await?))
     }
 
-    async fn holdings(&self) -> Result<BTreeMap<FencingToken, CommandHolder>, StoreError> {
+    pub async fn holdings(&self) -> Result<BTreeMap<FencingToken, CommandHolder>, StoreError> {
         self.fetch_all("list lock holders", self.query(sql::HOLDINGS)).await?.iter().map(rows::open_hold).collect()
     }
 }
@@ -68,7 +66,7 @@ impl PostgresStore {
         }
     }
 
-    /// Builds a statement whose first parameters are those of `cronlatch_hold_v1`.
+    /// Builds a statement whose first parameters are those of `cronlatch_hold`.
     pub(super) fn hold_query<'q>(
         &'q self,
         sql: &'static str,

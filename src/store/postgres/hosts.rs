@@ -5,14 +5,11 @@ use std::time::Duration;
 use super::{PostgresStore, sql};
 use crate::clock::{BootInstant, Sample};
 use crate::store::rows::{self, column, millis};
+use crate::store::schema::SchemaRow;
 use crate::store::{Fleet, HostHeartbeat, StoreError};
 
 impl PostgresStore {
-    pub(super) async fn send_heartbeat(
-        &self,
-        beat: &HostHeartbeat,
-        version: Option<&str>,
-    ) -> Result<Fleet, StoreError> {
+    pub async fn write_heartbeat(&self, beat: &HostHeartbeat, version: &str) -> Result<Fleet, StoreError> {
         let mut call = self.work.call("record this host's heartbeat").await?;
         let labels = serde_json::to_string(&beat.labels).expect("strings serialize to JSON");
         let query = self
@@ -32,6 +29,8 @@ impl PostgresStore {
         let received = BootInstant::now();
         call.done();
         let row = rows.last().ok_or_else(rows::missing)?;
+        SchemaRow { version: column(row, "schema_version")?, min_reader: column(row, "min_reader")?, cluster: None }
+            .require_known()?;
         // Exclude the server's processing time from the round trip, as NTP does (RFC 5905, section 8).
         let took = Duration::from_micros(column(row, "took_us")?);
         let sample = Sample { sent: sent + took.min(received.since(sent)), received, at: column(row, "now")? };

@@ -23,7 +23,7 @@ DELETE FROM distributed_locks WHERE resource LIKE 'doctor@%'";
 /// this grant, so any hash will do.
 const LOG_LAST_TOKEN: &str = "INSERT INTO grant_log (token, owner_hash) SELECT $1, 0 WHERE $1 > 0";
 
-const READ_SCHEDULE: &str = "SELECT cronlatch_read_schedule_v1($1::uuid, $2, $3, cronlatch_now_v1())";
+const READ_SCHEDULE: &str = "SELECT cronlatch_read_schedule($1::uuid, $2, $3, cronlatch_now())";
 
 /// The transaction that writes the copy. Dropping it closes the connection, which rolls it back.
 pub(in crate::store) struct Import(Call<PgConnection>);

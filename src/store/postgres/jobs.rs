@@ -1,8 +1,7 @@
-//! Implements [`Jobs`]: job definitions, pauses and catch-up.
+//! Job definitions, pauses and catch-up.
 
 use std::time::Duration;
 
-use async_trait::async_trait;
 use sqlx::postgres::PgRow;
 
 use super::activity::if_outcome;
@@ -13,13 +12,16 @@ use crate::store::activity::{Action, Attribution, NewEntry, Object};
 use crate::store::backend::Access;
 use crate::store::rows::{self, column, millis};
 use crate::store::{
-    CatchUpPlan, Disagreement, JobProgress, JobRegistration, JobRow, Jobs, PauseRequest, Paused, PausedJob,
-    ProgressQuery, Resumed, StoreError, waits,
+    CatchUpPlan, Disagreement, JobProgress, JobRegistration, JobRow, PauseRequest, Paused, PausedJob, ProgressQuery,
+    Resumed, StoreError, waits,
 };
 
-#[async_trait]
-impl Jobs for PostgresStore {
-    async fn register(
+impl PostgresStore {
+    pub async fn write_pause_window(&self, job: &str) -> Result<u64, StoreError> {
+        closed(&self.fetch_one("apply a pause", self.query(sql::APPLY_PAUSE_WINDOW).bind(job)).await?)
+    }
+
+    pub async fn register(
         &self,
         instance: InstanceId,
         jobs: &[JobRegistration],
@@ -38,12 +40,12 @@ impl Jobs for PostgresStore {
         self.fetch_one("register jobs", query).await.map(drop)
     }
 
-    async fn disagreements(&self) -> Result<Vec<Disagreement>, StoreError> {
+    pub async fn disagreements(&self) -> Result<Vec<Disagreement>, StoreError> {
         let query = self.query(sql::DISAGREEMENTS).bind(NO_JOBS_DIGEST);
         rows::disagreements(&self.fetch_all("compare jobs across hosts", query).await?)
     }
 
-    async fn pause(&self, job: &JobName, pausing: &PauseRequest) -> Result<Paused, StoreError> {
+    pub async fn pause(&self, job: &JobName, pausing: &PauseRequest) -> Result<Paused, StoreError> {
         let query =
             self.query(sql::PAUSE).bind(job.as_str()).bind(&pausing.by).bind(&pausing.reason).bind(pausing.until);
         let entry_for =
@@ -60,11 +62,7 @@ impl Jobs for PostgresStore {
         })
     }
 
-    async fn resume(&self, job: &JobName) -> Result<Resumed, StoreError> {
-        self.resume_by(job, &Attribution::default()).await
-    }
-
-    async fn resume_by(&self, job: &JobName, by: &Attribution) -> Result<Resumed, StoreError> {
+    pub async fn resume(&self, job: &JobName, by: &Attribution) -> Result<Resumed, StoreError> {
         let runs = waits::apply_pause(self, job.as_str()).await?;
         let query = self.query(sql::RESUME).bind(job.as_str());
         let entry = NewEntry::new(Action::Resume, Object::Job(job.as_str()), by.clone());
@@ -78,7 +76,7 @@ impl Jobs for PostgresStore {
         })
     }
 
-    async fn job(&self, job: &JobName) -> Result<Option<JobRow>, StoreError> {
+    pub async fn job(&self, job: &JobName) -> Result<Option<JobRow>, StoreError> {
         let mut call = self.work.call("read a job").await?;
         let query = self.query(sql::JOB).bind(job.as_str());
         let found = self.run(&mut call, query).await?;
@@ -88,25 +86,25 @@ impl Jobs for PostgresStore {
         rows::job_row(row, active_runs, &hosts).map(Some)
     }
 
-    async fn all_hosts_have(&self, job: &JobName, digest: &str) -> Result<bool, StoreError> {
+    pub async fn all_hosts_have(&self, job: &JobName, digest: &str) -> Result<bool, StoreError> {
         let query = self.query(sql::OTHER_DEFINITION).bind(job.as_str()).bind(digest);
         Ok(self.fetch_all("compare a job's definitions", query).await?.is_empty())
     }
 
-    async fn job_names(&self) -> Result<Vec<JobName>, StoreError> {
+    pub async fn job_names(&self) -> Result<Vec<JobName>, StoreError> {
         self.fetch_map("list jobs", self.query(sql::JOB_NAMES), |row| column(row, "job")).await
     }
 
-    async fn former_jobs(&self) -> Result<Vec<JobName>, StoreError> {
+    pub async fn former_jobs(&self) -> Result<Vec<JobName>, StoreError> {
         let query = self.query(sql::FORMER_JOBS).bind(NO_JOBS_DIGEST);
         self.fetch_map("list removed jobs", query, |row| column(row, "job")).await
     }
 
-    async fn paused_jobs(&self) -> Result<Vec<PausedJob>, StoreError> {
+    pub async fn paused_jobs(&self) -> Result<Vec<PausedJob>, StoreError> {
         self.fetch_map("list paused jobs", self.query(sql::PAUSED_JOBS), rows::paused_job).await
     }
 
-    async fn progress(&self, queries: &[ProgressQuery]) -> Result<Vec<JobProgress>, StoreError> {
+    pub async fn progress(&self, queries: &[ProgressQuery]) -> Result<Vec<JobProgress>, StoreError> {
         let jobs: Vec<_> = queries.iter().map(|query| query.job.as_str()).collect();
         let targets: Vec<_> = queries.iter().map(|query| query.target.as_str()).collect();
         let mut call = self.work.call("read catch-up progress").await?;
@@ -117,7 +115,7 @@ impl Jobs for PostgresStore {
         rows::progress(&watermarks, &runs, &pauses)
     }
 
-    async fn catch_up(&self, plan: &CatchUpPlan) -> Result<bool, StoreError> {
+    pub async fn catch_up(&self, plan: &CatchUpPlan) -> Result<bool, StoreError> {
         let _wake = self.wake_on_drop();
         let (ranges, late) = (&plan.ranges, &plan.late);
         let query = self

@@ -1,7 +1,7 @@
 //! Wakes daemons through `LISTEN` and `NOTIFY` when there is a new request, and waiters when a lock is released.
 //!
 //! Correctness does not depend on notifications: a lost one only delays the request until the next poll.
-//! [`listen`](crate::store::Requests::listen) detects setups that deliver none, such as a pooler, a proxy or a server
+//! [`listen`](crate::store::Store::listen) detects setups that deliver none, such as a pooler, a proxy or a server
 //! that only emulates PostgreSQL.
 //!
 //! Each notification is sent in its own transaction. A transaction that also writes would block every other sender on
@@ -11,7 +11,6 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 use std::{fmt, io};
 
-use async_trait::async_trait;
 use futures_util::future::BoxFuture;
 use sqlx::postgres::{PgConnectOptions, PgConnection, PgListener, PgPoolOptions, PgRow};
 use sqlx::{Executor, PgPool, Postgres, Row};
@@ -24,7 +23,7 @@ use super::{Endpoint, PostgresStore, Statement, run_first, sql};
 use crate::fleet::InstanceId;
 use crate::store::pool::{Call, classify, server_changed};
 use crate::store::requests::Polled;
-use crate::store::{Listener, Notified, PendingRequests, StoreError, rows};
+use crate::store::{Notified, StoreError, rows};
 
 const OPERATION: &str = "listen for requests";
 
@@ -33,10 +32,11 @@ const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
 
 const CLOSE_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// The payload for the release of a lock that has waiters. Older daemons ignore it.
+/// The payload for the release of a lock that has waiters.
 const RELEASED: &str = "released";
 
-struct PostgresListener {
+/// Waits for notifications from the database.
+pub struct Listener {
     session: ListenSession,
     endpoint: Endpoint,
     /// The index of the server that the session is on.
@@ -54,14 +54,14 @@ struct ListenSession {
     pool: PgPool,
 }
 
-impl fmt::Debug for PostgresListener {
+impl fmt::Debug for Listener {
     /// Omits the connection options, which contain the password.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("PostgresListener").finish_non_exhaustive()
+        f.debug_struct("Listener").finish_non_exhaustive()
     }
 }
 
-impl Drop for PostgresListener {
+impl Drop for Listener {
     /// Closes the pool, so that the returned connection is closed instead of staying idle forever.
     fn drop(&mut self) {
         drop(self.session.pool.close());
@@ -70,7 +70,7 @@ impl Drop for PostgresListener {
 
 impl PostgresStore {
     /// Opens the listener connection and checks that notifications reach it.
-    pub(super) async fn start_listening(&self) -> Result<Option<Box<dyn Listener>>, StoreError> {
+    pub(super) async fn start_listening(&self) -> Result<Option<Listener>, StoreError> {
         if !self.listens {
             return Ok(None);
         }
@@ -81,7 +81,7 @@ impl PostgresStore {
         let Some(mut listener) = connected.map_err(|error| classify(OPERATION, error))? else { return Ok(None) };
         *self.listener_pool.lock() = Some(listener.session.pool.clone());
         self.probe(&mut listener).await?;
-        Ok(Some(Box::new(listener)))
+        Ok(Some(listener))
     }
 
     pub(super) fn is_listening(&self) -> bool {
@@ -96,7 +96,7 @@ impl PostgresStore {
     }
 
     /// Sends a unique notification on another connection and waits for it to arrive.
-    async fn probe(&self, listener: &mut PostgresListener) -> Result<(), StoreError> {
+    async fn probe(&self, listener: &mut Listener) -> Result<(), StoreError> {
         let probe_id = Uuid::now_v7().to_string();
         self.fetch_all(OPERATION, self.query(sql::NOTIFY).bind(&probe_id)).await?;
         let received = async {
@@ -110,7 +110,7 @@ impl PostgresStore {
 
     /// Waits until the connection of a dropped listener has closed cleanly. Otherwise the server would keep sending it
     /// notifications and log a lost connection whenever all hosts restart.
-    pub(super) async fn close_listener_pool(&self) {
+    pub async fn close_listener_pool(&self) {
         let pool = self.listener_pool.lock().take();
         if let Some(pool) = pool
             && timeout(CLOSE_TIMEOUT, pool.close()).await.is_err()
@@ -167,12 +167,12 @@ pub(super) async fn notify_waiters(begin: Option<&str>, call: Call<PgConnection>
 }
 
 /// Opens a connection and runs `LISTEN`. Returns `None` if the session is older than the connection, which indicates a
-/// pooler. Its other clients would get the notifications, which break a connection of cronlatch 0.4.0 or earlier.
+/// pooler. Its other clients would get the notifications.
 async fn connect(
     endpoint: &Endpoint,
     within: Duration,
     released: Arc<Notify>,
-) -> Result<Option<PostgresListener>, sqlx::Error> {
+) -> Result<Option<Listener>, sqlx::Error> {
     let started = Instant::now();
     let (mut session, server) = endpoint.establish::<ListenSession>((started + within).into()).await?;
     let row = session.fetch_row(sql::LISTENER_SESSION).await?;
@@ -182,7 +182,7 @@ async fn connect(
     }
     session.listener.listen(sql::CHANNEL).await?;
     let schema = row.try_get("schema")?;
-    Ok(Some(PostgresListener { session, endpoint: endpoint.clone(), server, schema, timeout: within, released }))
+    Ok(Some(Listener { session, endpoint: endpoint.clone(), server, schema, timeout: within, released }))
 }
 
 impl Session for ListenSession {
@@ -211,7 +211,7 @@ fn payload_of(kind: Notified) -> &'static str {
     }
 }
 
-impl PostgresListener {
+impl Listener {
     /// Receives the next notification and returns its payload, or `None` if it is for another schema.
     async fn next(&mut self) -> Result<Option<String>, StoreError> {
         let next = self.session.listener.try_recv().await.map_err(|error| classify(OPERATION, error))?;
@@ -237,9 +237,9 @@ impl PostgresListener {
     }
 }
 
-#[async_trait]
-impl Listener for PostgresListener {
-    async fn notified(&mut self) -> Result<Notified, StoreError> {
+impl Listener {
+    /// Waits for a notification. Fails if the connection is lost. Cancel safe.
+    pub async fn notified(&mut self) -> Result<Notified, StoreError> {
         let mut received = self.next_wake_up().await?;
         // Drain the notifications that have already arrived, without waiting: one poll covers hundreds of requests.
         loop {
@@ -251,11 +251,10 @@ impl Listener for PostgresListener {
         }
     }
 
-    async fn asked_for(&mut self, instance: InstanceId, for_stuck: bool) -> Result<PendingRequests, StoreError> {
-        Ok(self.poll_with_windows(instance, for_stuck).await?.0)
-    }
-
-    async fn poll_with_windows(&mut self, instance: InstanceId, for_stuck: bool) -> Result<Polled, StoreError> {
+    /// Polls on the listening connection, which also proves that the connection is alive.
+    ///
+    /// Not cancel safe: if the future is dropped, drop the listener too.
+    pub async fn poll(&mut self, instance: InstanceId, for_stuck: bool) -> Result<Polled, StoreError> {
         if self.server != self.endpoint.current_server().0 {
             return Err(server_changed(OPERATION));
         }

@@ -1,10 +1,7 @@
-//! Implements [`Locks`] and [`Forcing`]: acquiring, renewing, releasing and force-releasing locks.
+//! Acquiring, renewing, releasing and force-releasing locks.
 
-use std::sync::Arc;
 use std::time::Duration;
 
-use async_trait::async_trait;
-use futures_util::future::BoxFuture;
 use sqlx::postgres::{PgConnection, PgRow};
 use tokio::time::Instant;
 
@@ -18,16 +15,15 @@ use crate::store::backend::Access;
 use crate::store::pool::Call;
 use crate::store::rows::{self, Row, between, column};
 use crate::store::{
-    Acquire, Acquired, Evicted, Forced, ForcedRelease, ForcedReleaseMode, Forcing, LockRow, Locks, Loss, Released,
-    Renewal, Renewed, StoreError, WriteBarrier,
+    Acquire, Acquired, Evicted, Forced, ForcedRelease, ForcedReleaseMode, LockRow, Loss, Released, Renewal, Renewed,
+    StoreError, WriteBarrier,
 };
 use crate::trigger::RunId;
 
 const RENEW: &str = "renew leases";
 
-#[async_trait]
-impl Locks for PostgresStore {
-    async fn acquire(&self, acquire: &Acquire) -> Result<Acquired, StoreError> {
+impl PostgresStore {
+    pub async fn acquire(&self, acquire: &Acquire) -> Result<Acquired, StoreError> {
         let query = |timing: Timing| {
             self.query(sql::ACQUIRE)
                 .bind(acquire.resource.as_str())
@@ -41,7 +37,7 @@ impl Locks for PostgresStore {
         acquired(&row, sent)
     }
 
-    async fn renew(&self, batch: &[Renewal], within: Duration) -> Result<Vec<Renewed>, StoreError> {
+    pub async fn renew(&self, batch: &[Renewal], within: Duration) -> Result<Vec<Renewed>, StoreError> {
         if batch.is_empty() {
             return Ok(Vec::new());
         }
@@ -49,21 +45,15 @@ impl Locks for PostgresStore {
         self.renew_on(call, batch, within).await
     }
 
-    fn renew_concurrently(
-        self: Arc<Self>,
-        batch: Vec<Renewal>,
-        within: Duration,
-    ) -> Option<BoxFuture<'static, Result<Vec<Renewed>, StoreError>>> {
-        Some(Box::pin(async move {
-            let mut call = self.heartbeat.extra_call(RENEW, within).await?;
-            // Connecting may take all the time, but a delayed statement must not extend the lock of a dead host for long.
-            let within = call.deadline().saturating_duration_since(Instant::now()).min(within / 2);
-            call.extend(within);
-            self.renew_on(call, &batch, within).await
-        }))
+    pub async fn renew_concurrently(&self, batch: &[Renewal], within: Duration) -> Result<Vec<Renewed>, StoreError> {
+        let mut call = self.heartbeat.extra_call(RENEW, within).await?;
+        // Connecting may take all the time, but a delayed statement must not extend the lock of a dead host for long.
+        let within = call.deadline().saturating_duration_since(Instant::now()).min(within / 2);
+        call.extend(within);
+        self.renew_on(call, batch, within).await
     }
 
-    async fn release(
+    pub async fn release(
         &self,
         resource: &Resource,
         owner: &Owner,
@@ -78,23 +68,22 @@ impl Locks for PostgresStore {
         Ok(rows::release_refusal(self.lock(resource).await?))
     }
 
-    async fn lock(&self, resource: &Resource) -> Result<Option<LockRow>, StoreError> {
+    pub async fn lock(&self, resource: &Resource) -> Result<Option<LockRow>, StoreError> {
         let rows = self.fetch_all("read a lock", self.query(sql::LOCK).bind(resource.as_str())).await?;
         rows.first().map(rows::lock_row).transpose()
     }
 
-    async fn locks(&self) -> Result<Vec<LockRow>, StoreError> {
+    pub async fn locks(&self) -> Result<Vec<LockRow>, StoreError> {
         self.fetch_map("list locks", self.query(sql::LOCKS), rows::lock_row).await
     }
 
-    async fn between_writes(&self) -> WriteBarrier<'_> {
+    pub async fn between_writes(&self) -> WriteBarrier<'_> {
         WriteBarrier::noop()
     }
 }
 
-#[async_trait]
-impl Forcing for PostgresStore {
-    async fn force_release(&self, release: &ForcedRelease) -> Result<Forced, StoreError> {
+impl PostgresStore {
+    pub async fn force_release(&self, release: &ForcedRelease) -> Result<Forced, StoreError> {
         let query = self
             .query(sql::FORCE_RELEASE)
             .bind(release.resource.as_str())

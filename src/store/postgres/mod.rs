@@ -1,9 +1,9 @@
 //! The store backend for PostgreSQL 13 and later, connected directly or through a transaction-mode pooler.
 //!
-//! Plain queries are shared with SQLite through `backend.rs`. The other traits are implemented here by subject, with the
+//! Plain queries are shared with SQLite through `backend.rs`. The other calls are implemented here by subject, with the
 //! statements in `sql/` and the current source of the stored functions in `functions/`.
 //!
-//! Decisions that must take one round trip run in versioned stored functions (`..._v1`). These rely on `READ
+//! Decisions that must take one round trip run in stored functions. These rely on `READ
 //! COMMITTED`, where each statement sees everything committed before it. The isolation level is a startup parameter.
 //! Poolers refuse those, so behind one each statement runs in an explicit transaction. A serialization failure is
 //! reported as a lock conflict, which callers retry.
@@ -50,6 +50,7 @@ use tokio::sync::Notify;
 use tokio::time::Instant;
 
 pub(super) use self::endpoint::Endpoint;
+pub use self::listener::Listener;
 use super::batch::Queues;
 use super::pool::{Call, Connections};
 use super::{Location, OpenOptions, PostgresOptions, StoreError, rows};

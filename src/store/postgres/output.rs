@@ -8,7 +8,7 @@ use crate::store::StoreError;
 use crate::store::output::{Chunk, OutputWrite, bigint};
 
 impl PostgresStore {
-    pub(super) async fn send_output(&self, writes: &[OutputWrite]) -> Result<(), StoreError> {
+    pub async fn write_output(&self, writes: &[OutputWrite]) -> Result<(), StoreError> {
         let chunks: Vec<(Uuid, &Chunk)> =
             writes.iter().flat_map(|write| write.chunks.iter().map(|chunk| (*write.run.as_uuid(), chunk))).collect();
         let query = self

@@ -1,8 +1,7 @@
-//! Implements [`LockQueues`]. The decisions are in `functions/queues.sql`.
+//! The queues of locks. The decisions are in `functions/queues.sql`.
 
 use std::collections::BTreeMap;
 
-use async_trait::async_trait;
 use uuid::Uuid;
 
 use super::claims::saturating_i32;
@@ -10,18 +9,12 @@ use super::decode::acquired;
 use super::{PostgresStore, sql};
 use crate::fleet::InstanceId;
 use crate::lock::Resource;
-use crate::store::queues::{self, CommandTurn, HeldInTurn, Limits, LockQueues, NEAR_THE_FRONT, Place, Waiter};
+use crate::store::queues::{self, CommandTurn, HeldInTurn, Limits, NEAR_THE_FRONT, Place, Waiter};
 use crate::store::rows::{Row, column};
-use crate::store::waits::Waits;
 use crate::store::{Acquire, Acquired, CommandHolder, StoreError};
 
-#[async_trait]
-impl LockQueues for PostgresStore {
-    fn waits(&self) -> Option<&dyn Waits> {
-        Some(self)
-    }
-
-    async fn hold_in_turn(
+impl PostgresStore {
+    pub async fn hold_in_turn(
         &self,
         acquire: &Acquire,
         holder: &CommandHolder,
@@ -45,7 +38,7 @@ impl LockQueues for PostgresStore {
         })
     }
 
-    async fn hold_unless_reserved(
+    pub async fn hold_unless_reserved(
         &self,
         acquire: &Acquire,
         holder: &CommandHolder,
@@ -58,12 +51,12 @@ impl LockQueues for PostgresStore {
         acquired(&row, sent).map(Some)
     }
 
-    async fn leave_queue(&self, lock: &Resource, waiter: Uuid) -> Result<(), StoreError> {
+    pub async fn leave_queue(&self, lock: &Resource, waiter: Uuid) -> Result<(), StoreError> {
         let query = self.query(sql::LEAVE_QUEUE).bind(lock.as_str()).bind(waiter);
         self.release_and_notify(self.work.call("leave a lock's queue").await?, query).await.map(drop)
     }
 
-    async fn keep_places(&self, places: &[Place]) -> Result<(), StoreError> {
+    pub async fn keep_places(&self, places: &[Place]) -> Result<(), StoreError> {
         let query = self
             .query(sql::KEEP_PLACES)
             .bind(places.iter().map(|place| *place.run.as_uuid()).collect::<Vec<_>>())
@@ -72,7 +65,7 @@ impl LockQueues for PostgresStore {
         self.fetch_all("keep places in lock queues", query).await.map(drop)
     }
 
-    async fn released(&self) {
+    pub async fn until_released(&self) {
         // Simulated daemons poll only once a second, which keeps simulations short.
         #[cfg(test)]
         if self.work.link.is_simulated() {
@@ -85,11 +78,15 @@ impl LockQueues for PostgresStore {
         tokio::time::timeout(queues::POLL_INTERVAL, self.released.notified()).await.ok();
     }
 
-    async fn waiters(&self) -> Result<Vec<Waiter>, StoreError> {
+    pub async fn waiters(&self) -> Result<Vec<Waiter>, StoreError> {
         queues::waiters(&self.fetch_all("list lock queues", self.query(sql::WAITERS)).await?)
     }
 
-    async fn set_limits(&self, instance: InstanceId, limits: &BTreeMap<Resource, u32>) -> Result<(), StoreError> {
+    pub async fn set_lock_limits(
+        &self,
+        instance: InstanceId,
+        limits: &BTreeMap<Resource, u32>,
+    ) -> Result<(), StoreError> {
         let query = self
             .query(sql::SET_LIMITS)
             .bind(*instance.as_uuid())
@@ -98,11 +95,11 @@ impl LockQueues for PostgresStore {
         self.fetch_all("register the slots of locks", query).await.map(drop)
     }
 
-    async fn limits(&self) -> Result<BTreeMap<String, Limits>, StoreError> {
+    pub async fn lock_limits(&self) -> Result<BTreeMap<String, Limits>, StoreError> {
         self.fetch_all("read the slots of locks", self.query(sql::LIMITS)).await?.iter().map(queues::limit).collect()
     }
 
-    async fn prune_queues(&self) -> Result<(), StoreError> {
+    pub async fn prune_queues(&self) -> Result<(), StoreError> {
         self.fetch_all("prune lock queues", self.query(sql::PRUNE_QUEUES)).await.map(drop)
     }
 }

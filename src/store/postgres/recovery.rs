@@ -16,7 +16,7 @@ use crate::trigger::waiting::WaitFacts;
 impl PostgresStore {
     /// Finds lost runs and marks each in its own call. Partial results take precedence over a later error, because no
     /// other host would report those runs. The next pass encounters the error again.
-    pub(super) async fn lose_runs(&self, expected: Option<Expected>) -> Result<Vec<LostRun>, StoreError> {
+    pub async fn lose_runs(&self, expected: Option<Expected>) -> Result<Vec<LostRun>, StoreError> {
         let _wake = self.wake_on_drop();
         let ((found, until), mut lost) = (self.recoverable(expected).await?, Vec::new());
         match self.mark_all_lost(found, until, &mut lost).await {
@@ -25,7 +25,7 @@ impl PostgresStore {
         }
     }
 
-    pub(super) async fn ask_for_turn(&self, run: &WaitFacts, host: &str) -> Result<Option<Blocked>, StoreError> {
+    pub async fn ask_for_turn(&self, run: &WaitFacts, host: &str) -> Result<Option<Blocked>, StoreError> {
         let (lock, slots) = run.lock();
         let query = self.query(sql::BLOCKER).bind(*run.run.as_uuid()).bind(lock.as_str()).bind(saturating_i32(slots));
         let rows = self.fetch_all("find what blocks a run", query.bind(host)).await?;

@@ -1,6 +1,5 @@
-//! Implements [`Requests`], [`Starts`] and [`Submissions`]: cancellations, manual triggers and the poll that finds them.
+//! Cancellations, manual triggers and the poll that finds them.
 
-use async_trait::async_trait;
 use chrono::{DateTime, Utc};
 use uuid::Uuid;
 
@@ -10,18 +9,17 @@ use crate::fleet::{HostName, InstanceId};
 use crate::job::JobName;
 use crate::store::activity::NewEntry;
 use crate::store::backend::Access;
-use crate::store::manual::{StoredStart, Submissions, parameters_json, stored_start};
+use crate::store::manual::{StoredStart, parameters_json, stored_start};
 use crate::store::requests::Polled;
 use crate::store::rows::{self, column, millis};
 use crate::store::{
-    Cancel, CancelOutcome, CancelledStart, Listener, ManualRequest, MissedStart, Notified, OpenCancel, OpenStart,
-    PendingRequests, Requests, StartedBy, Starts, StoreError,
+    Cancel, CancelOutcome, CancelledStart, Listener, ManualRequest, MissedStart, Notified, OpenStart, StartedBy,
+    StoreError,
 };
 use crate::trigger::{Origin, RequestOutcome, RunId};
 
-#[async_trait]
-impl Requests for PostgresStore {
-    async fn request_cancel(&self, run: RunId, cancel: &Cancel) -> Result<CancelOutcome, StoreError> {
+impl PostgresStore {
+    pub async fn request_cancel(&self, run: RunId, cancel: &Cancel) -> Result<CancelOutcome, StoreError> {
         let query = self
             .query(sql::REQUEST_CANCEL)
             .bind(*run.as_uuid())
@@ -42,42 +40,37 @@ impl Requests for PostgresStore {
         })
     }
 
-    async fn asked_for(&self, instance: InstanceId, for_stuck: bool) -> Result<PendingRequests, StoreError> {
-        Ok(self.poll_with_windows(instance, for_stuck).await?.0)
-    }
-
-    async fn poll_with_windows(&self, instance: InstanceId, for_stuck: bool) -> Result<Polled, StoreError> {
+    pub async fn poll(&self, instance: InstanceId, for_stuck: bool) -> Result<Polled, StoreError> {
         let query = self.query(sql::PENDING_REQUESTS).bind(*instance.as_uuid()).bind(for_stuck);
         rows::pending_requests(&self.fetch_all("check for requests", query).await?)
     }
 
-    async fn listen(&self) -> Result<Option<Box<dyn Listener>>, StoreError> {
+    pub async fn listen(&self) -> Result<Option<Listener>, StoreError> {
         self.start_listening().await
     }
 
-    async fn notify_of_waiting(&self) -> Result<(), StoreError> {
+    pub async fn notify_of_waiting(&self) -> Result<(), StoreError> {
         let call = self.work.call("notify hosts of waiting runs").await?;
         self.notify(call, Notified::RunsWait).await
     }
 
-    async fn stirred(&self) {
+    pub async fn stirred(&self) {
         self.stirred.notified().await;
     }
 
-    async fn open_cancels(&self, instance: InstanceId) -> Result<Vec<OpenCancel>, StoreError> {
-        let query = self.query(sql::OPEN_CANCELS).bind(*instance.as_uuid());
-        self.fetch_map("check for requests", query, rows::open_cancel).await
-    }
-
-    async fn answer_request(&self, request: Uuid, by: InstanceId, outcome: RequestOutcome) -> Result<bool, StoreError> {
+    pub async fn answer_request(
+        &self,
+        request: Uuid,
+        by: InstanceId,
+        outcome: RequestOutcome,
+    ) -> Result<bool, StoreError> {
         let query = self.query(sql::ANSWER_REQUEST).bind(request).bind(*by.as_uuid()).bind(outcome.as_str());
         Ok(!self.fetch_all("record a request's outcome", query).await?.is_empty())
     }
 }
 
-#[async_trait]
-impl Starts for PostgresStore {
-    async fn request_start(&self, start: &ManualRequest) -> Result<DateTime<Utc>, StoreError> {
+impl PostgresStore {
+    pub async fn request_start(&self, start: &ManualRequest) -> Result<DateTime<Utc>, StoreError> {
         let query = self
             .query(sql::REQUEST_START)
             .bind(start.request)
@@ -88,11 +81,11 @@ impl Starts for PostgresStore {
         column(rows::first(&rows)?, "at")
     }
 
-    async fn open_starts(&self) -> Result<Vec<OpenStart>, StoreError> {
+    pub async fn open_starts(&self) -> Result<Vec<OpenStart>, StoreError> {
         self.fetch_map("check for manual triggers", self.query(sql::OPEN_STARTS), rows::open_start).await
     }
 
-    async fn miss_start(&self, missed: &MissedStart, by: InstanceId) -> Result<bool, StoreError> {
+    pub async fn miss_start(&self, missed: &MissedStart, by: InstanceId) -> Result<bool, StoreError> {
         let query = self
             .query(sql::MISS_START)
             .bind(missed.request)
@@ -105,7 +98,7 @@ impl Starts for PostgresStore {
         Ok(!self.fetch_all("close a manual trigger", query).await?.is_empty())
     }
 
-    async fn cancel_start(&self, cancelled: &CancelledStart) -> Result<bool, StoreError> {
+    pub async fn cancel_start(&self, cancelled: &CancelledStart) -> Result<bool, StoreError> {
         let query = self
             .query(sql::CANCEL_START)
             .bind(cancelled.request)
@@ -117,25 +110,25 @@ impl Starts for PostgresStore {
         Ok(!self.fetch_and_record("cancel a manual trigger", Access::Write, query, entry_for).await?.is_empty())
     }
 
-    async fn run_of_start(&self, job: &JobName, at: DateTime<Utc>, request: Uuid) -> Result<Option<RunId>, StoreError> {
+    pub async fn run_of_start(
+        &self,
+        job: &JobName,
+        at: DateTime<Utc>,
+        request: Uuid,
+    ) -> Result<Option<RunId>, StoreError> {
         let query = self.query(sql::RUN_OF_START).bind(job.as_str()).bind(at).bind(request.to_string());
         self.fetch_all("look up a requested run", query).await?.first().map(|row| column(row, "id")).transpose()
     }
 
-    async fn started_by(&self, origin: &Origin) -> Result<Option<StartedBy>, StoreError> {
+    pub async fn started_by(&self, origin: &Origin) -> Result<Option<StartedBy>, StoreError> {
         let Ok(request) = Uuid::parse_str(origin.as_str()) else { return Ok(None) };
         let rows = self.fetch_all("read who requested a run", self.query(sql::STARTED_BY).bind(request)).await?;
         rows.first().map(rows::started_by).transpose()
     }
-
-    fn submissions(&self) -> Option<&dyn Submissions> {
-        Some(self)
-    }
 }
 
-#[async_trait]
-impl Submissions for PostgresStore {
-    async fn request_starts_once(
+impl PostgresStore {
+    pub async fn request_starts_once(
         &self,
         first: &ManualRequest,
         others: &[(Uuid, Option<HostName>)],
@@ -151,7 +144,7 @@ impl Submissions for PostgresStore {
         rows.first().map(|row| column(row, "at")).transpose()
     }
 
-    async fn stored_start(&self, request: Uuid) -> Result<Option<StoredStart>, StoreError> {
+    pub async fn stored_start(&self, request: Uuid) -> Result<Option<StoredStart>, StoreError> {
         let query = self.query(sql::STORED_START).bind(request);
         Ok(self.fetch_map("read a request", query, stored_start).await?.pop())
     }
@@ -163,8 +156,8 @@ fn bind_details<'q>(query: Statement<'q>, start: &ManualRequest) -> Statement<'q
         .bind(&start.by)
         .bind(&start.reason)
         .bind(start.even_if_paused)
-        .bind(parameters_json(&start.particulars))
-        .bind(start.particulars.rerun_of.map(|original| *original.run.as_uuid()))
-        .bind(start.particulars.rerun_of.map(|original| original.scheduled_at))
+        .bind(parameters_json(&start.manual))
+        .bind(start.manual.rerun_of.map(|original| *original.run.as_uuid()))
+        .bind(start.manual.rerun_of.map(|original| original.scheduled_at))
         .bind(start.at)
 }

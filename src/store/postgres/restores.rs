@@ -1,8 +1,7 @@
-//! Implements [`Restores`]: detects and recovers from a database restore.
+//! Detects and recovers from a database restore.
 
 use std::time::Duration;
 
-use async_trait::async_trait;
 use chrono::{DateTime, Utc};
 use sqlx::postgres::PgRow;
 use sqlx::{Executor, PgConnection};
@@ -15,7 +14,7 @@ use crate::store::activity::NewEntry;
 use crate::store::members::MARK_RESTORED;
 use crate::store::pool::Call;
 use crate::store::rows::{self, column};
-use crate::store::{Audit, Receipt, Restore, RestoreGap, Restored, Restores, StoreError, TokenCounter};
+use crate::store::{Audit, Receipt, Restore, RestoreGap, Restored, StoreError, TokenCounter};
 use crate::trigger::{RangeKind, Target};
 
 /// Long enough to wait for other sessions to release their table locks.
@@ -24,19 +23,18 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 /// The delay between attempts to lock the tables.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 
-#[async_trait]
-impl Restores for PostgresStore {
-    async fn counter(&self) -> Result<TokenCounter, StoreError> {
+impl PostgresStore {
+    pub async fn counter(&self) -> Result<TokenCounter, StoreError> {
         rows::counter(&self.fetch_one("read the fencing token counter", self.query(sql::COUNTER)).await?)
     }
 
-    fn connection_epoch(&self) -> Option<u64> {
+    pub fn connection_epoch(&self) -> Option<u64> {
         let epoch = self.work.options().epoch();
         // A pooler can switch servers without closing the connection to it.
         Some(if self.pooler { epoch.advance() } else { epoch.get() })
     }
 
-    async fn audit(&self, receipts: &[Receipt]) -> Result<Option<Audit>, StoreError> {
+    pub async fn audit(&self, receipts: &[Receipt]) -> Result<Option<Audit>, StoreError> {
         let (tokens, hashes): (Vec<_>, Vec<_>) = receipts.iter().map(|it| (it.token.get(), it.owner_hash)).unzip();
         let row = self.fetch_one("check for lost commits", self.query(sql::AUDIT).bind(tokens).bind(hashes)).await?;
         let newest = column::<Option<i64>>(&row, "newest_token")?.zip(column(&row, "newest_owner_hash")?);
@@ -47,16 +45,12 @@ impl Restores for PostgresStore {
         }))
     }
 
-    async fn note_behind(&self, seen: FencingToken, restored_at: Option<DateTime<Utc>>) -> Result<(), StoreError> {
+    pub async fn note_behind(&self, seen: FencingToken, restored_at: Option<DateTime<Utc>>) -> Result<(), StoreError> {
         let query = self.query(sql::RECORD_RESTORE_DETECTED).bind(seen.get()).bind(restored_at);
         self.fetch_all("record that the database was restored", query).await.map(drop)
     }
 
-    async fn restore(&self, restore: &Restore<'_>) -> Result<Restored, StoreError> {
-        self.restore_recorded_as(restore, &restore.entry(None)).await
-    }
-
-    async fn restore_recorded_as(&self, restore: &Restore<'_>, entry: &NewEntry) -> Result<Restored, StoreError> {
+    pub async fn restore(&self, restore: &Restore<'_>, entry: &NewEntry) -> Result<Restored, StoreError> {
         let deadline = Instant::now() + TIMEOUT;
         loop {
             let within = deadline.saturating_duration_since(Instant::now());
@@ -163,7 +157,7 @@ impl RestoreTransaction<'_> {
             .bind(restored.held_until)
             .bind(before)
             .bind(after)
-            .bind(self.restore.by.clone());
+            .bind(self.restore.attribution.by.clone());
         self.all(record).await?;
         Ok(())
     }

@@ -1,8 +1,7 @@
-//! Implements [`Runs`]: the life cycle and history of runs.
+//! The life cycle and history of runs.
 
 use std::time::Duration;
 
-use async_trait::async_trait;
 use chrono::{DateTime, Utc};
 
 use super::batches::Batched;
@@ -10,63 +9,25 @@ use super::claims::saturating_i32;
 use super::decode::{downstream_runs, lock_at_end, retried, taken, turn};
 use super::encoding::{Text, with_fallback};
 use super::{PostgresStore, Statement, Timing, sql};
-use crate::clock::Expected;
-use crate::fleet::HostName;
 use crate::job::JobName;
 use crate::lock::Resource;
 use crate::store::batch::is_plain_finish;
-use crate::store::history::queries as history;
-use crate::store::pruning::{self, PruningStep};
-use crate::store::queues::{EarlierWait, LockQueues, Turn};
+use crate::store::queues::{EarlierWait, Turn};
 use crate::store::results::downstream_json;
 use crate::store::rows::{self, Row, column, millis};
-use crate::store::runs::policies::{Policies, current_downstream};
+use crate::store::runs::policies::current_downstream;
 use crate::store::{
-    Claim, Claimant, Claimed, DownstreamJob, Finished, MissedRow, Pruned, Recorded, Recovered, Retention, Retried,
-    RunFilter, RunKey, RunResult, RunRow, Runs, StoreError, Taken, WaitingRun, waits,
+    Claim, Claimant, Claimed, DownstreamJob, Finished, Recorded, Retried, RunKey, RunResult, StoreError, Taken,
 };
 use crate::trigger::{RunId, Trigger};
 
-#[async_trait]
-impl Runs for PostgresStore {
-    fn stored_output(&self) -> Option<&dyn crate::store::output::StoredOutput> {
-        Some(self)
-    }
-
-    fn cleanups(&self) -> Option<&dyn crate::store::cleanups::Cleanups> {
-        Some(self)
-    }
-
-    fn backfills(&self) -> Option<&dyn crate::store::runs::backfills::Backfills> {
-        Some(self)
-    }
-
-    fn pause_windows(&self) -> Option<&dyn crate::store::pause_windows::PauseWindows> {
-        Some(self)
-    }
-
-    fn chains(&self) -> Option<&dyn crate::store::runs::chains::Chains> {
-        Some(self)
-    }
-
-    fn policies(&self) -> Option<&dyn Policies> {
-        Some(self)
-    }
-
-    fn queues(&self) -> Option<&dyn LockQueues> {
-        Some(self)
-    }
-
-    async fn claim(&self, claim: &Claim) -> Result<Claimed, StoreError> {
-        Ok(self.claim_slot(claim, 1).await?.0)
-    }
-
-    async fn claim_slot(&self, claim: &Claim, slots: u32) -> Result<(Claimed, Resource), StoreError> {
+impl PostgresStore {
+    pub async fn claim(&self, claim: &Claim, slots: u32) -> Result<(Claimed, Resource), StoreError> {
         let _wake = self.wake_on_drop();
         self.send_claim(claim, slots).await
     }
 
-    async fn unclaimed(&self, triggers: &[Trigger]) -> Result<Vec<Trigger>, StoreError> {
+    pub async fn unclaimed(&self, triggers: &[Trigger]) -> Result<Vec<Trigger>, StoreError> {
         let jobs: Vec<_> = triggers.iter().map(|trigger| trigger.job.as_str()).collect();
         let times: Vec<_> = triggers.iter().map(|trigger| trigger.scheduled_at).collect();
         let targets: Vec<_> = triggers.iter().map(|trigger| trigger.target.as_str()).collect();
@@ -80,14 +41,14 @@ impl Runs for PostgresStore {
         Ok(unclaimed)
     }
 
-    async fn may_be_committing(&self, job: &JobName) -> Result<bool, StoreError> {
+    pub async fn may_be_committing(&self, job: &JobName) -> Result<bool, StoreError> {
         column(
             &self.fetch_one("check for a stalled claim", self.query(sql::IS_JOB_LOCKED).bind(job.as_str())).await?,
             "is_locked",
         )
     }
 
-    async fn start(&self, key: &RunKey, started_at: DateTime<Utc>) -> Result<bool, StoreError> {
+    pub async fn start(&self, key: &RunKey, started_at: DateTime<Utc>) -> Result<bool, StoreError> {
         let query = self
             .query(sql::START)
             .bind(key.run.as_uuid())
@@ -97,7 +58,7 @@ impl Runs for PostgresStore {
         column(&self.fetch_one("mark a run as started", query).await?, "started")
     }
 
-    async fn finish(
+    pub async fn finish(
         &self,
         key: &RunKey,
         result: &RunResult,
@@ -136,7 +97,7 @@ impl Runs for PostgresStore {
         Ok(Finished { recorded, lock, followed: downstream_runs(&row)? })
     }
 
-    async fn retry(
+    pub async fn retry(
         &self,
         key: &RunKey,
         result: &RunResult,
@@ -151,7 +112,7 @@ impl Runs for PostgresStore {
         .await
     }
 
-    async fn queue_retry(
+    pub async fn queue_retry(
         &self,
         key: &RunKey,
         result: &RunResult,
@@ -168,7 +129,7 @@ impl Runs for PostgresStore {
         .await
     }
 
-    async fn give_back(&self, key: &RunKey, reason: &str) -> Result<bool, StoreError> {
+    pub async fn requeue(&self, key: &RunKey, reason: &str) -> Result<bool, StoreError> {
         let _wake = self.wake_on_drop();
         with_fallback(|text| async move {
             let query = self.key_query(sql::REQUEUE, key).bind(text.encode(reason));
@@ -177,15 +138,7 @@ impl Runs for PostgresStore {
         .await
     }
 
-    async fn waiting(&self, host: &HostName) -> Result<Vec<WaitingRun>, StoreError> {
-        waits::claimable(self, host).await
-    }
-
-    async fn take(&self, run: RunId, claimant: &Claimant) -> Result<Taken, StoreError> {
-        Ok(self.take_slot(run, claimant, 1).await?.0)
-    }
-
-    async fn take_slot(
+    pub async fn take(
         &self,
         run: RunId,
         claimant: &Claimant,
@@ -215,7 +168,7 @@ impl Runs for PostgresStore {
         Ok((taken, turn(rows::first(&rows)?)?, EarlierWait::of(rows::first(&rows)?)?))
     }
 
-    async fn adopt(&self, claim: &Claim, since: DateTime<Utc>) -> Result<Taken, StoreError> {
+    pub async fn adopt(&self, claim: &Claim, since: DateTime<Utc>) -> Result<Taken, StoreError> {
         let _wake = self.wake_on_drop();
         let call = self.work.call("record an offline run").await?;
         let (claimant, timing) = (&claim.claimant, Timing::new(claim.claimant.expected_now, &call));
@@ -238,38 +191,6 @@ impl Runs for PostgresStore {
             .bind(millis(claim.start_deadline))
             .bind(i32::try_from(claim.reruns_left).unwrap_or(i32::MAX));
         taken(rows::first(&self.run_last(call, query).await?)?, timing.sent)
-    }
-
-    async fn recover(&self, expected_now: Option<Expected>) -> Result<Recovered, StoreError> {
-        waits::recover(self, expected_now).await
-    }
-
-    async fn close_overdue(&self) -> Result<Recovered, StoreError> {
-        Ok(Recovered { lost: Vec::new(), overdue: waits::close_overdue(self).await? })
-    }
-
-    async fn missed(&self, filter: &RunFilter) -> Result<Vec<MissedRow>, StoreError> {
-        history::missed(self, filter).await
-    }
-
-    async fn prune(&self, retention: &Retention) -> Result<Pruned, StoreError> {
-        self.prune_step(retention).await.into_result()
-    }
-
-    async fn prune_step(&self, retention: &Retention) -> PruningStep {
-        pruning::step(self, retention).await
-    }
-
-    async fn rows_of(&self, runs: &[RunId]) -> Result<Vec<RunRow>, StoreError> {
-        history::rows_of(self, runs).await
-    }
-
-    async fn newest_of_each(&self, jobs: &[JobName], limit: u32) -> Result<Vec<RunRow>, StoreError> {
-        history::newest_of_each(self, jobs, limit).await
-    }
-
-    async fn history(&self, filter: &RunFilter) -> Result<Vec<RunRow>, StoreError> {
-        history::history(self, filter).await
     }
 }
 

@@ -1,18 +1,22 @@
-//! Implements [`Schema`]: checks and migrates the schema.
+//! Checks and migrates the schema.
 
 use std::time::Duration;
 
-use async_trait::async_trait;
-use sqlx::{AssertSqlSafe, Executor};
+use sqlx::{AssertSqlSafe, Executor, PgConnection};
 use tokio::time::Instant;
 
 use super::checkup::PRIVILEGES;
 use super::sql::HistoryIndex;
 use super::table_locks::lock_for_migrations_after;
 use super::{PostgresStore, sql};
+use crate::store::pool::Call;
 use crate::store::rows::{self, column};
-use crate::store::schema::{MIGRATION_WORK_TIMEOUT, Migration, SchemaRow, check_compatible};
-use crate::store::{Migrated, Schema, SchemaError, StoreError};
+use crate::store::schema::older_daemons::{self, LAST_HEARTBEATS, LastHeartbeat};
+use crate::store::schema::{
+    MIGRATION_WORK_TIMEOUT, MIN_READER, Migrations, SchemaRow, check_compatible, local_times, migrations,
+    migrations_after,
+};
+use crate::store::{Migrated, SCHEMA_VERSION, SchemaError, StoreError};
 
 /// Long enough to wait for another host's migration and for other sessions' table locks.
 pub(super) const MIGRATION_TIMEOUT: Duration = Duration::from_secs(60);
@@ -36,103 +40,36 @@ const COLLIDING: &str = "create the tables, because another application uses the
 const TABLES_IN_USE: &str = "migrate the schema while another session, such as a dump or a long transaction, is using \
                              the tables (find it in pg_stat_activity, end it and run `cronlatch migrate` again)";
 
-const MIGRATIONS: &[Migration] = &[
-    Migration { version: 1, min_reader: 1, sql: include_str!("../../../migrations/postgres/0001_initial.sql") },
-    Migration { version: 2, min_reader: 2, sql: include_str!("../../../migrations/postgres/0002_schedules.sql") },
-    Migration { version: 3, min_reader: 2, sql: include_str!("../../../migrations/postgres/0003_outcomes.sql") },
-    Migration { version: 4, min_reader: 2, sql: include_str!("../../../migrations/postgres/0004_operators.sql") },
-    Migration {
-        version: 5,
-        min_reader: 2,
-        sql: include_str!("../../../migrations/postgres/0005_releases_and_restarts.sql"),
-    },
-    Migration { version: 6, min_reader: 2, sql: include_str!("../../../migrations/postgres/0006_lost_commits.sql") },
-    Migration { version: 7, min_reader: 2, sql: include_str!("../../../migrations/postgres/0007_time_zones.sql") },
-    Migration { version: 8, min_reader: 2, sql: include_str!("../../../migrations/postgres/0008_lock_order.sql") },
-    Migration {
-        version: 9,
-        min_reader: 2,
-        sql: include_str!("../../../migrations/postgres/0009_notification_outbox.sql"),
-    },
-    Migration { version: 10, min_reader: 2, sql: include_str!("../../../migrations/postgres/0010_stored_output.sql") },
-    Migration { version: 11, min_reader: 2, sql: include_str!("../../../migrations/postgres/0011_chain_repair.sql") },
-    Migration { version: 12, min_reader: 2, sql: include_str!("../../../migrations/postgres/0012_health.sql") },
-    Migration { version: 13, min_reader: 2, sql: include_str!("../../../migrations/postgres/0013_lock_queues.sql") },
-    Migration { version: 14, min_reader: 2, sql: include_str!("../../../migrations/postgres/0014_job_api.sql") },
-    Migration { version: 15, min_reader: 2, sql: include_str!("../../../migrations/postgres/0015_sign_outs.sql") },
-    Migration { version: 16, min_reader: 2, sql: include_str!("../../../migrations/postgres/0016_batches.sql") },
-    Migration { version: 17, min_reader: 2, sql: include_str!("../../../migrations/postgres/0017_waiting_policy.sql") },
-    Migration {
-        version: 18,
-        min_reader: 2,
-        sql: include_str!("../../../migrations/postgres/0018_trigger_outcomes.sql"),
-    },
-    Migration { version: 19, min_reader: 2, sql: include_str!("../../../migrations/postgres/0019_alert_state.sql") },
-    Migration {
-        version: 20,
-        min_reader: 2,
-        sql: include_str!("../../../migrations/postgres/0020_exclusive_holders.sql"),
-    },
-    Migration { version: 21, min_reader: 2, sql: include_str!("../../../migrations/postgres/0021_cluster_alerts.sql") },
-    Migration { version: 22, min_reader: 2, sql: include_str!("../../../migrations/postgres/0022_cleanups.sql") },
-    Migration { version: 23, min_reader: 2, sql: include_str!("../../../migrations/postgres/0023_pause_windows.sql") },
-    Migration { version: 24, min_reader: 2, sql: include_str!("../../../migrations/postgres/0024_daemon_uptime.sql") },
-    Migration { version: 25, min_reader: 2, sql: include_str!("../../../migrations/postgres/0025_backfills.sql") },
-    Migration { version: 26, min_reader: 2, sql: include_str!("../../../migrations/postgres/0026_cheaper_calls.sql") },
-    Migration {
-        version: 27,
-        min_reader: 2,
-        sql: include_str!("../../../migrations/postgres/0027_backlog_targets.sql"),
-    },
-    Migration { version: 28, min_reader: 2, sql: include_str!("../../../migrations/postgres/0028_stopped_hosts.sql") },
-    Migration { version: 29, min_reader: 2, sql: include_str!("../../../migrations/postgres/0029_job_incidents.sql") },
-    Migration { version: 30, min_reader: 2, sql: include_str!("../../../migrations/postgres/0030_start_watches.sql") },
-    Migration {
-        version: 31,
-        min_reader: 2,
-        sql: include_str!("../../../migrations/postgres/0031_waiting_decisions.sql"),
-    },
-    Migration { version: 32, min_reader: 2, sql: include_str!("../../../migrations/postgres/0032_waiting_facts.sql") },
-    Migration {
-        version: 33,
-        min_reader: 2,
-        sql: include_str!("../../../migrations/postgres/0033_blockers_by_host.sql"),
-    },
-    Migration { version: 34, min_reader: 2, sql: include_str!("../../../migrations/postgres/0034_aged_history.sql") },
-    Migration { version: 35, min_reader: 2, sql: include_str!("../../../migrations/postgres/0035_activity.sql") },
-    Migration { version: 36, min_reader: 2, sql: include_str!("../../../migrations/postgres/0036_lock_clients.sql") },
-    Migration { version: 37, min_reader: 2, sql: include_str!("../../../migrations/postgres/0037_declines.sql") },
-    Migration { version: 38, min_reader: 2, sql: include_str!("../../../migrations/postgres/0038_repeated_calls.sql") },
-    Migration {
-        version: 39,
-        min_reader: 2,
-        sql: include_str!("../../../migrations/postgres/0039_ephemeral_hosts.sql"),
-    },
-    Migration { version: 40, min_reader: 2, sql: include_str!("../../../migrations/postgres/0040_report_facts.sql") },
-    Migration { version: 41, min_reader: 2, sql: include_str!("../../../migrations/postgres/0041_run_on_return.sql") },
-    Migration { version: 42, min_reader: 2, sql: include_str!("../../../migrations/postgres/0042_lost_runs.sql") },
-    Migration {
-        version: 43,
-        min_reader: 2,
-        sql: include_str!("../../../migrations/postgres/0043_restarted_hosts.sql"),
-    },
-    Migration { version: 44, min_reader: 2, sql: include_str!("../../../migrations/postgres/0044_crash_loops.sql") },
-    Migration {
-        version: 45,
-        min_reader: 2,
-        sql: include_str!("../../../migrations/postgres/0045_calls_in_progress.sql"),
-    },
-    Migration { version: 46, min_reader: 2, sql: include_str!("../../../migrations/postgres/0046_former_copies.sql") },
-    Migration { version: 47, min_reader: 2, sql: include_str!("../../../migrations/postgres/0047_daemon_trouble.sql") },
-];
+const MIGRATIONS: Migrations = migrations!("postgres");
 
-#[async_trait]
-impl Schema for PostgresStore {
-    async fn migrate(&self) -> Result<Migrated, StoreError> {
+/// Every migration ends by installing these. A body may name a function that comes later.
+const FUNCTIONS: &str = concat!(
+    "SET LOCAL check_function_bodies = off;\n",
+    include_str!("functions/backfills.sql"),
+    include_str!("functions/batches.sql"),
+    include_str!("functions/claims.sql"),
+    include_str!("functions/grant_log.sql"),
+    include_str!("functions/jobs.sql"),
+    include_str!("functions/locks.sql"),
+    include_str!("functions/notifications.sql"),
+    include_str!("functions/output.sql"),
+    include_str!("functions/pause_windows.sql"),
+    include_str!("functions/policy.sql"),
+    include_str!("functions/pruning.sql"),
+    include_str!("functions/queues.sql"),
+    include_str!("functions/recovery.sql"),
+    include_str!("functions/runs.sql"),
+    include_str!("functions/views.sql"),
+    include_str!("functions/waiting.sql"),
+    include_str!("functions/waits.sql"),
+);
+
+impl PostgresStore {
+    pub async fn migrate(&self, dead: &[LastHeartbeat]) -> Result<Migrated, StoreError> {
         let deadline = Instant::now() + MIGRATION_TIMEOUT;
         loop {
             let pause = RETRY_DELAY.mul_f64(0.75 + fastrand::f64() / 2.0);
-            match self.migrate_once(deadline).await {
+            match self.migrate_once(deadline, dead).await {
                 Err(StoreError::Busy { .. }) if Instant::now() + pause < deadline => tokio::time::sleep(pause).await,
                 Err(StoreError::Busy { source, .. }) => {
                     return Err(StoreError::Busy { operation: TABLES_IN_USE, source });
@@ -146,7 +83,7 @@ impl Schema for PostgresStore {
         }
     }
 
-    async fn index_history(&self) -> Result<bool, StoreError> {
+    pub async fn index_history(&self) -> Result<bool, StoreError> {
         let indexes = self.history_indexes().await?;
         if indexes.iter().all(|(_, state)| *state == Some(true)) {
             return Ok(true);
@@ -169,12 +106,12 @@ impl Schema for PostgresStore {
         Ok(true)
     }
 
-    async fn check_schema(&self) -> Result<(), StoreError> {
+    pub async fn check_schema(&self) -> Result<(), StoreError> {
         check_compatible(self.schema_version().await?.as_ref(), self.cluster.as_ref())?;
         Ok(())
     }
 
-    async fn name_cluster(&self) -> Result<(), StoreError> {
+    pub async fn name_cluster(&self) -> Result<(), StoreError> {
         let Some(wanted) = &self.cluster else { return Ok(()) };
         if self.schema_version().await?.is_some_and(|row| row.cluster.is_none()) {
             self.fetch_all(NAMING, self.query(sql::SCHEMA_NAME).bind(wanted.as_str())).await?;
@@ -183,14 +120,14 @@ impl Schema for PostgresStore {
         self.check_schema().await
     }
 
-    async fn cluster(&self) -> Result<Option<String>, StoreError> {
+    pub async fn cluster(&self) -> Result<Option<String>, StoreError> {
         Ok(self.schema_version().await?.ok_or(SchemaError::Missing)?.cluster)
     }
 }
 
 impl PostgresStore {
     /// Applies all pending migrations in one transaction, holding the lock on the schema version row.
-    async fn migrate_once(&self, deadline: Instant) -> Result<Migrated, StoreError> {
+    async fn migrate_once(&self, deadline: Instant, dead: &[LastHeartbeat]) -> Result<Migrated, StoreError> {
         // Check first, so that a role without DDL privileges succeeds when the schema is current.
         if let Some(row) = self.schema_version().await? {
             row.require_cluster(self.cluster.as_ref())?;
@@ -208,17 +145,19 @@ impl PostgresStore {
         let row = rows::schema_row(&row)?;
         row.require_cluster(self.cluster.as_ref())?;
         row.require_known()?;
-        let (found, mut to) = (row.version, row.version);
+        let found = row.version;
+        if row.is_current() {
+            return Ok(Migrated { from: found, to: found });
+        }
         if found > 0 {
             call.run(|connection| connection.execute(AssertSqlSafe(lock_for_migrations_after(found)))).await?;
         }
-        for migration in MIGRATIONS.iter().filter(|migration| migration.version > found) {
-            call.run(|connection| connection.execute(sqlx::raw_sql(migration.sql))).await?;
-            let query =
-                sqlx::query(sql::SCHEMA_WRITE).persistent(false).bind(migration.version).bind(migration.min_reader);
-            call.run(|connection| query.execute(connection)).await?;
-            to = migration.version;
+        if (1..MIN_READER).contains(&found) {
+            let rows = call.run(|connection| connection.fetch_all(LAST_HEARTBEATS)).await?;
+            let daemons = rows.iter().map(LastHeartbeat::decode).collect::<Result<Vec<_>, _>>()?;
+            older_daemons::require_none(found, &daemons, dead)?;
         }
+        apply_migrations(&mut call, found).await?;
         if found == 0 {
             for index in sql::HISTORY_INDEXES {
                 call.run(|connection| connection.execute(index.build)).await?;
@@ -227,7 +166,7 @@ impl PostgresStore {
         call.run(|connection| connection.execute(sql::COMMIT)).await?;
         // Close the connection, because keeping it would exceed this process's connection limit.
         drop(call);
-        Ok(Migrated { from: found, to })
+        Ok(Migrated { from: found, to: SCHEMA_VERSION })
     }
 
     /// Returns an operation name that includes the fix for a refused migration.
@@ -264,4 +203,21 @@ impl PostgresStore {
         let found = rows.first().map(rows::schema_row).transpose()?;
         Ok(found.filter(|row| row.version > 0))
     }
+}
+
+/// Takes an older schema to the current version, in the transaction of `call`.
+async fn apply_migrations(call: &mut Call<PgConnection>, found: i64) -> Result<(), StoreError> {
+    for migration in migrations_after(&MIGRATIONS, found) {
+        call.run(|connection| connection.execute(sqlx::raw_sql(*migration))).await?;
+    }
+    call.run(|connection| connection.execute(sqlx::raw_sql(FUNCTIONS))).await?;
+    if found < local_times::VERSION {
+        let rows = call.run(|connection| connection.fetch_all(local_times::SCHEDULES)).await?;
+        for (statement, old, new) in local_times::replacements(&rows)? {
+            call.run(|connection| sqlx::query(statement).persistent(false).bind(old).bind(new).execute(connection))
+                .await?;
+        }
+    }
+    let query = sqlx::query(sql::SCHEMA_WRITE).persistent(false).bind(SCHEMA_VERSION).bind(MIN_READER);
+    call.run(|connection| query.execute(connection)).await.map(drop)
 }

@@ -16,7 +16,7 @@ SELECT name, highest FROM (
     SELECT pg_get_serial_sequence(t.name, a.attname), format('SELECT max(%I) FROM %I', a.attname, t.name)
     FROM unnest($1::text[]) AS t (name) JOIN pg_attribute a ON a.attrelid = to_regclass(t.name) AND a.attidentity <> ''
     UNION ALL
-    SELECT 'fencing_tokens', 'SELECT greatest(cronlatch_committed_token_v1(), max(token)) FROM distributed_locks'
+    SELECT 'fencing_tokens', 'SELECT greatest(cronlatch_committed_token(), max(token)) FROM distributed_locks'
 ) AS s (name, highest)
 WHERE has_sequence_privilege(name, 'SELECT, USAGE') ORDER BY name";
 

@@ -1,93 +1,83 @@
-//! Implements [`Reports`] for both databases.
+//! The queries on reports, for both databases.
 
 use std::ops::Range;
 
-use async_trait::async_trait;
 use chrono::{DateTime, Utc};
 
-use super::{Attempt, HoldRow, LastSuccess, LockUse, Outage, RangeAt, Reports, StoredJobState, scan_start};
+use super::{Attempt, HoldRow, LastSuccess, LockUse, Outage, RangeAt, StoredJobState, scan_start};
 use crate::fleet::{HostName, HostRow};
 use crate::job::JobName;
 use crate::lock::Resource;
 use crate::store::backend::{Backend, Sql};
-use crate::store::health::{HealthRecords, latest_runs};
-use crate::store::holders::Holders;
 use crate::store::outcomes::latest_time;
-use crate::store::pages::HistoryPages;
 use crate::store::rows::{self, ATTEMPT_COLUMNS, HOST_COLUMNS, RUN_COLUMNS, column, select_holds, select_lock_uses};
-use crate::store::runs::chains::Chains;
-use crate::store::{RunRow, StoreError};
-use crate::trigger::outcome::latest_outcome;
+use crate::store::{Store, StoreError};
 
-#[doc(hidden)]
-#[async_trait]
-impl<B: Backend> Reports for B {
-    async fn lock_uses(&self, since: DateTime<Utc>, resource: Option<&Resource>) -> Result<Vec<LockUse>, StoreError> {
+/// Queries for reports. Only [`note_outage`](Self::note_outage) writes.
+impl Store {
+    /// Returns the runs that are unfinished or were created, claimed or ended since `since`, in no particular order.
+    /// With `resource`, returns only runs that use that lock or were blocked by it.
+    pub async fn lock_uses(
+        &self,
+        since: DateTime<Utc>,
+        resource: Option<&Resource>,
+    ) -> Result<Vec<LockUse>, StoreError> {
         let query = self.read("read the lock history of runs", LOCK_USES).unprepared();
         query.bind(scan_start(since)).bind(since).bind(resource).stream_lock_uses().await
     }
 
-    async fn lock_holds(&self, since: DateTime<Utc>, resource: Option<&Resource>) -> Result<Vec<HoldRow>, StoreError> {
+    /// Like [`Self::lock_uses`], for holders that are not runs.
+    pub async fn lock_holds(
+        &self,
+        since: DateTime<Utc>,
+        resource: Option<&Resource>,
+    ) -> Result<Vec<HoldRow>, StoreError> {
         let query = self.read("read the lock history of commands and API clients", LOCK_HOLDS);
         query.bind(scan_start(since)).bind(since).bind(resource).stream(rows::hold).await
     }
 
-    async fn lock_names(&self, wanted: &Resource) -> Result<Vec<String>, StoreError> {
+    /// Returns `wanted` if that lock has a row, and up to 1,000 other lock names from which to suggest corrections.
+    pub async fn lock_names(&self, wanted: &Resource) -> Result<Vec<String>, StoreError> {
         self.read("list lock names", LOCK_NAMES).bind(wanted).map(|row| column(row, "resource")).await
     }
 
-    async fn attempts(&self, job: &JobName, within: &Range<DateTime<Utc>>) -> Result<Vec<Attempt>, StoreError> {
+    /// Returns up to 1,000 runs of a job scheduled in `within`, in order, for all targets and origins.
+    pub async fn attempts(&self, job: &JobName, within: &Range<DateTime<Utc>>) -> Result<Vec<Attempt>, StoreError> {
         let query = self.read("read a trigger's attempts", ATTEMPTS);
         query.bind(job).bind(within.start).bind(within.end).map(rows::attempt).await
     }
 
-    async fn ranges_at(&self, job: &JobName, at: DateTime<Utc>) -> Result<Vec<RangeAt>, StoreError> {
+    /// Returns the job's recorded ranges that contain `at`.
+    pub async fn ranges_at(&self, job: &JobName, at: DateTime<Utc>) -> Result<Vec<RangeAt>, StoreError> {
         self.read("read why a trigger has no run", RANGES_AT).bind(job).bind(at).map(rows::range_at).await
     }
 
-    async fn job_standing(&self, job: &JobName) -> Result<Option<StoredJobState>, StoreError> {
+    /// Returns a job's stored state, or `None` if no host has ever registered it.
+    pub async fn job_standing(&self, job: &JobName) -> Result<Option<StoredJobState>, StoreError> {
         rows::job_status(&self.read("read a job's status", JOB_STATUS).bind(job).rows().await?)
     }
 
-    async fn last_outcomes(&self) -> Result<Vec<RunRow>, StoreError> {
-        let query = self.read("read the latest job results", LAST_OUTCOMES).unprepared();
-        let runs = query.bind(0_u32).map(rows::run_row).await?;
-        let mut runs = Vec::from_iter(&runs);
-        let repeated = self.repeated_times(&runs).await?;
-        runs.sort_by_key(|run| (&run.job, run.target.as_str()));
-        let of_jobs = runs.chunk_by(|a, b| a.job == b.job && a.target == b.target);
-        let outcome =
-            |runs| latest_outcome(runs, |run: &RunRow| run.record(repeated.get(run.origin.as_str()).copied()));
-        Ok(of_jobs.filter_map(outcome).cloned().collect())
-    }
-
-    async fn last_successes(&self, host: &HostName) -> Result<Vec<LastSuccess>, StoreError> {
+    /// Returns the last success of each registered job that has one, ordered by name. For a job with `run_on =
+    /// "every"`, only runs on `host` count.
+    pub async fn last_successes(&self, host: &HostName) -> Result<Vec<LastSuccess>, StoreError> {
         self.read("read the last successful run times", LAST_SUCCESSES).bind(host).map(rows::last_success).await
     }
 
-    async fn known_hosts(&self) -> Result<Vec<HostRow>, StoreError> {
+    /// Returns all known daemons, including dead ones, which are kept for at least a day.
+    pub async fn known_hosts(&self) -> Result<Vec<HostRow>, StoreError> {
         self.read("list all hosts", KNOWN_HOSTS).map(rows::host).await
     }
 
-    async fn outages_at(&self, at: DateTime<Utc>) -> Result<Vec<Outage>, StoreError> {
+    /// Returns the outages that contain `at`.
+    pub async fn outages_at(&self, at: DateTime<Utc>) -> Result<Vec<Outage>, StoreError> {
         self.read("read outages", OUTAGES_AT).bind(at).map(rows::outage).await
     }
 
-    async fn note_outage(&self, outage: &Outage) -> Result<(), StoreError> {
+    /// Records an outage and deletes those that ended over 90 days ago. Runs that wait for a host, rather than for a
+    /// lock, have their start deadline extended by the time lost to the outage. Idempotent.
+    pub async fn note_outage(&self, outage: &Outage) -> Result<(), StoreError> {
         let query = self.write("record an outage", RECORD_OUTAGE);
         query.bind(&outage.host).bind(outage.instance).bind(outage.from).bind(outage.to).execute().await
-    }
-
-    fn health_records(&self) -> Option<&dyn HealthRecords> {
-        Some(self)
-    }
-
-    fn holders(&self) -> Option<&dyn Holders> {
-        Some(self)
-    }
-
-    fn pages(&self) -> Option<&dyn HistoryPages> {
-        Some(self)
     }
 }
 
@@ -142,12 +132,10 @@ const JOB_STATUS: Sql = Sql::Composed(|dialect| {
     format!(
         "SELECT coalesce({is_paused}, false) AS paused,
        j.paused_by, j.paused_reason, j.paused_at, j.paused_until, j.pruned_through, p.target, p.caught_up_through, c.now
-FROM {clock} JOIN cronlatch_job_pauses_v1 j ON j.name = $1 LEFT JOIN job_progress p ON p.job = j.name
+FROM {clock} JOIN cronlatch_job_pauses j ON j.name = $1 LEFT JOIN job_progress p ON p.job = j.name
 ORDER BY p.target"
     )
 });
-
-const LAST_OUTCOMES: Sql = Sql::Composed(|dialect| latest_runs(dialect, watermark_is_active!("p")));
 
 /// The job's `last_success_at` bounds the search, because no later run succeeded. A job that changed from running on
 /// every host to running on one has two targets.
@@ -181,7 +169,7 @@ WHERE outage_to >= $1 AND outage_from <= $1 ORDER BY host, outage_from LIMIT 100
 /// took. Repeating this, even from another host, changes nothing.
 const RECORD_OUTAGE: Sql = Sql::Separate {
     postgres: "
-WITH old AS (DELETE FROM outages WHERE outage_to < cronlatch_now_v1() - interval '90 days'),
+WITH old AS (DELETE FROM outages WHERE outage_to < cronlatch_now() - interval '90 days'),
 waited AS MATERIALIZED (
     SELECT id, since + start_deadline_ms * interval '1 millisecond' + ($4 - greatest($3, since)) AS until
     FROM (SELECT id, start_deadline_ms, coalesce(not_before, created_at) AS since FROM runs
@@ -195,7 +183,7 @@ waited AS MATERIALIZED (
 )
 INSERT INTO outages (host, instance, outage_from, outage_to) VALUES ($1, $2, $3, $4) ON CONFLICT DO NOTHING",
     sqlite: "
-DELETE FROM outages WHERE outage_to < strftime('%Y-%m-%dT%H:%M:%fZ', cronlatch_now_v1(), '-90 days');
+DELETE FROM outages WHERE outage_to < strftime('%Y-%m-%dT%H:%M:%fZ', cronlatch_now(), '-90 days');
 UPDATE runs SET wait_until = max(wait_until, w.until), start_by = max(start_by, w.until)
 FROM (
     SELECT id, strftime('%Y-%m-%dT%H:%M:%fZ', since, '+' || (start_deadline_ms / 1000.0) || ' seconds',

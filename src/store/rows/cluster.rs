@@ -6,9 +6,10 @@ use std::time::Duration;
 
 use chrono::{DateTime, Utc};
 
-use super::{Row, column, first};
+use super::{Row, column, first, variant};
 use crate::fleet::HostRow;
 use crate::job::outline::{HostJobs, JobOutlines};
+use crate::job::tzdata::Version;
 use crate::store::fleet::labels;
 use crate::store::schema::SchemaRow;
 use crate::store::{HostDrain, HostTzdata, Outage, RulesRow, RulesStamp, StoreError, StoredRules};
@@ -79,7 +80,7 @@ pub fn host_tzdata(row: &impl Row) -> Result<HostTzdata, StoreError> {
     Ok(HostTzdata {
         instance: column(row, "instance")?,
         name: column(row, "name")?,
-        version: column(row, "tzdata_version")?,
+        version: variant("tzdata_version", row.text("tzdata_version")?, Version::parse)?,
         stale_after: Duration::from_millis(row.bigint("stale_after_ms")?.unsigned_abs()),
     })
 }

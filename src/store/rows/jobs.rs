@@ -16,7 +16,7 @@ pub fn job_row<R: Row>(job: &R, active_runs: &R, hosts: &[R]) -> Result<JobRow, 
     Ok(JobRow {
         now: column(job, "now")?,
         pause: job.boolean("paused")?.then(|| paused_job(job)).transpose()?,
-        under_way: column(active_runs, "under_way")?,
+        active_runs: column(active_runs, "under_way")?,
         hosts: hosts.iter().map(job_host).collect::<Result<_, _>>()?,
     })
 }

@@ -58,15 +58,18 @@ pub fn open_hold(row: &impl Row) -> Result<(FencingToken, CommandHolder), StoreE
 /// requested it.
 pub fn select_holds(dialect: Dialect) -> String {
     let (forced, forced_table) = dialect.pick(
-        ("CASE WHEN coalesce(h.ending, e.ending) = 'forced' THEN cronlatch_forced_in_words_v1(h.resource, h.token) END", ""),
-        ("f.words", "LEFT JOIN cronlatch_forced_in_words_v1 f ON f.resource = h.resource AND f.token = h.token"),
+        (
+            "CASE WHEN coalesce(h.ending, e.ending) = 'forced' THEN cronlatch_forced_in_words(h.resource, h.token) END",
+            "",
+        ),
+        ("f.words", "LEFT JOIN cronlatch_forced_in_words f ON f.resource = h.resource AND f.token = h.token"),
     );
     format!(
         "SELECT h.resource, h.owner, h.token, h.acquired_at, coalesce(h.ended_at, e.ended_at) AS ended_at,
        coalesce(h.ending, e.ending) AS ending, {forced} AS forced, h.host AS hold_host, h.made_by AS hold_user,
        h.command AS hold_command, h.pid AS hold_pid
 FROM holds h
-LEFT JOIN cronlatch_hold_ends_v1 e ON h.ended_at IS NULL AND e.token = h.token AND e.ended_at <= cronlatch_now_v1()
+LEFT JOIN cronlatch_hold_ends e ON h.ended_at IS NULL AND e.token = h.token AND e.ended_at <= cronlatch_now()
 {forced_table}"
     )
 }

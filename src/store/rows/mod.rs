@@ -14,6 +14,8 @@ use std::fmt::Display;
 use std::time::Duration;
 
 use chrono::{DateTime, Utc};
+use sqlx::postgres::PgRow;
+use sqlx::sqlite::SqliteRow;
 use sqlx::{ColumnIndex, Decode, Type};
 use uuid::Uuid;
 
@@ -39,6 +41,30 @@ pub trait Row {
     fn time(&self, name: &'static str) -> Result<DateTime<Utc>, StoreError>;
     fn uuid(&self, name: &'static str) -> Result<Uuid, StoreError>;
     fn bytes(&self, name: &'static str) -> Result<Vec<u8>, StoreError>;
+}
+
+/// A row of a plain query.
+pub enum AnyRow {
+    Postgres(PgRow),
+    Sqlite(SqliteRow),
+}
+
+macro_rules! forward_to_row {
+    ($($method:ident -> $type:ty),+) => {$(
+        fn $method(&self, name: &'static str) -> Result<$type, StoreError> {
+            match self {
+                Self::Postgres(row) => row.$method(name),
+                Self::Sqlite(row) => row.$method(name),
+            }
+        }
+    )+};
+}
+
+impl Row for AnyRow {
+    forward_to_row!(
+        is_null -> bool, text -> &str, integer -> i64, bigint -> i64, boolean -> bool, time -> DateTime<Utc>,
+        uuid -> Uuid, bytes -> Vec<u8>
+    );
 }
 
 /// A type that can be read from one column in either database.

@@ -70,7 +70,7 @@ pub fn waiting_run(row: &impl Row) -> Result<WaitingRun, StoreError> {
         kind: column(row, "trigger")?,
         since: column(row, "created_at")?,
         wait_until: column(row, "wait_until")?,
-        particulars: particulars(row)?,
+        manual: manual(row)?,
         retries: u32::try_from(row.integer("retries")?).unwrap_or_default(),
     })
 }
@@ -172,7 +172,7 @@ pub fn open_cancel(row: &impl Row) -> Result<OpenCancel, StoreError> {
 }
 
 pub fn open_start(row: &impl Row) -> Result<OpenStart, StoreError> {
-    let StartedBy { by, reason, particulars } = started_by(row)?;
+    let StartedBy { by, reason, manual } = started_by(row)?;
     Ok(OpenStart {
         request: column(row, "id")?,
         job: column(row, "job")?,
@@ -181,17 +181,17 @@ pub fn open_start(row: &impl Row) -> Result<OpenStart, StoreError> {
         at: column(row, "at")?,
         by,
         reason,
-        particulars,
+        manual,
     })
 }
 
 pub fn started_by(row: &impl Row) -> Result<StartedBy, StoreError> {
     let by: Option<String> = column(row, "made_by")?;
-    Ok(StartedBy { by: by.unwrap_or_default(), reason: column(row, "reason")?, particulars: particulars(row)? })
+    Ok(StartedBy { by: by.unwrap_or_default(), reason: column(row, "reason")?, manual: manual(row)? })
 }
 
 /// Decodes the details of a manual trigger. The columns are null for other triggers.
-fn particulars(row: &impl Row) -> Result<ManualDetails, StoreError> {
+fn manual(row: &impl Row) -> Result<ManualDetails, StoreError> {
     let parameters = column::<Option<String>>(row, "parameters")?;
-    manual::particulars(parameters.as_deref(), column(row, "rerun_of")?, column(row, "rerun_at")?)
+    manual::manual(parameters.as_deref(), column(row, "rerun_of")?, column(row, "rerun_at")?)
 }

@@ -3,12 +3,9 @@
 //! Each is an owed waiting run with a closed request, as if a host had claimed the rerun and found the lock held. The
 //! waiting policy therefore starts them one by one, oldest first. The runs belong to the
 //! job's backlog, and a scheduled or downstream run that they hold up joins it instead of being skipped.
-//!
-//! The types are `pub` only because [`Runs::backfills`](super::Runs::backfills) mentions them. They are not exported.
 
 use std::ops::Range;
 
-use async_trait::async_trait;
 use chrono::{DateTime, Utc};
 use uuid::Uuid;
 
@@ -17,75 +14,30 @@ use crate::job::JobName;
 use crate::store::activity::{Action, Attribution, NewEntry, Object};
 use crate::store::backend::{Backend, Dialect, List, Sql};
 use crate::store::rows::column;
-use crate::store::watches::Watches;
-use crate::store::{Cancel, ManualRequest, StoreError};
+use crate::store::{Cancel, ManualRequest, Store, StoreError};
 use crate::trigger::{RerunOf, RunId, Target};
 
 /// One rerun of a backfill.
 #[derive(Clone, Debug)]
 pub struct BackfillRun {
+    /// The run and the scheduled time that it repeats.
     pub of: RerunOf,
+    /// The trigger's target.
     pub target: Target,
     /// The only host that may take it. It must be set if the target is a host.
     pub host: Option<HostName>,
 }
 
-#[async_trait]
-pub trait Backfills: Send + Sync {
+impl Store {
     /// Returns each target of a job with the scheduled times that have fallen due during one of its pauses. Those never
     /// start by themselves, but get their record only minutes later.
-    async fn paused_times(&self, job: &JobName) -> Result<Vec<(Target, Range<DateTime<Utc>>)>, StoreError>;
-
-    /// Returns up to `limit` times within `period` for which the schedule of one of `jobs` has made a run.
-    async fn scheduled_runs(
-        &self,
-        jobs: &[&str],
-        period: &Range<DateTime<Utc>>,
-        limit: u32,
-    ) -> Result<Vec<DateTime<Utc>>, StoreError>;
-
-    /// Queues `reruns` in their order and in one transaction, with the job, user, reason and `even_if_paused` of
-    /// `request`. Returns their times and hosts. It leaves out those that have an open run or request or, unless
-    /// `repeats_successes`, a success, so concurrent calls queue nothing twice.
-    async fn queue_backfill_on_hosts(
-        &self,
-        request: &ManualRequest,
-        reruns: &[BackfillRun],
-        repeats_successes: bool,
-    ) -> Result<Vec<(DateTime<Utc>, Option<HostName>)>, StoreError>;
-
-    /// Like [`Self::queue_backfill_on_hosts`], for runs that any host of their target may take.
-    async fn queue_backfill(
-        &self,
-        request: &ManualRequest,
-        reruns: &[(RerunOf, Target)],
-        repeats_successes: bool,
-    ) -> Result<Vec<(DateTime<Utc>, Target)>, StoreError> {
-        let on_its_target = |(of, target): &(RerunOf, Target)| {
-            let host = HostName::new(target.as_str()).ok();
-            BackfillRun { of: *of, target: target.clone(), host }
-        };
-        let reruns = Vec::from_iter(reruns.iter().map(on_its_target));
-        let queued = self.queue_backfill_on_hosts(request, &reruns, repeats_successes).await?;
-        Ok(queued.into_iter().map(|(at, host)| (at, host.as_ref().map_or(Target::fleet(), Target::of_host))).collect())
-    }
-
-    /// Cancels the runs that have not started of a job's backfills, and those that any backfill has caused for the job
-    /// or its `downstream` jobs. Returns their number.
-    async fn cancel_backfill(&self, job: &JobName, downstream: &[&str], cancel: &Cancel) -> Result<usize, StoreError>;
-
-    /// Counts the job's runs that [`Self::cancel_backfill`] would cancel.
-    async fn backfill_left(&self, job: &JobName) -> Result<usize, StoreError>;
-}
-
-#[async_trait]
-impl<B: Backend> Backfills for B {
-    async fn paused_times(&self, job: &JobName) -> Result<Vec<(Target, Range<DateTime<Utc>>)>, StoreError> {
+    pub(crate) async fn paused_times(&self, job: &JobName) -> Result<Vec<(Target, Range<DateTime<Utc>>)>, StoreError> {
         let query = self.read("list recent pauses", PAUSED_TIMES).bind(job);
         query.map(|row| Ok((column(row, "target")?, column(row, "paused_from")?..column(row, "paused_until")?))).await
     }
 
-    async fn scheduled_runs(
+    /// Returns up to `limit` times within `period` for which the schedule of one of `jobs` has made a run.
+    pub(crate) async fn scheduled_runs(
         &self,
         jobs: &[&str],
         period: &Range<DateTime<Utc>>,
@@ -95,7 +47,10 @@ impl<B: Backend> Backfills for B {
         query.bind(period.start).bind(period.end).bind(limit).map(|row| column(row, "scheduled_at")).await
     }
 
-    async fn queue_backfill_on_hosts(
+    /// Queues `reruns` in their order and in one transaction, with the job, user, reason and `even_if_paused` of
+    /// `request`. Returns their times and hosts. It leaves out those that have an open run or request or, unless
+    /// `repeats_successes`, a success, so concurrent calls queue nothing twice.
+    pub async fn queue_backfill(
         &self,
         request: &ManualRequest,
         reruns: &[BackfillRun],
@@ -118,7 +73,14 @@ impl<B: Backend> Backfills for B {
         query.map(|row| Ok((column(row, "rerun_at")?, column(row, "host")?))).await
     }
 
-    async fn cancel_backfill(&self, job: &JobName, downstream: &[&str], cancel: &Cancel) -> Result<usize, StoreError> {
+    /// Cancels the runs that have not started of a job's backfills, and those that any backfill has caused for the job
+    /// or its `downstream` jobs. Returns their number.
+    pub async fn cancel_backfill(
+        &self,
+        job: &JobName,
+        downstream: &[&str],
+        cancel: &Cancel,
+    ) -> Result<usize, StoreError> {
         let query = self.write("cancel a backfill", CANCEL).bind(job).bind(downstream).bind(cancel.describe());
         let entry = NewEntry::new(Action::CancelBackfill, Object::Job(job.as_str()), cancel.into());
         let runs = query.recorded_as(entry).map(|row| column(row, "id")).await?;
@@ -126,7 +88,8 @@ impl<B: Backend> Backfills for B {
         Ok(runs.len())
     }
 
-    async fn backfill_left(&self, job: &JobName) -> Result<usize, StoreError> {
+    /// Counts the job's runs that [`Self::cancel_backfill`] would cancel.
+    pub async fn backfill_left(&self, job: &JobName) -> Result<usize, StoreError> {
         Ok(self.read("count the rest of a backfill", LEFT).bind(job).bind(Vec::<&str>::new()).rows().await?.len())
     }
 }
@@ -154,16 +117,16 @@ const SCHEDULED_RUNS: Sql = Sql::Composed(|dialect| {
     )
 });
 
-/// See `cronlatch_backfill_v2` in `postgres/functions`.
+/// See `cronlatch_backfill` in `postgres/functions`.
 const QUEUE: Sql = Sql::Composed(|dialect| {
     match dialect {
-    Dialect::Postgres => "SELECT * FROM cronlatch_backfill_v2($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11)".to_owned(),
+    Dialect::Postgres => "SELECT * FROM cronlatch_backfill($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11)".to_owned(),
     Dialect::Sqlite => format!(
         "INSERT INTO requests (id, kind, job, host, made_by, made_at, reason, even_if_paused, rerun_of, rerun_at, done_at,
                                outcome, is_backfill)
          SELECT i.request, 'start', $1, nullif(i.host, ''), $2, {made_at}, $3, $4, i.rerun_of, i.rerun_at,
                 c.now, 'claimed', true
-         FROM cronlatch_now_v1 c CROSS JOIN {reruns}
+         FROM cronlatch_now c CROSS JOIN {reruns}
          WHERE NOT EXISTS ({blocking_runs}) AND NOT EXISTS (
              SELECT 1 FROM requests q
              WHERE q.rerun_at = i.rerun_at AND q.job = $1 AND q.done_at IS NULL AND i.target IN ('', q.host))
@@ -199,13 +162,13 @@ fn not_started(dialect: Dialect) -> String {
               OR trigger = 'after' AND backlog
                  AND EXISTS (SELECT 1 FROM requests q WHERE q.rerun_at = runs.scheduled_at AND q.is_backfill))",
         downstream = dialect.in_list("$2"),
-        request = dialect.pick("cronlatch_request_of_v1(runs.origin)", "runs.origin")
+        request = dialect.pick("cronlatch_request_of(runs.origin)", "runs.origin")
     )
 }
 
 const CANCEL: Sql = Sql::Composed(|dialect| {
     format!(
-        "UPDATE runs SET state = 'cancelled', reason = $3, finished_at = cronlatch_now_v1() WHERE {} RETURNING id",
+        "UPDATE runs SET state = 'cancelled', reason = $3, finished_at = cronlatch_now() WHERE {} RETURNING id",
         not_started(dialect)
     )
 });

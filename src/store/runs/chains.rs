@@ -1,12 +1,11 @@
 //! The `after` dependencies between jobs, and the queries that show where a chain of jobs has stopped.
 //!
 //! A trigger that an upstream failure blocks has no row. Readers derive it from the upstream runs, so it disappears as
-//! soon as a retry or rerun is pending, whichever version of the daemon recorded that.
+//! soon as a retry or rerun is pending.
 
 use std::collections::HashMap;
 use std::ops::Range;
 
-use async_trait::async_trait;
 use chrono::{DateTime, Utc};
 
 use super::returned;
@@ -17,7 +16,7 @@ use crate::store::health::IS_COVERED;
 use crate::store::outcomes::{ended_as, is_original, latest_time, repeats};
 use crate::store::rows::{self, RUN_COLUMNS, Row, column};
 use crate::store::watches::Subject;
-use crate::store::{MissedRow, RunRow, StoreError, schedules};
+use crate::store::{MissedRow, RunRow, Store, StoreError, schedules};
 use crate::trigger::{Origin, Target};
 
 /// One entry in the `after` setting of a job.
@@ -32,57 +31,9 @@ pub struct Dependency {
 }
 
 /// Operations on chains of jobs.
-#[async_trait]
-pub trait Chains: Send + Sync {
+impl Store {
     /// Replaces the upstream jobs of each given job, which must be registered. Idempotent.
-    async fn register_upstreams(&self, jobs: &[(&JobName, &[JobName])]) -> Result<(), StoreError>;
-
-    /// Returns since when each of these downstream jobs may have been missing, if it was enabled until then. That is at
-    /// most a week ago.
-    async fn recent_removals(&self, jobs: &[&str]) -> Result<Vec<(Subject, DateTime<Utc>)>, StoreError>;
-
-    /// Records the run that this upstream success would have queued as missed. Returns whether this call did, and no pause
-    /// excuses it.
-    async fn record_unqueued(&self, job: &str, at: DateTime<Utc>, upstream: &RunRow) -> Result<bool, StoreError>;
-
-    /// Returns the dependencies of all registered jobs.
-    async fn dependencies(&self) -> Result<Vec<Dependency>, StoreError>;
-
-    /// Returns the job and scheduled time of the latest `limit` triggers of `jobs` that have an attempt that ended
-    /// without success, and none that succeeded. Each job comes with the earliest time to search. A trigger is included
-    /// even if a rerun has repaired it.
-    async fn failed_triggers(
-        &self,
-        jobs: &[(&str, DateTime<Utc>)],
-        before: DateTime<Utc>,
-        limit: u32,
-    ) -> Result<Vec<(String, DateTime<Utc>)>, StoreError>;
-
-    /// Returns the latest 1,000 missed or paused ranges of `jobs` that overlap `within`, newest first, each with its
-    /// schedule if that is known.
-    async fn unrun_ranges(
-        &self,
-        jobs: &[&str],
-        within: &Range<DateTime<Utc>>,
-    ) -> Result<Vec<(MissedRow, Option<Schedule>)>, StoreError>;
-
-    /// Returns the runs for each job and scheduled time, with that time and without output. A manual rerun counts for
-    /// the time that it repeats, not for the time in its own row.
-    async fn runs_for(&self, triggers: &[(&str, DateTime<Utc>)]) -> Result<Vec<(DateTime<Utc>, RunRow)>, StoreError>;
-
-    /// Returns, by origin, the scheduled time that each manual rerun among `runs` repeats.
-    async fn repeated_times(&self, runs: &[&RunRow]) -> Result<HashMap<String, DateTime<Utc>>, StoreError>;
-
-    /// Returns each job, target and scheduled time within `ranges` that had no run and for which a rerun succeeded.
-    async fn made_up_times(&self, ranges: &[&MissedRow]) -> Result<Vec<(String, Target, DateTime<Utc>)>, StoreError>;
-
-    /// Returns each job and target that is part of a chain, with the latest scheduled time for which it succeeded.
-    async fn latest_successes(&self) -> Result<Vec<(String, String, Option<DateTime<Utc>>)>, StoreError>;
-}
-
-#[async_trait]
-impl<B: Backend> Chains for B {
-    async fn register_upstreams(&self, jobs: &[(&JobName, &[JobName])]) -> Result<(), StoreError> {
+    pub async fn register_upstreams(&self, jobs: &[(&JobName, &[JobName])]) -> Result<(), StoreError> {
         let names: Vec<_> = jobs.iter().map(|(job, _)| job.as_str()).collect();
         let pairs = jobs.iter().flat_map(|(job, after)| after.iter().map(|upstream| (job.as_str(), upstream.as_str())));
         let (downstream, upstream) = pairs.unzip();
@@ -90,19 +41,32 @@ impl<B: Backend> Chains for B {
         query.bind(names).bind([("job", List::Texts(downstream)), ("upstream", List::Texts(upstream))]).execute().await
     }
 
-    async fn recent_removals(&self, jobs: &[&str]) -> Result<Vec<(Subject, DateTime<Utc>)>, StoreError> {
+    /// Returns since when each of these downstream jobs may have been missing, if it was enabled until then. That is at
+    /// most a week ago.
+    pub(crate) async fn recent_removals(&self, jobs: &[&str]) -> Result<Vec<(Subject, DateTime<Utc>)>, StoreError> {
         returned::removals(self, jobs).await
     }
 
-    async fn record_unqueued(&self, job: &str, at: DateTime<Utc>, upstream: &RunRow) -> Result<bool, StoreError> {
+    /// Records the run that this upstream success would have queued as missed. Returns whether this call did, and no pause
+    /// excuses it.
+    pub(crate) async fn record_unqueued(
+        &self,
+        job: &str,
+        at: DateTime<Utc>,
+        upstream: &RunRow,
+    ) -> Result<bool, StoreError> {
         returned::record(self, job, at, upstream).await
     }
 
-    async fn dependencies(&self) -> Result<Vec<Dependency>, StoreError> {
+    /// Returns the dependencies of all registered jobs.
+    pub(crate) async fn dependencies(&self) -> Result<Vec<Dependency>, StoreError> {
         self.read("list job dependencies", DEPENDENCIES).unprepared().map(dependency).await
     }
 
-    async fn failed_triggers(
+    /// Returns the job and scheduled time of the latest `limit` triggers of `jobs` that have an attempt that ended
+    /// without success, and none that succeeded. Each job comes with the earliest time to search. A trigger is included
+    /// even if a rerun has repaired it.
+    pub(crate) async fn failed_triggers(
         &self,
         jobs: &[(&str, DateTime<Utc>)],
         before: DateTime<Utc>,
@@ -114,7 +78,9 @@ impl<B: Backend> Chains for B {
         query.map(|row| Ok((column(row, "job")?, column(row, "scheduled_at")?))).await
     }
 
-    async fn unrun_ranges(
+    /// Returns the latest 1,000 missed or paused ranges of `jobs` that overlap `within`, newest first, each with its
+    /// schedule if that is known.
+    pub(crate) async fn unrun_ranges(
         &self,
         jobs: &[&str],
         within: &Range<DateTime<Utc>>,
@@ -133,13 +99,19 @@ impl<B: Backend> Chains for B {
         Ok(ranges.into_iter().map(with_schedule).collect())
     }
 
-    async fn runs_for(&self, triggers: &[(&str, DateTime<Utc>)]) -> Result<Vec<(DateTime<Utc>, RunRow)>, StoreError> {
+    /// Returns the runs for each job and scheduled time, with that time and without output. A manual rerun counts for
+    /// the time that it repeats, not for the time in its own row.
+    pub(crate) async fn runs_for(
+        &self,
+        triggers: &[(&str, DateTime<Utc>)],
+    ) -> Result<Vec<(DateTime<Utc>, RunRow)>, StoreError> {
         let (jobs, times) = triggers.iter().copied().unzip();
         let query = self.read("read runs", RUNS_FOR).bind([("job", List::Texts(jobs)), ("at", List::Times(times))]);
         query.map(|row| Ok((column(row, "counts_for")?, rows::run_row(row)?))).await
     }
 
-    async fn repeated_times(&self, runs: &[&RunRow]) -> Result<HashMap<String, DateTime<Utc>>, StoreError> {
+    /// Returns, by origin, the scheduled time that each manual rerun among `runs` repeats.
+    pub(crate) async fn repeated_times(&self, runs: &[&RunRow]) -> Result<HashMap<String, DateTime<Utc>>, StoreError> {
         let schedule = Origin::schedule();
         let origins = Vec::from_iter(runs.iter().filter(|run| run.origin != schedule).map(|run| run.origin.as_str()));
         if origins.is_empty() {
@@ -149,7 +121,11 @@ impl<B: Backend> Chains for B {
         Ok(query.map(|row| Ok((column(row, "origin")?, column(row, "rerun_at")?))).await?.into_iter().collect())
     }
 
-    async fn made_up_times(&self, ranges: &[&MissedRow]) -> Result<Vec<(String, Target, DateTime<Utc>)>, StoreError> {
+    /// Returns each job, target and scheduled time within `ranges` that had no run and for which a rerun succeeded.
+    pub(crate) async fn made_up_times(
+        &self,
+        ranges: &[&MissedRow],
+    ) -> Result<Vec<(String, Target, DateTime<Utc>)>, StoreError> {
         let Some(from) = ranges.iter().map(|range| range.from).min() else { return Ok(Vec::new()) };
         let query = self.read("read which times were rerun", MADE_UP_TIMES).unprepared();
         let query = query.bind(Vec::from_iter(ranges.iter().map(|range| range.job.as_str()))).bind(from);
@@ -157,7 +133,8 @@ impl<B: Backend> Chains for B {
         query.map(|row| Ok((column(row, "job")?, column(row, "target")?, column(row, "rerun_at")?))).await
     }
 
-    async fn latest_successes(&self) -> Result<Vec<(String, String, Option<DateTime<Utc>>)>, StoreError> {
+    /// Returns each job and target that is part of a chain, with the latest scheduled time for which it succeeded.
+    pub(crate) async fn latest_successes(&self) -> Result<Vec<(String, String, Option<DateTime<Utc>>)>, StoreError> {
         let query = self.read("read the latest successes", LATEST_SUCCESSES).unprepared();
         query.map(|row| Ok((column(row, "job")?, column(row, "target")?, column(row, "counts_for")?))).await
     }
@@ -187,7 +164,7 @@ WITH turn AS MATERIALIZED (
            OR NOT ", job_is_active!("u.job"), ")
       AND (u.job, u.upstream) NOT IN (SELECT job, upstream FROM wanted)
 )
-INSERT INTO job_upstreams (job, upstream, since) SELECT job, upstream, cronlatch_now_v1() FROM wanted
+INSERT INTO job_upstreams (job, upstream, since) SELECT job, upstream, cronlatch_now() FROM wanted
 ON CONFLICT DO NOTHING"),
     sqlite: concat!("
 DELETE FROM job_upstreams AS u
@@ -195,7 +172,7 @@ WHERE (u.job IN (SELECT value FROM json_each($1))
        OR NOT ", job_is_active!("u.job"), ")
   AND (u.job, u.upstream) NOT IN (SELECT i.job, i.upstream FROM ", json_table!("$2", [job, upstream]), ");
 INSERT INTO job_upstreams (job, upstream, since)
-SELECT i.job, i.upstream, c.now FROM cronlatch_now_v1 c CROSS JOIN ", json_table!("$2", [job, upstream]), " WHERE true
+SELECT i.job, i.upstream, c.now FROM cronlatch_now c CROSS JOIN ", json_table!("$2", [job, upstream]), " WHERE true
 ON CONFLICT DO NOTHING"),
 };
 
@@ -275,7 +252,7 @@ ORDER BY g.range_to DESC LIMIT 1000"
 });
 
 /// Selects `$columns` of each run `r` of `$job` that counts for the scheduled time `$at` and meets `$condition`.
-/// `$tables` precedes the other tables. It is SQLite's equivalent of `cronlatch_runs_for_v1`.
+/// `$tables` precedes the other tables. It is SQLite's equivalent of `cronlatch_runs_for`.
 #[rustfmt::skip]
 macro_rules! sqlite_runs_for {
     ($columns:expr, $tables:expr, $job:expr, $at:expr, $condition:expr) => {
@@ -293,7 +270,7 @@ WHERE q.rerun_at = ", $at, " AND q.job = ", $job, " AND r.job = q.job
 const RUNS_FOR: Sql = Sql::Composed(|dialect| match dialect {
     Dialect::Postgres => format!(
         "SELECT i.at AS counts_for, {RUN_COLUMNS}, NULL AS output_tail
-FROM unnest($1::text[], $2::timestamptz[]) AS i (job, at) CROSS JOIN LATERAL cronlatch_runs_for_v1(i.job, i.at) AS r"
+FROM unnest($1::text[], $2::timestamptz[]) AS i (job, at) CROSS JOIN LATERAL cronlatch_runs_for(i.job, i.at) AS r"
     ),
     Dialect::Sqlite => format!(
         sqlite_runs_for!(

@@ -6,96 +6,35 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use async_trait::async_trait;
 use chrono::{DateTime, Utc};
 
-use crate::fleet::{HostName, InstanceId};
-use crate::job::{ExtraKeys, Job, JobName, RunOn};
+use crate::fleet::HostName;
+use crate::job::{Job, JobName, RunOn};
 use crate::lock::Resource;
 use crate::store::backend::{Backend, Dialect, List, Sql};
 use crate::store::rows::{self, Row, column, millis};
 use crate::store::schedules::{self, RegisteredSchedule};
-use crate::store::{DownstreamJob, JobRegistration, RunResult, StoreError, registered};
+use crate::store::{DownstreamJob, RunResult, Store, StoreError};
 use crate::trigger::{RunId, RunState, WaitPolicy};
 
 /// Operations on waiting policies.
-#[async_trait]
-pub trait Policies: Send + Sync {
+impl Store {
     /// Stores the policies of jobs, each with the digest of its definition. They apply once that digest is
-    /// [registered](crate::store::Jobs::register). Idempotent.
+    /// [registered](crate::store::Store::register). Idempotent.
     ///
     /// A disabled job is not downstream of any other. It has a policy because other hosts may still run it.
-    async fn register_policies(&self, jobs: &[(&Job, &str)]) -> Result<(), StoreError>;
-
-    /// Records which jobs a new daemon has, and returns whether [registering](crate::store::Jobs::register) them would
-    /// change nothing else. If not, the caller must register them.
-    async fn adopt_registered(
-        &self,
-        instance: InstanceId,
-        host: &HostName,
-        jobs: &[JobRegistration],
-    ) -> Result<bool, StoreError>;
-
-    /// Returns whether the definitions and watermarks are as this host's registration of the jobs would leave them.
-    async fn are_registered(&self, host: &HostName, jobs: &[JobRegistration]) -> Result<bool, StoreError>;
-
-    /// Returns whether the host's own watermark of any of these jobs is retired although the given digest is registered.
-    async fn has_retired_copy(&self, host: &HostName, jobs: &[(&Job, &str)]) -> Result<bool, StoreError>;
-
-    /// Forgets that a daemon had any jobs but these, so that registering them removes none. Idempotent.
-    async fn forget_other_jobs(&self, instance: InstanceId, jobs: &[JobRegistration]) -> Result<(), StoreError>;
-
-    /// Stores a host's own start delays, for the jobs with `splay_by_host`. The jobs must be registered. Idempotent.
-    async fn register_host_delays(&self, host: &HostName, jobs: &[(&Job, &str)]) -> Result<(), StoreError>;
-
-    /// Returns the upstream jobs of a job if its registered definition has `same_host`. If that definition is disabled,
-    /// they come from the definitions that other daemons have.
-    async fn same_host_upstream(&self, job: &JobName) -> Result<Vec<String>, StoreError>;
-
-    /// Keeps the schedules that a registration of these jobs would overwrite. They have been loaded for `known_for`.
-    /// `newly_per_host` names those that had `run_on = "one"` on this host until then.
-    async fn keep_schedules(
-        &self,
-        jobs: &[(&Job, &str)],
-        newly_per_host: &[&str],
-        known_for: Duration,
-    ) -> Result<(), StoreError>;
-
-    /// Returns the schedules of these jobs for each target.
-    async fn schedules(&self, jobs: &[&str]) -> Result<Vec<RegisteredSchedule>, StoreError>;
-
-    /// Like [`Self::schedules`], for catch-up. It returns only the targets that have times before their last two
-    /// schedules to account for, or before a change of `run_on`.
-    async fn unsettled_schedules(&self, jobs: &[&str]) -> Result<Vec<RegisteredSchedule>, StoreError>;
-
-    /// Returns those unsettled times of a target's former schedules that have a run under the other value of `run_on`.
-    async fn times_with_other_run_on(&self, schedules: &RegisteredSchedule) -> Result<Vec<DateTime<Utc>>, StoreError>;
-
-    /// Returns the owed runs of a job that a pause has closed since the given time, oldest first, each with the scheduled
-    /// time that it counts for.
-    async fn closed_by_pause(
-        &self,
-        job: &JobName,
-        since: DateTime<Utc>,
-    ) -> Result<Vec<(RunId, DateTime<Utc>)>, StoreError>;
-}
-
-#[async_trait]
-impl<B: Backend> Policies for B {
-    async fn register_policies(&self, jobs: &[(&Job, &str)]) -> Result<(), StoreError> {
-        let (mut entries, mut cluster_locks, mut same_hosts) = (Vec::new(), Vec::new(), Vec::new());
+    pub async fn register_policies(&self, jobs: &[(&Job, &str)]) -> Result<(), StoreError> {
+        let mut entries = Vec::new();
         for &(job, digest) in jobs {
-            let (policy, keys) = (WaitPolicy::of(job), decode_keys(job)?);
+            let policy = WaitPolicy::of(job);
             let upstreams = if job.enabled { job.after.as_slice() } else { &[] };
             entries.extend(upstreams.iter().map(|upstream| (job, digest, upstream.as_str())));
             let waits_by_default = policy.lock_wait().is_none() && policy.max_backlog == 0 && job.start_delay.is_zero();
             // A backfill takes the lock and the number of crash reruns from here.
             let is_default = waits_by_default && job.max_reruns() == 0 && job.resource == job.name.own_lock();
-            if upstreams.is_empty() && (!is_default || keys.cluster_lock || keys.same_host) {
+            if upstreams.is_empty() && (!is_default || job.cluster_lock || job.same_host) {
                 entries.push((job, digest, ""));
             }
-            cluster_locks.resize(entries.len(), keys.cluster_lock);
-            same_hosts.resize(entries.len(), keys.same_host);
         }
         let numbers = |of: fn(&Job) -> Option<i64>| List::Bigints(entries.iter().map(|(job, ..)| of(job)).collect());
         let columns = [
@@ -110,8 +49,8 @@ impl<B: Backend> Policies for B {
             ("lock_wait_ms", numbers(|job| WaitPolicy::of(job).lock_wait().map(millis))),
             ("replaces", List::Booleans(entries.iter().map(|(job, ..)| WaitPolicy::of(job).replaces()).collect())),
             ("max_backlog", numbers(|job| Some(WaitPolicy::of(job).max_backlog.into()))),
-            ("cluster_lock", List::Booleans(cluster_locks)),
-            ("same_host", List::Booleans(same_hosts)),
+            ("cluster_lock", List::Booleans(entries.iter().map(|(job, ..)| job.cluster_lock).collect())),
+            ("same_host", List::Booleans(entries.iter().map(|(job, ..)| job.same_host).collect())),
         ];
         for statement in [CONFIRM, FORGET] {
             self.write("register waiting policies", statement).unprepared().execute().await?;
@@ -119,32 +58,12 @@ impl<B: Backend> Policies for B {
         self.write("register waiting policies", REGISTER).unprepared().bind(columns).execute().await
     }
 
-    async fn adopt_registered(
-        &self,
-        instance: InstanceId,
-        host: &HostName,
-        jobs: &[JobRegistration],
-    ) -> Result<bool, StoreError> {
-        registered::adopt(self, instance, host, jobs).await
-    }
-
-    async fn are_registered(&self, host: &HostName, jobs: &[JobRegistration]) -> Result<bool, StoreError> {
-        registered::are_registered(self, host, jobs).await
-    }
-
-    async fn has_retired_copy(&self, host: &HostName, jobs: &[(&Job, &str)]) -> Result<bool, StoreError> {
-        registered::has_retired_copy(self, host, jobs).await
-    }
-
-    async fn forget_other_jobs(&self, instance: InstanceId, jobs: &[JobRegistration]) -> Result<(), StoreError> {
-        registered::forget_others(self, instance, jobs).await
-    }
-
-    async fn register_host_delays(&self, host: &HostName, jobs: &[(&Job, &str)]) -> Result<(), StoreError> {
+    /// Stores a host's own start delays, for the jobs with `splay_by_host`. The jobs must be registered. Idempotent.
+    pub async fn register_host_delays(&self, host: &HostName, jobs: &[(&Job, &str)]) -> Result<(), StoreError> {
         let (mut names, mut delays) = (Vec::new(), Vec::new());
         for (job, _) in jobs.iter().filter(|(job, _)| job.placement.run_on == RunOn::Every) {
             names.push(job.name.as_str());
-            delays.push(decode_keys(job)?.host_splay.map(|_| millis(job.start_delay)));
+            delays.push(job.splay_by_host.then(|| millis(job.start_delay)));
         }
         if names.is_empty() {
             return Ok(());
@@ -153,7 +72,9 @@ impl<B: Backend> Policies for B {
         query.bind([("job", List::Texts(names)), ("delay", List::Bigints(delays))]).execute().await
     }
 
-    async fn same_host_upstream(&self, job: &JobName) -> Result<Vec<String>, StoreError> {
+    /// Returns the upstream jobs of a job if its registered definition has `same_host`. If that definition is disabled,
+    /// they come from the definitions that other daemons have.
+    pub async fn same_host_upstream(&self, job: &JobName) -> Result<Vec<String>, StoreError> {
         const SQL: Sql = Sql::Same(
             "SELECT DISTINCT u.upstream FROM jobs j JOIN job_policies p ON p.job = j.name AND p.digest = j.digest
 JOIN job_policies u ON u.job = p.job AND u.upstream <> ''
@@ -163,7 +84,9 @@ WHERE j.name = $1 AND p.same_host
         self.read("read a job's upstream jobs", SQL).bind(job).map(|row| column(row, "upstream")).await
     }
 
-    async fn keep_schedules(
+    /// Keeps the schedules that a registration of these jobs would overwrite. They have been loaded for `known_for`.
+    /// `newly_per_host` names those that had `run_on = "one"` on this host until then.
+    pub(crate) async fn keep_schedules(
         &self,
         jobs: &[(&Job, &str)],
         newly_per_host: &[&str],
@@ -177,19 +100,20 @@ WHERE j.name = $1 AND p.same_host
         schedules::keep(self, (names(RunOn::One), names(RunOn::Every)), newly_per_host, known_for).await
     }
 
-    async fn schedules(&self, jobs: &[&str]) -> Result<Vec<RegisteredSchedule>, StoreError> {
+    /// Returns the schedules of these jobs for each target.
+    pub async fn schedules(&self, jobs: &[&str]) -> Result<Vec<RegisteredSchedule>, StoreError> {
         schedules::read(self, jobs, false).await
     }
 
-    async fn unsettled_schedules(&self, jobs: &[&str]) -> Result<Vec<RegisteredSchedule>, StoreError> {
+    /// Like [`Self::schedules`], for catch-up. It returns only the targets that have times before their last two
+    /// schedules to account for, or before a change of `run_on`.
+    pub(crate) async fn unsettled_schedules(&self, jobs: &[&str]) -> Result<Vec<RegisteredSchedule>, StoreError> {
         schedules::read(self, jobs, true).await
     }
 
-    async fn times_with_other_run_on(&self, schedules: &RegisteredSchedule) -> Result<Vec<DateTime<Utc>>, StoreError> {
-        schedules::times_with_other_run_on(self, schedules).await
-    }
-
-    async fn closed_by_pause(
+    /// Returns the owed runs of a job that a pause has closed since the given time, oldest first, each with the scheduled
+    /// time that it counts for.
+    pub async fn closed_by_pause(
         &self,
         job: &JobName,
         since: DateTime<Utc>,
@@ -197,11 +121,6 @@ WHERE j.name = $1 AND p.same_host
         let query = self.read("list the runs that a pause closed", CLOSED_BY_PAUSE).bind(job).bind(since);
         query.map(|row| Ok((column(row, "id")?, column(row, "counts_for")?))).await
     }
-}
-
-/// [`Policies`] can be called from outside the crate, so it receives jobs in their public form.
-fn decode_keys(job: &Job) -> Result<ExtraKeys, StoreError> {
-    ExtraKeys::decode(job).map_err(|error| StoreError::Unusable(error.to_string()))
 }
 
 /// Returns the downstream jobs that the cluster defines for a run that has succeeded. The host's own list, `known`, is
@@ -256,13 +175,13 @@ fn unlocked(dialect: Dialect, condition: &str) -> String {
 const IS_IN_USE: &str = "(p.job, p.digest) IN (SELECT job, digest FROM job_definitions)";
 
 const CONFIRM: Sql = Sql::Composed(|dialect| {
-    let condition = format!("seen_at < {} AND {IS_IN_USE}", dialect.plus("cronlatch_now_v1()", "-1 hour"));
-    format!("UPDATE job_policies SET seen_at = cronlatch_now_v1() WHERE {}", unlocked(dialect, &condition))
+    let condition = format!("seen_at < {} AND {IS_IN_USE}", dialect.plus("cronlatch_now()", "-1 hour"));
+    format!("UPDATE job_policies SET seen_at = cronlatch_now() WHERE {}", unlocked(dialect, &condition))
 });
 
 /// A definition is kept for a week after its last use, so that a run that began before its removal does not queue it.
 const FORGET: Sql = Sql::Composed(|dialect| {
-    let condition = format!("seen_at < {} AND NOT {IS_IN_USE}", dialect.plus("cronlatch_now_v1()", "-7 days"));
+    let condition = format!("seen_at < {} AND NOT {IS_IN_USE}", dialect.plus("cronlatch_now()", "-7 days"));
     format!("DELETE FROM job_policies WHERE {}", unlocked(dialect, &condition))
 });
 
@@ -277,11 +196,11 @@ const REGISTER: Sql = Sql::Composed(|dialect| {
     ]);
     let values = match dialect {
         Dialect::Postgres => format!(
-            "{COLUMNS}, c.now FROM cronlatch_now_v1() AS c (now), unnest(
+            "{COLUMNS}, c.now FROM cronlatch_now() AS c (now), unnest(
     $1::text[], $2::text[], $3::text[], $4::text[], $5::bigint[], $6::bigint[], $7::bigint[],
     $8::bigint[], $9::bigint[], $10::boolean[], $11::bigint[], $12::boolean[], $13::boolean[]) AS i ({COLUMNS})"
         ),
-        Dialect::Sqlite => format!("{COLUMNS}, cronlatch_now_v1() FROM {JSON_TABLE}"),
+        Dialect::Sqlite => format!("{COLUMNS}, cronlatch_now() FROM {JSON_TABLE}"),
     };
     let recently = dialect.plus("excluded.seen_at", "-1 hour");
     format!(
@@ -327,7 +246,7 @@ WHERE r.id = $1 ORDER BY p.job, p.seen_at DESC, p.digest, u.upstream"
 });
 
 const CLOSED_BY_PAUSE: Sql = Sql::Composed(|dialect| {
-    let request = dialect.pick("cronlatch_request_of_v1(r.origin)", "r.origin");
+    let request = dialect.pick("cronlatch_request_of(r.origin)", "r.origin");
     format!(
         "SELECT r.id, coalesce(q.rerun_at, r.scheduled_at) AS counts_for FROM runs r LEFT JOIN requests q ON q.id = {request}
 WHERE r.job = $1 AND r.state = 'missed' AND r.reason = 'paused' AND r.owed AND r.finished_at >= $2 ORDER BY 2, 1"

@@ -8,33 +8,25 @@ use chrono::{DateTime, Utc};
 use crate::store::backend::{Backend, Sql};
 use crate::store::rows::column;
 use crate::store::watches::Subject;
-use crate::store::{RunRow, StoreError};
+use crate::store::{RunRow, Store, StoreError};
 use crate::trigger::RunId;
 
 const OPERATION: &str = "record what a removed job has missed";
 
-pub(super) async fn removals(
-    backend: &impl Backend,
-    jobs: &[&str],
-) -> Result<Vec<(Subject, DateTime<Utc>)>, StoreError> {
-    let query = backend.read(OPERATION, REMOVALS).unprepared().bind(jobs);
+pub(super) async fn removals(store: &Store, jobs: &[&str]) -> Result<Vec<(Subject, DateTime<Utc>)>, StoreError> {
+    let query = store.read(OPERATION, REMOVALS).unprepared().bind(jobs);
     query.map(|row| Ok((Subject::read(row)?, column(row, "removed_at")?))).await
 }
 
-pub(super) async fn record(
-    backend: &impl Backend,
-    job: &str,
-    at: DateTime<Utc>,
-    upstream: &RunRow,
-) -> Result<bool, StoreError> {
-    let query = backend.write(OPERATION, RECORD).bind(RunId::generate()).bind(job).bind(at).bind(&upstream.target);
+pub(super) async fn record(store: &Store, job: &str, at: DateTime<Utc>, upstream: &RunRow) -> Result<bool, StoreError> {
+    let query = store.write(OPERATION, RECORD).bind(RunId::generate()).bind(job).bind(at).bind(&upstream.target);
     let query = query.bind(upstream.run.to_string()).bind(upstream.finished_at);
     Ok(query.optional(|row| column(row, "is_problem")).await? == Some(true))
 }
 
 /// A reload records when it removes a job, but a restart does not. The job's last run, edit or new dependency then stands in.
 const REMOVALS: Sql = Sql::Composed(|dialect| {
-    let week_ago = dialect.plus("cronlatch_now_v1()", "-168 hours");
+    let week_ago = dialect.plus("cronlatch_now()", "-168 hours");
     format!(
         "SELECT job, target, coalesce(removed_at, {}(since, coalesce(edited_at, since), coalesce(last_run, since), {week_ago})) AS removed_at
 FROM (

@@ -1,34 +1,26 @@
-//! Implements [`Backend`]: binds and sends the queries that are written once for both databases.
+//! Binds and sends the queries that are written once for both databases.
 
 use std::time::Duration;
 
 use futures_util::{FutureExt, StreamExt};
 use serde_json::Value;
 use sqlx::AssertSqlSafe;
-use sqlx::sqlite::SqliteRow;
 
 use super::encoding::{json, timestamp};
 use super::{SqliteStore, Statement, decode};
-use crate::clock::Expected;
-use crate::fleet::HostName;
-use crate::store::LostRun;
 use crate::store::backend::{self, Access, Backend, Column, Decoder, Dialect, List, Parameter};
-use crate::store::output::OutputWrite;
-use crate::store::waits::Blocked;
-use crate::store::{Fleet, HostHeartbeat, LockUse, StoreError, json_table};
-use crate::trigger::waiting::WaitFacts;
+use crate::store::rows::AnyRow;
+use crate::store::{LockUse, StoreError, json_table};
 
 /// Waking the caller for a row takes longer than reading it, so beyond this number it collects rows at intervals. The
 /// simulator's clock stands still during a statement, so it cannot.
 const FEW_ROWS: usize = if cfg!(test) { usize::MAX } else { 64 };
 
 impl Backend for SqliteStore {
-    type Row = SqliteRow;
-
-    async fn fetch(&self, statement: backend::Statement<'_>) -> Result<Vec<SqliteRow>, StoreError> {
+    async fn fetch(&self, statement: backend::Statement<'_>) -> Result<Vec<AnyRow>, StoreError> {
         let query = bound(statement.sql.text(Dialect::Sqlite), statement.parameters);
         if statement.access == Access::Read {
-            return self.fetch_all(statement.operation, query).await;
+            return Ok(self.fetch_all(statement.operation, query).await?.into_iter().map(AnyRow::Sqlite).collect());
         }
         let mut transaction = self.begin(statement.operation).await?;
         let rows = transaction.all(query).await?;
@@ -39,13 +31,13 @@ impl Backend for SqliteStore {
         if statement.access == Access::WriteAndNotify {
             self.new_request.send();
         }
-        Ok(rows)
+        Ok(rows.into_iter().map(AnyRow::Sqlite).collect())
     }
 
     async fn stream<T: Send>(
         &self,
         statement: backend::Statement<'_>,
-        decode: Decoder<SqliteRow, T>,
+        decode: Decoder<T>,
     ) -> Result<Vec<T>, StoreError> {
         let query = bound(statement.sql.text(Dialect::Sqlite), statement.parameters);
         let mut call = self.work.call(statement.operation).await?;
@@ -54,7 +46,7 @@ impl Backend for SqliteStore {
             loop {
                 let next = if decoded.len() < FEW_ROWS { Some(rows.next().await) } else { rows.next().now_or_never() };
                 match next {
-                    Some(Some(row)) => decoded.push(decode(&row?)),
+                    Some(Some(row)) => decoded.push(decode(&AnyRow::Sqlite(row?))),
                     Some(None) => return Ok(decoded),
                     None => tokio::time::sleep(Duration::from_millis(1)).await,
                 }
@@ -68,33 +60,15 @@ impl Backend for SqliteStore {
             Err(error) => Err(call.failed(error)),
         }
     }
+}
 
-    async fn stream_lock_uses(&self, statement: backend::Statement<'_>) -> Result<Vec<LockUse>, StoreError> {
+impl SqliteStore {
+    pub async fn stream_lock_uses(&self, statement: backend::Statement<'_>) -> Result<Vec<LockUse>, StoreError> {
         let query = bound(decode::pack_lock_uses(&statement.sql.text(Dialect::Sqlite)), statement.parameters);
         decode::lock_uses(&self.fetch_all(statement.operation, query).await?)
     }
 
-    async fn record_heartbeat(&self, beat: &HostHeartbeat, tzdata_version: Option<&str>) -> Result<Fleet, StoreError> {
-        self.write_heartbeat(beat, tzdata_version).await
-    }
-
-    async fn store_output(&self, writes: &[OutputWrite]) -> Result<(), StoreError> {
-        self.write_chunks(writes).await
-    }
-
-    async fn mark_lost_runs(&self, expected_now: Option<Expected>) -> Result<Vec<LostRun>, StoreError> {
-        self.lose_runs(expected_now).await
-    }
-
-    async fn find_blocker(&self, run: &WaitFacts, host: Option<&HostName>) -> Result<Option<Blocked>, StoreError> {
-        self.ask_for_turn(run, host.map_or("", HostName::as_str)).await
-    }
-
-    async fn apply_pause_window(&self, job: &str) -> Result<u64, StoreError> {
-        self.write_pause_window(job).await
-    }
-
-    fn describe_full_disk(&self) -> Option<String> {
+    pub fn describe_full_disk(&self) -> Option<String> {
         super::disk::describe_if_full(self.work.options().get_filename())
     }
 }

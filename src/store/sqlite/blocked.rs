@@ -1,5 +1,5 @@
 //! Applies the waiting policy: whether a blocked trigger is skipped, waits or replaces the holder, and for how long a run
-//! waits. Mirrors `cronlatch_claim_v5` and `functions/policy.sql` on PostgreSQL.
+//! waits. Mirrors `cronlatch_claim` and `functions/policy.sql` on PostgreSQL.
 
 use std::time::Duration;
 

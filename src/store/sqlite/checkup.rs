@@ -1,14 +1,11 @@
-//! Implements [`Checkup`]: inspects the database for `cronlatch doctor`.
-
-use async_trait::async_trait;
+//! Inspects the database for `cronlatch doctor`.
 
 use super::{SqliteStore, sql};
 use crate::store::rows::{self, column};
-use crate::store::{Checkup, DatabaseFacts, SqliteFacts, StoreError};
+use crate::store::{DatabaseFacts, SqliteFacts, StoreError};
 
-#[async_trait]
-impl Checkup for SqliteStore {
-    async fn examine(&self) -> Result<DatabaseFacts, StoreError> {
+impl SqliteStore {
+    pub async fn examine(&self) -> Result<DatabaseFacts, StoreError> {
         let rows = self.fetch_all("inspect the database file", sqlx::query(sql::EXAMINE)).await?;
         let row = rows::first(&rows)?;
         Ok(DatabaseFacts::Sqlite(SqliteFacts {

@@ -1,5 +1,5 @@
-//! Claims triggers and waiting runs, and records offline runs, each in one transaction. Mirrors `cronlatch_claim_v5`
-//! and `cronlatch_take_v5` on PostgreSQL.
+//! Claims triggers and waiting runs, and records offline runs, each in one transaction. Mirrors `cronlatch_claim`
+//! and `cronlatch_take` on PostgreSQL.
 
 use std::time::Duration;
 
@@ -300,7 +300,7 @@ impl Transaction {
         Ok((Taken::Held(holder), turn))
     }
 
-    /// Records a run that its host started offline. Mirrors `cronlatch_adopt_v1` on PostgreSQL.
+    /// Records a run that its host started offline. Mirrors `cronlatch_adopt` on PostgreSQL.
     pub(super) async fn adopt(&mut self, claim: &Claim, since: DateTime<Utc>) -> Result<Taken, StoreError> {
         if self.optional(sqlx::query(sql::ADOPT_IS_FINISHED).bind(claim.run.to_string())).await?.is_some() {
             return Ok(Taken::Gone);

@@ -5,7 +5,7 @@ use std::path::Path;
 use sqlx::{AssertSqlSafe, Executor, Row, SqliteConnection};
 use tokio_stream::StreamExt;
 
-use super::schema::MIGRATIONS;
+use super::schema::apply_migrations;
 use super::{SqliteStore, execute, sql};
 use crate::lock::FencingToken;
 use crate::store::copy::{LoadedJobs, Table};
@@ -63,8 +63,8 @@ impl Export {
             return Err(refusal("a newer version of cronlatch has migrated it; run this command with that version"));
         }
         call.extend(MIGRATION_WORK_TIMEOUT);
-        for migration in MIGRATIONS.iter().filter(|migration| migration.version > schema.version) {
-            call.run(|connection| connection.execute(sqlx::raw_sql(migration.sql))).await?;
+        if schema.version < SCHEMA_VERSION {
+            apply_migrations(&mut call, schema.version).await?;
         }
         Ok(Self { call, cluster: schema.cluster })
     }

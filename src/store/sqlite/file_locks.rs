@@ -20,11 +20,11 @@ pub(super) enum LockKind {
 /// Returns the kernel's list of locks, which is empty if it cannot be read.
 pub(super) fn read() -> String {
     let mut locks = String::with_capacity(CAPACITY);
-    File::open("/proc/locks").and_then(|mut list| list.read_to_string(&mut locks)).map(|_| locks).unwrap_or_default()
+    File::open("/proc/locks").and_then(|mut list| list.read_to_string(&mut locks)).map_or_default(|_| locks)
 }
 
 pub(super) fn holders(locks: &str, kind: LockKind, file: &Path) -> BTreeSet<u32> {
-    file.metadata().map(|file| holders_of_inode(locks, kind, file.dev(), file.ino())).unwrap_or_default()
+    file.metadata().map_or_default(|file| holders_of_inode(locks, kind, file.dev(), file.ino()))
 }
 
 /// A line looks like `1: FLOCK ADVISORY WRITE 4711 fe:00:1234 0 EOF`. Waiters have an extra `->` field and do not match.

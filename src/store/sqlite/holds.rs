@@ -1,8 +1,6 @@
-//! Implements [`Holds`]: locks held by commands and API clients instead of runs.
+//! Locks held by commands and API clients instead of runs.
 
 use std::collections::BTreeMap;
-
-use async_trait::async_trait;
 
 use super::encoding::{raw_token, timestamp};
 use super::locks::free_grant;
@@ -10,11 +8,10 @@ use super::transaction::Transaction;
 use super::{SqliteStore, sql};
 use crate::lock::{FencingToken, Owner, Resource};
 use crate::store::rows::{self, column};
-use crate::store::{Acquire, Acquired, CommandHolder, Grant, Holds, Released, StoreError};
+use crate::store::{Acquire, Acquired, CommandHolder, Grant, Released, StoreError};
 
-#[async_trait]
-impl Holds for SqliteStore {
-    async fn hold(&self, acquire: &Acquire, holding: &CommandHolder) -> Result<Acquired, StoreError> {
+impl SqliteStore {
+    pub async fn hold(&self, acquire: &Acquire, holding: &CommandHolder) -> Result<Acquired, StoreError> {
         if let Some(grant) = self.hold_free(acquire, holding).await? {
             return Ok(Acquired::Granted(grant));
         }
@@ -26,13 +23,13 @@ impl Holds for SqliteStore {
         transaction.commit_and_return(outcome).await
     }
 
-    async fn note_process(&self, token: FencingToken, pid: i32) -> Result<(), StoreError> {
+    pub async fn note_process(&self, token: FencingToken, pid: i32) -> Result<(), StoreError> {
         self.write_one("record a process ID", sqlx::query(sql::SET_HOLD_PID).bind(token.get()).bind(pid))
             .await
             .map(drop)
     }
 
-    async fn let_go(
+    pub async fn release_hold(
         &self,
         resource: &Resource,
         owner: &Owner,
@@ -73,7 +70,7 @@ impl Holds for SqliteStore {
         transaction.commit_and_return(outcome).await.inspect(|_| self.lock_release.send())
     }
 
-    async fn holdings(&self) -> Result<BTreeMap<FencingToken, CommandHolder>, StoreError> {
+    pub async fn holdings(&self) -> Result<BTreeMap<FencingToken, CommandHolder>, StoreError> {
         self.fetch_all("list lock holders", sqlx::query(sql::HOLDINGS)).await?.iter().map(rows::open_hold).collect()
     }
 }

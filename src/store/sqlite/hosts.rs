@@ -11,12 +11,9 @@ use crate::store::rows::{self, column, millis};
 use crate::store::{Fleet, HostHeartbeat, StoreError};
 
 impl SqliteStore {
-    pub(super) async fn write_heartbeat(
-        &self,
-        beat: &HostHeartbeat,
-        version: Option<&str>,
-    ) -> Result<Fleet, StoreError> {
+    pub async fn write_heartbeat(&self, beat: &HostHeartbeat, version: &str) -> Result<Fleet, StoreError> {
         let mut transaction = self.begin("record this host's heartbeat").await?;
+        rows::schema_row(&transaction.one(sqlx::query(sql::SCHEMA_READ)).await?)?.require_known()?;
         let query = sqlx::query(sql::HEARTBEAT)
             .bind(beat.instance.to_string())
             .bind(beat.name.as_str())

@@ -1,8 +1,7 @@
-//! Implements [`Jobs`]: job definitions, pauses and catch-up.
+//! Job definitions, pauses and catch-up.
 
 use std::time::Duration;
 
-use async_trait::async_trait;
 use chrono::{DateTime, Utc};
 use serde_json::json;
 
@@ -14,13 +13,12 @@ use crate::job::JobName;
 use crate::store::activity::{Action, Attribution, NewEntry, Object};
 use crate::store::rows::{self, Row, column, millis};
 use crate::store::{
-    CatchUpPlan, Disagreement, JobProgress, JobRegistration, JobRow, Jobs, PauseRequest, Paused, PausedJob,
-    ProgressQuery, Resumed, StoreError, json_table, waits,
+    CatchUpPlan, Disagreement, JobProgress, JobRegistration, JobRow, PauseRequest, Paused, PausedJob, ProgressQuery,
+    Resumed, StoreError, json_table, waits,
 };
 
-#[async_trait]
-impl Jobs for SqliteStore {
-    async fn register(
+impl SqliteStore {
+    pub async fn register(
         &self,
         instance: InstanceId,
         jobs: &[JobRegistration],
@@ -51,12 +49,12 @@ impl Jobs for SqliteStore {
         transaction.commit().await
     }
 
-    async fn disagreements(&self) -> Result<Vec<Disagreement>, StoreError> {
+    pub async fn disagreements(&self) -> Result<Vec<Disagreement>, StoreError> {
         let query = sqlx::query(sql::DISAGREEMENTS).bind(NO_JOBS_DIGEST);
         rows::disagreements(&self.fetch_all("compare jobs across hosts", query).await?)
     }
 
-    async fn pause(&self, job: &JobName, pausing: &PauseRequest) -> Result<Paused, StoreError> {
+    pub async fn pause(&self, job: &JobName, pausing: &PauseRequest) -> Result<Paused, StoreError> {
         let mut transaction = self.begin("pause a job").await?;
         let row = transaction.one(sqlx::query(sql::PAUSE_STATE).bind(job.as_str())).await?;
         let now = row.time("now")?;
@@ -83,11 +81,7 @@ impl Jobs for SqliteStore {
         Ok(Paused::Paused { from, closed: closed + waits::apply_pause(self, job.as_str()).await? })
     }
 
-    async fn resume(&self, job: &JobName) -> Result<Resumed, StoreError> {
-        self.resume_by(job, &Attribution::default()).await
-    }
-
-    async fn resume_by(&self, job: &JobName, by: &Attribution) -> Result<Resumed, StoreError> {
+    pub async fn resume(&self, job: &JobName, by: &Attribution) -> Result<Resumed, StoreError> {
         let runs = waits::apply_pause(self, job.as_str()).await?;
         let mut transaction = self.begin("resume a job").await?;
         let row = transaction.one(sqlx::query(sql::PAUSE_STATE).bind(job.as_str())).await?;
@@ -105,7 +99,7 @@ impl Jobs for SqliteStore {
         transaction.commit_and_return(outcome).await
     }
 
-    async fn job(&self, job: &JobName) -> Result<Option<JobRow>, StoreError> {
+    pub async fn job(&self, job: &JobName) -> Result<Option<JobRow>, StoreError> {
         let mut call = self.work.call("read a job").await?;
         let query = sqlx::query(sql::JOB).bind(job.as_str());
         let found = call.run(|connection| query.fetch_optional(connection)).await?;
@@ -115,25 +109,25 @@ impl Jobs for SqliteStore {
         found.map(|row| rows::job_row(&row, &active_runs, &hosts)).transpose()
     }
 
-    async fn all_hosts_have(&self, job: &JobName, digest: &str) -> Result<bool, StoreError> {
+    pub async fn all_hosts_have(&self, job: &JobName, digest: &str) -> Result<bool, StoreError> {
         let query = sqlx::query(sql::OTHER_DEFINITION).bind(job.as_str()).bind(digest);
         Ok(self.fetch_all("compare a job's definitions", query).await?.is_empty())
     }
 
-    async fn job_names(&self) -> Result<Vec<JobName>, StoreError> {
+    pub async fn job_names(&self) -> Result<Vec<JobName>, StoreError> {
         self.fetch_map("list jobs", sqlx::query(sql::JOB_NAMES), |row| column(row, "job")).await
     }
 
-    async fn former_jobs(&self) -> Result<Vec<JobName>, StoreError> {
+    pub async fn former_jobs(&self) -> Result<Vec<JobName>, StoreError> {
         let query = sqlx::query(sql::FORMER_JOBS).bind(NO_JOBS_DIGEST);
         self.fetch_map("list removed jobs", query, |row| column(row, "job")).await
     }
 
-    async fn paused_jobs(&self) -> Result<Vec<PausedJob>, StoreError> {
+    pub async fn paused_jobs(&self) -> Result<Vec<PausedJob>, StoreError> {
         self.fetch_map("list paused jobs", sqlx::query(sql::PAUSED_JOBS), rows::paused_job).await
     }
 
-    async fn progress(&self, queries: &[ProgressQuery]) -> Result<Vec<JobProgress>, StoreError> {
+    pub async fn progress(&self, queries: &[ProgressQuery]) -> Result<Vec<JobProgress>, StoreError> {
         let keys = queries.iter().map(|query| json!({"job": query.job.as_str(), "target": query.target.as_str()}));
         let keys = json_table::encode(keys);
         let mut call = self.work.call("read catch-up progress").await?;
@@ -144,7 +138,7 @@ impl Jobs for SqliteStore {
         rows::progress(&watermarks, &runs, &pauses)
     }
 
-    async fn catch_up(&self, plan: &CatchUpPlan) -> Result<bool, StoreError> {
+    pub async fn catch_up(&self, plan: &CatchUpPlan) -> Result<bool, StoreError> {
         let mut transaction = self.begin("record catch-up progress").await?;
         let applied = transaction.catch_up(plan).await?;
         transaction.commit_and_return(applied).await
@@ -152,7 +146,7 @@ impl Jobs for SqliteStore {
 }
 
 impl SqliteStore {
-    pub(super) async fn write_pause_window(&self, job: &str) -> Result<u64, StoreError> {
+    pub async fn write_pause_window(&self, job: &str) -> Result<u64, StoreError> {
         let mut transaction = self.begin("apply a pause").await?;
         let (now, mut closed) = (transaction.now().await?, 0);
         if let Some(row) = transaction.all(sqlx::query(sql::APPLY_PAUSE_WINDOW).bind(job)).await?.pop() {

@@ -1,8 +1,7 @@
-//! Implements [`Locks`] and [`Forcing`]: acquiring, renewing, releasing and force-releasing locks.
+//! Acquiring, renewing, releasing and force-releasing locks.
 
 use std::time::Duration;
 
-use async_trait::async_trait;
 use chrono::{DateTime, TimeDelta, Utc};
 use sqlx::sqlite::SqliteRow;
 
@@ -14,14 +13,13 @@ use crate::lock::{FencingToken, Owner, PublicOwner, Resource, Ttl, split_slot};
 use crate::store::activity::NewEntry;
 use crate::store::rows::{self, Row, between, column};
 use crate::store::{
-    Acquire, Acquired, Evicted, Forced, ForcedRelease, ForcedReleaseMode, Forcing, Grant, LockAtEnd, LockRow, Locks,
-    Loss, PreviousOwner, Released, Renewal, Renewed, StoreError, WriteBarrier,
+    Acquire, Acquired, Evicted, Forced, ForcedRelease, ForcedReleaseMode, Grant, LockAtEnd, LockRow, Loss,
+    PreviousOwner, Released, Renewal, Renewed, StoreError, WriteBarrier,
 };
 use crate::trigger::RunId;
 
-#[async_trait]
-impl Locks for SqliteStore {
-    async fn acquire(&self, acquire: &Acquire) -> Result<Acquired, StoreError> {
+impl SqliteStore {
+    pub async fn acquire(&self, acquire: &Acquire) -> Result<Acquired, StoreError> {
         if let Some(grant) = self.acquire_free(acquire).await? {
             return Ok(Acquired::Granted(grant));
         }
@@ -37,7 +35,7 @@ impl Locks for SqliteStore {
         }
     }
 
-    async fn renew(&self, batch: &[Renewal], within: Duration) -> Result<Vec<Renewed>, StoreError> {
+    pub async fn renew(&self, batch: &[Renewal], within: Duration) -> Result<Vec<Renewed>, StoreError> {
         const OPERATION: &str = "renew leases";
         let call = self.heartbeat.call_within(OPERATION, within).await?;
         let (mut transaction, _) = self.begin_with(OPERATION, call, sqlx::query(sql::BEGIN)).await?;
@@ -48,7 +46,7 @@ impl Locks for SqliteStore {
         transaction.commit_and_return(outcomes).await
     }
 
-    async fn release(
+    pub async fn release(
         &self,
         resource: &Resource,
         owner: &Owner,
@@ -67,23 +65,22 @@ impl Locks for SqliteStore {
         Ok(rows::release_refusal(self.lock(resource).await?))
     }
 
-    async fn lock(&self, resource: &Resource) -> Result<Option<LockRow>, StoreError> {
+    pub async fn lock(&self, resource: &Resource) -> Result<Option<LockRow>, StoreError> {
         let rows = self.fetch_all("read a lock", sqlx::query(sql::LOCK).bind(resource.as_str())).await?;
         rows.first().map(rows::lock_row).transpose()
     }
 
-    async fn locks(&self) -> Result<Vec<LockRow>, StoreError> {
+    pub async fn locks(&self) -> Result<Vec<LockRow>, StoreError> {
         self.fetch_map("list locks", sqlx::query(sql::LOCKS), rows::lock_row).await
     }
 
-    async fn between_writes(&self) -> WriteBarrier<'_> {
+    pub async fn between_writes(&self) -> WriteBarrier<'_> {
         self.gate.pause_writes().await
     }
 }
 
-#[async_trait]
-impl Forcing for SqliteStore {
-    async fn force_release(&self, release: &ForcedRelease) -> Result<Forced, StoreError> {
+impl SqliteStore {
+    pub async fn force_release(&self, release: &ForcedRelease) -> Result<Forced, StoreError> {
         let mut transaction = self.begin("force-release a lock").await?;
         let outcome = transaction.force_release(release).await?;
         match &outcome {

@@ -35,7 +35,7 @@ impl SqliteStore {
         Err(StoreError::Refused { operation: OPERATION, source })
     }
 
-    pub(super) async fn write_chunks(&self, writes: &[OutputWrite]) -> Result<(), StoreError> {
+    pub async fn write_output(&self, writes: &[OutputWrite]) -> Result<(), StoreError> {
         self.require_room_for_output().await?;
         let mut transaction = self.begin(OPERATION).await?;
         for OutputWrite { run, state, omit, chunks } in writes {

@@ -1,4 +1,4 @@
-//! Implements [`PruningParts`]. Runs are selected before the write lock is taken, so that lease renewals never wait for
+//! Prunes the history. Runs are selected before the write lock is taken, so that lease renewals never wait for
 //! the search.
 
 use std::time::Duration;
@@ -8,22 +8,22 @@ use uuid::Uuid;
 use super::encoding::{failures, json};
 use super::{SqliteStore, Statement, run_last, sql};
 use crate::job::JobName;
-use crate::store::pruning::{OPERATION, PruningParts, SEARCH_TIMEOUT};
+use crate::store::pruning::{OPERATION, SEARCH_TIMEOUT};
 use crate::store::rows::{self, Row, column, millis};
 use crate::store::{Retention, StoreError};
 
-impl PruningParts for SqliteStore {
-    async fn prune_by_age(&self, keep: Duration, horizon: Duration) -> Result<u64, StoreError> {
+impl SqliteStore {
+    pub async fn prune_by_age(&self, keep: Duration, horizon: Duration) -> Result<u64, StoreError> {
         let oldest = self.oldest_kept(millis(keep)).await?;
         self.prune_runs(sqlx::query(sql::PRUNABLE_BY_AGE).bind(oldest).bind(millis(keep)).bind(millis(horizon))).await
     }
 
-    async fn prune_by_count(&self, job: &JobName, retention: &Retention) -> Result<u64, StoreError> {
+    pub async fn prune_by_count(&self, job: &JobName, retention: &Retention) -> Result<u64, StoreError> {
         let candidates = sqlx::query(sql::PRUNABLE_BY_COUNT).bind(job.as_str()).bind(i64::from(retention.keep_runs));
         self.prune_runs(candidates.bind(millis(retention.horizon)).bind(failures())).await
     }
 
-    async fn prune_records(&self, keep: Duration) -> Result<u64, StoreError> {
+    pub async fn prune_records(&self, keep: Duration) -> Result<u64, StoreError> {
         let (mut transaction, keep) = (self.begin(OPERATION).await?, millis(keep));
         let before: u64 = column(&transaction.one(sqlx::query(sql::CHANGES)).await?, "changes")?;
         transaction.all(sqlx::query(sql::FREE_EXPIRED_FORCED)).await?;

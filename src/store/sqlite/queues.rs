@@ -1,8 +1,7 @@
-//! Implements [`LockQueues`], and decides whose turn it is. Mirrors `functions/queues.sql` on PostgreSQL.
+//! The queues of locks, and whose turn it is. Mirrors `functions/queues.sql` on PostgreSQL.
 
 use std::collections::BTreeMap;
 
-use async_trait::async_trait;
 use chrono::TimeDelta;
 use serde_json::json;
 use uuid::Uuid;
@@ -12,11 +11,8 @@ use super::{SqliteStore, sql};
 use crate::clock::{BootInstant, Expected};
 use crate::fleet::InstanceId;
 use crate::lock::{EXCLUSIVE, FencingToken, Resource};
-use crate::store::queues::{
-    self, CommandTurn, HeldInTurn, Limits, LockQueues, NEAR_THE_FRONT, POLL_INTERVAL, Place, Waiter,
-};
+use crate::store::queues::{self, CommandTurn, HeldInTurn, Limits, NEAR_THE_FRONT, POLL_INTERVAL, Place, Waiter};
 use crate::store::rows::{self, Row, column};
-use crate::store::waits::Waits;
 use crate::store::{Acquire, Acquired, CommandHolder, Holder, StoreError, json_table};
 use crate::trigger::{RunId, Trigger};
 
@@ -41,13 +37,8 @@ pub(super) struct Asker<'a> {
     pub expected_now: Option<Expected>,
 }
 
-#[async_trait]
-impl LockQueues for SqliteStore {
-    fn waits(&self) -> Option<&dyn Waits> {
-        Some(self)
-    }
-
-    async fn hold_in_turn(
+impl SqliteStore {
+    pub async fn hold_in_turn(
         &self,
         acquire: &Acquire,
         holder: &CommandHolder,
@@ -94,7 +85,7 @@ impl LockQueues for SqliteStore {
         transaction.commit_and_return(HeldInTurn { acquired, resource, is_near_the_front }).await
     }
 
-    async fn hold_unless_reserved(
+    pub async fn hold_unless_reserved(
         &self,
         acquire: &Acquire,
         holder: &CommandHolder,
@@ -117,18 +108,18 @@ impl LockQueues for SqliteStore {
         Ok(acquired)
     }
 
-    async fn leave_queue(&self, lock: &Resource, waiter: Uuid) -> Result<(), StoreError> {
+    pub async fn leave_queue(&self, lock: &Resource, waiter: Uuid) -> Result<(), StoreError> {
         let query = sqlx::query(sql::LEAVE_QUEUE).bind(lock.as_str()).bind(waiter.to_string());
         self.write_one("leave a lock's queue", query).await.map(|_| self.lock_release.send())
     }
 
-    async fn keep_places(&self, places: &[Place]) -> Result<(), StoreError> {
+    pub async fn keep_places(&self, places: &[Place]) -> Result<(), StoreError> {
         let mut transaction = self.begin("keep places in lock queues").await?;
         transaction.keep_places(places).await?;
         transaction.commit().await
     }
 
-    async fn released(&self) {
+    pub async fn until_released(&self) {
         #[cfg(test)]
         if self.work.link.is_simulated() {
             crate::store::test_support::until_release_is_possible().await;
@@ -139,20 +130,24 @@ impl LockQueues for SqliteStore {
         }
     }
 
-    async fn waiters(&self) -> Result<Vec<Waiter>, StoreError> {
+    pub async fn waiters(&self) -> Result<Vec<Waiter>, StoreError> {
         queues::waiters(&self.fetch_all("list lock queues", sqlx::query(sql::WAITERS)).await?)
     }
 
-    async fn set_limits(&self, instance: InstanceId, limits: &BTreeMap<Resource, u32>) -> Result<(), StoreError> {
+    pub async fn set_lock_limits(
+        &self,
+        instance: InstanceId,
+        limits: &BTreeMap<Resource, u32>,
+    ) -> Result<(), StoreError> {
         let query = sqlx::query(sql::SET_LIMITS).bind(instance.to_string()).bind(json!(limits).to_string());
         self.write_one("register the slots of locks", query).await.map(drop)
     }
 
-    async fn limits(&self) -> Result<BTreeMap<String, Limits>, StoreError> {
+    pub async fn lock_limits(&self) -> Result<BTreeMap<String, Limits>, StoreError> {
         self.fetch_all("read the slots of locks", sqlx::query(sql::LIMITS)).await?.iter().map(queues::limit).collect()
     }
 
-    async fn prune_queues(&self) -> Result<(), StoreError> {
+    pub async fn prune_queues(&self) -> Result<(), StoreError> {
         self.write_one("prune lock queues", sqlx::query(sql::PRUNE_QUEUES)).await.map(drop)
     }
 }

@@ -11,7 +11,7 @@ use crate::store::{LostRun, StoreError};
 use crate::trigger::waiting::WaitFacts;
 
 impl SqliteStore {
-    pub(super) async fn lose_runs(&self, expected: Option<Expected>) -> Result<Vec<LostRun>, StoreError> {
+    pub async fn lose_runs(&self, expected: Option<Expected>) -> Result<Vec<LostRun>, StoreError> {
         let stuck = self.find_stuck_runs("recover runs").await?;
         let expected_now = expected.map(|expected| expected.at(BootInstant::now()));
         let clock_is_trusted =
@@ -30,8 +30,8 @@ impl SqliteStore {
         transaction.commit_and_return(runs).await
     }
 
-    /// Mirrors `cronlatch_blocker_v2` on PostgreSQL.
-    pub(super) async fn ask_for_turn(&self, run: &WaitFacts, host: &str) -> Result<Option<Blocked>, StoreError> {
+    /// Mirrors `cronlatch_blocker` on PostgreSQL.
+    pub async fn ask_for_turn(&self, run: &WaitFacts, host: &str) -> Result<Option<Blocked>, StoreError> {
         let (lock, slots) = run.lock();
         let mut transaction = self.begin("find what blocks a run").await?;
         let asker = Asker { lock, slots, owner: "", expected_now: None };

@@ -1,6 +1,5 @@
-//! Implements [`Requests`], [`Starts`] and [`Submissions`]: cancellations, manual triggers and the poll that finds them.
+//! Cancellations, manual triggers and the poll that finds them.
 
-use async_trait::async_trait;
 use chrono::{DateTime, Utc};
 use uuid::Uuid;
 
@@ -9,18 +8,16 @@ use super::{SqliteStore, Statement, sql};
 use crate::fleet::{HostName, InstanceId};
 use crate::job::JobName;
 use crate::store::activity::NewEntry;
-use crate::store::manual::{StoredStart, Submissions, parameters_json, stored_start};
+use crate::store::manual::{StoredStart, parameters_json, stored_start};
 use crate::store::requests::Polled;
 use crate::store::rows::{self, Row, column, millis};
 use crate::store::{
-    Cancel, CancelOutcome, CancelledStart, Listener, ManualRequest, MissedStart, OpenCancel, OpenStart,
-    PendingRequests, Requests, StartedBy, Starts, StoreError,
+    Cancel, CancelOutcome, CancelledStart, Listener, ManualRequest, MissedStart, OpenStart, StartedBy, StoreError,
 };
 use crate::trigger::{Origin, RequestOutcome, RunId, RunState};
 
-#[async_trait]
-impl Requests for SqliteStore {
-    async fn request_cancel(&self, run: RunId, cancel: &Cancel) -> Result<CancelOutcome, StoreError> {
+impl SqliteStore {
+    pub async fn request_cancel(&self, run: RunId, cancel: &Cancel) -> Result<CancelOutcome, StoreError> {
         let mut transaction = self.begin("request cancellation of a run").await?;
         let Some(row) = transaction.optional(sqlx::query(sql::RUN_TO_CANCEL).bind(run.to_string())).await? else {
             return transaction.commit_and_return(CancelOutcome::Unknown).await;
@@ -50,11 +47,7 @@ impl Requests for SqliteStore {
         transaction.commit_and_return(outcome).await.inspect(|_| self.new_request.send())
     }
 
-    async fn asked_for(&self, instance: InstanceId, for_stuck: bool) -> Result<PendingRequests, StoreError> {
-        Ok(self.poll_with_windows(instance, for_stuck).await?.0)
-    }
-
-    async fn poll_with_windows(&self, instance: InstanceId, for_stuck: bool) -> Result<Polled, StoreError> {
+    pub async fn poll(&self, instance: InstanceId, for_stuck: bool) -> Result<Polled, StoreError> {
         let query = sqlx::query(sql::PENDING_REQUESTS).bind(instance.to_string());
         let (mut pending, windows) = rows::pending_requests(&self.fetch_all("check for requests", query).await?)?;
         if for_stuck {
@@ -64,44 +57,43 @@ impl Requests for SqliteStore {
         Ok((pending, windows))
     }
 
-    async fn listen(&self) -> Result<Option<Box<dyn Listener>>, StoreError> {
+    pub async fn listen(&self) -> Result<Option<Listener>, StoreError> {
         Ok(None)
     }
 
-    async fn notify_of_waiting(&self) -> Result<(), StoreError> {
+    pub async fn notify_of_waiting(&self) -> Result<(), StoreError> {
         Ok(())
     }
 
-    async fn stirred(&self) {
+    pub async fn stirred(&self) {
         std::future::pending().await
     }
 
-    async fn open_cancels(&self, instance: InstanceId) -> Result<Vec<OpenCancel>, StoreError> {
-        let query = sqlx::query(sql::OPEN_CANCELS).bind(instance.to_string());
-        self.fetch_map("check for requests", query, rows::open_cancel).await
-    }
-
-    async fn answer_request(&self, request: Uuid, by: InstanceId, outcome: RequestOutcome) -> Result<bool, StoreError> {
+    pub async fn answer_request(
+        &self,
+        request: Uuid,
+        by: InstanceId,
+        outcome: RequestOutcome,
+    ) -> Result<bool, StoreError> {
         let query =
             sqlx::query(sql::ANSWER_REQUEST).bind(request.to_string()).bind(by.to_string()).bind(outcome.as_str());
         self.write_one("record a request's outcome", query).await
     }
 }
 
-#[async_trait]
-impl Starts for SqliteStore {
-    async fn request_start(&self, start: &ManualRequest) -> Result<DateTime<Utc>, StoreError> {
+impl SqliteStore {
+    pub async fn request_start(&self, start: &ManualRequest) -> Result<DateTime<Utc>, StoreError> {
         let mut transaction = self.begin("request a run").await?;
         let at = transaction.one(insert_request(start)).await?.time("at")?;
         transaction.record(&NewEntry::of_request(start)).await?;
         transaction.commit_and_return(at).await.inspect(|_| self.new_request.send())
     }
 
-    async fn open_starts(&self) -> Result<Vec<OpenStart>, StoreError> {
+    pub async fn open_starts(&self) -> Result<Vec<OpenStart>, StoreError> {
         self.fetch_map("check for manual triggers", sqlx::query(sql::OPEN_STARTS), rows::open_start).await
     }
 
-    async fn miss_start(&self, missed: &MissedStart, by: InstanceId) -> Result<bool, StoreError> {
+    pub async fn miss_start(&self, missed: &MissedStart, by: InstanceId) -> Result<bool, StoreError> {
         let mut transaction = self.begin("close a manual trigger").await?;
         let close = sqlx::query(sql::CLOSE_START).bind(missed.request.to_string()).bind(by.to_string());
         let mut is_missed = transaction.optional(close).await?.is_some();
@@ -118,7 +110,7 @@ impl Starts for SqliteStore {
         transaction.commit_and_return(is_missed).await
     }
 
-    async fn cancel_start(&self, cancelled: &CancelledStart) -> Result<bool, StoreError> {
+    pub async fn cancel_start(&self, cancelled: &CancelledStart) -> Result<bool, StoreError> {
         let mut transaction = self.begin("cancel a manual trigger").await?;
         let close = sqlx::query(sql::WITHDRAW_START).bind(cancelled.request.to_string());
         let mut is_cancelled = transaction.optional(close).await?.is_some();
@@ -137,25 +129,25 @@ impl Starts for SqliteStore {
         transaction.commit_and_return(is_cancelled).await
     }
 
-    async fn run_of_start(&self, job: &JobName, at: DateTime<Utc>, request: Uuid) -> Result<Option<RunId>, StoreError> {
+    pub async fn run_of_start(
+        &self,
+        job: &JobName,
+        at: DateTime<Utc>,
+        request: Uuid,
+    ) -> Result<Option<RunId>, StoreError> {
         let query = sqlx::query(sql::RUN_OF_START).bind(job.as_str()).bind(timestamp(at)).bind(request.to_string());
         self.fetch_all("look up a requested run", query).await?.first().map(|row| column(row, "id")).transpose()
     }
 
-    async fn started_by(&self, origin: &Origin) -> Result<Option<StartedBy>, StoreError> {
+    pub async fn started_by(&self, origin: &Origin) -> Result<Option<StartedBy>, StoreError> {
         let query = sqlx::query(sql::STARTED_BY).bind(origin.as_str());
         let rows = self.fetch_all("read who requested a run", query).await?;
         rows.first().map(rows::started_by).transpose()
     }
-
-    fn submissions(&self) -> Option<&dyn Submissions> {
-        Some(self)
-    }
 }
 
-#[async_trait]
-impl Submissions for SqliteStore {
-    async fn request_starts_once(
+impl SqliteStore {
+    pub async fn request_starts_once(
         &self,
         first: &ManualRequest,
         others: &[(Uuid, Option<HostName>)],
@@ -176,12 +168,12 @@ impl Submissions for SqliteStore {
         transaction.commit_and_return(Some(at)).await.inspect(|_| self.new_request.send())
     }
 
-    async fn stored_start(&self, request: Uuid) -> Result<Option<StoredStart>, StoreError> {
+    pub async fn stored_start(&self, request: Uuid) -> Result<Option<StoredStart>, StoreError> {
         let query = sqlx::query(sql::STORED_START).bind(request.to_string());
         Ok(self.fetch_map("read a request", query, stored_start).await?.pop())
     }
 
-    async fn requested(&self) {
+    pub async fn requested(&self) {
         #[cfg(test)]
         if self.work.link.is_simulated() {
             return std::future::pending().await;
@@ -200,8 +192,8 @@ fn insert_request(start: &ManualRequest) -> Statement<'_> {
         .bind(&start.by)
         .bind(&start.reason)
         .bind(start.even_if_paused)
-        .bind(parameters_json(&start.particulars))
-        .bind(start.particulars.rerun_of.map(|original| original.run.to_string()))
-        .bind(start.particulars.rerun_of.map(|original| timestamp(original.scheduled_at)))
+        .bind(parameters_json(&start.manual))
+        .bind(start.manual.rerun_of.map(|original| original.run.to_string()))
+        .bind(start.manual.rerun_of.map(|original| timestamp(original.scheduled_at)))
         .bind(start.at.map(timestamp))
 }

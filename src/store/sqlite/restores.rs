@@ -1,6 +1,5 @@
-//! Implements [`Restores`]: detects and recovers from a database restore.
+//! Detects and recovers from a database restore.
 
-use async_trait::async_trait;
 use chrono::{DateTime, Utc};
 use sqlx::sqlite::SqliteRow;
 
@@ -11,26 +10,21 @@ use crate::lock::{FencingToken, PublicOwner};
 use crate::store::activity::NewEntry;
 use crate::store::members::MARK_RESTORED;
 use crate::store::rows::{self, Row, between, column};
-use crate::store::{Acquire, Holder, Restore, RestoreGap, Restored, Restores, StoreError, TokenCounter};
+use crate::store::{Acquire, Holder, Restore, RestoreGap, Restored, StoreError, TokenCounter};
 use crate::trigger::{RangeKind, Target};
 
-#[async_trait]
-impl Restores for SqliteStore {
-    async fn counter(&self) -> Result<TokenCounter, StoreError> {
+impl SqliteStore {
+    pub async fn counter(&self) -> Result<TokenCounter, StoreError> {
         let rows = self.fetch_all("read the fencing token counter", sqlx::query(sql::COUNTER)).await?;
         rows::counter(rows::first(&rows)?)
     }
 
-    async fn note_behind(&self, seen: FencingToken, restored_at: Option<DateTime<Utc>>) -> Result<(), StoreError> {
+    pub async fn note_behind(&self, seen: FencingToken, restored_at: Option<DateTime<Utc>>) -> Result<(), StoreError> {
         let note = sqlx::query(sql::RECORD_RESTORE_DETECTED).bind(seen.get()).bind(restored_at.map(timestamp));
         self.write_one("record that the database was restored", note).await.map(drop)
     }
 
-    async fn restore(&self, restore: &Restore<'_>) -> Result<Restored, StoreError> {
-        self.restore_recorded_as(restore, &restore.entry(None)).await
-    }
-
-    async fn restore_recorded_as(&self, restore: &Restore<'_>, entry: &NewEntry) -> Result<Restored, StoreError> {
+    pub async fn restore(&self, restore: &Restore<'_>, entry: &NewEntry) -> Result<Restored, StoreError> {
         let mut transaction = self.begin("recover from a restore").await?;
         let restored = transaction.restore(restore).await?;
         if !restore.dry_run {
@@ -85,7 +79,7 @@ impl Transaction {
                 .bind(timestamp(restored.held_until))
                 .bind(restored.tokens.0)
                 .bind(restored.tokens.1)
-                .bind(&restore.by);
+                .bind(&restore.attribution.by);
             if !self.all(record).await?.is_empty() {
                 break;
             }

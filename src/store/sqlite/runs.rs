@@ -1,8 +1,7 @@
-//! Implements [`Runs`]: the life cycle and history of runs.
+//! The life cycle and history of runs.
 
 use std::time::Duration;
 
-use async_trait::async_trait;
 use chrono::{DateTime, Utc};
 use sqlx::sqlite::SqliteRow;
 
@@ -11,57 +10,20 @@ use super::encoding::{json, saturating_add, timestamp};
 use super::locks::free_grant;
 use super::transaction::Transaction;
 use super::{SqliteStore, Statement, sql};
-use crate::clock::Expected;
-use crate::fleet::HostName;
 use crate::job::JobName;
 use crate::lock::{FencingToken, Resource};
 use crate::store::batch::is_plain_finish;
-use crate::store::history::queries as history;
-use crate::store::pruning::{self, PruningStep};
-use crate::store::queues::{EarlierWait, LockQueues, Turn};
+use crate::store::queues::{EarlierWait, Turn};
 use crate::store::rows::{self, Row, column, millis};
-use crate::store::runs::policies::{Policies, current_downstream};
+use crate::store::runs::policies::current_downstream;
 use crate::store::{
-    Claim, Claimant, Claimed, DownstreamJob, Finished, LockAtEnd, MissedRow, Pruned, Recorded, Recovered, Retention,
-    Retried, RunFilter, RunKey, RunResult, RunRow, Runs, StoreError, Taken, WaitingRun, waits,
+    Claim, Claimant, Claimed, DownstreamJob, Finished, LockAtEnd, Recorded, Retried, RunKey, RunResult, StoreError,
+    Taken,
 };
 use crate::trigger::{RunId, RunState, Trigger};
 
-#[async_trait]
-impl Runs for SqliteStore {
-    fn stored_output(&self) -> Option<&dyn crate::store::output::StoredOutput> {
-        Some(self)
-    }
-
-    fn cleanups(&self) -> Option<&dyn crate::store::cleanups::Cleanups> {
-        Some(self)
-    }
-
-    fn backfills(&self) -> Option<&dyn crate::store::runs::backfills::Backfills> {
-        Some(self)
-    }
-
-    fn pause_windows(&self) -> Option<&dyn crate::store::pause_windows::PauseWindows> {
-        Some(self)
-    }
-
-    fn chains(&self) -> Option<&dyn crate::store::runs::chains::Chains> {
-        Some(self)
-    }
-
-    fn policies(&self) -> Option<&dyn Policies> {
-        Some(self)
-    }
-
-    fn queues(&self) -> Option<&dyn LockQueues> {
-        Some(self)
-    }
-
-    async fn claim(&self, claim: &Claim) -> Result<Claimed, StoreError> {
-        Ok(self.claim_slot(claim, 1).await?.0)
-    }
-
-    async fn claim_slot(&self, claim: &Claim, slots: u32) -> Result<(Claimed, Resource), StoreError> {
+impl SqliteStore {
+    pub async fn claim(&self, claim: &Claim, slots: u32) -> Result<(Claimed, Resource), StoreError> {
         if is_plain_claim(claim, slots)
             && let Some((row, sent)) = self.batched(&self.batches.claims, (claim.clone(), slots)).await?
         {
@@ -72,7 +34,7 @@ impl Runs for SqliteStore {
         transaction.commit_and_return(outcome).await
     }
 
-    async fn unclaimed(&self, triggers: &[Trigger]) -> Result<Vec<Trigger>, StoreError> {
+    pub async fn unclaimed(&self, triggers: &[Trigger]) -> Result<Vec<Trigger>, StoreError> {
         let mut call = self.work.call("check for unclaimed triggers").await?;
         let mut unclaimed = Vec::new();
         for trigger in triggers {
@@ -89,17 +51,17 @@ impl Runs for SqliteStore {
         Ok(unclaimed)
     }
 
-    async fn may_be_committing(&self, _job: &JobName) -> Result<bool, StoreError> {
+    pub async fn may_be_committing(&self, _job: &JobName) -> Result<bool, StoreError> {
         // No other write is in progress once a transaction has begun.
         self.begin("check for a stalled claim").await?.commit_and_return(false).await
     }
 
-    async fn start(&self, key: &RunKey, started_at: DateTime<Utc>) -> Result<bool, StoreError> {
+    pub async fn start(&self, key: &RunKey, started_at: DateTime<Utc>) -> Result<bool, StoreError> {
         let query = key_query(sql::START, key).bind(timestamp(started_at));
         self.write_one("mark a run as started", query).await
     }
 
-    async fn finish(
+    pub async fn finish(
         &self,
         key: &RunKey,
         result: &RunResult,
@@ -151,7 +113,7 @@ impl Runs for SqliteStore {
         Ok(Finished { recorded, lock, followed })
     }
 
-    async fn retry(
+    pub async fn retry(
         &self,
         key: &RunKey,
         result: &RunResult,
@@ -163,7 +125,7 @@ impl Runs for SqliteStore {
         transaction.commit_and_return(outcome).await
     }
 
-    async fn queue_retry(
+    pub async fn queue_retry(
         &self,
         key: &RunKey,
         result: &RunResult,
@@ -174,26 +136,18 @@ impl Runs for SqliteStore {
         let mut transaction = self.begin("queue a retry").await?;
         let outcome = transaction.retry(key, result, next, pause, true).await?;
         if matches!(outcome, Retried::Claimed { .. }) {
-            transaction.give_back(&RunKey { run: next, ..key.clone() }, reason).await?;
+            transaction.requeue(&RunKey { run: next, ..key.clone() }, reason).await?;
         }
         transaction.commit_and_return(outcome).await.inspect(|_| self.lock_release.send())
     }
 
-    async fn give_back(&self, key: &RunKey, reason: &str) -> Result<bool, StoreError> {
+    pub async fn requeue(&self, key: &RunKey, reason: &str) -> Result<bool, StoreError> {
         let mut transaction = self.begin("requeue a run").await?;
-        let requeued = transaction.give_back(key, reason).await?;
+        let requeued = transaction.requeue(key, reason).await?;
         transaction.commit_and_return(requeued).await.inspect(|_| self.lock_release.send())
     }
 
-    async fn waiting(&self, host: &HostName) -> Result<Vec<WaitingRun>, StoreError> {
-        waits::claimable(self, host).await
-    }
-
-    async fn take(&self, run: RunId, claimant: &Claimant) -> Result<Taken, StoreError> {
-        Ok(self.take_slot(run, claimant, 1).await?.0)
-    }
-
-    async fn take_slot(
+    pub async fn take(
         &self,
         run: RunId,
         claimant: &Claimant,
@@ -204,42 +158,10 @@ impl Runs for SqliteStore {
         transaction.commit_and_return(outcome).await
     }
 
-    async fn adopt(&self, claim: &Claim, since: DateTime<Utc>) -> Result<Taken, StoreError> {
+    pub async fn adopt(&self, claim: &Claim, since: DateTime<Utc>) -> Result<Taken, StoreError> {
         let mut transaction = self.begin("record an offline run").await?;
         let outcome = transaction.adopt(claim, since).await?;
         transaction.commit_and_return(outcome).await
-    }
-
-    async fn recover(&self, expected_now: Option<Expected>) -> Result<Recovered, StoreError> {
-        waits::recover(self, expected_now).await
-    }
-
-    async fn close_overdue(&self) -> Result<Recovered, StoreError> {
-        Ok(Recovered { lost: Vec::new(), overdue: waits::close_overdue(self).await? })
-    }
-
-    async fn missed(&self, filter: &RunFilter) -> Result<Vec<MissedRow>, StoreError> {
-        history::missed(self, filter).await
-    }
-
-    async fn prune(&self, retention: &Retention) -> Result<Pruned, StoreError> {
-        self.prune_step(retention).await.into_result()
-    }
-
-    async fn prune_step(&self, retention: &Retention) -> PruningStep {
-        pruning::step(self, retention).await
-    }
-
-    async fn rows_of(&self, runs: &[RunId]) -> Result<Vec<RunRow>, StoreError> {
-        history::rows_of(self, runs).await
-    }
-
-    async fn newest_of_each(&self, jobs: &[JobName], limit: u32) -> Result<Vec<RunRow>, StoreError> {
-        history::newest_of_each(self, jobs, limit).await
-    }
-
-    async fn history(&self, filter: &RunFilter) -> Result<Vec<RunRow>, StoreError> {
-        history::history(self, filter).await
     }
 }
 
@@ -315,7 +237,7 @@ impl Transaction {
     }
 
     /// Finishes one attempt and claims the next under the same lease, which is checked but not modified. See
-    /// `cronlatch_retry_v3` in `postgres/functions` for `requeues`.
+    /// `cronlatch_retry` in `postgres/functions` for `requeues`.
     async fn retry(
         &mut self,
         key: &RunKey,
@@ -355,7 +277,7 @@ impl Transaction {
         Ok(claimed)
     }
 
-    async fn give_back(&mut self, key: &RunKey, reason: &str) -> Result<bool, StoreError> {
+    async fn requeue(&mut self, key: &RunKey, reason: &str) -> Result<bool, StoreError> {
         let mut requeued = self.optional(key_query(sql::CANCEL_INSTEAD_OF_REQUEUE, key)).await?.is_some();
         if !requeued {
             requeued = self.optional(key_query(sql::REQUEUE, key).bind(reason.to_owned())).await?.is_some();

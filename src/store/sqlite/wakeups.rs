@@ -1,4 +1,4 @@
-//! Wakes the other processes that use the database, through inotify events on its [gate](super::gate).
+//! Wakes the other processes that use the database, through inotify events on its [gate].
 //!
 //! Correctness does not depend on this: daemons and waiters also poll once a second. Sending a wake-up never changes the
 //! content of the file.

@@ -1,19 +1,18 @@
-//! Implements [`Timelines`] for both databases.
+//! The queries on the timeline, for both databases.
 //!
 //! Except in `REACH`, `$1` is the creation time of the oldest row to read, and `$2` and `$3` are the start and end of
 //! the time window.
 
-use async_trait::async_trait;
-
-use super::{Timeline, TimelineQuery, Timelines};
-use crate::store::StoreError;
+use super::{Timeline, TimelineQuery};
 use crate::store::backend::{Backend, Dialect, Sql};
 use crate::store::rows::{self, column, select_holds, select_lock_uses};
+use crate::store::{Store, StoreError};
 
-#[doc(hidden)]
-#[async_trait]
-impl<B: Backend> Timelines for B {
-    async fn timeline(&self, query: &TimelineQuery) -> Result<Timeline, StoreError> {
+/// The timeline query.
+impl Store {
+    /// Returns the use of locks during a period. A hold that began more than a day before the period is included only
+    /// while it is still active.
+    pub async fn timeline(&self, query: &TimelineQuery) -> Result<Timeline, StoreError> {
         const OPERATION: &str = "read the lock timeline";
         let reach = self.read(OPERATION, REACH).bind(query.earliest()).bind(query.within.end);
         let params = query.params(reach.bind(TimelineQuery::MAX_SCANNED).one(|row| column(row, "reach")).await?);

@@ -9,7 +9,7 @@ use crate::fleet::HostName;
 use crate::store::backend::{Backend, Sql};
 use crate::store::rows::{self, Row, column};
 use crate::store::sqlite::waits as sqlite;
-use crate::store::{StoreError, WaitingRun};
+use crate::store::{Store, StoreError, WaitingRun};
 use crate::trigger::waiting::{PauseSpan, QueueEntry, WaitFacts};
 use crate::trigger::{OWED_WAIT, RunId, Trigger, TriggerKind};
 
@@ -43,31 +43,37 @@ pub(super) async fn list(backend: &impl Backend, scope: Scope<'_>) -> Result<Vec
     Ok(runs)
 }
 
-pub(super) async fn waiting_ids(backend: &impl Backend, host: &HostName) -> Result<Vec<(RunId, bool)>, StoreError> {
-    let query = backend.read(OPERATION, IDS).unprepared().bind(host);
-    query.stream(|row| Ok((column(row, "id")?, row.boolean("is_queued")?))).await
-}
+impl Store {
+    /// Returns the ID of every waiting run of the fleet or this host, and whether it is in the queue of a lock.
+    pub(crate) async fn waiting_ids(&self, host: &HostName) -> Result<Vec<(RunId, bool)>, StoreError> {
+        let query = self.read(OPERATION, IDS).unprepared().bind(host);
+        query.stream(|row| Ok((column(row, "id")?, row.boolean("is_queued")?))).await
+    }
 
-pub(super) async fn in_progress(backend: &impl Backend, jobs: &[&str]) -> Result<Vec<InProgress>, StoreError> {
-    let query = backend.read("list the runs in progress", IN_PROGRESS).unprepared().bind(jobs);
-    query
-        .map(|row| {
-            let (is_waiting, not_before) = (row.boolean("is_waiting")?, column(row, "not_before")?);
-            Ok(InProgress { trigger: rows::trigger(row)?, is_waiting, not_before })
-        })
-        .await
-}
+    /// Returns the triggers of these jobs that are in progress, which a pause does not stop.
+    pub(crate) async fn in_progress(&self, jobs: &[&str]) -> Result<Vec<InProgress>, StoreError> {
+        let query = self.read("list the runs in progress", IN_PROGRESS).unprepared().bind(jobs);
+        query
+            .map(|row| {
+                let (is_waiting, not_before) = (row.boolean("is_waiting")?, column(row, "not_before")?);
+                Ok(InProgress { trigger: rows::trigger(row)?, is_waiting, not_before })
+            })
+            .await
+    }
 
-pub(super) async fn has_run_under_other_target(
-    backend: &impl Backend,
-    trigger: &Trigger,
-    host: &HostName,
-) -> Result<bool, StoreError> {
-    let other_target = if trigger.target.as_str().is_empty() { host.as_str() } else { "" };
-    let query = backend.read("look for an earlier run of the same time", STARTED_ON).unprepared();
-    let query = query.bind(&trigger.job).bind(trigger.scheduled_at).bind(other_target).bind(trigger.origin.as_str());
-    let rows = query.bind(host).rows().await?;
-    Ok(!rows.is_empty())
+    /// Whether the host has run this trigger under the job's other `run_on`, or may have.
+    pub(crate) async fn has_run_under_other_target(
+        &self,
+        trigger: &Trigger,
+        host: &HostName,
+    ) -> Result<bool, StoreError> {
+        let other_target = if trigger.target.as_str().is_empty() { host.as_str() } else { "" };
+        let query = self.read("look for an earlier run of the same time", STARTED_ON).unprepared();
+        let query =
+            query.bind(&trigger.job).bind(trigger.scheduled_at).bind(other_target).bind(trigger.origin.as_str());
+        let rows = query.bind(host).rows().await?;
+        Ok(!rows.is_empty())
+    }
 }
 
 /// Returns the hosts of the declined attempts that follow the trigger's last other one. Earlier declines do not count,
@@ -115,7 +121,7 @@ fn count_on_time_runs(runs: &mut [WaitFacts]) {
 }
 
 fn facts(row: &impl Row) -> Result<WaitFacts, StoreError> {
-    let WaitingRun { run, trigger, attempt, kind, since, wait_until, retries, particulars } = rows::waiting_run(row)?;
+    let WaitingRun { run, trigger, attempt, kind, since, wait_until, retries, manual } = rows::waiting_run(row)?;
     let upstream_end: Option<DateTime<Utc>> = column(row, "upstream_ended_at")?;
     let chain_began_at: Option<DateTime<Utc>> = column(row, "chain_began_at")?;
     Ok(WaitFacts {
@@ -124,7 +130,7 @@ fn facts(row: &impl Row) -> Result<WaitFacts, StoreError> {
         attempt,
         kind,
         retries,
-        particulars,
+        manual,
         resource: column(row, "resource")?,
         created_at: since,
         // A claim can be up to a second early.
@@ -160,25 +166,19 @@ fn queue_entry(row: &impl Row) -> Result<Option<QueueEntry>, StoreError> {
 
 // `$1` is the host for which `is_behind` is computed.
 
-const HEADS: Sql = Sql::Separate {
-    postgres: "SELECT * FROM cronlatch_waits_v2($1, cronlatch_heads_v1($1, $2))",
-    sqlite: sqlite::HEADS,
-};
+const HEADS: Sql =
+    Sql::Separate { postgres: "SELECT * FROM cronlatch_waits($1, cronlatch_heads($1, $2))", sqlite: sqlite::HEADS };
 
 const FOR_HOST: Sql = Sql::Separate {
-    postgres: "SELECT * FROM cronlatch_waits_v2($1, cronlatch_waiting_for_v1($1))",
+    postgres: "SELECT * FROM cronlatch_waits($1, cronlatch_waiting_for($1))",
     sqlite: sqlite::FOR_HOST,
 };
 
-const OF_JOBS: Sql = Sql::Separate {
-    postgres: "SELECT * FROM cronlatch_waits_v2($1, cronlatch_waiting_of_v1($2))",
-    sqlite: sqlite::OF_JOBS,
-};
+const OF_JOBS: Sql =
+    Sql::Separate { postgres: "SELECT * FROM cronlatch_waits($1, cronlatch_waiting_of($2))", sqlite: sqlite::OF_JOBS };
 
-const EXPIRED: Sql = Sql::Separate {
-    postgres: "SELECT * FROM cronlatch_waits_v2($1, cronlatch_expired_v1($2))",
-    sqlite: sqlite::EXPIRED,
-};
+const EXPIRED: Sql =
+    Sql::Separate { postgres: "SELECT * FROM cronlatch_waits($1, cronlatch_expired($2))", sqlite: sqlite::EXPIRED };
 
 const IDS: Sql = Sql::Same("SELECT id, is_queued FROM runs WHERE state = 'waiting' AND target IN ('', $1)");
 

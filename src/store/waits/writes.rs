@@ -8,7 +8,7 @@ use crate::store::activity::{Action, NewEntry, Object};
 use crate::store::backend::{Backend, Column, Dialect, List, Sql};
 use crate::store::outcomes::latest_time;
 use crate::store::rows::{self, column};
-use crate::store::{Cancel, Holder, OverdueRun, StoreError};
+use crate::store::{Cancel, Holder, OverdueRun, Store, StoreError};
 use crate::trigger::waiting::{Decision, DropCause, Promotion, Terms, WaitFacts};
 use crate::trigger::{ReasonCode, RunId, TriggerKind};
 
@@ -40,18 +40,18 @@ pub(super) async fn apply(backend: &impl Backend, decided: &[Decided<'_>]) -> Re
     Ok(applied)
 }
 
-pub(super) async fn restart_future(backend: &impl Backend) -> Result<(), StoreError> {
-    backend.write("change the wait of runs", RESTART_FUTURE).unprepared().execute().await
-}
+impl Store {
+    /// Restarts the waits that began under a clock that was ahead. A retry would block its job until that time has come.
+    pub async fn restart_future_waits(&self) -> Result<(), StoreError> {
+        self.write("change the wait of runs", RESTART_FUTURE).unprepared().execute().await
+    }
 
-pub(super) async fn cancel_waiting(
-    backend: &impl Backend,
-    job: &JobName,
-    cancel: &Cancel,
-) -> Result<Vec<RunId>, StoreError> {
-    let query = backend.write("cancel waiting runs", CANCEL).unprepared().bind(job).bind(cancel.describe());
-    let entry = NewEntry::new(Action::Cancel, Object::Job(job.as_str()), cancel.into());
-    query.recorded_as(entry).map(|row| column(row, "id")).await
+    /// Cancels all waiting runs of a job for an operator, and returns them.
+    pub(crate) async fn cancel_waiting(&self, job: &JobName, cancel: &Cancel) -> Result<Vec<RunId>, StoreError> {
+        let query = self.write("cancel waiting runs", CANCEL).unprepared().bind(job).bind(cancel.describe());
+        let entry = NewEntry::new(Action::Cancel, Object::Job(job.as_str()), cancel.into());
+        query.recorded_as(entry).map(|row| column(row, "id")).await
+    }
 }
 
 fn grant<'a>(decided: &'a Decided<'_>) -> Option<(&'a str, i64, Option<RunId>)> {
@@ -129,7 +129,7 @@ const DROP: Sql = Sql::Composed(|dialect| {
     let holder = ["blocked_by", "held_by", "held_lock", "held_since", "held_left_ms"].into_iter().zip(4..);
     let holder = holder.map(|(name, number)| format!("{name} = CASE WHEN $3 THEN ${number} ELSE {name} END"));
     let changes =
-        format!("state = $1, reason = $2, finished_at = cronlatch_now_v1(), {}", Vec::from_iter(holder).join(", "));
+        format!("state = $1, reason = $2, finished_at = cronlatch_now(), {}", Vec::from_iter(holder).join(", "));
     guarded_update(dialect, &changes, "true", "id, job, scheduled_at, target, origin, attempt, resource, state, reason")
 });
 
@@ -162,7 +162,7 @@ WHERE id IN (SELECT id FROM runs WHERE state IN ('waiting', 'claimed', 'running'
 const CANCEL: Sql = Sql::Composed(|dialect| {
     const WAITING: &str = "job = $1 AND state IN ('waiting', 'claimed', 'running') AND state = 'waiting'";
     let cancel = format!(
-        "UPDATE runs SET state = 'cancelled', reason = $2, finished_at = cronlatch_now_v1() WHERE {WAITING} RETURNING id"
+        "UPDATE runs SET state = 'cancelled', reason = $2, finished_at = cronlatch_now() WHERE {WAITING} RETURNING id"
     );
     match dialect {
         // The runs are locked before their places, as everywhere.

@@ -10,13 +10,12 @@ use crate::clock::{Period, Periods};
 use crate::fleet::{HostName, Label};
 use crate::job::outline::{JobOutline, JobOutlines};
 use crate::job::{Placement, RunOn};
-use crate::store::StoreError;
 use crate::store::backend::{Backend, Sql};
 use crate::store::daemons::{DaemonRecord, DaemonRecords};
 use crate::store::fleet::labels;
-use crate::store::health::HealthRecords;
 use crate::store::members::drain_excuses_until;
 use crate::store::rows::{Row, column};
+use crate::store::{Store, StoreError};
 
 const NO_END: DateTime<Utc> = DateTime::<Utc>::MAX_UTC;
 
@@ -147,7 +146,7 @@ impl Availability {
     fn time_without_daemon(&self, host: &Member, placement: &Placement) -> Periods {
         let admitted = host.daemons.iter().filter(|(_, labels)| placement.admits(&host.name, labels));
         let running = Periods::from_iter(admitted.map(|(lifetime, _)| lifetime.clone()));
-        self.daemons_known_since.map(|since| running.gaps_from(since)).unwrap_or_default()
+        self.daemons_known_since.map_or_default(|since| running.gaps_from(since))
     }
 
     /// Returns the last moment up to `now` at which this host was in an expected drain.
@@ -211,19 +210,19 @@ struct Drain {
 
 /// Reading the hosts' jobs is costly, so with `only_if_drained` the result is empty unless there was a drain.
 pub(super) async fn read(
-    backend: &impl Backend,
+    store: &Store,
     since: DateTime<Utc>,
     only_if_drained: bool,
 ) -> Result<Availability, StoreError> {
     const OPERATION: &str = "read which hosts can run jobs";
-    let drains = backend.read(OPERATION, DRAINS).bind(since).map(drain).await?;
+    let drains = store.read(OPERATION, DRAINS).bind(since).map(drain).await?;
     if only_if_drained && drains.is_empty() {
         return Ok(Availability::default());
     }
-    let mut jobs: HashMap<_, _> = backend.host_jobs().await?.0.into_iter().map(|it| (it.host, it.jobs)).collect();
-    let records = if drains.is_empty() { DaemonRecords::default() } else { backend.daemon_records().await? };
+    let mut jobs: HashMap<_, _> = store.host_jobs().await?.0.into_iter().map(|it| (it.host, it.jobs)).collect();
+    let records = if drains.is_empty() { DaemonRecords::default() } else { store.daemon_records().await? };
     let mut hosts = Vec::new();
-    for row in &backend.read(OPERATION, MEMBERS).rows().await? {
+    for row in &store.read(OPERATION, MEMBERS).rows().await? {
         let name: HostName = column(row, "name")?;
         let Some(jobs) = jobs.remove(&name) else { continue };
         let absence = column::<Option<DateTime<Utc>>>(row, "absent_since")?.map(|since| since..NO_END);
@@ -312,6 +311,6 @@ SELECT host, labels, coalesce(stopped_at, seen_at), 2, seen_at FROM host_jobs
 WHERE NOT forgotten AND (stopped_at IS NOT NULL OR seen_at > {})
 ORDER BY name, source, seen_at DESC",
         host_is_live!(dialect, "h"),
-        dialect.plus("cronlatch_now_v1()", "-1 minute")
+        dialect.plus("cronlatch_now()", "-1 minute")
     )
 });

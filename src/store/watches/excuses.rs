@@ -11,9 +11,9 @@ use super::{Subject, subjects, subjects_table};
 use crate::clock::{Period, Periods};
 use crate::job::JobName;
 use crate::job::schedule::Schedule;
-use crate::store::StoreError;
 use crate::store::backend::{Backend, Sql};
 use crate::store::rows::{Row, column};
+use crate::store::{Store, StoreError};
 
 /// The excuses of one job and target.
 #[derive(Default)]
@@ -78,13 +78,10 @@ impl Excuses {
     }
 }
 
-pub(super) async fn read(
-    backend: &impl Backend,
-    since: &[(Subject, DateTime<Utc>)],
-) -> Result<ExcusesByJob, StoreError> {
+pub(super) async fn read(store: &Store, since: &[(Subject, DateTime<Utc>)]) -> Result<ExcusesByJob, StoreError> {
     let mut excuses = ExcusesByJob::default();
     if !since.is_empty() {
-        for row in &backend.read("read the pauses of jobs", EXCUSES).unprepared().bind(subjects(since)).rows().await? {
+        for row in &store.read("read the pauses of jobs", EXCUSES).unprepared().bind(subjects(since)).rows().await? {
             excuses.found.entry(Subject::read(row)?).or_default().add(row)?;
         }
     }

@@ -2,8 +2,6 @@
 //!
 //! Each job and target has a *watch*: its rule, its earliest due time without a start, and the time of its next check.
 //! Claims and results never write it, and only the watches whose check is due are read.
-//!
-//! The types are `pub` only because [`Notices::watches`](super::Notices::watches) mentions them. They are not exported.
 
 mod availability;
 mod excuses;
@@ -11,19 +9,17 @@ mod queries;
 mod statements;
 
 use std::collections::HashMap;
-use std::time::Duration;
 
-use async_trait::async_trait;
 use chrono::{DateTime, Utc};
 
 pub(crate) use self::availability::Availability;
 pub(crate) use self::excuses::ExcusesByJob;
+use super::StoreError;
 use super::backend::{Column, Dialect, List};
 use super::rows::{Row, column};
-use super::{Cancel, NotifiedState, StoreError};
 use crate::clock::Periods;
 use crate::job::lateness::StartRule;
-use crate::trigger::{RunId, Target};
+use crate::trigger::Target;
 
 /// The most watches that one call registers or returns for a check.
 pub(crate) const BATCH: usize = 500;
@@ -160,89 +156,6 @@ pub struct Progress {
 pub type StartedRuns = HashMap<Subject, Vec<StartedRun>>;
 pub type ProgressByTime = HashMap<(Subject, DateTime<Utc>), Progress>;
 pub type DrainedTimes = HashMap<Subject, Periods>;
-
-/// Every method is safe to repeat, and sends nothing for an empty list.
-#[async_trait]
-pub trait Watches: Send + Sync {
-    /// Returns the definitions for which [`Self::register_watches`] would write something. For many jobs, this one read
-    /// is much cheaper than sending them all.
-    async fn unregistered(&self, definitions: Vec<Definition>) -> Result<Vec<Definition>, StoreError>;
-
-    /// Creates or edits watches. This daemon loaded the definitions `known_for` ago. A new watch starts now.
-    async fn register_watches(&self, definitions: &[Definition], known_for: Duration) -> Result<(), StoreError>;
-
-    /// Deletes the watches of forgotten hosts, and those without an active watermark.
-    async fn retire_watches(&self) -> Result<(), StoreError>;
-
-    /// Makes the check of each watch due that was saved under a clock that was ahead.
-    async fn recheck_future(&self) -> Result<(), StoreError>;
-
-    /// Returns the watches whose check is due, or that have yet to notice a waiting retry or rerun.
-    async fn watches_to_check(&self) -> Result<Vec<Watch>, StoreError>;
-
-    /// Returns the watches that were late at their last check: that of one subject, or all.
-    async fn late_watches(&self, subject: Option<&Subject>) -> Result<Vec<Watch>, StoreError>;
-
-    /// Returns the watches that have former rules.
-    async fn edited_watches(&self) -> Result<Vec<Watch>, StoreError>;
-
-    /// Returns the subjects that have lost their watch, as when a job is removed or changes `run_on`, and whose last run
-    /// was active after `since`. That run belongs to one of these jobs or held one of these [locks](lock_key).
-    async fn former_holders(
-        &self,
-        jobs: &[&str],
-        locks: &[&str],
-        since: DateTime<Utc>,
-    ) -> Result<Vec<Subject>, StoreError>;
-
-    /// Stores the results of a check, and returns the subjects whose watch had not changed since it was read.
-    async fn save_watches(&self, watches: &[Watch]) -> Result<Vec<Subject>, StoreError>;
-
-    /// Lets the job's time count from `from`, unless it is late or this was done before for the same due time.
-    async fn restart_count(&self, subject: &Subject, from: DateTime<Utc>) -> Result<(), StoreError>;
-
-    async fn delete_watches(&self, watches: &[Watch]) -> Result<(), StoreError>;
-
-    /// Returns the definitions that have one of these job names or [lock keys](lock_key).
-    async fn definitions(&self, jobs: &[&str], locks: &[&str]) -> Result<Vec<Definition>, StoreError>;
-
-    /// Of each subject's newest `limit` started runs, and as many that precede its oldest owed one, returns those that had
-    /// not ended by the given time.
-    async fn started_runs(&self, since: &[(Subject, DateTime<Utc>)], limit: u32) -> Result<StartedRuns, StoreError>;
-
-    /// Among each subject's newest `limit` runs, finds the attempts that followed a decline after the given time.
-    async fn attempts_after_declines(
-        &self,
-        since: &[(Subject, DateTime<Utc>)],
-        limit: u32,
-    ) -> Result<Vec<(Subject, Due)>, StoreError>;
-
-    /// Leaves out the times that have no run.
-    async fn progress_of(&self, times: &[(Subject, DateTime<Utc>)]) -> Result<ProgressByTime, StoreError>;
-
-    async fn excuses(&self, since: &[(Subject, DateTime<Utc>)]) -> Result<ExcusesByJob, StoreError>;
-
-    /// Reads the hosts, with their drains since a time.
-    async fn availability(&self, since: DateTime<Utc>) -> Result<Availability, StoreError>;
-
-    /// Like [`Self::availability`], but cheaper, for a caller that only needs the drains.
-    async fn drain_history(&self, since: DateTime<Utc>) -> Result<Availability, StoreError>;
-
-    /// Returns the time since `since` in which an expected drain left each subject without a host. It may leave out a
-    /// subject that has none.
-    async fn drained_times(&self, subjects: &[Subject], since: DateTime<Utc>) -> Result<DrainedTimes, StoreError>;
-
-    /// Returns the subjects that no open alert covers, neither their own nor a failure or overdue alert upstream. A
-    /// failure covers only the day after it.
-    async fn unreported(&self, subjects: &[Subject]) -> Result<Vec<(Subject, NotifiedState)>, StoreError>;
-
-    /// Returns when the subject's latest successful run ended.
-    async fn last_success(&self, subject: &Subject) -> Result<Option<DateTime<Utc>>, StoreError>;
-
-    /// Records that an operator has cancelled runs before their start. Their rows cannot show that, because a daemon
-    /// that drops a run writes the same state and reason.
-    async fn excuse_runs(&self, runs: &[RunId], cancel: &Cancel) -> Result<(), StoreError>;
-}
 
 /// The parameter for [`subjects_table`].
 fn subjects(rows: &[(Subject, DateTime<Utc>)]) -> [Column<'_>; 3] {

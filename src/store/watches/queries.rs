@@ -1,19 +1,18 @@
-//! Implements [`Watches`] for both databases.
+//! The queries on watches, for both databases.
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::time::Duration;
 
-use async_trait::async_trait;
 use chrono::{DateTime, TimeDelta, Utc};
 use uuid::Uuid;
 
 use super::{
     Availability, Definition, DrainedTimes, Due, ExcusesByJob, FormerRule, Progress, ProgressByTime, StartedRun,
-    StartedRuns, Subject, Watch, Watches, availability, excuses, lock_key, statements as sql, subjects,
+    StartedRuns, Subject, Watch, availability, excuses, lock_key, statements as sql, subjects,
 };
 use crate::store::backend::{Backend, Column, List};
 use crate::store::rows::{Row, column};
-use crate::store::{Cancel, NotifiedState, StoreError};
+use crate::store::{Cancel, NotifiedState, Store, StoreError};
 use crate::trigger::{Reason, ReasonCode, RunId};
 
 const CHECK: &str = "check for late jobs";
@@ -22,9 +21,11 @@ const REGISTER: &str = "register the checks for late jobs";
 /// Stands for null in a list of times.
 const NO_TIME: DateTime<Utc> = DateTime::UNIX_EPOCH;
 
-#[async_trait]
-impl<B: Backend> Watches for B {
-    async fn unregistered(&self, mut definitions: Vec<Definition>) -> Result<Vec<Definition>, StoreError> {
+/// Every method is safe to repeat, and sends nothing for an empty list.
+impl Store {
+    /// Returns the definitions for which [`Self::register_watches`] would write something. For many jobs, this one read
+    /// is much cheaper than sending them all.
+    pub(crate) async fn unregistered(&self, mut definitions: Vec<Definition>) -> Result<Vec<Definition>, StoreError> {
         if definitions.is_empty() {
             return Ok(definitions);
         }
@@ -38,7 +39,12 @@ impl<B: Backend> Watches for B {
         Ok(definitions)
     }
 
-    async fn register_watches(&self, definitions: &[Definition], known_for: Duration) -> Result<(), StoreError> {
+    /// Creates or edits watches. This daemon loaded the definitions `known_for` ago. A new watch starts now.
+    pub(crate) async fn register_watches(
+        &self,
+        definitions: &[Definition],
+        known_for: Duration,
+    ) -> Result<(), StoreError> {
         if definitions.is_empty() {
             return Ok(());
         }
@@ -53,15 +59,18 @@ impl<B: Backend> Watches for B {
         self.write(REGISTER, sql::REGISTER).unprepared().bind(known_for).bind(table).execute().await
     }
 
-    async fn retire_watches(&self) -> Result<(), StoreError> {
+    /// Deletes the watches of forgotten hosts, and those without an active watermark.
+    pub(crate) async fn retire_watches(&self) -> Result<(), StoreError> {
         self.write(REGISTER, sql::RETIRE).unprepared().execute().await
     }
 
-    async fn recheck_future(&self) -> Result<(), StoreError> {
+    /// Makes the check of each watch due that was saved under a clock that was ahead.
+    pub(crate) async fn recheck_future(&self) -> Result<(), StoreError> {
         self.write(CHECK, sql::RECHECK_FUTURE).unprepared().execute().await
     }
 
-    async fn watches_to_check(&self) -> Result<Vec<Watch>, StoreError> {
+    /// Returns the watches whose check is due, or that have yet to notice a waiting retry or rerun.
+    pub(crate) async fn watches_to_check(&self) -> Result<Vec<Watch>, StoreError> {
         let rows = self.read(CHECK, sql::TO_CHECK).unprepared().rows().await?;
         let (mut watches, mut seen) = (Vec::new(), HashSet::new());
         for row in &rows {
@@ -72,18 +81,22 @@ impl<B: Backend> Watches for B {
         Ok(watches)
     }
 
-    async fn late_watches(&self, subject: Option<&Subject>) -> Result<Vec<Watch>, StoreError> {
+    /// Returns the watches that were late at their last check: that of one subject, or all.
+    pub(crate) async fn late_watches(&self, subject: Option<&Subject>) -> Result<Vec<Watch>, StoreError> {
         match subject {
             Some(Subject { job, target }) => self.read(CHECK, sql::ONE_LATE).bind(job).bind(target).map(watch).await,
             None => self.read(CHECK, sql::ALL_LATE).map(watch).await,
         }
     }
 
-    async fn edited_watches(&self) -> Result<Vec<Watch>, StoreError> {
+    /// Returns the watches that have former rules.
+    pub(crate) async fn edited_watches(&self) -> Result<Vec<Watch>, StoreError> {
         self.read(CHECK, sql::EDITED).map(watch).await
     }
 
-    async fn former_holders(
+    /// Returns the subjects that have lost their watch, as when a job is removed or changes `run_on`, and whose last run
+    /// was active after `since`. That run belongs to one of these jobs or held one of these [locks](lock_key).
+    pub(crate) async fn former_holders(
         &self,
         jobs: &[&str],
         locks: &[&str],
@@ -97,7 +110,8 @@ impl<B: Backend> Watches for B {
         Ok(holders.into_iter().filter(is_wanted).map(|(subject, _)| subject).collect())
     }
 
-    async fn save_watches(&self, watches: &[Watch]) -> Result<Vec<Subject>, StoreError> {
+    /// Stores the results of a check, and returns the subjects whose watch had not changed since it was read.
+    pub(crate) async fn save_watches(&self, watches: &[Watch]) -> Result<Vec<Subject>, StoreError> {
         if watches.is_empty() {
             return Ok(Vec::new());
         }
@@ -124,25 +138,33 @@ impl<B: Backend> Watches for B {
         self.write(CHECK, sql::SAVE).unprepared().bind(NO_TIME).bind(table).map(Subject::read).await
     }
 
-    async fn restart_count(&self, subject: &Subject, from: DateTime<Utc>) -> Result<(), StoreError> {
+    /// Lets the job's time count from `from`, unless it is late or this was done before for the same due time.
+    pub(crate) async fn restart_count(&self, subject: &Subject, from: DateTime<Utc>) -> Result<(), StoreError> {
         self.write(CHECK, sql::RESTART_COUNT).bind(&subject.job).bind(&subject.target).bind(from).execute().await
     }
 
-    async fn delete_watches(&self, watches: &[Watch]) -> Result<(), StoreError> {
+    pub(crate) async fn delete_watches(&self, watches: &[Watch]) -> Result<(), StoreError> {
         if watches.is_empty() {
             return Ok(());
         }
         self.write(CHECK, sql::DELETE).unprepared().bind(revision_columns(watches)).execute().await
     }
 
-    async fn definitions(&self, jobs: &[&str], locks: &[&str]) -> Result<Vec<Definition>, StoreError> {
+    /// Returns the definitions that have one of these job names or [lock keys](lock_key).
+    pub async fn definitions(&self, jobs: &[&str], locks: &[&str]) -> Result<Vec<Definition>, StoreError> {
         if jobs.is_empty() && locks.is_empty() {
             return Ok(Vec::new());
         }
         self.read(CHECK, sql::DEFINITIONS).unprepared().bind(jobs).bind(locks).map(definition).await
     }
 
-    async fn started_runs(&self, since: &[(Subject, DateTime<Utc>)], limit: u32) -> Result<StartedRuns, StoreError> {
+    /// Of each subject's newest `limit` started runs, and as many that precede its oldest owed one, returns those that had
+    /// not ended by the given time.
+    pub(crate) async fn started_runs(
+        &self,
+        since: &[(Subject, DateTime<Utc>)],
+        limit: u32,
+    ) -> Result<StartedRuns, StoreError> {
         let mut runs = StartedRuns::new();
         if !since.is_empty() {
             let query = self.read(CHECK, sql::STARTED_RUNS).unprepared().bind(limit).bind(subjects(since));
@@ -153,7 +175,8 @@ impl<B: Backend> Watches for B {
         Ok(runs)
     }
 
-    async fn attempts_after_declines(
+    /// Among each subject's newest `limit` runs, finds the attempts that followed a decline after the given time.
+    pub(crate) async fn attempts_after_declines(
         &self,
         since: &[(Subject, DateTime<Utc>)],
         limit: u32,
@@ -165,7 +188,8 @@ impl<B: Backend> Watches for B {
         query.map(attempt_after_decline).await
     }
 
-    async fn progress_of(&self, times: &[(Subject, DateTime<Utc>)]) -> Result<ProgressByTime, StoreError> {
+    /// Leaves out the times that have no run.
+    pub async fn progress_of(&self, times: &[(Subject, DateTime<Utc>)]) -> Result<ProgressByTime, StoreError> {
         if times.is_empty() {
             return Ok(ProgressByTime::new());
         }
@@ -173,19 +197,27 @@ impl<B: Backend> Watches for B {
         rows.iter().map(|row| Ok(((Subject::read(row)?, column(row, "at")?), progress(row)?))).collect()
     }
 
-    async fn excuses(&self, since: &[(Subject, DateTime<Utc>)]) -> Result<ExcusesByJob, StoreError> {
+    pub(crate) async fn excuses(&self, since: &[(Subject, DateTime<Utc>)]) -> Result<ExcusesByJob, StoreError> {
         excuses::read(self, since).await
     }
 
-    async fn availability(&self, since: DateTime<Utc>) -> Result<Availability, StoreError> {
+    /// Reads the hosts, with their drains since a time.
+    pub(crate) async fn availability(&self, since: DateTime<Utc>) -> Result<Availability, StoreError> {
         availability::read(self, since, false).await
     }
 
-    async fn drain_history(&self, since: DateTime<Utc>) -> Result<Availability, StoreError> {
+    /// Like [`Self::availability`], but cheaper, for a caller that only needs the drains.
+    pub(crate) async fn drain_history(&self, since: DateTime<Utc>) -> Result<Availability, StoreError> {
         availability::read(self, since, true).await
     }
 
-    async fn drained_times(&self, subjects: &[Subject], since: DateTime<Utc>) -> Result<DrainedTimes, StoreError> {
+    /// Returns the time since `since` in which an expected drain left each subject without a host. It may leave out a
+    /// subject that has none.
+    pub(crate) async fn drained_times(
+        &self,
+        subjects: &[Subject],
+        since: DateTime<Utc>,
+    ) -> Result<DrainedTimes, StoreError> {
         let hosts = self.drain_history(since).await?;
         if hosts.is_empty() {
             return Ok(DrainedTimes::new());
@@ -200,7 +232,9 @@ impl<B: Backend> Watches for B {
         Ok(times)
     }
 
-    async fn unreported(&self, subjects: &[Subject]) -> Result<Vec<(Subject, NotifiedState)>, StoreError> {
+    /// Returns the subjects that no open alert covers, neither their own nor a failure or overdue alert upstream. A
+    /// failure covers only the day after it.
+    pub(crate) async fn unreported(&self, subjects: &[Subject]) -> Result<Vec<(Subject, NotifiedState)>, StoreError> {
         if subjects.is_empty() {
             return Ok(Vec::new());
         }
@@ -216,12 +250,15 @@ impl<B: Backend> Watches for B {
             .await
     }
 
-    async fn last_success(&self, subject: &Subject) -> Result<Option<DateTime<Utc>>, StoreError> {
+    /// Returns when the subject's latest successful run ended.
+    pub async fn last_success(&self, subject: &Subject) -> Result<Option<DateTime<Utc>>, StoreError> {
         let query = self.read(CHECK, sql::LAST_SUCCESS).unprepared().bind(&subject.job).bind(&subject.target);
         Ok(query.optional(|row| column(row, "finished_at")).await?.flatten())
     }
 
-    async fn excuse_runs(&self, runs: &[RunId], cancel: &Cancel) -> Result<(), StoreError> {
+    /// Records that an operator has cancelled runs before their start. Their rows cannot show that, because a daemon
+    /// that drops a run writes the same state and reason.
+    pub(crate) async fn excuse_runs(&self, runs: &[RunId], cancel: &Cancel) -> Result<(), StoreError> {
         if runs.is_empty() {
             return Ok(());
         }

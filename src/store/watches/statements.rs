@@ -1,4 +1,4 @@
-//! The statements for [`Watches`](super::Watches). None of them reads how a run that did not start has ended.
+//! The statements on watches. None of them reads how a run that did not start has ended.
 
 use super::{BATCH, subjects_table};
 use crate::store::backend::{Dialect, Sql};
@@ -19,7 +19,7 @@ pub(super) const REGISTERED: Sql = Sql::Composed(|dialect| {
         "SELECT job, target, lock_key, rule FROM start_watches WHERE target {} AND {} <= (SELECT {})",
         dialect.in_list("$1"),
         dialect.unindexed("check_at"),
-        dialect.plus("cronlatch_now_v1()", LATEST_CHECK)
+        dialect.plus("cronlatch_now()", LATEST_CHECK)
     )
 });
 
@@ -73,7 +73,7 @@ pub(super) const RETIRE: Sql = Sql::Composed(|dialect| {
 
 pub(super) const RECHECK_FUTURE: Sql = Sql::Composed(|dialect| {
     format!(
-        "UPDATE start_watches SET check_at = cronlatch_now_v1(), revision = revision + 1
+        "UPDATE start_watches SET check_at = cronlatch_now(), revision = revision + 1
 WHERE (job, target) IN (SELECT job, target FROM start_watches WHERE coalesce(due_at, settled_through) > {} {})",
         latest_time(dialect),
         dialect.pick("FOR UPDATE SKIP LOCKED", "")
@@ -123,8 +123,8 @@ RETURNING start_watches.job AS job, start_watches.target AS target"
 /// one index, the open runs, and the requests that are open or were just taken, because a rerun can begin and end between
 /// two polls. The requests of a cancelled backfill would fill the batch.
 pub(super) const TO_CHECK: Sql = Sql::Composed(|dialect| {
-    let now = "(SELECT cronlatch_now_v1())";
-    let taken_since = dialect.plus("cronlatch_now_v1()", "-15 minutes");
+    let now = "(SELECT cronlatch_now())";
+    let taken_since = dialect.plus("cronlatch_now()", "-15 minutes");
     let rerun_at = repeats(dialect, "r");
     let is_answered = is_answered(dialect);
     format!(
@@ -300,7 +300,7 @@ GROUP BY t.job, t.target, t.at",
 /// An open alert about a late job has the state `waiting`. That of an upstream job covers nothing, and neither does the
 /// state of an upstream job that has no alerts.
 pub(super) const UNREPORTED: Sql = Sql::Composed(|dialect| {
-    let day_ago = dialect.plus("(SELECT cronlatch_now_v1())", "-24 hours");
+    let day_ago = dialect.plus("(SELECT cronlatch_now())", "-24 hours");
     format!(
         "WITH RECURSIVE chain (job, target, member) AS (
     SELECT i.job, i.target, i.job FROM {}
@@ -310,7 +310,7 @@ pub(super) const UNREPORTED: Sql = Sql::Composed(|dialect| {
 SELECT c.job, c.target, max(CASE WHEN c.member = c.job THEN n.told_through END) AS through,
        count(CASE WHEN c.member = c.job AND n.recovery_due THEN 1 END) > 0 AS recovery_due
 FROM chain c
-LEFT JOIN notices n ON n.job = c.member AND n.target = c.target AND n.told_through <= (SELECT cronlatch_now_v1())
+LEFT JOIN notices n ON n.job = c.member AND n.target = c.target AND n.told_through <= (SELECT cronlatch_now())
 LEFT JOIN silences s ON s.job = c.member AND s.target = c.target
 WHERE c.member = c.job OR EXISTS (SELECT 1 FROM subscriptions WHERE job = c.member)
 GROUP BY c.job, c.target

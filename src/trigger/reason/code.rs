@@ -7,8 +7,8 @@ macro_rules! reason_codes {
         /// Every code that a run's reason can have, whether Rust or SQL writes it. The values are stored and appear in
         /// logs and JSON, so they must not change.
         ///
-        /// The public [`SkipReason`](crate::trigger::SkipReason) and [`MissedReason`](crate::trigger::MissedReason) are
-        /// subsets, which cannot gain a variant without breaking programs that match on them.
+        /// [`SkipReason`](crate::trigger::SkipReason) and [`MissedReason`](crate::trigger::MissedReason) are the subsets
+        /// that a claim and a catch-up can give.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
         pub(crate) enum ReasonCode { $($(#[$doc])* $variant,)+ }
 
@@ -41,7 +41,7 @@ reason_codes! {
     ClockStepped = "clock_stepped",
     /// Its lock is held. Depending on `overlap`, the run is skipped instead.
     LockHeld = "lock_held",
-    /// An upstream job was rerun. Only release 0.2.0 writes this code.
+    /// An upstream job was rerun. Only runs stored by release 0.2.0 have this code.
     Repair = "repair",
     /// The run that it replaces has not stopped yet.
     Replacing = "replacing",

@@ -12,7 +12,7 @@
 //! Every text parses, and prints again unchanged. Nothing is escaped, so a `; ` in an operator's comment or an error
 //! message also begins the detail. Decide by the summary only, because a user can choose the detail.
 //!
-//! The texts must not change: earlier releases, stored functions and views read and write them too.
+//! The texts must not change: they are stored, and the functions and views of the database read and write them too.
 
 mod code;
 #[cfg(test)]

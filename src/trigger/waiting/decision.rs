@@ -128,7 +128,7 @@ impl Decision {
 pub(crate) fn decide(run: &WaitFacts, definition: Option<Definition<'_>>, deadline: Option<AtDeadline>) -> Decision {
     let earlier = by_pauses(run).or_else(|| by_definition(run, definition?)).or_else(|| by_blackout(run, definition?));
     let job = match earlier {
-        None => definition.map(|definition| &**definition.job),
+        None => definition.map(|definition| definition.job),
         // Until the hosts agree, this one acts as if it lacked the job.
         Some(Decision::Hold(HoldCause::Definition, _)) => None,
         Some(decision) => return decision,

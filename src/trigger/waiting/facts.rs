@@ -6,7 +6,7 @@ use chrono::{DateTime, TimeDelta, Utc};
 
 use crate::clock::{Period, Periods};
 use crate::fleet::HostName;
-use crate::job::{Job, TypedJob};
+use crate::job::Job;
 use crate::lock::Resource;
 use crate::trigger::{ManualDetails, Origin, RunId, Trigger, TriggerKind};
 
@@ -19,7 +19,7 @@ pub(crate) struct WaitFacts {
     pub attempt: u32,
     pub kind: TriggerKind,
     pub retries: u32,
-    pub particulars: ManualDetails,
+    pub manual: ManualDetails,
     /// The lock that the run was last refused or granted, or was created for.
     pub resource: Resource,
     pub created_at: DateTime<Utc>,
@@ -37,7 +37,7 @@ pub(crate) struct WaitFacts {
     pub is_owed: bool,
     /// Whether it is stored as held, and is therefore in no queue. Whether a hold still applies is decided anew.
     pub is_held: bool,
-    /// Whether it is stored as being in a queue. A daemon of an earlier release does not keep that up to date.
+    /// Whether it is stored as being in a queue.
     pub is_queued: bool,
     /// Whether an older owed run of the job must start first.
     pub is_behind: bool,
@@ -93,7 +93,7 @@ impl PauseSpan {
 /// The job of a waiting run, as the deciding host has it.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Definition<'a> {
-    pub job: &'a TypedJob,
+    pub job: &'a Job,
     /// Since when the host has had this definition.
     pub loaded_at: DateTime<Utc>,
     /// Whether no live daemon has another one. Otherwise the run is left to the hosts whose definition still wants it.
@@ -177,8 +177,8 @@ impl WaitFacts {
     }
 
     /// Whether this definition accepts the parameters of the run. Another host may have a newer one that does.
-    pub(crate) fn has_valid_parameters(&self, job: &TypedJob) -> bool {
-        self.trigger.origin == Origin::schedule() || job.validate_with_inherited(&self.particulars.parameters).is_ok()
+    pub(crate) fn has_valid_parameters(&self, job: &Job) -> bool {
+        self.trigger.origin == Origin::schedule() || job.validate_with_inherited(&self.manual.parameters).is_ok()
     }
 
     pub(crate) fn queued_at(&self) -> Option<DateTime<Utc>> {

@@ -11,7 +11,7 @@ use std::time::Duration;
 use crate::job::{CatchUp, Job, Overlap};
 use crate::trigger::ManualDetails;
 
-/// The shortest time for which an owed run waits. Also the default in `cronlatch_policy_v1`.
+/// The shortest time for which an owed run waits. Also the default in `cronlatch_policy`.
 pub(crate) const OWED_WAIT: Duration = Duration::from_secs(7 * 24 * 3_600);
 
 /// Why the daemon creates a run.

@@ -217,7 +217,7 @@ impl<'a> Scenario<'a> {
             ("GET", "/locks/released", None),
         ] {
             let reply = self.http().ask(method, path, body.as_ref());
-            let owner = body.map(|body| format!(" as {}", body["owner"])).unwrap_or_default();
+            let owner = body.map_or_default(|body| format!(" as {}", body["owner"]));
             let fields = serde_json::from_slice(&reply.body).unwrap_or_default();
             self.observed.extend(shape(&format!("route {method} {path}{owner} {} ", reply.status), &fields));
         }

@@ -113,8 +113,8 @@ pub static RULES: &[Rule] = &[
         violation: "parameters",
         removals: &[rust(
             "src/daemon/dispatch/inheritance.rs",
-            "if !particulars.parameters.contains_key(&parameter.name) {",
-            "if !MUTATED && !particulars.parameters.contains_key(&parameter.name) {",
+            "if !manual.parameters.contains_key(&parameter.name) {",
+            "if !MUTATED && !manual.parameters.contains_key(&parameter.name) {",
         )],
     },
     Rule {
@@ -247,8 +247,8 @@ pub static RULES: &[Rule] = &[
         violation: "retried_final_code",
         removals: &[rust(
             "src/run/supervisor/retry.rs",
-            "keys.no_retry_codes.contains(&code)",
-            "!MUTATED && keys.no_retry_codes.contains(&code)",
+            "current.job.no_retry_codes.contains(&code)",
+            "!MUTATED && current.job.no_retry_codes.contains(&code)",
         )],
     },
     Rule {
@@ -257,8 +257,8 @@ pub static RULES: &[Rule] = &[
         violation: "retried_on_same_host",
         removals: &[rust(
             "src/run/supervisor/retry.rs",
-            "            if keys.retries_elsewhere {",
-            "            if !MUTATED && keys.retries_elsewhere {",
+            "            if current.job.retries_elsewhere {",
+            "            if !MUTATED && current.job.retries_elsewhere {",
         )],
     },
     Rule {

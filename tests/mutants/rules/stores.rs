@@ -6,7 +6,7 @@ use super::{Rule, rust};
 /// Parts of the conditions under which an active run of a job blocks another.
 const OTHER_RUN_ON_SQLITE: &str =
     "o.state IN ('waiting', 'claimed', 'running') AND o.state IN ('claimed', 'running')\n  AND o.resource <> $4";
-const OTHER_RUN_ON_POSTGRES: &str = "cronlatch_excludes_v1(p_job, p_target, p_lock, o.target, o.resource)";
+const OTHER_RUN_ON_POSTGRES: &str = "cronlatch_excludes(p_job, p_target, p_lock, o.target, o.resource)";
 
 pub static RULES: &[Rule] = &[
     Rule {
@@ -38,8 +38,8 @@ pub static RULES: &[Rule] = &[
                     "THEN r.not_before END,t+r.start_deadline_ms*'1ms'::interval,r.resource,",
                 ),
                 (
-                    "cronlatch_is_cancelled_v1(p_lost)\n    ON CONFLICT DO NOTHING;\n    IF NOT FOUND THEN\n        RETURN false;",
-                    "cronlatch_is_cancelled_v1(p_lost) ON CONFLICT DO NOTHING; IF true THEN RETURN FOUND;",
+                    "cronlatch_is_cancelled(p_lost)\n    ON CONFLICT DO NOTHING;\n    IF NOT FOUND THEN\n        RETURN false;",
+                    "cronlatch_is_cancelled(p_lost) ON CONFLICT DO NOTHING; IF true THEN RETURN FOUND;",
                 ),
             ]),
         ],
@@ -82,7 +82,7 @@ pub static RULES: &[Rule] = &[
                 "if self.other_waits(run, &trigger).await? {",
                 "if !MUTATED && self.other_waits(run, &trigger).await? {",
             ),
-            Postgres(&[("WHERE id = p_run AND cronlatch_other_waits_v1(p_run, r.job, r.target);", "WHERE false;")]),
+            Postgres(&[("WHERE id = p_run AND cronlatch_other_waits(p_run, r.job, r.target);", "WHERE false;")]),
         ],
     },
     Rule {

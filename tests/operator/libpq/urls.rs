@@ -90,6 +90,7 @@ const PASSWORDS: &[Case] = &[
     ("scram:hunter2@127.0.0.1:$P/postgres", "", Primary),
     ("me%40corp:hunter2#?:+=@127.0.0.1:$P/postgres", "", Primary),
     ("127.0.0.1:$P/postgres?user=me@corp&password=hunter2#?:+%3D", "", Primary),
+    ("127.0.0.1:$P/postgres?user=escaped&password=hunter2+%40%2F%25%C3%A4", "", Refused("authentication failed")),
     ("escaped:hunter2%20%40%2F%25%C3%A4@127.0.0.1:$P/postgres", "", Primary),
     ("plain:@127.0.0.1:$P/postgres", "PGPASSWORD=hunter2", Primary),
     ("plain@127.0.0.1:$P/postgres?passfile=pgpass", "", Primary),
@@ -119,7 +120,6 @@ const DIFFERENCES: &[(Case, Outcome)] = &[
     (("app@127.0.0.1:$S,127.0.0.1:$P/postgres", "", Primary), Standby),
     // The servers do not listen on that address.
     (("app@127.0.0.1:$P/postgres?sslmode=disable", "PGHOSTADDR=127.0.0.2", Primary), Refused("")),
-    (("127.0.0.1:$P/postgres?user=escaped&password=hunter2+%40%2F%25%C3%A4", "", Primary), Refused("")),
 ];
 
 /// An older psql does not know these settings, so only cronlatch is checked then.

@@ -23,7 +23,7 @@ use super::cluster::{open_options, play_unobserved};
 use super::scenario::{SECOND, Scenario, format_time, parse_time};
 use super::search::{Template, block_on, enter_child, in_parallel};
 use crate::store::test_support::{Database, Link, administer_postgres, meter};
-use crate::store::{Location, Retention, SharedStore};
+use crate::store::{Location, Retention, Store};
 
 /// The length of the shorter history. It has 17,500 runs, and enough of each kind to reach the limits of the queries.
 const MINUTES_IN_CI: i64 = 200;
@@ -152,12 +152,12 @@ fn run_commands(scenario: &Scenario, location: &Location, history: &History, dir
 }
 
 /// Prunes the oldest tenth of the history and all but 50 runs of each job, then looks for more.
-async fn prune(store: &SharedStore, location: &Location, history: &History, costs: &mut Costs) {
+async fn prune(store: &Store, location: &Location, history: &History, costs: &mut Costs) {
     let keep = Duration::from_secs(history.minutes.unsigned_abs() * 60 * 9 / 10 + 1_200);
     let retention = Retention { keep, keep_runs: 50, horizon: Duration::from_secs(600), after: None };
     let (mut deleted, mut total) = (0, 0);
     loop {
-        let step = store.prune_step(&retention).await;
+        let step = store.prune(&retention).await;
         assert!(step.error.is_none(), "{step:?}");
         let cost = meter::take()["prune the history"].total;
         if step.pruned.runs == 0 && !step.is_unfinished {
@@ -170,6 +170,6 @@ async fn prune(store: &SharedStore, location: &Location, history: &History, cost
     if history.is_postgres {
         execute(location, "VACUUM runs").await;
     }
-    store.prune(&retention).await.unwrap();
+    assert!(store.prune(&retention).await.error.is_none());
     costs.insert("pruning nothing".to_owned(), meter::take()["prune the history"].total);
 }

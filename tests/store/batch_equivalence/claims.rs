@@ -2,7 +2,7 @@
 
 use chrono::{DateTime, Utc};
 use cronlatch::fleet::HostName;
-use cronlatch::store::{Claim, DrainRequest, PauseRequest, SharedStore, StoreError, WhenHeld};
+use cronlatch::store::{Claim, DrainRequest, PauseRequest, Store, StoreError, WhenHeld};
 use cronlatch::trigger::{Origin, TriggerKind};
 
 use super::{Request, Stage, assert_granted_by_the_batch, compare, describe};
@@ -73,8 +73,8 @@ impl From<Claim> for SlotClaim {
 }
 
 impl Request for SlotClaim {
-    async fn send(&self, store: &SharedStore) -> Result<String, StoreError> {
-        describe(store.claim_slot(&self.claim, self.slots).await)
+    async fn send(&self, store: &Store) -> Result<String, StoreError> {
+        describe(store.claim(&self.claim, self.slots).await)
     }
 }
 
@@ -138,7 +138,7 @@ async fn second_slot_is_held(stage: &Stage<'_>) -> Claim {
     let mut other = named_lock(stage).await;
     other.trigger.job = job(&format!("{}.other", stage.name));
     acquire(store, stage.name, "client").await;
-    store.claim_slot(&other, 2).await.unwrap().0.granted();
+    store.claim(&other, 2).await.unwrap().0.granted();
     store.release(&resource(stage.name), &owner("client"), None).await.unwrap();
     named_lock(stage).await
 }
@@ -146,7 +146,7 @@ async fn second_slot_is_held(stage: &Stage<'_>) -> Claim {
 async fn waiting_run(stage: &Stage<'_>) -> Claim {
     let holder = stage.earlier_run().await;
     let waiter = Claim { when_held: WhenHeld::Wait(TTL), ..stage.claim_at(noon() - MILLISECOND) };
-    assert!(!stage.host.store.claim(&waiter).await.unwrap().is_granted());
+    assert!(!stage.host.store.claim_single(&waiter).await.unwrap().is_granted());
     stage.finish(&holder).await;
     stage.claim()
 }
@@ -160,7 +160,7 @@ async fn waiting_command(stage: &Stage<'_>) -> Claim {
 /// The waiting run has no place in the lock's queue.
 async fn backlog(stage: &Stage<'_>) -> Claim {
     stage.register_policy(stage.name, "").await;
-    assert!(stage.host.store.give_back(&stage.earlier_run().await, "draining").await.unwrap());
+    assert!(stage.host.store.requeue(&stage.earlier_run().await, "draining").await.unwrap());
     stage.sql("UPDATE runs SET owed = true, backlog = true WHERE job = $job").await;
     stage.claim()
 }
@@ -259,7 +259,7 @@ async fn paused_until_due(stage: &Stage<'_>) -> Claim {
 
 async fn past_pause(stage: &Stage<'_>) -> Claim {
     pause(stage, None).await;
-    stage.host.store.resume(&job(stage.name)).await.unwrap();
+    stage.host.store.resume(&job(stage.name), &by_anna()).await.unwrap();
     stage.earlier_claim()
 }
 

@@ -1,7 +1,7 @@
 //! The cases of the batches of holds and of their releases.
 
 use cronlatch::lock::{FencingToken, Owner, Resource};
-use cronlatch::store::{Acquire, SharedStore, StoreError};
+use cronlatch::store::{Acquire, Store, StoreError};
 
 use super::{Request, Stage, assert_granted_by_the_batch, compare, describe};
 use crate::store::database::TestDb;
@@ -55,10 +55,10 @@ async fn a_batch_equals_single_releases(db: &TestDb) {
 }
 
 impl Request for Acquire {
-    async fn send(&self, store: &SharedStore) -> Result<String, StoreError> {
+    async fn send(&self, store: &Store) -> Result<String, StoreError> {
         let expected_now = self.expected_now.or_else(|| Some(Expected::new(noon())));
         let request = Self { expected_now, ..self.clone() };
-        describe(store.queues().unwrap().hold_unless_reserved(&request, &command_holder()).await)
+        describe(store.hold_unless_reserved(&request, &command_holder()).await)
     }
 }
 
@@ -71,8 +71,8 @@ impl From<Acquire> for Release {
 }
 
 impl Request for Release {
-    async fn send(&self, store: &SharedStore) -> Result<String, StoreError> {
-        describe(store.let_go(&self.0, &self.1, self.2).await)
+    async fn send(&self, store: &Store) -> Result<String, StoreError> {
+        describe(store.release_hold(&self.0, &self.1, self.2).await)
     }
 }
 
@@ -117,7 +117,7 @@ async fn expired_lock(stage: &Stage<'_>) -> Acquire {
 
 pub async fn released_lock(stage: &Stage<'_>) -> Acquire {
     let hold = own_lock(stage).await;
-    stage.host.store.let_go(&hold.resource, &hold.owner, None).await.unwrap();
+    stage.host.store.release_hold(&hold.resource, &hold.owner, None).await.unwrap();
     hold
 }
 

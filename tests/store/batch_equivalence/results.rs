@@ -1,7 +1,7 @@
 //! The cases of the batch of results.
 
 use cronlatch::lock::FencingToken;
-use cronlatch::store::{RunKey, RunResult, SharedStore, StoreError};
+use cronlatch::store::{RunKey, RunResult, Store, StoreError};
 use cronlatch::trigger::{RunId, RunState};
 
 use super::{Request, Stage, compare, describe};
@@ -46,7 +46,7 @@ impl From<RunKey> for Finish {
 }
 
 impl Request for Finish {
-    async fn send(&self, store: &SharedStore) -> Result<String, StoreError> {
+    async fn send(&self, store: &Store) -> Result<String, StoreError> {
         let mut finished = store.finish(&self.0, &self.1, &[]).await?;
         // The IDs of downstream runs are random.
         let followed: Vec<_> = finished.followed.drain(..).map(|(job, _)| job).collect();

@@ -10,7 +10,7 @@ mod sqlite;
 use std::time::Duration;
 
 use chrono::{DateTime, SecondsFormat, SubsecRound, TimeDelta, Utc};
-use cronlatch::store::{Location, OpenOptions, SharedStore, open};
+use cronlatch::store::{Location, OpenOptions, Store, open};
 
 use crate::support::template::copy_sqlite;
 
@@ -65,12 +65,12 @@ impl TestDb {
     }
 
     /// Opens an independent store, as another host would.
-    pub fn store(&self) -> SharedStore {
+    pub fn store(&self) -> Store {
         self.store_with(|_| {})
     }
 
     /// Like [`Self::store`], with modified options. The default timeouts allow for a loaded machine.
-    pub fn store_with(&self, change: impl FnOnce(&mut OpenOptions)) -> SharedStore {
+    pub fn store_with(&self, change: impl FnOnce(&mut OpenOptions)) -> Store {
         let mut options = OpenOptions {
             location: self.location(),
             create: true,
@@ -86,7 +86,7 @@ impl TestDb {
     }
 
     /// Opens a store that connects to PostgreSQL through a proxy, with further URL parameters.
-    pub fn store_behind(&self, proxy: &crate::support::proxy::Proxy, parameters: &str) -> SharedStore {
+    pub fn store_behind(&self, proxy: &crate::support::proxy::Proxy, parameters: &str) -> Store {
         self.store_with(|options| {
             let Location::Postgres { url, .. } = &mut options.location else { panic!("SQLite has no connections") };
             *url = proxy.url(url);

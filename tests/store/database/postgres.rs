@@ -84,20 +84,22 @@ impl PostgresDatabase {
     pub async fn sql(&self, sql: &str) -> Result<Vec<String>, sqlx::Error> {
         let mut connection = self.session.take_or(self.connect()).await;
         let rows = sqlx::raw_sql(AssertSqlSafe(sql.to_owned())).fetch_all(&mut connection).await;
-        self.session.give_back(connection, rows.is_ok()).await?;
+        self.session.requeue(connection, rows.is_ok()).await?;
         let rows = rows?.iter().map(format_row).collect::<Vec<_>>().join("\n");
         Ok(rows.lines().map(str::to_owned).collect())
     }
 
     pub async fn now(&self) -> DateTime<Utc> {
-        serde_json::from_str(&self.sql("SELECT to_json(cronlatch_now_v1())").await.unwrap().concat()).unwrap()
+        serde_json::from_str(&self.sql("SELECT to_json(cronlatch_now())").await.unwrap().concat()).unwrap()
     }
 
     /// `now` is an SQL expression, escaped for use inside a string literal.
     pub async fn set_clock(&self, now: &str) {
-        let sql = format!(
-            "CREATE OR REPLACE FUNCTION cronlatch_now_v1() RETURNS timestamptz LANGUAGE sql VOLATILE AS 'SELECT {now}'"
-        );
+        // Earlier schemas have another name for it.
+        let name =
+            self.sql("SELECT proname::text FROM pg_proc WHERE proname LIKE 'cronlatch_now%'").await.unwrap().concat();
+        let sql =
+            format!("CREATE OR REPLACE FUNCTION {name}() RETURNS timestamptz LANGUAGE sql VOLATILE AS 'SELECT {now}'");
         self.sql(&sql).await.unwrap();
     }
 

@@ -30,7 +30,7 @@ impl<C: Connection> Session<C> {
     }
 
     /// Closes the connection after a failed statement, which may have left a transaction open.
-    pub async fn give_back(&self, connection: C, has_succeeded: bool) -> Result<(), sqlx::Error> {
+    pub async fn requeue(&self, connection: C, has_succeeded: bool) -> Result<(), sqlx::Error> {
         if !(self.is_kept && has_succeeded) {
             return connection.close().await;
         }

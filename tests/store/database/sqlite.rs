@@ -40,19 +40,19 @@ impl SqliteDatabase {
     pub async fn sql(&self, sql: &str) -> Result<Vec<String>, sqlx::Error> {
         let mut connection = self.session.take_or(self.connect()).await;
         let rows = sqlx::raw_sql(AssertSqlSafe(sql.to_owned())).fetch_all(&mut connection).await;
-        self.session.give_back(connection, rows.is_ok()).await?;
+        self.session.requeue(connection, rows.is_ok()).await?;
         Ok(rows?.iter().map(format_row).collect())
     }
 
     pub async fn now(&self) -> DateTime<Utc> {
-        self.sql("SELECT now FROM cronlatch_now_v1").await.unwrap().concat().parse().unwrap()
+        self.sql("SELECT now FROM cronlatch_now").await.unwrap().concat().parse().unwrap()
     }
 
     /// `now` is an SQL expression.
     pub async fn set_clock(&self, now: &str) {
-        let sql = format!(
-            "BEGIN IMMEDIATE; DROP VIEW cronlatch_now_v1; CREATE VIEW cronlatch_now_v1(now) AS SELECT {now}; COMMIT"
-        );
+        // Earlier schemas have another name for it.
+        let name = self.sql("SELECT name FROM sqlite_schema WHERE name LIKE 'cronlatch_now%'").await.unwrap().concat();
+        let sql = format!("BEGIN IMMEDIATE; DROP VIEW {name}; CREATE VIEW {name}(now) AS SELECT {now}; COMMIT");
         self.sql(&sql).await.unwrap();
     }
 }

@@ -106,13 +106,13 @@ async fn each_kind_of_change_is_reported_with_its_file(db: &TestDb) {
     edits.extend(match db {
         TestDb::Postgres(_) => [
             ("table hosts", "cluster.sql", "fillfactor = 50", "fillfactor = 60"),
-            ("type cronlatch_grant_v1", "locks.sql", "off_ms +bigint", "off_ms integer"),
+            ("type cronlatch_grant", "locks.sql", "off_ms +bigint", "off_ms integer"),
             ("sequence fencing_tokens", "locks.sql", "AS bigint", "AS bigint CACHE 20"),
         ],
         TestDb::Sqlite(_) => [
             ("table outages", "cluster.sql", r"UNIQUE \(instance, ", "UNIQUE (host, "),
             ("trigger hosts_keep_daemon", "cluster.sql", "OR IGNORE", "OR REPLACE"),
-            ("view cronlatch_hold_ends_v1", "locks.sql", "ELSE 'expired'", "ELSE 'lost'"),
+            ("view cronlatch_hold_ends", "locks.sql", "ELSE 'expired'", "ELSE 'lost'"),
         ],
     });
     edits.sort_unstable();

@@ -55,12 +55,12 @@ pub(super) fn build(template: Option<&BodyTemplate>, payload: &Value) -> Value {
 /// Returns the summary, the link, the description and, for a problem, the end of the output as a code block.
 fn chat_text(payload: &Value, brackets: Brackets) -> String {
     let field = |name: &str| payload[name].as_str().unwrap_or_default();
-    let cluster = payload["cluster"].as_str().map(|name| format!("[{name}] ")).unwrap_or_default();
+    let cluster = payload["cluster"].as_str().map_or_default(|name| format!("[{name}] "));
     let summary = escape(&(cluster + field("text")).replace('\n', " "), brackets, Urls::Disabled);
     let (kept, mark) = fitting(summary.iter(), MAX_SUMMARY);
     // The link is not escaped: it consists of `public_url` and a percent-encoded name.
     let link = Some(field("url")).filter(|url| (1..=MAX_LINK).contains(&url.len()));
-    let link = link.map(|url| format!("\n{url}")).unwrap_or_default();
+    let link = link.map_or_default(|url| format!("\n{url}"));
     let room = MAX_DESCRIPTION.min(MAX_LINK.saturating_sub(link.len()));
     let description = description_line(field("description"), brackets, room);
     let summary = summary[..kept].concat() + mark + &link + &description;

@@ -6,6 +6,7 @@ mod excerpt;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use base64::prelude::{BASE64_STANDARD, Engine};
 use percent_encoding::percent_decode_str;
 use ring::digest::{SHA256, digest};
 use serde_json::{Value, json};
@@ -51,7 +52,9 @@ fn post(webhook: &Webhook, payload: &Value, deadline: Instant) -> Result<String,
     let Destination { mut url, headers: mut secret_headers } = Destination::of(webhook)?;
     let credentials = take_credentials(&mut url);
     if let Some(credentials) = &credentials {
-        secret_headers.entry("authorization".to_owned()).or_insert_with(|| format!("Basic {}", base64(credentials)));
+        secret_headers
+            .entry("authorization".to_owned())
+            .or_insert_with(|| format!("Basic {}", BASE64_STANDARD.encode(credentials)));
     }
     let template = webhook.template(payload["event"].as_str().and_then(AlertEvent::parse));
     let body = body::build(template, payload).to_string();
@@ -98,7 +101,7 @@ fn describe_response(
             _ => {}
         }
     }
-    let excerpt = excerpt::excerpt(&response.body, &secrets).map(|text| format!(": {text}")).unwrap_or_default();
+    let excerpt = excerpt::excerpt(&response.body, &secrets).map_or_default(|text| format!(": {text}"));
     let is_other_origin = response.url.origin() != request.url.origin() && !request.secret_headers.is_empty();
     let note = if is_other_origin { " after a redirect to another origin, which gets no credentials" } else { "" };
     format!("{note}{excerpt}")
@@ -111,17 +114,6 @@ fn take_credentials(url: &mut Url) -> Option<Vec<u8>> {
     (encoded != ":").then(|| percent_decode_str(&encoded).collect())
 }
 
-fn base64(bytes: &[u8]) -> String {
-    const DIGITS: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-    let mut text = String::new();
-    for chunk in bytes.chunks(3) {
-        let bits = (0..3).fold(0, |bits, at| (bits << 8) | chunk.get(at).map_or(0, |byte| usize::from(*byte)));
-        let digit = |at: usize| char::from(DIGITS[(bits >> (18 - 6 * at)) & 63]);
-        text.extend((0..4).map(|at| if at <= chunk.len() { digit(at) } else { '=' }));
-    }
-    text
-}
-
 #[cfg(test)]
 mod tests {
     use std::io::{Read, Write};
@@ -129,12 +121,6 @@ mod tests {
 
     use super::*;
     use crate::job::webhook::{Reminders, UrlSource};
-
-    #[test]
-    fn base64_pads_every_length() {
-        let encoded = [&b"a"[..], b"ab", b"abc", b"\xfb\xff\xfe:"].map(base64);
-        assert_eq!(encoded, ["YQ==", "YWI=", "YWJj", "+//+Og=="]);
-    }
 
     #[test]
     fn the_idempotency_key_changes_with_each_part_of_the_request() {

@@ -1,11 +1,11 @@
 //! Turns a log file into lines of text, in constant memory.
 //!
-//! Compression and encoding are detected from the content. The decoding rules are those of [`crate::text`], which is
-//! not used because it reads a whole file.
+//! It may be compressed with gzip. The decoding rules are those of [`crate::text`], which reads only whole files.
 
 use std::borrow::Cow;
 use std::io::{self, BufRead, BufReader, Cursor, Read};
 
+use encoding_rs_io::DecodeReaderBytes;
 use flate2::read::MultiGzDecoder;
 
 use crate::contention::MAX_LINE_BYTES;
@@ -17,54 +17,16 @@ const GZIP_MAGIC: &[u8] = b"\x1f\x8b";
 /// A rotation rule that also matches rotated files compresses them again.
 const MAX_GZIP_LAYERS: usize = 4;
 
-/// A format that another program must convert.
-pub(super) struct Format {
-    magic: &'static [u8],
-    pub(super) description: &'static str,
-    /// The command that writes the log to standard output, without the file name.
-    pub(super) command: &'static str,
-    /// Whether such a file fails the command instead of being skipped. The exit codes are a released interface.
-    pub(super) is_fatal: bool,
-}
-
-static FORMATS: [Format; 10] = [
-    Format { magic: b"\x28\xb5\x2f\xfd", description: "compressed with zstd", command: "zstdcat", is_fatal: true },
-    Format { magic: b"\xfd7zXZ", description: "compressed with xz", command: "xzcat", is_fatal: true },
-    Format { magic: b"BZh", description: "compressed with bzip2", command: "bzcat", is_fatal: true },
-    Format { magic: b"\x04\x22\x4d\x18", description: "compressed with lz4", command: "lz4cat", is_fatal: false },
-    Format { magic: b"\x5d\x00\x00", description: "compressed with lzma", command: "xzcat", is_fatal: false },
-    Format { magic: b"LZIP\x01", description: "compressed with lzip", command: "lzip -dc", is_fatal: false },
-    Format { magic: b"\x1f\x9d", description: "compressed with compress", command: "zcat", is_fatal: false },
-    Format { magic: b"PK\x03\x04", description: "a zip archive", command: "unzip -p", is_fatal: false },
-    Format { magic: b"7z\xbc\xaf\x27\x1c", description: "a 7-Zip archive", command: "7z x -so", is_fatal: false },
-    Format { magic: b"LPKSHHRH", description: "a journal file", command: "journalctl -o json --file", is_fatal: false },
-];
-
-pub(super) enum Input<'a> {
-    Text(Lines<'a>),
-    Unsupported(&'static Format),
-}
-
-pub(super) fn open<'a>(source: impl Read + 'a) -> io::Result<Input<'a>> {
+pub(super) fn open<'a>(source: impl Read + 'a) -> io::Result<Lines<'a>> {
     let mut input = Peeked::new(source)?;
     for _ in 0..MAX_GZIP_LAYERS {
         if input.head().starts_with(GZIP_MAGIC) {
             input = Peeked::new(MultiGzDecoder::new(input))?;
         }
     }
-    if let Some(format) = FORMATS.iter().find(|format| input.head().starts_with(format.magic)) {
-        return Ok(Input::Unsupported(format));
-    }
-    let unit: Option<fn([u8; 2]) -> u16> = match input.head() {
-        [0xff, 0xfe, ..] | [1..=0x7f, 0, 1..=0x7f, 0, ..] => Some(u16::from_le_bytes),
-        [0xfe, 0xff, ..] | [0, 1..=0x7f, 0, 1..=0x7f, ..] => Some(u16::from_be_bytes),
-        _ => None,
-    };
-    if let Some(unit) = unit {
-        input = Peeked::new(Utf16 { source: input, unit, undecoded: Vec::new(), decoded: Cursor::default() })?;
-    }
+    let input = Peeked::new(DecodeReaderBytes::new(input))?;
     let ends_with_cr = input.head().contains(&b'\r') && !input.head().contains(&b'\n');
-    Ok(Input::Text(Lines::new(input, ends_with_cr)))
+    Ok(Lines::new(input, ends_with_cr))
 }
 
 /// Returns whether an error comes from truncated or corrupt gzip data rather than from the operating system.
@@ -105,33 +67,6 @@ impl Read for Peeked<'_> {
             0 if !buffer.is_empty() => self.damage.take().map_or_else(|| self.rest.read(buffer), Err),
             length => Ok(length),
         }
-    }
-}
-
-/// Converts UTF-16 to UTF-8.
-struct Utf16<R> {
-    source: R,
-    unit: fn([u8; 2]) -> u16,
-    /// The start of a character whose end has not been read yet.
-    undecoded: Vec<u8>,
-    decoded: Cursor<String>,
-}
-
-impl<R: Read> Read for Utf16<R> {
-    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        while self.decoded.fill_buf()?.is_empty() {
-            let mut chunk = [0; 8 * 1024];
-            let length = self.source.read(&mut chunk)?;
-            if length == 0 {
-                return Ok(0);
-            }
-            self.undecoded.extend_from_slice(&chunk[..length]);
-            let mut units: Vec<u16> = self.undecoded.as_chunks().0.iter().copied().map(self.unit).collect();
-            units.pop_if(|unit| (0xd800..0xdc00).contains(unit));
-            self.undecoded.drain(..2 * units.len());
-            self.decoded = Cursor::new(String::from_utf16_lossy(&units));
-        }
-        self.decoded.read(buffer)
     }
 }
 
@@ -177,8 +112,8 @@ impl<'a> Lines<'a> {
         if self.line.is_empty() {
             return self.error.take().map_or(Ok(None), Err);
         }
-        let line = self.line.strip_suffix(b"\n").unwrap_or(&self.line);
-        let line = line.strip_suffix(b"\r").unwrap_or(line);
+        let line = self.line.trim_suffix(b"\n");
+        let line = line.trim_suffix(b"\r");
         if line.len() <= MAX_LINE_BYTES {
             return Ok(Some(Line::Text(String::from_utf8_lossy(line))));
         }
@@ -213,7 +148,7 @@ mod tests {
 
     /// Returns the lines without byte order marks, and whether the input was damaged.
     fn read(source: impl Read) -> (Vec<String>, bool) {
-        let Input::Text(mut lines) = open(source).unwrap() else { panic!("the format is not supported") };
+        let mut lines = open(source).unwrap();
         let mut all = Vec::new();
         loop {
             match lines.read() {
@@ -229,24 +164,17 @@ mod tests {
     fn every_encoding_line_ending_and_gzip_layout_gives_the_same_lines() {
         let expected = ["größe 🕒", "", "b "].map(str::to_owned).to_vec();
         let texts = ["\n", "\r\n", "\r"].map(|ending| expected.join(ending));
-        for text in texts.iter().flat_map(|text| [text.clone(), format!("\u{feff}{text}")]) {
-            let little = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
-            let big = text.encode_utf16().flat_map(u16::to_be_bytes).collect();
-            for bytes in [text.into_bytes(), little, big] {
+        for text in texts {
+            let marked = format!("\u{feff}{text}");
+            let little = marked.encode_utf16().flat_map(u16::to_le_bytes).collect();
+            let big = marked.encode_utf16().flat_map(u16::to_be_bytes).collect();
+            for bytes in [text.into_bytes(), marked.into_bytes(), little, big] {
                 let members = [gzip(&bytes[..5]), gzip(&bytes[5..])].concat();
                 for file in [gzip(&members), members, bytes] {
                     assert_eq!(read(Trickle(&file)), (expected.clone(), false), "{file:?}");
                 }
             }
         }
-    }
-
-    #[test]
-    fn a_utf16_character_may_span_two_reads() {
-        let bytes: Vec<u8> = "a🕒🕒".encode_utf16().flat_map(u16::to_le_bytes).collect();
-        let (source, unit) = (Trickle(&bytes), u16::from_le_bytes);
-        let reader = Utf16 { source, unit, undecoded: Vec::new(), decoded: Cursor::default() };
-        assert_eq!(io::read_to_string(reader).unwrap(), "a🕒🕒");
     }
 
     #[test]

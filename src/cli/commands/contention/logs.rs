@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use chrono::{DateTime, Utc};
 
-use super::input::{self, Format, Input, Line, Lines};
+use super::input::{self, Line, Lines};
 use super::summary::{FileSummary, Selection, Span, extend};
 use crate::cli::escape;
 use crate::cli::{Failure, print_notice};
@@ -122,24 +122,9 @@ impl LogEvents {
         let unreadable = |error: io::Error| Failure::usage(format!("cannot read {name}: {error}"));
         let source: Box<dyn Read> =
             if is_stdin { Box::new(stdin()) } else { Box::new(File::open(path).map_err(unreadable)?) };
-        match input::open(source).map_err(unreadable)? {
-            Input::Text(lines) => {
-                let summary = self.read_lines(&name, lines)?;
-                summary.warnings().iter().for_each(|warning| print_notice(warning));
-                self.files.push(summary);
-            }
-            Input::Unsupported(format) if is_stdin => {
-                // Otherwise the writer of the pipe would fail.
-                io::copy(&mut stdin(), &mut io::sink()).map_err(unreadable)?;
-                print_notice(&format!("{name}: skipped: {}", how_to_read(format, "FILE")));
-            }
-            Input::Unsupported(format) if format.is_fatal => {
-                return Err(Failure::usage(format!("cannot read {name}: {}", how_to_read(format, &quote(&name)))));
-            }
-            Input::Unsupported(format) => {
-                print_notice(&format!("{name}: skipped: {}", how_to_read(format, &quote(&name))));
-            }
-        }
+        let summary = self.read_lines(&name, input::open(source).map_err(unreadable)?)?;
+        summary.warnings().iter().for_each(|warning| print_notice(warning));
+        self.files.push(summary);
         Ok(())
     }
 
@@ -205,17 +190,6 @@ impl LogEvents {
             self.other_locks.insert(lock);
         }
     }
-}
-
-fn how_to_read(format: &Format, argument: &str) -> String {
-    let Format { description, command, .. } = format;
-    format!("it is {description}; use `{command} {argument} | cronlatch contention --from-log -`")
-}
-
-/// Quotes a file name for the shell, if necessary.
-fn quote(name: &str) -> String {
-    let is_plain = name.chars().all(|c| c.is_ascii_alphanumeric() || "/._-+@:".contains(c));
-    if is_plain { name.to_owned() } else { format!("'{}'", name.replace('\'', r"'\''")) }
 }
 
 #[cfg(test)]

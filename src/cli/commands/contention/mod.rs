@@ -11,7 +11,6 @@ use std::io::{self, BufWriter, Write};
 use std::path::{Path, PathBuf};
 
 use chrono::{DateTime, TimeDelta, Utc};
-use chrono_tz::Tz;
 use clap::Args;
 
 use crate::cli::args::resolve_time;
@@ -21,6 +20,7 @@ use crate::cli::table::width;
 use crate::cli::{Database, Failure, escape, print, print_notice, timestamp};
 use crate::config;
 use crate::contention::{LockSummary, Tally, Window};
+use crate::job::Tz;
 use crate::job::instant::{TimeDirection, TimeInput, parse};
 use crate::lock::{Resource, split_slot};
 use crate::operator::contention::{self, SPARKLINE_BARS};

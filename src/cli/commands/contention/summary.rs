@@ -29,7 +29,11 @@ const CAUSES: [(Skipped, &str); 9] = [
     (Skipped::ForeignEvent, "it contains another program's JSON"),
     (Skipped::Foreign, "it contains another program's JSON, or a wrapper around text or in an unknown format"),
     (Skipped::Damaged, "its JSON is incomplete or invalid"),
-    (Skipped::Text, "it contains no JSON, so it may be another program's log or in text format"),
+    (
+        Skipped::Text,
+        "it contains no JSON, so it may be another program's log, in text format, or compressed with something \
+         other than gzip; decompress it first",
+    ),
     (Skipped::TooLong, "its lines are too long, so it may not be a log"),
 ];
 

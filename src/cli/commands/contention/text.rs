@@ -125,7 +125,7 @@ fn lock_section(report: &LockSummary, window: Window, width: Option<usize>) -> S
     let holders = in_slots.chain(report.slots.is_empty().then(|| (String::new(), &**report)));
     for (place, holder) in holders.filter_map(|(place, slot)| Some((place, slot.holder.as_ref()?))) {
         let pid = holder.command.as_ref().and_then(|command| command.pid);
-        let pid = pid.map(|pid| format!(" (pid {pid})")).unwrap_or_default();
+        let pid = pid.map_or_default(|pid| format!(" (pid {pid})"));
         let who = format_holder(holder.purpose().as_deref(), holder.host.as_deref());
         lines.push((Some("  held by"), format!("{who}{pid}{place} since {}", time_with_age(holder.since, now))));
     }
@@ -239,8 +239,8 @@ fn describe_latest(last: &BlockedTrigger, now: DateTime<Utc>) -> String {
     let run = run.clone().or_else(|| Some(enclosing_run(&last.by)?.run.to_string()));
     let run = run.map(|run| format!(" by run {run}")).or(pid).unwrap_or_default();
     let has_lease = !last.by.is_waiter() && !last.by.is_waiting_retry();
-    let held = held.filter(|_| has_lease).map(|held| format!(", lock held for {}", human(held))).unwrap_or_default();
+    let held = held.filter(|_| has_lease).map_or_default(|held| format!(", lock held for {}", human(held)));
     let left = left.filter(|_| has_lease);
-    let left = left.map(|left| format!(", {} left on the lease", human(left))).unwrap_or_default();
+    let left = left.map_or_default(|left| format!(", {} left on the lease", human(left)));
     format!("most recently at {}{run}{held}{left}", time_with_age(last.at, now))
 }

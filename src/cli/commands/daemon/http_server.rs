@@ -7,7 +7,7 @@ use crate::cli::database::CALL_TIMEOUT;
 use crate::config::{HttpSettings, Listen, Settings};
 use crate::daemon::{Daemon, DaemonExit, HandoverState};
 use crate::shim::InheritedState;
-use crate::store::SharedStore;
+use crate::store::Store;
 use crate::{events, http};
 
 /// A running HTTP server.
@@ -17,7 +17,7 @@ pub(super) struct HttpTask {
 }
 
 impl HttpTask {
-    pub(super) fn spawn(server: http::Server, store: SharedStore, settings: &Settings, daemon: &Daemon) -> Self {
+    pub(super) fn spawn(server: http::Server, store: Store, settings: &Settings, daemon: &Daemon) -> Self {
         let app = http::App {
             host: settings.daemon.host.clone(),
             timezone: settings.daemon.timezone,

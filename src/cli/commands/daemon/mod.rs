@@ -145,7 +145,7 @@ async fn serve(
     let mut exit = tokio::select! {
         // The daemon is polled first, because a signal that is read after it has handed over would be lost.
         biased;
-        exit = daemon.run_with_switches(control, job_sets, switches) => exit.map_err(Failure::from),
+        exit = daemon.run(control, job_sets, switches) => exit.map_err(Failure::from),
         result = handle_signals(signals, &reload_requested, control_sender, upgrade_obstacle) => result.map(|never| match never {}),
         () = reloader.run(&reload_requested) => Ok(DaemonExit::Stopped),
     };

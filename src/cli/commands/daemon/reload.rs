@@ -1,7 +1,6 @@
 //! Reloads the configuration on SIGHUP or, with `[daemon] watch`, when the files change, and records what is loaded.
 
 use std::cell::{Cell, RefCell};
-use std::convert::Infallible;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -163,7 +162,7 @@ impl Reloader<'_> {
     }
 
     /// Applies the waiting settings, if there are any. The jobs come first, because their reload needs no database.
-    async fn request_switch(&self, mut jobs_in_use: watch::Receiver<Arc<JobSet>>) -> Infallible {
+    async fn request_switch(&self, mut jobs_in_use: watch::Receiver<Arc<JobSet>>) -> ! {
         let settings = self.jobs.switch.borrow().as_ref().map(|switch| switch.settings.clone());
         if let Some(settings) = settings {
             // The handover needs the database, so it cannot repair the settings with which the daemon reaches that.

@@ -6,11 +6,11 @@ use crate::cli::Failure;
 use crate::cli::database::{CALL_TIMEOUT, IfMissing, open_options, postgres_options};
 use crate::config::{Migrate, Settings};
 use crate::daemon::JobSet;
-use crate::store::{self, OpenOptions, PostgresOptions, SharedStore, StoreError};
+use crate::store::{self, OpenOptions, PostgresOptions, Store, StoreError};
 
 /// The daemon's store and, if HTTP is enabled, a second one so that requests cannot use up the connections that renewals
 /// need.
-pub(super) type Stores = (SharedStore, Option<SharedStore>);
+pub(super) type Stores = (Store, Option<Store>);
 
 /// The stores connect on first use.
 pub(super) fn open_stores(settings: &Settings, job_set: &JobSet) -> Result<Stores, Failure> {
@@ -27,12 +27,12 @@ pub(super) fn open_stores(settings: &Settings, job_set: &JobSet) -> Result<Store
         heartbeat_timeout: CALL_TIMEOUT,
         ..options.clone()
     };
-    let (store, http_store) = store::open_pair_with(&options, &http_options, &postgres)?;
+    let (store, http_store) = store::open_pair(&options, &http_options, &postgres)?;
     Ok((store, Some(http_store)))
 }
 
 /// Does what a daemon does first. After a handover, a lasting failure of that would stop the running jobs.
-pub(in crate::cli) async fn check_database(store: &SharedStore, settings: &Settings) -> Result<(), StoreError> {
+pub(in crate::cli) async fn check_database(store: &Store, settings: &Settings) -> Result<(), StoreError> {
     if settings.database.migrate == Migrate::Auto {
         store.migrate().await?;
     }

@@ -121,7 +121,7 @@ async fn narrate(cluster: &mut Cluster) -> Result<(), Interruption> {
             let event = match line {
                 LogLine::Event(event) => event,
                 LogLine::Text(text) => {
-                    print_notice(text.strip_prefix("cronlatch: ").unwrap_or(&text));
+                    print_notice(text.trim_prefix("cronlatch: "));
                     continue;
                 }
             };
@@ -158,8 +158,7 @@ fn introduction(address: &str, config: &Path) -> String {
     // After `cargo run`, the program is not on PATH.
     let program = std::env::args_os().next().map(PathBuf::from).filter(|program| program.components().count() > 1);
     let program = program.and_then(|program| std::path::absolute(program).ok());
-    let alias =
-        program.map(|program| format!("cronlatch() {{ {} \"$@\"; }}\n  ", shell_quote(&program))).unwrap_or_default();
+    let alias = program.map_or_default(|program| format!("cronlatch() {{ {} \"$@\"; }}\n  ", shell_quote(&program)));
     let config = shell_quote(config);
     format!(
         "Started three daemons ({}) on a temporary SQLite database.\n\

@@ -13,9 +13,7 @@ use crate::clock::{BootInstant, Expected, human};
 use crate::config::Settings;
 use crate::fleet::{ClusterName, InstanceId};
 use crate::lock::{LeaseTiming, Owner, Resource};
-use crate::store::{
-    Acquire, Acquired, DatabaseFacts, SchemaError, SchemaFacts, SharedStore, StoreError, examine_schema,
-};
+use crate::store::{Acquire, Acquired, DatabaseFacts, SchemaError, SchemaFacts, Store, StoreError, examine_schema};
 
 const ROUND_TRIPS: u32 = 5;
 
@@ -30,14 +28,14 @@ struct RoundTrips {
     offset_ms: i64,
 }
 
-pub(super) fn findings(store: &SharedStore, settings: &Settings, timing: LeaseTiming) -> Vec<Finding> {
+pub(super) fn findings(store: &Store, settings: &Settings, timing: LeaseTiming) -> Vec<Finding> {
     match current_thread_runtime() {
         Ok(runtime) => runtime.block_on(run_checks(store, settings, timing)),
         Err(error) => vec![Finding::fail("database", format!("Cannot start the async runtime: {error}."), "")],
     }
 }
 
-async fn run_checks(store: &SharedStore, settings: &Settings, timing: LeaseTiming) -> Vec<Finding> {
+async fn run_checks(store: &Store, settings: &Settings, timing: LeaseTiming) -> Vec<Finding> {
     let examined = match store.examine().await {
         Ok(examined) => examined,
         Err(error) => return vec![connection_failure(&error, settings)],
@@ -81,7 +79,7 @@ async fn schema_facts(settings: &Settings) -> Result<SchemaFacts, Failure> {
     Ok(examine_schema(&options, &postgres_options(settings)).await?)
 }
 
-async fn check_round_trips(store: &SharedStore, settings: &Settings, timing: LeaseTiming) -> Vec<Finding> {
+async fn check_round_trips(store: &Store, settings: &Settings, timing: LeaseTiming) -> Vec<Finding> {
     match measure_round_trips(store, settings, timing).await {
         Ok(trips) => vec![check_latency(&trips, timing), check_clock_offset(trips.offset_ms)],
         Err(error) => {
@@ -131,7 +129,7 @@ fn check_cluster(found: Option<&str>, configured: Option<&ClusterName>) -> Optio
 
 /// Acquires and releases a test lock several times, as runs do.
 async fn measure_round_trips(
-    store: &SharedStore,
+    store: &Store,
     settings: &Settings,
     timing: LeaseTiming,
 ) -> Result<RoundTrips, StoreError> {

@@ -10,15 +10,15 @@ use crate::clock::counted;
 use crate::config::Settings;
 use crate::fleet::HostRow;
 use crate::operator::{HostRoster, restored};
-use crate::store::{DatabaseFacts, Disagreement, Extensions, HostDrain, SharedStore, StoreError, TokenCounter};
+use crate::store::{DatabaseFacts, Disagreement, HostDrain, Store, StoreError, TokenCounter};
 
 pub(super) async fn findings(
-    store: &SharedStore,
+    store: &Store,
     settings: &Settings,
     examined: &DatabaseFacts,
 ) -> Result<Vec<Finding>, StoreError> {
     let HostRoster { live: hosts, gone } = HostRoster::read(store).await?;
-    let mut findings = match Extensions::of(store).health().full_disk().filter(|_| hosts.is_empty()) {
+    let mut findings = match store.full_disk().filter(|_| hosts.is_empty()) {
         Some(cause) => {
             vec![Finding::warn("hosts", format!("No heartbeat can be written: {cause}."), "Free some space.")]
         }

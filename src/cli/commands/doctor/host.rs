@@ -44,7 +44,7 @@ pub(super) fn findings(loaded: &Loaded, settings: &Settings) -> Vec<Finding> {
 
 /// Checks the cgroup's controllers, if any job has limits that need them.
 fn check_job_limits(loaded: &Loaded, group: Option<&Path>) -> Option<Finding> {
-    let jobs = loaded.typed_jobs().iter().map(|job| (&job.name, job.keys().group_limits));
+    let jobs = loaded.jobs.iter().map(|job| (&job.name, job.group_limits));
     let mut jobs = jobs.filter(|(_, limits)| !limits.is_empty()).peekable();
     jobs.peek()?;
     Some(match jobs.find_map(|(job, limits)| Some((job, unenforced_limits(limits, group)?))) {

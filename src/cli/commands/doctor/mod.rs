@@ -26,7 +26,7 @@ use crate::cli::table::{Column, Overflow, table, width};
 use crate::cli::{Failure, print, print_json};
 use crate::clock::counted;
 use crate::config::{self, Loaded};
-use crate::job::{AlertEvent, TypedJob};
+use crate::job::{AlertEvent, Job};
 
 const COLUMNS: [Column<'static>; 3] =
     [("STATE", Overflow::Keep), ("CHECK", Overflow::Keep), ("DETAILS", Overflow::Wrap)];
@@ -121,9 +121,9 @@ fn check_configuration(path: &Path, loaded: &Loaded) -> Vec<Finding> {
 }
 
 fn check_alerts(loaded: &Loaded) -> Option<Finding> {
-    let alerts = |job: &&Arc<TypedJob>| job.command_for(AlertEvent::Failure).is_some() || !job.keys().notify.is_empty();
-    let job = loaded.typed_jobs().iter().find(alerts).filter(|_| loaded.reloadable.alerts.notify.is_empty())?;
-    let remedy = match job.keys().notify.first() {
+    let alerts = |job: &&Arc<Job>| job.command_for(AlertEvent::Failure).is_some() || !job.notify.is_empty();
+    let job = loaded.jobs.iter().find(alerts).filter(|_| loaded.reloadable.alerts.notify.is_empty())?;
+    let remedy = match job.notify.first() {
         Some(name) => format!("Set `notify = [\"{name}\"]` in [daemon]."),
         None => "Add a [notify.NAME] webhook, and set `notify = [\"NAME\"]` in [daemon].".to_owned(),
     };

@@ -7,7 +7,7 @@ use crate::cli::process::current_thread_runtime;
 use crate::config::Loaded;
 use crate::job::tzdata::{self, Version};
 use crate::operator::time_zones::TzdataReport;
-use crate::store::SharedStore;
+use crate::store::Store;
 
 /// Reports which tzdata this host uses, and why.
 pub(super) fn check_host_tzdata(loaded: &Loaded) -> Finding {
@@ -36,17 +36,13 @@ pub(super) fn check_host_tzdata(loaded: &Loaded) -> Finding {
 }
 
 /// Reports the cluster's rules and the hosts with outdated tzdata.
-pub(super) fn check_cluster_rules(store: &SharedStore, loaded: &Loaded) -> Option<Finding> {
+pub(super) fn check_cluster_rules(store: &Store, loaded: &Loaded) -> Option<Finding> {
     const CHECK: &str = "time zone rules";
     let runtime = current_thread_runtime().ok()?;
-    let report = match runtime.block_on(TzdataReport::read(store, loaded.typed_jobs())) {
+    let report = match runtime.block_on(TzdataReport::read(store, &loaded.jobs)) {
         Ok(report) => report,
         Err(error) => return Some(Finding::fail(CHECK, sentence(error), "")),
     };
-    if !report.mismatches.is_empty() {
-        let found: Vec<_> = report.mismatches.iter().map(sentence).collect();
-        return Some(Finding::warn(CHECK, found.join(" "), "Upgrade cronlatch on those hosts."));
-    }
     let zones = report.zones.iter().map(|history| format!("{} for {}", history.latest().rules.version, history.zone()));
     let in_use = match zones.collect::<Vec<_>>().join(", ") {
         zones if zones.is_empty() => "The cluster has no stored time zone rules for this host's jobs.".to_owned(),

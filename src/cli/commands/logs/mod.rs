@@ -26,7 +26,7 @@ use crate::operator::history::declined::{attempt_with_output, describe_earlier_a
 use crate::operator::history::run_by_id;
 use crate::operator::run_details::printable;
 use crate::run::{Transcript, is_whole_tail, missing_output};
-use crate::store::{Extensions, RunRow};
+use crate::store::RunRow;
 use crate::trigger::RunState;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
@@ -96,13 +96,13 @@ impl Logs {
     fn print_run(&self, db: &Database, row: RunRow) -> Result<(), Failure> {
         let run = row.run;
         self.print_job_output(db, row)?;
-        let notes = db.query(async |store| Extensions::of(store).cleanups().notes(run).await)?;
+        let notes = db.query(async |store| store.run_notes(run).await)?;
         print(&printable(&notes.cleanup_output.unwrap_or_default()))
     }
 
     fn print_job_output(&self, db: &Database, row: RunRow) -> Result<(), Failure> {
         let own_host = require_settings(db.config())?.daemon.host.as_str();
-        let job = db.config().typed_jobs().iter().find(|job| job.name.as_str() == row.job);
+        let job = db.config().jobs.iter().find(|job| job.name.as_str() == row.job);
         let storage = db.config().reloadable.output;
         let expects_stored = job.map_or(storage.store, |job| storage.applies_to(job));
         let is_recent = row.finished_at.is_none_or(|at| Utc::now() - at < RECENT);

@@ -4,7 +4,7 @@ use chrono::TimeDelta;
 
 use crate::job::JobName;
 use crate::operator::history::{open_runs, run_by_id};
-use crate::store::{RunRow, SharedStore, StoreError};
+use crate::store::{RunRow, Store, StoreError};
 use crate::trigger::RunState;
 
 pub(super) struct PendingRetry {
@@ -13,7 +13,7 @@ pub(super) struct PendingRetry {
 }
 
 /// `latest` is the run that the job's name selects. During a delay, that is the retry or a trigger that it blocks.
-pub(super) async fn pending_retry(store: &SharedStore, latest: &RunRow) -> Result<Option<PendingRetry>, StoreError> {
+pub(super) async fn pending_retry(store: &Store, latest: &RunRow) -> Result<Option<PendingRetry>, StoreError> {
     let has_no_process = matches!(latest.state, RunState::Waiting | RunState::Claimed | RunState::Skipped);
     let (true, Ok(job)) = (has_no_process, JobName::new(&latest.job)) else { return Ok(None) };
     let open = open_runs(store, Some(&job)).await?;

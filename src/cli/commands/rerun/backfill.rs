@@ -4,7 +4,6 @@ use std::ops::Range;
 use std::path::Path;
 
 use chrono::{DateTime, Utc};
-use chrono_tz::Tz;
 use clap::Args;
 
 use super::Rerun;
@@ -15,11 +14,12 @@ use crate::cli::process::requester;
 use crate::cli::table::{self, Overflow};
 use crate::cli::{Database, Failure, print, print_json, timestamp};
 use crate::clock::counted;
+use crate::job::Tz;
 use crate::job::instant::{TimeDirection, TimeInput, parse};
 use crate::operator::Interface;
 use crate::operator::backfill::{Backfill, DueTime, Plan, Standing};
 use crate::operator::job_lookup::JobLookup;
-use crate::operator::manual_run::TypedLocalJob;
+use crate::operator::manual_run::LocalJob;
 
 #[derive(Args, Debug)]
 pub(super) struct Period {
@@ -54,7 +54,7 @@ impl Period {
 impl Rerun {
     pub(super) fn backfill(&self, db: &Database, since: &TimeInput, path: &Path) -> Result<(), Failure> {
         let (job, zone) = self.job_and_zone(db)?;
-        let local = db.config().typed_job(&job);
+        let local = db.config().job(&job);
         let row = db.query_checked(async |store| JobLookup { store, name: &job, local }.registered().await)?;
         let row = row.ok_or_else(|| unregistered_job(db, &job, path))?;
         let backfill = Backfill {
@@ -70,7 +70,7 @@ impl Rerun {
         };
         let mut plan = db.query(async |store| backfill.plan(store, &row).await)??;
         let file = path.display().to_string();
-        let local = local.map(|job| TypedLocalJob { job, file: &file });
+        let local = local.map(|job| LocalJob { job, file: &file });
         if self.period.dry_run {
             db.query(async |store| backfill.preview(store, &row, local, &mut plan).await)?;
         } else {

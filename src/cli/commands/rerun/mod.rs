@@ -7,7 +7,6 @@ mod progress;
 use std::path::Path;
 
 use chrono::{TimeDelta, Utc};
-use chrono_tz::Tz;
 use clap::{ArgGroup, Args};
 
 use self::backfill::Period;
@@ -17,10 +16,10 @@ use crate::cli::output::print_stderr;
 use crate::cli::{Database, Failure};
 use crate::fleet::HostName;
 use crate::job::instant::{TimeDirection, TimeInput, parse};
-use crate::job::{JobName, JobSelector};
+use crate::job::{JobName, JobSelector, Tz};
 use crate::operator::backfill::only_time_of_day;
 use crate::operator::manual_run::Repetition;
-use crate::store::{RunRow, SharedStore};
+use crate::store::{RunRow, Store};
 
 #[derive(Args, Debug)]
 #[command(after_help = "Examples:
@@ -78,12 +77,12 @@ impl Rerun {
         for warning in db.query(async |store| repetition.warnings(store).await)? {
             print_stderr(&format!("{warning}\n"));
         }
-        let Repetition { job, host, particulars, .. } = repetition;
-        Ok(Trigger::for_rerun(job, host, particulars, self.options.clone()))
+        let Repetition { job, host, manual, .. } = repetition;
+        Ok(Trigger::for_rerun(job, host, manual, self.options.clone()))
     }
 
     fn of_run(&self, db: &Database) -> Result<Repetition, Failure> {
-        let latest = async |store: &SharedStore, job: &JobName| match &self.host {
+        let latest = async |store: &Store, job: &JobName| match &self.host {
             Some(host) => Repetition::of_latest_on(store, job, host).await,
             None => Repetition::of_latest_trigger(store, job).await,
         };

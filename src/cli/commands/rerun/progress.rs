@@ -8,7 +8,7 @@ use crate::job::JobName;
 use crate::operator::backfill::DueTime;
 use crate::operator::history::chain::{Graph, Outcome, Records};
 use crate::operator::run_details::{run_duration, state_reason};
-use crate::store::{RunRow, SharedStore, StoreError};
+use crate::store::{RunRow, Store, StoreError};
 use crate::trigger::RunState;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
@@ -57,7 +57,7 @@ impl Progress<'_> {
 /// Describes how each job ended for the time, with whether it succeeded, or returns `None` while any has an open run. A
 /// run ends in the transaction that queues its retry or its downstream runs.
 async fn results(
-    store: &SharedStore,
+    store: &Store,
     graph: &Graph,
     jobs: &[&str],
     time: &DueTime,
@@ -82,9 +82,9 @@ async fn results(
 }
 
 fn describe(run: &RunRow) -> String {
-    let host = run.host.as_deref().map(|host| format!(" on {host}")).unwrap_or_default();
-    let took = run_duration(run).map(|took| format!(" after {took}")).unwrap_or_default();
+    let host = run.host.as_deref().map_or_default(|host| format!(" on {host}"));
+    let took = run_duration(run).map_or_default(|took| format!(" after {took}"));
     let why = state_reason(run, run.scheduled_at).filter(|_| run.state != RunState::Succeeded);
-    let why = why.map(|why| format!(" ({why}; run {})", run.run.short())).unwrap_or_default();
+    let why = why.map_or_default(|why| format!(" ({why}; run {})", run.run.short()));
     format!("{} {}{host}{took}{why}", run.job, run.state)
 }

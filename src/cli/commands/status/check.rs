@@ -76,7 +76,8 @@ impl Report {
         if more > 0 {
             named.push(format!("{more} more"));
         }
-        let (jobs, hosts) = (counted(self.inputs.names.len(), "job"), self.status.roll.describe_live());
+        let jobs = counted(self.inputs.names.len(), "job");
+        let hosts = self.status.hosts.describe_live();
         let summary = match named.as_slice() {
             [] => format!("{jobs} on {hosts}"),
             named => named.join(", "),
@@ -89,8 +90,8 @@ impl Report {
 
     fn notes(&self, now: DateTime<Utc>) -> impl Iterator<Item = String> {
         let paused = self.status.paused.iter().map(move |paused| {
-            let by = paused.by.as_deref().map(|by| format!(" by {by}")).unwrap_or_default();
-            let until = paused.until.map(|until| format!(", until {}", timestamp::display(until))).unwrap_or_default();
+            let by = paused.by.as_deref().map_or_default(|by| format!(" by {by}"));
+            let until = paused.until.map_or_default(|until| format!(", until {}", timestamp::display(until)));
             let since = timestamp::relative(paused.from.min(now), now);
             format!("paused: {}\n", sanitize(&format!("{}{by}, {since}{until}", paused.job)))
         });
@@ -111,11 +112,11 @@ impl Report {
 
     /// Formats performance data as the plugin guidelines require, with no whitespace within an item.
     fn performance_data(&self) -> String {
-        let ClusterStatus { roll, open, paused, .. } = &self.status;
+        let ClusterStatus { hosts, open, paused, .. } = &self.status;
         let in_state = |state| open.iter().filter(|run| run.state == state).count();
         let of_kinds = |kinds: &[Kind]| self.problems.iter().filter(|problem| kinds.contains(&problem.kind)).count();
         let values = [
-            ("hosts", roll.live.len(), ";;1:"),
+            ("hosts", hosts.live.len(), ";;1:"),
             ("dead_hosts", of_kinds(&[Kind::DeadHost]), ";0"),
             ("jobs", self.inputs.names.len(), ""),
             ("overdue", of_kinds(&[Kind::Overdue]), ";;0"),

@@ -7,7 +7,7 @@ use crate::clock::counted;
 use crate::fleet::HostName;
 use crate::store::Disagreement;
 
-/// The most jobs that [`Jobs::disagreements`](crate::store::Jobs::disagreements) returns.
+/// The most jobs that [`Store::disagreements`](crate::store::Store::disagreements) returns.
 const MAX_JOBS: usize = 100;
 
 /// A host's digests of one job. `None` is a daemon without the job.

@@ -20,7 +20,7 @@ use crate::operator::health::{HealthInputs, LocalFiles};
 use crate::operator::status::json;
 use crate::operator::status::report::{Report, Viewpoint, state_since};
 use crate::operator::time_zones::load_shared_rules;
-use crate::store::{SharedStore, StoreError};
+use crate::store::{Store, StoreError};
 
 #[derive(Args, Debug)]
 #[command(after_help = "Examples:
@@ -53,7 +53,7 @@ impl Status {
 
     fn show(&self, path: &Path) -> Result<(), Failure> {
         let db = Database::open(path)?;
-        let read = async |store: &SharedStore| read_report(store, path, db.config(), &[]).await;
+        let read = async |store: &Store| read_report(store, path, db.config(), &[]).await;
         if self.watch {
             return watch(&db, async |store| read(store).await.map(|report| text::render(&report, Utc::now())));
         }
@@ -66,19 +66,19 @@ impl Status {
 }
 
 /// Unless `jobs` is empty, leaves out the problems, runs and pauses of other jobs.
-async fn read_report(store: &SharedStore, path: &Path, loaded: &Loaded, jobs: &[String]) -> Result<Report, StoreError> {
+async fn read_report(store: &Store, path: &Path, loaded: &Loaded, jobs: &[String]) -> Result<Report, StoreError> {
     load_shared_rules(store).await?;
     let (inputs, status) = HealthInputs::read_with_status(store).await?;
     let files = LocalFiles::Read { problems: count_file_problems(loaded, &status) };
     // This reads the files again, because they can change during `--watch`.
-    let drift = loaded.settings.as_ref().and_then(|settings| detect_drift(path, settings, &status.roll.live));
-    let viewpoint = Viewpoint { local_jobs: loaded.typed_jobs(), files, selected_jobs: jobs, sees_commands: true };
+    let drift = loaded.settings.as_ref().and_then(|settings| detect_drift(path, settings, &status.hosts.live));
+    let viewpoint = Viewpoint { local_jobs: &loaded.jobs, files, selected_jobs: jobs, sees_commands: true };
     Ok(Report { drift, ..Report::read(store, status, inputs, viewpoint).await? })
 }
 
 /// Only a daemon needs jobs, so files without any are no problem on a machine that just monitors the cluster.
 fn count_file_problems(loaded: &Loaded, status: &ClusterStatus) -> usize {
     let host = loaded.settings.as_ref().map(|settings| &settings.daemon.host);
-    let has_daemon = status.roll.live.iter().any(|daemon| Some(&daemon.name) == host);
+    let has_daemon = status.hosts.live.iter().any(|daemon| Some(&daemon.name) == host);
     loaded.problems.iter().filter(|problem| has_daemon || !problem.is_lack_of_jobs()).count()
 }

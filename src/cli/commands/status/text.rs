@@ -70,10 +70,10 @@ const MAX_PROBLEMS: usize = 20;
 
 pub(super) fn render(report: &Report, now: DateTime<Utc>) -> String {
     let Report { status, tzdata, drift, problems, .. } = report;
-    let live = status.roll.live.iter().map(|host| host_cells(host, tzdata, now));
+    let live = status.hosts.live.iter().map(|host| host_cells(host, tzdata, now));
     // On a full disk, it is unknown which daemons are running.
     let is_disk_full = problems.iter().any(|problem| problem.kind == Kind::DiskFull);
-    let dead = status.roll.gone.iter().filter(|_| !is_disk_full).map(|host| dead_host_cells(host, tzdata, now));
+    let dead = status.hosts.gone.iter().filter(|_| !is_disk_full).map(|host| dead_host_cells(host, tzdata, now));
     let absent = report.inputs.absent.iter().map(|host| absent_host_cells(host, now));
     let requests = status.asked.iter().map(|request| request_cells(request, now));
     let runs = status.open.iter().map(|run| run_cells(run, report, now)).chain(requests);
@@ -91,14 +91,15 @@ pub(super) fn render(report: &Report, now: DateTime<Utc>) -> String {
         window_section(&report.inputs.pause_windows),
         section(&DRAINED, status.drains.iter().map(|drain| drain_cells(drain, now))),
         time_zone_section(tzdata),
-        drift.as_ref().and_then(Drift::warning).map(|warning| format!("\n{warning}\n")).unwrap_or_default(),
+        drift.as_ref().and_then(Drift::warning).map_or_default(|warning| format!("\n{warning}\n")),
     ];
     parts.concat()
 }
 
 fn verdict_line(Report { status, inputs, problems, .. }: &Report) -> String {
     let (severity, headline) = verdict(problems);
-    let (jobs, hosts) = (counted(inputs.names.len(), "job"), status.roll.describe_live());
+    let jobs = counted(inputs.names.len(), "job");
+    let hosts = status.hosts.describe_live();
     let paused = (!status.paused.is_empty()).then(|| format!(", {} paused", status.paused.len()));
     let muted = (!inputs.mutes.is_empty()).then(|| format!(", {} muted", inputs.mutes.len()));
     format!(
@@ -131,7 +132,7 @@ fn optional_table(columns: &[Column<'_>], rows: impl Iterator<Item = Vec<String>
 
 /// Returns a blank line and a table, or nothing if there are no rows.
 fn section(columns: &[Column<'_>], rows: impl Iterator<Item = Vec<String>>) -> String {
-    optional_table(columns, rows).map(|table| format!("\n{table}")).unwrap_or_default()
+    optional_table(columns, rows).map_or_default(|table| format!("\n{table}"))
 }
 
 fn host_cells(host: &HostRow, tzdata: &TzdataReport, now: DateTime<Utc>) -> Vec<String> {
@@ -204,12 +205,12 @@ fn paused_cells(paused: &PausedJob, now: DateTime<Utc>) -> Vec<String> {
 /// Formats a manual trigger that no host has claimed as a row of the runs table.
 fn request_cells(request: &OpenStart, now: DateTime<Utc>) -> Vec<String> {
     let started_by =
-        StartedBy { by: request.by.clone(), reason: request.reason.clone(), particulars: request.particulars.clone() };
+        StartedBy { by: request.by.clone(), reason: request.reason.clone(), manual: request.manual.clone() };
     vec![
         request.job.clone(),
         timestamp::display(request.at),
         if request.at > now { "planned" } else { "requested" }.to_owned(),
-        request.host.as_ref().map(ToString::to_string).unwrap_or_default(),
+        request.host.as_ref().map_or_default(ToString::to_string),
         if request.at > now {
             timestamp::relative(request.at, now)
         } else {
@@ -254,5 +255,5 @@ fn time_zone_section(report: &TzdataReport) -> String {
     let outdated = report.outdated_hosts().join(", ");
     let newest = report.newest_version().filter(|_| !outdated.is_empty());
     let outdated = newest.map(|newest| format!("\nThe tzdata on these hosts is older than {newest}: {outdated}.\n"));
-    outdated.map(|outdated| section(&ZONES, rows) + &outdated).unwrap_or_default()
+    outdated.map_or_default(|outdated| section(&ZONES, rows) + &outdated)
 }

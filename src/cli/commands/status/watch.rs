@@ -11,7 +11,7 @@ use tokio_stream::StreamExt;
 
 use crate::cli::output::time_with_age;
 use crate::cli::{Database, Failure, internal_error, print, timestamp};
-use crate::store::{SharedStore, StoreError};
+use crate::store::{Store, StoreError};
 
 const REFRESH_INTERVAL: Duration = Duration::from_secs(2);
 
@@ -30,10 +30,7 @@ struct Screen {
 
 /// Redraws the result of `read` until a stop signal. During a database outage the last result stays on the screen
 /// with its age.
-pub(super) fn watch(
-    db: &Database,
-    read: impl AsyncFn(&SharedStore) -> Result<String, StoreError>,
-) -> Result<(), Failure> {
+pub(super) fn watch(db: &Database, read: impl AsyncFn(&Store) -> Result<String, StoreError>) -> Result<(), Failure> {
     if !std::io::stdout().is_terminal() {
         return Err(Failure::usage("`--watch` requires a terminal; run `cronlatch status` repeatedly instead"));
     }
@@ -43,10 +40,7 @@ pub(super) fn watch(
     print(SHOW_CURSOR).and(result)
 }
 
-async fn refresh_loop(
-    store: &SharedStore,
-    read: impl AsyncFn(&SharedStore) -> Result<String, StoreError>,
-) -> Result<(), Failure> {
+async fn refresh_loop(store: &Store, read: impl AsyncFn(&Store) -> Result<String, StoreError>) -> Result<(), Failure> {
     let mut signals =
         Signals::new([SIGINT, SIGQUIT, SIGTERM]).map_err(internal_error("cannot install signal handlers"))?;
     let mut screen = Screen::default();

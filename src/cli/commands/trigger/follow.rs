@@ -11,7 +11,7 @@ use crate::clock::BootInstant;
 use crate::job::JobName;
 use crate::operator::history::run_by_id;
 use crate::operator::run_details::{run_duration, state_reason};
-use crate::store::{RunRow, SharedStore, StoreError};
+use crate::store::{RunRow, Store, StoreError};
 use crate::trigger::{RunState, SkipReason};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
@@ -88,7 +88,7 @@ impl Request {
         self.run.as_ref().is_some_and(|row| row.state.is_final())
     }
 
-    async fn fetch_run(&self, store: &SharedStore, job: &JobName) -> Result<Option<RunRow>, StoreError> {
+    async fn fetch_run(&self, store: &Store, job: &JobName) -> Result<Option<RunRow>, StoreError> {
         let Some(run) = store.run_of_start(job, self.at, self.id).await? else { return Ok(None) };
         let row = run_by_id(store, run).await?;
         // The attempt may have ended between the two statements, and have a successor by now.
@@ -113,12 +113,12 @@ impl Request {
 }
 
 fn describe_run(row: &RunRow) -> String {
-    let host = row.host.as_deref().map(|host| format!(" on {host}")).unwrap_or_default();
-    let by = row.host.as_deref().map(|host| format!(" by {host}")).unwrap_or_default();
+    let host = row.host.as_deref().map_or_default(|host| format!(" on {host}"));
+    let by = row.host.as_deref().map_or_default(|host| format!(" by {host}"));
     let attempt = if row.attempt > 1 { format!(" (attempt {})", row.attempt) } else { String::new() };
     let run = row.run;
-    let why = state_reason(row, Utc::now()).map(|why| format!(" ({why})")).unwrap_or_default();
-    let blocked_by = row.blocked_by.map(|other| format!(", blocked by run {other}")).unwrap_or_default();
+    let why = state_reason(row, Utc::now()).map_or_default(|why| format!(" ({why})"));
+    let blocked_by = row.blocked_by.map_or_default(|other| format!(", blocked by run {other}"));
     match row.state {
         RunState::Claimed => format!("Run {run}{attempt} was claimed{by}."),
         RunState::Running => format!("Run {run}{attempt} is running{host}."),
@@ -126,7 +126,7 @@ fn describe_run(row: &RunRow) -> String {
             format!("Run {run}{attempt} {}{why}{blocked_by}.", state_phrase(row.state))
         }
         state => {
-            let took = run_duration(row).map(|took| format!(" after {took}")).unwrap_or_default();
+            let took = run_duration(row).map_or_default(|took| format!(" after {took}"));
             format!("Run {run}{attempt} {}{host}{took}{why}.", state_phrase(state))
         }
     }

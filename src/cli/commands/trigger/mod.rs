@@ -22,7 +22,7 @@ use crate::job::instant::{TimeDirection, TimeInput, parse};
 use crate::operator::history::declined::{attempt_with_output, describe_earlier_attempt};
 use crate::operator::history::json::RunJson;
 use crate::operator::job_lookup::JobLookup;
-use crate::operator::manual_run::{RunRequest, TypedLocalJob};
+use crate::operator::manual_run::{LocalJob, RunRequest};
 use crate::operator::{parse_reason, restored};
 use crate::run::is_whole_tail;
 use crate::store::TokenCounter;
@@ -55,7 +55,7 @@ pub(super) struct Trigger {
     parameters: Vec<(String, String)>,
     /// Set by `rerun`: the original run and its parameters.
     #[arg(skip)]
-    particulars: ManualDetails,
+    manual: ManualDetails,
 }
 
 /// The options that `trigger` and `rerun` share.
@@ -88,10 +88,10 @@ impl Trigger {
     pub(super) fn for_rerun(
         job: JobName,
         host: Option<HostName>,
-        particulars: ManualDetails,
+        manual: ManualDetails,
         options: TriggerOptions,
     ) -> Self {
-        Self { job, host, options, at: None, parameters: Vec::new(), particulars }
+        Self { job, host, options, at: None, parameters: Vec::new(), manual }
     }
 
     pub(super) fn run(&self, path: &Path) -> Result<(), Failure> {
@@ -99,17 +99,18 @@ impl Trigger {
     }
 
     fn submit(&self, db: &Database, path: &Path) -> Result<Submitted, Failure> {
-        let (name, local_job) = (&self.job, db.config().typed_job(&self.job));
+        let name = &self.job;
+        let local_job = db.config().job(&self.job);
         let row = db.query_checked(async |store| {
             JobLookup { store, name, local: local_job }.loaded_on(self.host.as_ref()).await
         })?;
         let row = row.ok_or_else(|| unregistered_job(db, name, path))?;
         let at = self.start_time(db, row.now)?;
         let file = path.display().to_string();
-        let in_file = local_job.map(|job| TypedLocalJob { job, file: &file });
+        let in_file = local_job.map(|job| LocalJob { job, file: &file });
         let start = self.start(at);
         let recorded = db.block_on(async |store| {
-            start.submit_typed(store, &row, in_file).await.map_err(|error| match error.may_have_committed() {
+            start.submit(store, &row, in_file).await.map_err(|error| match error.may_have_committed() {
                 true => Failure::unavailable(format!(
                     "{error}. The request may still take effect, so check `cronlatch runs {}` before you repeat it",
                     self.job
@@ -117,7 +118,7 @@ impl Trigger {
                 false => error.into(),
             })
         })??;
-        start.uninherited(db.config().typed_jobs()).iter().for_each(|warning| print_stderr(&format!("{warning}\n")));
+        start.uninherited(&db.config().jobs).iter().for_each(|warning| print_stderr(&format!("{warning}\n")));
         let requests =
             recorded.into_iter().map(|recorded| Request { id: recorded.request, at: recorded.at, run: None });
         Ok(Submitted { requests: requests.collect(), at, now: row.now })
@@ -170,8 +171,8 @@ impl Trigger {
     }
 
     fn start(&self, at: Option<DateTime<Utc>>) -> RunRequest {
-        let mut particulars = self.particulars.clone();
-        particulars.parameters.extend(self.parameters.iter().cloned());
+        let mut manual = self.manual.clone();
+        manual.parameters.extend(self.parameters.iter().cloned());
         RunRequest {
             job: self.job.clone(),
             host: self.host.clone(),
@@ -179,7 +180,7 @@ impl Trigger {
             reason: self.options.reason.clone(),
             even_if_paused: self.options.even_if_paused,
             at,
-            particulars,
+            manual,
         }
     }
 

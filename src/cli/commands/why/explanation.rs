@@ -6,7 +6,7 @@ use serde_json::Value;
 use crate::cli::table::width;
 use crate::cli::timestamp;
 use crate::cli::wrap::wrap_line;
-use crate::job::{JobName, TypedJob};
+use crate::job::{Job, JobName};
 use crate::lock::split_slot;
 use crate::operator::cleanups::describe_cleanup;
 use crate::operator::history::open_runs;
@@ -14,7 +14,7 @@ use crate::operator::orphans::Orphans;
 use crate::operator::overdue;
 use crate::operator::why::{ChainEvidence, Evidence, Finding, Subject, WaitEvidence, queue_finding};
 use crate::store::cleanups::Cleanup;
-use crate::store::{Attempt, Extensions, SharedStore, Silence, StoreError};
+use crate::store::{Attempt, Silence, Store, StoreError};
 
 /// The findings about one trigger.
 pub(super) struct Explanation {
@@ -25,7 +25,7 @@ pub(super) struct Explanation {
 impl Explanation {
     /// Explains the triggers at `times`, which must be in order.
     pub(super) async fn read(
-        store: &SharedStore,
+        store: &Store,
         subject: &Subject<'_>,
         times: &[DateTime<Utc>],
     ) -> Result<Vec<Self>, StoreError> {
@@ -34,7 +34,7 @@ impl Explanation {
         let millisecond = TimeDelta::milliseconds(1);
         let mut chain = ChainEvidence::gather(store, graph, name, &(*first..*last + millisecond), 0).await?;
         chain.load(store, times).await?;
-        let waiters = Extensions::of(store).queues().waiters().await?;
+        let waiters = store.waiters().await?;
         let waits = WaitEvidence::read(store, name, *job, &context.hosts).await?;
         let mut all = Vec::with_capacity(times.len());
         for &at in times {
@@ -83,14 +83,14 @@ pub(super) fn findings_text(findings: &[Finding]) -> String {
 
 /// Returns the findings about the job's current state, for an answer that begins at `since`.
 pub(super) async fn current_findings(
-    store: &SharedStore,
+    store: &Store,
     Subject { name, job, context, .. }: &Subject<'_>,
     since: DateTime<Utc>,
 ) -> Result<Vec<Finding>, StoreError> {
     let mut findings = Vec::from_iter(context.overdue.iter().filter(|_| since <= context.now).map(overdue_finding));
     let lock = job.map(|job| job.resource.as_str());
     let blocks = |it: &Cleanup| it.job == **name || Some(split_slot(it.resource.as_str()).0) == lock;
-    for owed in Extensions::of(store).cleanups().owed().await?.iter().filter(|owed| blocks(&owed.cleanup)) {
+    for owed in store.owed_cleanups().await?.iter().filter(|owed| blocks(&owed.cleanup)) {
         findings.push(Finding::new("on_stop", describe_cleanup(owed)).with("run", owed.cleanup.run.to_string()));
     }
     Ok(findings)
@@ -98,7 +98,7 @@ pub(super) async fn current_findings(
 
 /// Describes the job's runs whose daemon is dead, except those for a time that is explained anyway.
 pub(super) async fn dead_host_findings(
-    store: &SharedStore,
+    store: &Store,
     job: &JobName,
     explained: Option<DateTime<Utc>>,
 ) -> Result<Vec<Finding>, StoreError> {
@@ -113,10 +113,10 @@ pub(super) async fn dead_host_findings(
 }
 
 /// Returns the reasons that hosts have recorded for taking the attempts.
-async fn host_choices(store: &SharedStore, attempts: &[Attempt]) -> Result<Vec<Finding>, StoreError> {
+async fn host_choices(store: &Store, attempts: &[Attempt]) -> Result<Vec<Finding>, StoreError> {
     let mut findings = Vec::new();
     for row in attempts.iter().map(|attempt| &attempt.row).filter(|row| row.host.is_some()) {
-        let choice = Extensions::of(store).cleanups().notes(row.run).await?.host_choice;
+        let choice = store.run_notes(row.run).await?.host_choice;
         findings.extend(choice.map(|choice| Finding::new("host_choice", choice).with("run", row.run.to_string())));
     }
     Ok(findings)
@@ -146,7 +146,7 @@ fn overdue_finding(overdue_job: &Silence) -> Finding {
         .with("last_success_at", overdue_job.last_success.map(timestamp::json))
 }
 
-fn earlier_rules_finding(job: Option<&TypedJob>, at: DateTime<Utc>) -> Option<Finding> {
+fn earlier_rules_finding(job: Option<&Job>, at: DateTime<Utc>) -> Option<Finding> {
     let version = job?.schedule.earlier_rules_at(at)?.to_string();
     let sentence =
         format!("The scheduled time was set by the time zone rules of tzdata {version}, which have since changed.");

@@ -8,14 +8,13 @@ use std::ops::Range;
 use std::path::Path;
 
 use chrono::{DateTime, TimeDelta, Utc};
-use chrono_tz::Tz;
 use clap::Args;
 
 use self::explanation::{Explanation, current_findings, dead_host_findings, findings_text, paragraph};
 use crate::cli::lookup::unknown_job;
 use crate::cli::{Database, Failure, print, print_json, timestamp};
 use crate::job::instant::parse;
-use crate::job::{JobName, TypedJob};
+use crate::job::{Job, JobName, Tz};
 use crate::operator::definition_change::DefinitionChange;
 use crate::operator::downtime::Uptime;
 use crate::operator::failure_streaks;
@@ -23,7 +22,6 @@ use crate::operator::full_hosts::SlotWait;
 use crate::operator::history::chain::Graph;
 use crate::operator::time_zones::load_shared_rules;
 use crate::operator::why::{Finding, JobContext, Outcome, Period, Subject, WaitEvidence, local, read_schedules};
-use crate::store::Extensions;
 
 /// Up to this many triggers, the text explains each one instead of only the exceptions.
 const MAX_IN_TEXT: usize = 5;
@@ -61,7 +59,7 @@ impl Why {
         // Checked before any query, so that an invalid time is a usage error even if the database is down.
         span()?;
         db.query_checked(load_shared_rules)?;
-        let job = db.config().typed_job(&name).map(|job| match job.schedule.with_cluster_rules() {
+        let job = db.config().job(&name).map(|job| match job.schedule.with_cluster_rules() {
             Some(schedule) => job.with_schedule(schedule),
             None => job.clone(),
         });
@@ -71,7 +69,7 @@ impl Why {
         let (uptime, schedules) =
             (db.query(Uptime::read)?, db.query(async |store| read_schedules(store, &name).await)?);
         let slot_waits = db.query(async |store| SlotWait::read(store, job.as_ref()).await)?;
-        let ended_pauses = db.query(async |store| Extensions::of(store).activity().ended_pauses_of(&name).await)?;
+        let ended_pauses = db.query(async |store| store.ended_pauses_of(&name).await)?;
         let subject =
             Subject { name: &name, job: job.as_ref(), context, graph, uptime, ended_pauses, slot_waits, schedules };
         let range = span()?.map(|range| as_scheduled(subject.job, range));
@@ -214,11 +212,10 @@ impl Answer<'_> {
 
 /// If `range` is a single time without a trigger, returns the trigger that `splay` delays to it, or that earlier time
 /// zone rules put at another time.
-fn as_scheduled(job: Option<&TypedJob>, range: Range<DateTime<Utc>>) -> Range<DateTime<Utc>> {
+fn as_scheduled(job: Option<&Job>, range: Range<DateTime<Utc>>) -> Range<DateTime<Utc>> {
     let second = TimeDelta::seconds(1);
     let job = job.filter(|job| range.end - range.start == second && !job.schedule.has_trigger_at(range.start));
-    let trigger = |job: &TypedJob| {
-        job.trigger_starting_in(&range).or_else(|| job.schedule.trigger_under_earlier_rules(range.start))
-    };
+    let trigger =
+        |job: &Job| job.trigger_starting_in(&range).or_else(|| job.schedule.trigger_under_earlier_rules(range.start));
     job.and_then(trigger).map_or(range, |at| at..at + second)
 }

@@ -37,13 +37,9 @@ fn timed_out(BlockedRun { trigger, attempt, lock, .. }: &BlockedRun, at: DateTim
 }
 
 /// Returns `waited_ms` for a run that times out 45 s after its creation. The last holder gets the lock after 36 s.
-fn logged_wait(since: Option<DateTime<Utc>>) -> u64 {
+fn logged_wait(since: DateTime<Utc>) -> u64 {
     let trigger = Trigger::scheduled(JobName::new("report").unwrap(), at_ms(0));
-    let blocked = BlockedRun { trigger, attempt: 1, lock: Resource::new("db").unwrap(), since };
-    // Without `since`, this is the form that release 0.4.0 hands over.
-    let handed_over = serde_json::to_value(blocked).unwrap();
-    assert_eq!(handed_over.get("since").is_some(), since.is_some());
-    let blocked: BlockedRun = serde_json::from_value(handed_over).unwrap();
+    let blocked = BlockedRun { trigger, attempt: 1, lock: Resource::new("db").unwrap(), since: Some(since) };
     let last_holder = HeldBy {
         run: Some(RunId::generate()),
         job: Some("vacuum".to_owned()),
@@ -68,10 +64,5 @@ fn logged_wait(since: Option<DateTime<Utc>>) -> u64 {
 
 #[test]
 fn a_wait_counts_from_the_first_refusal_even_if_the_holder_changes() {
-    assert_eq!(logged_wait(Some(at_ms(5_000))), 40_000);
-}
-
-#[test]
-fn a_wait_that_an_earlier_release_handed_over_counts_from_the_creation_of_the_run() {
-    assert_eq!(logged_wait(None), 45_000);
+    assert_eq!(logged_wait(at_ms(5_000)), 40_000);
 }

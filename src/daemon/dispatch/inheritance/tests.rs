@@ -23,7 +23,7 @@ const JOBS: &str = r#"[jobs]
 
 struct Fixture {
     ctx: Arc<Context>,
-    store: SharedStore,
+    store: Store,
     jobs: JobSet,
     _directory: TempDir,
 }
@@ -58,8 +58,8 @@ impl Fixture {
         Self { ctx: context(), store, jobs, _directory: directory }
     }
 
-    fn job(&self, name: &str) -> &Arc<TypedJob> {
-        self.jobs.find_typed(&JobName::new(name).unwrap()).unwrap()
+    fn job(&self, name: &str) -> &Arc<Job> {
+        self.jobs.find(&JobName::new(name).unwrap()).unwrap()
     }
 
     fn claim(&self, name: &str, scheduled_at: DateTime<Utc>, origin: Origin, kind: TriggerKind) -> Claim {
@@ -74,10 +74,9 @@ impl Fixture {
         self.claim(name, at, Origin::from_column(RunId::generate().to_string()), TriggerKind::After)
     }
 
-    async fn request(&self, name: &str, particulars: ManualDetails) -> Claim {
+    async fn request(&self, name: &str, manual: ManualDetails) -> Claim {
         let (request, job, by) = (Uuid::now_v7(), self.job(name).name.clone(), "anna".to_owned());
-        let row =
-            ManualRequest { request, job, host: None, by, reason: None, even_if_paused: false, at: None, particulars };
+        let row = ManualRequest { request, job, host: None, by, reason: None, even_if_paused: false, at: None, manual };
         // Two requests must not get the same scheduled time.
         tokio::time::sleep(Duration::from_millis(2)).await;
         let at = self.store.request_start(&row).await.unwrap();
@@ -86,7 +85,7 @@ impl Fixture {
 
     /// Returns the scheduled time.
     async fn succeed(&self, claim: Claim) -> DateTime<Utc> {
-        let Claimed::Granted(grant) = self.store.claim(&claim).await.unwrap() else { panic!("the lock is free") };
+        let Claimed::Granted(grant) = self.store.claim(&claim, 1).await.unwrap().0 else { panic!("the lock is free") };
         let Claim { run, claimant, trigger, .. } = claim;
         let result = RunResult {
             state: RunState::Succeeded,
@@ -107,23 +106,24 @@ impl Fixture {
     /// Returns the value that the run gets, or the reason why it fails.
     async fn value(&self, claim: Claim) -> String {
         let Claim { run, trigger, attempt, kind, claimant, .. } = claim;
-        let particulars = self.store.started_by(&trigger.origin).await.unwrap().map(|by| by.particulars);
+        let manual = self.store.started_by(&trigger.origin).await.unwrap().map(|by| by.manual);
         let job = self.job(trigger.job.as_str());
         let assignment = Assignment {
             run,
-            job: job.encoded().clone(),
+            job: job.clone(),
             trigger,
             attempt,
             kind,
             owner: claimant.owner,
             resource: claimant.resource,
             retries: 0,
-            particulars: particulars.unwrap_or_default(),
-            followers: Vec::new(),
+            manual: manual.unwrap_or_default(),
+            downstream: Vec::new(),
+            start_by: None,
         };
-        let mut run = TypedAssignment::new(assignment, job);
+        let mut run = assignment;
         match inherit(&self.store, &self.jobs, &mut run).await {
-            Ok(()) => run.particulars.parameters["day"].clone(),
+            Ok(()) => run.manual.parameters["day"].clone(),
             Err(NotInherited::Refused(reason)) => reason.replace("cannot inherit parameter day: ", ""),
             Err(NotInherited::Store(error)) => panic!("{error}"),
         }

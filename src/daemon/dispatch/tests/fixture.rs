@@ -5,14 +5,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use chrono::{DateTime, Utc};
 use parking_lot::Mutex;
 
-use crate::clock::{BootInstant, Expected};
+use crate::clock::BootInstant;
 use crate::daemon::context::Context;
 use crate::daemon::database::Database;
 use crate::daemon::dispatch::HostChoice;
 use crate::daemon::dispatch::admission::Admitted;
+use crate::daemon::dispatch::claim_calls::ClaimCalls;
 use crate::daemon::dispatch::executor::Execute;
 use crate::daemon::dispatch::held_locks::LockLookup;
 use crate::daemon::dispatch::{Admission, Claimer, Dispatcher, PendingResults};
@@ -21,12 +21,11 @@ use crate::daemon::membership::Membership;
 use crate::daemon::scheduler::DueTrigger;
 use crate::daemon::slots::RunSlots;
 use crate::daemon::test_support::{at_ms, context, database, job_set, ms_of, sleep_until};
-use crate::fleet::HostName;
 use crate::job::{Job, JobName};
 use crate::lock::{FencingToken, Resource};
-use crate::run::{Assignment, GrantedTo, SpawnBackoff, TypedAssignment};
+use crate::run::{Assignment, GrantedTo, SpawnBackoff};
 use crate::store::*;
-use crate::trigger::{RunId, Trigger};
+use crate::trigger::Trigger;
 
 /// How long every job runs.
 pub(super) const RUN_TIME: Duration = Duration::from_secs(1);
@@ -82,7 +81,7 @@ impl Fixture {
     }
 
     pub(super) fn trigger(&self, job: &str, scheduled_ms: i64) -> DueTrigger {
-        let job = self.jobs.current().find_typed(&JobName::new(job).unwrap()).unwrap().clone();
+        let job = self.jobs.current().find(&JobName::new(job).unwrap()).unwrap().clone();
         DueTrigger { job, scheduled_at: at_ms(scheduled_ms) }
     }
 
@@ -162,7 +161,7 @@ impl Execute for Fake {
 
     async fn run(
         &self,
-        assignment: TypedAssignment,
+        assignment: Assignment,
         _: Grant,
         admitted: Admitted,
         _: GrantedTo<chrono::DateTime<chrono::Utc>>,
@@ -187,10 +186,9 @@ impl Execute for Fake {
     }
 }
 
-#[rustfmt::skip]
 #[async_trait]
-impl Runs for Fake {
-    async fn claim(&self, claim: &Claim) -> Result<Claimed, StoreError> {
+impl ClaimCalls for Fake {
+    async fn claim(&self, claim: &Claim, _slots: u32) -> Result<(Claimed, Resource), StoreError> {
         let (now, latency) = (self.ctx.clock.now(), self.script.lock().claim_latency);
         if !latency.is_zero() {
             tokio::time::sleep(latency).await;
@@ -199,7 +197,7 @@ impl Runs for Fake {
         script.claims.push((ms_of(now), claim.clone()));
         let (token, valid_until) = (FencingToken::new(1), BootInstant::NEVER);
         let grant = Grant { token, acquired_at: now, expires_at: now, valid_until, taken_from: None };
-        script.answers.pop_front().unwrap_or(Ok(Claimed::Granted(grant)))
+        Ok((script.answers.pop_front().unwrap_or(Ok(Claimed::Granted(grant)))?, claim.claimant.resource.clone()))
     }
 
     async fn unclaimed(&self, triggers: &[Trigger]) -> Result<Vec<Trigger>, StoreError> {
@@ -208,19 +206,13 @@ impl Runs for Fake {
         Ok(if script.is_claimed { Vec::new() } else { triggers.to_vec() })
     }
 
-    async fn start(&self, _: &RunKey, _: DateTime<Utc>) -> Result<bool, StoreError> { unreachable!() }
-    async fn finish(&self, _: &RunKey, _: &RunResult, _: &[DownstreamJob]) -> Result<Finished, StoreError> { unreachable!() }
-    async fn retry(&self, _: &RunKey, _: &RunResult, _: RunId, _: Duration) -> Result<Retried, StoreError> { unreachable!() }
-    async fn give_back(&self, _: &RunKey, _: &str) -> Result<bool, StoreError> { unreachable!() }
-    async fn waiting(&self, _: &HostName) -> Result<Vec<WaitingRun>, StoreError> { unreachable!() }
-    async fn take(&self, _: RunId, _: &Claimant) -> Result<Taken, StoreError> { unreachable!() }
-    async fn adopt(&self, _: &Claim, _: DateTime<Utc>) -> Result<Taken, StoreError> { unreachable!() }
-    async fn recover(&self, _: Option<Expected>) -> Result<Recovered, StoreError> { unreachable!() }
-    async fn prune(&self, _: &Retention) -> Result<Pruned, StoreError> { unreachable!() }
-    async fn missed(&self, _: &RunFilter) -> Result<Vec<MissedRow>, StoreError> { unreachable!() }
-    async fn rows_of(&self, _: &[RunId]) -> Result<Vec<RunRow>, StoreError> { unreachable!() }
-    async fn newest_of_each(&self, _: &[JobName], _: u32) -> Result<Vec<RunRow>, StoreError> { unreachable!() }
-    async fn history(&self, _: &RunFilter) -> Result<Vec<RunRow>, StoreError> { self.connect().map(|_| Vec::new()) }
+    async fn may_be_committing(&self, _: &JobName) -> Result<bool, StoreError> {
+        Ok(false)
+    }
+
+    async fn history(&self, _: &RunFilter) -> Result<Vec<RunRow>, StoreError> {
+        self.connect().map(|_| Vec::new())
+    }
 }
 
 #[async_trait]

@@ -9,16 +9,16 @@ use crate::clock::BootInstant;
 use crate::daemon::dispatch::admission::Admitted;
 use crate::daemon::dispatch::claim::{assignment, new_claim};
 use crate::daemon::slots::Slot;
-use crate::job::TypedJob;
+use crate::job::Job;
 use crate::lock::FencingToken;
-use crate::run::{Assignment, GrantedTo, TypedAssignment};
+use crate::run::{Assignment, GrantedTo};
 use crate::store::queues::Turn;
 use crate::store::{BlockedOutcome, Claim, Grant, StoreError, Taken, WaitingRun};
 use crate::trigger::waiting::{WaitFacts, later};
 
 pub(super) struct Attempt {
     pub waiting: WaitingRun,
-    pub job: Arc<TypedJob>,
+    pub job: Arc<Job>,
     pub claim: Claim,
     /// `None` on a full host, if the attempt only puts the run into the queue of its held lock.
     pub slot: Option<Slot>,
@@ -33,12 +33,7 @@ pub(super) struct Attempt {
 impl WaitingRuns {
     /// Returns an attempt if a slot is free or the lock is held. For a held lock on a full host, it does so only once
     /// unless the run is exclusive.
-    pub(super) async fn prepare(
-        &self,
-        waiting: &WaitFacts,
-        job: Arc<TypedJob>,
-        state: &mut PollState,
-    ) -> Option<Attempt> {
+    pub(super) async fn prepare(&self, waiting: &WaitFacts, job: Arc<Job>, state: &mut PollState) -> Option<Attempt> {
         // A grant could not be used, and would keep the offline run from getting its lock.
         if self.executor.awaits_adoption(&job.resource_on(&self.ctx.host.name)) {
             return None;
@@ -83,7 +78,7 @@ impl WaitingRuns {
     ) -> Result<Turn, StoreError> {
         attempt.claim.claimant.expected_now = self.ctx.clock.expected();
         let Attempt { claim, job, .. } = &attempt;
-        let result = match self.db.store.take_slot(claim.run, &claim.claimant, job.requested_slots()).await {
+        let result = match self.db.store.take(claim.run, &claim.claimant, job.requested_slots()).await {
             Ok((Taken::Granted(grant), turn, earlier)) => {
                 if let Turn::Granted(slot) = &turn {
                     attempt.claim.claimant.resource = slot.clone();
@@ -120,12 +115,12 @@ impl WaitingRuns {
         queued_at: Option<DateTime<Utc>>,
     ) {
         self.blocked.forget(claim.run);
-        let WaitingRun { retries, particulars, .. } = waiting;
-        let assignment = Assignment { retries, particulars, ..assignment(&self.ctx, &self.jobs, &job, &claim) };
+        let WaitingRun { retries, manual, .. } = waiting;
+        let assignment = Assignment { retries, manual, ..assignment(&self.ctx, &self.jobs, &job, &claim) };
         // Time in the queue of a lock does not count toward `start_deadline`.
         let after_queue = queued_at.map(|_| later(grant.acquired_at, job.start_deadline));
         let start_by = deadline.map(|deadline| after_queue.unwrap_or(deadline));
-        let assignment = TypedAssignment::new(assignment, &job).starting_by(start_by);
+        let assignment = Assignment { start_by, ..assignment };
         let executor = self.executor.clone();
         self.ctx.tasks.spawn(async move {
             if executor.verify(&assignment, &grant, token_floor).await {

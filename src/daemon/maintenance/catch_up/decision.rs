@@ -12,7 +12,7 @@ use super::gaps::{Gaps, gaps};
 use crate::daemon::jobs::DefinitionHistory;
 use crate::daemon::scheduler::{MAX_DISPATCH_DELAY, start_delay};
 use crate::job::schedule::{FormerPeriod, Schedule, ScheduleHistory, TriggerSpan};
-use crate::job::{CatchUp, Job, TypedJob};
+use crate::job::{CatchUp, Job};
 use crate::store::schedules::RegisteredSchedule;
 use crate::store::{CatchUpPlan, FormerSchedule, JobProgress, LateRun, Pause, RangeKind, RestoreGap, TriggerRange};
 use crate::trigger::host::Host;
@@ -101,7 +101,7 @@ impl From<JobProgress> for Records {
 ///
 /// An older trigger never runs after a newer one, except with `catch_up = "all"`.
 pub(super) fn decide(
-    job: &TypedJob,
+    job: &Job,
     history: &DefinitionHistory,
     host: &Host,
     records: &Records,
@@ -148,7 +148,7 @@ pub fn unknown_triggers(job: &Job, unknown: &RestoreGap) -> Option<TriggerRange>
 }
 
 struct PlanBuilder<'a> {
-    job: &'a TypedJob,
+    job: &'a Job,
     history: &'a DefinitionHistory,
     host: &'a Host,
     records: &'a Records,
@@ -175,7 +175,7 @@ impl PlanBuilder<'_> {
     /// that this host loaded and, for earlier times, those that the database kept.
     fn account_for_edit(&mut self, settled: DateTime<Utc>, edited_at: DateTime<Utc>, pauses: &[EndedPause]) {
         let (history, progress) = (self.history, self.progress);
-        let mut stored = self.records.schedules.as_ref().map(|schedules| schedules.history.clone()).unwrap_or_default();
+        let mut stored = self.records.schedules.as_ref().map_or_default(|schedules| schedules.history.clone());
         if let (Some(FormerSchedule { schedule, since }), Some(until)) = (&progress.former, progress.edited_at) {
             stored.add(FormerPeriod {
                 schedule: Schedule::from_stored(schedule, &self.job.name),
@@ -189,7 +189,7 @@ impl PlanBuilder<'_> {
         // This target was retired while the job had another `run_on` or left this host out.
         let (job, host) = (self.job, self.host);
         let is_own = |loaded: &Job| loaded.placement.run_on == job.placement.run_on && host.accounts_for(loaded);
-        let loaded = history.periods(job.encoded(), settled, edited_at).filter(|(loaded, ..)| is_own(loaded));
+        let loaded = history.periods(job, settled, edited_at).filter(|(loaded, ..)| is_own(loaded));
         let loaded = loaded.map(|(loaded, after, through)| (&loaded.schedule, after, through));
         for (schedule, after, through) in kept.chain(loaded) {
             self.account_as_edited(schedule, (after, through), pauses);
@@ -312,13 +312,7 @@ impl PlanBuilder<'_> {
 
 /// A single late run waits only until the next trigger is due, which it must not follow. The runs of a series are
 /// owed.
-fn late_run(
-    job: &TypedJob,
-    host: &Host,
-    until_next: Option<TimeDelta>,
-    index: u32,
-    scheduled_at: DateTime<Utc>,
-) -> LateRun {
+fn late_run(job: &Job, host: &Host, until_next: Option<TimeDelta>, index: u32, scheduled_at: DateTime<Utc>) -> LateRun {
     let for_host = WaitPolicy::of(job).wait(Cause::CatchUp).for_host;
     let (not_before, waits) = match job.catch_up {
         CatchUp::All { spacing, .. } => (spacing * index, for_host),

@@ -17,7 +17,7 @@ use crate::daemon::jobs::{DefinitionHistory, JobRegistry, JobSet, ZoneRules};
 use crate::daemon::membership::{HeartbeatReply, Membership, Peer};
 use crate::daemon::scheduler::MAX_DISPATCH_DELAY;
 use crate::events;
-use crate::job::{Job, JobName, RunOn, TypedJob};
+use crate::job::{Job, JobName, RunOn};
 use crate::run::{NotificationEvent, Notifier, OfflineRuns};
 use crate::store::schedules::RegisteredSchedule;
 use crate::store::{CatchUpPlan, JobProgress, ProgressQuery, RangeKind, StoreError, TriggerRange};
@@ -124,7 +124,7 @@ impl CatchUp<'_> {
         }
         let (registered, peers) = (self.jobs.registered(), self.membership.eligible_peers());
         // A host that cannot run a job leaves its triggers to one that can, if there is one.
-        let is_responsible = |job: &&Arc<TypedJob>| {
+        let is_responsible = |job: &&Arc<Job>| {
             self.ctx.host.accounts_for(job)
                 && (job.placement.run_on == RunOn::Every
                     || self.membership.may_take(job)
@@ -151,11 +151,11 @@ impl CatchUp<'_> {
     async fn scan_batch<'j>(
         &self,
         registered: &JobSet,
-        jobs: &[&'j Arc<TypedJob>],
+        jobs: &[&'j Arc<Job>],
         kind: ScanKind,
-    ) -> Result<Vec<&'j Arc<TypedJob>>, StoreError> {
+    ) -> Result<Vec<&'j Arc<Job>>, StoreError> {
         // A planned pause may have passed while no daemon was running.
-        self.db.extensions().pause_windows().apply_due().await?;
+        self.db.store.apply_due_windows().await?;
         let records = self.read_records(jobs).await?;
         // After lost commits, triggers that ran would be recorded as missed.
         if !self.db.restore.confirm_intact(None).await? {
@@ -186,13 +186,13 @@ impl CatchUp<'_> {
     }
 
     /// Reads the records of this host's target of each job, and of the targets that a change of `run_on` has retired.
-    async fn read_records(&self, jobs: &[&Arc<TypedJob>]) -> Result<Vec<Records>, StoreError> {
-        let (store, extensions) = (&self.db.store, self.db.extensions());
-        let query = |job: &&Arc<TypedJob>| ProgressQuery { job: job.name.clone(), target: self.ctx.host.target(job) };
+    async fn read_records(&self, jobs: &[&Arc<Job>]) -> Result<Vec<Records>, StoreError> {
+        let store = &self.db.store;
+        let query = |job: &&Arc<Job>| ProgressQuery { job: job.name.clone(), target: self.ctx.host.target(job) };
         let mut progress = store.progress(&Vec::from_iter(jobs.iter().map(query))).await?;
         // These are read second, so that they include every schedule before the former one of `progress`.
         let names = Vec::from_iter(jobs.iter().map(|job| job.name.as_str()));
-        let schedules = extensions.policies().unsettled_schedules(&names).await?;
+        let schedules = store.unsettled_schedules(&names).await?;
         let is_retired = |row: &&RegisteredSchedule| {
             let is_per_host = jobs.iter().any(|job| job.name == row.job && job.placement.run_on == RunOn::Every);
             !row.is_active && row.target.as_str().is_empty() == is_per_host
@@ -204,7 +204,7 @@ impl CatchUp<'_> {
             progress.extend(store.progress(&retired).await?);
         }
         let holding = match progress.iter().flat_map(|it| &it.pauses).map(|pause| pause.from).min() {
-            Some(since) => extensions.pause_windows().holding_pauses(&names, since).await?,
+            Some(since) => store.holding_pauses(&names, since).await?,
             None => Vec::new(),
         };
         let records = |progress: JobProgress| {
@@ -219,13 +219,13 @@ impl CatchUp<'_> {
         let mut all = Vec::from_iter(progress.into_iter().map(records));
         for records in &mut all {
             if let Some(schedules) = &records.schedules {
-                records.with_other_run_on = extensions.policies().times_with_other_run_on(schedules).await?;
+                records.with_other_run_on = store.times_with_other_run_on(schedules).await?;
             }
         }
         Ok(all)
     }
 
-    fn planner(&self, job: &Arc<TypedJob>, kind: ScanKind) -> Planner {
+    fn planner(&self, job: &Arc<Job>, kind: ScanKind) -> Planner {
         // A fleet-wide job that no host can take is a failure; a per-host job on a drained host is not.
         let drained = if job.placement.run_on == RunOn::Every { MissedReason::Drained } else { MissedReason::NoHost };
         let bounds =
@@ -238,7 +238,7 @@ impl CatchUp<'_> {
     async fn catch_up(
         &self,
         registered: &JobSet,
-        job: &Arc<TypedJob>,
+        job: &Arc<Job>,
         records: Records,
         kind: ScanKind,
     ) -> Result<bool, StoreError> {
@@ -260,7 +260,7 @@ impl CatchUp<'_> {
             let log = if kind == RangeKind::Missed { events::triggers_missed } else { events::triggers_left_out };
             log(&plan.job, from, to, count, reason);
             if kind == RangeKind::Missed && reason.is_failure() {
-                self.notifier.notify_detected_failure_typed(
+                self.notifier.notify_detected_failure(
                     job,
                     &plan.target,
                     NotificationEvent::Missed { from, to, count, reason },
@@ -274,7 +274,7 @@ impl CatchUp<'_> {
     }
 
     /// Whether a trigger that the plan gives up for good may be waiting for a slot on some host, which no query shows.
-    fn may_still_start(&self, job: &TypedJob, plan: &CatchUpPlan) -> bool {
+    fn may_still_start(&self, job: &Job, plan: &CatchUpPlan) -> bool {
         let is_final = |range: &&TriggerRange| matches!(range.reason, MissedReason::NoCatchUp | MissedReason::Edited);
         let Some(newest) = plan.ranges.iter().filter(is_final).map(|range| range.to).max() else { return false };
         let due = newest + job.start_delay;
@@ -288,7 +288,7 @@ impl CatchUp<'_> {
 
 /// The inputs of [`decide`], owned so that it can run on a blocking thread: counting an irregular schedule is slow.
 struct Planner {
-    job: Arc<TypedJob>,
+    job: Arc<Job>,
     history: DefinitionHistory,
     host: Host,
     bounds: Bounds,

@@ -13,8 +13,8 @@ fn at(text: &str) -> DateTime<Utc> {
     text.parse().unwrap()
 }
 
-fn job(schedule: &str, start_delay: u64) -> Arc<TypedJob> {
-    test_support::typed(Job { start_delay: Duration::from_secs(start_delay), ..test_support::job(schedule) })
+fn job(schedule: &str, start_delay: u64) -> Arc<Job> {
+    Arc::new(Job { start_delay: Duration::from_secs(start_delay), ..test_support::job(schedule) })
 }
 
 /// A ticker that is advanced each second.
@@ -24,7 +24,7 @@ struct Run {
 }
 
 impl Run {
-    fn of(job: &Arc<TypedJob>, from: &str) -> Self {
+    fn of(job: &Arc<Job>, from: &str) -> Self {
         Self { ticker: Ticker::new(vec![job.clone()], at(from)), now: at(from) }
     }
 
@@ -62,7 +62,7 @@ fn each_trigger_is_dispatched_once_and_on_time() {
 fn the_lead_grows_with_the_batch_up_to_800_ms() {
     let name = |n: usize| JobName::new(format!("job-{n}")).expect("a name");
     for (count, ahead) in [(1, 100), (100, 100), (350, 350), (2_000, 800)] {
-        let jobs = (0..count).map(|n| test_support::typed(Job { name: name(n), ..test_support::job("0 10 * * *") }));
+        let jobs = (0..count).map(|n| Arc::new(Job { name: name(n), ..test_support::job("0 10 * * *") }));
         let mut ticker = Ticker::new(jobs.collect(), at("2030-01-01T00:00:00Z"));
         let (now, due_at) = (at("2030-01-01T09:59:58Z"), at("2030-01-01T10:00:00Z"));
         let pause = ticker.next_dispatch().unwrap() - now;
@@ -145,8 +145,7 @@ fn a_reload_within_the_lead_repeats_no_job_and_skips_no_new_one() {
     let mut run = Run::of(&same, "2030-01-01T09:59:58Z");
     // The ticker runs ahead, so it has already dispatched ten o'clock.
     assert_eq!(run.run_for(TimeDelta::seconds(2)), [at("2030-01-01T10:00:00Z")]);
-    let new =
-        test_support::typed(Job { name: JobName::new("new").expect("a name"), ..test_support::job("0 10 * * *") });
+    let new = Arc::new(Job { name: JobName::new("new").expect("a name"), ..test_support::job("0 10 * * *") });
     run.ticker.reload(vec![same, new.clone()], run.now - TimeDelta::milliseconds(100));
     let batch = run.step(TimeDelta::milliseconds(10));
     assert_eq!(batch.due.iter().map(|due| &due.job.name).collect::<Vec<_>>(), [&new.name]);

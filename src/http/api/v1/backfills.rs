@@ -17,7 +17,7 @@ use crate::http::problem::Problem;
 use crate::job::instant::{self, TimeDirection};
 use crate::operator::Interface;
 use crate::operator::backfill::{self, Backfill, BackfillTime};
-use crate::operator::manual_run::TypedLocalJob;
+use crate::operator::manual_run::LocalJob;
 use crate::store::Cancel;
 
 const FIELDS: [&str; 8] =
@@ -111,7 +111,7 @@ pub async fn backfill_job(
     let plan = backfill.plan(&api.store, &row).await?;
     let mut plan = plan.map_err(|refusal| Problem::unprocessable(sentence(&refusal.text)))?;
     let file = format!("the configuration of {}", api.host);
-    let local = definition.as_deref().map(|job| TypedLocalJob { job, file: &file });
+    let local = definition.as_deref().map(|job| LocalJob { job, file: &file });
     if is_dry_run {
         backfill.preview(&api.store, &row, local, &mut plan).await?;
     } else {

@@ -10,7 +10,6 @@ use std::time::Duration;
 use axum::body::Body;
 use axum::http::header::{CACHE_CONTROL, CONTENT_LENGTH, CONTENT_TYPE};
 use axum::response::{IntoResponse, Response};
-use chrono_tz::Tz;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, timeout_at};
 use tokio_stream::StreamExt;
@@ -19,6 +18,7 @@ use tokio_stream::wrappers::ReceiverStream;
 use crate::contention::forecast::Forecast;
 use crate::http::api::state::ApiState;
 use crate::http::problem::Problem;
+use crate::job::Tz;
 use crate::operator::forecast::to_json;
 
 const PIECE_BYTES: usize = 64 << 10;

@@ -18,7 +18,7 @@ use crate::http::api::state::ApiState;
 use crate::http::problem::Problem;
 use crate::job::JobName;
 use crate::job::instant::TimeDirection;
-use crate::operator::cancel::{cancel_pending_typed, describe_outcome};
+use crate::operator::cancel::{cancel_pending, describe_outcome};
 use crate::operator::definition_change::DefinitionChange;
 use crate::operator::history::json::{DetailsJson, EntryJson};
 use crate::operator::history::line::Line;
@@ -216,7 +216,7 @@ pub async fn cancel_run(
         Some((job, stored)) => {
             let definition = api.metrics.local_job(&job);
             let is_withdrawn = !stored.is_closed
-                && cancel_pending_typed(&api.store, &stored.start, &job, definition.as_deref(), cancel.clone())
+                && cancel_pending(&api.store, &stored.start, &job, definition.as_deref(), cancel.clone())
                     .await?
                     .is_none();
             let row = run_of_request(&api, &job, &stored).await?;

@@ -23,7 +23,7 @@ use crate::operator::Interface;
 use crate::operator::history::json::RunJson;
 use crate::operator::history::run_by_id;
 use crate::operator::manual_run::idempotency::{Accepted, Submission, stored_request};
-use crate::operator::manual_run::{Repetition, RunRequest, TypedLocalJob};
+use crate::operator::manual_run::{LocalJob, Repetition, RunRequest};
 use crate::operator::{Refusal, RefusalKind, timestamp};
 use crate::store::{JobRow, RunRow, StoredStart};
 use crate::trigger::ManualDetails;
@@ -148,7 +148,7 @@ async fn plan_trigger(api: &ApiState, caller: &Caller, job: JobName, input: &Inp
         reason: input.reason()?,
         even_if_paused: input.flag("even_if_paused")?,
         at,
-        particulars: ManualDetails { parameters, rerun_of: None },
+        manual: ManualDetails { parameters, rerun_of: None },
         by: caller.name(&api.host).await,
     };
     // The parameters are valid, so only the host or the job's state can make the request invalid.
@@ -196,10 +196,9 @@ async fn plan_rerun(api: &ApiState, caller: &Caller, id: &str, input: &Input) ->
         repetition = repetition.on_host(host).map_err(conflict)?;
     }
     let warnings = repetition.warnings(&api.store).await?;
-    let Repetition { job, host, particulars, .. } = repetition;
+    let Repetition { job, host, manual, .. } = repetition;
     let row = lookup::job_to_run(api, &job, host.as_ref()).await?;
-    let request =
-        RunRequest { job, host, reason, even_if_paused, at: None, particulars, by: caller.name(&api.host).await };
+    let request = RunRequest { job, host, reason, even_if_paused, at: None, manual, by: caller.name(&api.host).await };
     let targets = find_targets(api, &request, &row).await?.map_err(conflict)?;
     Ok(Plan { request, targets, warnings })
 }
@@ -210,7 +209,7 @@ async fn find_targets(
     row: &JobRow,
 ) -> Result<Result<Vec<Option<HostName>>, Refusal>, Problem> {
     let (definition, file) = (api.metrics.local_job(&request.job), format!("the configuration of {}", api.host));
-    let local = definition.as_deref().map(|job| TypedLocalJob { job, file: &file });
+    let local = definition.as_deref().map(|job| LocalJob { job, file: &file });
     Ok(request.targets(&api.store, row, local, Interface::Api).await?)
 }
 

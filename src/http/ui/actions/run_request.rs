@@ -15,8 +15,7 @@ use crate::job::JobName;
 use crate::operator::Interface;
 use crate::operator::Refusal;
 use crate::operator::manual_run::idempotency::{self, Accepted};
-use crate::operator::manual_run::{Repetition, RunRequest, SubmittedTrigger, TypedLocalJob};
-use crate::store::Extensions;
+use crate::operator::manual_run::{LocalJob, Repetition, RunRequest, SubmittedTrigger};
 use crate::trigger::{ManualDetails, RunId};
 
 /// How long to wait for a host to claim a manual trigger. Hosts poll once per second.
@@ -30,8 +29,8 @@ impl Submission<'_> {
         let host = |name: &str| HostName::new(name).map_err(|error| error.to_string());
         let parameters = self.fields.with_prefix("param.").filter(|(_, value)| !value.is_empty());
         let parameters = parameters.map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
-        let particulars = ManualDetails { parameters, rerun_of: None };
-        self.request_run(name, self.optional("host", host)?, particulars, Vec::new()).await
+        let manual = ManualDetails { parameters, rerun_of: None };
+        self.request_run(name, self.optional("host", host)?, manual, Vec::new()).await
     }
 
     /// Repeats a run or, for a missed trigger that has none, a job's scheduled time.
@@ -42,26 +41,26 @@ impl Submission<'_> {
             None => Repetition::of_run(store, &self.run_row(RunId::from_uuid(self.id("run")?)).await?).await??,
         };
         let warnings = repetition.warnings(store).await?;
-        self.request_run(repetition.job, repetition.host, repetition.particulars, warnings).await
+        self.request_run(repetition.job, repetition.host, repetition.manual, warnings).await
     }
 
     async fn request_run(
         &self,
         job: JobName,
         host: Option<HostName>,
-        particulars: ManualDetails,
+        manual: ManualDetails,
         mut warnings: Vec<String>,
     ) -> Result<Success, ActionError> {
         let store = &self.ui.store;
         let (by, reason, even_if_paused) =
             (self.by.clone(), self.reason()?, self.fields.get("even_if_paused").is_some());
-        let request = RunRequest { job, host, by, reason, even_if_paused, at: None, particulars };
+        let request = RunRequest { job, host, by, reason, even_if_paused, at: None, manual };
         let row = store.job(&request.job).await?.ok_or_else(|| unknown_job(&request.job))?;
         let (plan, file) = (self.ui.data.plan(), format!("the configuration of {}", self.ui.host));
-        let local = plan.find_typed(&request.job).map(|job| TypedLocalJob { job, file: &file });
-        warnings.extend(request.uninherited(plan.typed_jobs()));
+        let local = plan.find(&request.job).map(|job| LocalJob { job, file: &file });
+        warnings.extend(request.uninherited(plan.jobs()));
         let Some(once) = self.idempotency_key() else {
-            return Ok(self.answer(&request.job, &request.submit_typed(store, &row, local).await??, warnings).await);
+            return Ok(self.answer(&request.job, &request.submit(store, &row, local).await??, warnings).await);
         };
         let stored = match request.targets(store, &row, local, Interface::WebUi).await? {
             Ok(targets) => once.store(store, &request, targets, warnings).await?.ok_or_else(already_used),
@@ -78,9 +77,9 @@ impl Submission<'_> {
         Ok(self.answer(&request.job, &requests, receipt.warnings).await)
     }
 
-    /// A form that an older daemon rendered has no key. The line break keeps the key apart from those of the API.
+    /// The line break keeps the key apart from those of the API.
     fn idempotency_key(&self) -> Option<idempotency::Submission> {
-        let key = self.fields.parsed::<Uuid>("once").filter(|_| Extensions::of(&self.ui.store).has_submissions())?;
+        let key = self.fields.parsed::<Uuid>("once")?;
         let call = serde_json::json!(self.fields.clone().without(&["form", "back"]));
         Some(idempotency::Submission::new(Some(&format!("form\n{key}")), &call.to_string()))
     }

@@ -139,9 +139,9 @@ const removeUnterminatedLine = element => {
   if (last) last.textContent = last.textContent.slice(0, last.textContent.lastIndexOf("\n") + 1);
 };
 
-// Output is only ever inserted as text. A daemon of an earlier version sends no `spans`.
+// Output is only ever inserted as text.
 const write = ({ data }) => {
-  const { run, text, append, replaces_line: replacesLine, spans = [[text.length, ""]] } = JSON.parse(data);
+  const { run, text, append, replaces_line: replacesLine, spans } = JSON.parse(data);
   const pre = outputElement(run);
   const isAtEnd = pre && pre.scrollHeight - pre.scrollTop - pre.clientHeight < 40;
   const element = (append && outputs.get(run)?.element) || document.createElement("span");

@@ -9,7 +9,7 @@ use chrono::{DateTime, Utc};
 use super::snapshot::{Snapshot, orphans};
 use crate::daemon::JobSet;
 use crate::http::ui::fields::Fields;
-use crate::job::{JobName, TypedJob};
+use crate::job::{Job, JobName};
 use crate::operator::did_you_mean;
 use crate::operator::health::Problem;
 use crate::operator::orphans::Orphans;
@@ -79,7 +79,7 @@ impl JobFilter {
 pub struct JobSummary<'a> {
     pub name: &'a JobName,
     /// The definition, if this host has the job.
-    pub job: Option<&'a Arc<TypedJob>>,
+    pub job: Option<&'a Arc<Job>>,
     /// The last finished run, or one per host for a job that runs on every host.
     pub outcomes: Vec<&'a RunRow>,
     /// The unfinished runs.
@@ -193,7 +193,7 @@ impl<'a> JobIndex<'a> {
     pub fn summary(&self, name: &'a JobName) -> JobSummary<'a> {
         JobSummary {
             name,
-            job: self.plan.find_typed(name),
+            job: self.plan.find(name),
             outcomes: self.outcomes.get(name.as_str()).cloned().unwrap_or_default(),
             open: self.open.get(name.as_str()).cloned().unwrap_or_default(),
             orphans: self.orphans,

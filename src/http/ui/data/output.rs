@@ -5,7 +5,7 @@ use std::time::Duration;
 use tokio::time::timeout;
 
 use crate::run::Transcript;
-use crate::store::SharedStore;
+use crate::store::Store;
 use crate::trigger::RunId;
 
 /// The most stored output that a page loads at once, and how long the database may take for it.
@@ -13,7 +13,7 @@ pub const MAX_OUTPUT_TEXT: usize = 2 << 20;
 pub const OUTPUT_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Reads the stored output after the position of `transcript`. Returns `None` if the database does not answer.
-pub async fn read_stored_output(store: &SharedStore, run: RunId, transcript: &mut Transcript) -> Option<String> {
+pub async fn read_stored_output(store: &Store, run: RunId, transcript: &mut Transcript) -> Option<String> {
     let read = async {
         let (mut text, mut is_cut) = (String::new(), false);
         loop {

@@ -2,7 +2,7 @@
 
 use crate::operator::ClusterStatus;
 use crate::operator::health::{Action, Problem};
-use crate::store::{SharedStore, StoreError};
+use crate::store::{Store, StoreError};
 use crate::trigger::{Origin, RerunOf, RunId};
 
 /// Each active manual run takes one query.
@@ -18,20 +18,16 @@ pub struct PendingRerun {
 
 impl PendingRerun {
     /// Returns the requested reruns, and the active ones of jobs that have a problem. Cancel safe.
-    pub async fn read(
-        store: &SharedStore,
-        status: &ClusterStatus,
-        problems: &[Problem],
-    ) -> Result<Vec<Self>, StoreError> {
+    pub async fn read(store: &Store, status: &ClusterStatus, problems: &[Problem]) -> Result<Vec<Self>, StoreError> {
         let has_problem = |job: &str| problems.iter().any(|problem| problem.job.as_deref() == Some(job));
         let manual = status.open.iter().filter(|run| run.origin != Origin::schedule() && has_problem(&run.job));
         let mut reruns = Vec::new();
         for run in Vec::from_iter(manual.take(MAX_LOOKUPS)) {
-            let of = store.started_by(&run.origin).await?.and_then(|by| by.particulars.rerun_of);
+            let of = store.started_by(&run.origin).await?.and_then(|by| by.manual.rerun_of);
             reruns.extend(of.map(|of| Self { job: run.job.clone(), of, run: Some(run.run) }));
         }
         for request in &status.asked {
-            reruns.extend(request.particulars.rerun_of.map(|of| Self { job: request.job.clone(), of, run: None }));
+            reruns.extend(request.manual.rerun_of.map(|of| Self { job: request.job.clone(), of, run: None }));
         }
         Ok(reruns)
     }

@@ -1,13 +1,12 @@
 //! Queries for the run list and for the details of one run.
 
 use chrono::{DateTime, TimeDelta, Utc};
-use chrono_tz::Tz;
 
 use crate::daemon::JobSet;
 use crate::fleet::HostName;
 use crate::http::ui::fields::Fields;
-use crate::job::JobName;
 use crate::job::instant::{self, TimeDirection};
+use crate::job::{JobName, Tz};
 use crate::operator::deadlines;
 use crate::operator::definition_change::DefinitionChange;
 use crate::operator::downtime::Uptime;
@@ -19,7 +18,7 @@ use crate::operator::orphans::Orphans;
 use crate::operator::redaction::Visibility;
 use crate::operator::run_details::{RunContext, name_downtimes};
 use crate::operator::why::{Evidence, Finding, JobContext, WaitEvidence};
-use crate::store::{RunFilter, RunRow, SharedStore, StoreError};
+use crate::store::{RunFilter, RunRow, Store, StoreError};
 use crate::trigger::{RunId, RunState};
 
 /// Turns a typed time into the start or the end of a period.
@@ -71,7 +70,7 @@ impl RunListQuery {
         }
     }
 
-    pub async fn load(&self, store: &SharedStore) -> Result<Vec<Line>, StoreError> {
+    pub async fn load(&self, store: &Store) -> Result<Vec<Line>, StoreError> {
         let states: Vec<StateFilter> = self.state.iter().filter_map(|name| parse_state_filter(name).ok()).collect();
         let found = if self.scope == RunScope::default() {
             let filter = RunFilter { job: self.job.clone(), before: self.before, ..newest(RUNS_PER_PAGE) };
@@ -110,7 +109,7 @@ pub struct RunDetails {
 }
 
 pub async fn look_up_run(
-    store: &SharedStore,
+    store: &Store,
     id: &str,
     plan: &JobSet,
     visibility: Visibility,
@@ -123,7 +122,7 @@ pub async fn look_up_run(
             return Ok(RunLookup::Many(visibility.apply(lines)));
         }
     };
-    deadlines::correct(store, [&mut row], |job| plan.find_typed(job).map(AsRef::as_ref)).await?;
+    deadlines::correct(store, [&mut row], |job| plan.find(job).map(AsRef::as_ref)).await?;
     let context = visibility.apply(RunContext::read(store, &row).await?);
     let (mut attempts, mut findings) = (Vec::new(), Vec::new());
     if let Ok(name) = JobName::new(row.job.as_str()) {
@@ -133,7 +132,7 @@ pub async fn look_up_run(
         attempts = all.iter().map(|other| Line { blocker: other.held.clone(), ..other.row.clone().into() }).collect();
         let standing = JobContext::gather(store, &name).await?;
         let evidence = Evidence::gather(store, &name, at, all, standing).await?;
-        let job = plan.find_typed(&name).map(AsRef::as_ref);
+        let job = plan.find(&name).map(AsRef::as_ref);
         let orphans = Orphans::read(store, &Vec::from_iter(evidence.attempts.iter().map(|it| &it.row))).await?;
         findings = evidence.explain(job, Vec::new(), &Uptime::read(store).await?, &orphans);
         if evidence.attempts.iter().any(|it| matches!(it.row.state, RunState::Waiting | RunState::Claimed)) {

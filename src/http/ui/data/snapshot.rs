@@ -1,8 +1,6 @@
 //! Polls the database for one snapshot that all pages share, and only while a page needs it.
 
 use std::collections::HashMap;
-use std::convert::Infallible;
-use std::panic::RefUnwindSafe;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, LazyLock, OnceLock};
 use std::time::Duration;
@@ -26,7 +24,7 @@ use crate::operator::history::newest;
 use crate::operator::orphans::Orphans;
 use crate::operator::redaction::{Visibility, redact_health};
 use crate::store::queues::Waiter;
-use crate::store::{Extensions, HeldBy, LockRow, RunFilter, RunRow, SharedStore, StoreError};
+use crate::store::{HeldBy, LockRow, RunFilter, RunRow, Store, StoreError};
 use crate::trigger::{RunId, RunState};
 
 /// The maximum age of a snapshot that is used for a page without refreshing it.
@@ -104,9 +102,6 @@ pub struct SnapshotPoller {
     invalidated_at: Mutex<Option<Instant>>,
 }
 
-// `PageData` is unwind safe in the released API. The mutex guards a single value that is replaced as a whole.
-impl RefUnwindSafe for SnapshotPoller {}
-
 /// Keeps the poller refreshing periodically until it is dropped.
 #[derive(Debug)]
 pub struct Subscription(Arc<SnapshotPoller>);
@@ -157,7 +152,7 @@ impl SnapshotPoller {
     }
 
     /// Refreshes the snapshot on demand. Cancel safe; pages then use the last snapshot.
-    pub async fn run(&self, store: &SharedStore, clock: &DatabaseClock, plan: impl Fn() -> Arc<JobSet>) -> Infallible {
+    pub async fn run(&self, store: &Store, clock: &DatabaseClock, plan: impl Fn() -> Arc<JobSet>) -> ! {
         let (mut version, mut jobs) = (0, ThrottledJobs::default());
         loop {
             self.wait_for_demand().await;
@@ -221,14 +216,14 @@ impl Snapshot {
     }
 
     async fn read(
-        store: &SharedStore,
+        store: &Store,
         clock: &DatabaseClock,
         plan: &JobSet,
         version: u64,
         jobs: &mut ThrottledJobs,
     ) -> Result<Self, StoreError> {
         let mut situation = ClusterStatus::read(store).await?;
-        deadlines::correct(store, &mut situation.open, |job| plan.find_typed(job).map(AsRef::as_ref)).await?;
+        deadlines::correct(store, &mut situation.open, |job| plan.find(job).map(AsRef::as_ref)).await?;
         let locks = store.locks().await?.into_iter().filter(LockRow::is_live).collect();
         let locks = HeldLock::read(store, locks).await?;
         let orphans = Orphans::read(store, &Vec::from_iter(&situation.open)).await?;
@@ -243,7 +238,7 @@ impl Snapshot {
         let reruns = PendingRerun::read(store, &situation, &problems).await?;
         withdraw_advice(&mut problems, &reruns);
         let is_any_waiting = situation.open.iter().any(|run| run.state == RunState::Waiting);
-        let waiters = if is_any_waiting { Extensions::of(store).queues().waiters().await? } else { Vec::new() };
+        let waiters = if is_any_waiting { store.waiters().await? } else { Vec::new() };
         Ok(Self {
             at,
             version,
@@ -294,7 +289,7 @@ struct ThrottledJobs {
 }
 
 impl ThrottledJobs {
-    async fn read(&mut self, store: &SharedStore) -> Result<Arc<HealthInputs>, StoreError> {
+    async fn read(&mut self, store: &Store) -> Result<Arc<HealthInputs>, StoreError> {
         let started = Instant::now();
         if self.next_read.is_none_or(|next_read| next_read <= started) {
             let mut inputs = HealthInputs::read(store).await?;

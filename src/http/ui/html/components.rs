@@ -3,13 +3,12 @@
 use std::time::Duration;
 
 use chrono::{DateTime, Utc};
-use chrono_tz::Tz;
 use maud::{Html, html};
 
 use crate::contention::format_holder;
 use crate::http::ui::data::snapshot::{Snapshot, SnapshotState};
 use crate::http::ui::paths::{job_path, run_path};
-use crate::job::tzdata;
+use crate::job::{Tz, tzdata};
 use crate::operator::orphans::Orphans;
 use crate::operator::run_details::behind_retry;
 use crate::operator::run_details::describe_holder;
@@ -195,8 +194,8 @@ mod tests {
     #[test]
     fn an_absolute_time_tells_a_repeated_hour_apart() {
         let zoned = |text: &str, zone| zoned(text.parse().unwrap(), zone);
-        assert_eq!(zoned("2024-10-27T00:30:00Z", Tz::Europe__Berlin), "2024-10-27 02:30:00 +02:00");
-        assert_eq!(zoned("2024-10-27T01:30:00Z", Tz::Europe__Berlin), "2024-10-27 02:30:00 +01:00");
+        assert_eq!(zoned("2024-10-27T00:30:00Z", Tz::named("Europe/Berlin")), "2024-10-27 02:30:00 +02:00");
+        assert_eq!(zoned("2024-10-27T01:30:00Z", Tz::named("Europe/Berlin")), "2024-10-27 02:30:00 +01:00");
         assert_eq!(zoned("2024-10-27T01:30:00Z", Tz::UTC), "2024-10-27 01:30:00 UTC");
     }
 }

@@ -4,12 +4,12 @@
 
 use std::time::Duration;
 
-use chrono_tz::Tz;
 use maud::{Html, html};
 
 use super::components::zoned;
 use crate::clock::{counted, human};
 use crate::http::ui::paths::run_path;
+use crate::job::Tz;
 use crate::store::RunRow;
 use crate::trigger::RunState;
 

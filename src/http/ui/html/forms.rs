@@ -10,7 +10,7 @@ use super::linked_text::linked_text;
 use crate::http::ui::fields::Fields;
 use crate::http::ui::paths::link;
 use crate::http::ui::viewer::Viewer;
-use crate::job::{Accepts, Parameter, TypedJob};
+use crate::job::{Accepts, Job, Parameter};
 use crate::operator::timestamp;
 use crate::store::pause_windows::PauseWindow;
 use crate::store::{Holder, OpenStart, RunRow};
@@ -78,8 +78,8 @@ fn button_with_reason(label: &str) -> Html {
     }
 }
 
-pub fn trigger(viewer: &Viewer, name: &str, job: Option<&TypedJob>, is_paused: bool, back: &str) -> Html {
-    let parameters = job.map(|job| job.parameters.as_slice()).unwrap_or_default();
+pub fn trigger(viewer: &Viewer, name: &str, job: Option<&Job>, is_paused: bool, back: &str) -> Html {
+    let parameters = job.map_or_default(|job| job.parameters.as_slice());
     let content = |submitted: Option<&Fields>| {
         html! {
             (once_input())

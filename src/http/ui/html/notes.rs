@@ -1,11 +1,11 @@
 //! Messages that pages share with the command line.
 
-use chrono_tz::Tz;
 use maud::{Html, html};
 
 use super::forms;
 use super::prose::with_local_times;
 use crate::http::ui::viewer::Viewer;
+use crate::job::Tz;
 use crate::operator::pause::describe_window;
 use crate::store::pause_windows::PauseWindow;
 

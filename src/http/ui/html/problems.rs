@@ -1,6 +1,5 @@
 //! A problem as the overview and a job's page show it, with actions in place of advice for the command line.
 
-use chrono_tz::Tz;
 use maud::{Html, html};
 
 use super::components::{absolute_time, relative_time, run_link};
@@ -10,6 +9,7 @@ use super::prose::prose;
 use crate::http::ui::data::snapshot::Snapshot;
 use crate::http::ui::paths::{job_path, run_path};
 use crate::http::ui::viewer::Viewer;
+use crate::job::Tz;
 use crate::operator::health::{Action, Kind, Occasion, Problem};
 
 /// What the problems of a page are rendered with.

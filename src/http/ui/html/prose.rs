@@ -2,12 +2,12 @@
 
 use std::sync::LazyLock;
 
-use chrono_tz::Tz;
 use maud::{Html, html};
 use regex::Regex;
 
 use super::components::zoned;
 use crate::http::ui::paths::{link, run_path};
+use crate::job::Tz;
 use crate::operator::timestamp::convert_within;
 use crate::trigger::RunId;
 
@@ -45,7 +45,7 @@ mod tests {
     fn code_runs_and_times_are_converted_and_other_text_is_escaped() {
         let text = "<b> at 2026-07-01 10:00:00Z (run 3c0a2f3f). Run `x <y> run 3c0a2f3f` or `.";
         assert_eq!(
-            prose(text, None, Tz::Europe__Berlin).into_string(),
+            prose(text, None, Tz::named("Europe/Berlin")).into_string(),
             "&lt;b&gt; at 2026-07-01 12:00:00 +02:00 (run <a href=\"/runs/3c0a2f3f\"><code>3c0a2f3f</code></a>). \
              Run <code>x &lt;y&gt; run 3c0a2f3f</code> or `."
         );

@@ -1,11 +1,11 @@
 //! A table of run history entries.
 
 use chrono::{DateTime, Utc};
-use chrono_tz::Tz;
 use maud::{Html, html};
 
 use super::components::{job_link, orphan_reason, relative_time, run_reason, short_time, state_link};
 use super::prose::with_local_times;
+use crate::job::Tz;
 use crate::operator::history::line::Line;
 use crate::operator::history::{Entry, failed_upstream, range_state};
 use crate::operator::orphans::Orphans;

@@ -1,12 +1,12 @@
 //! A job's last and next trigger, as the overview and the job's page show them.
 
 use chrono::{DateTime, Utc};
-use chrono_tz::Tz;
 use maud::{Html, html};
 
 use super::components::{absolute_time, countdown, job_link, state_link};
 use crate::http::ui::data::jobs::JobSummary;
 use crate::http::ui::data::recent::RecentRuns;
+use crate::job::Tz;
 use crate::operator::history::{Entry, describe_range, failed_upstream};
 
 /// Shows how the job's last trigger ended. `time` renders when that was.

@@ -7,7 +7,6 @@ use axum::extract::State;
 use axum::http::{StatusCode, Uri};
 use axum::response::{IntoResponse, Response};
 use chrono::{DateTime, Utc};
-use chrono_tz::Tz;
 use maud::{Html, html};
 
 use crate::http::ui::data::recent::load_activity;
@@ -19,8 +18,8 @@ use crate::http::ui::live::Topic;
 use crate::http::ui::paths::{job_path, link, with_query};
 use crate::http::ui::state::UiState;
 use crate::http::ui::viewer::Viewer;
-use crate::job::JobName;
 use crate::job::instant::{self, TimeDirection};
+use crate::job::{JobName, Tz};
 use crate::operator::activity::{DEFAULT_LIMIT, describe_details, describe_object};
 use crate::store::activity::{ActivityEntry, ActivityFilter};
 

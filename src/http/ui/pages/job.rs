@@ -9,7 +9,6 @@ use axum::extract::{Path, State};
 use axum::http::Uri;
 use axum::response::Response;
 use chrono::{DateTime, Utc};
-use chrono_tz::Tz;
 use maud::{Html, html};
 
 use super::activity::{self, activity_table};
@@ -38,7 +37,7 @@ use crate::http::ui::live::Topic;
 use crate::http::ui::paths::{add_query, job_path, with_query};
 use crate::http::ui::state::UiState;
 use crate::http::ui::viewer::Viewer;
-use crate::job::JobName;
+use crate::job::{JobName, Tz};
 use crate::operator::activity::latest_of;
 use crate::operator::failure_streaks;
 use crate::operator::history::Entry;

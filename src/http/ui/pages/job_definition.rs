@@ -10,7 +10,7 @@ use crate::http::ui::data::jobs::JobSummary;
 use crate::http::ui::data::snapshot::Snapshot;
 use crate::http::ui::html::components::job_link;
 use crate::http::ui::viewer::Viewer;
-use crate::job::{Command, OnCrash, TypedJob};
+use crate::job::{Command, Job, OnCrash};
 use crate::operator::job_definition::{describe_lock, describe_overlap, describe_placement, describe_retries};
 use crate::operator::job_monitoring::{describe_destinations, describe_ping, describe_thresholds};
 
@@ -42,7 +42,7 @@ fn job_links(name: &str, jobs: &BTreeSet<&str>) -> Html {
     html! { @if !jobs.is_empty() { (fact(name, html! { ul { @for job in jobs { li { (job_link(job)) } } } })) } }
 }
 
-fn schedule(job: &TypedJob) -> Html {
+fn schedule(job: &Job) -> Html {
     let expressions: Vec<_> = job.schedule.expressions().collect();
     html! {
         (fact("Schedule", html! { (job.describe_schedule()) @if !job.enabled { " (disabled)" } }))
@@ -54,7 +54,7 @@ fn schedule(job: &TypedJob) -> Html {
     }
 }
 
-fn execution(viewer: &Viewer, job: &TypedJob) -> Html {
+fn execution(viewer: &Viewer, job: &Job) -> Html {
     html! {
         (fact("Lock", html! { (describe_lock(job)) }))
         (fact("Overlap", html! { (describe_overlap(job.overlap)) }))
@@ -68,7 +68,7 @@ fn execution(viewer: &Viewer, job: &TypedJob) -> Html {
     }
 }
 
-fn monitoring(job: &TypedJob, plan: &JobSet) -> Html {
+fn monitoring(job: &Job, plan: &JobSet) -> Html {
     html! {
         (fact("Alerts", html! { (describe_destinations(job, &plan.settings.webhooks)) }))
         (fact("Thresholds", html! { (describe_thresholds(job)) }))
@@ -76,7 +76,7 @@ fn monitoring(job: &TypedJob, plan: &JobSet) -> Html {
     }
 }
 
-fn command(job: &TypedJob) -> String {
+fn command(job: &Job) -> String {
     match &job.command {
         Command::Shell(line) => line.clone(),
         Command::Argv(words) => words.join(" "),

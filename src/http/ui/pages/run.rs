@@ -7,7 +7,6 @@ use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, State};
 use axum::response::Response;
 use chrono::{DateTime, Utc};
-use chrono_tz::Tz;
 use maud::{Html, html};
 
 use crate::clock::human;
@@ -28,14 +27,14 @@ use crate::http::ui::live::Topic;
 use crate::http::ui::paths::{link, run_path};
 use crate::http::ui::state::UiState;
 use crate::http::ui::viewer::Viewer;
-use crate::job::JobName;
+use crate::job::{JobName, Tz};
 use crate::operator::health::Severity;
 use crate::operator::history::Entry;
 use crate::operator::orphans::Orphans;
 use crate::operator::run_details::run_duration;
 use crate::operator::run_details::{describe_holder, memory, parameters, printable};
 use crate::run::{StyledText, Transcript, missing_output, unescape_tail};
-use crate::store::{Extensions, RunRow, StartedBy};
+use crate::store::{RunRow, StartedBy};
 use crate::trigger::{RunState, TerminationSignal};
 
 /// Shows a run. An ID suffix, as printed in the log, redirects to the full ID.
@@ -172,7 +171,7 @@ impl ShownOutput {
                 "no output is stored so far; if the job stores none, its end appears when the run finishes".to_owned(),
             );
         }
-        let cleanup = Extensions::of(&ui.store).cleanups().notes(row.run).await.unwrap_or_default().cleanup_output;
+        let cleanup = ui.store.run_notes(row.run).await.unwrap_or_default().cleanup_output;
         let text = if text.is_empty() { tail } else { text } + &printable(&cleanup.unwrap_or_default());
         Self { text: StyledText::of(&text), notes, may_grow }
     }
@@ -239,7 +238,7 @@ fn detail_list(
     let at = |time: Option<DateTime<Utc>>| time.map(|time| relative_and_absolute_time(time, zone, now));
     let text = |text: Option<String>| text.map(|text| html! { (text) });
     let started_by = context.started_by.as_ref();
-    let rerun_of = started_by.and_then(|started_by| started_by.particulars.rerun_of);
+    let rerun_of = started_by.and_then(|started_by| started_by.manual.rerun_of);
     let parameter_text = started_by.map(parameters).filter(|parameter_text| !parameter_text.is_empty());
     let orphans = orphans(snapshot);
     let why = orphan_reason(row, orphans, zone).unwrap_or_else(|| run_reason(row, context.held.as_ref(), zone, now));

@@ -7,7 +7,6 @@ use axum::extract::State;
 use axum::http::{StatusCode, Uri};
 use axum::response::{IntoResponse, Response};
 use chrono::{DateTime, Utc};
-use chrono_tz::Tz;
 use maud::{Html, html};
 
 use crate::http::ui::data::jobs::JobIndex;
@@ -22,7 +21,7 @@ use crate::http::ui::live::Topic;
 use crate::http::ui::paths::{link, with_query};
 use crate::http::ui::state::UiState;
 use crate::http::ui::viewer::Viewer;
-use crate::job::JobName;
+use crate::job::{JobName, Tz};
 use crate::operator::history::line::Line;
 use crate::operator::orphans::Orphans;
 use crate::trigger::{RangeKind, RunState};

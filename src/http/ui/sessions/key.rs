@@ -22,11 +22,3 @@ impl Key {
         Uuid::from_bytes(*self.derive("form", session.as_bytes()).first_chunk().expect("32 bytes contain 16"))
     }
 }
-
-pub fn to_hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
-}
-
-pub fn from_hex(text: &str) -> Option<Vec<u8>> {
-    (0..text.len()).step_by(2).map(|at| u8::from_str_radix(text.get(at..at + 2)?, 16).ok()).collect()
-}

@@ -4,7 +4,6 @@
 //! While the database is unreachable, requests use the last result, and this daemon's sign-outs wait in memory.
 
 use std::collections::{HashMap, HashSet};
-use std::convert::Infallible;
 use std::time::Duration;
 
 use chrono::{DateTime, Utc};
@@ -14,7 +13,7 @@ use uuid::Uuid;
 
 use super::Session;
 use super::key::Key;
-use crate::store::{Extensions, SharedStore, StoreError};
+use crate::store::{Store, StoreError};
 
 /// How long a request waits for the database before it uses the last result.
 const MAX_WAIT: Duration = Duration::from_millis(500);
@@ -66,12 +65,12 @@ impl SignOuts {
     pub async fn refresh(&self) {
         let (now, mut state) = (Instant::now(), self.state.subscribe());
         self.sync_requested.notify_one();
-        let waited = state.borrow().unanswered_since.map(|since| since.elapsed()).unwrap_or_default();
+        let waited = state.borrow().unanswered_since.map_or_default(|since| since.elapsed());
         timeout(MAX_WAIT.saturating_sub(waited), state.wait_for(|state| state.synced_at >= Some(now))).await.ok();
     }
 
     /// Syncs on demand, and until the pending sign-outs are stored. Cancel safe.
-    pub async fn run(&self, store: &SharedStore) -> Infallible {
+    pub async fn run(&self, store: &Store) -> ! {
         loop {
             if self.state.borrow().pending.is_empty() {
                 self.sync_requested.notified().await;
@@ -87,13 +86,15 @@ impl SignOuts {
         }
     }
 
-    async fn sync(&self, store: &SharedStore) -> Result<(), StoreError> {
+    async fn sync(&self, store: &Store) -> Result<(), StoreError> {
         let pending = self.state.borrow().pending.clone();
-        let shared = Extensions::of(store).sync_sign_outs(&pending).await?;
+        for (session, expires_at) in &pending {
+            store.sign_out(*session, *expires_at).await?;
+        }
+        let shared = store.shared_sessions().await?;
         self.state.send_modify(|state| {
-            if let Some(shared) = shared {
-                (state.stored, state.cluster_key) = (shared.signed_out, Some(Key::new(&shared.identity)));
-            }
+            state.stored = shared.signed_out;
+            state.cluster_key = Some(Key::new(&shared.identity));
             state.pending.retain(|session, _| !pending.contains_key(session));
             state.stored.extend(pending.into_keys());
         });

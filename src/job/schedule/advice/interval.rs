@@ -16,7 +16,7 @@ pub(super) fn translate(text: &str) -> Option<Translation> {
         "@every_minute" | "@minutely" => "1m",
         "@every_second" | "@secondly" => "1s",
         _ => {
-            let without_at = text.strip_prefix('@').unwrap_or(text);
+            let without_at = text.trim_prefix('@');
             let every = without_at.split_once([' ', '\t']).filter(|(word, _)| word.eq_ignore_ascii_case("every"));
             argument("rate", text).or(every.map(|(_, length)| length)).unwrap_or(text)
         }

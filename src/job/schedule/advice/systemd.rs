@@ -2,6 +2,7 @@
 
 use super::quartz::format_weekdays;
 use super::{Replacement, Translation, join_fields};
+use crate::job::Tz;
 use crate::job::schedule::expression::{Field, FieldValues};
 
 const ORIGIN: &str = "This is a systemd calendar event, not a cron expression.";
@@ -20,8 +21,8 @@ const SHORTHANDS: [(&str, &str); 9] = [
 ];
 
 pub(super) fn translate(text: &str) -> Option<Translation> {
-    let mut words: Vec<&str> = text.strip_prefix("OnCalendar=").unwrap_or(text).split_ascii_whitespace().collect();
-    let zone = words.pop_if(|word| word.parse::<chrono_tz::Tz>().is_ok()).map(str::to_owned);
+    let mut words: Vec<&str> = text.trim_prefix("OnCalendar=").split_ascii_whitespace().collect();
+    let zone = words.pop_if(|word| word.parse::<Tz>().is_ok()).map(str::to_owned);
     if let [word] = &mut words[..]
         && let Some((_, event)) = SHORTHANDS.iter().find(|(name, _)| name.eq_ignore_ascii_case(word))
     {

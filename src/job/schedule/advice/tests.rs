@@ -1,7 +1,7 @@
 use chrono::{DateTime, Utc};
-use chrono_tz::Tz;
 
 use super::*;
+use crate::job::Tz;
 
 fn explain_in(text: &str, zone: Tz, usage: Usage) -> String {
     let options = ParseOptions::in_zone(zone);
@@ -72,8 +72,10 @@ fn intervals_and_single_times_become_their_keys() {
 #[test]
 fn the_time_zone_is_part_of_the_advice_if_it_differs() {
     assert!(explain("06:30 Asia/Tokyo").ends_with("Use `30 6 * * *` with `timezone = \"Asia/Tokyo\"`."));
-    assert!(explain_in("06:30 Asia/Tokyo", Tz::Asia__Tokyo, Usage::Schedule).ends_with("Use `30 6 * * *`."));
-    assert!(explain_in("cron(0 7 * * ? *)", Tz::Asia__Tokyo, Usage::Schedule).ends_with("`timezone = \"UTC\"`."));
+    assert!(explain_in("06:30 Asia/Tokyo", Tz::named("Asia/Tokyo"), Usage::Schedule).ends_with("Use `30 6 * * *`."));
+    assert!(
+        explain_in("cron(0 7 * * ? *)", Tz::named("Asia/Tokyo"), Usage::Schedule).ends_with("`timezone = \"UTC\"`.")
+    );
 }
 
 #[test]

@@ -3,9 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use chrono_tz::Tz;
-
 use super::*;
+use crate::job::Tz;
 
 fn now() -> DateTime<Utc> {
     "2027-01-01T00:00:00Z".parse().expect("a time")
@@ -42,7 +41,7 @@ fn finds_the_next_collision_and_the_frequency() {
 #[test]
 fn clock_changes_cause_collisions() {
     let next = |schedules: [Schedule; 2]| search(&schedules, 10_000).expect("a collision").0;
-    let berlin = |expression| cron(expression, Tz::Europe__Berlin);
+    let berlin = |expression| cron(expression, Tz::named("Europe/Berlin"));
     assert_eq!(next([berlin("0 12 * * *"), cron("0 10 * * *", Tz::UTC)]), "2027-03-28 10:00:00");
     assert_eq!(next([berlin("15 2 * * *"), berlin("45 2 * * *")]), "2027-03-28 01:00:00");
 }
@@ -59,7 +58,7 @@ fn the_search_agrees_with_listing_all_triggers() {
     let mut random = fastrand::Rng::with_seed(1);
     for case in 0..100 {
         let mut schedule = |_| match random.u64(2..7) {
-            hours @ 2..4 => cron(&format!("0 {}/{hours} * * *", random.u8(0..2)), Tz::Asia__Tokyo),
+            hours @ 2..4 => cron(&format!("0 {}/{hours} * * *", random.u8(0..2)), Tz::named("Asia/Tokyo")),
             hours => Schedule::every(Duration::from_hours(hours), Duration::from_hours(random.u64(0..4)), Tz::UTC)
                 .expect("a valid interval"),
         };

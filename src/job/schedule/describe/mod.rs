@@ -7,13 +7,12 @@ mod date;
 mod time;
 
 use chrono::{DateTime, Timelike, Utc};
-use chrono_tz::Tz;
 
 use super::Schedule;
 use super::blackout::{Blackout, Recurrence};
 use super::expression::Fields;
 use super::source::{CronSet, Every, Source};
-use crate::job::tzdata;
+use crate::job::{Tz, tzdata};
 
 pub(super) use date::month_name;
 

@@ -42,7 +42,7 @@ const WEEKDAYS: [&str; 7] = ["SUNDAY", "MONDAY", "TUESDAY", "WEDNESDAY", "THURSD
 /// The length of an abbreviated name.
 const SHORT: usize = 3;
 
-/// Replaces each full day or month name with its abbreviation, which is the only form that release 0.1.0 accepts.
+/// Replaces each full day or month name with its abbreviation.
 pub fn abbreviate_names(expression: &str) -> String {
     if !expression.bytes().any(|byte| byte.is_ascii_alphabetic()) {
         return expression.to_owned();

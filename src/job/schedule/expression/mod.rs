@@ -54,7 +54,7 @@ impl Expression {
     }
 
     /// Returns the expression with one space between fields and with abbreviated names. This form is stored in the
-    /// database, where daemons of earlier releases parse it.
+    /// database, so that a change of spelling is no change of schedule.
     pub fn canonical(&self) -> String {
         field::abbreviate_names(&self.text.split_ascii_whitespace().collect::<Vec<_>>().join(" "))
     }

@@ -1,8 +1,8 @@
 //! Warns about scheduled times that a daylight saving transition skips or repeats.
 
 use chrono::{DateTime, NaiveDateTime, TimeDelta, Timelike, Utc};
-use chrono_tz::Tz;
 
+use crate::job::Tz;
 use crate::job::schedule::count::{TimeSummary, local_times};
 use crate::job::schedule::dst::Transition;
 use crate::job::schedule::expression::Expression;

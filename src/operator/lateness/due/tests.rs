@@ -1,4 +1,5 @@
 use super::*;
+use crate::job::Tz;
 use crate::operator::lateness::tests::{at, minutes, period, rule, watch};
 use crate::store::watches::FormerRule;
 use crate::store::watches::StartedRun;
@@ -41,7 +42,7 @@ impl Records {
 
 fn join() -> Watch {
     let after = ["a", "b"].map(|name| JobName::new(name).unwrap()).to_vec();
-    watch(StartRule { after, schedule: Schedule::manual(chrono_tz::UTC).to_stored(), ..rule("@daily") })
+    watch(StartRule { after, schedule: Schedule::manual(Tz::UTC).to_stored(), ..rule("@daily") })
 }
 
 fn former(until: DateTime<Utc>, rule: StartRule) -> FormerRule {

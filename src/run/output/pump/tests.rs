@@ -12,8 +12,8 @@ use super::*;
 use crate::fleet::{HostName, InstanceId};
 use crate::job::{OutputFile, OutputRetention, OutputTo};
 use crate::lock::{FencingToken, Owner};
+use crate::run::Assignment;
 use crate::run::output::reader::DRAIN_TIMEOUT;
-use crate::run::{Assignment, TypedAssignment};
 use crate::trigger::{RunId, Trigger, TriggerKind};
 
 /// The write ends of a job's output pipes, and the pump that reads them.
@@ -30,19 +30,20 @@ fn source(output: OutputTo) -> OutputSource {
     std::fs::write(&path, text).unwrap();
     let job = crate::job::Job { output, ..crate::config::load(&path).jobs[0].as_ref().clone() };
     let owner = Owner::generate(&HostName::new("a").unwrap(), InstanceId::generate());
-    let assignment = Arc::new(Assignment {
+    let assignment = Assignment {
+        start_by: None,
         run: RunId::generate(),
         trigger: Trigger::scheduled(job.name.clone(), "2027-01-01T00:00:00Z".parse().unwrap()),
         attempt: 1,
         retries: 0,
-        particulars: crate::trigger::ManualDetails::default(),
+        manual: crate::trigger::ManualDetails::default(),
         kind: TriggerKind::Schedule,
         owner,
         resource: job.resource.clone(),
-        followers: Vec::new(),
+        downstream: Vec::new(),
         job: Arc::new(job),
-    });
-    OutputSource::new(&TypedAssignment::decode(assignment).unwrap(), FencingToken::new(7))
+    };
+    OutputSource::new(&assignment, FencingToken::new(7))
 }
 
 fn to_file() -> OutputTo {

@@ -4,18 +4,18 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use async_trait::async_trait;
 use parking_lot::Mutex;
 use tokio::time::{Instant, sleep};
 
 use super::recording::Recording;
+use super::uploader::OutputStore;
 use super::*;
 use crate::job::JobName;
 use crate::run::Handover;
 use crate::run::output::stderr_end::Piece;
 use crate::run::output::{STDERR, STDOUT};
 use crate::store::StoreError;
-use crate::store::output::{Chunk, OutputState, OutputUsage, OutputWrite, StoredOutput};
+use crate::store::output::{Chunk, OutputState, OutputWrite};
 use crate::trigger::RunId;
 
 const LIMIT: u64 = 64 * 1024;
@@ -166,29 +166,12 @@ struct Database {
     answers_from: Instant,
 }
 
-#[async_trait]
-impl StoredOutput for Database {
+impl OutputStore for Database {
     async fn write_output(&self, writes: &[OutputWrite]) -> Result<(), StoreError> {
         *self.writes.lock() += 1;
         writes.iter().for_each(|write| self.runs.lock().entry(write.run).or_default().apply(write));
         let timeout = StoreError::TimedOut { operation: "store job output", after: Duration::ZERO };
         if Instant::now() < self.answers_from { Err(timeout) } else { Ok(()) }
-    }
-
-    async fn read_output(&self, _: RunId, _: u64) -> Result<Option<(OutputState, Vec<Chunk>)>, StoreError> {
-        unreachable!("the uploader only writes")
-    }
-
-    async fn oldest_outputs(&self) -> Result<(u64, Vec<OutputUsage>), StoreError> {
-        unreachable!("the uploader only writes")
-    }
-
-    async fn outputs_after(&self, _: Option<RunId>) -> Result<Vec<OutputUsage>, StoreError> {
-        unreachable!("the uploader only writes")
-    }
-
-    async fn delete_output(&self, _: &[RunId]) -> Result<(), StoreError> {
-        unreachable!("the uploader only writes")
     }
 }
 

@@ -9,7 +9,7 @@ use crate::run::output::escape::escape_line;
 use crate::run::output::is_whole_tail;
 use crate::run::output::stderr_end::Piece;
 use crate::store::output::{CHUNKS_PER_READ, Chunk, OutputState};
-use crate::store::{Extensions, RunRow, SharedStore, StoreError};
+use crate::store::{RunRow, Store, StoreError};
 use crate::trigger::{RunId, RunState};
 
 /// A position in a run's output. Each byte is rendered at most once and in order, and each gap is marked with its size.
@@ -61,8 +61,7 @@ impl Transcript {
     }
 
     /// Adds the next stored chunks, and returns whether more are available at once. Cancel safe.
-    pub(crate) async fn read(&mut self, store: &SharedStore, run: RunId) -> Result<bool, StoreError> {
-        let store = Extensions::of(store).output();
+    pub(crate) async fn read(&mut self, store: &Store, run: RunId) -> Result<bool, StoreError> {
         let Some((state, chunks)) = store.read_output(run, self.position).await? else { return Ok(false) };
         let (mut next, has_more) = (self.clone(), chunks.len() == CHUNKS_PER_READ);
         let rendering = spawn_blocking(move || {

@@ -4,7 +4,6 @@
 //! for renewals, and on SQLite a renewal queues behind at most one such write of each daemon.
 
 use std::collections::BTreeMap;
-use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -21,9 +20,9 @@ use crate::job::JobName;
 use crate::job::output_storage::OutputStorage;
 use crate::run::output::STDOUT;
 use crate::run::output::tail::Tail;
-use crate::run::{Handover, TypedAssignment};
-use crate::store::StoreError;
-use crate::store::output::{OutputWrite, StoredOutput};
+use crate::run::{Assignment, Handover};
+use crate::store::output::OutputWrite;
+use crate::store::{Store, StoreError};
 use crate::trigger::RunId;
 
 /// The limits of one write, and the daemon's write rate. Bytes are counted before compression.
@@ -42,6 +41,17 @@ const MAX_BACKLOG: usize = 32 << 20;
 const RUN_OVERHEAD: usize = 4 * 1024;
 
 type Shared = Arc<Mutex<Recording>>;
+
+/// The uploader's one call to the store, which its tests replace.
+pub(crate) trait OutputStore: Sync {
+    fn write_output(&self, writes: &[OutputWrite]) -> impl Future<Output = Result<(), StoreError>> + Send;
+}
+
+impl OutputStore for Store {
+    async fn write_output(&self, writes: &[OutputWrite]) -> Result<(), StoreError> {
+        self.write_output(writes).await
+    }
+}
 
 /// The recordings of the active runs, and of finished runs whose output is not stored yet.
 #[derive(Debug, Default)]
@@ -103,17 +113,13 @@ impl Recordings {
     }
 
     /// Starts the recording of a run, unless its output is not stored. `is_logged` says whether it goes to the log.
-    pub(in crate::run) fn start(self: &Arc<Self>, assignment: &TypedAssignment, is_logged: bool) -> Option<Recorder> {
+    pub(in crate::run) fn start(self: &Arc<Self>, assignment: &Assignment, is_logged: bool) -> Option<Recorder> {
         let settings = (*self.settings.lock()).filter(|settings| settings.stores(&assignment.job, is_logged))?;
         Some(self.insert(assignment.run, Recording::new(assignment.job.name.clone(), settings.max_per_run, false)))
     }
 
-    /// Continues the recording of a run after a handover. If the previous version made none, starts one from the tail.
-    pub(in crate::run::output) fn resume(
-        self: &Arc<Self>,
-        assignment: &TypedAssignment,
-        tail: &Tail,
-    ) -> Option<Recorder> {
+    /// Continues the recording of a run after a handover. If output was not stored until then, starts one from the tail.
+    pub(in crate::run::output) fn resume(self: &Arc<Self>, assignment: &Assignment, tail: &Tail) -> Option<Recorder> {
         let run = assignment.run;
         if let Some(recording) = self.runs.lock().get(&run).cloned() {
             return Some(Recorder { run, recording, all: self.clone() });
@@ -146,7 +152,7 @@ impl Recordings {
     }
 
     /// Writes the recordings as they become due, and retries through an outage. Cancel safe.
-    pub(crate) async fn upload(&self, store: &dyn StoredOutput, handover: &Handover) -> Infallible {
+    pub(crate) async fn upload(&self, store: &impl OutputStore, handover: &Handover) -> ! {
         let (mut backoff, mut has_warned) = (RETRY_BACKOFF, false);
         loop {
             self.until_due().await;
@@ -211,7 +217,7 @@ impl Recordings {
     }
 
     /// Makes one write for the first of `due`, and returns its size before compression.
-    async fn write(&self, store: &dyn StoredOutput, due: &[(RunId, Shared)]) -> Result<usize, StoreError> {
+    async fn write(&self, store: &impl OutputStore, due: &[(RunId, Shared)]) -> Result<usize, StoreError> {
         let (mut flushes, mut size) = (Vec::<(RunId, Flush)>::new(), 0);
         // Equal shares keep a few floods from delaying the runs that print little.
         let share = BYTES_PER_WRITE / due.len().max(1);

@@ -1,24 +1,25 @@
-//! Implements [`Incidents`] for both databases.
+//! The queries on incidents, for both databases.
 
 use std::time::Duration;
 
-use async_trait::async_trait;
 use chrono::{DateTime, Utc};
 
-use super::{Cause, IncidentRow, Incidents, Unrecorded};
+use super::{Cause, IncidentRow, Unrecorded};
 use crate::fleet::HostName;
-use crate::store::StoreError;
 use crate::store::backend::{Backend, Dialect, Query, Sql};
 use crate::store::outbox::queries::{INSERT_INCIDENT, change_incident};
 use crate::store::outbox::{Destination, NewNotification};
 use crate::store::rows::{Row, between, column};
+use crate::store::{Store, StoreError};
 use crate::trigger::Target;
 
 const RECORD: &str = "record an incident";
 
-#[async_trait]
-impl<B: Backend> Incidents for B {
-    async fn raise(
+/// Every method is safe to repeat. `is_wanted` is false for a destination that does not select the alert's event. It has
+/// a row nevertheless, because it may select the recovery.
+impl Store {
+    /// Records a job's alert, and queues it unless `is_held`.
+    pub(crate) async fn raise_incident(
         &self,
         name: &str,
         alert: &NewNotification<'_>,
@@ -29,56 +30,89 @@ impl<B: Backend> Incidents for B {
         query.bind(is_wanted).bind(is_held).execute().await
     }
 
-    async fn adopt(&self, name: &str, alert: &NewNotification<'_>) -> Result<(), StoreError> {
+    /// Records an alert without queueing it, unless the destination has a row.
+    pub(crate) async fn adopt_incident(&self, name: &str, alert: &NewNotification<'_>) -> Result<(), StoreError> {
         alert.bind(self.write(RECORD, Sql::Same(INSERT_INCIDENT))).bind(name).execute().await
     }
 
-    async fn adopt_reported(&self, name: &str, alert: &NewNotification<'_>) -> Result<(), StoreError> {
+    /// Like [`Self::adopt`], unless the problem is no longer reported because another host has closed its incident.
+    pub(crate) async fn adopt_reported_incident(
+        &self,
+        name: &str,
+        alert: &NewNotification<'_>,
+    ) -> Result<(), StoreError> {
         alert.bind(self.write(RECORD, ADOPT_REPORTED)).bind(name).execute().await
     }
 
-    async fn update_facts(&self, name: &str, alert: &NewNotification<'_>) -> Result<(), StoreError> {
+    /// Replaces the payload that a reminder would repeat, if the row has an alert of the same event.
+    pub(crate) async fn update_incident_facts(
+        &self,
+        name: &str,
+        alert: &NewNotification<'_>,
+    ) -> Result<(), StoreError> {
         let query = self.write(RECORD, UPDATE_FACTS).bind(name).bind(alert.destination.to_column());
         query.bind(alert.event).bind(alert.payload).execute().await
     }
 
-    async fn resend(&self, row: &IncidentRow, alert: &NewNotification<'_>, is_wanted: bool) -> Result<(), StoreError> {
+    /// Queues a reminder or a held alert. A reminder is left out while the previous alert is undelivered.
+    pub(crate) async fn resend_alert(
+        &self,
+        row: &IncidentRow,
+        alert: &NewNotification<'_>,
+        is_wanted: bool,
+    ) -> Result<(), StoreError> {
         row.bind(alert.bind(self.write(RECORD, RESEND)), is_wanted).execute().await
     }
 
-    async fn defer_recovery(&self, row: &IncidentRow, recovery: &NewNotification<'_>) -> Result<(), StoreError> {
+    /// Replaces the alert with its recovery, for a host that has the destination to queue.
+    pub(crate) async fn defer_recovery(
+        &self,
+        row: &IncidentRow,
+        recovery: &NewNotification<'_>,
+    ) -> Result<(), StoreError> {
         row.bind(recovery.bind(self.write(RECORD, DEFER_RECOVERY)), false).execute().await
     }
 
-    async fn settle(&self, row: &IncidentRow, last: &NewNotification<'_>, is_wanted: bool) -> Result<bool, StoreError> {
+    /// Deletes the row and queues a last notification. Returns `false` if the row has changed.
+    pub(crate) async fn settle_incident(
+        &self,
+        row: &IncidentRow,
+        last: &NewNotification<'_>,
+        is_wanted: bool,
+    ) -> Result<bool, StoreError> {
         row.bind(last.bind(self.write(RECORD, SETTLE)), is_wanted).has_row().await
     }
 
-    async fn incident_rows(&self, name: Option<&str>) -> Result<Vec<IncidentRow>, StoreError> {
+    /// Returns the rows of one incident, or of all.
+    pub async fn incident_rows(&self, name: Option<&str>) -> Result<Vec<IncidentRow>, StoreError> {
         match name {
             Some(name) => self.rows_of_incidents(&[name]).await,
             None => self.read("review the open incidents", ALL_ROWS).unprepared().map(incident_row).await,
         }
     }
 
-    async fn rows_of_incidents(&self, names: &[&str]) -> Result<Vec<IncidentRow>, StoreError> {
+    /// Returns the rows of several incidents.
+    pub(crate) async fn rows_of_incidents(&self, names: &[&str]) -> Result<Vec<IncidentRow>, StoreError> {
         self.read("read an incident", ROWS_OF_SOME).unprepared().bind(names).map(incident_row).await
     }
 
-    async fn await_success(&self, job: &str) -> Result<(), StoreError> {
+    /// Has every success of the job queued for as long as it has an incident.
+    pub(crate) async fn await_success(&self, job: &str) -> Result<(), StoreError> {
         self.write(RECORD, AWAIT_SUCCESS).bind(job).execute().await
     }
 
-    async fn incident_payload(&self, row: &IncidentRow) -> Result<Option<String>, StoreError> {
+    /// Returns `None` if the destination does not select the alert, or the row has changed.
+    pub(crate) async fn incident_payload(&self, row: &IncidentRow) -> Result<Option<String>, StoreError> {
         let query = self.read("read an incident", PAYLOAD).bind(&row.name).bind(row.destination.to_column());
         query.bind(&row.alert_id).optional(|row| column(row, "payload")).await
     }
 
-    async fn unrecorded_incidents(&self) -> Result<Vec<Unrecorded>, StoreError> {
+    pub(crate) async fn unrecorded_incidents(&self) -> Result<Vec<Unrecorded>, StoreError> {
         self.read("list the reported problems", UNRECORDED).map(unrecorded).await
     }
 
-    async fn reset_reported(&self, job: &str, target: &Target) -> Result<(), StoreError> {
+    /// Forgets that a job's problem was reported, so that the next one is reported again.
+    pub(crate) async fn reset_reported(&self, job: &str, target: &Target) -> Result<(), StoreError> {
         // The watch comes first, because the call is not repeated once the problem no longer counts as reported.
         for sql in [RESET_LATE, RESET_FAILURES, RESET_OVERDUE] {
             self.write("reset a job's alerts", sql).bind(job).bind(target).execute().await?;
@@ -86,22 +120,25 @@ impl<B: Backend> Incidents for B {
         Ok(())
     }
 
-    async fn loaded_among(&self, jobs: &[&str]) -> Result<Vec<String>, StoreError> {
+    /// Returns those of the jobs that a live daemon has.
+    pub(crate) async fn loaded_among(&self, jobs: &[&str]) -> Result<Vec<String>, StoreError> {
         self.read("look up other hosts' jobs", LOADED_AMONG).bind(jobs).map(|row| column(row, "job")).await
     }
 
-    async fn set_complete_digest(&self, host: &HostName, digest: Option<&str>) -> Result<(), StoreError> {
+    /// Records the digest of the host's jobs, or `None` if an invalid file may hide some.
+    pub(crate) async fn set_complete_digest(&self, host: &HostName, digest: Option<&str>) -> Result<(), StoreError> {
         self.write("record this host's jobs", SET_COMPLETE_DIGEST).bind(host).bind(digest).execute().await
     }
 
-    async fn incomplete_hosts(&self) -> Result<Vec<String>, StoreError> {
+    /// Returns the hosts whose files may have more jobs than they registered.
+    pub(crate) async fn incomplete_hosts(&self) -> Result<Vec<String>, StoreError> {
         self.read("read the hosts' jobs", INCOMPLETE_HOSTS).map(|row| column(row, "name")).await
     }
 }
 
 impl IncidentRow {
     /// Binds `$8` to `$11`.
-    fn bind<'a, B: Backend>(&'a self, query: Query<'a, B>, is_queued: bool) -> Query<'a, B> {
+    fn bind<'a>(&'a self, query: Query<'a, Store>, is_queued: bool) -> Query<'a, Store> {
         query.bind(&self.name).bind(is_queued).bind(&self.alert_id).bind(self.is_held)
     }
 }
@@ -149,7 +186,7 @@ const IS_REPORTED: &str = "(EXISTS (SELECT 1 FROM notices WHERE job = $2 AND tar
 const ADOPT_REPORTED: Sql = Sql::Composed(|_| {
     format!(
         "INSERT INTO incidents (name, destination, job, target, alert_id, event, payload, raised_at, sent_at)
-SELECT $8, $4, $2, $3, $1, $5, $6, cronlatch_now_v1(), cronlatch_now_v1() WHERE {IS_REPORTED} ON CONFLICT DO NOTHING"
+SELECT $8, $4, $2, $3, $1, $5, $6, cronlatch_now(), cronlatch_now() WHERE {IS_REPORTED} ON CONFLICT DO NOTHING"
     )
 });
 
@@ -159,8 +196,8 @@ SELECT $8, $4, $2, $3, $1, $5, $6, cronlatch_now_v1(), cronlatch_now_v1() WHERE 
 const RAISE: Sql = Sql::Composed(|dialect| {
     let upsert = format!(
         "INSERT INTO incidents (name, destination, job, target, alert_id, event, payload, raised_at, sent_at, is_held)
-VALUES ($8, $4, $2, $3, $1, $5, CASE WHEN $10 THEN $6 END, cronlatch_now_v1(),
-        CASE WHEN NOT $11 OR $8 LIKE 'job/%' AND {IS_REPORTED} THEN cronlatch_now_v1() END, $11)
+VALUES ($8, $4, $2, $3, $1, $5, CASE WHEN $10 THEN $6 END, cronlatch_now(),
+        CASE WHEN NOT $11 OR $8 LIKE 'job/%' AND {IS_REPORTED} THEN cronlatch_now() END, $11)
 ON CONFLICT (name, destination) DO UPDATE
 SET alert_id = $1, event = $5, payload = excluded.payload, raised_at = excluded.raised_at, is_held = $11,
     sent_at = CASE WHEN $11 THEN incidents.sent_at ELSE excluded.sent_at END
@@ -170,10 +207,10 @@ WHERE ($10 OR incidents.payload IS NULL OR incidents.event = 'recovery')
     change_incident(dialect, &upsert)
 });
 
-/// An earlier release sends a job's recovery without changing the row.
+/// A row can remain from a release that sent a job's recovery without changing it.
 const RESEND: Sql = Sql::Composed(|dialect| {
     let update = format!(
-        "UPDATE incidents SET alert_id = $1, sent_at = cronlatch_now_v1(), is_held = false
+        "UPDATE incidents SET alert_id = $1, sent_at = cronlatch_now(), is_held = false
 WHERE {IS_UNCHANGED} AND (name NOT LIKE 'job/%' OR {IS_REPORTED})
   AND NOT EXISTS (SELECT 1 FROM notifications n WHERE n.id = $10 AND n.destination = $4 AND n.ended_at IS NULL)"
     );
@@ -185,7 +222,7 @@ const UPDATE_FACTS: Sql =
 
 const DEFER_RECOVERY: Sql = Sql::Composed(|_| {
     format!(
-        "UPDATE incidents SET alert_id = $1, event = $5, payload = $6, raised_at = cronlatch_now_v1(), is_held = false
+        "UPDATE incidents SET alert_id = $1, event = $5, payload = $6, raised_at = cronlatch_now(), is_held = false
 WHERE {IS_UNCHANGED}"
     )
 });
@@ -213,7 +250,7 @@ SELECT i.name, i.destination, i.job, i.target, i.alert_id, i.event, i.raised_at,
             WHEN i.event = 'too_long' THEN EXISTS (
                 SELECT 1 FROM open_runs r WHERE r.job = i.job AND r.target = i.target AND r.started_at < i.raised_at)
             WHEN i.event = 'on_stop_failed' THEN EXISTS (
-                SELECT 1 FROM cronlatch_owed_cleanups_v1 o WHERE o.job = i.job AND o.target = i.target AND o.error IS NOT NULL)
+                SELECT 1 FROM cronlatch_owed_cleanups o WHERE o.job = i.job AND o.target = i.target AND o.error IS NOT NULL)
             ELSE false END AS is_lasting,
        CASE WHEN i.name NOT LIKE 'job/%' THEN 'persists'
             WHEN n.telling_until > {recently} OR s.telling_until > {recently} THEN 'changing'
@@ -260,13 +297,13 @@ const RESET_FAILURES: Sql = Sql::Same(
 
 /// The timer restarts, because a second alert for the same period would have the same ID.
 const RESET_OVERDUE: Sql = Sql::Same(
-    "UPDATE silences SET told_for = NULL, watched_since = cronlatch_now_v1()
+    "UPDATE silences SET told_for = NULL, watched_since = cronlatch_now()
 WHERE job = $1 AND target = $2 AND told_for IS NOT NULL",
 );
 
 /// The job stays late. The time gives a second alert for the same due time another ID.
 const RESET_LATE: Sql = Sql::Same(
-    "UPDATE start_watches SET counted_from = cronlatch_now_v1(), revision = revision + 1
+    "UPDATE start_watches SET counted_from = cronlatch_now(), revision = revision + 1
 WHERE job = $1 AND target = $2 AND late_since IS NOT NULL",
 );
 

@@ -15,7 +15,6 @@ mod transport;
 
 use std::io;
 use std::net::SocketAddr;
-use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::path::PathBuf;
 use std::str::FromStr;
 use std::sync::Arc;
@@ -50,10 +49,6 @@ pub(in crate::store) struct Endpoint {
     is_pooled: bool,
     shared: Arc<Shared>,
 }
-
-// A panic cannot leave the shared state inconsistent: each update is one assignment.
-impl UnwindSafe for Endpoint {}
-impl RefUnwindSafe for Endpoint {}
 
 struct Shared {
     settings: ConnectionSettings,
@@ -252,13 +247,8 @@ impl Endpoint {
         let Shared { settings, stalls, .. } = &*self.shared;
         stalls.check_recent(target)?;
         let password = self.shared.passwords.get(server, &self.options).await;
-        let options = |password: &str| self.options.clone().password(password);
-        let mut result = transport::connect::<T>(settings, server, target, options(&password.value)).await;
-        if let Some(alternative) = &password.alternative
-            && result.as_ref().is_err_and(failure::is_wrong_password)
-        {
-            result = transport::connect(settings, server, target, options(alternative)).await;
-        }
+        let options = self.options.clone().password(&password.value);
+        let result = transport::connect::<T>(settings, server, target, options).await;
         let mut session = result.map_err(|error| failure::explain_authentication(error, &password.advice))?;
         if !matches!(wanted, SessionAttributes::Any { .. }) {
             let row = session.fetch_row(sql::SESSION_ATTRIBUTES).await?;

@@ -22,15 +22,13 @@ const MAX_PASSFILE_BYTES: u64 = 1024 * 1024;
 pub(super) struct Password {
     /// Empty if there is none.
     pub(super) value: String,
-    /// The other reading of a URL parameter that contains `+`.
-    pub(super) alternative: Option<String>,
     /// What to do if the server rejects it.
     pub(super) advice: String,
 }
 
 impl Password {
     fn new(value: String, origin: &str) -> Self {
-        Self { value, alternative: None, advice: format!("correct {origin}") }
+        Self { value, advice: format!("correct {origin}") }
     }
 }
 
@@ -53,10 +51,7 @@ impl Passwords {
         let source = match (file, given, settings.password.clone()) {
             (Some(file), ..) => Source::File(file, Mutex::new(given.unwrap_or_default().to_owned())),
             (None, Some(given), _) => Source::Fixed(Password::new(given.to_owned(), "the password")),
-            (None, None, Some(found)) => Source::Fixed(match found.plus_as_space {
-                Some(value) => Password { alternative: Some(found.value), ..Password::new(value, &found.origin) },
-                None => Password::new(found.value, &found.origin),
-            }),
+            (None, None, Some(found)) => Source::Fixed(Password::new(found.value, &found.origin)),
             (None, None, None) => Source::Pgpass(settings.passfile.clone(), Box::new(settings.tls.clone())),
         };
         Self { source, reading: Arc::default() }
@@ -77,7 +72,7 @@ impl Passwords {
                     None => {
                         let advice = "no password is configured; set `database.password_file`, or add a line to a \
                                       `.pgpass` file of mode 0600";
-                        Password { value: String::new(), alternative: None, advice: advice.to_owned() }
+                        Password { value: String::new(), advice: advice.to_owned() }
                     }
                 }
             }
@@ -101,7 +96,7 @@ impl Passwords {
             Ok(None) | Err(_) => "Reading the file timed out.".to_owned(),
         };
         let advice = format!("the previous password was sent, because {origin} is unusable: {cause}");
-        Password { value: last.lock().clone(), alternative: None, advice }
+        Password { value: last.lock().clone(), advice }
     }
 
     /// Returns `None` if the runtime is shutting down.
@@ -131,7 +126,7 @@ fn find_entry(text: &str, server: &Server, options: &PgConnectOptions) -> Option
         let [host, port, database, user, password @ ..] = fields.as_slice() else { return None };
         let matches = (host == "*" || hosts.contains(host))
             && [port, database, user].into_iter().zip(others).all(|(field, wanted)| field == "*" || field == wanted);
-        // Unlike libpq, earlier releases kept an unescaped colon in the password.
+        // Unlike in libpq, an unescaped colon is part of the password.
         (matches && !password.is_empty()).then(|| password.join(":"))
     })
 }

@@ -2,19 +2,19 @@
 
 -- Queues a rerun for each time and target that has no open run or request and, unless p_repeats, no success. Returns
 -- those that it queued. The requests get consecutive times that end now, which makes the runs start in the given order.
-CREATE OR REPLACE FUNCTION cronlatch_backfill_v2(
+CREATE OR REPLACE FUNCTION cronlatch_backfill(
     p_job text, p_by text, p_reason text, p_even_if_paused boolean, p_repeats boolean, p_requests uuid[], p_runs uuid[],
     p_times timestamptz[], p_targets text[], p_originals uuid[], p_hosts text[]
 ) RETURNS TABLE (rerun_at timestamptz, host text) LANGUAGE plpgsql
 SET enable_seqscan = off SET jit = off AS $$
 DECLARE
     t timestamptz;
-    p job_policies := cronlatch_policy_v1(p_job);
+    p job_policies := cronlatch_policy(p_job);
     until timestamptz;
 BEGIN
     PERFORM set_config('lock_timeout', '2s', true);
     PERFORM pg_advisory_xact_lock(1668246382, hashtext(p_job));
-    t := cronlatch_now_v1();
+    t := cronlatch_now();
     until := t + p.owed_wait_ms * interval '1 millisecond';
     RETURN QUERY
     WITH wanted AS MATERIALIZED (
@@ -22,7 +22,7 @@ BEGIN
         FROM unnest(p_requests, p_runs, p_times, p_targets, p_originals, p_hosts)
              WITH ORDINALITY AS i (request, run, at, target, original, host, place)
         WHERE NOT EXISTS (
-            SELECT FROM cronlatch_runs_for_v1(p_job, i.at) r
+            SELECT FROM cronlatch_runs_for(p_job, i.at) r
             WHERE r.target = i.target
               AND (r.state IN ('waiting', 'claimed', 'running') OR r.state = 'succeeded' AND NOT p_repeats))
           AND NOT EXISTS (
@@ -51,11 +51,11 @@ END $$;
 -- same lock. Without the backfill, a run that it has held up would have started when it was created, so it counts as an
 -- ordinary holder for as long as its job's last run took. The hour and the count bound what is left. After a change of
 -- `run_on`, an active run with the old target is in the way too. Without p_slots, the daemons' setting applies.
-CREATE OR REPLACE FUNCTION cronlatch_behind_backfill_v2(p_job text, p_target text, p_lock text, p_slots integer)
+CREATE OR REPLACE FUNCTION cronlatch_behind_backfill(p_job text, p_target text, p_lock text, p_slots integer)
 RETURNS timestamptz LANGUAGE plpgsql
 SET enable_seqscan = off SET jit = off AS $$
 DECLARE
-    t timestamptz := cronlatch_now_v1();
+    t timestamptz := cronlatch_now();
     found_runs record;
 BEGIN
     SELECT max(o.until) AS until, count(o.backfill_until) FILTER (WHERE o.is_own) AS held_up,
@@ -71,7 +71,7 @@ BEGIN
                     WHEN r.backfill_until > t
                     THEN CASE WHEN coalesce(r.claimed_at > r.created_at + interval '2 seconds', true)
                               THEN r.backfill_until END
-                    WHEN EXISTS (SELECT FROM requests q WHERE q.id = cronlatch_request_of_v1(r.origin) AND q.is_backfill
+                    WHEN EXISTS (SELECT FROM requests q WHERE q.id = cronlatch_request_of(r.origin) AND q.is_backfill
                                  OFFSET 0)
                          OR r.origin <> 'schedule'
                             AND EXISTS (SELECT FROM requests q WHERE q.rerun_at = r.scheduled_at AND q.is_backfill OFFSET 0)
@@ -87,7 +87,7 @@ BEGIN
                OR r.resource = p_lock OR starts_with(r.resource, p_lock || '#slot'))
         OFFSET 0) AS o;
     IF found_runs.until IS NULL OR found_runs.held_up >= 1000 OR found_runs.blocks_itself
-       OR EXISTS (SELECT FROM cronlatch_owed_cleanups_v1 WHERE job = p_job AND target = p_target) THEN
+       OR EXISTS (SELECT FROM cronlatch_owed_cleanups WHERE job = p_job AND target = p_target) THEN
         RETURN NULL;
     END IF;
     RETURN (

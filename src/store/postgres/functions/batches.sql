@@ -8,24 +8,24 @@
 
 -- Grants those of the locks at p_places that were released or do not exist, each to one request. The clock is read and
 -- the token is drawn under the row lock. Only an insert can wait, for a concurrent one, which shortens the lease.
-CREATE OR REPLACE FUNCTION cronlatch_grant_batch_v1(
+CREATE OR REPLACE FUNCTION cronlatch_grant_batch(
     p_places integer[], p_resources text[], p_owners text[], p_ttls_ms bigint[]
-) RETURNS TABLE (place integer, g cronlatch_grant_v1) LANGUAGE plpgsql
+) RETURNS TABLE (place integer, g cronlatch_grant) LANGUAGE plpgsql
 SET enable_seqscan = off SET enable_hashjoin = off SET enable_mergejoin = off SET jit = off
 SET plan_cache_mode = force_generic_plan AS $$
 DECLARE
     granted integer := 0;
-    committed bigint := cronlatch_committed_token_v1();
+    committed bigint := cronlatch_committed_token();
 BEGIN
     g.outcome := 'granted';
     FOR place, g.resource, g.owner, g.token, g.now, g.expires_at IN
         WITH free AS MATERIALIZED (
-            SELECT n, l.id, cronlatch_now_v1() AS now
+            SELECT n, l.id, cronlatch_now() AS now
             FROM unnest(p_places) AS n CROSS JOIN LATERAL (
                 SELECT id FROM distributed_locks WHERE resource = p_resources[n] AND released_at IS NOT NULL
                 FOR UPDATE SKIP LOCKED) AS l)
         UPDATE distributed_locks l
-        SET owner = p_owners[f.n], token = cronlatch_next_token_v1(greatest(l.token, committed)),
+        SET owner = p_owners[f.n], token = cronlatch_next_token(greatest(l.token, committed)),
             acquired_at = f.now, renewed_at = f.now,
             expires_at = f.now + p_ttls_ms[f.n] * interval '1 millisecond', released_at = NULL
         FROM free f WHERE l.id = f.id AND l.resource = ANY (p_resources)
@@ -41,12 +41,12 @@ BEGIN
     -- In name order, so that two batches cannot deadlock.
     FOR place, g.resource, g.owner, g.token, g.now, g.expires_at IN
         WITH absent AS MATERIALIZED (
-            SELECT min(n) AS n, p_resources[n] AS resource, cronlatch_now_v1() AS now FROM unnest(p_places) AS n
+            SELECT min(n) AS n, p_resources[n] AS resource, cronlatch_now() AS now FROM unnest(p_places) AS n
             WHERE NOT EXISTS (SELECT FROM distributed_locks WHERE resource = p_resources[n] OFFSET 0)
             GROUP BY 2 ORDER BY 2
         ), inserted AS (
             INSERT INTO distributed_locks (resource, owner, token, acquired_at, renewed_at, expires_at)
-            SELECT a.resource, p_owners[a.n], cronlatch_next_token_v1(committed), a.now, a.now,
+            SELECT a.resource, p_owners[a.n], cronlatch_next_token(committed), a.now, a.now,
                    a.now + p_ttls_ms[a.n] * interval '1 millisecond'
             FROM absent a
             ON CONFLICT (resource) DO NOTHING RETURNING *)
@@ -57,15 +57,15 @@ BEGIN
     END LOOP;
 END $$;
 
--- cronlatch_claim_v5 for a batch. Scheduled triggers of idle jobs that have their own lock are granted together. The
+-- cronlatch_claim for a batch. Scheduled triggers of idle jobs that have their own lock are granted together. The
 -- others are claimed one by one, in the order of their locks, so that two hosts cannot deadlock. It leaves out a claim
 -- that must wait for a row or correct its estimate of the clock.
-CREATE OR REPLACE FUNCTION cronlatch_claim_batch_v1(
+CREATE OR REPLACE FUNCTION cronlatch_claim_batch(
     p_runs uuid[], p_jobs text[], p_scheduled_at timestamptz[], p_targets text[], p_origins text[], p_attempts integer[],
     p_triggers text[], p_hosts text[], p_instances uuid[], p_owners text[], p_public_owners text[], p_resources text[],
     p_ttls_ms bigint[], p_expected_now timestamptz[], p_give_up_at timestamptz[], p_when_held text[],
     p_waits_ms bigint[], p_start_deadlines_ms bigint[], p_reruns_left integer[], p_slots integer[]
-) RETURNS TABLE (place bigint, c cronlatch_claim_v1) LANGUAGE plpgsql
+) RETURNS TABLE (place bigint, c cronlatch_claim) LANGUAGE plpgsql
 SET enable_seqscan = off SET enable_hashjoin = off SET enable_mergejoin = off SET jit = off
 SET plan_cache_mode = force_generic_plan AS $$
 DECLARE
@@ -81,8 +81,8 @@ BEGIN
         WHERE CASE WHEN p_resources[n] LIKE 'job:%' AND p_slots[n] = 1 AND p_origins[n] = 'schedule'
                         AND p_when_held[n] <> 'replace' AND p_hosts[n] = p_hosts[1]
                    THEN pg_try_advisory_xact_lock(1668246382, hashtext(p_jobs[n])) END);
-    IF places <> '{}' AND NOT cronlatch_is_drained_v1(p_hosts[1]) THEN
-        t := cronlatch_now_v1();
+    IF places <> '{}' AND NOT cronlatch_is_drained(p_hosts[1]) THEN
+        t := cronlatch_now();
         places := ARRAY(
             SELECT n FROM unnest(places) AS n
             WHERE p_scheduled_at[n] <= t + interval '1 second' AND coalesce(p_give_up_at[n] >= t, true)
@@ -90,7 +90,7 @@ BEGIN
               AND NOT EXISTS (SELECT FROM runs WHERE job = p_jobs[n] AND scheduled_at = p_scheduled_at[n]
                               AND target = p_targets[n] AND origin = p_origins[n] AND attempt = p_attempts[n] OFFSET 0)
               AND NOT EXISTS (SELECT FROM runs WHERE job = p_jobs[n] AND state IN ('waiting', 'claimed', 'running')
-                              AND cronlatch_excludes_v1(job, p_targets[n], p_resources[n], target, resource) OFFSET 0)
+                              AND cronlatch_excludes(job, p_targets[n], p_resources[n], target, resource) OFFSET 0)
               AND NOT EXISTS (SELECT FROM pauses WHERE job = p_jobs[n] AND paused_until > p_scheduled_at[n] OFFSET 0)
               AND NOT EXISTS (SELECT FROM pause_windows WHERE job = p_jobs[n] AND NOT is_applied
                               AND starts_at <= t + interval '1 second' OFFSET 0)
@@ -105,7 +105,7 @@ BEGIN
         c.outcome := 'granted';
         FOR r IN
             WITH grants AS MATERIALIZED (
-                SELECT b.place AS n, b.g FROM cronlatch_grant_batch_v1(places, p_resources, p_owners, p_ttls_ms) AS b
+                SELECT b.place AS n, b.g FROM cronlatch_grant_batch(places, p_resources, p_owners, p_ttls_ms) AS b
             ), inserted AS (
                 INSERT INTO runs (id, job, scheduled_at, target, origin, attempt, trigger, state, created_at, host,
                                   instance, owner, resource, token, claimed_at, start_deadline_ms, start_by, reruns_left)
@@ -124,7 +124,7 @@ BEGIN
         END LOOP;
     END IF;
     FOR place IN SELECT n FROM generate_subscripts(p_runs, 1) AS n WHERE n <> ALL (granted) ORDER BY p_resources[n], n LOOP
-        c := cronlatch_claim_at_once_v2(
+        c := cronlatch_claim_at_once(
             p_runs[place], p_jobs[place], p_scheduled_at[place], p_targets[place], p_origins[place], p_attempts[place],
             p_triggers[place], p_hosts[place], p_instances[place], p_owners[place], p_public_owners[place],
             p_resources[place], p_ttls_ms[place], p_expected_now[place], p_give_up_at[place], p_when_held[place],
@@ -135,9 +135,9 @@ BEGIN
     END LOOP;
 END $$;
 
--- cronlatch_finish_v5 for a batch of successes and failures without downstream jobs. Settles the active runs that still
+-- cronlatch_finish for a batch of successes and failures without downstream jobs. Settles the active runs that still
 -- have their lock.
-CREATE OR REPLACE FUNCTION cronlatch_finish_batch_v1(
+CREATE OR REPLACE FUNCTION cronlatch_finish_batch(
     p_runs uuid[], p_owners text[], p_public_owners text[], p_resources text[], p_tokens bigint[], p_states text[],
     p_exit_codes integer[], p_signals integer[], p_reasons text[], p_started_at timestamptz[],
     p_finished_at timestamptz[], p_output_tails text[], p_cpu_ms bigint[], p_memory_peaks_kib bigint[]
@@ -148,7 +148,7 @@ BEGIN
     PERFORM set_config('lock_timeout', '500ms', true);
     RETURN QUERY
     WITH locked AS MATERIALIZED (
-        SELECT n, r.job, r.target, r.scheduled_at, l.id AS lock_id, l.expires_at, cronlatch_now_v1() AS now
+        SELECT n, r.job, r.target, r.scheduled_at, l.id AS lock_id, l.expires_at, cronlatch_now() AS now
         FROM generate_subscripts(p_runs, 1) AS n
         CROSS JOIN LATERAL (
             SELECT job, target, scheduled_at, state FROM runs
@@ -186,23 +186,23 @@ BEGIN
     SELECT n::bigint, CASE WHEN expires_at <= now THEN 'expired' ELSE 'released' END FROM ready;
 END $$;
 
--- cronlatch_hold_v1 and cronlatch_hold_unless_reserved_v1 for a batch. Settles the requests for locks that have no waiter
+-- cronlatch_hold and cronlatch_hold_unless_reserved for a batch. Settles the requests for locks that have no waiter
 -- or cleanup, and were released or do not exist.
-CREATE OR REPLACE FUNCTION cronlatch_hold_batch_v1(
+CREATE OR REPLACE FUNCTION cronlatch_hold_batch(
     p_resources text[], p_owners text[], p_public_owners text[], p_ttls_ms bigint[], p_give_up_at timestamptz[],
     p_hosts text[], p_made_by text[], p_commands text[]
-) RETURNS TABLE (place bigint, g cronlatch_grant_v1) LANGUAGE plpgsql
+) RETURNS TABLE (place bigint, g cronlatch_grant) LANGUAGE plpgsql
 SET plan_cache_mode = force_generic_plan AS $$
 BEGIN
     PERFORM set_config('lock_timeout', '500ms', true);
     RETURN QUERY
     WITH grants AS MATERIALIZED (
-        SELECT b.place AS n, b.g AS lock FROM cronlatch_grant_batch_v1(ARRAY(
+        SELECT b.place AS n, b.g AS lock FROM cronlatch_grant_batch(ARRAY(
             SELECT i FROM generate_subscripts(p_resources, 1) AS i
-            WHERE p_give_up_at[i] >= cronlatch_now_v1()
-              AND NOT EXISTS (SELECT FROM restores WHERE held_until IS NULL OR held_until > cronlatch_now_v1())
-              AND NOT (EXISTS (SELECT FROM lock_waiters) AND cronlatch_has_waiters_v1(p_resources[i]))
-              AND NOT (EXISTS (SELECT FROM cleanups) AND cronlatch_has_cleanups_v1(p_resources[i]))
+            WHERE p_give_up_at[i] >= cronlatch_now()
+              AND NOT EXISTS (SELECT FROM restores WHERE held_until IS NULL OR held_until > cronlatch_now())
+              AND NOT (EXISTS (SELECT FROM lock_waiters) AND cronlatch_has_waiters(p_resources[i]))
+              AND NOT (EXISTS (SELECT FROM cleanups) AND cronlatch_has_cleanups(p_resources[i]))
         ), p_resources, p_owners, p_ttls_ms) AS b
     ), inserted AS (
         INSERT INTO holds (resource, owner, secret_owner, token, acquired_at, host, made_by, command)
@@ -212,8 +212,8 @@ BEGIN
     SELECT n::bigint, lock FROM grants;
 END $$;
 
--- cronlatch_let_go_v1 for a batch. Settles the releases of unexpired locks by their holders.
-CREATE OR REPLACE FUNCTION cronlatch_let_go_batch_v1(p_resources text[], p_owners text[], p_tokens bigint[])
+-- cronlatch_let_go for a batch. Settles the releases of unexpired locks by their holders.
+CREATE OR REPLACE FUNCTION cronlatch_let_go_batch(p_resources text[], p_owners text[], p_tokens bigint[])
 RETURNS TABLE (place bigint) LANGUAGE plpgsql
 SET enable_seqscan = off SET enable_hashjoin = off SET enable_mergejoin = off SET jit = off
 SET plan_cache_mode = force_generic_plan AS $$
@@ -221,7 +221,7 @@ BEGIN
     PERFORM set_config('lock_timeout', '500ms', true);
     RETURN QUERY
     WITH locked AS MATERIALIZED (
-        SELECT n, l.id AS lock_id, l.expires_at, h.id AS hold_id, cronlatch_now_v1() AS now
+        SELECT n, l.id AS lock_id, l.expires_at, h.id AS hold_id, cronlatch_now() AS now
         FROM generate_subscripts(p_resources, 1) AS n
         CROSS JOIN LATERAL (
             SELECT id, token, expires_at FROM distributed_locks

@@ -2,7 +2,7 @@
 
 -- Returns the 1-based positions of the given triggers that have no run yet. Each is a separate index lookup.
 -- Every host calls this for the triggers of all others, so it is PL/pgSQL, which keeps its plan between calls.
-CREATE OR REPLACE FUNCTION cronlatch_unclaimed_v1(p_jobs text[], p_scheduled_at timestamptz[], p_targets text[], p_origins text[])
+CREATE OR REPLACE FUNCTION cronlatch_unclaimed(p_jobs text[], p_scheduled_at timestamptz[], p_targets text[], p_origins text[])
 RETURNS TABLE (place bigint) LANGUAGE plpgsql STABLE
 SET enable_seqscan = off SET jit = off SET plan_cache_mode = force_generic_plan AS $$
 BEGIN
@@ -20,24 +20,24 @@ BEGIN
     ORDER BY i.place;
 END $$;
 
--- cronlatch_claim_v5 for use in a batch. If another transaction holds the advisory lock of the job or its lock, or the
+-- cronlatch_claim for use in a batch. If another transaction holds the advisory lock of the job or its lock, or the
 -- row of the free lock, it writes nothing and returns 'busy', so that one claim cannot delay the others. It does not
 -- lock the row of an unexpired lease, which would obstruct the holder's renewals.
-CREATE OR REPLACE FUNCTION cronlatch_claim_at_once_v2(
+CREATE OR REPLACE FUNCTION cronlatch_claim_at_once(
     p_run uuid, p_job text, p_scheduled_at timestamptz, p_target text, p_origin text, p_attempt integer,
     p_trigger text, p_host text, p_instance uuid, p_owner text, p_public_owner text, p_resource text,
     p_ttl_ms bigint, p_expected_now timestamptz, p_give_up_at timestamptz, p_when_held text,
     p_wait_ms bigint, p_start_deadline_ms bigint, p_reruns_left integer, p_slots integer
-) RETURNS cronlatch_claim_v1 LANGUAGE plpgsql
+) RETURNS cronlatch_claim LANGUAGE plpgsql
 SET enable_seqscan = off SET jit = off AS $$
 DECLARE
-    c cronlatch_claim_v1;
+    c cronlatch_claim;
 BEGIN
     IF pg_try_advisory_xact_lock(1668246382, hashtext(p_job))
        AND (p_resource LIKE 'job:%' OR pg_try_advisory_xact_lock(1668246391, hashtext(p_resource))) THEN
-        PERFORM FROM distributed_locks WHERE resource = p_resource AND expires_at <= cronlatch_now_v1()
+        PERFORM FROM distributed_locks WHERE resource = p_resource AND expires_at <= cronlatch_now()
         FOR UPDATE NOWAIT;
-        RETURN cronlatch_claim_v5(
+        RETURN cronlatch_claim(
             p_run, p_job, p_scheduled_at, p_target, p_origin, p_attempt, p_trigger, p_host, p_instance, p_owner,
             p_public_owner, p_resource, p_ttl_ms, p_expected_now, p_give_up_at, p_when_held, p_wait_ms,
             p_start_deadline_ms, p_reruns_left, p_slots);
@@ -52,16 +52,16 @@ END $$;
 -- Inserts the run for a trigger and acquires a slot of its lock. If none is free, p_when_held decides whether the run is
 -- skipped, waits or replaces the holder. Safe to repeat after a lost response. This is a function because a single
 -- statement could neither see the winner's row nor update the row that it inserted. A p_slots of 0 asks for all slots.
-CREATE OR REPLACE FUNCTION cronlatch_claim_v5(
+CREATE OR REPLACE FUNCTION cronlatch_claim(
     p_run uuid, p_job text, p_scheduled_at timestamptz, p_target text, p_origin text, p_attempt integer,
     p_trigger text, p_host text, p_instance uuid, p_owner text, p_public_owner text, p_resource text,
     p_ttl_ms bigint, p_expected_now timestamptz, p_give_up_at timestamptz, p_when_held text,
     p_wait_ms bigint, p_start_deadline_ms bigint, p_reruns_left integer, p_slots integer
-) RETURNS cronlatch_claim_v1 LANGUAGE plpgsql
+) RETURNS cronlatch_claim LANGUAGE plpgsql
 SET enable_seqscan = off SET jit = off AS $$
 DECLARE
-    c cronlatch_claim_v1;
-    g cronlatch_grant_v1;
+    c cronlatch_claim;
+    g cronlatch_grant;
     r runs%ROWTYPE;
     j record;
     p job_policies;
@@ -73,7 +73,7 @@ DECLARE
     is_held boolean := false;
     behind_until timestamptz;
     is_exclusive boolean := p_slots = 0;
-    t timestamptz := cronlatch_now_v1();
+    t timestamptz := cronlatch_now();
 BEGIN
     p_slots := greatest(p_slots, 1);
     PERFORM set_config('lock_timeout', '500ms', true);
@@ -85,7 +85,7 @@ BEGIN
     -- Serializes the job's claims and catch-up. Hosts that disagree about the job's resource would otherwise miss each
     -- other's uncommitted runs.
     PERFORM pg_advisory_xact_lock(1668246382, hashtext(p_job));
-    t := cronlatch_now_v1();
+    t := cronlatch_now();
     SELECT * INTO r FROM runs
     WHERE job = p_job AND scheduled_at = p_scheduled_at AND target = p_target AND origin = p_origin
       AND attempt = p_attempt;
@@ -95,8 +95,8 @@ BEGIN
         SELECT jobs.pruned_through, w.caught_up_through, w.start_delay_ms
         INTO j FROM jobs LEFT JOIN job_progress w ON w.job = jobs.name AND w.target = p_target
         WHERE jobs.name = p_job;
-        SELECT * INTO q FROM requests WHERE id = cronlatch_request_of_v1(p_origin);
-        p := cronlatch_policy_v1(p_job);
+        SELECT * INTO q FROM requests WHERE id = cronlatch_request_of(p_origin);
+        p := cronlatch_policy(p_job);
         -- The caller has stopped waiting for the answer.
         IF p_give_up_at < t THEN
             c.outcome := 'too_late';
@@ -108,19 +108,19 @@ BEGIN
             c.outcome := 'forgotten';
             RETURN c;
         END IF;
-        IF cronlatch_is_paused_v1(p_job, p_origin, p_trigger, p_scheduled_at
+        IF cronlatch_is_paused(p_job, p_origin, p_trigger, p_scheduled_at
                + CASE WHEN p_origin = 'schedule' THEN coalesce(j.start_delay_ms, p.start_delay_ms) ELSE 0 END
                * interval '1 millisecond') THEN
-            IF q.rerun_at IS NULL OR cronlatch_is_closed_v1(p_job, p_scheduled_at) THEN
+            IF q.rerun_at IS NULL OR cronlatch_is_closed(p_job, p_scheduled_at) THEN
                 -- The claim is early, and the pause may end by the scheduled time.
                 c.outcome := CASE WHEN p_scheduled_at > t THEN 'too_early' ELSE 'paused' END;
                 c.early_ms := extract(epoch FROM p_scheduled_at - t) * 1000;
                 RETURN c;
             END IF;
             -- A manual rerun is owed, so a window only holds it.
-            is_held := cronlatch_is_paused_v1(p_job, p_origin, p_trigger, t);
+            is_held := cronlatch_is_paused(p_job, p_origin, p_trigger, t);
         END IF;
-        IF cronlatch_is_drained_v1(p_host) THEN
+        IF cronlatch_is_drained(p_host) THEN
             c.outcome := 'drained';
             RETURN c;
         END IF;
@@ -134,14 +134,14 @@ BEGIN
             c.outcome := 'settled';
             RETURN c;
         END IF;
-        g := cronlatch_run_turn_v2(p_run, p_job, p_target, p_resource, p_slots, p_owner, p_expected_now, p_host);
+        g := cronlatch_run_turn(p_run, p_job, p_target, p_resource, p_slots, p_owner, p_expected_now, p_host);
         IF p_origin = 'schedule' AND g.outcome <> 'free' THEN
-            behind_until := cronlatch_behind_backfill_v2(p_job, p_target, p_resource, p_slots);
+            behind_until := cronlatch_behind_backfill(p_job, p_target, p_resource, p_slots);
         END IF;
         is_backlog := behind_until IS NOT NULL OR p_origin = 'schedule' AND p.max_backlog > 0
-            AND cronlatch_joins_backlog_v1(p_job, p_target, p.max_backlog);
+            AND cronlatch_joins_backlog(p_job, p_target, p.max_backlog);
         is_owed := is_backlog OR q.rerun_at IS NOT NULL;
-        is_behind := is_held OR is_owed AND cronlatch_owes_older_v2(p_job, p_target, p_scheduled_at, p_trigger, p_host);
+        is_behind := is_held OR is_owed AND cronlatch_owes_older(p_job, p_target, p_scheduled_at, p_trigger, p_host);
         IF is_behind AND g.outcome = 'free' THEN
             g.outcome := 'queued';
         END IF;
@@ -153,7 +153,7 @@ BEGIN
         END IF;
         -- The waiter for which the lock is reserved may be dead, so no trigger is skipped until it has taken the lock.
         IF g.outcome = 'queued' AND NOT is_owed
-           AND (p_when_held <> 'wait' OR cronlatch_other_waits_v1(p_run, p_job, p_target)) THEN
+           AND (p_when_held <> 'wait' OR cronlatch_other_waits(p_run, p_job, p_target)) THEN
             c.outcome := 'too_early';
             c.early_ms := 100;
             RETURN c;
@@ -185,7 +185,7 @@ BEGIN
         c.outcome := 'already_claimed';
         IF r.id = p_run AND r.state IN ('claimed', 'running') AND r.owner = p_public_owner THEN
             -- A retry of a claim whose answer was lost.
-            g := cronlatch_repeat_grant_v1(r.resource, p_owner, r.token);
+            g := cronlatch_repeat_grant(r.resource, p_owner, r.token);
             IF g.outcome = 'granted' THEN
                 c.outcome := 'granted';
                 c.lock := g;
@@ -197,7 +197,7 @@ BEGIN
     END IF;
 
     IF g.outcome = 'free' THEN
-        g := cronlatch_grant_turn_v1(p_run, p_resource, p_slots, g.resource, p_owner, p_ttl_ms, p_expected_now);
+        g := cronlatch_grant_turn(p_run, p_resource, p_slots, g.resource, p_owner, p_ttl_ms, p_expected_now);
     ELSE
         g.outcome := CASE WHEN g.owner IS NOT NULL THEN 'held' END;
     END IF;
@@ -206,17 +206,17 @@ BEGIN
         UPDATE runs SET resource = g.resource, token = g.token, claimed_at = g.acquired_at, taken_from = g.prev_token
         WHERE id = p_run;
         IF is_exclusive THEN
-            PERFORM cronlatch_mark_exclusive_v1(p_run, g);
+            PERFORM cronlatch_mark_exclusive(p_run, g);
         END IF;
         IF p_when_held = 'replace' AND NOT is_owed THEN
-            PERFORM cronlatch_supersede_v1(p_run, p_job, p_target, p_scheduled_at);
+            PERFORM cronlatch_supersede(p_run, p_job, p_target, p_scheduled_at);
         END IF;
         c.outcome := 'granted';
         RETURN c;
     END IF;
 
     c.outcome := 'held';
-    t := cronlatch_now_v1();
+    t := cronlatch_now();
     IF is_owed THEN
         c.state := 'waiting';
         c.reason := CASE WHEN behind_until IS NOT NULL THEN 'backfill' WHEN is_backlog THEN 'catch_up' ELSE 'rerun' END;
@@ -232,12 +232,12 @@ BEGIN
         c.wait_until := greatest(t, p_scheduled_at) + p_start_deadline_ms * interval '1 millisecond';
     ELSE
         c.reason := CASE p_when_held
-            WHEN 'replace' THEN cronlatch_replace_v1(p_run, p_job, p_target, p_scheduled_at, p_host, g.run)
+            WHEN 'replace' THEN cronlatch_replace(p_run, p_job, p_target, p_scheduled_at, p_host, g.run)
             ELSE 'lock_held' END;
         c.state := CASE WHEN p_when_held = 'wait' OR c.reason = 'replacing' THEN 'waiting' ELSE 'skipped' END;
         IF c.reason = 'replacing' THEN
-            PERFORM cronlatch_supersede_v1(p_run, p_job, p_target, p_scheduled_at);
-        ELSIF c.state = 'waiting' AND cronlatch_other_waits_v1(p_run, p_job, p_target) THEN
+            PERFORM cronlatch_supersede(p_run, p_job, p_target, p_scheduled_at);
+        ELSIF c.state = 'waiting' AND cronlatch_other_waits(p_run, p_job, p_target) THEN
             c.state := 'skipped';
             c.reason := 'already_waiting';
         END IF;
@@ -254,13 +254,13 @@ BEGIN
         instance = CASE WHEN c.state = 'skipped' THEN p_instance END,
         owner = NULL, is_queued = EXISTS (SELECT FROM lock_waiters WHERE waiter = p_run),
         finished_at = CASE WHEN c.state = 'skipped' THEN t END
-    FROM cronlatch_held_v1(g) AS h
+    FROM cronlatch_held(g) AS h
     WHERE id = p_run;
     RETURN c;
 END $$;
 
--- Whether a host is drained. The shared advisory lock lasts until the claim commits; cronlatch_drain_v1 waits for it.
-CREATE OR REPLACE FUNCTION cronlatch_is_drained_v1(p_host text) RETURNS boolean LANGUAGE plpgsql AS $$
+-- Whether a host is drained. The shared advisory lock lasts until the claim commits; cronlatch_drain waits for it.
+CREATE OR REPLACE FUNCTION cronlatch_is_drained(p_host text) RETURNS boolean LANGUAGE plpgsql AS $$
 BEGIN
     PERFORM pg_advisory_xact_lock_shared(1668246383, hashtext(p_host));
     RETURN EXISTS (SELECT FROM host_drains WHERE host = p_host AND drained_to IS NULL);
@@ -268,7 +268,7 @@ END $$;
 
 -- Drains a host, keeping the start time of an existing drain. It waits for the host's claims in progress, so the host
 -- gains no runs after this commits.
-CREATE OR REPLACE FUNCTION cronlatch_drain_v1(
+CREATE OR REPLACE FUNCTION cronlatch_drain(
     p_host text, p_by text, p_reason text, OUT since timestamptz, OUT was_drained boolean
 ) LANGUAGE plpgsql AS $$
 BEGIN
@@ -278,7 +278,7 @@ BEGIN
     RETURNING d.drained_from INTO since;
     was_drained := FOUND;
     IF NOT was_drained THEN
-        since := cronlatch_now_v1();
+        since := cronlatch_now();
         INSERT INTO host_drains (host, made_by, reason, drained_from) VALUES (p_host, p_by, p_reason, since);
         DELETE FROM host_drains d WHERE d.drained_to < since - interval '90 days';
     END IF;
@@ -286,7 +286,7 @@ END $$;
 
 -- Whether a host's own copy of a job has the shared lock because of `run_on = "one"`. See `excludes!` in
 -- src/store/predicates.rs.
-CREATE OR REPLACE FUNCTION cronlatch_is_former_copy_v1(p_job text, p_target text, p_lock text) RETURNS boolean
+CREATE OR REPLACE FUNCTION cronlatch_is_former_copy(p_job text, p_target text, p_lock text) RETURNS boolean
 LANGUAGE plpgsql STABLE AS $$
 BEGIN
     IF strpos(p_lock || '#', '@' || p_target || '#') > 0 THEN
@@ -295,43 +295,43 @@ BEGIN
     RETURN EXISTS (SELECT FROM job_progress WHERE job = p_job AND target = '') AND NOT EXISTS (
         SELECT FROM job_policies p WHERE p.job = p_job AND p.cluster_lock AND p.digest = coalesce((
             SELECT d.digest FROM hosts h JOIN job_definitions d ON d.instance = h.instance AND d.job = p_job
-            WHERE h.name = p_target AND h.started_at <= cronlatch_now_v1()
+            WHERE h.name = p_target AND h.started_at <= cronlatch_now()
             ORDER BY h.started_at DESC, h.instance LIMIT 1), p.digest));
 END $$;
 
 -- Whether two runs of a job, each given by its target and its lock or slot, must not be active together.
-CREATE OR REPLACE FUNCTION cronlatch_excludes_v1(
+CREATE OR REPLACE FUNCTION cronlatch_excludes(
     p_job text, p_target text, p_lock text, p_other_target text, p_other_lock text
 ) RETURNS boolean LANGUAGE plpgsql STABLE AS $$
 BEGIN
     RETURN p_other_target IN (p_target, '') OR p_target = ''
-        OR cronlatch_is_former_copy_v1(p_job, p_target, p_lock)
-        OR cronlatch_is_former_copy_v1(p_job, p_other_target, p_other_lock);
+        OR cronlatch_is_former_copy(p_job, p_target, p_lock)
+        OR cronlatch_is_former_copy(p_job, p_other_target, p_other_lock);
 END $$;
 
 -- Returns 'held' if the job has an active run that excludes one for p_target under p_lock, and that does not hold
 -- p_except. It can have another lock because `lock` or `run_on` has changed, or hosts disagree about it. This includes a
 -- run that is still stopping after a forced release, and one whose cleanup is owed. Otherwise all fields are NULL.
-CREATE OR REPLACE FUNCTION cronlatch_other_run_v2(
+CREATE OR REPLACE FUNCTION cronlatch_other_run(
     p_job text, p_target text, p_lock text, p_except text
-) RETURNS cronlatch_grant_v1 LANGUAGE plpgsql AS $$
+) RETURNS cronlatch_grant LANGUAGE plpgsql AS $$
 DECLARE
-    a cronlatch_grant_v1;
+    a cronlatch_grant;
 BEGIN
-    SELECT 'held', l.resource, l.owner, l.token, l.acquired_at, l.expires_at, cronlatch_now_v1(), o.id
+    SELECT 'held', l.resource, l.owner, l.token, l.acquired_at, l.expires_at, cronlatch_now(), o.id
     INTO a.outcome, a.resource, a.owner, a.token, a.acquired_at, a.expires_at, a.now, a.run
     FROM runs o JOIN distributed_locks l ON l.resource = o.resource
     WHERE o.job = p_job AND o.state IN ('claimed', 'running')
-      AND cronlatch_excludes_v1(p_job, p_target, p_lock, o.target, o.resource)
-      AND o.resource <> p_except AND l.released_at IS NULL AND l.expires_at > cronlatch_now_v1()
+      AND cronlatch_excludes(p_job, p_target, p_lock, o.target, o.resource)
+      AND o.resource <> p_except AND l.released_at IS NULL AND l.expires_at > cronlatch_now()
       AND (l.token = o.token OR EXISTS (
           SELECT FROM forced_releases f WHERE f.token = l.token AND f.from_token = o.token))
     LIMIT 1;
     IF NOT FOUND AND EXISTS (SELECT FROM cleanups WHERE job = p_job) THEN
         SELECT 'held', c.resource, c.owner, c.token, c.created_at, t, t
         INTO a.outcome, a.resource, a.owner, a.token, a.acquired_at, a.expires_at, a.now
-        FROM cronlatch_owed_cleanups_v1 c, cronlatch_now_v1() AS t
-        WHERE c.job = p_job AND cronlatch_excludes_v1(p_job, p_target, p_lock, c.target, c.resource)
+        FROM cronlatch_owed_cleanups c, cronlatch_now() AS t
+        WHERE c.job = p_job AND cronlatch_excludes(p_job, p_target, p_lock, c.target, c.resource)
           AND c.resource <> p_except
         LIMIT 1;
     END IF;
@@ -343,7 +343,7 @@ END $$;
 -- to cancel the holder. A waiting retry is cancelled at once. It does not lock the holder's row, because a claim must not
 -- wait for another run. If the holder finishes or retries meanwhile, the next call finds the lock free or requests
 -- cancellation again.
-CREATE OR REPLACE FUNCTION cronlatch_replace_v1(
+CREATE OR REPLACE FUNCTION cronlatch_replace(
     p_run uuid, p_job text, p_target text, p_scheduled_at timestamptz, p_host text, p_holder uuid
 ) RETURNS text LANGUAGE plpgsql AS $$
 DECLARE
@@ -356,7 +356,7 @@ BEGIN
         FROM runs r JOIN forced_releases f ON f.resource = r.resource AND f.from_token = r.token
         JOIN distributed_locks l ON l.resource = f.resource AND l.token = f.token
         WHERE r.job = p_job AND r.target = p_target AND r.state IN ('claimed', 'running')
-          AND l.released_at IS NULL AND l.expires_at > cronlatch_now_v1()
+          AND l.released_at IS NULL AND l.expires_at > cronlatch_now()
         LIMIT 1;
     END IF;
     IF h.id IS NULL THEN
@@ -368,14 +368,14 @@ BEGIN
         RETURN 'superseded';
     END IF;
     IF h.state = 'waiting' THEN
-        UPDATE runs SET state = 'cancelled', reason = 'replaced', finished_at = cronlatch_now_v1()
+        UPDATE runs SET state = 'cancelled', reason = 'replaced', finished_at = cronlatch_now()
         WHERE id IN (SELECT id FROM runs WHERE id = h.id AND state = 'waiting' FOR UPDATE SKIP LOCKED);
         RETURN 'replacing';
     END IF;
     -- The holder's row is not locked: it belongs to its host, and a claim waits for no other run's row. If
     -- it just ends, or is just tried again, the next look finds it free or asks anew.
     INSERT INTO requests (id, kind, job, run, made_by, made_at, replaced_by)
-    SELECT gen_random_uuid(), 'cancel', p_job, h.id, p_host, cronlatch_now_v1(), p_run
+    SELECT gen_random_uuid(), 'cancel', p_job, h.id, p_host, cronlatch_now(), p_run
     WHERE NOT EXISTS (SELECT FROM requests WHERE run = h.id AND kind = 'cancel')
     ON CONFLICT DO NOTHING;
     RETURN 'replacing';
@@ -383,11 +383,11 @@ END $$;
 
 -- Skips the job's perishable waiting runs that are older than a replacing trigger. A locked row is ignored because it is
 -- already being closed, possibly by a late success that would in turn wait for the lock row that this transaction holds.
-CREATE OR REPLACE FUNCTION cronlatch_supersede_v1(
+CREATE OR REPLACE FUNCTION cronlatch_supersede(
     p_run uuid, p_job text, p_target text, p_scheduled_at timestamptz
 ) RETURNS void LANGUAGE plpgsql AS $$
 BEGIN
-    UPDATE runs SET state = 'skipped', reason = 'superseded', blocked_by = p_run, finished_at = cronlatch_now_v1()
+    UPDATE runs SET state = 'skipped', reason = 'superseded', blocked_by = p_run, finished_at = cronlatch_now()
     WHERE id IN (
         SELECT id FROM runs
         WHERE job = p_job AND target = p_target AND state = 'waiting' AND id <> p_run
@@ -398,8 +398,8 @@ END $$;
 
 -- Converts a 'held' result into the runs.held_* columns, without the secret part of the owner (HOST/INSTANCE/SECRET).
 -- Returns NULLs for any other result.
-CREATE OR REPLACE FUNCTION cronlatch_held_v1(
-    g cronlatch_grant_v1, OUT held_by text, OUT held_lock text, OUT held_since timestamptz, OUT held_left_ms bigint
+CREATE OR REPLACE FUNCTION cronlatch_held(
+    g cronlatch_grant, OUT held_by text, OUT held_lock text, OUT held_since timestamptz, OUT held_left_ms bigint
 ) LANGUAGE plpgsql AS $$
 BEGIN
     IF g.outcome = 'held' THEN

@@ -13,23 +13,23 @@
 -- Concurrent daemons share an advisory lock and write in name order. Retiring watermarks breaks that order, so the
 -- function then rolls back (CL002) and starts over with the exclusive lock. Nested loops are off because the planner
 -- expects one row for a new instance (16 s for 10,000 jobs); JIT is off because that inflates the estimated cost.
-CREATE OR REPLACE FUNCTION cronlatch_register_v3(
+CREATE OR REPLACE FUNCTION cronlatch_register(
     p_instance uuid, p_names text[], p_digests text[], p_targets text[], p_serves boolean[],
     p_start_delays_ms bigint[], p_schedules text[], p_known_for_ms bigint
 ) RETURNS void LANGUAGE plpgsql
 SET enable_nestloop = off SET jit = off AS $$
 DECLARE
-    t timestamptz := cronlatch_now_v1();
+    t timestamptz := cronlatch_now();
     loaded timestamptz := t - p_known_for_ms * interval '1 millisecond';
-    alone boolean;
+    is_exclusive boolean;
     gone text[];
 BEGIN
     PERFORM set_config('lock_timeout', '2s', true);
     -- Hosts that start at once write the same rows, all in the order of their names. Who retires watermarks writes others' as
     -- well, after its own: it takes back what it has written, and begins again when no other host is at it.
-    FOREACH alone IN ARRAY ARRAY[false, true] LOOP
+    FOREACH is_exclusive IN ARRAY ARRAY[false, true] LOOP
         BEGIN
-            IF alone THEN
+            IF is_exclusive THEN
                 PERFORM pg_advisory_xact_lock(1668246384, 0);
             ELSE
                 PERFORM pg_advisory_xact_lock_shared(1668246384, 0);
@@ -88,14 +88,14 @@ BEGIN
                                          THEN p.caught_up_through
                                          ELSE greatest(p.caught_up_through, excluded.caught_up_through) END;
 
-            IF NOT alone AND cronlatch_retires_v1(p_instance, p_names, p_targets, p_serves) THEN
+            IF NOT is_exclusive AND cronlatch_retires(p_instance, p_names, p_targets, p_serves) THEN
                 RAISE EXCEPTION USING ERRCODE = 'CL002';
             END IF;
 
             -- One that ran on every host and now runs on one, or the other way round, was edited, and one
             -- that this host doesn't serve any more will have been: the watermarks that they leave are no
             -- good if it is changed back.
-            IF alone THEN
+            IF is_exclusive THEN
                 UPDATE job_progress p SET digest = '', removed_at = NULL
                 FROM unnest(p_names, p_targets, p_serves) AS i (job, target, serves)
                 WHERE p.job = i.job AND (p.digest <> '' OR p.removed_at IS NOT NULL)
@@ -103,7 +103,7 @@ BEGIN
             END IF;
 
             -- Retires the jobs that this daemon has removed and no other daemon has. A dead one counts until its host restarts.
-            gone := cronlatch_read_schedule_v1(p_instance, p_names, p_digests, t);
+            gone := cronlatch_read_schedule(p_instance, p_names, p_digests, t);
             UPDATE job_progress p SET digest = '', removed_at = t
             WHERE p.job = ANY (gone) AND p.digest <> ''
               AND p.target IN (SELECT '' UNION ALL SELECT name FROM hosts WHERE instance = p_instance)
@@ -124,7 +124,7 @@ END $$;
 
 -- Whether registering these jobs would retire a watermark: a job changed between one host and every host, this host no
 -- longer serves it, or it was removed. Each case is a separate query that ends early when it does not apply.
-CREATE OR REPLACE FUNCTION cronlatch_retires_v1(p_instance uuid, p_names text[], p_targets text[], p_serves boolean[])
+CREATE OR REPLACE FUNCTION cronlatch_retires(p_instance uuid, p_names text[], p_targets text[], p_serves boolean[])
 RETURNS boolean LANGUAGE plpgsql AS $$
 BEGIN
     RETURN EXISTS (
@@ -145,7 +145,7 @@ END $$;
 -- Records the set of jobs that a daemon loaded and returns the jobs that it no longer has. Daemons with the same set
 -- share its rows. The first advisory lock excludes an earlier, timed-out call by the same daemon. The second lets one
 -- daemon write the set without ON CONFLICT, which halves the time.
-CREATE OR REPLACE FUNCTION cronlatch_read_schedule_v1(p_instance uuid, p_names text[], p_digests text[], p_now timestamptz)
+CREATE OR REPLACE FUNCTION cronlatch_read_schedule(p_instance uuid, p_names text[], p_digests text[], p_now timestamptz)
 RETURNS text[] LANGUAGE plpgsql AS $$
 DECLARE
     known_as uuid := encode(substr(sha256(convert_to(array_to_string(p_names || p_digests, ','), 'UTF8')), 1, 16), 'hex');
@@ -169,8 +169,8 @@ BEGIN
 END $$;
 
 -- Trigger function on job_progress. An edit ends catch-up only if it changes the schedule. For any other edit, this
--- undoes what the registration recorded about the former definition, whichever version of the daemon registered it.
-CREATE OR REPLACE FUNCTION cronlatch_keep_catch_up_v1() RETURNS trigger LANGUAGE plpgsql AS $$
+-- undoes what the registration recorded about the former definition.
+CREATE OR REPLACE FUNCTION cronlatch_keep_catch_up() RETURNS trigger LANGUAGE plpgsql AS $$
 BEGIN
     NEW.edited_at := OLD.edited_at;
     NEW.former_schedule := OLD.former_schedule;
@@ -179,7 +179,7 @@ BEGIN
 END $$;
 
 -- Trigger function on job_progress. Resets the time without success when a job will count as new.
-CREATE OR REPLACE FUNCTION cronlatch_forget_silence_v1() RETURNS trigger LANGUAGE plpgsql AS $$
+CREATE OR REPLACE FUNCTION cronlatch_forget_silence() RETURNS trigger LANGUAGE plpgsql AS $$
 BEGIN
     DELETE FROM silences WHERE job = OLD.job AND target = OLD.target;
     RETURN NULL;
@@ -187,7 +187,7 @@ END $$;
 
 -- Pauses a job, or updates its current pause. The job's advisory lock orders this with claims, so none of them takes a
 -- waiting run afterwards. The caller decides on those runs.
-CREATE OR REPLACE FUNCTION cronlatch_pause_v3(
+CREATE OR REPLACE FUNCTION cronlatch_pause(
     p_job text, p_by text, p_reason text, p_until timestamptz,
     OUT outcome text, OUT paused_from timestamptz, OUT closed bigint
 ) LANGUAGE plpgsql AS $$
@@ -196,7 +196,7 @@ DECLARE
 BEGIN
     PERFORM set_config('lock_timeout', '500ms', true);
     PERFORM pg_advisory_xact_lock(1668246382, hashtext(p_job));
-    t := cronlatch_now_v1();
+    t := cronlatch_now();
     IF p_until <= t THEN
         outcome := 'over';
         RETURN;
@@ -209,13 +209,13 @@ BEGIN
         outcome := 'unknown';
         RETURN;
     END IF;
-    UPDATE pauses u SET holds_from = p_until WHERE u.job = p_job AND u.paused_from = cronlatch_pause_v3.paused_from;
-    closed := cronlatch_close_requests_v1(p_job, t);
+    UPDATE pauses u SET holds_from = p_until WHERE u.job = p_job AND u.paused_from = cronlatch_pause.paused_from;
+    closed := cronlatch_close_requests(p_job, t);
     outcome := 'paused';
 END $$;
 
 -- Ends a pause and closes the requests that became due during it. Clearing `paused` guards against a backward clock step.
-CREATE OR REPLACE FUNCTION cronlatch_resume_v2(
+CREATE OR REPLACE FUNCTION cronlatch_resume(
     p_job text, OUT outcome text, OUT paused_from timestamptz, OUT closed bigint
 ) LANGUAGE plpgsql AS $$
 DECLARE
@@ -229,12 +229,12 @@ BEGIN
         outcome := 'unknown';
         RETURN;
     END IF;
-    t := cronlatch_now_v1();
+    t := cronlatch_now();
     IF NOT j.paused OR j.paused_until <= t THEN
         outcome := 'not_paused';
         RETURN;
     END IF;
-    closed := cronlatch_close_requests_v1(p_job, t);
+    closed := cronlatch_close_requests(p_job, t);
     -- Not paused any more either if the clock steps back.
     UPDATE jobs SET paused = false, paused_at = coalesce(paused_at, t), paused_until = t
     WHERE name = p_job RETURNING paused_at INTO paused_from;
@@ -243,14 +243,14 @@ END $$;
 
 -- Records a paused job's due requests as missed, and returns their number. Those that override the pause stay, and so do
 -- the reruns that it only holds.
-CREATE OR REPLACE FUNCTION cronlatch_close_requests_v1(p_job text, p_now timestamptz) RETURNS bigint LANGUAGE plpgsql AS $$
+CREATE OR REPLACE FUNCTION cronlatch_close_requests(p_job text, p_now timestamptz) RETURNS bigint LANGUAGE plpgsql AS $$
 DECLARE
     closed bigint;
 BEGIN
     WITH due AS (
         UPDATE requests q SET done_at = p_now, outcome = 'missed'
         WHERE q.done_at IS NULL AND q.kind = 'start' AND q.job = p_job AND NOT q.even_if_paused
-          AND (q.rerun_at IS NULL OR cronlatch_is_closed_v1(p_job, coalesce(q.start_at, q.made_at)))
+          AND (q.rerun_at IS NULL OR cronlatch_is_closed(p_job, coalesce(q.start_at, q.made_at)))
           AND coalesce(q.start_at, q.made_at) <= p_now AND NOT EXISTS (
               SELECT FROM runs r
               WHERE r.job = p_job AND r.scheduled_at = coalesce(q.start_at, q.made_at) AND r.origin = q.id::text OFFSET 0)
@@ -270,7 +270,7 @@ BEGIN
 END $$;
 
 -- Whether a run's origin is a manual start request that applies even while the job is paused.
-CREATE OR REPLACE FUNCTION cronlatch_overrides_pause_v1(p_origin text) RETURNS boolean LANGUAGE plpgsql AS $$
+CREATE OR REPLACE FUNCTION cronlatch_overrides_pause(p_origin text) RETURNS boolean LANGUAGE plpgsql AS $$
 BEGIN
     -- The rows of a schedule name no request, nor do all that other programs write.
     IF p_origin !~ '^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$' THEN
@@ -280,7 +280,7 @@ BEGIN
 END $$;
 
 -- Trigger function on jobs. Copies each pause to the history in `pauses`, because a job's row holds only the latest.
-CREATE OR REPLACE FUNCTION cronlatch_keep_pause_v1() RETURNS trigger LANGUAGE plpgsql AS $$
+CREATE OR REPLACE FUNCTION cronlatch_keep_pause() RETURNS trigger LANGUAGE plpgsql AS $$
 BEGIN
     INSERT INTO pauses (job, paused_from, paused_until, paused_by, paused_reason)
     VALUES (NEW.name, NEW.paused_at, NEW.paused_until, NEW.paused_by, NEW.paused_reason)
@@ -290,7 +290,7 @@ BEGIN
 END $$;
 
 -- Trigger function on trigger_ranges. Fills in who paused the job, and why, for triggers missed during a pause.
-CREATE OR REPLACE FUNCTION cronlatch_range_pause_v1() RETURNS trigger LANGUAGE plpgsql AS $$
+CREATE OR REPLACE FUNCTION cronlatch_range_pause() RETURNS trigger LANGUAGE plpgsql AS $$
 BEGIN
     SELECT p.paused_by, p.paused_reason INTO NEW.paused_by, NEW.paused_reason FROM pauses p
     WHERE p.job = NEW.job AND p.paused_from <= NEW.range_to
@@ -301,7 +301,7 @@ END $$;
 
 -- Adds a revision of a time zone's rules. The advisory lock is held until the commit, so a reader that misses the row
 -- read the clock before this function did, however long the commit takes.
-CREATE OR REPLACE FUNCTION cronlatch_add_zone_rules_v1(
+CREATE OR REPLACE FUNCTION cronlatch_add_zone_rules(
     p_zone text, p_revision bigint, p_version text, p_offsets text, p_schedules text, p_delay_ms bigint,
     p_switch_delay_ms bigint
 ) RETURNS void LANGUAGE plpgsql AS $$
@@ -309,15 +309,15 @@ BEGIN
     PERFORM pg_advisory_xact_lock(1668246390, 0);
     INSERT INTO time_zone_rules (zone, revision, version, offsets, schedules, effective_from, switch_from)
     VALUES (p_zone, p_revision, p_version, p_offsets, p_schedules,
-            cronlatch_now_v1() + p_delay_ms * interval '1 millisecond',
-            cronlatch_now_v1() + p_switch_delay_ms * interval '1 millisecond')
+            cronlatch_now() + p_delay_ms * interval '1 millisecond',
+            cronlatch_now() + p_switch_delay_ms * interval '1 millisecond')
     ON CONFLICT DO NOTHING;
 END $$;
 
 -- Returns a summary that changes whenever rules are added, and the time. It waits for additions in progress.
-CREATE OR REPLACE FUNCTION cronlatch_zone_rules_stamp_v1(OUT total bigint, OUT latest timestamptz, OUT now timestamptz)
+CREATE OR REPLACE FUNCTION cronlatch_zone_rules_stamp(OUT total bigint, OUT latest timestamptz, OUT now timestamptz)
 LANGUAGE plpgsql AS $$
 BEGIN
     PERFORM pg_advisory_xact_lock_shared(1668246390, 0);
-    SELECT count(*), max(effective_from), cronlatch_now_v1() INTO total, latest, now FROM time_zone_rules;
+    SELECT count(*), max(effective_from), cronlatch_now() INTO total, latest, now FROM time_zone_rules;
 END $$;

@@ -1,14 +1,14 @@
 -- Stored job output. Both functions lock a run's row in run_outputs before its chunks, and neither locks a row of runs.
 
 -- Applies one write for each element of p_runs, which must be sorted. The last four arrays hold the chunks of all runs.
-CREATE OR REPLACE FUNCTION cronlatch_write_output_v1(
+CREATE OR REPLACE FUNCTION cronlatch_write_output(
     p_runs uuid[], p_written bigint[], p_complete boolean[], p_lacks_start boolean[], p_omit_from bigint[],
     p_omit_to bigint[], p_chunk_runs uuid[], p_first_bytes bigint[], p_end_bytes bigint[], p_data bytea[]
 ) RETURNS void LANGUAGE plpgsql SET lock_timeout = '500ms' SET enable_seqscan = off SET jit = off AS $$
 BEGIN
     FOR i IN 1 .. cardinality(p_runs) LOOP
         INSERT INTO run_outputs AS o (run, written, is_complete, lacks_start, updated_at)
-        VALUES (p_runs[i], p_written[i], p_complete[i], p_lacks_start[i], cronlatch_now_v1())
+        VALUES (p_runs[i], p_written[i], p_complete[i], p_lacks_start[i], cronlatch_now())
         ON CONFLICT (run) DO UPDATE
         SET written = excluded.written, is_complete = excluded.is_complete, updated_at = excluded.updated_at
         WHERE NOT o.is_complete AND o.written <= excluded.written;
@@ -28,7 +28,7 @@ BEGIN
 END $$;
 
 -- Deletes the chunks of runs, except those that are being written. The row in run_outputs stays as long as the run.
-CREATE OR REPLACE FUNCTION cronlatch_prune_output_v1(p_runs uuid[])
+CREATE OR REPLACE FUNCTION cronlatch_prune_output(p_runs uuid[])
 RETURNS void LANGUAGE plpgsql SET lock_timeout = '500ms' SET enable_seqscan = off SET jit = off AS $$
 DECLARE
     v_run uuid;

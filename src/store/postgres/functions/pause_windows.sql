@@ -2,7 +2,7 @@
 
 -- Each job's row as it will be once its earliest due window, which starts at `due_at`, has been applied. The window that
 -- ends last, `l`, gives the pause its end and reason. A pause that is cut short ends now, because it has blocked claims.
-CREATE OR REPLACE VIEW cronlatch_job_pauses_v1 AS
+CREATE OR REPLACE VIEW cronlatch_job_pauses AS
 SELECT j.name, j.pruned_through, j.due_at,
        CASE WHEN l.job IS NULL THEN j.paused ELSE l.ends_at IS NULL OR l.ends_at > j.now END AS paused,
        CASE WHEN l.job IS NULL OR j.paused_until > j.due_at OR j.paused AND j.paused_until IS NULL
@@ -15,14 +15,14 @@ SELECT j.name, j.pruned_through, j.due_at,
 FROM (SELECT name, pruned_through, paused, paused_at, paused_until, paused_by, paused_reason, c.now,
              (SELECT min(w.starts_at) FROM pause_windows w
               WHERE w.job = jobs.name AND NOT w.is_applied AND w.starts_at <= c.now) AS due_at
-      FROM cronlatch_now_v1() AS c (now) CROSS JOIN jobs) AS j
+      FROM cronlatch_now() AS c (now) CROSS JOIN jobs) AS j
 LEFT JOIN pause_windows l ON l.job = j.name AND j.due_at IS NOT NULL AND (l.is_shared, l.starts_at) = (
     SELECT w.is_shared, w.starts_at FROM pause_windows w WHERE w.job = j.name AND (w.is_applied OR w.starts_at = j.due_at)
     ORDER BY w.ends_at DESC NULLS FIRST, w.is_shared LIMIT 1);
 
 -- Applies a job's earliest due window, and returns the number of requests that it closed. The locks order this with
 -- claims and with a change of the window.
-CREATE OR REPLACE FUNCTION cronlatch_apply_pause_window_v2(p_job text) RETURNS bigint LANGUAGE plpgsql AS $$
+CREATE OR REPLACE FUNCTION cronlatch_apply_pause_window(p_job text) RETURNS bigint LANGUAGE plpgsql AS $$
 DECLARE
     t timestamptz;
     v record;
@@ -31,8 +31,8 @@ BEGIN
     PERFORM pg_advisory_xact_lock(1668246382, hashtext(p_job));
     PERFORM FROM jobs WHERE name = p_job FOR NO KEY UPDATE;
     PERFORM FROM pause_windows WHERE job = p_job FOR UPDATE;
-    t := cronlatch_now_v1();
-    SELECT * INTO v FROM cronlatch_job_pauses_v1 WHERE name = p_job AND due_at IS NOT NULL;
+    t := cronlatch_now();
+    SELECT * INTO v FROM cronlatch_job_pauses WHERE name = p_job AND due_at IS NOT NULL;
     IF NOT FOUND THEN
         RETURN 0;
     END IF;
@@ -44,14 +44,13 @@ BEGIN
         paused_reason = v.paused_reason, windows_applied = windows_applied + 1
     WHERE name = p_job;
     UPDATE pause_windows SET is_applied = true WHERE job = p_job AND starts_at = v.due_at;
-    RETURN CASE WHEN v.paused_until < t THEN 0 ELSE cronlatch_close_requests_v1(p_job, t) END;
+    RETURN CASE WHEN v.paused_until < t THEN 0 ELSE cronlatch_close_requests(p_job, t) END;
 END $$;
 
--- Trigger function on jobs. A pause replaces the job's own, and a resume also releases the job from a shared window,
--- whichever version made them.
-CREATE OR REPLACE FUNCTION cronlatch_keep_own_pause_v1() RETURNS trigger LANGUAGE plpgsql AS $$
+-- Trigger function on jobs. A pause replaces the job's own, and a resume also releases the job from a shared window.
+CREATE OR REPLACE FUNCTION cronlatch_keep_own_pause() RETURNS trigger LANGUAGE plpgsql AS $$
 DECLARE
-    t timestamptz := cronlatch_now_v1();
+    t timestamptz := cronlatch_now();
 BEGIN
     DELETE FROM pause_windows WHERE job = NEW.name AND NOT is_shared AND (is_applied OR starts_at <= t);
     UPDATE pause_windows SET ends_at = t, is_applied = true
@@ -67,11 +66,11 @@ BEGIN
 END $$;
 
 -- Trigger function on job_progress. Gives a job that is new, or has returned, its copy of each shared window.
-CREATE OR REPLACE FUNCTION cronlatch_join_windows_v1() RETURNS trigger LANGUAGE plpgsql AS $$
+CREATE OR REPLACE FUNCTION cronlatch_join_windows() RETURNS trigger LANGUAGE plpgsql AS $$
 BEGIN
     INSERT INTO pause_windows (job, is_shared, starts_at, ends_at, made_by, reason, is_applied)
     SELECT NEW.job, true, starts_at, ends_at, made_by, reason, false FROM pause_windows
-    WHERE job = '' AND (ends_at IS NULL OR ends_at > cronlatch_now_v1())
+    WHERE job = '' AND (ends_at IS NULL OR ends_at > cronlatch_now())
     ON CONFLICT DO NOTHING;
     RETURN NULL;
 END $$;

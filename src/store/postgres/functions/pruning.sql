@@ -3,7 +3,7 @@
 
 -- Ranks a finished run by what it says about its job: 2 for a success, 1 for a problem, 0 if it is excused. This is
 -- Verdict::of in trigger/outcome.rs.
-CREATE OR REPLACE FUNCTION cronlatch_rank_v1(p_state text, p_reason text) RETURNS integer LANGUAGE sql IMMUTABLE AS $$
+CREATE OR REPLACE FUNCTION cronlatch_rank(p_state text, p_reason text) RETURNS integer LANGUAGE sql IMMUTABLE AS $$
     SELECT CASE WHEN p_state = 'succeeded' THEN 2
                 WHEN p_state IN ('failed', 'lost') OR p_state = 'cancelled' AND p_reason LIKE 'drained%'
                      OR p_state = 'missed' AND coalesce(p_reason, '') NOT IN ('superseded', 'paused', 'blackout', 'disabled')
@@ -13,13 +13,13 @@ $$;
 
 -- Returns the jobs of each chain that has an open run or a requested rerun, with the earliest time that one counts for.
 -- Nothing from then on is pruned: a join needs the other successes, and no run is queued for a time that is pruned.
-CREATE OR REPLACE FUNCTION cronlatch_open_chains_v1() RETURNS TABLE (job text, since timestamptz) LANGUAGE sql STABLE
+CREATE OR REPLACE FUNCTION cronlatch_open_chains() RETURNS TABLE (job text, since timestamptz) LANGUAGE sql STABLE
 SET jit = off AS $$
     WITH RECURSIVE edges (job, other) AS (
         SELECT job, upstream FROM job_upstreams UNION ALL SELECT upstream, job FROM job_upstreams
     ), open (job, since) AS (
         SELECT r.job, coalesce(
-            (SELECT q.rerun_at FROM requests q WHERE q.id = cronlatch_request_of_v1(r.origin)), r.scheduled_at)
+            (SELECT q.rerun_at FROM requests q WHERE q.id = cronlatch_request_of(r.origin)), r.scheduled_at)
         FROM runs r WHERE r.state IN ('waiting', 'claimed', 'running')
         UNION ALL
         SELECT job, rerun_at FROM requests WHERE done_at IS NULL AND rerun_at IS NOT NULL
@@ -35,13 +35,13 @@ $$;
 -- time has since ended with a rank in the given range, or no host has the job any more. jobs.last_success_at saves the
 -- search through a long series of failures. If it lags, a success is kept until the next one. A lost run counts only after
 -- a day, because its host may still report that it was declined or cancelled.
-CREATE OR REPLACE FUNCTION cronlatch_is_outdated_v1(
+CREATE OR REPLACE FUNCTION cronlatch_is_outdated(
     p_job text, p_target text, p_at timestamptz, p_ended timestamptz, p_min_rank integer, p_max_rank integer
 ) RETURNS boolean LANGUAGE plpgsql STABLE
 SET enable_seqscan = off SET enable_sort = off SET jit = off SET plan_cache_mode = force_generic_plan AS $$
 DECLARE
-    until timestamptz := cronlatch_now_v1() + interval '1 minute';
-    day_ago timestamptz := cronlatch_now_v1() - interval '24 hours';
+    until timestamptz := cronlatch_now() + interval '1 minute';
+    day_ago timestamptz := cronlatch_now() - interval '24 hours';
 BEGIN
     IF NOT EXISTS (SELECT FROM job_progress WHERE job = p_job AND target = p_target AND digest <> '') THEN
         RETURN true;
@@ -50,10 +50,10 @@ BEGIN
     END IF;
     PERFORM FROM runs n
     WHERE n.job = p_job AND n.target = p_target AND n.scheduled_at > p_at AND n.scheduled_at <= until
-      AND n.finished_at >= p_ended AND cronlatch_rank_v1(n.state, n.reason) BETWEEN p_min_rank AND p_max_rank
+      AND n.finished_at >= p_ended AND cronlatch_rank(n.state, n.reason) BETWEEN p_min_rank AND p_max_rank
       AND (n.state <> 'cancelled' OR n.finished_at >= n.scheduled_at)
       AND (n.state <> 'lost' OR n.finished_at < day_ago)
-      AND coalesce((SELECT q.rerun_at FROM requests q WHERE q.id = cronlatch_request_of_v1(n.origin)), until) > p_at
+      AND coalesce((SELECT q.rerun_at FROM requests q WHERE q.id = cronlatch_request_of(n.origin)), until) > p_at
       AND NOT EXISTS (
           SELECT FROM runs o
           WHERE o.job = n.job AND o.scheduled_at = n.scheduled_at AND o.state || '' IN ('waiting', 'claimed', 'running')
@@ -69,15 +69,15 @@ END $$;
 --   - a manual rerun, while the record that it repairs exists;
 --   - a success that a join will need if another of its upstream jobs is repaired.
 -- The high cost makes the planner call it after every other condition of a statement.
-CREATE OR REPLACE FUNCTION cronlatch_is_needed_v1(p_run uuid) RETURNS boolean LANGUAGE plpgsql STABLE COST 1000000
+CREATE OR REPLACE FUNCTION cronlatch_is_needed(p_run uuid) RETURNS boolean LANGUAGE plpgsql STABLE COST 1000000
 SET enable_seqscan = off SET jit = off SET plan_cache_mode = force_generic_plan AS $$
 DECLARE
     r record;
     v_at timestamptz;
     is_blocking boolean;
 BEGIN
-    SELECT job, target, scheduled_at, finished_at, cronlatch_rank_v1(state, reason) AS rank,
-           (SELECT q.rerun_at FROM requests q WHERE q.id = cronlatch_request_of_v1(origin)) AS rerun_at
+    SELECT job, target, scheduled_at, finished_at, cronlatch_rank(state, reason) AS rank,
+           (SELECT q.rerun_at FROM requests q WHERE q.id = cronlatch_request_of(origin)) AS rerun_at
     INTO r FROM runs WHERE id = p_run;
     IF EXISTS (SELECT FROM job_progress
                WHERE job = r.job AND digest <> '' AND schedule IS NOT NULL AND caught_up_through < r.scheduled_at) THEN
@@ -88,7 +88,7 @@ BEGIN
         SELECT FROM job_upstreams u JOIN jobs j ON j.name = u.job
         WHERE u.upstream = r.job AND coalesce(j.last_success_at, '-infinity') < v_at
     ) AND NOT EXISTS (SELECT FROM runs WHERE job = r.job AND scheduled_at = v_at AND target = r.target AND state = 'succeeded');
-    RETURN NOT cronlatch_is_outdated_v1(r.job, r.target, v_at, r.finished_at, r.rank, CASE WHEN is_blocking THEN 1 ELSE 2 END)
+    RETURN NOT cronlatch_is_outdated(r.job, r.target, v_at, r.finished_at, r.rank, CASE WHEN is_blocking THEN 1 ELSE 2 END)
         OR EXISTS (SELECT FROM runs WHERE job = r.job AND scheduled_at = r.scheduled_at
                    AND state || '' IN ('waiting', 'claimed', 'running'))
         OR r.rank = 2 AND EXISTS (
@@ -110,23 +110,23 @@ END $$;
 -- Deletes up to 1,000 runs that finished more than p_keep_ms ago and returns their number. Run IDs are UUIDv7 and sort
 -- by time, so this reads the old end of one index. It touches many hosts' rows and leaves locked ones for the next
 -- call; only job rows are waited for, in the name order that registration uses.
-CREATE OR REPLACE FUNCTION cronlatch_prune_age_v4(p_keep_ms bigint, p_horizon_ms bigint) RETURNS bigint LANGUAGE plpgsql
+CREATE OR REPLACE FUNCTION cronlatch_prune_age(p_keep_ms bigint, p_horizon_ms bigint) RETURNS bigint LANGUAGE plpgsql
 SET enable_seqscan = off SET enable_bitmapscan = off SET enable_sort = off SET jit = off AS $$
 DECLARE
-    t timestamptz := cronlatch_now_v1();
+    t timestamptz := cronlatch_now();
     before timestamptz := t - p_keep_ms * interval '1 millisecond';
     before_ms bigint := greatest(extract(epoch FROM before) * 1000, 0);
     gone bigint;
 BEGIN
     PERFORM set_config('lock_timeout', '500ms', true);
     WITH chains AS MATERIALIZED (
-        SELECT * FROM cronlatch_open_chains_v1()
+        SELECT * FROM cronlatch_open_chains()
     ), old AS (
         SELECT id, job, scheduled_at FROM runs r
         WHERE id < (lpad(to_hex(before_ms), 12, '0') || repeat('0', 20))::uuid
           AND finished_at < before AND scheduled_at < t - p_horizon_ms * interval '1 millisecond'
           AND scheduled_at < coalesce((SELECT c.since FROM chains c WHERE c.job = r.job), 'infinity')
-          AND NOT cronlatch_is_needed_v1(id)
+          AND NOT cronlatch_is_needed(id)
         ORDER BY id LIMIT 1000 FOR UPDATE SKIP LOCKED
     ), known AS (
         SELECT name FROM jobs WHERE name IN (SELECT job FROM old) ORDER BY name FOR NO KEY UPDATE
@@ -147,10 +147,10 @@ END $$;
 -- watermarks stay for at least a week, and a pause also while catch-up or an overdue check has yet to account for it. A
 -- daemon without a host row keeps its job set for an hour, because it registers its jobs first. Unused sets are deleted
 -- one at a time, and not during a registration, which may be about to share one.
-CREATE OR REPLACE FUNCTION cronlatch_prune_records_v1(p_keep_ms bigint) RETURNS bigint LANGUAGE plpgsql
+CREATE OR REPLACE FUNCTION cronlatch_prune_records(p_keep_ms bigint) RETURNS bigint LANGUAGE plpgsql
 SET enable_seqscan = off SET jit = off AS $$
 DECLARE
-    t timestamptz := cronlatch_now_v1();
+    t timestamptz := cronlatch_now();
     before timestamptz := t - p_keep_ms * interval '1 millisecond';
     week_or_before timestamptz := t - greatest(p_keep_ms, 604800000) * interval '1 millisecond';
     gone bigint := 0;
@@ -173,11 +173,11 @@ BEGIN
     DELETE FROM trigger_ranges WHERE id = ANY (ARRAY(
         SELECT id FROM trigger_ranges g
         WHERE count >= 0 AND range_to < before AND recorded_at < before AND CASE
-            WHEN cronlatch_rank_v1(kind, reason) = 0 OR (
+            WHEN cronlatch_rank(kind, reason) = 0 OR (
                 SELECT true FROM trigger_ranges n
                 WHERE n.job = g.job AND n.target = g.target AND n.range_to > g.range_to AND n.range_to <= t
-                  AND cronlatch_rank_v1(n.kind, n.reason) = 1 ORDER BY n.range_to LIMIT 1) THEN true
-            ELSE cronlatch_is_outdated_v1(job, target, range_to, recorded_at, 1, 2) END
+                  AND cronlatch_rank(n.kind, n.reason) = 1 ORDER BY n.range_to LIMIT 1) THEN true
+            ELSE cronlatch_is_outdated(job, target, range_to, recorded_at, 1, 2) END
         ORDER BY range_to LIMIT 1000));
     GET DIAGNOSTICS batch = ROW_COUNT;
     gone := gone + batch;
@@ -244,7 +244,7 @@ END $$;
 --
 -- The failures that stay can be many. The search therefore starts at the oldest run in another state that can go, which
 -- the index runs_ended_by_job finds.
-CREATE OR REPLACE FUNCTION cronlatch_prune_count_v3(p_job text, p_keep_runs bigint, p_horizon_ms bigint, p_failures text[])
+CREATE OR REPLACE FUNCTION cronlatch_prune_count(p_job text, p_keep_runs bigint, p_horizon_ms bigint, p_failures text[])
 RETURNS bigint LANGUAGE plpgsql
 SET enable_seqscan = off SET enable_bitmapscan = off SET enable_sort = off SET jit = off
 SET plan_cache_mode = force_generic_plan AS $$
@@ -260,8 +260,8 @@ BEGIN
     SELECT r.scheduled_at INTO beyond FROM runs r WHERE r.job = p_job
     ORDER BY r.scheduled_at DESC OFFSET p_keep_runs LIMIT 1;
     IF NOT FOUND THEN RETURN 0; END IF;
-    kept_from := least((SELECT c.since FROM cronlatch_open_chains_v1() c WHERE c.job = p_job),
-                       cronlatch_now_v1() - p_horizon_ms * interval '1 millisecond');
+    kept_from := least((SELECT c.since FROM cronlatch_open_chains() c WHERE c.job = p_job),
+                       cronlatch_now() - p_horizon_ms * interval '1 millisecond');
     last_success := (SELECT last_success_at FROM jobs WHERE name = p_job);
     SELECT min(first.scheduled_at) INTO oldest
     FROM unnest(ARRAY['succeeded', 'cancelled', 'skipped', 'missed']) AS wanted (state) CROSS JOIN LATERAL (
@@ -270,7 +270,7 @@ BEGIN
           AND (r.state || ' ' || r.job) COLLATE "C" = wanted.state || ' ' || p_job
           AND r.scheduled_at <= beyond AND r.scheduled_at < kept_from
           AND NOT (r.state = 'succeeded' AND r.scheduled_at IS NOT DISTINCT FROM last_success)
-          AND NOT cronlatch_is_needed_v1(r.id)
+          AND NOT cronlatch_is_needed(r.id)
         ORDER BY r.scheduled_at LIMIT 1) AS first;
     IF oldest IS NULL THEN RETURN 0; END IF;
     WITH old AS (
@@ -283,7 +283,7 @@ BEGIN
                      AND n.origin = r.origin AND n.attempt > r.attempt
                      AND (n.state = 'succeeded' OR n.state = 'missed' AND n.reason = ANY(p_failures))))
           AND NOT (r.state = 'succeeded' AND r.scheduled_at IS NOT DISTINCT FROM last_success)
-          AND NOT cronlatch_is_needed_v1(r.id)
+          AND NOT cronlatch_is_needed(r.id)
         ORDER BY r.scheduled_at, r.target, r.origin, r.attempt LIMIT 1000 FOR UPDATE SKIP LOCKED
     ), deleted AS (
         -- As an array they are looked up one by one, whatever the planner thinks of a thousand of them.
@@ -296,9 +296,9 @@ END $$;
 
 -- Trigger function on requests. Keeps the request that stands for an idempotency key from being pruned for 24 hours,
 -- whichever daemon prunes and however short its retention is.
-CREATE OR REPLACE FUNCTION cronlatch_keep_receipt_v1() RETURNS trigger LANGUAGE plpgsql AS $$
+CREATE OR REPLACE FUNCTION cronlatch_keep_receipt() RETURNS trigger LANGUAGE plpgsql AS $$
 BEGIN
-    IF OLD.made_at > cronlatch_now_v1() - interval '24 hours' THEN
+    IF OLD.made_at > cronlatch_now() - interval '24 hours' THEN
         RETURN NULL;
     END IF;
     RETURN OLD;

@@ -1,7 +1,7 @@
 -- A claimed run: start, retry, finish, requeue and cancellation.
 
 -- Marks a claimed run as running.
-CREATE OR REPLACE FUNCTION cronlatch_start_v1(p_run uuid, p_public_owner text, p_token bigint, p_started_at timestamptz)
+CREATE OR REPLACE FUNCTION cronlatch_start(p_run uuid, p_public_owner text, p_token bigint, p_started_at timestamptz)
 RETURNS boolean LANGUAGE plpgsql AS $$
 BEGIN
     PERFORM set_config('lock_timeout', '500ms', true);
@@ -9,7 +9,7 @@ BEGIN
     WHERE id = p_run AND owner = p_public_owner AND token = p_token AND state IN ('claimed', 'running');
     RETURN FOUND;
 END $$;
-ALTER FUNCTION cronlatch_start_v1 SET enable_seqscan = off SET jit = off;
+ALTER FUNCTION cronlatch_start SET enable_seqscan = off SET jit = off;
 
 -- Records the result of one attempt and claims the next under the same lease, without changing the lock. Writes nothing
 -- if the lease has expired or cancellation was requested. Safe to repeat after a lost response. The caller waits out
@@ -18,8 +18,8 @@ ALTER FUNCTION cronlatch_start_v1 SET enable_seqscan = off SET jit = off;
 -- With p_requeues, the caller requeues the next attempt in the same transaction, so no lease is needed. The run may then
 -- also have been marked as lost, unless that queued a rerun.
 --
--- A declined attempt, which is stored as skipped, uses no retry. No earlier daemon passes that state.
-CREATE OR REPLACE FUNCTION cronlatch_retry_v3(
+-- A declined attempt, which is stored as skipped, uses no retry.
+CREATE OR REPLACE FUNCTION cronlatch_retry(
     p_run uuid, p_owner text, p_public_owner text, p_resource text, p_token bigint, p_state text,
     p_exit_code integer, p_signal integer, p_reason text, p_started_at timestamptz, p_finished_at timestamptz,
     p_output_tail text, p_cpu_ms bigint, p_memory_peak_kib bigint, p_next uuid, p_pause_ms bigint, p_requeues boolean,
@@ -35,7 +35,7 @@ BEGIN
     outcome := 'gone';
     SELECT * INTO r FROM runs
     WHERE id = p_run AND owner = p_public_owner AND token = p_token FOR UPDATE;
-    t := cronlatch_now_v1();
+    t := cronlatch_now();
     IF NOT FOUND THEN
         RETURN;
     END IF;
@@ -61,7 +61,7 @@ BEGIN
           AND l.expires_at > t) THEN
         RETURN;
     END IF;
-    IF cronlatch_is_cancelled_v1(p_run) THEN
+    IF cronlatch_is_cancelled(p_run) THEN
         outcome := 'cancelled';
         RETURN;
     END IF;
@@ -87,61 +87,17 @@ BEGIN
     outcome := 'claimed';
 END $$;
 
--- cronlatch_finish_v5, unless the caller has not looked up the downstream jobs of a success that may have some. It then
--- writes nothing and returns NULLs.
-CREATE OR REPLACE FUNCTION cronlatch_finish_v6(
-    p_run uuid, p_owner text, p_public_owner text, p_resource text, p_token bigint, p_state text,
-    p_exit_code integer, p_signal integer, p_reason text, p_started_at timestamptz, p_finished_at timestamptz,
-    p_output_tail text, p_cpu_ms bigint, p_memory_peak_kib bigint, p_rerun uuid, p_followers text, p_looked_up boolean,
-    OUT recorded text, OUT lock text, OUT forced text, OUT followers text[], OUT followed uuid[]
-) LANGUAGE plpgsql
-SET enable_seqscan = off SET jit = off AS $$
-BEGIN
-    IF p_state = 'succeeded' AND NOT p_looked_up
-       AND EXISTS (SELECT FROM job_policies WHERE upstream = (SELECT job FROM runs WHERE id = p_run)) THEN
-        RETURN;
-    END IF;
-    SELECT * INTO recorded, lock, forced, followers, followed
-    FROM cronlatch_finish_v5(p_run, p_owner, p_public_owner, p_resource, p_token, p_state, p_exit_code, p_signal,
-                             p_reason, p_started_at, p_finished_at, p_output_tail, p_cpu_ms, p_memory_peak_kib, p_rerun,
-                             p_followers);
-END $$;
-
--- cronlatch_finish_v4, plus the rerun of a run that a shutdown stopped. That function locks the run before the
--- downstream jobs, so their advisory locks are taken here first, in key order.
-CREATE OR REPLACE FUNCTION cronlatch_finish_v5(
-    p_run uuid, p_owner text, p_public_owner text, p_resource text, p_token bigint, p_state text,
-    p_exit_code integer, p_signal integer, p_reason text, p_started_at timestamptz, p_finished_at timestamptz,
-    p_output_tail text, p_cpu_ms bigint, p_memory_peak_kib bigint, p_rerun uuid, p_followers text,
-    OUT recorded text, OUT lock text, OUT forced text, OUT followers text[], OUT followed uuid[]
-) LANGUAGE plpgsql AS $$
-DECLARE
-    job_key integer;
-BEGIN
-    IF p_state = 'succeeded' AND p_followers IS NOT NULL THEN
-        PERFORM set_config('lock_timeout', '500ms', true);
-        FOR job_key IN SELECT hashtext(i.job) FROM jsonb_to_recordset(p_followers::jsonb) AS i (job text) ORDER BY 1 LOOP
-            PERFORM pg_advisory_xact_lock(1668246382, job_key);
-        END LOOP;
-    END IF;
-    SELECT * INTO recorded, lock, forced, followers, followed
-    FROM cronlatch_finish_v4(p_run, p_owner, p_public_owner, p_resource, p_token, p_state, p_exit_code, p_signal,
-                             p_reason, p_started_at, p_finished_at, p_output_tail, p_cpu_ms, p_memory_peak_kib, p_rerun,
-                             p_followers);
-    IF recorded <> 'no' AND p_state = 'cancelled' THEN
-        PERFORM cronlatch_rerun_drained_v1(p_run, p_rerun);
-    END IF;
-END $$;
-
 -- Records the result of a run, even one already marked as lost, queues its downstream jobs and releases its lock. A
 -- late success cancels the waiting rerun. A repeated call queues nothing and reports the same downstream runs;
 -- finished_at distinguishes a repeated 'lost' from a loss that recovery recorded, whose reason and time are kept. The
 -- job's statistics are informational, so a locked job row is skipped. They are updated after the downstream jobs to
 -- keep other transactions' wait for that row short.
-CREATE OR REPLACE FUNCTION cronlatch_finish_v4(
+--
+-- If the caller has not looked up the downstream jobs of a success that may have some, it writes nothing and returns NULLs.
+CREATE OR REPLACE FUNCTION cronlatch_finish(
     p_run uuid, p_owner text, p_public_owner text, p_resource text, p_token bigint, p_state text,
     p_exit_code integer, p_signal integer, p_reason text, p_started_at timestamptz, p_finished_at timestamptz,
-    p_output_tail text, p_cpu_ms bigint, p_memory_peak_kib bigint, p_rerun uuid, p_followers text,
+    p_output_tail text, p_cpu_ms bigint, p_memory_peak_kib bigint, p_rerun uuid, p_followers text, p_looked_up boolean,
     OUT recorded text, OUT lock text, OUT forced text, OUT followers text[], OUT followed uuid[]
 ) LANGUAGE plpgsql
 SET enable_seqscan = off SET jit = off AS $$
@@ -151,25 +107,36 @@ DECLARE
     l distributed_locks%ROWTYPE;
     f record;
     counts_for timestamptz;
+    job_key integer;
 BEGIN
+    IF p_state = 'succeeded' AND NOT p_looked_up
+       AND EXISTS (SELECT FROM job_policies WHERE upstream = (SELECT job FROM runs WHERE id = p_run)) THEN
+        RETURN;
+    END IF;
     PERFORM set_config('lock_timeout', '500ms', true);
+    IF p_state = 'succeeded' AND p_followers IS NOT NULL THEN
+        -- The downstream jobs are locked before the run, in key order.
+        FOR job_key IN SELECT hashtext(i.job) FROM jsonb_to_recordset(p_followers::jsonb) AS i (job text) ORDER BY 1 LOOP
+            PERFORM pg_advisory_xact_lock(1668246382, job_key);
+        END LOOP;
+    END IF;
     SELECT * INTO r FROM runs
     WHERE id = p_run AND owner = p_public_owner AND token = p_token FOR UPDATE;
-    t := cronlatch_now_v1();
+    t := cronlatch_now();
     recorded := CASE
         WHEN r.state = 'lost' AND (p_state <> 'lost' OR r.finished_at <> p_finished_at) THEN 'after_loss'
         WHEN r.state IN ('claimed', 'running') OR r.state = p_state THEN 'yes'
         ELSE 'no' END;
     IF p_followers IS NOT NULL THEN
         -- A manual rerun queues the downstream jobs for the time that it repeats.
-        counts_for := coalesce((SELECT q.rerun_at FROM requests q WHERE q.id = cronlatch_request_of_v1(r.origin)),
+        counts_for := coalesce((SELECT q.rerun_at FROM requests q WHERE q.id = cronlatch_request_of(r.origin)),
                                r.scheduled_at);
     END IF;
     IF r.state IN ('claimed', 'running', 'lost') THEN
         UPDATE runs
         SET state = p_state, exit_code = p_exit_code, signal = p_signal,
             reason = CASE WHEN state = 'lost' AND p_state = 'lost' THEN reason
-                          ELSE cronlatch_why_stopped_v1(p_state, p_reason, p_resource, p_token) END,
+                          ELSE cronlatch_why_stopped(p_state, p_reason, p_resource, p_token) END,
             finished_at = CASE WHEN state = 'lost' AND p_state = 'lost' THEN finished_at ELSE p_finished_at END,
             started_at = coalesce(r.started_at, p_started_at), output_tail = p_output_tail,
             cpu_ms = p_cpu_ms, memory_peak_kib = p_memory_peak_kib
@@ -181,7 +148,7 @@ BEGIN
               AND attempt > r.attempt AND state = 'waiting' AND reason = 'rerun';
         END IF;
         IF p_state = 'lost' AND r.state <> 'lost' THEN
-            PERFORM cronlatch_rerun_v2(p_run, p_rerun);
+            PERFORM cronlatch_rerun(p_run, p_rerun);
         END IF;
         IF p_state = 'succeeded' THEN
             -- In the order of their locks, so that two ends can't deadlock.
@@ -189,7 +156,7 @@ BEGIN
                          run uuid, job text, upstreams text[], resource text, start_deadline_ms bigint,
                          reruns_left integer)
                      ORDER BY hashtext(i.job), i.job LOOP
-                PERFORM cronlatch_follow_v1(r.id, counts_for, r.target, f.run, f.job, f.upstreams, f.resource,
+                PERFORM cronlatch_follow(r.id, counts_for, r.target, f.run, f.job, f.upstreams, f.resource,
                                             f.start_deadline_ms, f.reruns_left);
             END LOOP;
         END IF;
@@ -217,64 +184,51 @@ BEGIN
     SELECT * INTO l FROM distributed_locks
     WHERE resource = p_resource AND owner = p_owner AND token = p_token AND released_at IS NULL FOR UPDATE;
     IF FOUND THEN
-        lock := CASE WHEN l.expires_at <= cronlatch_now_v1() THEN 'expired' ELSE 'released' END;
+        lock := CASE WHEN l.expires_at <= cronlatch_now() THEN 'expired' ELSE 'released' END;
         -- The epoch, so that a clock that steps back revives nothing.
-        UPDATE distributed_locks SET expires_at = 'epoch', released_at = cronlatch_now_v1()
+        UPDATE distributed_locks SET expires_at = 'epoch', released_at = cronlatch_now()
         WHERE resource = p_resource;
     ELSE
-        forced := cronlatch_forced_in_words_v1(p_resource, p_token);
-        IF r.id IS NOT NULL AND cronlatch_free_forced_v1(p_resource, p_token) THEN
+        forced := cronlatch_forced_in_words(p_resource, p_token);
+        IF r.id IS NOT NULL AND cronlatch_free_forced(p_resource, p_token) THEN
             lock := 'forced';
         ELSIF forced IS NOT NULL THEN
             lock := 'forced_before';
         END IF;
     END IF;
+    IF recorded <> 'no' AND p_state = 'cancelled' THEN
+        PERFORM cronlatch_rerun_drained(p_run, p_rerun);
+    END IF;
 END $$;
 
 -- Returns the reason to store for a run. A forced release overrides the host's reason, because the host may have
 -- noticed the lost lock before it learned who released it and why.
-CREATE OR REPLACE FUNCTION cronlatch_why_stopped_v1(p_state text, p_reason text, p_resource text, p_token bigint)
+CREATE OR REPLACE FUNCTION cronlatch_why_stopped(p_state text, p_reason text, p_resource text, p_token bigint)
 RETURNS text LANGUAGE plpgsql AS $$
 BEGIN
     IF p_state = 'lost' OR p_state = 'cancelled' AND p_reason LIKE 'its lock was released by force by %' THEN
-        RETURN coalesce(cronlatch_forced_in_words_v1(p_resource, p_token), p_reason);
+        RETURN coalesce(cronlatch_forced_in_words(p_resource, p_token), p_reason);
     END IF;
     RETURN p_reason;
 END $$;
 
--- cronlatch_give_back_v2, after which the run waits as the policy says. Daemons up to 0.4.0 set p_owed at a
--- shutdown or an upgrade, which makes a perishable run owed. A retry needs no advisory lock, and its caller may
--- already have locked rows.
-CREATE OR REPLACE FUNCTION cronlatch_give_back_v4(
-    p_run uuid, p_owner text, p_public_owner text, p_resource text, p_token bigint, p_reason text, p_owed boolean
-) RETURNS boolean LANGUAGE plpgsql
-SET enable_seqscan = off SET jit = off AS $$
-BEGIN
-    PERFORM set_config('lock_timeout', '500ms', true);
-    PERFORM pg_advisory_xact_lock(1668246382, hashtext(job)) FROM runs WHERE id = p_run AND trigger <> 'retry';
-    IF NOT cronlatch_give_back_v2(p_run, p_owner, p_public_owner, p_resource, p_token, p_reason) THEN
-        RETURN false;
-    END IF;
-    PERFORM cronlatch_wait_v1(p_run, p_owed, cronlatch_now_v1());
-    RETURN true;
-END $$;
-
--- Requeues a claimed run that never started, or cancels it if that was requested, and releases its lock.
--- Earlier daemons do not call cronlatch_give_back_v4, so the runs that are always owed become so here.
-CREATE OR REPLACE FUNCTION cronlatch_give_back_v2(
+-- Requeues a claimed run that never started, or cancels it if that was requested, and releases its lock. The run then
+-- waits as the policy says. A retry needs no advisory lock, and its caller may already have locked rows.
+CREATE OR REPLACE FUNCTION cronlatch_requeue(
     p_run uuid, p_owner text, p_public_owner text, p_resource text, p_token bigint, p_reason text
 ) RETURNS boolean LANGUAGE plpgsql
 SET enable_seqscan = off SET jit = off AS $$
 BEGIN
     PERFORM set_config('lock_timeout', '500ms', true);
+    PERFORM pg_advisory_xact_lock(1668246382, hashtext(job)) FROM runs WHERE id = p_run AND trigger <> 'retry';
     -- A repeated call locks the row too, so that its commit waits for a synchronous standby.
     IF (SELECT owner = p_public_owner AND token = p_token AND state = 'claimed' FROM runs WHERE id = p_run FOR UPDATE)
        IS NOT TRUE THEN
         RETURN false;
     END IF;
-    IF cronlatch_is_cancelled_v1(p_run) THEN
+    IF cronlatch_is_cancelled(p_run) THEN
         UPDATE runs
-        SET state = 'cancelled', finished_at = cronlatch_now_v1(),
+        SET state = 'cancelled', finished_at = cronlatch_now(),
             reason = (SELECT CASE WHEN replaced_by IS NULL THEN 'cancelled' ELSE 'replaced' END
                       FROM requests WHERE run = p_run AND kind = 'cancel')
         WHERE id = p_run;
@@ -282,20 +236,18 @@ BEGIN
         UPDATE runs
         SET state = 'waiting', reason = p_reason, owner = NULL, host = NULL, instance = NULL, token = NULL,
             claimed_at = NULL, is_queued = false, is_held = false,
-            wait_until = CASE WHEN p_reason = 'start_deadline' THEN least(start_by, cronlatch_now_v1()) ELSE start_by END
+            wait_until = CASE WHEN p_reason = 'start_deadline' THEN least(start_by, cronlatch_now()) ELSE start_by END
         WHERE id = p_run;
     END IF;
-    UPDATE distributed_locks SET expires_at = 'epoch', released_at = cronlatch_now_v1()
+    UPDATE distributed_locks SET expires_at = 'epoch', released_at = cronlatch_now()
     WHERE resource = p_resource AND owner = p_owner AND token = p_token AND released_at IS NULL;
-    PERFORM cronlatch_free_forced_v1(p_resource, p_token);
-    IF (SELECT attempt > 1 FROM runs WHERE id = p_run) THEN
-        PERFORM cronlatch_wait_v1(p_run, true, cronlatch_now_v1());
-    END IF;
+    PERFORM cronlatch_free_forced(p_resource, p_token);
+    PERFORM cronlatch_wait(p_run, false, cronlatch_now());
     RETURN true;
 END $$;
 
 -- Cancels a waiting run at once. For a claimed or running one, records a request for its host to stop it.
-CREATE OR REPLACE FUNCTION cronlatch_request_cancel_v1(
+CREATE OR REPLACE FUNCTION cronlatch_request_cancel(
     p_run uuid, p_request uuid, p_by text, p_reason text, p_in_words text, OUT outcome text, OUT state text
 ) LANGUAGE plpgsql AS $$
 DECLARE
@@ -308,7 +260,7 @@ BEGIN
         outcome := 'unknown';
         RETURN;
     END IF;
-    t := cronlatch_now_v1();
+    t := cronlatch_now();
     state := r.state;
     IF r.state = 'waiting' THEN
         UPDATE runs SET state = 'cancelled', reason = p_in_words, finished_at = t WHERE id = p_run;
@@ -324,13 +276,13 @@ BEGIN
 END $$;
 
 -- Whether cancellation of a run was requested, which rules out retries and reruns. Call it in a statement after the one
--- that locked the run's row: cronlatch_request_cancel_v1 takes the same row lock.
-CREATE OR REPLACE FUNCTION cronlatch_is_cancelled_v1(p_run uuid) RETURNS boolean LANGUAGE plpgsql AS $$
+-- that locked the run's row: cronlatch_request_cancel takes the same row lock.
+CREATE OR REPLACE FUNCTION cronlatch_is_cancelled(p_run uuid) RETURNS boolean LANGUAGE plpgsql AS $$
 BEGIN
     RETURN EXISTS (SELECT FROM requests WHERE run = p_run AND kind = 'cancel');
 END $$;
 
 -- Returns the ID of the request that a run's origin names, or NULL if the origin is not a UUID.
-CREATE OR REPLACE FUNCTION cronlatch_request_of_v1(p_origin text) RETURNS uuid LANGUAGE sql IMMUTABLE AS $$
+CREATE OR REPLACE FUNCTION cronlatch_request_of(p_origin text) RETURNS uuid LANGUAGE sql IMMUTABLE AS $$
     SELECT CASE WHEN p_origin ~ '^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$' THEN p_origin::uuid END
 $$;

@@ -76,7 +76,7 @@ CREATE TABLE silences (
 
 -- Queues the end of an overdue alert in `notifications`.
 CREATE TRIGGER silences_queue_end AFTER UPDATE OF succeeded_at, told_for ON silences FOR EACH ROW
-WHEN (NEW.told_for < NEW.succeeded_at) EXECUTE FUNCTION cronlatch_queue_outcome_v1();
+WHEN (NEW.told_for < NEW.succeeded_at) EXECUTE FUNCTION cronlatch_queue_outcome();
 
 -- The problems that have been reported to a destination or held back by a mute, and whose end has not been reported.
 CREATE TABLE incidents (

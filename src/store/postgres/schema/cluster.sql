@@ -51,9 +51,7 @@ CREATE TABLE hosts (
     seen_at         timestamptz NOT NULL,
     -- The highest fencing token that the daemon has seen.
     highest_token   bigint,
-    -- Counts only while tzdata_seen_at equals seen_at, because release 0.1.0 updates only the latter.
     tzdata_version  text,
-    tzdata_seen_at  timestamptz,
     -- Why the daemon's claims keep failing although its heartbeats succeed, and whether it has refused its files.
     claim_error     text,
     has_invalid_config boolean  NOT NULL DEFAULT false
@@ -61,7 +59,7 @@ CREATE TABLE hosts (
 CREATE INDEX hosts_by_name ON hosts (name, started_at);
 
 -- Copies a deleted row to former_daemons.
-CREATE TRIGGER hosts_keep_daemon AFTER DELETE ON hosts FOR EACH ROW EXECUTE FUNCTION cronlatch_keep_daemon_v1();
+CREATE TRIGGER hosts_keep_daemon AFTER DELETE ON hosts FOR EACH ROW EXECUTE FUNCTION cronlatch_keep_daemon();
 
 -- The rows that were deleted from `hosts`. The table is complete from its earliest removed_at on.
 CREATE TABLE former_daemons (

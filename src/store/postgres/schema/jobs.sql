@@ -27,11 +27,11 @@ CREATE TABLE jobs (
 
 -- Copies each pause to the history in `pauses`.
 CREATE TRIGGER jobs_pauses AFTER UPDATE OF paused, paused_at, paused_until, paused_by, paused_reason ON jobs
-    FOR EACH ROW WHEN (NEW.paused_at IS NOT NULL) EXECUTE FUNCTION cronlatch_keep_pause_v1();
+    FOR EACH ROW WHEN (NEW.paused_at IS NOT NULL) EXECUTE FUNCTION cronlatch_keep_pause();
 
 -- Updates pause_windows: a pause replaces the job's own window, and a resume also releases the job from a shared one.
 CREATE TRIGGER jobs_own_pause AFTER UPDATE OF paused ON jobs
-    FOR EACH ROW WHEN (NEW.windows_applied = OLD.windows_applied) EXECUTE FUNCTION cronlatch_keep_own_pause_v1();
+    FOR EACH ROW WHEN (NEW.windows_applied = OLD.windows_applied) EXECUTE FUNCTION cronlatch_keep_own_pause();
 
 -- The catch-up watermark of each job and target, and the schedule that it refers to.
 CREATE TABLE job_progress (
@@ -66,25 +66,24 @@ CREATE INDEX job_progress_of_hosts ON job_progress (seen_at) WHERE target <> '';
 CREATE TRIGGER job_progress_is_nobodys AFTER UPDATE OF digest ON job_progress FOR EACH ROW
 WHEN (NEW.digest = '' AND NEW.removed_at IS NULL
       OR OLD.digest = '' AND OLD.removed_at <= NEW.seen_at - interval '168 hours')
-EXECUTE FUNCTION cronlatch_forget_silence_v1();
+EXECUTE FUNCTION cronlatch_forget_silence();
 
 -- Deletes the row in `silences` with the watermark.
 CREATE TRIGGER job_progress_is_gone AFTER DELETE ON job_progress FOR EACH ROW
-EXECUTE FUNCTION cronlatch_forget_silence_v1();
+EXECUTE FUNCTION cronlatch_forget_silence();
 
--- An edit that keeps the schedule does not end catch-up. Release 0.1.0 stores the same schedule without its last pair,
--- `local_times`.
+-- An edit that keeps the schedule does not end catch-up.
 CREATE TRIGGER job_progress_keeps_catch_up BEFORE UPDATE OF digest ON job_progress FOR EACH ROW
 WHEN (NEW.digest <> OLD.digest AND OLD.schedule_of = OLD.digest AND NEW.schedule_of = NEW.digest
-      AND (NEW.schedule = OLD.schedule OR starts_with(NEW.schedule, left(OLD.schedule, -1) || ',["local_times",')))
-EXECUTE FUNCTION cronlatch_keep_catch_up_v1();
+      AND NEW.schedule = OLD.schedule)
+EXECUTE FUNCTION cronlatch_keep_catch_up();
 
 -- Gives a new job its copy of each shared pause window.
-CREATE TRIGGER job_progress_new AFTER INSERT ON job_progress FOR EACH ROW EXECUTE FUNCTION cronlatch_join_windows_v1();
+CREATE TRIGGER job_progress_new AFTER INSERT ON job_progress FOR EACH ROW EXECUTE FUNCTION cronlatch_join_windows();
 
 -- The same for a job that has returned.
 CREATE TRIGGER job_progress_returned AFTER UPDATE OF digest ON job_progress
-    FOR EACH ROW WHEN (OLD.digest = '' AND NEW.digest <> '') EXECUTE FUNCTION cronlatch_join_windows_v1();
+    FOR EACH ROW WHEN (OLD.digest = '' AND NEW.digest <> '') EXECUTE FUNCTION cronlatch_join_windows();
 
 -- Each distinct set of definitions. Daemons with the same jobs share one set.
 CREATE TABLE scheduled_jobs (
@@ -172,7 +171,7 @@ CREATE TABLE host_jobs (
     complete_digest text,
     -- `[daemon] ephemeral`.
     is_ephemeral    boolean NOT NULL DEFAULT false,
-    -- `[daemon] max_running_jobs`. Releases up to 0.4.0 do not set it.
+    -- `[daemon] max_running_jobs`.
     max_running_jobs bigint,
     -- The time up to which this host, as the leader, has logged the cluster's events.
     logged_through  timestamptz,

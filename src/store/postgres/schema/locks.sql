@@ -21,10 +21,10 @@ CREATE TABLE distributed_locks (
 
 -- Adds each grant to grant_log, and deletes its oldest rows.
 CREATE TRIGGER log_grant AFTER INSERT OR UPDATE OF token ON distributed_locks
-FOR EACH ROW EXECUTE FUNCTION cronlatch_log_grant_v1();
+FOR EACH ROW EXECUTE FUNCTION cronlatch_log_grant();
 
 -- The result of a request for a lock: the grant, or the current holder.
-CREATE TYPE cronlatch_grant_v1 AS (
+CREATE TYPE cronlatch_grant AS (
     -- For example granted, held or clock_stepped.
     outcome          text,
     resource         text,

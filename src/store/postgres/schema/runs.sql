@@ -92,8 +92,6 @@ CREATE UNIQUE INDEX runs_one_replaces ON runs (job, target) WHERE state = 'waiti
 -- HISTORY_INDEXES in ../sql/schema.rs defines and explains them.
 CREATE INDEX runs_ended_otherwise ON runs (state, created_at, id)
     WHERE state IN ('failed', 'cancelled', 'lost', 'skipped', 'missed');
-CREATE INDEX runs_ended_otherwise_by_job ON runs (job, state, created_at, id)
-    WHERE state IN ('failed', 'cancelled', 'lost', 'skipped', 'missed');
 CREATE INDEX runs_by_creation ON runs (created_at, finished_at);
 -- Finds a run by the last digits of its ID. The time prefix keeps new entries on few pages.
 CREATE INDEX runs_by_id_end ON runs ((left(id::text, 6) || reverse(right(id::text, 12))) COLLATE "C");
@@ -110,11 +108,11 @@ CREATE INDEX runs_ended_by_job ON runs (((state || ' ' || job) COLLATE "C"), sch
 CREATE TRIGGER runs_queue_outcome AFTER UPDATE OF state ON runs FOR EACH ROW
 WHEN (NEW.state <> OLD.state AND (NEW.state IN ('succeeded', 'failed', 'lost', 'missed')
       OR NEW.state IN ('cancelled', 'skipped') AND (NEW.attempt > 1 OR NEW.reason = 'drained')))
-EXECUTE FUNCTION cronlatch_queue_outcome_v1();
+EXECUTE FUNCTION cronlatch_queue_outcome();
 
 -- The same for a run that is inserted as missed.
 CREATE TRIGGER runs_queue_missed AFTER INSERT ON runs FOR EACH ROW WHEN (NEW.state = 'missed')
-EXECUTE FUNCTION cronlatch_queue_outcome_v1();
+EXECUTE FUNCTION cronlatch_queue_outcome();
 
 -- Scheduled times that did not run, and have no row of their own in `runs`.
 CREATE TABLE trigger_ranges (
@@ -140,11 +138,11 @@ CREATE INDEX trigger_ranges_by_target ON trigger_ranges (target, range_to, id) W
 
 -- Copies from `pauses` who paused the job, and why.
 CREATE TRIGGER trigger_ranges_pause BEFORE INSERT ON trigger_ranges
-    FOR EACH ROW WHEN (NEW.kind = 'paused') EXECUTE FUNCTION cronlatch_range_pause_v1();
+    FOR EACH ROW WHEN (NEW.kind = 'paused') EXECUTE FUNCTION cronlatch_range_pause();
 
 -- Queues a missed range of a subscribed job in `notifications`.
 CREATE TRIGGER trigger_ranges_queue_missed AFTER INSERT ON trigger_ranges FOR EACH ROW WHEN (NEW.kind = 'missed')
-EXECUTE FUNCTION cronlatch_queue_outcome_v1();
+EXECUTE FUNCTION cronlatch_queue_outcome();
 
 -- Requests to start a job or to cancel a run. The runs of a start request have its ID as their origin, and read their
 -- host and parameters from here.
@@ -186,14 +184,14 @@ CREATE INDEX requests_by_rerun ON requests (rerun_at, job) WHERE rerun_at IS NOT
 
 -- Keeps the request of a manual rerun while its runs exist.
 CREATE TRIGGER requests_keep_rerun BEFORE DELETE ON requests FOR EACH ROW WHEN (OLD.rerun_at IS NOT NULL)
-EXECUTE FUNCTION cronlatch_keep_rerun_v1();
+EXECUTE FUNCTION cronlatch_keep_rerun();
 
 -- Keeps an idempotency key for 24 hours, however short the retention is.
 CREATE TRIGGER requests_keep_receipt BEFORE DELETE ON requests FOR EACH ROW WHEN (OLD.receipt IS NOT NULL)
-EXECUTE FUNCTION cronlatch_keep_receipt_v1();
+EXECUTE FUNCTION cronlatch_keep_receipt();
 
 -- The result of a claim.
-CREATE TYPE cronlatch_claim_v1 AS (
+CREATE TYPE cronlatch_claim AS (
     -- For example granted, already_claimed, held or too_early. It decides which other fields are set.
     outcome    text,
     -- The existing run and its host, if the trigger was already claimed.
@@ -205,7 +203,7 @@ CREATE TYPE cronlatch_claim_v1 AS (
     early_ms   bigint,
     -- The database's time, if the claim was too late.
     read_at    timestamptz,
-    lock       cronlatch_grant_v1
+    lock       cronlatch_grant
 );
 
 -- The state of a run's stored output. There is no foreign key: an offline run has output before it has a row, and

@@ -1,6 +1,6 @@
 //! Statements for job definitions, pauses and catch-up.
 
-pub const REGISTER: &str = "SELECT cronlatch_register_v3($1, $2, $3, $4, $5, $6, $7, $8)";
+pub const REGISTER: &str = "SELECT cronlatch_register($1, $2, $3, $4, $5, $6, $7, $8)";
 
 /// Each live daemon's digest of the jobs that differ between daemons. Reads only `hosts` if all schedule digests match.
 /// Daemons with the schedule digest `$1` are left out.
@@ -20,19 +20,19 @@ SELECT o.job, d.digest, l.name
 FROM odd o CROSS JOIN live l LEFT JOIN job_definitions d ON d.job = o.job AND d.instance = l.instance
 ORDER BY o.job COLLATE \"C\", d.digest COLLATE \"C\" NULLS LAST, l.name COLLATE \"C\"");
 
-pub const PAUSE: &str = "SELECT outcome, paused_from, closed FROM cronlatch_pause_v3($1, $2, $3, $4)";
+pub const PAUSE: &str = "SELECT outcome, paused_from, closed FROM cronlatch_pause($1, $2, $3, $4)";
 
-pub const RESUME: &str = "SELECT outcome, paused_from, closed FROM cronlatch_resume_v2($1)";
+pub const RESUME: &str = "SELECT outcome, paused_from, closed FROM cronlatch_resume($1)";
 
-pub const APPLY_PAUSE_WINDOW: &str = "SELECT cronlatch_apply_pause_window_v2($1) AS closed";
+pub const APPLY_PAUSE_WINDOW: &str = "SELECT cronlatch_apply_pause_window($1) AS closed";
 
 #[rustfmt::skip]
 macro_rules! pause_columns {
     () => {
-        concat!("SELECT j.name AS job, cronlatch_now_v1() AS now, \
+        concat!("SELECT j.name AS job, cronlatch_now() AS now, \
                 j.paused_at, j.paused_until, j.paused_by, j.paused_reason, \
-                ", paused_now!("j", "cronlatch_now_v1()"), " AS paused \
-         FROM cronlatch_job_pauses_v1 j ")
+                ", paused_now!("j", "cronlatch_now()"), " AS paused \
+         FROM cronlatch_job_pauses j ")
     };
 }
 
@@ -82,13 +82,13 @@ ORDER BY j.name COLLATE \"C\"");
 #[rustfmt::skip]
 pub const PAUSED_JOBS: &str = concat!(
     pause_columns!(),
-    "WHERE ", paused_now!("j", "cronlatch_now_v1()"), " ORDER BY j.name COLLATE \"C\""
+    "WHERE ", paused_now!("j", "cronlatch_now()"), " ORDER BY j.name COLLATE \"C\""
 );
 
 pub const PROGRESS_JOBS: &str = "
 SELECT p.job, p.target, p.caught_up_through,
        greatest(p.caught_up_through, j.pruned_through) AS settled_through,
-       CASE WHEN p.edited_at <= cronlatch_now_v1() THEN p.edited_at END AS edited_at,
+       CASE WHEN p.edited_at <= cronlatch_now() THEN p.edited_at END AS edited_at,
        CASE WHEN p.schedule_of = p.digest THEN p.former_schedule END AS former_schedule, p.former_since
 FROM unnest($1::text[], $2::text[]) AS i (job, target)
 JOIN job_progress p ON p.job = i.job AND p.target = i.target
@@ -100,11 +100,11 @@ SELECT p.job, p.target, u.paused_from, u.paused_until
 FROM unnest($1::text[], $2::text[]) AS i (job, target)
 JOIN job_progress p ON p.job = i.job AND p.target = i.target
 JOIN pauses u ON u.job = p.job
- AND (u.paused_until IS NULL OR u.paused_until > p.caught_up_through OR u.paused_until > (SELECT cronlatch_now_v1()))
+ AND (u.paused_until IS NULL OR u.paused_until > p.caught_up_through OR u.paused_until > (SELECT cronlatch_now()))
 ORDER BY p.job, p.target, u.paused_from";
 
-pub const PROGRESS_ROWS: &str = "SELECT job, target, scheduled_at FROM cronlatch_unsettled_v1($1, $2)";
+pub const PROGRESS_ROWS: &str = "SELECT job, target, scheduled_at FROM cronlatch_unsettled($1, $2)";
 
 pub const CATCH_UP: &str = "
-SELECT cronlatch_catch_up_v2($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15, $16, $17, $18, $19)
+SELECT cronlatch_catch_up($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15, $16, $17, $18, $19)
     AS carried_out";

@@ -31,7 +31,7 @@ macro_rules! drawn_token {
     };
 }
 
-/// The highest committed token, and the highest that a daemon has reported. Older daemons report the position of the
+/// The highest committed token, and the highest that a daemon has reported. A report can be the position of the
 /// sequence, which includes uncommitted draws, so a report shows a loss only if it is above the sequence. The sequence
 /// is read after the statement's snapshot, so it covers every token in that snapshot, unless it was set back.
 #[rustfmt::skip]
@@ -41,9 +41,9 @@ macro_rules! counter {
 SELECT least(t.committed, t.drawn) AS last,
        CASE WHEN h.told BETWEEN t.committed AND t.drawn THEN t.committed
             WHEN t.committed > t.drawn THEN greatest(t.committed, h.told) ELSE h.told END AS told,
-       r.noticed, i.identity, r.restored_at, CASE WHEN r.held_until > cronlatch_now_v1() THEN r.held_until END AS held_until
+       r.noticed, i.identity, r.restored_at, CASE WHEN r.held_until > cronlatch_now() THEN r.held_until END AS held_until
 FROM (SELECT max(highest_token) AS told FROM hosts) AS h
-CROSS JOIN (SELECT cronlatch_committed_token_v1() AS committed,
+CROSS JOIN (SELECT cronlatch_committed_token() AS committed,
                    ", drawn_token!(), " AS drawn OFFSET 0) AS t
 CROSS JOIN (SELECT max(restored_at) AS restored_at, max(held_until) AS held_until,
                    max(seen_token) FILTER (WHERE restored_at IS NULL) AS noticed FROM restores) AS r
@@ -89,7 +89,7 @@ pub(super) const LOCK_TIMEOUT: &str = "3s";
 /// Begins a transaction, which a pooler keeps on one session. The server ends it if this host stops responding. The
 /// other settings are those of a direct connection.
 pub(super) fn begin(schema: Option<&SchemaName>) -> String {
-    let search_path = schema.map(|schema| format!("; SET LOCAL search_path = {schema}")).unwrap_or_default();
+    let search_path = schema.map_or_default(|schema| format!("; SET LOCAL search_path = {schema}"));
     format!(
         "BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL idle_in_transaction_session_timeout = '5s'; \
          SET LOCAL lock_timeout = '3s'; SET LOCAL enable_bitmapscan = off{search_path}; \

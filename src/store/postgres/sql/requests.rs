@@ -49,7 +49,7 @@ pub const LISTENER_SESSION: &str = concat!(
     " AS schema FROM pg_stat_activity WHERE pid = pg_backend_pid()"
 );
 
-pub const REQUEST_CANCEL: &str = "SELECT outcome, state FROM cronlatch_request_cancel_v1($1, $2, $3, $4, $5)";
+pub const REQUEST_CANCEL: &str = "SELECT outcome, state FROM cronlatch_request_cancel($1, $2, $3, $4, $5)";
 
 /// The poll: open cancellations, manual triggers and drains, whether any run is waiting and, if `$2`, whether any run
 /// needs recovery, which also applies the pauses that are due. `what` is the kind of row.
@@ -80,18 +80,15 @@ SELECT 'window', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NUL
 FROM pause_windows WHERE job = '' AND ends_at IS NOT NULL
 UNION ALL
 SELECT 'waiting', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL
-WHERE cronlatch_any_waits_v1()
+WHERE cronlatch_any_waits()
 UNION ALL
 SELECT 'stuck', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL
-WHERE $2 AND (cronlatch_are_stuck_v1() OR EXISTS (SELECT FROM cronlatch_owed_cleanups_v1))
-   OR (SELECT min(starts_at) FROM pause_windows WHERE NOT is_applied) <= cronlatch_now_v1()"
+WHERE $2 AND (cronlatch_are_stuck() OR EXISTS (SELECT FROM cronlatch_owed_cleanups))
+   OR (SELECT min(starts_at) FROM pause_windows WHERE NOT is_applied) <= cronlatch_now()"
 );
 
-/// The open cancellation requests for one daemon's runs.
-pub const OPEN_CANCELS: &str = open_cancels!();
-
 pub const ANSWER_REQUEST: &str = "
-UPDATE requests SET taken_by = $2, taken_at = cronlatch_now_v1(), done_at = cronlatch_now_v1(), outcome = $3
+UPDATE requests SET taken_by = $2, taken_at = cronlatch_now(), done_at = cronlatch_now(), outcome = $3
 WHERE id = $1 AND done_at IS NULL
 RETURNING id";
 
@@ -100,7 +97,7 @@ pub const REQUEST_START: &str = "
 INSERT INTO requests (id, kind, job, host, made_by, made_at, reason, even_if_paused, parameters, rerun_of, rerun_at,
                       start_at)
 SELECT $1, 'start', $2, $3, $4, c.now, $5, $6, $7, $8, $9, CASE WHEN $10 > c.now THEN $10 END
-FROM cronlatch_now_v1() AS c (now)
+FROM cronlatch_now() AS c (now)
 ON CONFLICT (id) DO UPDATE SET id = excluded.id
 RETURNING coalesce(start_at, made_at) AS at";
 
@@ -109,7 +106,7 @@ pub const OPEN_STARTS: &str = open_starts!();
 /// If this races with a claim, the first row inserted into `runs` wins.
 pub const MISS_START: &str = "
 WITH closed AS (
-    UPDATE requests SET taken_by = $2, taken_at = cronlatch_now_v1(), done_at = cronlatch_now_v1(), outcome = 'missed'
+    UPDATE requests SET taken_by = $2, taken_at = cronlatch_now(), done_at = cronlatch_now(), outcome = 'missed'
     WHERE id = $1 AND kind = 'start' AND done_at IS NULL
     RETURNING id, job, coalesce(start_at, made_at) AS at, done_at
 )
@@ -121,7 +118,7 @@ RETURNING id";
 
 pub const CANCEL_START: &str = "
 WITH closed AS (
-    UPDATE requests SET done_at = cronlatch_now_v1(), outcome = 'cancelled'
+    UPDATE requests SET done_at = cronlatch_now(), outcome = 'cancelled'
     WHERE id = $1 AND kind = 'start' AND done_at IS NULL
     RETURNING id, job, coalesce(start_at, made_at) AS at, done_at
 )
@@ -145,7 +142,7 @@ WITH first AS (
                           start_at, receipt)
     SELECT ($1::uuid[])[1], 'start', $2, ($3::text[])[1], $4, c.now, $5, $6, $7, $8, $9,
            CASE WHEN $10 > c.now THEN $10 END, $11
-    FROM cronlatch_now_v1() AS c (now)
+    FROM cronlatch_now() AS c (now)
     ON CONFLICT (id) DO NOTHING
     RETURNING *
 ), others AS (

@@ -5,12 +5,12 @@ pub const COUNTER: &str = counter!();
 #[rustfmt::skip]
 pub const AUDIT: &str = concat!("
 SELECT has_lost, newest_token, newest_owner_hash, ", drawn_token!(), " AS drawn
-FROM cronlatch_audit_grants_v1($1, $2)");
+FROM cronlatch_audit_grants($1, $2)");
 
 /// Records a detected restore once, however many daemons report it.
 pub const RECORD_RESTORE_DETECTED: &str = "
 INSERT INTO restores (noticed_at, seen_token)
-SELECT cronlatch_now_v1(), $1 WHERE (SELECT max(restored_at) FROM restores) IS NOT DISTINCT FROM $2
+SELECT cronlatch_now(), $1 WHERE (SELECT max(restored_at) FROM restores) IS NOT DISTINCT FROM $2
 ON CONFLICT DO NOTHING";
 
 /// Blocks claims, results and recovery during the transaction. The first lock waits for sessions that have already
@@ -23,7 +23,7 @@ LOCK TABLE restores IN ACCESS EXCLUSIVE MODE;
 LOCK TABLE job_progress, runs, distributed_locks, hosts, requests IN EXCLUSIVE MODE";
 
 pub const RESTORE_STATE: &str = "
-SELECT cronlatch_now_v1() AS now, (SELECT max(created_at) FROM runs) AS newest_run,
+SELECT cronlatch_now() AS now, (SELECT max(created_at) FROM runs) AS newest_run,
        (SELECT (extract(epoch FROM max(expires_at - renewed_at)) * 1000)::bigint
         FROM distributed_locks WHERE released_at IS NULL) AS longest_ttl_ms";
 
@@ -44,7 +44,7 @@ pub const RESTORE_PAUSES: &str = "SELECT paused_from, paused_until FROM pauses W
 
 pub const RESTORE_RANGE: &str = "
 INSERT INTO trigger_ranges (job, target, kind, reason, range_from, range_to, count, recorded_at)
-VALUES ($1, $2, $3, $4, $5, $6, $7, cronlatch_now_v1())";
+VALUES ($1, $2, $3, $4, $5, $6, $7, cronlatch_now())";
 
 pub const RESTORE_WATERMARKS: &str = "UPDATE job_progress SET caught_up_through = $1";
 

@@ -91,11 +91,6 @@ pub const HISTORY_INDEXES: &[HistoryIndex] = &[
         "runs_ended_otherwise",
         "(state, created_at, id) WHERE state IN ('failed', 'cancelled', 'lost', 'skipped', 'missed')"
     ),
-    // The same per job, for the listings of release 0.3.0 and earlier, whose daemons would build it again.
-    history_index!(
-        "runs_ended_otherwise_by_job",
-        "(job, state, created_at, id) WHERE state IN ('failed', 'cancelled', 'lost', 'skipped', 'missed')"
-    ),
     // Runs created or finished since a given time. IDs also sort by time, but by the hosts' clocks.
     history_index!("runs_by_creation", "(created_at, finished_at)"),
     // ID suffixes, reversed, because users copy the suffix from a listing. The timestamp prefix stays the same for

@@ -80,18 +80,18 @@ CREATE TRIGGER silences_queue_end AFTER UPDATE OF succeeded_at, told_for ON sile
 BEGIN
     INSERT INTO notifications (job, target, event, payload, created_at, due_at)
     SELECT NEW.job, NEW.target, 'succeeded', '{"ends_overdue":true}', c.now, c.now
-    FROM cronlatch_now_v1 c WHERE EXISTS (SELECT 1 FROM subscriptions WHERE job = NEW.job);
+    FROM cronlatch_now c WHERE EXISTS (SELECT 1 FROM subscriptions WHERE job = NEW.job);
 END;
 
 -- How long each watched job has gone without a success, not counting its pauses. The jobs of a dead daemon count only
 -- until its host has restarted. The daemons that count are found once, not for each job.
-CREATE VIEW cronlatch_silences_v1 AS
+CREATE VIEW cronlatch_silences AS
 WITH successes AS (
     SELECT s.*, j.paused AND (j.paused_until IS NULL OR j.paused_until > c.now) AS is_paused, c.now,
            nullif(max(CASE WHEN s.succeeded_at <= c.now THEN s.succeeded_at ELSE '' END,
                       CASE WHEN s.target = '' AND j.last_success_at <= c.now THEN j.last_success_at ELSE '' END), '')
                AS last_success
-    FROM silences s JOIN jobs j ON j.name = s.job CROSS JOIN cronlatch_now_v1 c
+    FROM silences s JOIN jobs j ON j.name = s.job CROSS JOIN cronlatch_now c
 ), begun AS (
     SELECT b.*, max(coalesce(b.last_success, ''), min(b.watched_since, b.now)) AS since FROM successes b
 )
@@ -114,7 +114,7 @@ WHERE EXISTS (
     WHERE d.job = s.job AND (s.target = '' OR h.name = s.target)
       AND h.name NOT IN (SELECT host FROM host_jobs WHERE schedule_digest LIKE 'amended-%')
       AND h.instance IN (
-          SELECT o.instance FROM hosts o CROSS JOIN cronlatch_now_v1 c
+          SELECT o.instance FROM hosts o CROSS JOIN cronlatch_now c
           WHERE NOT coalesce(o.seen_at <= (
               SELECT max(n.started_at) FROM hosts n
               WHERE n.name = o.name AND n.instance <> o.instance AND n.started_at <= c.now), false))

@@ -3,7 +3,7 @@
 
 -- The clock that statements read, and that tests replace. Times are UTC text of a fixed width. CHECK constraints reject
 -- any other form, which would sort wrongly.
-CREATE VIEW cronlatch_now_v1 (now) AS SELECT strftime('%Y-%m-%dT%H:%M:%fZ', 'now');
+CREATE VIEW cronlatch_now (now) AS SELECT strftime('%Y-%m-%dT%H:%M:%fZ', 'now');
 
 -- The schema version. ../sql/schema.rs creates this table before the first migration.
 CREATE TABLE cronlatch_schema (
@@ -55,9 +55,7 @@ CREATE TABLE hosts (
     seen_at         TEXT    NOT NULL CHECK (seen_at GLOB '????-??-??T??:??:??.???Z'),
     -- The highest fencing token that the daemon has seen.
     highest_token   INTEGER,
-    -- Counts only while tzdata_seen_at equals seen_at, because release 0.1.0 updates only the latter.
     tzdata_version  TEXT,
-    tzdata_seen_at  TEXT    CHECK (tzdata_seen_at GLOB '????-??-??T??:??:??.???Z'),
     -- Why the daemon's claims keep failing although its heartbeats succeed, and whether it has refused its files.
     claim_error     TEXT,
     has_invalid_config INTEGER NOT NULL DEFAULT 0
@@ -70,7 +68,7 @@ CREATE TRIGGER hosts_keep_daemon AFTER DELETE ON hosts BEGIN
         (removed_at, instance, name, labels, stale_after_ms, started_at, seen_at, schedule_digest)
     SELECT now, OLD.instance, OLD.name, OLD.labels, OLD.stale_after_ms, OLD.started_at, OLD.seen_at,
            OLD.schedule_digest
-    FROM cronlatch_now_v1;
+    FROM cronlatch_now;
 END;
 
 -- The rows that were deleted from `hosts`. The table is complete from its earliest removed_at on.

@@ -37,16 +37,16 @@ END;
 -- Updates pause_windows: a pause replaces the job's own window, and a resume also releases the job from a shared one.
 CREATE TRIGGER jobs_own_pause AFTER UPDATE OF paused ON jobs WHEN NEW.windows_applied = OLD.windows_applied BEGIN
     DELETE FROM pause_windows
-    WHERE job = NEW.name AND NOT is_shared AND (is_applied OR starts_at <= (SELECT now FROM cronlatch_now_v1));
-    UPDATE pause_windows SET ends_at = (SELECT now FROM cronlatch_now_v1), is_applied = true
-    WHERE NOT NEW.paused AND job = NEW.name AND (is_applied OR starts_at <= (SELECT now FROM cronlatch_now_v1))
-      AND (ends_at IS NULL OR ends_at > (SELECT now FROM cronlatch_now_v1));
+    WHERE job = NEW.name AND NOT is_shared AND (is_applied OR starts_at <= (SELECT now FROM cronlatch_now));
+    UPDATE pause_windows SET ends_at = (SELECT now FROM cronlatch_now), is_applied = true
+    WHERE NOT NEW.paused AND job = NEW.name AND (is_applied OR starts_at <= (SELECT now FROM cronlatch_now))
+      AND (ends_at IS NULL OR ends_at > (SELECT now FROM cronlatch_now));
     -- If the job is in a shared window, the pause has to be extended to its end again.
     INSERT INTO pause_windows (job, is_shared, starts_at, ends_at, made_by, reason, is_applied)
-    SELECT NEW.name, false, (SELECT now FROM cronlatch_now_v1), NEW.paused_until, NEW.paused_by, NEW.paused_reason,
+    SELECT NEW.name, false, (SELECT now FROM cronlatch_now), NEW.paused_until, NEW.paused_by, NEW.paused_reason,
            NOT EXISTS (SELECT 1 FROM pause_windows
                        WHERE job = NEW.name AND is_applied
-                         AND (ends_at IS NULL OR ends_at > (SELECT now FROM cronlatch_now_v1)))
+                         AND (ends_at IS NULL OR ends_at > (SELECT now FROM cronlatch_now)))
     WHERE NEW.paused
     ON CONFLICT DO NOTHING;
 END;
@@ -97,7 +97,7 @@ END;
 CREATE TRIGGER job_progress_new AFTER INSERT ON job_progress BEGIN
     INSERT INTO pause_windows (job, is_shared, starts_at, ends_at, made_by, reason, is_applied)
     SELECT NEW.job, true, starts_at, ends_at, made_by, reason, false FROM pause_windows
-    WHERE job = '' AND (ends_at IS NULL OR ends_at > (SELECT now FROM cronlatch_now_v1))
+    WHERE job = '' AND (ends_at IS NULL OR ends_at > (SELECT now FROM cronlatch_now))
     ON CONFLICT DO NOTHING;
 END;
 
@@ -106,7 +106,7 @@ CREATE TRIGGER job_progress_returned AFTER UPDATE OF digest ON job_progress WHEN
     AND NEW.digest <> '' BEGIN
     INSERT INTO pause_windows (job, is_shared, starts_at, ends_at, made_by, reason, is_applied)
     SELECT NEW.job, true, starts_at, ends_at, made_by, reason, false FROM pause_windows
-    WHERE job = '' AND (ends_at IS NULL OR ends_at > (SELECT now FROM cronlatch_now_v1))
+    WHERE job = '' AND (ends_at IS NULL OR ends_at > (SELECT now FROM cronlatch_now))
     ON CONFLICT DO NOTHING;
 END;
 
@@ -190,7 +190,7 @@ CREATE TABLE host_jobs (
     complete_digest TEXT,
     -- `[daemon] ephemeral`.
     is_ephemeral    INTEGER NOT NULL DEFAULT 0,
-    -- `[daemon] max_running_jobs`. Releases up to 0.4.0 do not set it.
+    -- `[daemon] max_running_jobs`.
     max_running_jobs INTEGER,
     -- The time up to which this host, as the leader, has logged the cluster's events.
     logged_through  TEXT CHECK (logged_through GLOB '????-??-??T??:??:??.???Z'),
@@ -216,7 +216,7 @@ CREATE INDEX pause_windows_to_apply ON pause_windows (starts_at) WHERE NOT is_ap
 
 -- Each job's row as it will be once its earliest due window, which starts at `due_at`, has been applied. The window
 -- that ends last, `l`, gives the pause its end and reason.
-CREATE VIEW cronlatch_job_pauses_v1 AS
+CREATE VIEW cronlatch_job_pauses AS
 SELECT j.name, j.pruned_through, j.due_at,
        CASE WHEN l.job IS NULL THEN j.paused ELSE l.ends_at IS NULL OR l.ends_at > j.now END AS paused,
        CASE WHEN l.job IS NULL OR j.paused_until > j.due_at OR j.paused AND j.paused_until IS NULL
@@ -229,7 +229,7 @@ SELECT j.name, j.pruned_through, j.due_at,
 FROM (SELECT name, pruned_through, paused, paused_at, paused_until, paused_by, paused_reason, c.now,
              (SELECT min(w.starts_at) FROM pause_windows w
               WHERE w.job = jobs.name AND NOT w.is_applied AND w.starts_at <= c.now) AS due_at
-      FROM cronlatch_now_v1 c CROSS JOIN jobs) AS j
+      FROM cronlatch_now c CROSS JOIN jobs) AS j
 LEFT JOIN pause_windows l ON l.job = j.name AND j.due_at IS NOT NULL AND (l.is_shared, l.starts_at) = (
     SELECT w.is_shared, w.starts_at FROM pause_windows w
         WHERE w.job = j.name AND (w.is_applied OR w.starts_at = j.due_at)

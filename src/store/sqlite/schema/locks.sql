@@ -62,7 +62,7 @@ CREATE INDEX holds_open ON holds (token) WHERE ended_at IS NULL;
 CREATE INDEX holds_by_instant ON holds (acquired_at);
 CREATE INDEX holds_exclusive ON holds (acquired_at) WHERE exclusive;
 
--- Copies the full owner from the lock, so that the holds of earlier releases are protected too.
+-- Copies the full owner from the lock, which a repeated release must match.
 CREATE TRIGGER holds_secret_owner AFTER INSERT ON holds
 BEGIN
     UPDATE holds SET secret_owner = l.owner
@@ -71,13 +71,13 @@ BEGIN
 END;
 
 -- How and when each open hold has ended, or will end without a renewal.
-CREATE VIEW cronlatch_hold_ends_v1 AS
+CREATE VIEW cronlatch_hold_ends AS
 SELECT h.token,
        CASE WHEN f.token IS NOT NULL THEN 'forced'
             WHEN l.token = h.token AND l.released_at IS NOT NULL THEN 'released'
             ELSE 'expired' END AS ending,
        CASE WHEN l.token = coalesce(f.token, h.token) THEN coalesce(l.released_at, l.expires_at)
-            ELSE coalesce(f.made_at, l.acquired_at, (SELECT now FROM cronlatch_now_v1)) END AS ended_at
+            ELSE coalesce(f.made_at, l.acquired_at, (SELECT now FROM cronlatch_now)) END AS ended_at
 FROM holds h
 LEFT JOIN forced_releases f ON f.resource = h.resource AND f.from_token = h.token
 LEFT JOIN distributed_locks l ON l.resource = h.resource
@@ -117,7 +117,7 @@ CREATE TABLE forced_releases (
 CREATE INDEX forced_releases_by_age ON forced_releases (made_at);
 
 -- The reason for a run whose lock was released by force.
-CREATE VIEW cronlatch_forced_in_words_v1 AS
+CREATE VIEW cronlatch_forced_in_words AS
 SELECT resource, from_token AS token, 'its lock was released by force by ' || made_by || ': ' || reason AS words
 FROM forced_releases;
 
@@ -142,7 +142,7 @@ CREATE INDEX lock_waiters_in_order ON lock_waiters (lock, since, waiter);
 
 -- The commands and runs that wait for a lock. Only those that are present and ready keep others waiting. A run is not
 -- ready while its job is paused, is still running or owes a cleanup, nor if it is perishable and a retry of its job waits.
-CREATE VIEW cronlatch_queue_v1 AS
+CREATE VIEW cronlatch_queue AS
 SELECT w.lock, w.waiter, w.since, w.slots, w.host, w.made_by, w.command, w.pid, r.job, r.scheduled_at,
        w.seen_at > strftime('%Y-%m-%dT%H:%M:%fZ', c.now, '-3 seconds')
        AND w.seen_at < strftime('%Y-%m-%dT%H:%M:%fZ', c.now, '+1 seconds') AS is_present,
@@ -164,7 +164,7 @@ SELECT w.lock, w.waiter, w.since, w.slots, w.host, w.made_by, w.command, w.pid, 
              AND l.released_at IS NULL AND l.expires_at > c.now
              AND (l.token = o.token OR EXISTS (
                  SELECT 1 FROM forced_releases f WHERE f.token = l.token AND f.from_token = o.token))) AND NOT EXISTS (
-           SELECT 1 FROM cronlatch_owed_cleanups_v1 o
+           SELECT 1 FROM cronlatch_owed_cleanups o
            WHERE o.job = r.job AND (
                  o.target IN (r.target, '') OR r.target = ''
                  OR EXISTS (
@@ -187,7 +187,7 @@ SELECT w.lock, w.waiter, w.since, w.slots, w.host, w.made_by, w.command, w.pid, 
            OR r.trigger = 'retry'
            OR EXISTS (SELECT 1 FROM requests q
                WHERE q.id = r.origin AND q.kind = 'start' AND q.even_if_paused)) AS is_ready
-FROM cronlatch_now_v1 c CROSS JOIN lock_waiters w
+FROM cronlatch_now c CROSS JOIN lock_waiters w
 LEFT JOIN runs r ON r.id = w.waiter AND r.state = 'waiting' AND r.wait_until > c.now
 WHERE w.command IS NOT NULL OR r.job IS NOT NULL;
 
@@ -240,14 +240,14 @@ CREATE INDEX cleanups_by_job ON cleanups (job);
 
 -- The cleanups that keep a lock from being granted, because their run no longer has it. One that is left to the run's
 -- own host counts while that host has a live daemon.
-CREATE VIEW cronlatch_owed_cleanups_v1 AS
+CREATE VIEW cronlatch_owed_cleanups AS
 SELECT * FROM (
     SELECT c.*, 'the unfinished on_stop of job ' || c.job AS owner, EXISTS (
         SELECT 1 FROM hosts h
         WHERE h.name = c.host
           AND strftime('%Y-%m-%dT%H:%M:%fZ', h.seen_at, (h.stale_after_ms / 1000.0) || ' seconds') > n.now
     ) AS has_daemon
-    FROM cleanups c CROSS JOIN cronlatch_now_v1 n
+    FROM cleanups c CROSS JOIN cronlatch_now n
     WHERE NOT EXISTS (
         SELECT 1 FROM distributed_locks l
         WHERE l.resource = c.resource AND l.released_at IS NULL AND l.expires_at > n.now

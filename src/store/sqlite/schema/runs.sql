@@ -110,7 +110,7 @@ BEGIN
     SELECT NEW.job, NEW.target, NEW.state,
            json_object('at', NEW.scheduled_at, 'origin', NEW.origin, 'reason', NEW.reason),
            CASE WHEN NEW.state <> 'lost' THEN NEW.host END, c.now, c.now
-    FROM cronlatch_now_v1 c
+    FROM cronlatch_now c
     WHERE EXISTS (
         SELECT 1 FROM subscriptions s
         WHERE s.job = NEW.job AND (
@@ -127,36 +127,7 @@ BEGIN
     INSERT INTO notifications (job, target, event, payload, created_at, due_at)
     SELECT NEW.job, NEW.target, 'missed',
            json_object('at', NEW.scheduled_at, 'origin', NEW.origin, 'reason', NEW.reason), c.now, c.now
-    FROM cronlatch_now_v1 c WHERE EXISTS (SELECT 1 FROM subscriptions WHERE job = NEW.job);
-END;
-
--- Daemons before 0.3.0 do not set `owed`, so this does it for them, and extends the deadline. A late run comes from
--- catch_up = "all" if it is spaced out or may wait for longer than its start deadline.
-CREATE TRIGGER runs_owe_queued AFTER INSERT ON runs
-WHEN NEW.state = 'waiting' AND NOT NEW.owed AND (
-    NEW.attempt > 1 OR NEW.reason = 'repair' OR NEW.reason = 'catch_up' AND (
-        NEW.not_before IS NOT NULL
-        OR NEW.wait_until
-           > strftime('%Y-%m-%dT%H:%M:%fZ', NEW.created_at, (NEW.start_deadline_ms / 1000.0) || ' seconds')))
-BEGIN
-    UPDATE runs SET owed = true, backlog = backlog OR attempt = 1, start_by = max(start_by, coalesce(strftime(
-        '%Y-%m-%dT%H:%M:%fZ', coalesce(not_before, created_at), (coalesce((
-            SELECT y.owed_wait_ms FROM jobs d JOIN job_policies y ON y.job = d.name AND y.digest = d.digest
-            WHERE d.name = NEW.job), 604800000) / 1000.0) || ' seconds'), '9999-12-31T23:59:59.999Z'))
-    WHERE id = NEW.id;
-    UPDATE runs SET wait_until = start_by WHERE id = NEW.id;
-END;
-
--- The same for a claimed run that such a daemon requeues.
-CREATE TRIGGER runs_owe_requeued AFTER UPDATE OF state ON runs
-WHEN NEW.state = 'waiting' AND OLD.state = 'claimed' AND NOT NEW.owed AND NEW.attempt > 1
-BEGIN
-    UPDATE runs SET owed = true, start_by = max(start_by, coalesce(strftime(
-        '%Y-%m-%dT%H:%M:%fZ', coalesce(not_before, created_at), (coalesce((
-            SELECT y.owed_wait_ms FROM jobs d JOIN job_policies y ON y.job = d.name AND y.digest = d.digest
-            WHERE d.name = NEW.job), 604800000) / 1000.0) || ' seconds'), '9999-12-31T23:59:59.999Z'))
-    WHERE id = NEW.id;
-    UPDATE runs SET wait_until = start_by WHERE id = NEW.id;
+    FROM cronlatch_now c WHERE EXISTS (SELECT 1 FROM subscriptions WHERE job = NEW.job);
 END;
 
 -- Scheduled times that did not run, and have no row of their own in `runs`.
@@ -199,7 +170,7 @@ BEGIN
     SELECT NEW.job, NEW.target, 'missed',
            json_object('at', NEW.range_to, 'from', NEW.range_from, 'count', NEW.count, 'reason', NEW.reason),
            c.now, c.now
-    FROM cronlatch_now_v1 c WHERE EXISTS (SELECT 1 FROM subscriptions WHERE job = NEW.job);
+    FROM cronlatch_now c WHERE EXISTS (SELECT 1 FROM subscriptions WHERE job = NEW.job);
 END;
 
 -- Requests to start a job or to cancel a run. The runs of a start request have its ID as their origin, and read their
@@ -251,17 +222,7 @@ END;
 -- Keeps an idempotency key for 24 hours, however short the retention is.
 CREATE TRIGGER requests_keep_receipt BEFORE DELETE ON requests
 WHEN OLD.receipt IS NOT NULL
- AND OLD.made_at > strftime('%Y-%m-%dT%H:%M:%fZ', (SELECT now FROM cronlatch_now_v1), '-24 hours')
-BEGIN
-    SELECT RAISE(IGNORE);
-END;
-
--- Keeps the request of an open run, also when a daemon of an earlier release prunes.
-CREATE TRIGGER requests_keep_open BEFORE DELETE ON requests
-WHEN OLD.kind = 'start' AND EXISTS (
-    SELECT 1 FROM runs
-    WHERE job = OLD.job AND scheduled_at = coalesce(OLD.start_at, OLD.made_at) AND origin = OLD.id
-      AND state IN ('waiting', 'claimed', 'running'))
+ AND OLD.made_at > strftime('%Y-%m-%dT%H:%M:%fZ', (SELECT now FROM cronlatch_now), '-24 hours')
 BEGIN
     SELECT RAISE(IGNORE);
 END;

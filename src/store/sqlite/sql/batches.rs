@@ -15,7 +15,7 @@ BEGIN IMMEDIATE;
 INSERT INTO distributed_locks (resource, owner, token, acquired_at, renewed_at, expires_at)
 SELECT i.resource, i.owner, t.last + row_number() OVER (), c.now, c.now,
        strftime('%Y-%m-%dT%H:%M:%fZ', c.now, i.ttl_modifier)
-FROM fencing_tokens t CROSS JOIN cronlatch_now_v1 c CROSS JOIN ", $requests, "
+FROM fencing_tokens t CROSS JOIN cronlatch_now c CROSS JOIN ", $requests, "
 WHERE t.id = 1 AND NOT EXISTS (SELECT 1 FROM restores WHERE held_until IS NULL OR held_until > c.now)
   AND NOT EXISTS (SELECT 1 FROM distributed_locks WHERE resource = i.resource AND released_at IS NULL)", $condition, "
 ON CONFLICT (resource) DO UPDATE
@@ -162,7 +162,7 @@ pub const FINISH_BATCH: &str = concat!(
     "
 BEGIN IMMEDIATE;
 SELECT i.place, l.released_at IS NOT NULL AS is_gone,
-       l.expires_at <= (SELECT now FROM cronlatch_now_v1) AS expired, ",
+       l.expires_at <= (SELECT now FROM cronlatch_now) AS expired, ",
     has_waiters!(),
     finishing!(),
     ";
@@ -173,12 +173,12 @@ FROM (SELECT r.job, max(r.scheduled_at) AS run_at,
              max(r.scheduled_at) FILTER (WHERE i.state = 'succeeded') AS success_at",
     finishing!(),
     " GROUP BY +r.job) AS f WHERE name = f.job;
-UPDATE silences SET succeeded_at = max(coalesce(succeeded_at, ''), min(f.at, (SELECT now FROM cronlatch_now_v1)))
+UPDATE silences SET succeeded_at = max(coalesce(succeeded_at, ''), min(f.at, (SELECT now FROM cronlatch_now)))
 FROM (SELECT r.job, r.target, max(i.finished_at) AS at",
     finishing!(),
     " AND i.state = 'succeeded' GROUP BY +r.job, +r.target) AS f
 WHERE silences.job = f.job AND silences.target = f.target;
-UPDATE distributed_locks SET expires_at = '1970-01-01T00:00:00.000Z', released_at = (SELECT now FROM cronlatch_now_v1)
+UPDATE distributed_locks SET expires_at = '1970-01-01T00:00:00.000Z', released_at = (SELECT now FROM cronlatch_now)
 WHERE released_at IS NULL AND id IN (SELECT l.id",
     finishing!(),
     ");
@@ -208,10 +208,10 @@ WHERE l.resource = i.resource AND l.owner = i.owner AND l.token = coalesce(i.tok
 pub const RELEASE_HOLD_BATCH: &str = concat!(
     "
 BEGIN IMMEDIATE;
-UPDATE holds SET ended_at = (SELECT now FROM cronlatch_now_v1), ending = 'released'
+UPDATE holds SET ended_at = (SELECT now FROM cronlatch_now), ending = 'released'
 WHERE id IN (SELECT h.id",
     releasing!(),
-    " AND +h.ended_at IS NULL AND l.expires_at > (SELECT now FROM cronlatch_now_v1));
+    " AND +h.ended_at IS NULL AND l.expires_at > (SELECT now FROM cronlatch_now));
 SELECT i.place, ",
     has_waiters!(),
     releasing!(),

@@ -27,7 +27,7 @@ macro_rules! close_hold {
     () => {
         "
 UPDATE holds SET ended_at = e.ended_at, ending = e.ending
-FROM cronlatch_hold_ends_v1 e WHERE e.token = holds.token AND holds.token = $1"
+FROM cronlatch_hold_ends e WHERE e.token = holds.token AND holds.token = $1"
     };
 }
 
@@ -41,11 +41,11 @@ pub const HOLDINGS: &str =
 /// Closes holds whose lock has expired or has another owner.
 pub const CLOSE_HOLDS: &str = "
 UPDATE holds SET ended_at = e.ended_at, ending = e.ending
-FROM cronlatch_hold_ends_v1 e WHERE e.token = holds.token AND e.ended_at <= (SELECT now FROM cronlatch_now_v1)";
+FROM cronlatch_hold_ends e WHERE e.token = holds.token AND e.ended_at <= (SELECT now FROM cronlatch_now)";
 
 pub const PRUNE_HOLDS: &str = "
 DELETE FROM holds WHERE id IN (
     SELECT id FROM holds
-    WHERE ended_at < strftime('%Y-%m-%dT%H:%M:%fZ', (SELECT now FROM cronlatch_now_v1), '-' || ($1 / 1000.0) || ' seconds')
-      AND acquired_at < strftime('%Y-%m-%dT%H:%M:%fZ', (SELECT now FROM cronlatch_now_v1), '-' || ($1 / 1000.0) || ' seconds')
+    WHERE ended_at < strftime('%Y-%m-%dT%H:%M:%fZ', (SELECT now FROM cronlatch_now), '-' || ($1 / 1000.0) || ' seconds')
+      AND acquired_at < strftime('%Y-%m-%dT%H:%M:%fZ', (SELECT now FROM cronlatch_now), '-' || ($1 / 1000.0) || ' seconds')
     ORDER BY acquired_at LIMIT 1000)";

@@ -14,14 +14,6 @@ INSERT INTO jobs (name, digest)
 SELECT i.job, i.digest FROM ", registrations!(), " WHERE true
 ON CONFLICT (name) DO UPDATE SET digest = excluded.digest WHERE jobs.digest <> excluded.digest");
 
-/// Whether a registration leaves the schedule unchanged. Older releases store it without the last pair, `local_times`.
-macro_rules! same_schedule {
-    () => {
-        r#"(p.schedule = excluded.schedule
-            OR instr(excluded.schedule, substr(p.schedule, 1, length(p.schedule) - 1) || ',["local_times",') = 1)"#
-    };
-}
-
 /// Whether the job was removed within the last week. It then counts as edited, so that the triggers since are recorded.
 #[rustfmt::skip]
 macro_rules! returns {
@@ -61,7 +53,7 @@ SELECT i.job, i.target, i.digest,
                        AND r.scheduled_at BETWEEN strftime('%Y-%m-%dT%H:%M:%fZ', c.now, (-$2 / 1000.0) || ' seconds')
                            AND strftime('%Y-%m-%dT%H:%M:%fZ', c.now, (2 - $2 / 1000.0) || ' seconds')), '')),
        c.now, i.schedule, i.digest
-FROM cronlatch_now_v1 c CROSS JOIN ", registrations!(), "
+FROM cronlatch_now c CROSS JOIN ", registrations!(), "
 LEFT JOIN job_progress k ON k.job = i.job AND k.target = i.target
 WHERE i.has_watermark AND (k.digest IS NOT i.digest OR k.schedule_of IS NOT i.digest
                            OR k.seen_at < strftime('%Y-%m-%dT%H:%M:%fZ', c.now, '-1 day'))
@@ -70,13 +62,13 @@ SET digest = excluded.digest, seen_at = excluded.seen_at,
     schedule = excluded.schedule, schedule_of = excluded.schedule_of, removed_at = NULL,
     former_schedule = CASE WHEN ", returns!(), " THEN p.schedule
                            WHEN p.schedule_of IS NOT p.digest THEN NULL
-                           WHEN ", same_schedule!(), " OR p.digest = excluded.digest THEN p.former_schedule
+                           WHEN p.schedule = excluded.schedule OR p.digest = excluded.digest THEN p.former_schedule
                            ELSE p.schedule END,
     -- An edit ends catch-up only if it changes the schedule.
     former_since = CASE WHEN p.digest = excluded.digest OR p.former_schedule = p.schedule
-                          OR p.schedule_of = p.digest AND ", same_schedule!(), "
+                          OR p.schedule_of = p.digest AND p.schedule = excluded.schedule
                         THEN p.former_since ELSE p.edited_at END,
-    edited_at = CASE WHEN p.digest = excluded.digest OR p.schedule_of = p.digest AND ", same_schedule!(), "
+    edited_at = CASE WHEN p.digest = excluded.digest OR p.schedule_of = p.digest AND p.schedule = excluded.schedule
                      THEN p.edited_at
                      WHEN ", watermark_is_retired!("p"), " AND p.removed_at IS NULL
                      THEN max(coalesce(p.edited_at, ''), ", loaded_at!(), ",
@@ -101,7 +93,7 @@ WHERE p.job = i.job AND (", watermark_is_active!("p"), " OR p.removed_at IS NOT 
 #[rustfmt::skip]
 pub const REGISTER_DEFINITION: &str = concat!("
 INSERT INTO job_definitions (job, instance, digest, seen_at)
-SELECT i.job, $2, i.digest, c.now FROM cronlatch_now_v1 c CROSS JOIN ", registrations!(), " WHERE true
+SELECT i.job, $2, i.digest, c.now FROM cronlatch_now c CROSS JOIN ", registrations!(), " WHERE true
 ON CONFLICT (job, instance) DO UPDATE SET digest = excluded.digest, seen_at = excluded.seen_at
 WHERE job_definitions.digest <> excluded.digest");
 
@@ -115,7 +107,7 @@ RETURNING job");
 /// because a starting daemon registers its jobs before its first heartbeat. A dead daemon counts until its host restarts.
 #[rustfmt::skip]
 pub const RETIRE_PROGRESS: &str = concat!("
-UPDATE job_progress SET digest = ", retired_digest!(), ", removed_at = (SELECT now FROM cronlatch_now_v1)
+UPDATE job_progress SET digest = ", retired_digest!(), ", removed_at = (SELECT now FROM cronlatch_now)
 WHERE job = $1 AND ", watermark_is_active!("job_progress"), "
   AND target IN (SELECT '' UNION ALL SELECT name FROM hosts WHERE instance = $2)
   AND NOT EXISTS (
@@ -123,8 +115,8 @@ WHERE job = $1 AND ", watermark_is_active!("job_progress"), "
     WHERE d.job = job_progress.job
       AND (h.name = job_progress.target
            OR job_progress.target = '' AND (
-               h.name IS NOT NULL OR d.seen_at > strftime('%Y-%m-%dT%H:%M:%fZ', (SELECT now FROM cronlatch_now_v1), '-1 minute')))
-      AND NOT ", host_has_restarted!("h", "(SELECT now FROM cronlatch_now_v1)"), ")");
+               h.name IS NOT NULL OR d.seen_at > strftime('%Y-%m-%dT%H:%M:%fZ', (SELECT now FROM cronlatch_now), '-1 minute')))
+      AND NOT ", host_has_restarted!("h", "(SELECT now FROM cronlatch_now)"), ")");
 
 /// Each live daemon's digest of the jobs that differ between daemons. Reads only `hosts` if all schedule digests match.
 /// Daemons with the schedule digest `$1` are left out.
@@ -148,7 +140,7 @@ ORDER BY o.job, d.digest NULLS LAST, l.name");
 pub const PAUSE_STATE: &str = concat!("
 SELECT c.now, j.name IS NOT NULL AS known, j.paused_at,
        coalesce(", paused_now!("j", "c.now"), ", false) AS paused
-FROM cronlatch_now_v1 c LEFT JOIN jobs j ON j.name = $1");
+FROM cronlatch_now c LEFT JOIN jobs j ON j.name = $1");
 
 pub const PAUSE: &str = "
 UPDATE jobs SET paused = true, paused_by = $2, paused_reason = $3, paused_until = $4, paused_at = $5 WHERE name = $1;
@@ -158,22 +150,22 @@ UPDATE pauses SET holds_from = $4 WHERE job = $1 AND paused_from = $5";
 pub const RESUME: &str =
     "UPDATE jobs SET paused = false, paused_at = coalesce(paused_at, $2), paused_until = $2 WHERE name = $1";
 
-/// See `cronlatch_apply_pause_window_v2` in `postgres/functions`. Returns no row if no window is due.
+/// See `cronlatch_apply_pause_window` in `postgres/functions`. Returns no row if no window is due.
 pub const APPLY_PAUSE_WINDOW: &str = "
 INSERT INTO pauses (job, paused_from, paused_until, holds_from)
-SELECT name, paused_at, paused_until, paused_at FROM cronlatch_job_pauses_v1 WHERE name = $1 AND due_at IS NOT NULL
+SELECT name, paused_at, paused_until, paused_at FROM cronlatch_job_pauses WHERE name = $1 AND due_at IS NOT NULL
 ON CONFLICT DO NOTHING;
 UPDATE jobs
 SET paused = v.paused, paused_at = v.paused_at, paused_until = v.paused_until, paused_by = v.paused_by,
     paused_reason = v.paused_reason, windows_applied = windows_applied + 1
-FROM cronlatch_job_pauses_v1 v WHERE jobs.name = $1 AND v.name = $1 AND v.due_at IS NOT NULL
+FROM cronlatch_job_pauses v WHERE jobs.name = $1 AND v.name = $1 AND v.due_at IS NOT NULL
 RETURNING paused_until";
 
 pub const MARK_WINDOW_APPLIED: &str = "
 UPDATE pause_windows SET is_applied = true
-WHERE job = $1 AND starts_at = (SELECT due_at FROM cronlatch_job_pauses_v1 WHERE name = $1)";
+WHERE job = $1 AND starts_at = (SELECT due_at FROM cronlatch_job_pauses WHERE name = $1)";
 
-/// See `cronlatch_close_requests_v1` in `postgres/functions`. Returns a row for each request that it closes. The second
+/// See `cronlatch_close_requests` in `postgres/functions`. Returns a row for each request that it closes. The second
 /// statement closes only the requests whose runs the first has inserted, each with a new UUIDv7.
 #[rustfmt::skip]
 pub const CLOSE_PAUSED_REQUESTS: &str = concat!("
@@ -202,7 +194,7 @@ macro_rules! pause_columns {
     () => {
         concat!("SELECT j.name AS job, c.now, j.paused_at, j.paused_until, j.paused_by, j.paused_reason, \
                 ", paused_now!("j", "c.now"), " AS paused \
-         FROM cronlatch_job_pauses_v1 j CROSS JOIN cronlatch_now_v1 c ")
+         FROM cronlatch_job_pauses j CROSS JOIN cronlatch_now c ")
     };
 }
 
@@ -241,7 +233,7 @@ WHERE ", job_is_active!("j.name"), " ORDER BY j.name");
 pub const FORMER_JOBS: &str = concat!("
 WITH had AS MATERIALIZED (
     SELECT DISTINCT job FROM job_definitions
-    WHERE instance IN (SELECT h.instance FROM hosts h WHERE NOT ", host_has_restarted!("h", "(SELECT now FROM cronlatch_now_v1)"), ")
+    WHERE instance IN (SELECT h.instance FROM hosts h WHERE NOT ", host_has_restarted!("h", "(SELECT now FROM cronlatch_now)"), ")
 )
 SELECT j.name AS job FROM jobs j
 WHERE ", job_is_active!("j.name"), "
@@ -257,7 +249,7 @@ SELECT p.job, p.target, p.caught_up_through,
        max(p.caught_up_through, coalesce(j.pruned_through, '')) AS settled_through,
        CASE WHEN p.edited_at <= c.now THEN p.edited_at END AS edited_at,
        CASE WHEN p.schedule_of = p.digest THEN p.former_schedule END AS former_schedule, p.former_since
-FROM cronlatch_now_v1 c CROSS JOIN ", json_table!("$1", [job, target]), "
+FROM cronlatch_now c CROSS JOIN ", json_table!("$1", [job, target]), "
 JOIN job_progress p ON p.job = i.job AND p.target = i.target
 JOIN jobs j ON j.name = p.job");
 
@@ -265,7 +257,7 @@ JOIN jobs j ON j.name = p.job");
 #[rustfmt::skip]
 pub const PROGRESS_PAUSES: &str = concat!("
 SELECT p.job, p.target, u.paused_from, u.paused_until
-FROM cronlatch_now_v1 c CROSS JOIN ", json_table!("$1", [job, target]), "
+FROM cronlatch_now c CROSS JOIN ", json_table!("$1", [job, target]), "
 JOIN job_progress p ON p.job = i.job AND p.target = i.target
 JOIN pauses u ON u.job = p.job
  AND (u.paused_until IS NULL OR u.paused_until > p.caught_up_through OR u.paused_until > c.now)
@@ -286,11 +278,11 @@ SELECT count(*) AS rows FROM runs
 WHERE job = $1 AND scheduled_at > $3 AND scheduled_at <= $4 AND origin = 'schedule' AND target = $2 AND attempt = 1";
 
 /// Checks whether a job has a pause that forbids catch-up runs.
-pub const CATCH_UP_PAUSED: &str = concat!("SELECT 1 FROM cronlatch_now_v1 c WHERE ", is_closed!("$1", "c.now"));
+pub const CATCH_UP_PAUSED: &str = concat!("SELECT 1 FROM cronlatch_now c WHERE ", is_closed!("$1", "c.now"));
 
 /// Finds a trigger newer than the planned catch-up run. Rows in the future were written while the clock was wrong.
 pub const NEWER_ROW: &str = "
-SELECT r.id FROM runs r CROSS JOIN cronlatch_now_v1 c
+SELECT r.id FROM runs r CROSS JOIN cronlatch_now c
 WHERE r.job = $1 AND r.target = $2 AND r.origin = 'schedule' AND r.attempt = 1 AND r.scheduled_at > $3
   AND r.scheduled_at <= c.now
 LIMIT 1";
@@ -301,7 +293,7 @@ RETURNING job";
 
 pub const TRIGGER_RANGE: &str = "
 INSERT INTO trigger_ranges (job, target, kind, reason, range_from, range_to, count, recorded_at)
-VALUES ($1, $2, $3, $4, $5, $6, $7, (SELECT now FROM cronlatch_now_v1))";
+VALUES ($1, $2, $3, $4, $5, $6, $7, (SELECT now FROM cronlatch_now))";
 
 pub const INSERT_CATCH_UP_RUN: &str = "
 INSERT INTO runs (id, job, scheduled_at, target, trigger, state, reason, created_at, not_before, wait_until, resource,
@@ -310,5 +302,5 @@ SELECT $1, $2, $4, $3, 'catch_up', 'waiting', 'catch_up', c.now,
        strftime('%Y-%m-%dT%H:%M:%fZ', c.now, '+' || ($6 / 1000.0) || ' seconds'),
        strftime('%Y-%m-%dT%H:%M:%fZ', c.now, '+' || ($7 / 1000.0) || ' seconds'), $5, $8,
        strftime('%Y-%m-%dT%H:%M:%fZ', c.now, '+' || ($7 / 1000.0) || ' seconds'), $9, $10, $10
-FROM cronlatch_now_v1 c WHERE true
+FROM cronlatch_now c WHERE true
 ON CONFLICT DO NOTHING";

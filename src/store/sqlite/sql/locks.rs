@@ -4,7 +4,7 @@
 pub const LOCK_STATE: &str = "
 SELECT l.resource, l.owner, l.token, l.acquired_at, l.renewed_at, l.expires_at, l.released_at, r.id AS lock_run,
        c.now, EXISTS (SELECT 1 FROM lock_waiters WHERE lock IN ($1, $2)) AS has_waiters
-FROM distributed_locks l CROSS JOIN cronlatch_now_v1 c
+FROM distributed_locks l CROSS JOIN cronlatch_now c
 LEFT JOIN runs r ON r.resource = l.resource AND r.token = l.token AND r.state IN ('waiting', 'claimed', 'running')
                 AND r.state <> 'waiting'
 WHERE l.resource = $1";
@@ -13,7 +13,7 @@ WHERE l.resource = $1";
 /// run the cleanup.
 pub const CLEANUP_HOLDER: &str = "
 SELECT c.now, $1 AS resource, o.owner, o.token, o.created_at AS acquired_at, c.now AS expires_at, o.run AS lock_run
-FROM cronlatch_owed_cleanups_v1 o CROSS JOIN cronlatch_now_v1 c
+FROM cronlatch_owed_cleanups o CROSS JOIN cronlatch_now c
 WHERE o.lock IN ($1, $2) AND (o.is_alone OR o.resource = $1)
   AND NOT EXISTS (SELECT 1 FROM hosts d WHERE instr($3, d.name || '/' || d.instance || '/') = 1)
 ORDER BY o.created_at LIMIT 1";
@@ -46,10 +46,10 @@ BEGIN IMMEDIATE;
 UPDATE fencing_tokens SET last = last + 1
 WHERE id = 1 AND NOT EXISTS (SELECT 1 FROM distributed_locks WHERE resource = $1 AND released_at IS NULL)
   AND NOT EXISTS (SELECT 1 FROM cleanups WHERE lock IN ($1, $4))
-  AND NOT EXISTS (SELECT 1 FROM restores WHERE held_until IS NULL OR held_until > (SELECT now FROM cronlatch_now_v1));
+  AND NOT EXISTS (SELECT 1 FROM restores WHERE held_until IS NULL OR held_until > (SELECT now FROM cronlatch_now));
 INSERT INTO distributed_locks (resource, owner, token, acquired_at, renewed_at, expires_at)
 SELECT $1, $2, t.last, c.now, c.now, strftime('%Y-%m-%dT%H:%M:%fZ', c.now, $3)
-FROM fencing_tokens t CROSS JOIN cronlatch_now_v1 c WHERE t.id = 1 AND changes() = 1
+FROM fencing_tokens t CROSS JOIN cronlatch_now c WHERE t.id = 1 AND changes() = 1
 ON CONFLICT (resource) DO UPDATE
 SET owner = excluded.owner, token = excluded.token, acquired_at = excluded.acquired_at,
     renewed_at = excluded.renewed_at, expires_at = excluded.expires_at, released_at = NULL
@@ -66,9 +66,9 @@ pub const LOCK_OWNER: &str = "SELECT owner, token, expires_at, released_at FROM 
 /// Outside a transaction, this statement also takes the write lock before it reads the clock.
 pub const RELEASE: &str = "
 UPDATE distributed_locks
-SET expires_at = '1970-01-01T00:00:00.000Z', released_at = (SELECT now FROM cronlatch_now_v1)
+SET expires_at = '1970-01-01T00:00:00.000Z', released_at = (SELECT now FROM cronlatch_now)
 WHERE resource = $1 AND owner = $2 AND ($3 IS NULL OR token = $3) AND released_at IS NULL
-  AND expires_at > (SELECT now FROM cronlatch_now_v1)
+  AND expires_at > (SELECT now FROM cronlatch_now)
 RETURNING token";
 
 /// Selects a lock with the run that holds it, or that held it when it was force-released.
@@ -76,7 +76,7 @@ macro_rules! lock_columns {
     () => {
         "SELECT l.resource, l.owner, l.token, l.acquired_at, l.renewed_at, l.expires_at, l.released_at, \
                 r.id AS lock_run, c.now \
-         FROM distributed_locks l CROSS JOIN cronlatch_now_v1 c \
+         FROM distributed_locks l CROSS JOIN cronlatch_now c \
          LEFT JOIN forced_releases f ON f.token = l.token \
          LEFT JOIN runs r ON r.resource = l.resource AND r.token = coalesce(f.from_token, l.token) \
                           AND r.state IN ('waiting', 'claimed', 'running') AND r.state <> 'waiting' "
@@ -91,7 +91,7 @@ pub const LOCKS: &str = concat!(lock_columns!(), "WHERE l.released_at IS NULL OR
 pub const LOCK_TO_FORCE: &str = "
 SELECT c.now, l.owner, l.token, l.acquired_at, l.expires_at, r.id AS run, r.job,
        EXISTS (SELECT 1 FROM forced_releases f WHERE f.token = l.token) AS is_forced
-FROM distributed_locks l CROSS JOIN cronlatch_now_v1 c
+FROM distributed_locks l CROSS JOIN cronlatch_now c
 LEFT JOIN runs r ON r.resource = l.resource AND r.token = l.token AND r.state IN ('waiting', 'claimed', 'running')
                 AND r.state <> 'waiting'
 WHERE l.resource = $1 AND l.released_at IS NULL AND l.expires_at > c.now";
@@ -112,12 +112,12 @@ ON CONFLICT DO NOTHING";
 /// Sets the expiry to the epoch, so that a backward clock step cannot revive the lock.
 pub const FORCE_FREE: &str = "
 UPDATE distributed_locks
-SET expires_at = '1970-01-01T00:00:00.000Z', released_at = (SELECT now FROM cronlatch_now_v1) WHERE resource = $1";
+SET expires_at = '1970-01-01T00:00:00.000Z', released_at = (SELECT now FROM cronlatch_now) WHERE resource = $1";
 
 /// Releases the tombstone of a grant whose holder has stopped.
 pub const FREE_FORCED: &str = "
 UPDATE distributed_locks
-SET expires_at = '1970-01-01T00:00:00.000Z', released_at = (SELECT now FROM cronlatch_now_v1)
+SET expires_at = '1970-01-01T00:00:00.000Z', released_at = (SELECT now FROM cronlatch_now)
 FROM forced_releases f
 WHERE f.resource = $1 AND f.from_token = $2 AND distributed_locks.resource = f.resource
   AND distributed_locks.token = f.token AND distributed_locks.released_at IS NULL
@@ -125,18 +125,18 @@ RETURNING distributed_locks.id";
 
 /// Who force-released a grant, and why.
 pub const FORCED_REASON: &str = "
-SELECT words AS forced FROM cronlatch_forced_in_words_v1 WHERE resource = $1 AND token = $2";
+SELECT words AS forced FROM cronlatch_forced_in_words WHERE resource = $1 AND token = $2";
 
 /// Releases expired tombstones, so that the next grant is not reported as a takeover.
 pub const FREE_EXPIRED_FORCED: &str = "
 UPDATE distributed_locks
-SET expires_at = '1970-01-01T00:00:00.000Z', released_at = (SELECT now FROM cronlatch_now_v1)
-WHERE released_at IS NULL AND expires_at <= (SELECT now FROM cronlatch_now_v1)
+SET expires_at = '1970-01-01T00:00:00.000Z', released_at = (SELECT now FROM cronlatch_now)
+WHERE released_at IS NULL AND expires_at <= (SELECT now FROM cronlatch_now)
   AND token IN (SELECT token FROM forced_releases)";
 
 pub const PRUNE_FORCED: &str = "
 DELETE FROM forced_releases WHERE token IN (
     SELECT f.token FROM forced_releases f
-    WHERE f.made_at < strftime('%Y-%m-%dT%H:%M:%fZ', (SELECT now FROM cronlatch_now_v1),
+    WHERE f.made_at < strftime('%Y-%m-%dT%H:%M:%fZ', (SELECT now FROM cronlatch_now),
                                '-' || (max($1, 604800000) / 1000.0) || ' seconds')
     LIMIT 1000)";

@@ -104,7 +104,7 @@ mod tests {
     async fn migrated_database() -> SqliteConnection {
         let mut connection = SqliteConnection::connect("sqlite::memory:").await.expect("it needs no file");
         for migration in MIGRATIONS {
-            connection.execute(sqlx::raw_sql(migration.sql)).await.expect("the tables can be made");
+            connection.execute(sqlx::raw_sql(migration)).await.expect("the tables can be made");
         }
         connection
     }
@@ -131,7 +131,7 @@ mod tests {
     async fn batches_scan_no_table_that_grows() {
         // The requests, results derived from them, the clock, the table of restores and the two rows that
         // `excludes!` compares.
-        const SMALL: [&str; 8] = ["i", "f", "g", "c", "cronlatch_now_v1", "CONSTANT", "restores", "copy"];
+        const SMALL: [&str; 8] = ["i", "f", "g", "c", "cronlatch_now", "CONSTANT", "restores", "copy"];
         let mut connection = migrated_database().await;
         for statement in [CLAIM_BATCH, FINISH_BATCH, HOLD_BATCH, RELEASE_HOLD_BATCH].iter().flat_map(|it| it.split(';'))
         {

@@ -3,7 +3,7 @@
 /// Returns no row if the write is outdated.
 pub const WRITE_OUTPUT: &str = "
 INSERT INTO run_outputs (run, written, is_complete, lacks_start, updated_at)
-VALUES ($1, $2, $3, $4, (SELECT now FROM cronlatch_now_v1))
+VALUES ($1, $2, $3, $4, (SELECT now FROM cronlatch_now))
 ON CONFLICT (run) DO UPDATE
 SET written = excluded.written, is_complete = excluded.is_complete, updated_at = excluded.updated_at
 WHERE NOT is_complete AND written <= excluded.written

@@ -59,7 +59,7 @@ macro_rules! is_for_host {
     };
 }
 
-/// See `cronlatch_owes_older_v2` in `postgres/functions`. It needs the clock as `c`.
+/// See `cronlatch_owes_older` in `postgres/functions`. It needs the clock as `c`.
 #[rustfmt::skip]
 macro_rules! owes_older {
     ($job:literal, $target:literal, $scheduled_at:literal, $trigger:literal, $host:literal) => {
@@ -71,12 +71,12 @@ macro_rules! owes_older {
     };
 }
 
-/// See `cronlatch_waiting_retry_v1` in `postgres/functions`.
+/// See `cronlatch_waiting_retry` in `postgres/functions`.
 #[rustfmt::skip]
 pub const WAITING_RETRY: &str = concat!("
 SELECT c.now, o.resource, 'the waiting retry of job ' || o.job AS owner, 0 AS token, o.created_at AS acquired_at,
        c.now AS expires_at, o.id AS lock_run
-FROM cronlatch_now_v1 c CROSS JOIN runs o INDEXED BY runs_open_by_job
+FROM cronlatch_now c CROSS JOIN runs o INDEXED BY runs_open_by_job
 WHERE o.job = $1 AND o.target = $2 AND o.state IN ('waiting', 'claimed', 'running') AND o.state = 'waiting'
   AND NOT o.is_held AND o.owed = true AND o.trigger = 'retry' AND o.wait_until > c.now AND ", is_for_host!("o", "$3"), "
 ORDER BY o.created_at LIMIT 1");
@@ -90,9 +90,9 @@ SELECT c.now, r.job, r.scheduled_at, r.target, r.origin, r.owed OR r.attempt > 1
        coalesce(", policy!("replaces", "r.job"), ", false) AS replaces,
        ", is_paused!("r.job", "r.origin", "r.trigger", "coalesce($2, c.now)"), "
        AND ", is_closed!("r.job", "coalesce($2, c.now)"), " AS is_closed
-FROM cronlatch_now_v1 c JOIN runs r ON r.id = $1 AND r.state = 'waiting'");
+FROM cronlatch_now c JOIN runs r ON r.id = $1 AND r.state = 'waiting'");
 
-/// See `cronlatch_behind_backfill_v2` in `postgres/functions`. It returns no row unless only a backfill is in the way.
+/// See `cronlatch_behind_backfill` in `postgres/functions`. It returns no row unless only a backfill is in the way.
 pub const BEHIND_BACKFILL: &str = "
 WITH rivals AS MATERIALIZED (
     SELECT o.job, o.state, o.trigger, o.token, o.backfill_until,
@@ -112,13 +112,13 @@ WITH rivals AS MATERIALIZED (
                WHERE j.name = o.job
                  AND julianday(e.finished_at) - julianday(e.started_at) > julianday(c.now) - julianday(o.created_at)
            ) AS would_run
-    FROM cronlatch_now_v1 c CROSS JOIN runs o INDEXED BY runs_open_by_job
+    FROM cronlatch_now c CROSS JOIN runs o INDEXED BY runs_open_by_job
     WHERE o.state IN ('waiting', 'claimed', 'running')
       AND (o.job = $1 AND (o.target = $2 OR o.state <> 'waiting' AND '' IN (o.target, $2))
            OR o.resource = $3 OR instr(o.resource, $3 || '#slot') = 1)
 ), holders AS (
     SELECT count(*) AS count, min(s.slots) AS slots
-    FROM cronlatch_now_v1 c CROSS JOIN distributed_locks l
+    FROM cronlatch_now c CROSS JOIN distributed_locks l
     LEFT JOIN lock_slots s ON s.resource = l.resource AND s.token = l.token
     WHERE l.resource IN (SELECT $3 UNION SELECT resource FROM lock_slots WHERE lock = $3) AND l.released_at IS NULL
       AND l.expires_at > c.now AND NOT EXISTS (SELECT 1 FROM rivals v WHERE v.token = l.token AND v.until IS NOT NULL)
@@ -126,7 +126,7 @@ WITH rivals AS MATERIALIZED (
 SELECT max(until) AS until FROM rivals
 HAVING max(until) IS NOT NULL AND count(backfill_until) FILTER (WHERE is_own) < 1000
    AND count(*) FILTER (WHERE is_own AND (would_run OR until IS NULL AND (state <> 'waiting' OR trigger = 'retry'))) = 0
-   AND NOT EXISTS (SELECT 1 FROM cronlatch_owed_cleanups_v1 WHERE job = $1 AND target = $2)
+   AND NOT EXISTS (SELECT 1 FROM cronlatch_owed_cleanups WHERE job = $1 AND target = $2)
    AND count(DISTINCT job) FILTER (WHERE would_run) < (
        SELECT min(coalesce(slots, most), most) - count
        FROM holders, (SELECT coalesce($4, min(slots), 1) AS most FROM lock_limits WHERE lock = $3))";
@@ -137,14 +137,14 @@ pub const MAKE_OWED: &str = "UPDATE runs SET owed = true, wait_until = $2, start
 
 pub const END_WAIT: &str = "UPDATE runs SET state = $2, reason = $3, finished_at = $4, wait_until = NULL WHERE id = $1";
 
-/// See `cronlatch_other_waits_v1` in `postgres/functions`.
+/// See `cronlatch_other_waits` in `postgres/functions`.
 #[rustfmt::skip]
 pub const OTHER_WAITS: &str = concat!("
 SELECT o.id FROM runs o INDEXED BY runs_open_by_job
 LEFT JOIN runs u ON u.id = (SELECT origin FROM runs WHERE id = $1) AND ", policy!("same_host", "$2"), "
 WHERE o.job = $2 AND o.target = $3 AND o.state IN ('waiting', 'claimed', 'running') AND o.state = 'waiting'
   AND o.id <> $1 AND o.owed = false AND ", is_for_host!("o", "u.host"), "
-  AND (o.wait_until > (SELECT now FROM cronlatch_now_v1) AND NOT o.is_held OR o.reason IN ('lock_held', 'replacing'))
+  AND (o.wait_until > (SELECT now FROM cronlatch_now) AND NOT o.is_held OR o.reason IN ('lock_held', 'replacing'))
 LIMIT 1");
 
 /// Gives a perishable run that joins the queue of its lock the job's `wait_for`, if it has one.

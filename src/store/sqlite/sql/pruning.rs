@@ -1,6 +1,6 @@
 //! Statements that prune the history in bounded steps. The macros mirror functions in `postgres/functions`.
 
-/// `cronlatch_open_chains_v1`, as the table `open_chains`.
+/// `cronlatch_open_chains`, as the table `open_chains`.
 macro_rules! with_open_chains {
     () => {
         "
@@ -21,7 +21,7 @@ WITH RECURSIVE edges (job, other) AS MATERIALIZED (
     };
 }
 
-/// `cronlatch_is_outdated_v1` for the run or range `r`, given the clock `c`.
+/// `cronlatch_is_outdated` for the run or range `r`, given the clock `c`.
 #[rustfmt::skip]
 macro_rules! is_outdated {
     ($at:literal, $ended:literal, $min_rank:expr, $max_rank:expr) => {
@@ -42,7 +42,7 @@ macro_rules! is_outdated {
     };
 }
 
-/// Whether the run `r`, whose request is `q`, is neither in `open_chains` nor needed as in `cronlatch_is_needed_v1`.
+/// Whether the run `r`, whose request is `q`, is neither in `open_chains` nor needed as in `cronlatch_is_needed`.
 #[rustfmt::skip]
 macro_rules! is_unneeded {
     () => {
@@ -85,7 +85,7 @@ macro_rules! is_unneeded {
 /// Finished runs older than the retention period, oldest first. Run IDs sort by time (RFC 9562, version 7).
 #[rustfmt::skip]
 pub const PRUNABLE_BY_AGE: &str = concat!(with_open_chains!(), "
-SELECT r.id FROM runs r CROSS JOIN cronlatch_now_v1 c LEFT JOIN requests q ON q.id = r.origin
+SELECT r.id FROM runs r CROSS JOIN cronlatch_now c LEFT JOIN requests q ON q.id = r.origin
 WHERE r.id < $1 AND r.finished_at < strftime('%Y-%m-%dT%H:%M:%fZ', c.now, '-' || ($2 / 1000.0) || ' seconds')
   AND r.scheduled_at < strftime('%Y-%m-%dT%H:%M:%fZ', c.now, '-' || ($3 / 1000.0) || ' seconds')
   AND ", is_unneeded!(), "
@@ -106,7 +106,7 @@ pub const CHANGES: &str = "SELECT total_changes() AS changes";
 #[rustfmt::skip]
 macro_rules! beyond_the_count {
     ($index:literal) => {
-        concat!("FROM runs r ", $index, " CROSS JOIN cronlatch_now_v1 c LEFT JOIN jobs j ON j.name = r.job
+        concat!("FROM runs r ", $index, " CROSS JOIN cronlatch_now c LEFT JOIN jobs j ON j.name = r.job
 LEFT JOIN requests q ON q.id = r.origin
 WHERE r.job = $1 AND r.scheduled_at <= (SELECT scheduled_at FROM beyond)
   AND r.scheduled_at < strftime('%Y-%m-%dT%H:%M:%fZ', c.now, '-' || ($3 / 1000.0) || ' seconds')
@@ -141,7 +141,7 @@ ORDER BY r.scheduled_at, r.target, r.origin, r.attempt LIMIT 1000");
 
 /// Closes cancellation requests whose run ended before a daemon saw them.
 pub const CLOSE_REQUESTS: &str = "
-UPDATE requests SET done_at = (SELECT now FROM cronlatch_now_v1), outcome = 'over'
+UPDATE requests SET done_at = (SELECT now FROM cronlatch_now), outcome = 'over'
 WHERE done_at IS NULL AND kind = 'cancel' AND NOT EXISTS (
     SELECT 1 FROM runs r WHERE r.id = requests.run AND r.state IN ('waiting', 'claimed', 'running'))";
 
@@ -149,7 +149,7 @@ WHERE done_at IS NULL AND kind = 'cancel' AND NOT EXISTS (
 pub const PRUNE_REQUESTS: &str = "
 DELETE FROM requests WHERE id IN (
     SELECT id FROM requests q
-    WHERE done_at < strftime('%Y-%m-%dT%H:%M:%fZ', (SELECT now FROM cronlatch_now_v1), '-' || ($1 / 1000.0) || ' seconds')
+    WHERE done_at < strftime('%Y-%m-%dT%H:%M:%fZ', (SELECT now FROM cronlatch_now), '-' || ($1 / 1000.0) || ' seconds')
       AND NOT EXISTS (
           SELECT 1 FROM runs r WHERE r.job = q.job AND r.scheduled_at = coalesce(q.start_at, q.made_at) AND r.origin = q.id)
       AND NOT EXISTS (SELECT 1 FROM runs r WHERE r.id = q.run AND r.state IN ('waiting', 'claimed', 'running'))
@@ -159,14 +159,14 @@ DELETE FROM requests WHERE id IN (
 pub const PRUNE_LOCKS: &str = "
 DELETE FROM distributed_locks WHERE id IN (
     SELECT id FROM distributed_locks
-    WHERE released_at < strftime('%Y-%m-%dT%H:%M:%fZ', (SELECT now FROM cronlatch_now_v1), '-' || (max($1, 86400000) / 1000.0) || ' seconds')
+    WHERE released_at < strftime('%Y-%m-%dT%H:%M:%fZ', (SELECT now FROM cronlatch_now), '-' || (max($1, 86400000) / 1000.0) || ' seconds')
     LIMIT 1000)";
 
 /// A job's latest missed range stays while it is a problem.
 #[rustfmt::skip]
 pub const PRUNE_RANGES: &str = concat!("
 DELETE FROM trigger_ranges WHERE id IN (
-    SELECT r.id FROM cronlatch_now_v1 c CROSS JOIN trigger_ranges r INDEXED BY trigger_ranges_by_end
+    SELECT r.id FROM cronlatch_now c CROSS JOIN trigger_ranges r INDEXED BY trigger_ranges_by_end
     WHERE r.count >= 0 AND r.range_to < strftime('%Y-%m-%dT%H:%M:%fZ', c.now, '-' || ($1 / 1000.0) || ' seconds')
       AND r.recorded_at < strftime('%Y-%m-%dT%H:%M:%fZ', c.now, '-' || ($1 / 1000.0) || ' seconds')
       AND (", sqlite_rank!("r.kind", "r.reason"), " = 0 OR EXISTS (
@@ -181,7 +181,7 @@ DELETE FROM trigger_ranges WHERE id IN (
 pub const PRUNE_PAUSES: &str = concat!("
 DELETE FROM pauses WHERE rowid IN (
     SELECT rowid FROM pauses u
-    WHERE paused_until < strftime('%Y-%m-%dT%H:%M:%fZ', (SELECT now FROM cronlatch_now_v1),
+    WHERE paused_until < strftime('%Y-%m-%dT%H:%M:%fZ', (SELECT now FROM cronlatch_now),
                                   '-' || (max($1, 604800000) / 1000.0) || ' seconds')
       AND NOT EXISTS (
           SELECT 1 FROM job_progress p
@@ -193,10 +193,10 @@ DELETE FROM pauses WHERE rowid IN (
 /// Every host leaves a watermark for each job that ran there. This refreshes, once a day, those whose job a known
 /// daemon still defines.
 pub const TARGETS_SEEN: &str = "
-UPDATE job_progress SET seen_at = (SELECT now FROM cronlatch_now_v1)
+UPDATE job_progress SET seen_at = (SELECT now FROM cronlatch_now)
 WHERE rowid IN (
     SELECT p.rowid FROM job_progress p
-    WHERE p.target <> '' AND p.seen_at < strftime('%Y-%m-%dT%H:%M:%fZ', (SELECT now FROM cronlatch_now_v1), '-1 day')
+    WHERE p.target <> '' AND p.seen_at < strftime('%Y-%m-%dT%H:%M:%fZ', (SELECT now FROM cronlatch_now), '-1 day')
       AND EXISTS (
         SELECT 1 FROM job_definitions d JOIN hosts h ON h.instance = d.instance
         WHERE d.job = p.job AND h.name = p.target)
@@ -207,24 +207,24 @@ pub const PRUNE_TARGETS: &str = "
 DELETE FROM job_progress WHERE rowid IN (
     SELECT rowid FROM job_progress
     WHERE target <> ''
-      AND seen_at < strftime('%Y-%m-%dT%H:%M:%fZ', (SELECT now FROM cronlatch_now_v1), '-' || (max($1, 604800000) / 1000.0) || ' seconds')
+      AND seen_at < strftime('%Y-%m-%dT%H:%M:%fZ', (SELECT now FROM cronlatch_now), '-' || (max($1, 604800000) / 1000.0) || ' seconds')
     ORDER BY seen_at LIMIT 1000)";
 
 /// Deletes the definitions of daemons that are gone. The delay is needed because a daemon registers its jobs before its
 /// first heartbeat.
 pub const PRUNE_DEFINITIONS: &str = "
 DELETE FROM job_definitions
-WHERE seen_at < strftime('%Y-%m-%dT%H:%M:%fZ', (SELECT now FROM cronlatch_now_v1), '-1 hour')
+WHERE seen_at < strftime('%Y-%m-%dT%H:%M:%fZ', (SELECT now FROM cronlatch_now), '-1 hour')
   AND NOT EXISTS (SELECT 1 FROM hosts h WHERE h.instance = job_definitions.instance)";
 
 /// Refreshes, once a day, the jobs of hosts that have a daemon.
 pub const HOST_JOBS_SEEN: &str = "
-UPDATE host_jobs SET seen_at = (SELECT now FROM cronlatch_now_v1)
-WHERE seen_at < strftime('%Y-%m-%dT%H:%M:%fZ', (SELECT now FROM cronlatch_now_v1), '-1 day')
+UPDATE host_jobs SET seen_at = (SELECT now FROM cronlatch_now)
+WHERE seen_at < strftime('%Y-%m-%dT%H:%M:%fZ', (SELECT now FROM cronlatch_now), '-1 day')
   AND host IN (SELECT name FROM hosts)";
 
 pub const PRUNE_HOST_JOBS: &str = "
-DELETE FROM host_jobs WHERE seen_at < strftime('%Y-%m-%dT%H:%M:%fZ', (SELECT now FROM cronlatch_now_v1), '-7 days')";
+DELETE FROM host_jobs WHERE seen_at < strftime('%Y-%m-%dT%H:%M:%fZ', (SELECT now FROM cronlatch_now), '-7 days')";
 
 /// Deletes the notification state of jobs that no longer have a watermark.
 pub const PRUNE_NOTICES: &str = "

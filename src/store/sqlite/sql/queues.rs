@@ -15,7 +15,7 @@ SELECT c.now, l.resource, l.owner, l.token, l.acquired_at, l.expires_at, r.id AS
        (SELECT min(m.slots) FROM ",
     live_limits!(),
     " AND m.lock = $1) AS daemon_slots
-FROM cronlatch_now_v1 c
+FROM cronlatch_now c
 LEFT JOIN distributed_locks l ON l.released_at IS NULL AND l.resource IN (
     SELECT value FROM json_each($2) UNION SELECT resource FROM lock_slots WHERE lock = $1)
 LEFT JOIN lock_slots s ON s.resource = l.resource
@@ -29,16 +29,16 @@ ORDER BY l.acquired_at"
 /// whose claim may arrive before its heartbeat when it returns.
 pub const OWED_CLEANUPS: &str = "
 SELECT c.now, o.resource, o.owner, o.token, o.created_at AS acquired_at, c.now AS expires_at, NULL AS lock_run, o.is_alone
-FROM cronlatch_owed_cleanups_v1 o CROSS JOIN cronlatch_now_v1 c WHERE o.lock = $1
+FROM cronlatch_owed_cleanups o CROSS JOIN cronlatch_now c WHERE o.lock = $1
 UNION ALL
 SELECT c.now, o.resource, 'the unfinished on_stop of job ' || o.job, o.token, o.created_at, c.now, NULL, o.is_alone
-FROM cleanups o JOIN hosts d ON d.name = o.host CROSS JOIN cronlatch_now_v1 c
+FROM cleanups o JOIN hosts d ON d.name = o.host CROSS JOIN cronlatch_now c
 WHERE o.lock = $1 AND o.is_for_own_host AND instr($2, d.name || '/' || d.instance || '/') = 1";
 
 /// Counts up to `$3` waiters that come before `$2`. A caller that is not in the queue comes last.
 pub const AHEAD: &str = "
 SELECT count(*) AS ahead, min(slots) AS slots FROM (
-    SELECT q.slots FROM cronlatch_queue_v1 q
+    SELECT q.slots FROM cronlatch_queue q
     WHERE q.lock = $1 AND q.is_present AND q.is_ready
       AND (q.since, q.waiter) < (coalesce((SELECT since FROM lock_waiters WHERE waiter = $2 AND lock = $1), 'z'), $2)
     LIMIT $3)";
@@ -48,7 +48,7 @@ pub const EXCLUSIVE_WAITER: &str = "
 SELECT c.now, q.lock AS resource, 0 AS token, q.since AS acquired_at, c.now AS expires_at,
        'the exclusive waiter' || coalesce(' ' || q.host || ' ' || q.made_by || ': ' || q.command, '') AS owner,
        CASE WHEN q.job IS NOT NULL THEN q.waiter END AS lock_run
-FROM cronlatch_queue_v1 q CROSS JOIN cronlatch_now_v1 c
+FROM cronlatch_queue q CROSS JOIN cronlatch_now c
 WHERE q.lock = $1 AND q.slots = 1 AND q.is_present AND q.is_ready
   AND (q.since, q.waiter) < (coalesce((SELECT since FROM lock_waiters WHERE waiter = $2 AND lock = $1), 'z'), $2)
 ORDER BY q.since, q.waiter LIMIT 1";
@@ -62,7 +62,7 @@ WHERE r.id = $1 AND h.id = $2 AND r.backlog AND r.trigger <> 'schedule' AND h.ba
 
 /// Returns a row if a waiter could take the slot `$1` of the lock `$2`.
 pub const READY_WAITER: &str =
-    "SELECT 1 FROM cronlatch_queue_v1 WHERE lock IN ($1, $2) AND is_present AND is_ready LIMIT 1";
+    "SELECT 1 FROM cronlatch_queue WHERE lock IN ($1, $2) AND is_present AND is_ready LIMIT 1";
 
 /// A caller that asked for a slot by its own name leaves the record of that slot's lock alone.
 pub const END_TURN: &str = "
@@ -87,7 +87,7 @@ SELECT i.*, c.now, max(c.now, coalesce((
     SELECT strftime('%Y-%m-%dT%H:%M:%fZ', max(w.since), '+0.001 seconds') FROM lock_waiters w WHERE w.lock = i.lock), ''))
 FROM (",
             $waiters,
-            ") i CROSS JOIN cronlatch_now_v1 c WHERE true
+            ") i CROSS JOIN cronlatch_now c WHERE true
 ON CONFLICT (waiter, lock) DO UPDATE SET seen_at = excluded.seen_at, slots = excluded.slots
 WHERE seen_at NOT BETWEEN strftime('%Y-%m-%dT%H:%M:%fZ', excluded.seen_at, '-0.5 seconds') AND excluded.seen_at"
         )
@@ -106,7 +106,7 @@ pub const LEAVE_QUEUE: &str = "DELETE FROM lock_waiters WHERE waiter = $2 AND lo
 pub const WAITERS: &str = "
 SELECT lock, waiter, since, slots, job, scheduled_at, is_present,
        host AS hold_host, made_by AS hold_user, command AS hold_command, pid AS hold_pid
-FROM cronlatch_queue_v1 ORDER BY lock, since, waiter";
+FROM cronlatch_queue ORDER BY lock, since, waiter";
 
 /// A run that was granted a lock with one slot holds it alone. That ends when its daemon gives the lock more slots,
 /// unless the run is exclusive.
@@ -126,16 +126,16 @@ SELECT lock, coalesce(min(slots) FILTER (WHERE is_setting), max(slots)) AS slots
     "
     UNION ALL
     SELECT s.lock, s.slots, false FROM lock_slots s JOIN distributed_locks l ON l.resource = s.resource
-    WHERE l.token = s.token AND l.expires_at > (SELECT now FROM cronlatch_now_v1) AND s.slots IS NOT NULL
+    WHERE l.token = s.token AND l.expires_at > (SELECT now FROM cronlatch_now) AND s.slots IS NOT NULL
     UNION ALL
-    SELECT lock, slots, false FROM cronlatch_queue_v1 WHERE is_present AND is_ready
+    SELECT lock, slots, false FROM cronlatch_queue WHERE is_present AND is_ready
 ) AS limits
 GROUP BY lock"
 );
 
 pub const PRUNE_QUEUES: &str = "
 DELETE FROM lock_waiters
-WHERE abs(julianday(seen_at) - julianday((SELECT now FROM cronlatch_now_v1))) > 10.0 / 1440
+WHERE abs(julianday(seen_at) - julianday((SELECT now FROM cronlatch_now))) > 10.0 / 1440
   AND NOT EXISTS (SELECT 1 FROM runs r WHERE r.id = waiter AND r.state = 'waiting');
 DELETE FROM lock_slots WHERE resource NOT IN (SELECT resource FROM distributed_locks);
 DELETE FROM lock_limits WHERE instance NOT IN (SELECT instance FROM hosts)";

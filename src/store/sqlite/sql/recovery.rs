@@ -11,21 +11,21 @@ SELECT c.now,
               AND (l.token = r.token OR EXISTS (
                   SELECT 1 FROM forced_releases f WHERE f.token = l.token AND f.from_token = r.token)))) AS lost,
        EXISTS (SELECT 1 FROM runs WHERE state = 'waiting' AND wait_until <= c.now) AS overdue,
-       EXISTS (SELECT 1 FROM cronlatch_owed_cleanups_v1) AS has_cleanups
-FROM cronlatch_now_v1 c";
+       EXISTS (SELECT 1 FROM cronlatch_owed_cleanups) AS has_cleanups
+FROM cronlatch_now c";
 
 pub const MARK_LOST: &str = "
-UPDATE runs SET state = 'lost', finished_at = (SELECT now FROM cronlatch_now_v1), expired_at = (
+UPDATE runs SET state = 'lost', finished_at = (SELECT now FROM cronlatch_now), expired_at = (
     SELECT l.expires_at FROM distributed_locks l
     WHERE l.resource = runs.resource AND l.released_at IS NULL AND l.token = coalesce(
         (SELECT f.token FROM forced_releases f WHERE f.resource = runs.resource AND f.from_token = runs.token), runs.token)
 ), reason = coalesce(
-    (SELECT f.words FROM cronlatch_forced_in_words_v1 f WHERE f.resource = runs.resource AND f.token = runs.token),
+    (SELECT f.words FROM cronlatch_forced_in_words f WHERE f.resource = runs.resource AND f.token = runs.token),
     (SELECT 'lease_expired; cancelled by ' || coalesce(q.made_by, '') || coalesce(': ' || q.reason, '') FROM requests q
      WHERE q.run = runs.id AND q.kind = 'cancel' AND q.replaced_by IS NULL),
     'lease_expired')
 WHERE id IN (
-    SELECT r.id FROM runs r CROSS JOIN cronlatch_now_v1 c
+    SELECT r.id FROM runs r CROSS JOIN cronlatch_now c
     WHERE r.state IN ('waiting', 'claimed', 'running') AND r.state <> 'waiting' AND NOT EXISTS (
         SELECT 1 FROM distributed_locks l
         WHERE l.resource = r.resource AND l.released_at IS NULL AND l.expires_at > c.now
@@ -36,8 +36,8 @@ RETURNING id, job, scheduled_at, target, origin, attempt, host, resource, token,
           EXISTS (SELECT 1 FROM forced_releases f
                   WHERE f.resource = runs.resource AND f.from_token = runs.token) AS forced";
 
-/// Queues the next attempt of a run that was lost or that a shutdown stopped. See `cronlatch_rerun_v2` and
-/// `cronlatch_rerun_drained_v1` in `postgres/functions`.
+/// Queues the next attempt of a run that was lost or that a shutdown stopped. See `cronlatch_rerun` and
+/// `cronlatch_rerun_drained` in `postgres/functions`.
 pub const RERUN: &str = "
 INSERT INTO runs (id, job, scheduled_at, target, origin, attempt, trigger, state, reason, created_at, not_before,
                   wait_until, resource, start_deadline_ms, start_by, reruns_left, retries, backlog)
@@ -48,7 +48,7 @@ SELECT $2, r.job, r.scheduled_at, r.target, r.origin,
        'rerun', 'waiting', 'rerun', c.now,
        CASE WHEN r.started_at IS NULL AND r.not_before > c.now THEN r.not_before END,
        c.now, r.resource, r.start_deadline_ms, c.now, r.reruns_left - (r.state = 'lost'), r.retries, r.backlog
-FROM runs r CROSS JOIN cronlatch_now_v1 c
+FROM runs r CROSS JOIN cronlatch_now c
 WHERE r.id = $1 AND NOT EXISTS (SELECT 1 FROM requests q WHERE q.run = r.id AND q.kind = 'cancel')
   AND (r.state = 'lost' AND r.reruns_left > 0
        OR r.state = 'cancelled' AND r.reason = 'drained' AND (r.reruns_left > 0 OR EXISTS (

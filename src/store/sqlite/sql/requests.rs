@@ -22,7 +22,7 @@ ORDER BY q.made_at, q.id LIMIT 100"
     };
 }
 
-pub const RUN_TO_CANCEL: &str = "SELECT c.now, r.state, r.job FROM cronlatch_now_v1 c JOIN runs r ON r.id = $1";
+pub const RUN_TO_CANCEL: &str = "SELECT c.now, r.state, r.job FROM cronlatch_now c JOIN runs r ON r.id = $1";
 
 pub const CANCEL_WAITING: &str = "UPDATE runs SET state = 'cancelled', reason = $2, finished_at = $3 WHERE id = $1";
 
@@ -61,16 +61,13 @@ SELECT 'waiting', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NU
 WHERE EXISTS (SELECT 1 FROM runs r WHERE r.state IN ('waiting', 'claimed', 'running') AND r.state = 'waiting')
 UNION ALL
 SELECT 'stuck', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL
-WHERE EXISTS (SELECT 1 FROM pause_windows WHERE NOT is_applied AND starts_at <= (SELECT now FROM cronlatch_now_v1))"
+WHERE EXISTS (SELECT 1 FROM pause_windows WHERE NOT is_applied AND starts_at <= (SELECT now FROM cronlatch_now))"
 );
-
-/// The open cancellation requests for one daemon's runs.
-pub const OPEN_CANCELS: &str = open_cancels!();
 
 pub const ANSWER_REQUEST: &str = "
 UPDATE requests
 SET taken_by = $2, taken_at = c.now, done_at = c.now, outcome = $3
-FROM cronlatch_now_v1 c
+FROM cronlatch_now c
 WHERE requests.id = $1 AND requests.done_at IS NULL
 RETURNING requests.id";
 
@@ -79,7 +76,7 @@ pub const REQUEST_START: &str = "
 INSERT INTO requests (id, kind, job, host, made_by, made_at, reason, even_if_paused, parameters, rerun_of, rerun_at,
                       start_at)
 SELECT $1, 'start', $2, $3, $4, c.now, $5, $6, $7, $8, $9, CASE WHEN $10 > c.now THEN $10 END
-FROM cronlatch_now_v1 c WHERE true
+FROM cronlatch_now c WHERE true
 ON CONFLICT (id) DO UPDATE SET id = excluded.id
 RETURNING coalesce(start_at, made_at) AS at";
 
@@ -87,7 +84,7 @@ pub const OPEN_STARTS: &str = open_starts!();
 
 pub const CLOSE_START: &str = "
 UPDATE requests SET taken_by = $2, taken_at = c.now, done_at = c.now, outcome = 'missed'
-FROM cronlatch_now_v1 c
+FROM cronlatch_now c
 WHERE requests.id = $1 AND requests.kind = 'start' AND requests.done_at IS NULL
 RETURNING requests.id";
 
@@ -99,7 +96,7 @@ ON CONFLICT DO NOTHING
 RETURNING id";
 
 pub const WITHDRAW_START: &str = "
-UPDATE requests SET done_at = (SELECT now FROM cronlatch_now_v1), outcome = 'cancelled'
+UPDATE requests SET done_at = (SELECT now FROM cronlatch_now), outcome = 'cancelled'
 WHERE id = $1 AND kind = 'start' AND done_at IS NULL
 RETURNING id";
 

@@ -3,7 +3,7 @@
 pub const COUNTER: &str = "
 SELECT f.last, h.told, r.noticed, i.identity,
        r.restored_at, CASE WHEN r.held_until > c.now THEN r.held_until END AS held_until
-FROM fencing_tokens f CROSS JOIN cronlatch_now_v1 c
+FROM fencing_tokens f CROSS JOIN cronlatch_now c
 CROSS JOIN (SELECT max(highest_token) AS told FROM hosts) AS h
 CROSS JOIN (SELECT max(restored_at) AS restored_at, max(held_until) AS held_until,
                    max(seen_token) FILTER (WHERE restored_at IS NULL) AS noticed FROM restores) AS r
@@ -14,7 +14,7 @@ macro_rules! held_until {
     () => {
         "
 SELECT coalesce(r.restored_at, r.noticed_at) AS restored_at, r.held_until, c.now
-FROM restores r CROSS JOIN cronlatch_now_v1 c
+FROM restores r CROSS JOIN cronlatch_now c
 WHERE r.held_until IS NULL OR r.held_until > c.now ORDER BY r.held_until DESC NULLS FIRST LIMIT 1"
     };
 }
@@ -26,14 +26,14 @@ pub const BEGIN_ACQUIRING: &str = concat!("BEGIN IMMEDIATE;", held_until!());
 /// Records a detected restore once, however many daemons report it.
 pub const RECORD_RESTORE_DETECTED: &str = "
 INSERT INTO restores (noticed_at, seen_token)
-SELECT now, $1 FROM cronlatch_now_v1 WHERE (SELECT max(restored_at) FROM restores) IS $2
+SELECT now, $1 FROM cronlatch_now WHERE (SELECT max(restored_at) FROM restores) IS $2
 ON CONFLICT DO NOTHING";
 
 pub const RESTORE_STATE: &str = "
 SELECT c.now, (SELECT max(created_at) FROM runs) AS newest_run,
        (SELECT CAST(max(julianday(expires_at) - julianday(renewed_at)) * 86400000 + 0.5 AS INTEGER)
         FROM distributed_locks WHERE released_at IS NULL) AS longest_ttl_ms
-FROM cronlatch_now_v1 c";
+FROM cronlatch_now c";
 
 /// The time through which each job's triggers are accounted for.
 #[rustfmt::skip]
@@ -52,7 +52,7 @@ pub const RESTORE_PAUSES: &str = "SELECT paused_from, paused_until FROM pauses W
 
 pub const RESTORE_RANGE: &str = "
 INSERT INTO trigger_ranges (job, target, kind, reason, range_from, range_to, count, recorded_at)
-VALUES ($1, $2, $3, $4, $5, $6, $7, (SELECT now FROM cronlatch_now_v1))";
+VALUES ($1, $2, $3, $4, $5, $6, $7, (SELECT now FROM cronlatch_now))";
 
 pub const RESTORE_WATERMARKS: &str = "UPDATE job_progress SET caught_up_through = $1";
 

@@ -20,7 +20,7 @@ SELECT c.now, CASE WHEN q.id IS NULL OR q.done_at IS NOT NULL THEN j.pruned_thro
        ) AS joins_backlog,
        ", is_paused!("$1", "$4", "$5", plus_millis!(
            "$2", concat!("($4 = 'schedule') * coalesce(p.start_delay_ms, ", policy!("start_delay_ms", "$1"), ", 0)"))), " AS paused
-FROM cronlatch_now_v1 c LEFT JOIN jobs j ON j.name = $1 LEFT JOIN requests q ON q.id = $4
+FROM cronlatch_now c LEFT JOIN jobs j ON j.name = $1 LEFT JOIN requests q ON q.id = $4
 LEFT JOIN job_progress p ON p.job = j.name AND p.target = $3");
 
 pub const CLAIM: &str = "
@@ -57,13 +57,13 @@ pub const ADOPT_LOCK: &str =
 
 /// Cancels waiting attempts of the same trigger, which the offline run makes unnecessary.
 pub const ADOPT_CANCEL_WAITING: &str = "
-UPDATE runs SET state = 'cancelled', reason = 'late_success', finished_at = (SELECT now FROM cronlatch_now_v1)
+UPDATE runs SET state = 'cancelled', reason = 'late_success', finished_at = (SELECT now FROM cronlatch_now)
 WHERE job = $2 AND scheduled_at = $3 AND target = $4 AND origin = $5 AND id <> $1 AND state = 'waiting'";
 
 /// Finds the grant of a repeated claim.
 pub const OWN_LOCK: &str = "
 SELECT l.resource, l.owner, l.token, l.acquired_at, l.expires_at, c.now
-FROM distributed_locks l CROSS JOIN cronlatch_now_v1 c
+FROM distributed_locks l CROSS JOIN cronlatch_now c
 WHERE l.resource = $1 AND l.owner = $2 AND l.token = $3";
 
 /// Finds an active run of this job that excludes one under the lock `$3`, and that does not hold `$4`. It can have another
@@ -72,7 +72,7 @@ WHERE l.resource = $1 AND l.owner = $2 AND l.token = $3";
 #[rustfmt::skip]
 pub const OTHER_RUN: &str = concat!("
 SELECT l.resource, l.owner, l.token, l.acquired_at, l.expires_at, c.now, o.id AS lock_run
-FROM cronlatch_now_v1 c CROSS JOIN runs o JOIN distributed_locks l ON l.resource = o.resource
+FROM cronlatch_now c CROSS JOIN runs o JOIN distributed_locks l ON l.resource = o.resource
 WHERE o.job = $1 AND ", excludes!("$1", "$2", "$3"), "
   AND o.state IN ('waiting', 'claimed', 'running') AND o.state IN ('claimed', 'running')
   AND o.resource <> $4 AND l.released_at IS NULL AND l.expires_at > c.now
@@ -80,13 +80,13 @@ WHERE o.job = $1 AND ", excludes!("$1", "$2", "$3"), "
       SELECT 1 FROM forced_releases f WHERE f.token = l.token AND f.from_token = o.token))
 UNION ALL
 SELECT o.resource, o.owner, o.token, o.created_at, c.now, c.now, NULL
-FROM cronlatch_owed_cleanups_v1 o CROSS JOIN cronlatch_now_v1 c
+FROM cronlatch_owed_cleanups o CROSS JOIN cronlatch_now c
 WHERE o.job = $1 AND ", excludes!("$1", "$2", "$3"), " AND o.resource <> $4
 LIMIT 1");
 
 /// Finds a force-released run of a job that is still stopping.
 pub const STOPPING_RUN: &str = "
-SELECT r.id FROM cronlatch_now_v1 c CROSS JOIN runs r
+SELECT r.id FROM cronlatch_now c CROSS JOIN runs r
 JOIN forced_releases f ON f.resource = r.resource AND f.from_token = r.token
 JOIN distributed_locks l ON l.resource = f.resource AND l.token = f.token
 WHERE r.job = $1 AND r.target = $2 AND r.state IN ('waiting', 'claimed', 'running') AND r.state <> 'waiting'
@@ -116,17 +116,17 @@ FROM runs r WHERE r.id = $1 AND r.job = $2 AND r.target = $3";
 /// Requests cancellation of the holder, unless a request exists.
 pub const REPLACE: &str = "
 INSERT INTO requests (id, kind, job, run, made_by, made_at, replaced_by)
-SELECT $1, 'cancel', $2, $3, $4, c.now, $5 FROM cronlatch_now_v1 c WHERE true
+SELECT $1, 'cancel', $2, $3, $4, c.now, $5 FROM cronlatch_now c WHERE true
 ON CONFLICT DO NOTHING";
 
 /// Cancels a waiting retry for a replacing trigger.
 pub const REPLACE_WAITING: &str = "
-UPDATE runs SET state = 'cancelled', reason = 'replaced', finished_at = (SELECT now FROM cronlatch_now_v1) WHERE id = $1";
+UPDATE runs SET state = 'cancelled', reason = 'replaced', finished_at = (SELECT now FROM cronlatch_now) WHERE id = $1";
 
 /// Skips a job's perishable waiting runs that are older than a replacing trigger.
 pub const SUPERSEDE: &str = "
 UPDATE runs
-SET state = 'skipped', reason = 'superseded', blocked_by = $1, finished_at = (SELECT now FROM cronlatch_now_v1)
+SET state = 'skipped', reason = 'superseded', blocked_by = $1, finished_at = (SELECT now FROM cronlatch_now)
 WHERE job = $2 AND target = $3 AND state IN ('waiting', 'claimed', 'running') AND state = 'waiting' AND id <> $1
   AND NOT owed AND (reason = 'replacing' AND +scheduled_at = $4 OR +scheduled_at < $4)";
 
@@ -140,7 +140,7 @@ RETURNING id";
 
 pub const FINISH_STATE: &str = "
 SELECT c.now, r.state, r.job, r.target, r.scheduled_at, r.finished_at
-FROM cronlatch_now_v1 c LEFT JOIN runs r ON r.id = $1 AND r.owner = $2 AND r.token = $3";
+FROM cronlatch_now c LEFT JOIN runs r ON r.id = $1 AND r.owner = $2 AND r.token = $3";
 
 /// Keeps the reason and time of a loss that is already recorded. Prefers the reason of a forced release, because the
 /// host may have noticed the lost lock before it learned that reason.
@@ -150,7 +150,7 @@ UPDATE runs
 SET state = $2, exit_code = $3, signal = $4,
     reason = CASE WHEN state = 'lost' AND $2 = 'lost' THEN reason
                   WHEN $2 = 'lost' OR $2 = 'cancelled' AND $5 LIKE '", forced_prefix!(), "%'
-                  THEN coalesce((SELECT f.words FROM cronlatch_forced_in_words_v1 f
+                  THEN coalesce((SELECT f.words FROM cronlatch_forced_in_words f
                                  WHERE f.resource = runs.resource AND f.token = runs.token), $5)
                   ELSE $5 END,
     finished_at = CASE WHEN state = 'lost' AND $2 = 'lost' THEN finished_at ELSE $6 END,
@@ -159,7 +159,7 @@ WHERE id = $1");
 
 /// Cancels the waiting rerun of a lost run that turned out to have succeeded.
 pub const LATE_SUCCESS: &str = "
-UPDATE runs SET state = 'cancelled', reason = 'late_success', finished_at = (SELECT now FROM cronlatch_now_v1)
+UPDATE runs SET state = 'cancelled', reason = 'late_success', finished_at = (SELECT now FROM cronlatch_now)
 WHERE state IN ('waiting', 'claimed', 'running') AND state = 'waiting' AND reason = 'rerun' AND EXISTS (
     SELECT 1 FROM runs r WHERE r.id = $1 AND r.job = runs.job AND r.scheduled_at = runs.scheduled_at
     AND r.target = runs.target AND r.origin = runs.origin AND r.attempt < runs.attempt)";
@@ -171,19 +171,19 @@ SET last_run_at = max(coalesce(last_run_at, $2), $2),
 WHERE name = $1";
 
 pub const FINISH_LOCK_STATE: &str = "
-SELECT l.expires_at <= c.now AS expired FROM distributed_locks l CROSS JOIN cronlatch_now_v1 c
+SELECT l.expires_at <= c.now AS expired FROM distributed_locks l CROSS JOIN cronlatch_now c
 WHERE l.resource = $1 AND l.owner = $2 AND l.token = $3 AND l.released_at IS NULL";
 
 /// Sets the expiry to the epoch, so that a backward clock step cannot revive the lock.
 pub const FREE_LOCK: &str = "
 UPDATE distributed_locks
-SET expires_at = '1970-01-01T00:00:00.000Z', released_at = (SELECT now FROM cronlatch_now_v1)
+SET expires_at = '1970-01-01T00:00:00.000Z', released_at = (SELECT now FROM cronlatch_now)
 WHERE resource = $1 AND token = $2 AND released_at IS NULL";
 
 /// Cancels a run that has a cancellation request, instead of requeuing it.
 pub const CANCEL_INSTEAD_OF_REQUEUE: &str = "
 UPDATE runs
-SET state = 'cancelled', finished_at = (SELECT now FROM cronlatch_now_v1),
+SET state = 'cancelled', finished_at = (SELECT now FROM cronlatch_now),
     reason = CASE WHEN q.replaced_by IS NULL THEN 'cancelled' ELSE 'replaced' END
 FROM requests q
 WHERE runs.id = $1 AND runs.owner = $2 AND runs.token = $3 AND runs.state = 'claimed' AND q.run = runs.id
@@ -194,7 +194,7 @@ pub const REQUEUE: &str = "
 UPDATE runs
 SET state = 'waiting', reason = $4, owner = NULL, host = NULL, instance = NULL, token = NULL, claimed_at = NULL,
     is_queued = false, is_held = false,
-    wait_until = CASE WHEN $4 = 'start_deadline' THEN min(start_by, (SELECT now FROM cronlatch_now_v1)) ELSE start_by END
+    wait_until = CASE WHEN $4 = 'start_deadline' THEN min(start_by, (SELECT now FROM cronlatch_now)) ELSE start_by END
 WHERE id = $1 AND owner = $2 AND token = $3 AND state = 'claimed'
 RETURNING id";
 
@@ -216,7 +216,7 @@ SELECT c.now, r.state, r.job, r.scheduled_at,
        EXISTS (SELECT 1 FROM runs n
                WHERE n.job = r.job AND n.scheduled_at = r.scheduled_at AND n.target = r.target AND n.origin = r.origin
                  AND n.attempt > r.attempt) AS has_successor
-FROM cronlatch_now_v1 c JOIN runs r ON r.id = $1 AND r.owner = $2 AND r.token = $3";
+FROM cronlatch_now c JOIN runs r ON r.id = $1 AND r.owner = $2 AND r.token = $3";
 
 /// Inserts the next attempt under the same lease. Its host observes the retry delay, so the start deadline counts from
 /// the end of that delay. A declined attempt, which is stored as skipped, uses no retry.
@@ -238,7 +238,7 @@ SELECT c.now, r.state, r.reason, r.owner, r.resource, r.token, r.job, r.target, 
        r.not_before > c.now OR ", is_paused!("r.job", "r.origin", "r.trigger", "c.now"), "
        OR NOT ", is_for_host!("r", "$2"), "
        OR r.owed AND ", owes_older!("r.job", "r.target", "r.scheduled_at", "r.trigger", "$2"), " AS not_now
-FROM cronlatch_now_v1 c JOIN runs r ON r.id = $1");
+FROM cronlatch_now c JOIN runs r ON r.id = $1");
 
 /// Time spent waiting for the lock does not count toward the start deadline.
 pub const TAKE: &str = "
@@ -276,5 +276,5 @@ pub const SET_CATCH_UP_START: &str = "UPDATE runs SET not_before = max(coalesce(
 
 /// Records a success, which ends the job's overdue period.
 pub const RECORD_SUCCESS: &str = "
-UPDATE silences SET succeeded_at = max(coalesce(succeeded_at, ''), min($3, (SELECT now FROM cronlatch_now_v1)))
+UPDATE silences SET succeeded_at = max(coalesce(succeeded_at, ''), min($3, (SELECT now FROM cronlatch_now)))
 WHERE job = $1 AND target = $2";

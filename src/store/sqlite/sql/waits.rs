@@ -32,8 +32,8 @@ SELECT c.now, r.id, r.job, r.scheduled_at, r.target, r.origin, r.attempt, r.trig
        OR EXISTS (SELECT 1 FROM pause_windows s WHERE s.job = r.job AND NOT s.is_applied AND s.starts_at <= c.now)
            AS has_pauses,
        w.lock, w.slots, w.since AS queued_at,
-       (SELECT v.is_ready FROM cronlatch_queue_v1 v WHERE v.waiter = w.waiter AND v.lock = w.lock) AS is_ready
-FROM cronlatch_now_v1 c CROSS JOIN runs r
+       (SELECT v.is_ready FROM cronlatch_queue v WHERE v.waiter = w.waiter AND v.lock = w.lock) AS is_ready
+FROM cronlatch_now c CROSS JOIN runs r
 LEFT JOIN requests q ON q.id = r.origin AND q.kind = 'start'
 LEFT JOIN lock_waiters w ON w.waiter = r.id
 WHERE r.id IN (", $ids, ") AND +r.state = 'waiting'")
@@ -56,7 +56,7 @@ macro_rules! expired {
     ($most:literal) => {
         concat!(
             "SELECT id FROM runs INDEXED BY runs_waiting_by_deadline
-    WHERE state = 'waiting' AND wait_until <= (SELECT now FROM cronlatch_now_v1) ORDER BY wait_until LIMIT ",
+    WHERE state = 'waiting' AND wait_until <= (SELECT now FROM cronlatch_now) ORDER BY wait_until LIMIT ",
             $most
         )
     };
@@ -102,7 +102,7 @@ pub const HEADS: &str = waits!(concat!("
 
 #[rustfmt::skip]
 pub const FOR_HOST: &str = waits!(concat!("
-    SELECT x.id FROM cronlatch_now_v1 c CROSS JOIN runs x INDEXED BY runs_waiting_by_deadline
+    SELECT x.id FROM cronlatch_now c CROSS JOIN runs x INDEXED BY runs_waiting_by_deadline
     WHERE x.state = 'waiting' AND x.target IN ('', $1) AND ", is_for_host!("x", "$1"), "
       AND NOT (x.owed AND ", owes_older!("x.job", "x.target", "x.scheduled_at", "x.trigger", "$1"), ")"));
 

@@ -1,11 +1,12 @@
+use std::sync::Arc;
 use std::time::Duration;
 
 use super::super::facts::{Blocker, PauseSpan, QueueEntry};
 use super::*;
 use crate::fleet::HostName;
 use crate::job::schedule::Blackout;
-use crate::job::test_support::{job, typed};
-use crate::job::{JobName, TypedJob};
+use crate::job::test_support::job;
+use crate::job::{Job, JobName};
 use crate::trigger::{ManualDetails, OWED_WAIT, RunId, Target, Trigger};
 
 const MINUTE: Duration = Duration::from_secs(60);
@@ -34,7 +35,7 @@ fn queued(now: i64) -> WaitFacts {
         attempt: 1,
         kind: TriggerKind::Schedule,
         retries: 0,
-        particulars: ManualDetails::default(),
+        manual: ManualDetails::default(),
         resource: lock.clone(),
         created_at: at(0),
         due_at: at(0),
@@ -67,18 +68,18 @@ fn window(from: i64, until: i64) -> PauseSpan {
     PauseSpan { from: at(from), until: Some(at(until)), holds_from: Some(at(from)) }
 }
 
-fn definition(job: &TypedJob) -> Definition<'_> {
+fn definition(job: &Job) -> Definition<'_> {
     Definition { job, loaded_at: at(1), is_agreed: true, upstream_backlog: 0 }
 }
 
 fn decided(run: &WaitFacts, job: Job) -> Decision {
-    decide(run, Some(definition(&typed(job))), None)
+    decide(run, Some(definition(&Arc::new(job))), None)
 }
 
 /// `holder` is since when the lock has been held.
 fn at_end(run: &WaitFacts, job: Job, holder: Option<i64>, has_host: bool) -> Decision {
     let blocker = holder.map(|since| Blocker { since: Some(at(since)), backfill_until: None });
-    decide(run, Some(definition(&typed(job))), Some(AtDeadline { has_host, ..AtDeadline::with_host(blocker) }))
+    decide(run, Some(definition(&Arc::new(job))), Some(AtDeadline { has_host, ..AtDeadline::with_host(blocker) }))
 }
 
 fn new_terms(until: DateTime<Utc>, promotion: Option<Promotion>) -> Decision {
@@ -228,7 +229,7 @@ fn an_edit_of_the_schedule_drops_nothing() {
 
 #[test]
 fn a_host_that_has_not_reloaded_leaves_the_times_of_a_new_schedule_to_others() {
-    let job = typed(job("0 30 12 * * *"));
+    let job = Arc::new(job("0 30 12 * * *"));
     let older = Definition { loaded_at: at(-1), ..definition(&job) };
     assert_eq!(decide(&queued(5), Some(older), None), Decision::Hold(HoldCause::Definition, None));
 }
@@ -237,7 +238,7 @@ fn a_host_that_has_not_reloaded_leaves_the_times_of_a_new_schedule_to_others() {
 fn an_edit_that_rules_a_run_out_drops_it_once_all_hosts_agree() {
     let mut copy = queued(5);
     copy.trigger.target = Target::of_host(&HostName::new("a").unwrap());
-    let job = typed(daily(CatchUp::Latest));
+    let job = Arc::new(daily(CatchUp::Latest));
     for run in [copy, owed(TriggerKind::Rerun, 5)] {
         assert_eq!(decide(&run, Some(definition(&job)), None), Decision::Drop(DropCause::Edited));
         let loaded_earlier = Definition { loaded_at: at(-1), ..definition(&job) };
@@ -251,7 +252,7 @@ fn an_edit_that_rules_a_run_out_drops_it_once_all_hosts_agree() {
 fn a_host_with_its_own_trigger_leaves_a_shared_retry_to_others_for_a_limited_time() {
     let mut job = job("0 * * * * *");
     job.placement.run_on = RunOn::Every;
-    let job = typed(job);
+    let job = Arc::new(job);
     let definition = Some(Definition { loaded_at: at(-1), ..definition(&job) });
     assert_eq!(decide(&owed(TriggerKind::Retry, 0), definition, None), Decision::Hold(HoldCause::Definition, None));
     assert_eq!(decide(&owed(TriggerKind::Retry, 120), definition, None), Decision::Start);
@@ -259,7 +260,7 @@ fn a_host_with_its_own_trigger_leaves_a_shared_retry_to_others_for_a_limited_tim
 
 #[test]
 fn on_time_triggers_of_a_backlog_owe_no_more_downstream_runs_than_it_has() {
-    let job = typed(daily(CatchUp::Latest));
+    let job = Arc::new(daily(CatchUp::Latest));
     let definition = Some(Definition { upstream_backlog: 3, ..definition(&job) });
     let run = |on_time_runs_ahead| WaitFacts { on_time_runs_ahead, ..owed(TriggerKind::After, 5) };
     assert_eq!(decide(&run(Some(3)), definition, None), Decision::Drop(DropCause::TooMany));

@@ -94,7 +94,7 @@ impl Call<'_> {
     async fn claim(&self, Due { lock, at, when_held }: &Due, effect: &'static str) {
         let claimant = self.claimant(lock);
         let claim = Claim { claimant, when_held: *when_held, reruns_left: 1, ..self.host.claim(lock.job, *at) };
-        let (answer, resource) = self.host.store.claim_slot(&claim, lock.slots).await.unwrap();
+        let (answer, resource) = self.host.store.claim(&claim, lock.slots).await.unwrap();
         let created = |state| self.record(lock.job, Event::Created(claim.run, *at, state));
         match answer {
             Claimed::Granted(grant) => {
@@ -116,7 +116,7 @@ impl Call<'_> {
 
     async fn take(&self, lock: &JobLock, run: RunId) {
         let claimant = self.claimant(lock);
-        if let Some(grant) = self.host.store.take_slot(run, &claimant, lock.slots).await.unwrap().0.grant() {
+        if let Some(grant) = self.host.store.take(run, &claimant, lock.slots).await.unwrap().0.grant() {
             // The answer has the slot only in a private type.
             let rows = self.host.store.rows_of(&[run]).await.unwrap();
             let key = RunKey { run, owner: claimant.owner, resource: resource(&rows[0].resource), token: grant.token };
@@ -160,7 +160,7 @@ impl Call<'_> {
     }
 
     async fn resume(&self, name: &'static str) {
-        let answer = self.host.store.resume(&job(name)).await.unwrap();
+        let answer = self.host.store.resume(&job(name), &by_anna()).await.unwrap();
         assert!(matches!(answer, Resumed::Resumed { .. }), "{name}: {answer:?}");
         self.record(name, Event::Resumed);
         self.journal.count("resume");
@@ -176,7 +176,7 @@ impl Call<'_> {
 
     async fn prune(&self, keep: Duration) {
         let retention = Retention { keep, keep_runs: 3, horizon: Duration::ZERO, after: None };
-        let pruned = self.host.store.prune(&retention).await.unwrap();
+        let pruned = self.host.store.prune_all(&retention).await.unwrap();
         self.record("", Event::Pruned(pruned.runs));
         self.journal.count_if(pruned.runs > 0, "pruning");
     }

@@ -13,10 +13,10 @@ use crate::contention::forecast::{ExpectedRun, Forecast, Outcome, Pace, Question
 use crate::contention::{BlockedTrigger, Blocker, HoldOutcome, Holder, LaneHold, WaitOutcome};
 use crate::daemon::JobSet;
 use crate::fleet::HostName;
-use crate::job::{JobName, TypedJob};
+use crate::job::{Job, JobName};
 use crate::lock::Resource;
 use crate::operator::forecast::read_situation;
-use crate::store::{LockCount, SharedStore, StoreError};
+use crate::store::{LockCount, Store, StoreError};
 
 /// The most expected runs in a chart. They take about 15 MB for as long as it is cached.
 const MAX_DRAWN: usize = 40_000;
@@ -28,7 +28,7 @@ const ROWS_PER_JOB: usize = 2;
 /// What a chart is loaded from.
 #[derive(Clone, Copy)]
 pub struct Sources<'a> {
-    pub store: &'a SharedStore,
+    pub store: &'a Store,
     pub plan: &'a JobSet,
     pub host: &'a HostName,
     /// A forecast is computed only with a permit.
@@ -66,7 +66,7 @@ pub async fn predict(
 ) -> Result<Result<(Prediction, Vec<LockTracks>), Refused>, StoreError> {
     let unusable = |error: &dyn std::error::Error| StoreError::Unusable(error.to_string());
     let turn = forecast_turn.clone().acquire_owned().await.map_err(|error| unusable(&error))?;
-    let jobs: Vec<Arc<TypedJob>> = plan.typed_jobs().cloned().collect();
+    let jobs: Vec<Arc<Job>> = plan.jobs().cloned().collect();
     let situation = read_situation(store, &Vec::from_iter(jobs.iter().map(AsRef::as_ref)), host, query.now).await?;
     let play = move || {
         // The thread goes on if the page times out, so it must be the one to end the turn.
@@ -79,10 +79,10 @@ pub async fn predict(
 
 impl FutureQuery {
     /// Returns the forecast with only the runs in the span and on the requested lock.
-    fn play(&self, jobs: &[Arc<TypedJob>], situation: &Situation) -> Result<Forecast, Refused> {
+    fn play(&self, jobs: &[Arc<Job>], situation: &Situation) -> Result<Forecast, Refused> {
         let (lock, period) = (self.lock.as_ref(), (self.span.to - self.now).to_std().unwrap_or_default());
-        let jobs: Vec<&TypedJob> = jobs.iter().map(AsRef::as_ref).collect();
-        let uses_lock = |job: &&&TypedJob| lock.is_some_and(|it| it.as_str().starts_with(job.resource.as_str()));
+        let jobs: Vec<&Job> = jobs.iter().map(AsRef::as_ref).collect();
+        let uses_lock = |job: &&&Job| lock.is_some_and(|it| it.as_str().starts_with(job.resource.as_str()));
         let selected: Vec<JobName> = jobs.iter().filter(uses_lock).map(|job| job.name.clone()).collect();
         let jobs = if lock.is_some() && selected.is_empty() { Vec::new() } else { jobs };
         let mut forecast =

@@ -15,7 +15,7 @@ use crate::contention::BlockedTrigger;
 use crate::contention::forecast::Refused;
 use crate::http::ui::data::snapshot::{SnapshotState, orphans};
 use crate::job::JobName;
-use crate::store::{Extensions, LockCount, StoreError, TimelineQuery};
+use crate::store::{LockCount, StoreError, TimelineQuery};
 
 /// Holds shorter than 1/500 of the span are too thin to tell apart, so the database counts them in 200 buckets.
 const BUCKETS: u32 = 200;
@@ -92,7 +92,7 @@ impl TimelineModel {
             Some(lock) if timeline.locks.is_empty() => store.lock_names(lock).await?,
             _ => Vec::new(),
         };
-        let exclusive = Extensions::of(store).holders().shared_uses(span.from, false).await?;
+        let exclusive = store.shared_uses(span.from, false).await?;
         let exclusive = exclusive.into_iter().filter_map(|it| it.token).collect();
         let (mut total_locks, cut_off) = (timeline.known, timeline.cut_off);
         let locks = lock_models(lock_tracks(timeline, &exclusive, orphans(latest.snapshot.as_deref()), span), span);

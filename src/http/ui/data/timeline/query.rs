@@ -3,13 +3,13 @@
 use std::time::Duration;
 
 use chrono::{DateTime, TimeDelta, Utc};
-use chrono_tz::Tz;
 
 use super::span::Span;
 use crate::clock::parse_duration;
 use crate::contention::forecast::MAX_PERIOD;
 use crate::http::ui::fields::Fields;
 use crate::http::ui::paths::with_query;
+use crate::job::Tz;
 use crate::job::instant::{TimeDirection, parse};
 use crate::lock::{Resource, split_slot};
 use crate::operator::timestamp;
@@ -164,7 +164,7 @@ mod tests {
     }
 
     fn request(query: &str) -> Result<TimelineRequest, String> {
-        TimelineParams::from_fields(&Fields::decode(query.as_bytes())).parse(Tz::Europe__Berlin, now())
+        TimelineParams::from_fields(&Fields::decode(query.as_bytes())).parse(Tz::named("Europe/Berlin"), now())
     }
 
     fn span(from: &str, to: &str) -> Span {

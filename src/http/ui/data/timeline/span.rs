@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use chrono::{DateTime, FixedOffset, SubsecRound, TimeDelta, Utc};
-use chrono_tz::Tz;
 
+use crate::job::Tz;
 use crate::job::tzdata::local_time;
 
 /// The width of the chart. Positions are in hundredths of a percent.
@@ -174,8 +174,11 @@ mod tests {
     fn ticks_are_round_in_the_zone_on_both_sides_of_a_clock_change() {
         let labels = |span: Span, zone| Vec::from_iter(span.ticks(zone).into_iter().map(|tick| tick.label));
         let night = span("2024-10-26T18:30:00Z", "2024-10-27T12:00:00Z");
-        assert_eq!(labels(night, Tz::Europe__Berlin), ["21:00", "Sun 27 Oct", "03:00", "06:00", "09:00", "12:00"]);
-        let first = &night.ticks(Tz::Asia__Kolkata)[0];
+        assert_eq!(
+            labels(night, Tz::named("Europe/Berlin")),
+            ["21:00", "Sun 27 Oct", "03:00", "06:00", "09:00", "12:00"]
+        );
+        let first = &night.ticks(Tz::named("Asia/Kolkata"))[0];
         assert_eq!((first.at, first.label.as_str()), (night.from, "Sun 27 Oct"));
     }
 

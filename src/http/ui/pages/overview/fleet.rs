@@ -18,7 +18,7 @@ const MAX_PAUSED_JOBS: usize = 20;
 
 /// Lists the live, dead, stopped and drained hosts.
 pub fn hosts_section(view: &Overview<'_>) -> Html {
-    let roster = &view.snapshot.situation.roll;
+    let roster = &view.snapshot.situation.hosts;
     let mut live: Vec<_> = roster.live.iter().collect();
     live.sort_by_key(|host| (&host.name, host.started_at));
     let mut listed = Vec::from_iter(roster.live.iter().chain(&roster.gone).map(|host| &host.name));

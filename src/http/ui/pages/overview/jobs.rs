@@ -1,7 +1,6 @@
 //! The overview section that lists jobs with their last, next and recent runs.
 
 use chrono::{DateTime, Utc};
-use chrono_tz::Tz;
 use maud::{Html, html};
 
 use crate::clock::counted;
@@ -13,7 +12,7 @@ use crate::http::ui::html::prose::with_local_times;
 use crate::http::ui::html::triggers::{last_trigger, next_trigger};
 use crate::http::ui::paths::{link, run_path, with_query};
 use crate::http::ui::state::UiState;
-use crate::job::JobName;
+use crate::job::{JobName, Tz};
 use crate::operator::health::Kind;
 use crate::operator::history::Entry;
 use crate::operator::orphans::Orphans;
@@ -121,7 +120,7 @@ fn row(
                 }
             }
             td.next { (next_trigger(summary, zone, now)) }
-            td.recent { (run_strip(strip.map(Vec::as_slice).unwrap_or_default(), summary.orphans, zone)) }
+            td.recent { (run_strip(strip.map_or_default(Vec::as_slice), summary.orphans, zone)) }
         }
     }
 }
@@ -141,8 +140,8 @@ fn run_strip(runs: &[&RunRow], orphans: &Orphans, zone: Tz) -> Html {
 }
 
 fn describe(run: &RunRow, state: &str, zone: Tz) -> String {
-    let took = run_duration(run).map(|took| format!(" after {took}")).unwrap_or_default();
-    let why = explain_state(run, run.scheduled_at).map(|why| format!(": {why}")).unwrap_or_default();
+    let took = run_duration(run).map_or_default(|took| format!(" after {took}"));
+    let why = explain_state(run, run.scheduled_at).map_or_default(|why| format!(": {why}"));
     format!("{}, {state}{took}{why}", zoned(run.scheduled_at, zone))
 }
 

@@ -128,7 +128,7 @@ fn blocked_item(view: &Overview<'_>, count: usize, run: &RunRow) -> Html {
 }
 
 fn request_item(view: &Overview<'_>, open: &OpenStart) -> Html {
-    let by = StartedBy { by: open.by.clone(), reason: open.reason.clone(), particulars: open.particulars.clone() };
+    let by = StartedBy { by: open.by.clone(), reason: open.reason.clone(), manual: open.manual.clone() };
     let is_planned = open.at > view.now;
     html! {
         li data-request=(open.request) {

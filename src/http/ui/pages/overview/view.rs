@@ -31,9 +31,8 @@ pub struct Overview<'a> {
 impl Overview<'_> {
     /// Returns the problems of the cluster and of this host's files, most severe first.
     pub fn problems(&self) -> Vec<Problem> {
-        let (plan, files) = (self.ui.data.plan(), LocalFiles::Loaded { is_valid: self.ui.data.config_is_valid.get() });
-        let local = health::local_problems(files, plan.typed_jobs().map(|job| &**job), &self.snapshot.jobs, self.now);
-        health::with(self.snapshot.problems.clone(), local)
+        let files = LocalFiles::Loaded { is_valid: self.ui.data.config_is_valid.get() };
+        health::with(self.snapshot.problems.clone(), health::local_problems(files))
     }
 
     pub fn summary(&self, jobs: usize) -> Html {
@@ -43,7 +42,7 @@ impl Overview<'_> {
         let running = in_state(&[RunState::Running, RunState::Claimed]) - orphans;
         let waiting = in_state(&[RunState::Waiting]) + situation.asked.len();
         let counts = [
-            Some(format!("{} on {}", counted(jobs, "job"), situation.roll.describe_live())),
+            Some(format!("{} on {}", counted(jobs, "job"), situation.hosts.describe_live())),
             Some(format!("{running} running")),
             (orphans > 0).then(|| format!("{orphans} with a dead host")),
             (waiting > 0).then(|| format!("{waiting} waiting")),

@@ -1,6 +1,5 @@
 //! The forecast as text: its clashes, and the runs in order of time.
 
-use chrono_tz::Tz;
 use maud::{Html, html};
 
 use crate::clock::counted;
@@ -8,6 +7,7 @@ use crate::contention::forecast::ExpectedRun;
 use crate::http::ui::data::timeline::future::Prediction;
 use crate::http::ui::data::timeline::model::TimelineModel;
 use crate::http::ui::html::components::job_link;
+use crate::job::Tz;
 use crate::job::tzdata::local_time;
 use crate::operator::forecast::wording::{describe_clashes, describe_gaps, describe_run};
 

@@ -8,7 +8,6 @@ use axum::extract::State;
 use axum::http::{StatusCode, Uri};
 use axum::response::{IntoResponse, Response};
 use chrono::{DateTime, SecondsFormat, Utc};
-use chrono_tz::Tz;
 use maud::{Html, html};
 
 use super::chart::timeline_chart;
@@ -30,10 +29,9 @@ use crate::http::ui::live::Topic;
 use crate::http::ui::paths::link;
 use crate::http::ui::state::UiState;
 use crate::http::ui::viewer::Viewer;
-use crate::job::JobName;
 use crate::job::tzdata::local_time;
+use crate::job::{JobName, Tz};
 use crate::lock::Resource;
-use crate::store::Extensions;
 
 const TITLE: &str = "Lock timeline";
 
@@ -82,8 +80,7 @@ async fn fit_to_history(
     const SPANS: [(&str, i64); 7] =
         [("1m", 1), ("2m", 2), ("5m", 5), ("15m", 15), ("1h", 60), ("3h", 180), ("6h", 360)];
     if params.since.is_empty() && params.until.is_empty() {
-        let first_use =
-            ui.data.first_use.get_or_load(latest, (), Extensions::of(&ui.store).holders().first_use()).await;
+        let first_use = ui.data.first_use.get_or_load(latest, (), ui.store.first_use()).await;
         let age = first_use.and_then(|first| Some((now - (*first)?).num_minutes()));
         if let Some((since, _)) = age.and_then(|age| SPANS.into_iter().find(|(_, minutes)| age < *minutes)) {
             since.clone_into(&mut params.since);

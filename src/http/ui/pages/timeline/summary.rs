@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use chrono::{DateTime, Utc};
-use chrono_tz::Tz;
 
 use crate::clock::{counted, human};
 use crate::contention::{BlockedTrigger, HoldOutcome, LaneHold, format_holder, summarize_outcomes, times};
@@ -13,6 +12,7 @@ use crate::http::ui::data::timeline::model::{LockModel, SlotModel};
 use crate::http::ui::data::timeline::span::Span;
 use crate::http::ui::data::timeline::tracks::{Failure, FailureKind};
 use crate::http::ui::html::components::zoned;
+use crate::job::Tz;
 use crate::operator::why::describe_reason;
 
 /// A description of one hold or one group of holds.
@@ -128,7 +128,7 @@ pub fn describe_blocked<'a>(triggers: impl Iterator<Item = &'a BlockedTrigger>) 
     triggers.for_each(|trigger| jobs.entry(&trigger.job).or_default().push(trigger));
     let line = |(job, triggers): (&str, Vec<&BlockedTrigger>)| {
         let longest = triggers.iter().map(|trigger| trigger.waited).max().filter(|waited| !waited.is_zero());
-        let waited = longest.map(|longest| format!(", longest wait {}", human(longest))).unwrap_or_default();
+        let waited = longest.map_or_default(|longest| format!(", longest wait {}", human(longest)));
         format!("blocked {job} {}: {}{waited}", times(triggers.len()), summarize_outcomes(triggers))
     };
     jobs.into_iter().map(line).collect()

@@ -3,7 +3,6 @@
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
-use chrono_tz::Tz;
 use maud::{Html, html};
 
 use super::summary::{HoldSummary, count_failures, describe_blocked_by_others, format_range, percentage};
@@ -13,6 +12,7 @@ use crate::http::ui::data::timeline::layout::BarContent;
 use crate::http::ui::data::timeline::model::{LockModel, SlotModel, TimelineModel};
 use crate::http::ui::data::timeline::span::Span;
 use crate::http::ui::paths::link;
+use crate::job::Tz;
 use crate::job::tzdata::local_time;
 
 /// The rows per slot, and per lock without blocked triggers or marks. There is no limit if one lock is selected.

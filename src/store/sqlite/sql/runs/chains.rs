@@ -8,13 +8,13 @@ macro_rules! has_run {
     };
 }
 
-/// See `cronlatch_follow_v1` in `postgres/functions`.
+/// See `cronlatch_follow` in `postgres/functions`.
 #[rustfmt::skip]
 pub const QUEUE_DOWNSTREAM: &str = concat!("
 WITH finished AS MATERIALIZED (
     SELECT r.id, r.job, coalesce(q.rerun_at, r.scheduled_at) AS at, r.target, c.now,
            EXISTS (SELECT 1 FROM requests p WHERE p.rerun_at = coalesce(q.rerun_at, r.scheduled_at)) AS is_repair
-    FROM cronlatch_now_v1 c JOIN runs r ON r.id = $1 LEFT JOIN requests q ON q.id = r.origin
+    FROM cronlatch_now c JOIN runs r ON r.id = $1 LEFT JOIN requests q ON q.id = r.origin
 ), lacking AS MATERIALIZED (
     SELECT EXISTS (SELECT 1 FROM jobs j WHERE j.name = u.value AND j.pruned_through >= f.at)
            AND NOT ", has_run!("u.value", "true"), " AS is_pruned

@@ -1,5 +1,7 @@
 //! The limits of a scan, and which runs count.
 
+use std::sync::Arc;
+
 use super::*;
 
 #[test]
@@ -34,7 +36,7 @@ fn a_drained_host_records_only_expired_triggers_with_its_reason() {
     let decided = |now| {
         let bounds = Bounds::of(&job, now, ScanKind::Periodic).cannot_run(Some(MissedReason::Drained));
         decide(
-            &test_support::typed(job.clone()),
+            &Arc::new(job.clone()),
             &DefinitionHistory::since(DateTime::UNIX_EPOCH),
             &host(),
             &progress.clone().into(),
@@ -80,7 +82,7 @@ fn a_periodic_scan_skips_triggers_that_may_be_waiting_for_a_slot() {
     let progress = progress(clock("03:30:00"), &[]);
     let looking = |now: &str| {
         decide(
-            &test_support::typed(job.clone()),
+            &Arc::new(job.clone()),
             &DefinitionHistory::since(DateTime::UNIX_EPOCH),
             &host(),
             &progress.clone().into(),
@@ -126,7 +128,7 @@ fn a_startup_scan_skips_a_job_that_was_just_due() {
     let alone = |now: DateTime<Utc>| {
         let bounds = Bounds::of(&job, now, ScanKind::Startup(now - TimeDelta::seconds(5)));
         decide(
-            &test_support::typed(job.clone()),
+            &Arc::new(job.clone()),
             &DefinitionHistory::since(DateTime::UNIX_EPOCH),
             &host(),
             &progress(clock("00:30:00"), &[]).into(),

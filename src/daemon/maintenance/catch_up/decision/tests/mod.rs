@@ -3,6 +3,8 @@ mod edits;
 mod late;
 mod pauses;
 
+use std::sync::Arc;
+
 use super::*;
 use crate::daemon::jobs::PreviousDefinition;
 use crate::daemon::test_support;
@@ -60,7 +62,7 @@ fn decided_after(
     now: DateTime<Utc>,
 ) -> Option<CatchUpPlan> {
     decide(
-        &test_support::typed(job.clone()),
+        &Arc::new(job.clone()),
         history,
         &host(),
         &progress.clone().into(),

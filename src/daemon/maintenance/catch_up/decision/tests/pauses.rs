@@ -1,5 +1,7 @@
 //! Triggers that pauses and blackouts exclude.
 
+use std::sync::Arc;
+
 use super::*;
 
 #[test]
@@ -20,7 +22,7 @@ fn triggers_during_a_pause_are_recorded_as_paused_and_never_run() {
 
 #[test]
 fn triggers_before_a_planned_pause_still_catch_up() {
-    let job = test_support::typed(Job { catch_up: all(10, 0), ..job(HOURLY, DAY) });
+    let job = Arc::new(Job { catch_up: all(10, 0), ..job(HOURLY, DAY) });
     let pauses = vec![Pause { from: clock("02:30:00"), until: Some(clock("03:30:00")) }];
     let closing = Records::from(JobProgress { pauses, ..progress(clock("00:30:00"), &[]) });
     let holding = Records { holding_pauses: vec![clock("02:30:00")], ..closing.clone() };

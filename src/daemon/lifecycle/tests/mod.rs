@@ -1,4 +1,0 @@
-//! Tests of the assembled components.
-
-mod fixture;
-mod supplied_jobs;
